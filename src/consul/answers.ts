@@ -3,7 +3,7 @@ import type { SettingsSource, SettingValues } from '../api/settings.ts';
 import { jsonText } from '../base/text.ts';
 import type { ClusterView } from '../dns/core/view.ts';
 import { distanceBetween, LiveView, type ViewHost } from '../dns/server/live-view.ts';
-import { repeat } from '../system/timers.ts';
+import { repeat } from '../platform/clock.ts';
 import type { Endpoint, Selection, State } from './endpoints.ts';
 import { Indexes } from './indexes.ts';
 import type { Query } from './query.ts';
@@ -55,7 +55,7 @@ export class Answers {
     refresh();
     const subscriptions = [sources.view.services.onChange(refresh), sources.settings?.onChange(onChange)];
     for (const end of subscriptions) until.addEventListener('abort', () => end?.());
-    repeat(() => this.#view.poll(), POLL_INTERVAL_MS, until);
+    repeat(sources.view.clock, POLL_INTERVAL_MS, () => this.#view.poll(), until);
   }
 
   /**

@@ -1,6 +1,5 @@
-import type { Millis } from '../base/machine.ts';
 import { WorkQueue } from '../dns/server/work-queue.ts';
-import { within } from '../system/timers.ts';
+import { type Clock, within } from '../platform/clock.ts';
 import { type Answers, type Reply, resourceOf } from './answers.ts';
 import type { Query } from './query.ts';
 
@@ -17,11 +16,13 @@ interface Group {
  */
 export class Watchers {
   readonly #answers: Pick<Answers, 'indexOf' | 'reply'>;
+  readonly #clock: Clock;
   readonly #queue: WorkQueue;
   readonly #groups = new Map<string, Group>();
 
-  constructor(answers: Pick<Answers, 'indexOf' | 'reply'>, clock: () => Millis) {
+  constructor(answers: Pick<Answers, 'indexOf' | 'reply'>, clock: Clock) {
     this.#answers = answers;
+    this.#clock = clock;
     this.#queue = new WorkQueue(clock);
   }
 
@@ -61,7 +62,7 @@ export class Watchers {
     });
     group.wakers.add(wake);
     this.#check(group);
-    await within(query.waitMs, Promise.race([woken, gone]));
+    await within(this.#clock, query.waitMs, Promise.race([woken, gone]));
     group.wakers.delete(wake);
     if (group.wakers.size === 0) this.#groups.delete(key);
   }

@@ -24,7 +24,7 @@ export function viewHost(host: FeatureHost<ViewConfig>, ownerReports: ViewHost['
     cluster,
     services,
     ownerReports,
-    clock: () => host.clock.now(),
+    clock: host.clock,
     hasCoordinates: !started.values.disable_coordinates,
     maxSilenceMs: maxSilenceMs(started),
     hasJoined: () => hadJoined || hasExchanged() || hasNoJoinTargets(cluster, config()),

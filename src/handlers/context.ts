@@ -1,8 +1,12 @@
+import type { Random } from '../base/random.ts';
+import type { Clock } from '../platform/clock.ts';
 import type { LoopContext } from '../policy/loop.ts';
 import type { ProgramSelf } from '../process/environment.ts';
 
 /** The agent services that handlers depend on. */
 export interface HandlerContext extends LoopContext {
+  readonly clock: Clock;
+  readonly random: Random;
   self(): ProgramSelf;
   /** Answers the query with this id. Throws a CodedError with Serf's error messages (agent.md 4.4). */
   respond(queryId: number, payload: Uint8Array): void;

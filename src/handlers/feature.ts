@@ -37,6 +37,7 @@ export function handlersFeature(
   const { cluster, log, stores } = host;
   const restart = new HandlerRestart({
     runner,
+    clock: host.clock,
     self: cluster.localMember().name,
     warn: (text) => log.write('WARN', 'agent', text),
   });
@@ -83,6 +84,7 @@ export function startHandlers(host: FeatureHost<HandlersConfig>): HandlerRunner 
     supervised,
     limits: { timeoutMs },
     history: new RunHistory({
+      clock: host.clock,
       store:
         stateDir === ''
           ? carriedRuns(HISTORY_NAME, host.stores)
@@ -92,6 +94,7 @@ export function startHandlers(host: FeatureHost<HandlersConfig>): HandlerRunner 
     }),
     context: {
       clock: host.clock,
+      random: host.random,
       self: () => cluster.localMember(),
       facts: () => steadyFacts(host),
       respond: (queryId, payload) => {

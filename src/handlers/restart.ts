@@ -1,7 +1,7 @@
 import { Ring } from '../base/ring.ts';
 import type { ClusterEvent, MemberInfo } from '../events/event.ts';
 import { eventJson } from '../events/json.ts';
-import { sleep, within } from '../system/timers.ts';
+import { type Clock, sleep, within } from '../platform/clock.ts';
 import { eventOfJson } from './input/event-json.ts';
 import { EventUnit } from './kinds/event-unit.ts';
 import type { HandlerUnit } from './unit.ts';
@@ -21,6 +21,7 @@ export interface HandlerRestartParts {
     dispatch(event: ClusterEvent): void;
     wakeEarly(): void;
   };
+  readonly clock: Clock;
   readonly self: string;
   readonly warn: (text: string) => void;
 }
@@ -71,11 +72,11 @@ export class HandlerRestart {
 
   /** Starts holding events, and waits until the handlers are idle or the time limit has passed. */
   async drain(): Promise<void> {
-    const { runner, warn } = this.#parts;
+    const { runner, clock, warn } = this.#parts;
     this.#held ??= new Ring(MAX_HELD_EVENTS);
     const over = new AbortController();
-    const idle = Promise.all(runner.units.map((unit) => untilIdle(unit, over.signal)));
-    if ((await within(MAX_DRAIN_MS, idle)) === undefined)
+    const idle = Promise.all(runner.units.map((unit) => untilIdle(clock, unit, over.signal)));
+    if ((await within(clock, MAX_DRAIN_MS, idle)) === undefined)
       warn(`Handlers are still busy after ${MAX_DRAIN_MS / 1_000}s, so the restart terminates them`);
     over.abort();
   }
@@ -115,12 +116,12 @@ export class HandlerRestart {
   }
 }
 
-async function untilIdle(unit: HandlerUnit, signal: AbortSignal): Promise<void> {
+async function untilIdle(clock: Clock, unit: HandlerUnit, signal: AbortSignal): Promise<void> {
   // The status omits runs that are waiting for a retry. Call `finish`, which also waits for such runs.
   if (unit instanceof EventUnit) return unit.finish();
   const isBusy = (): boolean => {
     const { running, queued, figures } = unit.status;
     return running > 0 && (unit.spec.kind !== 'persistent' || queued + (figures['in_flight'] ?? 0) > 0);
   };
-  while (isBusy() && !signal.aborted) await sleep(POLL_MS, { signal });
+  while (isBusy() && !signal.aborted) await sleep(clock, POLL_MS, signal);
 }

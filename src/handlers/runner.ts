@@ -11,7 +11,6 @@ import type { ProgramRunner } from '../process/runner.ts';
 import { recordedRun } from '../process/runner.ts';
 import { ScriptProcess, type ScriptResult } from '../process/script.ts';
 import type { NamedProgram } from '../process/spec.ts';
-import { startTimer } from '../system/timers.ts';
 import { DEFAULT_HANDLER_LIMITS, type HandlerContext, type HandlerLimits } from './context.ts';
 import { eventOfJson } from './input/event-json.ts';
 import { classicUnit, scriptFingerprint, scriptUnit } from './kinds/event-handlers.ts';
@@ -45,7 +44,7 @@ export class HandlerRunner implements ProgramRunner {
 
   constructor(options: HandlerRunnerOptions) {
     const { context } = options;
-    this.history = options.history ?? new RunHistory();
+    this.history = options.history ?? new RunHistory({ clock: context.clock });
     const pool = new ChannelPool((reason) => {
       context.log('WARN', `Handlers get sockets instead of pipes, so they cannot open /dev/stdin: ${reason}`);
     });
@@ -154,9 +153,9 @@ export class HandlerRunner implements ProgramRunner {
   async #stop(units: readonly HandlerUnit[]): Promise<void> {
     const finished = Promise.all(units.map((unit) => unit.finish()));
     const { stopWaitMs, termGraceMs } = this.#parts.limits;
-    const timer = startTimer(() => endAll(units, termGraceMs), stopWaitMs);
+    const cancel = this.#parts.context.clock.after(stopWaitMs, () => endAll(units, termGraceMs), true);
     await finished;
-    clearTimeout(timer);
+    cancel();
     this.#parts.pool.close();
     // The agent waits for the last write with a time limit, together with all other writes.
     void this.history.close();
@@ -167,10 +166,12 @@ export class HandlerRunner implements ProgramRunner {
     unit.clear();
     this.#retired.add(unit);
     // Ordinary runs exit or time out, but a persistent process may never exit on its own.
-    const timer =
-      unit instanceof PersistentUnit ? startTimer(() => unit.stop(termGraceMs), stopWaitMs) : undefined;
+    const cancel =
+      unit instanceof PersistentUnit
+        ? this.#parts.context.clock.after(stopWaitMs, () => unit.stop(termGraceMs))
+        : undefined;
     void unit.finish().then(() => {
-      clearTimeout(timer);
+      cancel?.();
       this.#retired.delete(unit);
     });
   }

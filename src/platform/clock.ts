@@ -1,5 +1,7 @@
 import type { Millis } from '../base/machine.ts';
 
+export { repeat, sleep, within } from '../system/waits.ts';
+
 /** Cancels a timer. Calling it again, or after the timer has fired, has no effect. */
 export type Cancel = () => void;
 
@@ -22,44 +24,6 @@ export interface Clock {
   after(ms: Millis, action: () => void, keepsAlive?: boolean): Cancel;
   /** Calls `action` in the next turn of the event loop. Actions run in the order of the calls. */
   soon(action: () => void): void;
-}
-
-type Timers = Pick<Clock, 'after'>;
-
-/** Resolves after `ms`, or as soon as `signal` aborts. */
-export function sleep(clock: Timers, ms: Millis, signal?: AbortSignal): Promise<void> {
-  if (signal?.aborted === true) return Promise.resolve();
-  return new Promise((resolve) => {
-    const done = (): void => {
-      cancel();
-      signal?.removeEventListener('abort', done);
-      resolve();
-    };
-    const cancel = clock.after(ms, done);
-    signal?.addEventListener('abort', done, { once: true });
-  });
-}
-
-/** Settles as `work` does, or resolves to undefined after `ms`. */
-export function within<T>(clock: Timers, ms: Millis, work: Promise<T>): Promise<T | undefined> {
-  return new Promise((resolve, reject) => {
-    const cancel = clock.after(ms, () => resolve(undefined), true);
-    work.finally(cancel).then(resolve, reject);
-  });
-}
-
-/** Calls `action` every `ms` until `until` aborts. */
-export function repeat(clock: Timers, ms: Millis, action: () => void, until: AbortSignal): void {
-  let cancel: Cancel | undefined;
-  const next = (): void => {
-    cancel = clock.after(ms, () => {
-      next();
-      action();
-    });
-  };
-  if (until.aborted) return;
-  next();
-  until.addEventListener('abort', () => cancel?.(), { once: true });
 }
 
 /** Returns the wall clock as a `Date`. */

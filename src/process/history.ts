@@ -2,8 +2,8 @@ import type { RunCause, RunKind, RunRecord } from '../api/handlers.ts';
 import { asBuffer } from '../base/bytes.ts';
 import { type ClusterEvent, describeEvent } from '../events/event.ts';
 import { eventJson } from '../events/json.ts';
+import { type Clock, dateOf, within } from '../platform/clock.ts';
 import type { RecordStore } from '../system/record-file.ts';
-import { within } from '../system/timers.ts';
 import type { RunOutcome } from './outcome.ts';
 
 export const MAX_RUNS_PER_HANDLER = 50;
@@ -43,7 +43,7 @@ export type RunStore = RecordStore<RunRecord>;
 export interface RunHistoryOptions {
   /** The store that persists the runs. Without a store, the runs are kept only in memory. */
   readonly store?: RunStore;
-  readonly now?: () => Date;
+  readonly clock: Clock;
   readonly onOver?: (record: RunRecord) => void;
   /** Receives a run's output and may return an extra line that explains the output. */
   readonly explain?: (printed: string) => string | undefined;
@@ -52,7 +52,7 @@ export interface RunHistoryOptions {
 /** The run history, which keeps a limited number of runs for each handler. */
 export class RunHistory {
   readonly #store: RunStore | undefined;
-  readonly #now: () => Date;
+  readonly #clock: Clock;
   readonly #onOver: RunHistoryOptions['onOver'];
   readonly #explain: RunHistoryOptions['explain'];
   /** The runs of each handler, oldest first. The handlers are ordered by the time of their latest run. */
@@ -62,10 +62,10 @@ export class RunHistory {
   #lastId = 0;
 
   /** Immediately marks a run as interrupted if the previous agent process left that run unfinished. */
-  constructor({ store, now = () => new Date(), onOver, explain }: RunHistoryOptions = {}) {
+  constructor({ store, clock, onOver, explain }: RunHistoryOptions) {
     this.#explain = explain;
     this.#store = store;
-    this.#now = now;
+    this.#clock = clock;
     this.#onOver = onOver;
     for (const record of store?.load(() => this.#all()) ?? []) this.#put(record);
     this.interrupted = this.#all()
@@ -99,12 +99,15 @@ export class RunHistory {
       cause,
       event: isText ? about : describeEvent(about),
       attempt,
-      started: (at ?? this.#now()).toISOString(),
+      started: (at ?? dateOf(this.#clock)).toISOString(),
       state: 'running',
       ...(content === undefined || content.length > MAX_EVENT_BYTES ? {} : { content }),
     };
     const saving = this.#save(record);
-    return { id: record.id, saved: saving && within(SAVE_WAIT_MS, saving).then(() => undefined) };
+    return {
+      id: record.id,
+      saved: saving && within(this.#clock, SAVE_WAIT_MS, saving).then(() => undefined),
+    };
   }
 
   note(start: Pick<RunStart, 'handler' | 'kind' | 'about' | 'at'>, outcome: RunEnd): void {
@@ -121,7 +124,7 @@ export class RunHistory {
     // `Object.assign` is ten times faster here than spreading `begun`.
     const record: RunRecord = Object.assign({}, begun, {
       state: outcome.ok ? 'ok' : outcome.interrupted === true ? 'interrupted' : 'failed',
-      duration_ms: Math.max(0, this.#now().getTime() - Date.parse(begun.started)),
+      duration_ms: Math.max(0, dateOf(this.#clock).getTime() - Date.parse(begun.started)),
       exit: outcome.exit,
       ...(outcome.step === undefined ? {} : { step: outcome.step }),
       stdout,

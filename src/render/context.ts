@@ -1,4 +1,5 @@
 import type { MemberInfo } from '../events/event.ts';
+import type { Clock } from '../platform/clock.ts';
 import type { LoopContext } from '../policy/loop.ts';
 import type { AttemptRecorder } from './attempt-record.ts';
 import type { OwnWrites } from './file/siblings.ts';
@@ -6,6 +7,7 @@ import type { RendererSpec } from './spec.ts';
 
 /** The agent services that renderers depend on. */
 export interface RenderContext extends LoopContext {
+  readonly clock: Clock;
   self(): MemberInfo;
   /** The wall clock, for display. */
   date(): Date;

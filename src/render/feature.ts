@@ -10,17 +10,18 @@ import type { Feature } from '../feature/feature.ts';
 import { GuardStateFile } from '../feature/guard-state.ts';
 import type { FeatureHost } from '../feature/host.ts';
 import { oneLine } from '../log/log-rate-limit.ts';
+import { repeat } from '../platform/clock.ts';
 import { type Balancer, mayList } from '../policy/balancer.ts';
 import type { RunHistory } from '../process/history.ts';
 import { commandEnvironment } from '../system/command-environment.ts';
-import { repeat } from '../system/timers.ts';
 import type { AttemptRecorder } from './attempt-record.ts';
 import type { RenderContext } from './context.ts';
 import { OwnWrites } from './file/siblings.ts';
 import { oldRedisRecipeProblems } from './old-redis-recipe.ts';
+import { type PreparedRenderer, prepareRenderer } from './prepare.ts';
 import { otherWriterProblems, rendererProblems, stalledDiskProblem } from './problems.ts';
 import { summaryOf } from './report.ts';
-import { type PreparedRenderer, prepareRenderer, RendererRunner } from './runner.ts';
+import { RendererRunner } from './runner.ts';
 import type { RendererSpec } from './spec.ts';
 
 /**
@@ -72,7 +73,7 @@ export class Renderers implements Feature<RenderConfig> {
     await this.#startWaiting();
     this.#onStarted();
     if (this.#waiting.size > 0) {
-      repeat(() => void this.#startWaiting(), TEMPLATE_RETRY_MS, this.#ended.signal);
+      repeat(this.#context.clock, TEMPLATE_RETRY_MS, () => void this.#startWaiting(), this.#ended.signal);
     }
   }
 

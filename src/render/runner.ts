@@ -1,19 +1,14 @@
-import { existsSync, type Stats } from 'node:fs';
+import { existsSync } from 'node:fs';
 import { dirname } from 'node:path';
 import type { LeftOut, Preview, RenderAttempt, RendererRecord } from '../api/renderers.ts';
-import { CodedError, messageOf } from '../base/errors.ts';
 import type { Millis } from '../base/machine.ts';
 import { plural } from '../base/text.ts';
+import { sleep, within } from '../platform/clock.ts';
 import { type Balancer, filtersMaintenance } from '../policy/balancer.ts';
 import type { Action, GovernorOptions, SavedGuardState } from '../policy/governor-types.ts';
 import { type Governed, GovernorLoop } from '../policy/loop.ts';
 import { inputEntries } from '../policy/view.ts';
-import { decodeKeepingLineEnds } from '../system/decode-text.ts';
 import { inRenderSlot } from '../system/disk-slots.ts';
-import { readFile } from '../system/files.ts';
-import { writableByOthers } from '../system/safe-path.ts';
-import { runInSlices, yieldToEventLoop } from '../system/time-slices.ts';
-import { sleep, startTimer, within } from '../system/timers.ts';
 import { AttemptRecord } from './attempt-record.ts';
 import type { RenderContext } from './context.ts';
 import { holdsContent } from './file/compose.ts';
@@ -21,15 +16,12 @@ import { isBeingWritten } from './file/open-writers.ts';
 import { withSiblings } from './file/siblings.ts';
 import { readTarget, withTarget } from './file/target.ts';
 import { TargetWatch } from './file/watch.ts';
+import { type PreparedRenderer, prepareRenderer } from './prepare.ts';
 import { preview } from './preview.ts';
 import { attemptOf, reportOf } from './report.ts';
 import { RendererReporter } from './reporter.ts';
 import type { RendererSpec } from './spec.ts';
-import { readsMaintenance } from './template/reads-maintenance.ts';
-import type { Template } from './template/template.ts';
 import { type Rendered, render } from './transaction.ts';
-
-const READ_BY_ALL = 0o004;
 
 /** The number of render attempts kept for reports. Older attempts are only in the log. */
 const MAX_ATTEMPTS_KEPT = 16;
@@ -44,70 +36,6 @@ const MAX_ABORT_WRITE_MS = 250;
 
 /** A step of a render that waits longer than this for the disk is reported by `health`. */
 const MAX_HEALTHY_WRITE_MS = 10_000;
-
-/** A renderer whose template was read and validated. */
-export interface PreparedRenderer {
-  readonly spec: RendererSpec;
-  readonly template: Template;
-  /** A problem that does not prevent the use of the template. */
-  readonly warning?: string | undefined;
-  /** True if the template's output may change when a member enters maintenance mode. */
-  readonly readsMaintenance?: boolean;
-}
-
-/**
- * Reads the template of a renderer.
- *
- * @throws CodedError `ERR_TEMPLATE` naming the renderer
- */
-export async function prepareRenderer(spec: RendererSpec): Promise<PreparedRenderer> {
-  // Loaded on first use, so that an agent without renderers starts faster.
-  const { compileInSteps, MAX_TEMPLATE_LENGTH } = await import('./template/template.ts');
-  // Yield, because a reload prepares all renderers at once and would otherwise block the event loop.
-  await yieldToEventLoop();
-  let text: string;
-  let warning: string | undefined;
-  try {
-    // Another user's symlink could point to a file that only root may read, and the target may be world-readable.
-    const found = readFile(spec.template, MAX_TEMPLATE_LENGTH);
-    if (found === undefined) throw new Error('no such file or directory');
-    refuseSecret(spec.template, found.stats);
-    text = decodeKeepingLineEnds(found.bytes, ({ message }) => {
-      warning = `Renderer '${spec.name}': template ${spec.template}: ${message}`;
-    });
-  } catch (error) {
-    throw new CodedError(
-      'ERR_TEMPLATE',
-      `Invalid renderer '${spec.name}': template ${spec.template}: ${messageOf(error)}`,
-      { cause: error },
-    );
-  }
-  try {
-    const template = await runInSlices(compileInSteps(spec.template, text));
-    const hasInstances = spec.policy.filter.provides !== undefined;
-    return { spec, template, warning, readsMaintenance: readsMaintenance(text, hasInstances) };
-  } catch (error) {
-    throw new CodedError('ERR_TEMPLATE', `Invalid renderer '${spec.name}': ${messageOf(error)}`, {
-      cause: error,
-    });
-  }
-}
-
-/**
- * If the agent runs as root, rejects a template that may be a private file. A template is rejected if the
- * file is not world-readable and another user could have substituted that file. Without this check, that user
- * could make the agent copy a private file into the rendered output.
- */
-function refuseSecret(template: string, { mode }: Stats): void {
-  if (process.getuid?.() !== 0 || (mode & READ_BY_ALL) !== 0) return;
-  const found = writableByOthers(template);
-  if (found === undefined) return;
-  const why = `the template is not world-readable, and ${found.who} could have put the template there through '${found.path}'`;
-  throw new CodedError(
-    'ERR_FOREIGN_WRITER',
-    `${why}; keep templates in a directory that only root can write to`,
-  );
-}
 
 /** Keeps one file in sync with the cluster. The renderer's governor decides when to render. */
 export class RendererRunner implements Governed {
@@ -135,7 +63,7 @@ export class RendererRunner implements Governed {
     this.#prepared = prepared;
     this.#context = context;
     this.#reporter = new RendererReporter(() => this.spec, context);
-    this.#watch = new TargetWatch(() => this.#loop.resync(), isOpen, context.ownWrites);
+    this.#watch = new TargetWatch(context.clock, () => this.#loop.resync(), isOpen, context.ownWrites);
     const memory = context.memory?.restore(this.spec.name);
     this.#foreign = memory?.foreign;
     this.#loop = new GovernorLoop(this, context, memory);
@@ -199,7 +127,10 @@ export class RendererRunner implements Governed {
   }
 
   get isDiskStalled(): boolean {
-    return this.#writingSince !== undefined && performance.now() - this.#writingSince > MAX_HEALTHY_WRITE_MS;
+    return (
+      this.#writingSince !== undefined &&
+      this.#context.clock.now() - this.#writingSince > MAX_HEALTHY_WRITE_MS
+    );
   }
 
   get waitReason(): string | undefined {
@@ -256,11 +187,12 @@ export class RendererRunner implements Governed {
   async stop(graceMs: Millis): Promise<void> {
     this.#loop.stop();
     this.#watch.stop();
-    const timer = startTimer(() => this.#abortController.abort(), graceMs);
-    if (this.#running !== undefined) await within(graceMs + MAX_ABORT_WRITE_MS, this.#running);
+    const { clock } = this.#context;
+    const cancel = clock.after(graceMs, () => this.#abortController.abort());
+    if (this.#running !== undefined) await within(clock, graceMs + MAX_ABORT_WRITE_MS, this.#running);
     if (this.#running !== undefined && this.#writingSince === undefined)
-      await within(MAX_ABORT_MS, this.#running);
-    clearTimeout(timer);
+      await within(clock, MAX_ABORT_MS, this.#running);
+    cancel();
   }
 
   options(): GovernorOptions {
@@ -284,10 +216,10 @@ export class RendererRunner implements Governed {
   async #render(action: Action): Promise<boolean> {
     const { template } = this.#prepared;
     const spec = withSiblings(this.spec, this.#context.specs());
-    const { env, log, recorder } = this.#context;
+    const { clock, env, log, recorder } = this.#context;
     const at = this.#context.date();
     const note = new AttemptRecord(recorder, { name: spec.name, action, at });
-    const began = performance.now();
+    const began = clock.now();
     this.#watch.start(spec, this.#foreign?.target === spec.target ? this.#foreign.lines : 0);
     log('DEBUG', `renderer '${spec.name}': ${action.reason}, ${action.view.members.length} members`);
     const result = await render({
@@ -300,13 +232,14 @@ export class RendererRunner implements Governed {
       others: this.#watch,
       overwritten: this.#foreign?.target === spec.target ? this.#overwritten : undefined,
       env,
+      clock,
       spare: this.#context.spare(spec.name),
       signal: this.#abortController.signal,
       onDisk: (work) => this.#onDisk(work),
       begins: () => this.#awaitReloadInterval().then(() => note.begin()),
     });
-    if (result.commands.some(({ step }) => step === 'reload')) this.#reloadedAt = performance.now();
-    const attempt = attemptOf({ at, durationMs: performance.now() - began, action, result });
+    if (result.commands.some(({ step }) => step === 'reload')) this.#reloadedAt = clock.now();
+    const attempt = attemptOf({ at, durationMs: clock.now() - began, action, result });
     note.end(attempt);
     this.#attempts.push(attempt);
     if (this.#attempts.length > MAX_ATTEMPTS_KEPT) this.#attempts.shift();
@@ -319,15 +252,15 @@ export class RendererRunner implements Governed {
   }
 
   #onDisk<T>(work: () => Promise<T>): Promise<T> {
-    this.#writingSince = performance.now();
+    this.#writingSince = this.#context.clock.now();
     return inRenderSlot(work).finally(() => {
       this.#writingSince = undefined;
     });
   }
 
   async #awaitReloadInterval(): Promise<void> {
-    const leftMs = this.#reloadedAt + (this.spec.reloadIntervalMs ?? 0) - performance.now();
-    if (leftMs > 0) await sleep(leftMs, { signal: this.#abortController.signal });
+    const leftMs = this.#reloadedAt + (this.spec.reloadIntervalMs ?? 0) - this.#context.clock.now();
+    if (leftMs > 0) await sleep(this.#context.clock, leftMs, this.#abortController.signal);
   }
 
   /**

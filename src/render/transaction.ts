@@ -3,11 +3,11 @@ import type { CommandRecord, LeftOut } from '../api/renderers.ts';
 import type { SettingValues } from '../api/settings.ts';
 import { CodedError, messageOf } from '../base/errors.ts';
 import type { MemberInfo } from '../events/event.ts';
+import { type Clock, sleep } from '../platform/clock.ts';
 import type { ViewEntry } from '../policy/entries.ts';
 import { inRenderSlot, type Slots } from '../system/disk-slots.ts';
 import { type FileState, removeIfThere } from '../system/files.ts';
 import { runInSlices } from '../system/time-slices.ts';
-import { sleep } from '../system/timers.ts';
 import { composeInSteps } from './file/compose.ts';
 import { isInterrupted, recover } from './file/in-place.ts';
 import { inTurn, withLock } from './file/lock.ts';
@@ -48,6 +48,7 @@ export interface OtherWriters {
 /** One render, which starts from the view and ends with a verified file. */
 export interface Transaction {
   readonly spec: RendererSpec;
+  readonly clock: Clock;
   readonly template: Template;
   readonly self: MemberInfo;
   readonly members: readonly ViewEntry[];
@@ -64,10 +65,7 @@ export interface Transaction {
   readonly env: Readonly<Record<string, string>>;
   /** The directory for helper files if the target's directory is not writable. */
   readonly spare?: string | undefined;
-  /**
-   * Terminates commands early when aborted. Completed writes are kept, and the agent resumes the render when
-   * the agent next starts.
-   */
+  /** Terminates commands early. Completed writes are kept, and the agent resumes the render when it next starts. */
   readonly signal?: AbortSignal | undefined;
   /** Runs each step that writes to the disk. */
   readonly onDisk?: Slots;
@@ -292,23 +290,23 @@ class Run {
   }
 
   async #afterSwap(target: Target, written: Buffer): Promise<void> {
+    const { spec, clock, signal } = this.#transaction;
     for (const step of ['reload', 'verify'] as const) {
       const record = await this.#command(step, target);
       if (record === undefined || record.ok) continue;
       // If the agent is stopping, keep the `pending` marker, so that the restarted agent resumes the render.
-      if (this.#transaction.signal?.aborted === true) {
+      if (signal?.aborted === true) {
         throw new CodedError(
           'ERR_RENDER_STOPPED',
           `${step} was interrupted because the agent is stopping; the step runs again at the next start`,
         );
       }
-      const { block } = this.#transaction.spec;
+      const { block, reloadIntervalMs = 0 } = spec;
       if (block === undefined || !(await this.#onDisk(() => rollBackBlock(target, written, block)))) {
         await this.#onDisk(() => rollBack(target, this.#staysSameFile()));
         this.#noteWrite(target);
       }
-      const { reloadIntervalMs = 0 } = this.#transaction.spec;
-      if (reloadIntervalMs > 0) await sleep(reloadIntervalMs, { signal: this.#transaction.signal });
+      if (reloadIntervalMs > 0) await sleep(clock, reloadIntervalMs, signal);
       const again = await this.#command('reload', target);
       await this.#onDisk(() => removeBackup(target));
       const after =

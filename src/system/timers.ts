@@ -1,3 +1,5 @@
+import * as waits from './waits.ts';
+
 /**
  * All of the agent's timers are created here. Node.js stores a timer's milliseconds in 31 bits, so a timer longer than
  * 24.8 days fires after one millisecond. Operators can configure longer durations, such as `720h`, for any key. This
@@ -67,18 +69,20 @@ export function startTimeout(action: () => void, ms: number, keepsAlive = false)
   };
 }
 
-/** Calls `action` every `ms` until `until` aborts. Never keeps the process alive. */
-export function repeat(action: () => void, ms: number, until: AbortSignal): void {
-  let timer: Timer | undefined;
-  const next = (): void => {
-    timer = startTimer(() => {
-      next();
-      action();
-    }, ms).unref();
+/** The timers of code that has no platform, such as commands. The functions below apply waits.ts to them. */
+function nodeTimers(keepsAlive: boolean): waits.Timers {
+  return {
+    after(ms, action) {
+      const timer = startTimer(action, ms);
+      if (!keepsAlive) timer.unref();
+      return () => clearTimeout(timer);
+    },
   };
-  if (until.aborted) return;
-  next();
-  until.addEventListener('abort', () => clearTimeout(timer), { once: true });
+}
+
+/** Never keeps the process alive. */
+export function repeat(action: () => void, ms: number, until: AbortSignal): void {
+  waits.repeat(nodeTimers(false), ms, action, until);
 }
 
 export interface SleepOptions {
@@ -88,27 +92,10 @@ export interface SleepOptions {
   readonly ref?: boolean;
 }
 
-/** Resolves after `ms`, or as soon as `signal` aborts. */
 export function sleep(ms: number, { signal, ref = true }: SleepOptions = {}): Promise<void> {
-  return new Promise((resolve) => {
-    if (signal?.aborted === true) {
-      resolve();
-      return;
-    }
-    const done = (): void => {
-      clearTimeout(timer);
-      signal?.removeEventListener('abort', done);
-      resolve();
-    };
-    const timer = startTimer(done, ms);
-    if (!ref) timer.unref();
-    signal?.addEventListener('abort', done, { once: true });
-  });
+  return waits.sleep(nodeTimers(ref), ms, signal);
 }
 
 export function within<T>(ms: number, work: Promise<T>): Promise<T | undefined> {
-  return new Promise((resolve, reject) => {
-    const timer = startTimer(() => resolve(undefined), ms);
-    work.finally(() => clearTimeout(timer)).then(resolve, reject);
-  });
+  return waits.within(nodeTimers(true), ms, work);
 }

@@ -10,6 +10,7 @@ import type { MemberEventType } from '../../src/events/event.ts';
 import { HandlerRunner } from '../../src/handlers/runner.ts';
 import { parseHandlerSpec } from '../../src/handlers/spec.ts';
 import { SYSTEM_CLOCK } from '../../src/runtime/platform.ts';
+import { systemRandom } from '../../src/runtime/system.ts';
 import { folderOfTest } from '../support/folder.ts';
 import { describeWithHaproxy, HAPROXY_BIN } from '../support/interop.ts';
 import { clusterFacts } from '../support/member.ts';
@@ -273,6 +274,7 @@ function startRunner(template: string, haproxy: ChildProcess): HandlerRunner {
     context: {
       self: () => ({ name: 'balancer', tags: new Map() }),
       clock: SYSTEM_CLOCK,
+      random: systemRandom(),
       facts: () => clusterFacts([], { nobodyToJoin: true }),
       respond: () => {},
       log: (level, text) => {

@@ -7,6 +7,8 @@ import type { UnitParts } from '../../src/handlers/unit.ts';
 import { ChannelPool } from '../../src/process/channels.ts';
 import { RunHistory } from '../../src/process/history.ts';
 import { plainOutcome, type RunOutcome } from '../../src/process/outcome.ts';
+import { SYSTEM_CLOCK } from '../../src/runtime/platform.ts';
+import { systemRandom } from '../../src/runtime/system.ts';
 import { clusterFacts } from '../support/member.ts';
 import { member } from '../unit/events/samples.ts';
 import { supervised } from '../unit/handlers/harness.ts';
@@ -131,13 +133,21 @@ class World {
 
   #parts(): UnitParts {
     const context: HandlerContext = {
+      clock: SYSTEM_CLOCK,
+      random: systemRandom(),
       self: () => ({ name: 'me', tags: new Map() }),
       facts: () => clusterFacts([...this.table.values()], { nobodyToJoin: true }),
       respond: () => undefined,
       log: () => undefined,
     };
     const pool = new ChannelPool(() => undefined);
-    return { context, limits: DEFAULT_HANDLER_LIMITS, pool, inherited: {}, history: new RunHistory() };
+    return {
+      context,
+      limits: DEFAULT_HANDLER_LIMITS,
+      pool,
+      inherited: {},
+      history: new RunHistory({ clock: context.clock }),
+    };
   }
 }
 

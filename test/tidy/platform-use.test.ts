@@ -10,11 +10,27 @@ const AMBIENT =
   /\b(?:performance\.now|Date\.now|new Date\(\)|Math\.random|setImmediate|process\.(?:hrtime|pid))/;
 const SYSTEM_MODULES = /^node:(?:fs|os|net|dgram|child_process)|\/system\/(?:timers|files)\.ts$/;
 
-function bypasses(source: Source): string[] {
+function bypasses(source: Source, forbidden = SYSTEM_MODULES): string[] {
   const code = source.ast.text.replace(/^\s*(?:\/?\*|\/\/).*$/gm, '');
   const modules = modulesOf(source).map(({ specifier }) => specifier);
-  return [...(AMBIENT.exec(code) ?? []), ...modules.filter((name) => SYSTEM_MODULES.test(name))];
+  return [...(AMBIENT.exec(code) ?? []), ...modules.filter((name) => forbidden.test(name))];
 }
+
+/** Features that also use real files, programs or sockets. They still take time and randomness from the platform. */
+const ON_THE_CLOCK = /^src\/(?:(?:handlers|render|dns|consul|discovery|health|why)\/|process\/history)/;
+/** Code that times a real program, lock, file or multicast socket, and that a simulation replaces as a whole. */
+const REAL_TIME = /^src\/(?:render\/file\/(?:command|lock|open-writers|stage)\.ts|discovery\/mdns\/)/;
+
+describe('the other features', () => {
+  it("use the platform's clock", () => {
+    const sources = productSources().filter(({ path }) => ON_THE_CLOCK.test(path) && !REAL_TIME.test(path));
+    expect(sources.length).toBeGreaterThan(80);
+    const uses = sources.flatMap((source) =>
+      bypasses(source, /\/system\/timers\.ts$/).map((use) => `${source.path}: ${use}`),
+    );
+    expect(uses).toEqual([]);
+  });
+});
 
 describe('simulated features', () => {
   it('do not bypass the platform', () => {

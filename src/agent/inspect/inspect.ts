@@ -8,7 +8,7 @@ import { overrideNotes } from '../../config/read/overrides.ts';
 import { isYaml } from '../../config/read/syntax.ts';
 import { jobWarnings } from '../../jobs/inspect/warnings.ts';
 import { oldRedisRecipeProblems } from '../../render/old-redis-recipe.ts';
-import { prepareRenderer } from '../../render/runner.ts';
+import { prepareRenderer } from '../../render/prepare.ts';
 import type { RendererSpec } from '../../render/spec.ts';
 import type { Environment } from '../../system/programs.ts';
 import type { AgentConfig } from '../config/config.ts';

@@ -1,12 +1,12 @@
 import type { Socket } from 'node:net';
 import type { Counters } from '../../base/counters.ts';
 import type { Address, Millis } from '../../base/machine.ts';
+import type { Clock } from '../../platform/clock.ts';
 import { configuredIps, hostAddresses } from '../../runtime/network/interfaces.ts';
 import { TcpListener } from '../../runtime/network/tcp-listener.ts';
 import { UdpSocket, unmapped } from '../../runtime/network/udp-socket.ts';
 import { ConnectionLimiter } from '../../system/clients/connection-limit.ts';
 import { codeOf } from '../../system/errors.ts';
-import { startTimer } from '../../system/timers.ts';
 import { RateLimiter } from '../core/rate-limit.ts';
 import type { Transport } from '../core/responder.ts';
 import { TcpConnection } from './tcp-connection.ts';
@@ -39,7 +39,7 @@ export interface ListenerOptions {
    * Collects the counters of the DNS sockets. These counters have the same names as the counters of the gossip sockets.
    */
   readonly socketCounters: Counters;
-  readonly clock: () => Millis;
+  readonly clock: Clock;
   readonly respond: (now: Millis, query: Uint8Array, transport: Transport) => Uint8Array | undefined;
 }
 
@@ -127,9 +127,9 @@ export class DnsListener {
   /** A bridge gets its carrier when the first container starts, which is too late to open a socket for the first query. */
   #configuredIps(): readonly string[] {
     const { clock } = this.#options;
-    const now = clock();
+    const now = clock.now();
     if (this.#configured === undefined || now >= this.#configured.until)
-      this.#configured = { ips: configuredIps(), until: now + PAUSE_FACTOR * (clock() - now) };
+      this.#configured = { ips: configuredIps(), until: now + PAUSE_FACTOR * (clock.now() - now) };
     return this.#configured.ips;
   }
 
@@ -155,7 +155,8 @@ export class DnsListener {
     const { counters, clock, respond } = this.#options;
     const limiter = isLoopback(client) ? undefined : this.#limiters.udp;
     if (query.length > MAX_UDP_QUERY_BYTES) counters.add('drop:dns-malformed');
-    else if (limiter !== undefined && limiter.admit(clock(), client) > 0) counters.add('drop:dns-rate-limit');
+    else if (limiter !== undefined && limiter.admit(clock.now(), client) > 0)
+      counters.add('drop:dns-rate-limit');
     else if (this.#work.isFull) counters.add('drop:dns-overload');
     else {
       this.#work.run((now) => {
@@ -187,8 +188,8 @@ export class DnsListener {
     const answer = (query: Uint8Array, done: (response: Uint8Array | undefined) => void): void => {
       if (socket.destroyed) return;
       // TCP clients do not repeat a query, so a query over the limit is delayed instead of dropped.
-      const waitMs = limiter?.admit(clock(), client) ?? 0;
-      if (waitMs > 0) startTimer(() => answer(query, done), waitMs).unref();
+      const waitMs = limiter?.admit(clock.now(), client) ?? 0;
+      if (waitMs > 0) clock.after(waitMs, () => answer(query, done));
       else {
         this.#work.run((now) => {
           if (socket.destroyed) return;

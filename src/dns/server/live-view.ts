@@ -4,6 +4,7 @@ import type { ServiceCatalog } from '../../api/services.ts';
 import { listed } from '../../base/format.ts';
 import type { Millis } from '../../base/machine.ts';
 import { distance } from '../../coordinates/coordinate.ts';
+import type { Clock } from '../../platform/clock.ts';
 import type { Cluster } from '../../runtime/cluster.ts';
 import { clusterView, failingServices } from '../core/cluster-view.ts';
 import { Isolation } from '../core/isolation.ts';
@@ -19,7 +20,7 @@ const MAX_CATALOG_WAIT_MS: Millis = 5_000;
 export interface ViewHost {
   readonly cluster: Pick<Cluster, 'members' | 'localMember' | 'peerHealth' | 'coordinate'>;
   readonly services: ServiceCatalog;
-  readonly clock: () => Millis;
+  readonly clock: Clock;
   readonly hasCoordinates: boolean;
   /** This agent counts as isolated after it has received nothing for this long. */
   readonly maxSilenceMs: Millis;
@@ -110,14 +111,14 @@ export class LiveView {
   #checkReady(): boolean {
     const { hasJoined, services, clock } = this.#host;
     if (this.#joinedAt === undefined && !hasJoined()) return false;
-    this.#joinedAt ??= clock();
-    this.#isReady = services.pending().length === 0 || clock() - this.#joinedAt >= MAX_CATALOG_WAIT_MS;
+    this.#joinedAt ??= clock.now();
+    this.#isReady = services.pending().length === 0 || clock.now() - this.#joinedAt >= MAX_CATALOG_WAIT_MS;
     return this.#isReady;
   }
 
   #updateIsolation(members = this.#host.cluster.members()): boolean {
     const { cluster, clock, maxSilenceMs, hasExited, latest } = this.#host;
-    const now = clock();
+    const now = clock.now();
     const isSilent = now - (cluster.peerHealth().heardAt ?? -Infinity) > maxSilenceMs;
     const hasChanged = this.#isolation.update(now, { members, isSilent, maxSilenceMs, hasExited });
     latest.retained = this.#isolation.retained;

@@ -2,10 +2,10 @@ import type { HealthProblem } from '../../api/health.ts';
 import { hostPort, ipText } from '../../base/address.ts';
 import { Counters } from '../../base/counters.ts';
 import type { Address, Millis } from '../../base/machine.ts';
+import { repeat } from '../../platform/clock.ts';
 import { systemRandom } from '../../runtime/system.ts';
 import { codeOf, systemText } from '../../system/errors.ts';
 import { ownerOfPort } from '../../system/processes.ts';
-import { repeat } from '../../system/timers.ts';
 import type { DnsConfig } from '../config.ts';
 import { Responder } from '../core/responder.ts';
 import { DnsListener } from './listener.ts';
@@ -106,8 +106,8 @@ export class DnsServer {
       },
     });
     const ended = new AbortController();
-    repeat(() => this.#poll(), POLL_INTERVAL_MS, ended.signal);
-    repeat(() => void this.#enqueue(() => this.#bind()), BIND_INTERVAL_MS, ended.signal);
+    repeat(this.#host.clock, POLL_INTERVAL_MS, () => this.#poll(), ended.signal);
+    repeat(this.#host.clock, BIND_INTERVAL_MS, () => void this.#enqueue(() => this.#bind()), ended.signal);
     return { config, listener, ended };
   }
 

@@ -1,8 +1,8 @@
 import type { Socket } from 'node:net';
 import type { Counters } from '../../base/counters.ts';
 import type { Millis } from '../../base/machine.ts';
+import type { Cancel, Clock } from '../../platform/clock.ts';
 import type { LimitedClient } from '../../system/clients/connection-limit.ts';
-import { startTimer, type Timer } from '../../system/timers.ts';
 
 /** A connection is closed if it completes no query for this long (RFC 7766, 6.2.3). */
 export const MAX_IDLE_MS: Millis = 10_000;
@@ -10,7 +10,7 @@ const LENGTH_BYTES = 2;
 
 export interface TcpOptions {
   readonly counters: Counters;
-  readonly clock: () => Millis;
+  readonly clock: Clock;
   /** Answers a query, now or later. The response is undefined if the query is malformed. */
   readonly answer: (query: Uint8Array, done: (response: Uint8Array | undefined) => void) => void;
 }
@@ -24,22 +24,22 @@ export class TcpConnection implements LimitedClient {
   readonly socket: Socket;
   idleSince: Millis;
   readonly #options: TcpOptions;
-  #idleTimer: Timer;
+  #cancelIdleTimer: Cancel;
   #input: Buffer = Buffer.alloc(0);
   #isBusy = false;
 
   constructor(socket: Socket, options: TcpOptions) {
     this.socket = socket;
     this.#options = options;
-    this.idleSince = options.clock();
-    this.#idleTimer = this.#startIdleTimer();
+    this.idleSince = options.clock.now();
+    this.#cancelIdleTimer = this.#startIdleTimer();
     socket.on('data', (chunk: Buffer) => {
       this.#input = Buffer.concat([this.#input, chunk]);
       this.#next();
     });
     socket.on('end', () => this.#next());
     socket.on('error', () => socket.destroy());
-    socket.on('close', () => clearTimeout(this.#idleTimer));
+    socket.on('close', () => this.#cancelIdleTimer());
   }
 
   /**
@@ -49,8 +49,8 @@ export class TcpConnection implements LimitedClient {
     return Promise.resolve(undefined);
   }
 
-  #startIdleTimer(): Timer {
-    return startTimer(() => this.socket.destroy(), MAX_IDLE_MS).unref();
+  #startIdleTimer(): Cancel {
+    return this.#options.clock.after(MAX_IDLE_MS, () => this.socket.destroy());
   }
 
   #next(): void {
@@ -77,9 +77,9 @@ export class TcpConnection implements LimitedClient {
       socket.destroySoon();
       return;
     }
-    this.idleSince = this.#options.clock();
-    clearTimeout(this.#idleTimer);
-    this.#idleTimer = this.#startIdleTimer();
+    this.idleSince = this.#options.clock.now();
+    this.#cancelIdleTimer();
+    this.#cancelIdleTimer = this.#startIdleTimer();
     socket.write(Buffer.concat([Uint8Array.of(response.length >> 8, response.length), response]), () => {
       this.#isBusy = false;
       this.#next();

@@ -1,4 +1,5 @@
 import type { Millis } from '../../base/machine.ts';
+import type { Clock } from '../../platform/clock.ts';
 
 /** The maximum time that DNS queries may use in one turn of the event loop. */
 const MAX_TURN_MS: Millis = 5;
@@ -12,12 +13,12 @@ type Job = (now: Millis) => void;
  * the event loop. Further jobs wait for the next turn, so that the agent can answer probes from its peers in between.
  */
 export class WorkQueue {
-  readonly #clock: () => Millis;
+  readonly #clock: Clock;
   #waiting: Job[] = [];
   /** The time at which DNS must yield in the current turn. Undefined until the first job of the turn runs. */
   #turnEnd: Millis | undefined;
 
-  constructor(clock: () => Millis) {
+  constructor(clock: Clock) {
     this.#clock = clock;
   }
 
@@ -30,10 +31,10 @@ export class WorkQueue {
   }
 
   run(job: Job): void {
-    const now = this.#clock();
+    const now = this.#clock.now();
     if (this.#turnEnd === undefined) {
       this.#turnEnd = now + MAX_TURN_MS;
-      setImmediate(() => this.#nextTurn());
+      this.#clock.soon(() => this.#nextTurn());
     }
     if (now < this.#turnEnd) job(now);
     else this.#waiting.push(job);

@@ -2,12 +2,12 @@ import { asBuffer } from '../../base/bytes.ts';
 import { messageOf } from '../../base/errors.ts';
 import { type ClusterEvent, describeEvent, type QueryEvent } from '../../events/event.ts';
 import { matches } from '../../events/filter.ts';
+import { within } from '../../platform/clock.ts';
 import { eventVariables, handlerEnvironment } from '../../process/environment.ts';
 import type { ProgramRun } from '../../process/outcome.ts';
 import { runHandlerProgram, runSupervised, supervisedVariables } from '../../process/program.ts';
 import { scriptLaunch } from '../../process/spawn-spec.ts';
 import { handlerInput } from '../../process/stdin.ts';
-import { within } from '../../system/timers.ts';
 import { selectEvent } from '../input/selection.ts';
 import type { HandlerSpec } from '../spec.ts';
 import type { SupervisedSpec } from '../supervised.ts';
@@ -128,7 +128,7 @@ async function start(
     },
     answer: async (output) => {
       if (!isAsked) return;
-      if (earlier !== undefined) await within(EARLIER_WAIT_MS, earlier);
+      if (earlier !== undefined) await within(context.clock, EARLIER_WAIT_MS, earlier);
       answerQuery(parts, event, output);
     },
   });

@@ -2,11 +2,11 @@ import type { HandlerStatus, RunCause } from '../../api/handlers.ts';
 import { NO_BYTES } from '../../base/bytes.ts';
 import { Ring } from '../../base/ring.ts';
 import type { ClusterEvent } from '../../events/event.ts';
+import { sleep } from '../../platform/clock.ts';
 import type { ProgramRun, RunOutcome } from '../../process/outcome.ts';
 import { backoffAfter, triesAgain } from '../../process/retry.ts';
 import { recordedRun } from '../../process/runner.ts';
 import { handlerInput } from '../../process/stdin.ts';
-import { sleep } from '../../system/timers.ts';
 import { isSkipped, SKIPPED_AS_STALE, skippedText } from '../input/stale.ts';
 import type { SupervisedSpec } from '../supervised.ts';
 import { type DryRun, type HandlerUnit, notConcerned, type UnitParts, type UnitSpec } from '../unit.ts';
@@ -165,7 +165,8 @@ export class EventUnit implements HandlerUnit {
       this.#runs += 1;
       if (!outcome.ok) this.#failures += 1;
       if (outcome.ok || signal.aborted || !triesAgain(attempt, retry)) break;
-      await sleep(backoffAfter(attempt, retry, Math.random()), { signal });
+      const { clock, random } = this.#parts.context;
+      await sleep(clock, backoffAfter(attempt, retry, random.float()), signal);
       if (signal.aborted) break;
     }
     job.settled?.(outcome);

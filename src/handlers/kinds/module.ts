@@ -6,7 +6,6 @@ import { type ClusterEvent, describeEvent } from '../../events/event.ts';
 import type { ProgramSelf } from '../../process/environment.ts';
 import { type ProgramRun, plainOutcome, type RunOutcome } from '../../process/outcome.ts';
 import { refuseForeignProgram } from '../../system/scripts/script-files.ts';
-import { startTimeout } from '../../system/timers.ts';
 import type { HandlerContext, HandlerLimits } from '../context.ts';
 
 /** The `context` argument of a module handler's `handle(event, context)` function. */
@@ -47,13 +46,13 @@ export function runModuleHandler(options: ModuleHandlerOptions): ProgramRun {
   const end = (why: string, graceMs: number): void => {
     // If the run is stopped more than once, keep the first reason and the shortest grace period.
     abort.abort(new CodedError('ERR_HANDLER_ENDED', why));
-    cancels.push(startTimeout(() => giveUp(new CodedError('ERR_HANDLER_ENDED', why)), graceMs, true));
+    cancels.push(context.clock.after(graceMs, () => giveUp(new CodedError('ERR_HANDLER_ENDED', why)), true));
   };
   if (limits.timeoutMs > 0) {
     cancels.push(
-      startTimeout(
-        () => end(`ended after its timeout of ${limits.timeoutMs / 1000}s`, limits.termGraceMs),
+      context.clock.after(
         limits.timeoutMs,
+        () => end(`ended after its timeout of ${limits.timeoutMs / 1000}s`, limits.termGraceMs),
         true,
       ),
     );

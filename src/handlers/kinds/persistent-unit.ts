@@ -4,13 +4,13 @@ import { messageOf } from '../../base/errors.ts';
 import { jsonText, plural } from '../../base/text.ts';
 import { type ClusterEvent, describeEvent } from '../../events/event.ts';
 import { eventJson } from '../../events/json.ts';
+import { sleep } from '../../platform/clock.ts';
 import { type ProgramRun, plainOutcome, type RunOutcome } from '../../process/outcome.ts';
 import { lastLine, launchOf, outcomeOf, supervisedVariables } from '../../process/program.ts';
 import { backoffAfter } from '../../process/retry.ts';
 import { recordedRun } from '../../process/runner.ts';
 import { ScriptProcess } from '../../process/script.ts';
 import { exitText } from '../../system/programs.ts';
-import { sleep, startTimeout } from '../../system/timers.ts';
 import { selectEvent } from '../input/selection.ts';
 import { isSkipped, SKIPPED_AS_STALE, skippedText } from '../input/stale.ts';
 import type { SupervisedSpec } from '../supervised.ts';
@@ -143,16 +143,19 @@ export class PersistentUnit implements HandlerUnit {
   async #keepRunning(): Promise<void> {
     let failures = 0;
     while (!this.#isDone) {
-      const startedAt = performance.now();
+      const startedAt = this.#parts.context.clock.now();
       const deliveredBefore = this.#feed.counts.delivered;
       const outcome = await this.#runOnce().done;
       this.#sendAgain();
       if (this.#isDone) break;
-      const wasGood = performance.now() - startedAt >= STABLE_MS;
+      const wasGood = this.#parts.context.clock.now() - startedAt >= STABLE_MS;
       const wasUseful = this.spec.acknowledge && this.#feed.counts.delivered > deliveredBefore;
       failures = wasGood || wasUseful ? 1 : failures + 1;
       if (!outcome.ok) this.#failures += 1;
-      await this.#backOff(outcome, backoffAfter(failures, this.spec.retry, Math.random()));
+      await this.#backOff(
+        outcome,
+        backoffAfter(failures, this.spec.retry, this.#parts.context.random.float()),
+      );
     }
   }
 
@@ -178,7 +181,7 @@ export class PersistentUnit implements HandlerUnit {
     );
     const pausing = new AbortController();
     this.#cancelBackoff = () => pausing.abort();
-    await sleep(ms, { signal: pausing.signal });
+    await sleep(this.#parts.context.clock, ms, pausing.signal);
     this.#cancelBackoff = () => {};
   }
 
@@ -217,7 +220,7 @@ export class PersistentUnit implements HandlerUnit {
   #schedulePump(): void {
     if (this.#pumping) return;
     this.#pumping = true;
-    setImmediate(() => {
+    this.#parts.context.clock.soon(() => {
       this.#pumping = false;
       this.#pump();
     });
@@ -265,7 +268,7 @@ export class PersistentUnit implements HandlerUnit {
     this.#deliveredBefore = delivered;
     const { timeoutMs } = this.spec;
     if (hasPendingWork && timeoutMs > 0)
-      this.#cancelWatchdog = startTimeout(() => this.#killHung(), timeoutMs);
+      this.#cancelWatchdog = this.#parts.context.clock.after(timeoutMs, () => this.#killHung());
   }
 
   #killHung(): void {

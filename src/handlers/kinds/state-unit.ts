@@ -156,7 +156,7 @@ export class StateUnit implements HandlerUnit, Governed {
   options(): GovernorOptions {
     const { name, members, policy, retry, settings: keys } = this.#spec;
     // Jitter keeps the agents of a fleet from retrying at the same moment.
-    const share = 1 + retry.jitter * (2 * Math.random() - 1);
+    const share = 1 + retry.jitter * (2 * this.#parts.context.random.float() - 1);
     const varied = (ms: number): number => ms * share;
     return {
       self: this.#parts.context.self().name,

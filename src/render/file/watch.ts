@@ -1,7 +1,7 @@
 import { type Stats, unwatchFile, watchFile } from 'node:fs';
 import type { Millis } from '../../base/machine.ts';
+import { type Clock, sleep, within } from '../../platform/clock.ts';
 import type { FileState } from '../../system/files.ts';
-import { sleep, within } from '../../system/timers.ts';
 import type { RendererSpec } from '../spec.ts';
 import { foreignLines } from './compose.ts';
 import type { isBeingWritten } from './open-writers.ts';
@@ -33,6 +33,7 @@ type Watched = Pick<RendererSpec, 'target' | 'block'>;
 
 /** Tracks the state of a file that other programs also write. */
 export class TargetWatch {
+  readonly #clock: Clock;
   readonly #onChange: () => void;
   readonly #isBeingWritten: typeof isBeingWritten;
   readonly #ownWrites: OwnWrites;
@@ -59,7 +60,13 @@ export class TargetWatch {
   #abortController = new AbortController();
 
   /** @param isOpen checks whether a process has a file open for writing */
-  constructor(onChange: () => void, isOpen: typeof isBeingWritten, ownWrites = new OwnWrites()) {
+  constructor(
+    clock: Clock,
+    onChange: () => void,
+    isOpen: typeof isBeingWritten,
+    ownWrites = new OwnWrites(),
+  ) {
+    this.#clock = clock;
     this.#ownWrites = ownWrites;
     this.#onChange = onChange;
     this.#isBeingWritten = isOpen;
@@ -114,6 +121,7 @@ export class TargetWatch {
     });
     const { signal } = this.#abortController;
     const isQuiet = await within(
+      this.#clock,
       WRITER_TIMEOUT_MS,
       this.#quiet.then(() => true),
     );
@@ -134,7 +142,7 @@ export class TargetWatch {
   /** Resolves with true if another program may still have the file open and continue writing at its old offset. */
   async mayBeContinued(): Promise<boolean> {
     const isOpen = this.#watched && (await this.#isBeingWritten(this.#watched.target));
-    return isOpen ?? performance.now() - this.#changedAt < RECENT_WRITER_MS;
+    return isOpen ?? this.#clock.now() - this.#changedAt < RECENT_WRITER_MS;
   }
 
   async #untilQuiet(signal: AbortSignal): Promise<void> {
@@ -144,8 +152,8 @@ export class TargetWatch {
       const identity = found === undefined ? '' : identityOf(found.stats);
       if (identity === this.#left && (found !== undefined || this.#lines === 0)) return;
       if (found !== undefined && this.#ownWrites.has(found.stats)) return;
-      const ageMs = ageOf(found);
-      const now = performance.now();
+      const ageMs = ageOf(found, this.#clock.wall());
+      const now = this.#clock.now();
       this.#changedAt = now - ageMs;
       const why = this.#quietPeriod.observe(now, {
         identity,
@@ -156,7 +164,7 @@ export class TargetWatch {
       });
       if (why === undefined) return;
       this.#why = why;
-      await sleep(POLL_INTERVAL_MS, { signal });
+      await sleep(this.#clock, POLL_INTERVAL_MS, signal);
     }
   }
 }
@@ -165,6 +173,6 @@ export class TargetWatch {
  * Returns the time since the file changed, or 0 if the clock was set back. Uses ctime, because programs can set mtime
  * to any value.
  */
-function ageOf(found: FileState | undefined): Millis {
-  return found === undefined ? 0 : Math.max(0, Date.now() - found.stats.ctimeMs);
+function ageOf(found: FileState | undefined, wall: number): Millis {
+  return found === undefined ? 0 : Math.max(0, wall - found.stats.ctimeMs);
 }

@@ -76,7 +76,7 @@ export function startScript(
 /** Runs the programs of duties and checks as fake scripts. */
 export function fakeRunner(agent: Agent): ProgramRunner {
   return {
-    history: new RunHistory({}),
+    history: new RunHistory({ clock: agent.process.clock }),
     begin(spec, work) {
       const { done, stop } = startScript(agent, spec, work.about);
       const outcome = done.then(({ exit, why, output, errors }) => {

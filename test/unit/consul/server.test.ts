@@ -7,6 +7,7 @@ import { Watchers } from '../../../src/consul/watchers.ts';
 import type { MemberInfo } from '../../../src/events/event.ts';
 import type { AccessRules } from '../../../src/http/access.ts';
 import { HttpListener } from '../../../src/http/listener.ts';
+import { SYSTEM_CLOCK } from '../../../src/runtime/platform.ts';
 import { member } from '../../support/member.ts';
 
 const FAILED = { status: 'failed' } as const;
@@ -55,7 +56,7 @@ async function serve(
       coordinate: position,
     },
     services,
-    clock: () => state.now,
+    clock: { ...SYSTEM_CLOCK, now: () => state.now },
     hasCoordinates: true,
     maxSilenceMs: 3_000,
     hasJoined: () => state.hasJoined,
@@ -65,7 +66,7 @@ async function serve(
   const ended = new AbortController();
   const sources = { view, settings, datacenter: () => 'dc1', wall: () => wall };
   const answers = new Answers(sources as never, () => watchers.recheck(), ended.signal);
-  const watchers = new Watchers(answers, () => performance.now());
+  const watchers = new Watchers(answers, SYSTEM_CLOCK);
   const api = consulApi(watchers, { hosts: [], token: '', mayRead: async () => true, ...rules });
   const errors: string[] = [];
   const options = {

@@ -10,6 +10,7 @@ import type { SupervisedSpec } from '../../../src/handlers/supervised.ts';
 import { viewFilter } from '../../../src/policy/view.ts';
 import type { RunHistory } from '../../../src/process/history.ts';
 import { SYSTEM_CLOCK } from '../../../src/runtime/platform.ts';
+import { systemRandom } from '../../../src/runtime/system.ts';
 import { clusterFacts } from '../../support/member.ts';
 import { DEFAULT_GUARDS } from '../policy/samples.ts';
 
@@ -28,6 +29,7 @@ class FakeContext implements HandlerContext {
   }
 
   readonly clock = SYSTEM_CLOCK;
+  readonly random = systemRandom();
 
   facts() {
     return clusterFacts(this.table, { nobodyToJoin: true });

@@ -1,6 +1,7 @@
 import { expect, it } from 'vitest';
 import type { ClusterEvent, MemberInfo } from '../../../src/events/event.ts';
 import { HandlerRestart } from '../../../src/handlers/restart.ts';
+import { SYSTEM_CLOCK } from '../../../src/runtime/platform.ts';
 
 it("does not save this node's own join for the next process if a second restart starts before that event", async () => {
   const dispatched: ClusterEvent[] = [];
@@ -9,7 +10,7 @@ it("does not save this node's own join for the next process if a second restart 
     dispatch: (event: ClusterEvent) => void dispatched.push(event),
     wakeEarly() {},
   };
-  const restart = new HandlerRestart({ runner, self: 'web', warn: () => undefined });
+  const restart = new HandlerRestart({ runner, clock: SYSTEM_CLOCK, self: 'web', warn: () => undefined });
   restart.resume([], []);
   await restart.drain();
   restart.dispatch({ type: 'member-join', members: [{ name: 'web' } as MemberInfo] });

@@ -6,6 +6,7 @@ import { eventOfRecord } from '../../../src/handlers/runner.ts';
 import { MAX_RUNS_PER_HANDLER, RunHistory } from '../../../src/process/history.ts';
 import { runFile } from '../../../src/process/history-file.ts';
 import { plainOutcome } from '../../../src/process/outcome.ts';
+import { SYSTEM_CLOCK } from '../../../src/runtime/platform.ts';
 import { folderOfTest } from '../../support/folder.ts';
 import { holdTimers } from '../../support/held-timers.ts';
 import { realStores } from '../../support/real-stores.ts';
@@ -29,7 +30,10 @@ afterEach(async () => {
 const path = (): string => join(folder, 'runs.jsonl');
 let opened: RunHistory[] = [];
 function open(): RunHistory {
-  const history = new RunHistory({ store: runFile(path(), realStores(), (text) => warnings.push(text)) });
+  const history = new RunHistory({
+    clock: SYSTEM_CLOCK,
+    store: runFile(path(), realStores(), (text) => warnings.push(text)),
+  });
   opened.push(history);
   return history;
 }
@@ -164,7 +168,7 @@ describe('the run history', () => {
   });
 
   test('holds no content of an event that is too large, which then cannot be repeated', () => {
-    const history = new RunHistory();
+    const history = new RunHistory({ clock: SYSTEM_CLOCK });
     const members = Array.from({ length: 500 }, (_, n) => member(`node-${n}`));
     history.begin({ handler: 'h', cause: 'event', attempt: 1, about: { type: 'member-join', members } });
     const last = history.last('h');

@@ -2,6 +2,7 @@ import { expect, it } from 'vitest';
 import { bytesOfText, NO_BYTES } from '../../../src/base/bytes.ts';
 import { RunHistory } from '../../../src/process/history.ts';
 import { sandboxHints } from '../../../src/process/sandbox.ts';
+import { SYSTEM_CLOCK } from '../../../src/runtime/platform.ts';
 
 const UNIT = { INVOCATION_ID: '0123' };
 
@@ -27,7 +28,7 @@ it('gives no explanation for other errors, or outside a service', () => {
 });
 
 it("adds the explanation below the script's output in the run history", () => {
-  const history = new RunHistory({ explain: sandboxHints(UNIT, () => undefined) });
+  const history = new RunHistory({ clock: SYSTEM_CLOCK, explain: sandboxHints(UNIT, () => undefined) });
   const errors = bytesOfText('/var/log/x: Read-only file system');
   history.note(
     { handler: 'a', about: 'join' },

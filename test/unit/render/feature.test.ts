@@ -6,7 +6,8 @@ import { RunHistory } from '../../../src/process/history.ts';
 import { runFile } from '../../../src/process/history-file.ts';
 import { attemptRecorder, Renderers } from '../../../src/render/feature.ts';
 import { OwnWrites } from '../../../src/render/file/siblings.ts';
-import { prepareRenderer, RendererRunner } from '../../../src/render/runner.ts';
+import { prepareRenderer } from '../../../src/render/prepare.ts';
+import { RendererRunner } from '../../../src/render/runner.ts';
 import { SYSTEM_CLOCK } from '../../../src/runtime/platform.ts';
 import { folderOfTest } from '../../support/folder.ts';
 import { holdTimers } from '../../support/held-timers.ts';
@@ -34,6 +35,7 @@ afterEach(async () => {
 
 function open(): RunHistory {
   const history = new RunHistory({
+    clock: SYSTEM_CLOCK,
     store: runFile(join(folder, 'runs.jsonl'), realStores(), () => undefined),
   });
   histories.push(history);
@@ -160,6 +162,7 @@ describe('an attempt of a renderer', () => {
     await until(() => existsSync(join(folder, 'f.began')));
     // What an agent that is killed now leaves behind.
     const next = new RunHistory({
+      clock: SYSTEM_CLOCK,
       store: runFile(join(folder, 'runs.jsonl'), realStores(), () => undefined),
     });
     expect(next.interrupted).toMatchObject([{ kind: 'renderer', state: 'interrupted' }]);

@@ -7,6 +7,7 @@ import { TargetWatch } from '../../../src/render/file/watch.ts';
 import type { RendererSpec } from '../../../src/render/spec.ts';
 import { compileTemplate } from '../../../src/render/template/template.ts';
 import { type RenderResult, render, type Transaction } from '../../../src/render/transaction.ts';
+import { SYSTEM_CLOCK } from '../../../src/runtime/platform.ts';
 import { folderOfTest } from '../../support/folder.ts';
 import { ALIVE_ONLY, DEFAULT_GUARDS, member } from '../policy/samples.ts';
 
@@ -88,6 +89,7 @@ export async function run(
   more: Partial<Transaction> = {},
 ): Promise<RenderResult> {
   return await render({
+    clock: SYSTEM_CLOCK,
     spec: target,
     template: compileTemplate('test', template),
     self: host('me', 1),

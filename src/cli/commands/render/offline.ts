@@ -26,7 +26,7 @@ export interface OfflineRequest {
 export async function previewOffline(request: OfflineRequest): Promise<PreviewRecord> {
   const [{ prepareRenderer }, { preview }, { withSiblings }, listed, { inputEntries, select }] =
     await Promise.all([
-      import('../../../render/runner.ts'),
+      import('../../../render/prepare.ts'),
       import('../../../render/preview.ts'),
       import('../../../render/file/siblings.ts'),
       import('../../../render/template/listed-members.ts'),

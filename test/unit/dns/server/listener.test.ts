@@ -5,6 +5,7 @@ import { expect, it, onTestFinished } from 'vitest';
 import { Counters } from '../../../../src/base/counters.ts';
 import { DnsListener, MAX_TCP_CONNECTIONS } from '../../../../src/dns/server/listener.ts';
 import { MAX_IDLE_MS } from '../../../../src/dns/server/tcp-connection.ts';
+import { SYSTEM_CLOCK } from '../../../../src/runtime/platform.ts';
 import { dnsQuery, framed, largeView, parseResponse, responderOf, summary } from '../../../support/dns.ts';
 import { holdTimers } from '../../../support/held-timers.ts';
 import { until } from '../../../support/until.ts';
@@ -21,7 +22,7 @@ function listenerAt(ip: string, instances = 2) {
     ownIp: IP,
     counters,
     socketCounters: new Counters(),
-    clock: () => performance.now(),
+    clock: SYSTEM_CLOCK,
     respond: (now, query, transport) => responder.respond(now, query, transport),
   });
   onTestFinished(() => listener.close());

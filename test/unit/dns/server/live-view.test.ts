@@ -3,6 +3,7 @@ import type { ServiceCatalog } from '../../../../src/api/services.ts';
 import { buildInstances, NO_SERVICES } from '../../../../src/catalog/instances.ts';
 import { LiveView } from '../../../../src/dns/server/live-view.ts';
 import type { MemberInfo } from '../../../../src/events/event.ts';
+import { SYSTEM_CLOCK } from '../../../../src/runtime/platform.ts';
 import { dnsQuery, responderOf, summary } from '../../../support/dns.ts';
 import { member } from '../../../support/member.ts';
 
@@ -40,7 +41,7 @@ function world(...roles: string[]) {
       {
         cluster,
         services,
-        clock: () => state.now,
+        clock: { ...SYSTEM_CLOCK, now: () => state.now },
         hasCoordinates: true,
         maxSilenceMs: 3_000,
         hasJoined: () => state.hasJoined,

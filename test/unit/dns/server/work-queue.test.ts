@@ -1,10 +1,11 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { expect, it } from 'vitest';
 import { WorkQueue } from '../../../../src/dns/server/work-queue.ts';
+import { SYSTEM_CLOCK } from '../../../../src/runtime/platform.ts';
 
 it('runs jobs in order, and yields to the event loop after 5 ms', async () => {
   let now = 0;
-  const queue = new WorkQueue(() => now);
+  const queue = new WorkQueue({ ...SYSTEM_CLOCK, now: () => now });
   const done: number[] = [];
   for (let i = 0; i < 7; i += 1) {
     queue.run(() => {
@@ -21,7 +22,7 @@ it('runs jobs in order, and yields to the event loop after 5 ms', async () => {
 
 it('is full when 2,048 jobs are waiting', async () => {
   let now = 0;
-  const queue = new WorkQueue(() => now);
+  const queue = new WorkQueue({ ...SYSTEM_CLOCK, now: () => now });
   queue.run(() => {
     now = 10;
   });

@@ -4,6 +4,7 @@ import { afterEach, describe, expect, it } from 'vitest';
 import { whyNotWritten } from '../../../../src/render/file/swap.ts';
 import { compileTemplate } from '../../../../src/render/template/template.ts';
 import { type RenderResult, render } from '../../../../src/render/transaction.ts';
+import { SYSTEM_CLOCK } from '../../../../src/runtime/platform.ts';
 import { NO_READ_ONLY, setWritable } from '../../../support/host/read-only.ts';
 import { commands, HOSTS_TEMPLATE, host, outcomeOf, put, run, scratch, sh, spec, text } from '../samples.ts';
 
@@ -87,6 +88,7 @@ describe.skipIf(NO_READ_ONLY !== undefined)('a target whose directory is read-on
     more: Parameters<typeof spec>[1] = {},
   ): Promise<RenderResult> =>
     render({
+      clock: SYSTEM_CLOCK,
       spec: spec(target(), more),
       template: compileTemplate('test', HOSTS_TEMPLATE),
       self: host('me', 1),

@@ -1,6 +1,7 @@
 import { renameSync, rmSync, statSync } from 'node:fs';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { TargetWatch } from '../../../../src/render/file/watch.ts';
+import { SYSTEM_CLOCK } from '../../../../src/runtime/platform.ts';
 import { put, scratch, spec, withoutPolling } from '../samples.ts';
 
 const files = scratch();
@@ -14,7 +15,7 @@ beforeEach(() => {
   vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'Date', 'performance'] });
   isOpen = false;
   onChange.mockClear();
-  watch = new TargetWatch(onChange, async () => isOpen);
+  watch = new TargetWatch(SYSTEM_CLOCK, onChange, async () => isOpen);
 });
 afterEach(() => {
   watch.stop();
