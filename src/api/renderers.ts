@@ -6,7 +6,15 @@ import * as s from './schema.ts';
 export const LEFT_OUT = s.object({ name: s.text, why: s.text });
 export type LeftOut = s.Infer<typeof LEFT_OUT>;
 
-/** A guard that currently blocks a renderer. */
+const MAX_NAMED_ENTRIES = 5;
+
+/** Describes a partial hold. The result follows the name of the renderer or handler. */
+export function keptText(kept: readonly string[]): string {
+  const more = kept.length > MAX_NAMED_ENTRIES ? ` and ${kept.length - MAX_NAMED_ENTRIES} more` : '';
+  return `still lists ${kept.slice(0, MAX_NAMED_ENTRIES).join(', ')}${more}, because the removal is held`;
+}
+
+/** A guard that is in force for a renderer. */
 const HOLD_RECORD = s.object({
   guard: s.text,
   text: s.text,
@@ -15,6 +23,8 @@ const HOLD_RECORD = s.object({
    * applied.
    */
   service: s.optional(s.text),
+  /** True if the guard only keeps the entries in `kept`, and other changes are applied. */
+  partial: s.optional(s.flag),
 });
 
 /** The result of one of a renderer's commands. */

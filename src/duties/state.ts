@@ -1,10 +1,10 @@
 import * as s from '../api/schema.ts';
 import type { Clock } from '../platform/clock.ts';
 import type { Store, Stores } from '../platform/stores.ts';
-import { parseRecentlySeen } from '../policy/recent-members.ts';
 import type { DutyState } from './core/duties.ts';
 import type { SavedLease } from './core/leased/own-lease.ts';
 import { isLeaseNumber } from './core/paxos-lease/messages.ts';
+import { parseRecentlySeen } from './core/recent-members.ts';
 
 const RELEASE = s.object({
   why: s.text,

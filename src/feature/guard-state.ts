@@ -1,8 +1,9 @@
 import { oneLine } from '../log/log-rate-limit.ts';
+import { nodeOf } from '../policy/entries.ts';
 import type { GuardStateStore, SavedGuardState } from '../policy/governor-types.ts';
-import { parseRecentlySeen } from '../policy/recent-members.ts';
-import { parseSavedHosts, savedHosts } from '../policy/saved-instances.ts';
+import { type Span, spanOf } from '../policy/presence.ts';
 import type { StartupHost } from './host.ts';
+import { nameOnlyEntry, parseSavedHosts, savedHosts } from './saved-entries.ts';
 
 type Host = Pick<StartupHost<unknown>, 'clock' | 'log' | 'stores'>;
 
@@ -38,9 +39,7 @@ export class GuardStateFile implements GuardStateStore {
   keep(name: string, memory: SavedGuardState | undefined): void {
     if (memory === undefined) return;
     const { stores, clock } = this.#host;
-    const { applied, instances, seen, foreign } = memory;
-    const json = { at: clock.wall(), applied, seen, foreign, hosts: instances && savedHosts(instances) };
-    void stores.files.writeJson(this.#fileOf(name), json, REPORT);
+    void stores.files.writeJson(this.#fileOf(name), stateJson(memory, clock.wall()), REPORT);
   }
 
   #fileOf(name: string): string {
@@ -48,20 +47,58 @@ export class GuardStateFile implements GuardStateStore {
   }
 }
 
+export function stateJson(
+  { entries, alive, live, foreign }: SavedGuardState,
+  at: number,
+): Record<string, unknown> {
+  const applied = [...new Set(entries.map(nodeOf))];
+  return {
+    at,
+    applied,
+    seen: alive.map(spanJson),
+    live: live.map(spanJson),
+    foreign,
+    hosts: savedHosts(entries),
+  };
+}
+
+/** Earlier releases write and read only the first three values. */
+function spanJson({ name, endedAt, place, from, until, node, service }: Span): readonly unknown[] {
+  return [name, Math.round(-endedAt), place, from, until, ...(service === '' ? [] : [node, service])];
+}
+
+/** Skips a malformed span. The spans of an earlier release all overlap. */
+function parseSpan(found: unknown): readonly Span[] {
+  const [name, agoMs, place = '', from = 0, until = 1, node = name, service = ''] = Array.isArray(found)
+    ? found
+    : [];
+  const isValid =
+    [name, place, node, service].every((value) => typeof value === 'string') &&
+    [agoMs, from, until].every(Number.isFinite);
+  return isValid ? [{ name, node, service, place, from, until, endedAt: -agoMs }] : [];
+}
+
 /**
  * Returns undefined if the saved state is invalid. If the clock was set back since the state was saved, the elapsed time
  * is treated as zero.
  */
-function parseState(found: unknown, now: number): SavedGuardState | undefined {
-  const { at, applied, seen, foreign, hosts } = (found ?? {}) as Readonly<Record<string, unknown>>;
+export function parseState(found: unknown, now: number): SavedGuardState | undefined {
+  const { at, applied, seen, live, foreign, hosts } = (found ?? {}) as Readonly<Record<string, unknown>>;
   if (typeof at !== 'number' || !Array.isArray(applied) || !Array.isArray(seen)) return undefined;
-  const agoMs = Math.max(0, now - at);
+  const known = Array.isArray(hosts) ? parseSavedHosts(hosts) : [];
+  const nodes = new Set(known.map(nodeOf));
+  const entries = [
+    ...known,
+    ...applied.filter((name) => typeof name === 'string' && !nodes.has(name)).map(nameOnlyEntry),
+  ];
   return {
-    agoMs,
+    agoMs: Math.max(0, now - at),
     ...foreignOf(foreign),
-    ...(Array.isArray(hosts) && { instances: parseSavedHosts(hosts) }),
-    applied: applied.filter((name) => typeof name === 'string'),
-    seen: parseRecentlySeen(seen, agoMs),
+    entries,
+    alive: seen.flatMap(parseSpan),
+    live: Array.isArray(live)
+      ? live.flatMap(parseSpan)
+      : entries.map((entry) => spanOf({ entry, from: 0 }, 1, 0)),
   };
 }
 

@@ -2,6 +2,7 @@ import { MAINT_TAG } from '../api/service.ts';
 import type { MemberInfo } from '../events/event.ts';
 import { nodeOf, type ViewEntry } from './entries.ts';
 import type { ClusterFacts, GovernorStatus } from './governor-types.ts';
+import { isBlocking } from './guards.ts';
 import { select, type ViewFilter } from './view.ts';
 
 /** A renderer or state handler whose result depends on maintenance mode. A drain waits for every balancer. */
@@ -80,7 +81,7 @@ export class AppliedViews {
     const inService = (entries: readonly ViewEntry[]): number =>
       entries.filter((entry) => nodeOf(entry) === member.name && !isInMaintenance(entry)).length;
     const isDraining = isInMaintenance(member);
-    if (isDraining ? this.#attempted?.has(member.name) : isDamped(member, damped)) return false;
+    if (isDraining ? this.#attempted?.has(member.name) : isAmong(member, damped)) return false;
     const wanted = isDraining ? 0 : inService(view.members);
     return [view.members, this.#applied, this.#running].every(
       (entries) => entries === undefined || inService(entries) === wanted,
@@ -91,17 +92,18 @@ export class AppliedViews {
    * Explains what delays the next successful action. The result is a phrase that is printed after the name of the
    * renderer or handler.
    */
-  obstacle(name: string, member: MemberInfo, { state, holds, damped }: GovernorStatus): string {
-    if (holds[0] !== undefined) return `is on hold (${holds[0].guard}: ${holds[0].text})`;
+  obstacle(name: string, member: MemberInfo, { state, holds, damped, kept }: GovernorStatus): string {
+    if (holds[0] !== undefined && (isBlocking(holds) || isAmong(member, kept)))
+      return `is on hold (${holds[0].guard}: ${holds[0].text})`;
     // Omit the error text. That text may contain command output, which only privileged users may read.
     if (this.#attempted !== undefined)
       return `has failed and will retry ('reeve handlers log ${name}' on that member shows the error)`;
-    if (isDamped(member, damped)) return 'excludes this host because the host is flapping';
+    if (isAmong(member, damped)) return 'excludes this host because the host is flapping';
     return state === 'running' ? 'is applying the change' : 'has not applied the change yet';
   }
 }
 
-/** `damped` contains the names of members, or the names of instances such as `web1/api`. */
-function isDamped({ name }: MemberInfo, damped: readonly string[]): boolean {
-  return damped.some((entry) => entry === name || entry.startsWith(`${name}/`));
+/** `names` contains the names of members, or the names of instances such as `web1/api`. */
+function isAmong({ name }: MemberInfo, names: readonly string[]): boolean {
+  return names.some((entry) => entry === name || entry.startsWith(`${name}/`));
 }

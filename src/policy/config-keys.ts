@@ -41,7 +41,7 @@ const GUARD_FIELDS = {
   allow_all_failing: {
     type: 'bool',
     default: false,
-    doc: 'Allow an update that removes every member because all of them fail their checks. By default, such an update is blocked, because the checks are probably broken.',
+    doc: 'Allow an update that removes every member because all of them fail their checks. By default, the members stay listed, because the checks are probably broken.',
   },
   trust_checks: {
     type: 'bool',
@@ -52,28 +52,28 @@ const GUARD_FIELDS = {
     type: 'int',
     min: 0,
     default: 0,
-    doc: 'Block updates that would leave fewer selected members than this number.',
+    doc: 'Remove no entry while fewer than this number are live. The first update also waits for this number.',
   },
   max_removed: {
     type: 'amount',
     defaultText: 'no limit',
-    doc: 'Maximum number or percentage of members that may be removed within `max_removed_window`. With `members.provides`, the limit applies to the instances of each service separately.',
+    doc: 'Keep lost entries while the list would shrink by more than this number or percentage, compared with the most entries that were live together within `max_removed_window`. With `members.provides`, the limit applies to the instances of each service separately.',
   },
   max_removed_window: { type: 'duration', default: '5m', doc: 'Time window for `max_removed`.' },
   require_quorum: {
     type: 'amount',
     defaultText: 'none',
-    doc: 'Block updates unless this percentage of the members is alive and not suspected. The percentage is based on the highest number of members within `quorum_window`.',
+    doc: 'Keep lost entries unless this percentage of the members is alive and not suspected. The percentage is based on the most members that were alive together within `quorum_window`, without those that left or stopped.',
   },
   quorum_window: {
     type: 'duration',
     default: '1h',
-    doc: 'Time window for `require_quorum`. For that guard, the cluster size includes every member that was alive within this window, except members that left gracefully.',
+    doc: 'Time window for `require_quorum`, and the longest time that `max_removed` or `require_quorum` keeps an entry. Time in isolation does not count.',
   },
   hold_when_isolated: {
     type: 'bool',
     default: false,
-    doc: 'Block updates while this node is isolated. The node is isolated if all other members are down or suspected, or if no traffic arrives from them.',
+    doc: 'Keep lost entries while this node is isolated. The node is isolated if all other members are down or suspected, or if no traffic arrives from them.',
   },
   flap: {
     type: 'block',
@@ -92,7 +92,7 @@ export const POLICY_FIELDS = {
   guards: {
     type: 'block',
     fields: GUARD_FIELDS,
-    doc: 'Safety rules. While any rule is violated, changes to the list of selected members are not applied.',
+    doc: 'Safety rules. A violated rule keeps lost entries listed: those whose member failed, whose agent stopped, or whose tags no longer match. Additions are still applied.',
   },
   wait: {
     type: 'block',
@@ -107,6 +107,11 @@ export const POLICY_FIELDS = {
         type: 'duration',
         defaultText: '`10s`',
         doc: 'Maximum time that a change is delayed while further changes keep arriving.',
+      },
+      addition: {
+        type: 'duration',
+        defaultText: 'the same as for other changes',
+        doc: 'Maximum delay of a lone addition of a member or an instance. Additions that follow another within `wait.min` plus `splay` are combined as usual.',
       },
       removal: {
         type: 'duration',
@@ -150,7 +155,7 @@ export function policyOf({ guards, wait, splay, resync }: Stated<typeof POLICY_F
       holdWhenIsolated: guards.hold_when_isolated,
       flap: flap && { threshold: flap.threshold, halfLifeMs: flap.half_life, holdMs: flap.hold },
     },
-    wait: { minMs, maxMs, removalMs: wait.removal },
+    wait: { minMs, maxMs, removalMs: wait.removal, additionMs: wait.addition },
     splayMs: splay,
     resyncMs: resync,
   };

@@ -23,17 +23,14 @@ export interface GuardConfig {
   /** True if the view may become empty because its last members fail their checks. */
   readonly allowAllFailing: boolean;
   readonly minMembers: number;
-  /** The maximum number or fraction of members that may be removed within `removedWindowMs`. Undefined means no limit. */
+  /** How far the live entries may fall below their peak within `removedWindowMs`. Undefined means no limit. */
   readonly maxRemoved: Amount | undefined;
   readonly removedWindowMs: Millis;
   /** The share (0 to 1) of recently seen members that must be alive; 0 turns the guard off. */
   readonly requireQuorum: number;
-  /**
-   * How long a member counts as recently seen after the member was last alive. A member that left gracefully
-   * does not count.
-   */
+  /** The window of `requireQuorum`, and the longest time that a guard keeps a lost entry. */
   readonly quorumWindowMs: Millis;
-  /** True if actions are blocked while no other member is reachable. */
+  /** True if lost entries are kept while no other member is reachable. */
   readonly holdWhenIsolated: boolean;
   /** If undefined, flap damping is disabled. */
   readonly flap: FlapConfig | undefined;
@@ -48,6 +45,8 @@ export interface WaitConfig {
   readonly maxMs: Millis;
   /** If set, a change that removes an entry is applied after at most this time, without splay. */
   readonly removalMs?: Millis | undefined;
+  /** The same for an addition that does not closely follow another addition. */
+  readonly additionMs?: Millis | undefined;
 }
 
 export interface RetryConfig {

@@ -9,6 +9,14 @@ export class Debounce {
   #first: Millis | undefined;
   #last: Millis = 0;
   #removedAt: Millis | undefined;
+  #addedAt: Millis = Number.NEGATIVE_INFINITY;
+  #loneAdditionAt: Millis = Number.POSITIVE_INFINITY;
+
+  /** Records a new entry. The addition is a lone one if there was no other addition within `quietMs`. */
+  added(now: Millis, quietMs: Millis): void {
+    if (now - this.#addedAt >= quietMs) this.#loneAdditionAt = Math.min(this.#loneAdditionAt, now);
+    this.#addedAt = now;
+  }
 
   /** @param hasRemoval true if the pending changes, taken together, remove an entry */
   touch(now: Millis, hasRemoval = false): void {
@@ -21,12 +29,20 @@ export class Debounce {
   clear(): void {
     this.#first = undefined;
     this.#removedAt = undefined;
+    this.#loneAdditionAt = Number.POSITIVE_INFINITY;
   }
 
   /** Returns the time when the pending changes are due, or `Infinity` if no changes are pending. */
-  due({ minMs, maxMs, removalMs = Number.POSITIVE_INFINITY }: WaitConfig, splayMs: Millis = 0): Millis {
+  due(
+    { minMs, maxMs, removalMs = Infinity, additionMs = Infinity }: WaitConfig,
+    splayMs: Millis = 0,
+  ): Millis {
     if (this.#first === undefined) return Number.POSITIVE_INFINITY;
     const quietAt = Math.min(this.#last + minMs, this.#first + Math.max(minMs, maxMs));
-    return Math.min(quietAt + splayMs, (this.#removedAt ?? Number.POSITIVE_INFINITY) + removalMs);
+    return Math.min(
+      quietAt + splayMs,
+      (this.#removedAt ?? Infinity) + removalMs,
+      this.#loneAdditionAt + additionMs,
+    );
   }
 }

@@ -10,6 +10,8 @@ export interface ViewEntry extends MemberInfo {
   readonly instance?: ServiceInstance;
   /** True if the entry is a placeholder for a service whose instances are all out of service. */
   readonly isPlaceholder?: boolean;
+  /** True if the entry comes from the saved state of 0.3.0 or earlier, which has only the names of members. */
+  readonly isNameOnly?: boolean;
 }
 
 export interface InstanceEntry extends ViewEntry {
@@ -30,6 +32,16 @@ export function instanceEntry(member: MemberInfo, instance: ServiceInstance): In
 /** The name of the member to which an entry belongs. */
 export function nodeOf(entry: ViewEntry): string {
   return entry.instance?.node ?? entry.name;
+}
+
+/** The service of an instance, or '' for a member. */
+export function serviceOf(entry: ViewEntry): string {
+  return entry.instance?.name ?? '';
+}
+
+/** A member's gossip address and port, in the format of the saved guard state. */
+export function placeOf({ addr, port }: MemberInfo): string {
+  return `${addr.join('.')} ${port}`;
 }
 
 export function memberOf(entry: ViewEntry): MemberInfo {

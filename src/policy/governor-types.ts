@@ -1,11 +1,12 @@
 import type { ServiceCatalog } from '../api/services.ts';
 import type { SettingsSource } from '../api/settings.ts';
 import type { Millis } from '../base/machine.ts';
+import type { MemberInfo } from '../events/event.ts';
 import type { GuardConfig, RetryConfig, WaitConfig } from './config.ts';
-import type { InstanceEntry } from './entries.ts';
+import type { ViewEntry } from './entries.ts';
 import type { Hold } from './guards.ts';
+import type { Span } from './presence.ts';
 import type { ReachabilitySweep } from './reachability.ts';
-import type { RecentlySeen, SeenCluster } from './recent-members.ts';
 import type { View, ViewChange, ViewFilter } from './view.ts';
 
 /** The input and output types of `Governor`. */
@@ -40,7 +41,14 @@ export interface GovernorOptions extends ActingRules {
 }
 
 /** What the agent knows of the cluster at this moment. */
-export interface ClusterFacts extends SeenCluster {
+export interface ClusterFacts {
+  /** All known members, whatever their status. */
+  readonly members: readonly MemberInfo[];
+  readonly suspects: ReadonlySet<string>;
+  /** True if other members count as alive, but none of them has sent traffic to this node for an abnormally long time. */
+  readonly silent: boolean;
+  /** True if the member is known to be gone for good, after `reeve leave` or `force-leave`. */
+  readonly isGone?: (name: string) => boolean;
   /** The number of push/pulls that this agent has completed since it started. */
   readonly exchanges: number;
   /** True if this agent has no configured or remembered address to join. */
@@ -80,14 +88,12 @@ export interface GovernorStatus {
 }
 
 export interface GuardState {
-  /** The names of the members in the last view that was applied successfully. */
-  readonly applied: readonly string[];
-  /**
-   * The service instances in the last applied view. Each entry has the values that a guard needs to keep the instance
-   * in the view after a restart.
-   */
-  readonly instances?: readonly InstanceEntry[] | undefined;
-  readonly seen: RecentlySeen;
+  /** The last view that was applied successfully. */
+  readonly entries: readonly ViewEntry[];
+  /** When each member was alive, for `require_quorum`. */
+  readonly alive: readonly Span[];
+  /** When each entry was live, for `max_removed`. */
+  readonly live: readonly Span[];
   /** The age of this state. */
   readonly agoMs: Millis;
 }

@@ -1,9 +1,10 @@
 import { Counters } from '../base/counters.ts';
 import type { Millis } from '../base/machine.ts';
-import { Baseline } from './baseline.ts';
+import { byName } from '../base/text.ts';
 import { retryBackoff } from './config.ts';
 import { Debounce } from './debounce.ts';
-import { nodeOf } from './entries.ts';
+import { placeOf, serviceOf, type ViewEntry, withoutServicesTag } from './entries.ts';
+import { FlapDamping } from './flaps.ts';
 import type {
   Action,
   ActionReason,
@@ -12,17 +13,16 @@ import type {
   GovernorStatus,
   GuardState,
 } from './governor-types.ts';
-import { type Hold, holdsOf, isSettling, Removals } from './guards.ts';
-import { HoldCooldown } from './hold-cooldown.ts';
+import { isBlocking } from './guards.ts';
+import { Keeper, NOTHING_KEPT, type Verdict } from './keeper.ts';
 import { Missing } from './missing.ts';
-import { type ClusterSize, RecentMembers } from './recent-members.ts';
 import { SettingsInput } from './settings-input.ts';
+import { Settle } from './settle.ts';
 import { splayOf } from './splay.ts';
-import { changeBetween, isUnchanged, type View } from './view.ts';
-import { ViewBuilder } from './view-builder.ts';
+import { changeBetween, fingerprint, isUnchanged, type Selection, select, type View } from './view.ts';
 
 /**
- * The interval at which guards are evaluated again while a guard blocks an action. Polling is needed because
+ * The interval at which guards are evaluated again during a hold. Polling is needed because
  * no event marks the end of a guard's time window.
  */
 const HOLD_CHECK_MS: Millis = 1_000;
@@ -41,24 +41,20 @@ const NO_VIEW: View = { members: [], generation: 0, leftOut: [] };
  */
 export class Governor {
   readonly settings = new SettingsInput();
-  readonly #startedAt: Millis;
-  readonly #recentMembers = new RecentMembers();
-  readonly #baseline: Baseline;
-  readonly #builder: ViewBuilder;
-  readonly #removals = new Removals();
+  readonly #settle: Settle;
+  readonly #keeper: Keeper;
+  readonly #flaps = new FlapDamping();
   readonly #missing = new Missing();
   readonly #debounce = new Debounce();
-  readonly #cooldown = new HoldCooldown();
   readonly #counters = new Counters();
   #options: GovernorOptions;
-  #facts: ClusterFacts | undefined;
-  #cluster: ClusterSize = { alive: 0, suspected: 0, failed: 0, silent: false, largest: 0 };
   #view = NO_VIEW;
-  /** `#self` is the current value of `BuiltView.context`. `#appliedSelf` is the value at the time of the last action. */
+  #damped: ReadonlySet<string> = new Set();
+  /** The entries of the last successful action. Undefined until an action has succeeded since the agent started. */
+  #applied: readonly ViewEntry[] | undefined;
+  /** `#self` is the current result of `contextOf`. `#appliedSelf` is the result at the time of the last action. */
   #self = '';
   #appliedSelf = '';
-  #hasContent = false;
-  #isSettled = false;
   #urgent: ActionReason | undefined = 'start';
   #isAskedFor = false;
   #running: Action | undefined;
@@ -66,30 +62,22 @@ export class Governor {
   #failures = 0;
   #retryAt: Millis = Number.POSITIVE_INFINITY;
   #resyncAt: Millis = Number.POSITIVE_INFINITY;
-  #holds: readonly Hold[] = [];
+  #verdict = NOTHING_KEPT;
   #heldSince: Millis | undefined;
 
   /** Starts the `settle` timeout at `now`. `savedState` is the state that this agent saved before it restarted. */
   constructor(now: Millis, options: GovernorOptions, savedState?: GuardState) {
-    this.#startedAt = now;
+    this.#settle = new Settle(now);
     this.#options = options;
-    // Ignore a saved view that is older than the quorum window. Such a view is too old to show which members are
-    // missing now.
-    const isRecent = savedState !== undefined && savedState.agoMs <= options.guards.quorumWindowMs;
-    this.#baseline = new Baseline(isRecent ? savedState : undefined);
-    this.#builder = new ViewBuilder(this.#baseline, this.#counters);
-    this.#recentMembers.restore(now, savedState?.seen ?? []);
+    // After a downtime longer than the quorum window, the saved view is too old to show which members are missing now.
+    // Outside a hold, the state is saved only once per resync.
+    const maxAgeMs = options.guards.quorumWindowMs + options.resyncMs;
+    this.#keeper = new Keeper(savedState && savedState.agoMs <= maxAgeMs ? savedState : undefined);
   }
 
-  /**
-   * Returns the state that this agent needs after a restart. Returns undefined if no action has succeeded since the
-   * agent started.
-   */
-  savedState(now: Millis): GuardState | undefined {
-    const { entries, nodes, instances } = this.#baseline;
-    if (entries === undefined) return undefined;
-    const seen = this.#recentMembers.recentlySeen(now);
-    return { applied: nodes, ...(instances.length > 0 && { instances }), seen, agoMs: 0 };
+  /** Returns the state that this agent needs after a restart, or undefined if no applied view is known. */
+  savedState(): GuardState | undefined {
+    return this.#keeper.savedState();
   }
 
   /**
@@ -101,41 +89,41 @@ export class Governor {
   }
 
   get status(): GovernorStatus {
-    const isHeld = this.#holds.length > 0;
-    const { damped, serviceGuards } = this.#builder;
-    const removed = isHeld ? this.#removedBy(this.#view) : [];
-    const kept = [...removed, ...serviceGuards.kept.map(({ name }) => name)];
     return {
       state: this.#state(),
       view: this.#view,
-      damped: [...damped],
-      holds: isHeld ? this.#holds : serviceGuards.holds,
-      heldSince: this.#heldSince ?? serviceGuards.heldSince,
-      kept: isSettling(this.#holds) ? [] : kept,
+      damped: [...this.#damped],
+      holds: this.#verdict.holds,
+      heldSince: this.#heldSince,
+      kept: this.#verdict.kept.map(({ name }) => name),
     };
   }
 
   /** Records whether an earlier run left content that an empty view would erase. */
   foundContent(hasContent: boolean): void {
-    this.#hasContent = hasContent;
+    this.#keeper.hasContent = hasContent;
   }
 
   /** Updates the governor with the current state of the cluster. The call is cheap if nothing has changed. */
   observe(now: Millis, seen: ClusterFacts): void {
-    const { guards, self } = this.#options;
+    const { guards, self, wait, splayMs } = this.#options;
     const facts = this.#missing.observe(now, seen, self, guards);
-    this.#facts = facts;
-    // A node with no addresses to join is the whole cluster and therefore never waits for a first push/pull.
-    this.#isSettled ||= facts.exchanges > 0 || facts.nobodyToJoin;
-    this.#cluster = this.#recentMembers.observe(now, facts, guards.quorumWindowMs);
-    const mode = { isSynced: this.#isSettled, isApproved: this.#urgent === 'approve' };
-    const { context, ...built } = this.#builder.build(now, facts, this.#options, mode);
-    const isSame = context === this.#self && isUnchanged(changeBetween(this.#view.members, built.members));
-    const hasNewMembers = this.#view === NO_VIEW || !isSame;
-    const isNew = this.settings.observe(facts.settings, this.#options.settings) || hasNewMembers;
+    const hasNewSettings = this.settings.observe(facts.settings, this.#options.settings);
+    const selection = this.#select(now, facts);
+    this.#record(now, this.#decide(now, facts, selection));
+    const { holds, kept } = this.#verdict;
+    const { members, leftOut, placeholders, warnings } = selection;
+    const built = withEntries(
+      { ...NO_VIEW, members, leftOut, placeholders, warnings },
+      isBlocking(holds) ? [] : kept,
+    );
+    const context = contextOf(facts, selection, this.#options);
+    const change = changeBetween(this.#view.members, built.members);
+    const isNew = this.#view === NO_VIEW || hasNewSettings || context !== this.#self || !isUnchanged(change);
     this.#self = context;
     this.#view = { ...built, settings: this.settings.current, generation: this.#view.generation + +isNew };
-    if (hasNewMembers) this.#cooldown.changed(now);
+    if (change.added.length > 0 && this.#applied !== undefined)
+      this.#debounce.added(now, wait.minMs + splayMs);
     if (isNew) this.#schedule(now);
   }
 
@@ -144,17 +132,15 @@ export class Governor {
    * `settled` is called.
    */
   tick(now: Millis): Action | undefined {
-    if (this.#running !== undefined || this.#facts === undefined) return undefined;
+    if (this.#running !== undefined || this.#view === NO_VIEW) return undefined;
     const reason = this.#dueReason(now);
-    if (reason !== undefined && this.#awaitsAnswers()) return undefined;
-    if (reason === undefined) {
-      // A new change restarts the debounce timer. If a guard is blocking the action, the action stays blocked.
-      if (!Number.isFinite(this.#changeAt())) this.#release();
+    if (reason === undefined || isBlocking(this.#verdict.holds)) return undefined;
+    // Other changes do not wait for the reachability sweep.
+    const view = withEntries(this.#view, this.#awaitsAnswers() ? this.#verdict.released : []);
+    const change = changeBetween(this.#applied ?? [], view.members);
+    if (this.#awaitsAnswers() && (this.#applied === undefined || reason !== 'change' || isUnchanged(change)))
       return undefined;
-    }
     if (reason === 'approve') this.#counters.add('approved');
-    else if (this.#isHeld(now, this.#facts)) return this.#settingsAction(now);
-    this.#release();
     this.#urgent = undefined;
     this.#isAskedFor = false;
     this.#retryAt = Number.POSITIVE_INFINITY;
@@ -162,23 +148,13 @@ export class Governor {
     this.#debounce.clear();
     this.#running = {
       reason,
-      view: this.#view,
-      change: changeBetween(this.#baseline.entries ?? [], this.#view.members),
+      view,
+      change,
       selfChanged: this.#self !== this.#appliedSelf,
       settingsChanged: !this.settings.isApplied,
       attempt: reason === 'retry' ? this.#failures + 1 : 1,
     };
     this.#runningSelf = this.#self;
-    this.settings.attempted = this.settings.current;
-    return this.#running;
-  }
-
-  /** Starts an action that applies changed settings during a hold, if such an action is due. */
-  #settingsAction(now: Millis): Action | undefined {
-    this.#running = this.settings.actionDuringHold(this.#view, now >= this.#retryAt, this.#failures);
-    if (this.#running === undefined) return undefined;
-    this.#runningSelf = this.#appliedSelf;
-    this.#retryAt = Number.POSITIVE_INFINITY;
     return this.#running;
   }
 
@@ -201,13 +177,10 @@ export class Governor {
     }
     this.#failures = 0;
     this.#counters.add('acted');
-    const removed = this.#removedBy(action.view);
-    const countsMembers = !this.#baseline.comparesInstances(this.#options);
-    this.#builder.applied(now, action.view, this.#options);
+    this.#applied = action.view.members;
+    this.#keeper.applied(this.#applied, action.reason === 'approve');
     this.#appliedSelf = this.#runningSelf;
     this.settings.appliedView = action.view;
-    this.#hasContent = action.view.members.length > 0;
-    if (countsMembers) this.#removals.record(now, removed, this.#baseline.nodes);
     // Changes that arrived during the action were compared with the old view. Compare those changes with the new view
     // now.
     this.#schedule(now);
@@ -220,10 +193,8 @@ export class Governor {
    */
   reload(options: GovernorOptions = this.#options, isAskedFor = false): void {
     // If the guard configuration changed, cancel the cooldown. The cooldown belongs to a hold that the old guards caused.
-    if (JSON.stringify(options.guards) !== JSON.stringify(this.#options.guards)) {
-      this.#cooldown.clear();
-      this.#builder.serviceGuards.release();
-    }
+    if (JSON.stringify(options.guards) !== JSON.stringify(this.#options.guards))
+      this.#keeper.cancelCooldowns();
     this.#options = options;
     this.#urgent ??= 'reload';
     this.#isAskedFor ||= isAskedFor;
@@ -246,19 +217,22 @@ export class Governor {
 
   /** When to call `observe` and `tick` next; `Infinity` while an action runs or nothing is scheduled. */
   nextDeadline(now: Millis): Millis {
-    if (this.#running !== undefined || this.#facts === undefined) return Number.POSITIVE_INFINITY;
-    const isPolling = this.#builder.serviceGuards.holds.length > 0;
-    const reuse = Math.min(this.#builder.reuseAt(this.#options), isPolling ? now + HOLD_CHECK_MS : Infinity);
-    if (this.#holds.length > 0 && this.#urgent !== 'approve') return Math.min(now + HOLD_CHECK_MS, reuse);
-    const due = Math.min(this.#retryAt, this.#changeAt(), this.#resyncAt, reuse);
+    if (this.#running !== undefined || this.#view === NO_VIEW) return Number.POSITIVE_INFINITY;
+    const { holds } = this.#verdict;
+    const { flap } = this.#options.guards;
+    const checkAt = Math.min(
+      flap ? this.#flaps.nextDeadline(flap) : Infinity,
+      holds.length > 0 ? now + HOLD_CHECK_MS : Infinity,
+    );
+    if (isBlocking(holds) && this.#urgent !== 'approve') return checkAt;
+    const due = Math.min(this.#retryAt, this.#changeAt(), this.#resyncAt, checkAt);
     const next = this.#urgent === undefined ? due : now;
     return next <= now && this.#awaitsAnswers() ? now + ANSWERS_CHECK_MS : next;
   }
 
   /** True if a member's removal must wait until pings have shown whether other members are unreachable too. */
   #awaitsAnswers(): boolean {
-    if (this.#isAskedFor || this.#urgent === 'approve') return false;
-    return this.#missing.isOpen && this.#removedBy(this.#view).length > 0;
+    return !this.#isAskedFor && this.#verdict.released.length > 0 && this.#missing.isOpen;
   }
 
   #changeAt(): Millis {
@@ -273,84 +247,71 @@ export class Governor {
     return this.#resyncAt <= now ? 'resync' : undefined;
   }
 
-  #isHeld(now: Millis, facts: ClusterFacts): boolean {
-    const { guards } = this.#options;
-    // `ServiceGuards` has already applied `max_removed` to service instances.
-    const removed = this.#baseline.comparesInstances(this.#options) ? [] : this.#removedBy(this.#view);
-    const present = new Set(this.#view.members.map(nodeOf));
-    const suspected = [...present].filter((name) => facts.suspects.has(name)).length;
-    for (const name of removed) present.add(name);
-    const found = holdsOf(guards, {
-      now,
-      startedAt: this.#startedAt,
-      synced: this.#isSettled,
-      nobodyToJoin: facts.nobodyToJoin,
-      unfetched: this.#builder.unfetched,
-      awaitsSettings: this.settings.isAwaited,
-      cluster: this.#cluster,
-      size: this.#view.members.length,
-      failing: this.#builder.failing,
-      hasContent: this.#hasContent && !this.#builder.mayBeEmpty,
-      appliedSize: this.#baseline.nodes.length,
-      removedNow: removed.length,
-      suspected,
-      removedLately: this.#removals.within(now, guards.removedWindowMs, present),
-    });
-    const holds = this.#withCooldown(now, facts, found);
-    for (const { guard } of holds) {
-      if (this.#holds.every((known) => known.guard !== guard)) this.#counters.add(`held:${guard}`);
-    }
-    if (holds.length > 0 && this.#holds.length === 0) {
-      this.#counters.add('held');
-      this.#heldSince = now;
-    }
-    this.#holds = holds;
-    return holds.length > 0;
+  /** Applies the filter and flap damping. */
+  #select(now: Millis, facts: ClusterFacts): Selection {
+    const { filter, self, guards } = this.#options;
+    const { members, ...rest } = select(facts.members, filter, self, facts.services);
+    this.#damped = guards.flap
+      ? this.#flaps.observe(now, new Map(members.map((entry) => [entry.name, placeOf(entry)])), guards.flap)
+      : new Set();
+    return { ...rest, members: members.filter(({ name }) => !this.#damped.has(name)) };
   }
 
-  #withCooldown(now: Millis, { exchanges }: ClusterFacts, found: readonly Hold[]): readonly Hold[] {
-    if (found.length > 0) {
-      // A cooldown is needed only if an earlier view exists, because otherwise no member can be missing.
-      if (this.#baseline.entries !== undefined || this.#baseline.nodes.length > 0)
-        this.#cooldown.held(found, exchanges);
-      return isSettling(found) ? found.slice(0, 1) : found;
-    }
-    // Check whether all members are back. After a restart, only the names in the last view are known.
-    const isBack =
-      this.#baseline.entries === undefined ? this.#removedBy(this.#view).length === 0 : this.#isApplied();
-    const { wait } = this.#options;
-    return isBack ? [] : this.#cooldown.holds(now, { exchanges, isAlone: this.#cluster.alive <= 1, wait });
+  #decide(now: Millis, facts: ClusterFacts, selection: Selection): Verdict {
+    const options = this.#options;
+    const unsettled = this.#settle.reason(now, facts, options, this.#applied === undefined);
+    const text = this.settings.isAwaited ? 'waiting for the cluster settings' : unsettled;
+    const isApproved = this.#urgent === 'approve' || this.#running?.reason === 'approve';
+    if (text !== undefined && !isApproved) return { ...NOTHING_KEPT, holds: [{ guard: 'settle', text }] };
+    const verdict = this.#keeper.decide({ now, facts, options, selection });
+    return isApproved ? NOTHING_KEPT : verdict;
   }
 
-  #removedBy(view: View): readonly string[] {
-    return this.#builder.removedBy(view, this.#options);
+  /** Adopts a verdict, and counts the holds that it starts. */
+  #record(now: Millis, verdict: Verdict): void {
+    const { holds } = verdict;
+    for (const { guard, service } of holds) {
+      if (!this.#verdict.holds.some((known) => known.guard === guard && known.service === service))
+        this.#counters.add(`held:${guard}`);
+    }
+    if (holds.length > 0 && this.#heldSince === undefined) this.#counters.add('held');
+    this.#heldSince = holds.length === 0 ? undefined : (this.#heldSince ?? now);
+    this.#verdict = verdict;
   }
 
   /** Starts or extends the debounce time if the view differs from the applied view. */
   #schedule(now: Millis): void {
-    const { removed } = changeBetween(this.#baseline.entries ?? [], this.#view.members);
-    if (this.#isApplied() && this.settings.isApplied) this.#debounce.clear();
-    else this.#debounce.touch(now, removed.length > 0);
-  }
-
-  #release(): void {
-    this.#cooldown.clear();
-    this.#holds = [];
-    this.#heldSince = undefined;
-  }
-
-  #isApplied(): boolean {
-    const { entries } = this.#baseline;
-    if (entries === undefined || this.#self !== this.#appliedSelf) return false;
-    return isUnchanged(changeBetween(entries, this.#view.members));
+    const change = changeBetween(this.#applied ?? [], this.#view.members);
+    const isApplied = this.#applied !== undefined && this.#self === this.#appliedSelf && isUnchanged(change);
+    if (isApplied && this.settings.isApplied) this.#debounce.clear();
+    else this.#debounce.touch(now, change.removed.length > 0);
   }
 
   #state(): GovernorStatus['state'] {
+    const { holds } = this.#verdict;
     if (this.#running !== undefined) return 'running';
-    if (this.#holds.length > 0) return 'held';
+    if (isBlocking(holds)) return 'held';
     if (Number.isFinite(this.#retryAt)) return 'retrying';
-    if (this.#baseline.entries === undefined) return 'starting';
+    if (this.#applied === undefined) return 'starting';
     if (Number.isFinite(this.#changeAt())) return 'waiting';
-    return this.#builder.serviceGuards.holds.length > 0 ? 'held' : 'idle';
+    return holds.length > 0 ? 'held' : 'idle';
   }
+}
+
+function withEntries(view: View, entries: readonly ViewEntry[]): View {
+  if (entries.length === 0) return view;
+  const names = new Set(entries.map(({ name }) => name));
+  const leftOut = view.leftOut.filter(({ name }) => !names.has(name));
+  return { ...view, members: [...view.members, ...entries].sort(byName), leftOut };
+}
+
+/** Encodes a view's inputs other than its entries: this node's tags and address, and the services without instances. */
+function contextOf(
+  facts: ClusterFacts,
+  { placeholders }: Selection,
+  { self, filter }: GovernorOptions,
+): string {
+  const me = facts.members.find(({ name }) => name === self);
+  const own = me && fingerprint({ ...(filter.provides ? withoutServicesTag(me) : me), status: 'alive' });
+  return [own, ...placeholders.map(serviceOf).sort()].join(' ');
 }

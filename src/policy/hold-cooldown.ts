@@ -1,14 +1,17 @@
 import { formatDuration } from '../base/duration.ts';
 import type { Millis } from '../base/machine.ts';
 import type { WaitConfig } from './config.ts';
+import type { ViewEntry } from './entries.ts';
 import type { GuardName, Hold } from './guards.ts';
+import { changeBetween, isUnchanged } from './view.ts';
 
 /**
  * The maximum length of the cooldown, as a multiple of `wait.maxMs`. The limit applies even if the view keeps changing.
  */
 const MAX_WAITS = 6;
 
-export interface HoldCooldownFacts {
+interface HoldCooldownFacts {
+  readonly live: readonly ViewEntry[];
   /** Push/pulls completed so far. */
   readonly exchanges: number;
   /** True if no other member is alive, so there is no push/pull to wait for. */
@@ -28,22 +31,20 @@ export class HoldCooldown {
   #exchanges = 0;
   #since: Millis | undefined;
   #changedAt: Millis = 0;
+  #live: readonly ViewEntry[] = [];
 
-  /** Records the current holds and the number of completed push/pulls. */
-  held(holds: readonly Hold[], exchanges: number): void {
-    // A hold by the `settle` guard needs no cooldown, because no member can have been lost before the first state sync
-    // (push/pull).
-    for (const { guard } of holds) if (guard !== 'settle') this.#guards.add(guard);
-    this.#exchanges = exchanges;
-    this.#since = undefined;
-  }
-
-  changed(now: Millis): void {
-    this.#changedAt = now;
-  }
-
-  /** Returns the holds that stay in force until the cooldown ends. */
-  holds(now: Millis, { exchanges, isAlone, wait: { maxMs } }: HoldCooldownFacts): readonly Hold[] {
+  /** Returns `holds`, or if there are none, the hold that stays in force until the cooldown ends. */
+  extend(now: Millis, holds: readonly Hold[], facts: HoldCooldownFacts): readonly Hold[] {
+    const { live, exchanges, isAlone } = facts;
+    const { maxMs } = facts.wait;
+    if (!isUnchanged(changeBetween(this.#live, live))) this.#changedAt = now;
+    this.#live = live;
+    if (holds.length > 0) {
+      for (const { guard } of holds) this.#guards.add(guard);
+      this.#exchanges = exchanges;
+      this.#since = undefined;
+      return holds;
+    }
     const isolating = ISOLATING.find((guard) => this.#guards.has(guard));
     const guard = isolating ?? [...this.#guards][0];
     if (guard === undefined) return [];
@@ -64,11 +65,6 @@ export class HoldCooldown {
         text: `all guards pass again; the hold ends when nothing has changed for ${formatDuration(maxMs)}`,
       },
     ];
-  }
-
-  clear(): void {
-    this.#guards.clear();
-    this.#since = undefined;
   }
 }
 

@@ -1,9 +1,10 @@
+import { keptText } from '../api/renderers.ts';
 import type { Millis } from '../base/machine.ts';
 import type { Metrics } from '../base/metrics.ts';
 import type { TraceLevel } from '../base/trace.ts';
 import type { MemberInfo } from '../events/event.ts';
 import { AppliedViews, type Balancer, isInMaintenance, mayList } from './balancer.ts';
-import { isSameEntry } from './entries.ts';
+import { isSameEntry, nodeOf } from './entries.ts';
 import { Governor } from './governor.ts';
 import type {
   Action,
@@ -12,9 +13,12 @@ import type {
   GuardStateStore,
   SavedGuardState,
 } from './governor-types.ts';
+import { isBlocking } from './guards.ts';
 
 /** How often a continuing hold is logged again. */
 const HOLD_LOG_INTERVAL_MS: Millis = 10 * 60_000;
+/** During a hold, the state is saved this often per `quorum_window`, so that restarts do not prolong the hold. */
+const SAVES_PER_WINDOW = 60;
 
 export interface LoopContext {
   /** The platform's monotonic clock and timers. */
@@ -57,6 +61,7 @@ export class GovernorLoop {
   #facts: ClusterFacts | undefined;
   #cancelTimer: () => void = () => {};
   #isStopped = false;
+  #saveAt: Millis = 0;
   #loggedHolds = '';
   #loggedAt: Millis = 0;
   #loggedWarnings: ReadonlySet<string> = new Set();
@@ -65,7 +70,7 @@ export class GovernorLoop {
   constructor(governed: Governed, context: LoopContext, memory: SavedGuardState | undefined) {
     this.#governed = governed;
     this.#context = context;
-    this.#savedNodes = memory?.applied ?? [];
+    this.#savedNodes = memory?.entries.map(nodeOf) ?? [];
     this.governor = new Governor(context.clock.now(), governed.options(), memory);
   }
 
@@ -87,6 +92,7 @@ export class GovernorLoop {
       });
       if (!hasBegun) this.#settled(true);
     }
+    if (now >= this.#saveAt && this.governor.status.kept.length > 0) this.#save(now);
     this.#logHolds(now);
     this.#logWarnings();
     this.#cancelTimer();
@@ -99,12 +105,13 @@ export class GovernorLoop {
   /**
    * Call this method when the cluster settings change. Also call the method when members or their services
    * change and event coalescing is still delaying the event. The governor is evaluated only if it selects
-   * services, has `wait.removal` or uses a changed setting.
+   * services, has `wait.removal` or `wait.addition`, or uses a changed setting.
    */
   wakeEarly(): void {
     const { filter, wait, settings } = this.#governed.options();
     const hasNewSettings = this.governor.settings.isOutdated(settings);
-    if (filter.provides !== undefined || wait.removalMs !== undefined || hasNewSettings) this.wake();
+    if (filter.provides !== undefined || (wait.removalMs ?? wait.additionMs) !== undefined || hasNewSettings)
+      this.wake();
   }
 
   /**
@@ -170,11 +177,14 @@ export class GovernorLoop {
     const now = this.#context.clock.now();
     this.governor.settled(now, ok);
     this.#views.settled(ok);
-    const memory = this.governor.savedState(now);
-    this.#context.memory?.keep(
-      this.#governed.options().name,
-      memory && { ...memory, ...this.#governed.notes?.() },
-    );
+    this.#save(now);
+  }
+
+  #save(now: Millis): void {
+    const { name, guards } = this.#governed.options();
+    const memory = this.governor.savedState();
+    this.#saveAt = now + guards.quorumWindowMs / SAVES_PER_WINDOW;
+    this.#context.memory?.keep(name, memory && { ...memory, ...this.#governed.notes?.() });
   }
 
   /** Logs each of the view's warnings once, when the warning first appears. */
@@ -190,7 +200,7 @@ export class GovernorLoop {
   #logHolds(now: Millis): void {
     const { kind } = this.#governed;
     const { name } = this.#governed.options();
-    const { holds } = this.governor.status;
+    const { holds, kept } = this.governor.status;
     const guards = holds.map(({ guard, service }) => (service ? `${guard}:${service}` : guard)).join(' ');
     const isNew = guards !== this.#loggedHolds;
     const why = holds.map(({ guard, text }) => `${guard}: ${text}`).join('; ');
@@ -204,10 +214,7 @@ export class GovernorLoop {
         level === 'INFO'
           ? ''
           : `; to override the hold and ${VERBS[kind]} once, use 'reeve handlers approve ${name}'`;
-      const isPartial = holds.every(({ service }) => service !== undefined);
-      const text = isPartial
-        ? `${kind} '${name}' keeps service instances that are gone (${why})`
-        : HELD[kind](name, why);
+      const text = isBlocking(holds) ? HELD[kind](name, why) : `${kind} '${name}' ${keptText(kept)} (${why})`;
       this.#context.log(level, `${text}${next}`);
       this.#loggedAt = now;
     }

@@ -1,6 +1,6 @@
 import type { SettingsSource, SettingValues } from '../api/settings.ts';
-import type { Action, SettingsUse } from './governor-types.ts';
-import { changeBetween, type View } from './view.ts';
+import type { SettingsUse } from './governor-types.ts';
+import type { View } from './view.ts';
 
 export const NO_SETTINGS: SettingValues = new Map();
 
@@ -17,8 +17,6 @@ export class SettingsInput {
   current = NO_SETTINGS;
   /** The view of the last successful action. */
   appliedView: View | undefined;
-  /** The settings of the last action, whether or not that action succeeded. */
-  attempted = NO_SETTINGS;
   /** True while the first action must wait for the settings. */
   isAwaited = false;
   #source: SettingsSource | undefined;
@@ -36,26 +34,6 @@ export class SettingsInput {
     if (isSameSettings(next, this.current)) return false;
     this.current = next;
     return true;
-  }
-
-  /**
-   * Returns an action that applies changed settings while a guard blocks changes to the member list. The guards protect
-   * only the member list, so the action has the members of the last successful action. Returns undefined if nothing is
-   * due.
-   */
-  actionDuringHold({ generation }: View, isRetryDue: boolean, failures: number): Action | undefined {
-    const { current, appliedView } = this;
-    const isRetry = isSameSettings(current, this.attempted);
-    if (appliedView === undefined || (isRetry && (this.isApplied || !isRetryDue))) return undefined;
-    this.attempted = current;
-    return {
-      reason: isRetry ? 'retry' : 'change',
-      view: { ...appliedView, settings: current, generation },
-      change: changeBetween([], []),
-      selfChanged: false,
-      settingsChanged: true,
-      attempt: isRetry ? failures + 1 : 1,
-    };
   }
 
   /** True if calling `observe` now could change the selected settings or end the wait for the settings. */

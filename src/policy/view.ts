@@ -6,7 +6,7 @@ import type { SettingValues } from '../api/settings.ts';
 import { CodedError, messageOf } from '../base/errors.ts';
 import { byName, compareText } from '../base/text.ts';
 import { type MemberInfo, type MemberStatus, VIEW_STATUSES } from '../events/event.ts';
-import { instanceEntry, isSameEntry, nodeOf, type ViewEntry, withoutServicesTag } from './entries.ts';
+import { instanceEntry, isSameEntry, serviceOf, type ViewEntry, withoutServicesTag } from './entries.ts';
 
 /**
  * The input of a handler or renderer: the complete list of members or service instances that pass the
@@ -132,10 +132,7 @@ export interface Selection extends Required<Omit<View, 'generation' | 'settings'
   readonly failing: number;
   /** True if a failing instance has `"fallback": false`. The guards then accept an empty view, which removes it. */
   readonly mayBeEmpty: boolean;
-  /**
-   * The members that have taken themselves or one of their instances out of service. The guards do not count the
-   * removal of these members.
-   */
+  /** The names of the entries that are left out because of maintenance, or because of a failing check that is trusted. */
   readonly excused: ReadonlySet<string>;
 }
 
@@ -158,7 +155,7 @@ export function select(
     .flatMap((member) => entriesOf(member, filter, services))
     .map((entry) => ({
       entry,
-      service: entry.instance?.name ?? '',
+      service: serviceOf(entry),
       unfit: filter.inService === true ? unfitness(entry) : undefined,
       refusal: filter.refuse?.(entry),
     }));
@@ -179,7 +176,7 @@ export function select(
     const unfit =
       reported === 'failing' && allFailing.has(service) && mayFallBackTo(entry) ? undefined : reported;
     if (unfit === 'maintenance' || (unfit === 'failing' && filter.trustsChecks === true))
-      excused.add(nodeOf(entry));
+      excused.add(entry.name);
     if (unfit === 'failing') failing += 1;
     const why = outOfServiceText(unfit, entry) ?? refusal;
     if (why === undefined) members.push(entry);

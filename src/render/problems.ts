@@ -1,11 +1,11 @@
 import { ALL_FAILING_STEP, SETTLING_STEP } from '../api/handlers.ts';
 import type { HealthProblem } from '../api/health.ts';
-import type { RendererRecord } from '../api/renderers.ts';
+import { keptText, type RendererRecord } from '../api/renderers.ts';
 import type { RendererSpec } from './spec.ts';
 
 /** Reports each renderer that is blocked by a guard, and each renderer whose last attempt failed. */
 export function rendererProblems(renderers: readonly RendererRecord[]): readonly HealthProblem[] {
-  return renderers.flatMap(({ name, holds, attempts, warnings = [] }): HealthProblem[] => {
+  return renderers.flatMap(({ name, holds, attempts, kept = [], warnings = [] }): HealthProblem[] => {
     const [hold] = holds;
     const common = { what: 'renderer', severity: 'warning' } as const;
     const problems: HealthProblem[] = warnings.map((text) => ({
@@ -13,11 +13,11 @@ export function rendererProblems(renderers: readonly RendererRecord[]): readonly
       text: `renderer '${name}': ${text}`,
       next: ALL_FAILING_STEP,
     }));
-    if (hold?.service !== undefined) {
-      const next = `if the hosts are gone permanently, 'reeve handlers approve ${name}' removes their instances`;
+    if (hold?.partial === true) {
+      const next = `new members are still added; if these hosts no longer serve, 'reeve handlers approve ${name}' removes them now`;
       problems.unshift({
         ...common,
-        text: `renderer '${name}' keeps instances that are gone: ${hold.text}`,
+        text: `renderer '${name}' ${keptText(kept)}: ${hold.text}`,
         next,
       });
     } else if (hold !== undefined) {

@@ -79,7 +79,7 @@ export function explainMember(host: Host, parts: Parts, node: string, answers: P
       ...duties.sentences,
       ...held.map(
         ({ target, holds }) =>
-          `${target} on this node still lists ${node}, because a guard is blocking the update: ${holds[0]?.text}.`,
+          `${target} on this node still lists ${node}, because a guard is blocking the removal: ${holds[0]?.text}.`,
       ),
     ],
     next: [

@@ -25,7 +25,12 @@ const history = fc.array(
 
 interface Played {
   /** Actions with the time they began at, and whether they succeeded. */
-  readonly actions: { readonly at: number; readonly action: Action; ok: boolean }[];
+  readonly actions: {
+    readonly at: number;
+    readonly action: Action;
+    readonly hasKept: boolean;
+    ok: boolean;
+  }[];
   readonly now: number;
 }
 
@@ -39,7 +44,7 @@ function play(subject: Governor, steps: readonly Step[], last: string): Played {
     subject.observe(now, facts(names));
     const action = subject.tick(now);
     if (action === undefined) return;
-    running = { at: now, action, ok: false };
+    running = { at: now, action, hasKept: subject.status.kept.length > 0, ok: false };
     actions.push(running);
   };
   const settle = (ok: boolean) => {
@@ -99,8 +104,8 @@ describe('a governor, for any sequence of inputs', () => {
     );
   });
 
-  it('never replaces content with an empty view, nor exceeds the removal limit of a window', () => {
-    const guards = { maxRemoved: { count: 2 }, removedWindowMs: 500 };
+  it('never replaces content with an empty view, nor shrinks the list past the limit', () => {
+    const guards = { maxRemoved: { count: 2 }, removedWindowMs: 600_000 };
     fc.assert(
       fc.property(history, fc.subarray(NAMES, { minLength: 1 }), (steps, names) => {
         const { actions } = play(governor({ wait, retry }, guards), steps, names.join(' '));
@@ -108,14 +113,11 @@ describe('a governor, for any sequence of inputs', () => {
         const sizes = done.map(({ action }) => action.view.members.length);
         const firstFull = sizes.findIndex((size) => size > 0);
         expect(sizes.slice(firstFull)).not.toContain(0);
-        for (const { at } of done) {
-          const window = done.filter((other) => other.at >= at && other.at <= at + guards.removedWindowMs);
-          const gone = new Set<string>();
-          for (const { action } of window) {
-            for (const { name } of action.change.removed) gone.add(name);
-            for (const { name } of action.view.members) gone.delete(name);
-          }
-          expect(gone.size).toBeLessThanOrEqual(2);
+        let peak = 0;
+        for (const { action, hasKept } of done) {
+          const { length } = action.view.members;
+          expect(peak - length).toBeLessThanOrEqual(2);
+          if (!hasKept) peak = Math.max(peak, length);
         }
       }),
     );

@@ -3,12 +3,12 @@ import type { Verdict } from '../../api/service.ts';
 import type { Millis } from '../../base/machine.ts';
 import type { MemberInfo } from '../../events/event.ts';
 import type { ClusterFacts } from '../../policy/governor-types.ts';
-import { type RecentlySeen, RecentMembers } from '../../policy/recent-members.ts';
 import { Duty, type ViewConfidence } from './duty.ts';
 import { type LeaseLink, Leases, NO_LINK } from './leased/leases.ts';
 import type { SavedLease } from './leased/own-lease.ts';
 import type { Loss } from './loss.ts';
 import { type ClusterState, type DutyRule, statusOfRule } from './ownership.ts';
+import { type RecentlySeen, RecentMembers } from './recent-members.ts';
 
 /** A failed member still counts toward the cluster size for this long. A member that left gracefully does not count. */
 const QUORUM_WINDOW_MS: Millis = 3_600_000;

@@ -3,7 +3,7 @@ import { outOfService } from '../../api/service.ts';
 import type { Millis } from '../../base/machine.ts';
 import { compareText } from '../../base/text.ts';
 import type { MemberInfo } from '../../events/event.ts';
-import type { ClusterSize } from '../../policy/recent-members.ts';
+import type { ClusterSize } from './recent-members.ts';
 import { byRendezvous, type Candidate } from './rendezvous.ts';
 
 /** The rule for assigning a duty. All candidates for the duty should use the same rule. Only the weight may differ. */

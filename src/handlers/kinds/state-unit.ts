@@ -113,9 +113,8 @@ export class StateUnit implements HandlerUnit, Governed {
     const { status } = this.#loop.governor;
     const { members: all, services } = context.facts();
     const selected = select(all, this.#spec.members, self.name, services);
-    // A guard may keep the instances of one service in the view. Such a guard changes the view, but does not block the
-    // run.
-    const isPartial = status.holds.some(({ service }) => service !== undefined);
+    // A guard that keeps entries changes the view, but does not block the run.
+    const isPartial = status.holds.some(({ partial }) => partial === true);
     const view = isPartial ? status.view : { ...status.view, ...selected };
     const change = changeBetween(this.#applied, view.members);
     const isSame = isUnchanged(change) && isSameSettings(view.settings ?? NO_SETTINGS, this.#appliedSettings);

@@ -113,11 +113,10 @@ describe('a governor', () => {
     expect(subject.status).toMatchObject({ state: 'idle', heldSince: undefined, kept: [] });
   });
 
-  it('lets removals go ahead again when their window has passed', () => {
+  it('lets removals go ahead again when the earlier removals have left the window', () => {
     const subject = governor({}, { maxRemoved: { count: 1 }, removedWindowMs: 1_000 });
     step(subject, 0, facts('a b c'));
     expect(step(subject, 10, facts('a b'))).toEqual(['a', 'b']);
-    expect(step(subject, 20, facts('a'))).toBeUndefined();
     expect(step(subject, 1_011, facts('a'))).toEqual(['a']);
   });
 
@@ -128,7 +127,7 @@ describe('a governor', () => {
     expect(subject.approve()).toBe(true);
     expect(subject.nextDeadline(1)).toBe(1);
     expect(step(subject, 1, facts('a'))).toEqual(['a']);
-    expect(step(subject, 2, facts('b'))).toBeUndefined();
+    expect(step(subject, 2, facts('b'))).toEqual(['a', 'b']);
     expect(subject.counters.get('approved')).toBe(1);
   });
 

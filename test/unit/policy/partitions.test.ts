@@ -1,84 +1,10 @@
 import { describe, expect, it } from 'vitest';
-import { DEFAULT_RETRY, type GuardConfig } from '../../../src/policy/config.ts';
-import { Governor } from '../../../src/policy/governor.ts';
-import type { ClusterFacts, GovernorOptions, GuardState } from '../../../src/policy/governor-types.ts';
+import type { GuardState } from '../../../src/policy/governor-types.ts';
 import { reachabilitySweep } from '../../support/member.ts';
-import { ALIVE_ONLY, DEFAULT_GUARDS, facts, member, members } from './samples.ts';
+import { member, members } from './samples.ts';
+import { failed, MINUTE, SECOND, TEN, Watch } from './watch.ts';
 
 /** What an agent does over minutes and hours of trouble, with the waits of a real one. */
-
-const SECOND = 1_000;
-const MINUTE = 60 * SECOND;
-const TEN = 'w0 w1 w2 w3 w4 w5 w6 w7 w8 w9';
-
-/** A renderer of all but this node, as an agent runs one; what it writes is kept. */
-class Watch {
-  now = 0;
-  readonly written: string[] = [];
-  readonly subject: Governor;
-  readonly #options: GovernorOptions;
-  #seen: ClusterFacts = facts('me');
-
-  constructor(guards: Partial<GuardConfig>, memory?: GuardState) {
-    this.#options = {
-      self: 'me',
-      name: 'lb',
-      filter: { ...ALIVE_ONLY, self: 'except' },
-      guards: { ...DEFAULT_GUARDS, ...guards },
-      wait: { minMs: SECOND, maxMs: 10 * SECOND },
-      splayMs: 0,
-      resyncMs: 10 * MINUTE,
-      retry: DEFAULT_RETRY,
-    };
-    this.subject = new Governor(0, this.#options, memory);
-    this.subject.foundContent(true);
-  }
-
-  /** From now on the cluster is like this; everything due until `forMs` later is done. */
-  sees(text: string, forMs: number, more: Partial<ClusterFacts> = {}): this {
-    this.#seen = facts(`me ${text}`, more);
-    const end = this.now + forMs;
-    this.#look();
-    for (
-      let due = this.subject.nextDeadline(this.now);
-      due <= end;
-      due = this.subject.nextDeadline(this.now)
-    ) {
-      this.now = Math.max(this.now, due);
-      this.#look();
-    }
-    this.now = end;
-    return this;
-  }
-
-  /** As a reload with no guard but those that are always on. */
-  loosen(): void {
-    this.subject.reload({ ...this.#options, guards: DEFAULT_GUARDS });
-  }
-
-  get held(): string {
-    return this.subject.status.holds.map(({ guard }) => guard).join(' ');
-  }
-
-  /** What stands in the file, as the names of its members. */
-  get file(): string {
-    return this.written.at(-1) ?? 'as it was';
-  }
-
-  #look(): void {
-    this.subject.observe(this.now, this.#seen);
-    const action = this.subject.tick(this.now);
-    if (action === undefined) return;
-    this.written.push(action.view.members.map(({ name }) => name).join(' '));
-    this.subject.settled(this.now, true);
-  }
-}
-
-/** The first `count` of ten failed, the rest alive. */
-const failed = (count: number): string =>
-  TEN.split(' ')
-    .map((name, at) => (at < count ? `-${name}` : name))
-    .join(' ');
 
 const suspects = (text: string): ReadonlySet<string> => new Set(text.split(' '));
 
@@ -124,13 +50,11 @@ describe('a partitioned load balancer', () => {
     expect(watch.written.some((text) => text.split(' ').length < 8)).toBe(false);
   });
 
-  it('does not wait when no member was lost', () => {
+  it('does not hold when no member was lost', () => {
     const watch = new Watch({ holdWhenIsolated: true });
     watch.sees(TEN, MINUTE);
     watch.subject.reload();
     watch.sees(TEN, MINUTE, { silent: true });
-    expect(watch.held).toBe('hold_when_isolated');
-    watch.sees(TEN, SECOND);
     expect([watch.held, watch.written]).toEqual(['', [TEN, TEN]]);
   });
 
@@ -188,7 +112,7 @@ describe('a restarted balancer', () => {
   const memory = (): GuardState => {
     const watch = new Watch(guards);
     watch.sees(TEN, MINUTE);
-    return watch.subject.savedState(watch.now) as GuardState;
+    return watch.subject.savedState() as GuardState;
   };
 
   it('leaves the file unchanged when it reaches no member, even after its settle time', () => {
@@ -202,7 +126,7 @@ describe('a restarted balancer', () => {
     expect(alone.file).toBe('w0 w1');
     const watch = new Watch(guards, memory());
     watch.sees('w0 w1', 30 * MINUTE);
-    expect([watch.written, watch.held]).toEqual([[], 'max_removed require_quorum']);
+    expect([new Set(watch.written), watch.held]).toEqual([new Set([TEN]), 'max_removed require_quorum']);
     watch.sees(TEN, MINUTE, { exchanges: 2 });
     expect([watch.file, watch.held]).toEqual([TEN, '']);
   });
@@ -234,12 +158,7 @@ describe('a restarted balancer', () => {
   });
 
   it('does not compare with state that is older than the memory window', () => {
-    const hour = 60 * MINUTE;
-    const old = {
-      ...memory(),
-      agoMs: hour + 1,
-      seen: TEN.split(' ').map((name) => [name, hour + 1] as const),
-    };
+    const old = { ...memory(), agoMs: 71 * MINUTE };
     const watch = new Watch(guards, old).sees('w0 w1', MINUTE);
     expect(watch.file).toBe('w0 w1');
   });
@@ -247,7 +166,7 @@ describe('a restarted balancer', () => {
   it('has no state to save for the next run before it has acted', () => {
     const watch = new Watch(guards);
     watch.sees('', MINUTE, { exchanges: 0 });
-    expect(watch.subject.savedState(watch.now)).toBeUndefined();
+    expect(watch.subject.savedState()).toBeUndefined();
   });
 });
 
@@ -271,7 +190,7 @@ describe('removals that come one at a time', () => {
     expect([watch.held, watch.file]).toEqual(['max_removed', 'w3 w4 w5 w6 w7 w8 w9']);
   });
 
-  it('for members under new names are held when too many went within the window', () => {
+  it('go through while members under new names replace the removed ones', () => {
     const watch = new Watch({ maxRemoved: { count: 3 } });
     const fleet = (replaced: number): string =>
       TEN.split(' ')
@@ -279,10 +198,8 @@ describe('removals that come one at a time', () => {
         .join(' ');
     watch.sees(TEN, MINUTE);
     for (let count = 1; count <= 5; count += 1) watch.sees(fleet(count), 20 * SECOND);
-    expect(watch.held).toBe('max_removed');
-    watch.sees(fleet(5), 5 * MINUTE);
-    expect(watch.held).toBe('');
-    expect(watch.file.split(' ')).toContain('n4');
+    expect(watch.subject.counters.get('held')).toBeUndefined();
+    expect(watch.file).toBe('n0 n1 n2 n3 n4 w5 w6 w7 w8 w9');
   });
 });
 

@@ -1,12 +1,12 @@
 import { describe, expect, it } from 'vitest';
 import type { InstanceStatus } from '../../../src/api/services.ts';
 import { CodedError } from '../../../src/base/errors.ts';
+import { parseState, stateJson } from '../../../src/feature/guard-state.ts';
 import { stateInput } from '../../../src/handlers/input/event-json.ts';
-import { MAX_CATALOG_WAIT_MS } from '../../../src/policy/catalog-wait.ts';
 import { DEFAULT_RETRY } from '../../../src/policy/config.ts';
 import { Governor } from '../../../src/policy/governor.ts';
 import type { ClusterFacts } from '../../../src/policy/governor-types.ts';
-import { parseSavedHosts, savedHosts } from '../../../src/policy/saved-instances.ts';
+import { MAX_CATALOG_WAIT_MS } from '../../../src/policy/settle.ts';
 import { select, viewFilter } from '../../../src/policy/view.ts';
 import { compose } from '../../../src/render/file/compose.ts';
 import { exclusionReason, fieldRules } from '../../../src/render/template/grammar.ts';
@@ -67,26 +67,29 @@ describe('a governor of service instances', () => {
     expect(all.status.holds).toEqual([]);
   });
 
-  it('counts earlier removals of the same service until the window has passed', () => {
+  it('counts earlier removals of the same service until the quorum window has passed', () => {
     const web = governor({ filter: WEB }, { maxRemoved: { count: 1 } });
     const instances = 'a/web b/web c/web';
     step(web, 0, cluster('a b c', instances));
     expect(step(web, 1, cluster('a b -c', instances))).toEqual(['a/web', 'b/web']);
     expect(step(web, 2, cluster('a -b -c', instances))).toBeUndefined();
-    expect(step(web, DEFAULT_GUARDS.removedWindowMs + 2, cluster('a -b -c', instances))).toEqual(['a/web']);
+    expect(step(web, DEFAULT_GUARDS.quorumWindowMs + 3, cluster('a -b -c', instances))).toEqual(['a/web']);
   });
 
   it('keeps lost instances after a restart, and accepts state that lists only members', () => {
     const before = governor({ filter: ALL }, HALF);
     step(before, 0, cluster('a c', 'a/web c/api'));
-    const hosts = JSON.parse(JSON.stringify(savedHosts(before.savedState(0)?.instances ?? [])));
+    const { hosts } = stateJson(before.savedState()!, 0) as { hosts: unknown[] };
     const wait = { minMs: 0, maxMs: 0 };
     const rules = { guards: { ...DEFAULT_GUARDS, ...HALF }, wait, splayMs: 0, resyncMs: 0 };
     const options = { ...rules, self: 'me', name: 'lb', filter: ALL, retry: DEFAULT_RETRY };
-    const old = { applied: ['a', 'c'], seen: [], agoMs: 0 };
-    const restarted = new Governor(0, options, { ...old, instances: parseSavedHosts([...hosts, null]) });
+    const old = { applied: ['a', 'c'], seen: [], at: 0 };
+    const restarted = new Governor(0, options, parseState({ ...old, hosts: [...hosts, null] }, 0));
     expect(step(restarted, 0, cluster('a', 'a/web a/db'))).toEqual(['a/db', 'a/web', 'c/api']);
-    expect(step(new Governor(0, options, old), 0, cluster('a c', 'a/web c/api'))).toEqual(['a/web', 'c/api']);
+    expect(step(new Governor(0, options, parseState(old, 0)), 0, cluster('a c', 'a/web c/api'))).toEqual([
+      'a/web',
+      'c/api',
+    ]);
   });
 
   it('waits for missing service definitions at startup, but only for a limited time', () => {

@@ -4,6 +4,7 @@ import type {
   RendererRecord,
   RenderRunRecord,
 } from '../../../api/renderers.ts';
+import { keptText } from '../../../api/renderers.ts';
 import { plural } from '../../../base/text.ts';
 import { clock } from '../../../system/local-time.ts';
 import { tableLines } from '../../layout.ts';
@@ -43,11 +44,13 @@ export function rendererProblems({
   leftOut,
   damped,
   attempts,
+  kept = [],
   warnings = [],
 }: RendererRecord): readonly string[] {
   const last = attempts.at(-1);
   return [
     ...holds.map(({ guard, text }) => `${name}: HELD by ${guard}: ${text}`),
+    ...(kept.length === 0 ? [] : [`${name}: ${keptText(kept)}`]),
     ...(holds.every(({ guard }) => guard === 'settle')
       ? []
       : [`${name}: to allow this update once, run 'reeve handlers approve ${name}'`]),

@@ -1,5 +1,6 @@
-import type { Millis } from '../base/machine.ts';
-import type { MemberInfo } from '../events/event.ts';
+import type { Millis } from '../../base/machine.ts';
+import type { MemberInfo } from '../../events/event.ts';
+import type { ClusterFacts } from '../../policy/governor-types.ts';
 
 /** The maximum number of members that are remembered. In a larger cluster, the quorum is approximate. */
 const MAX_RECENT_MEMBERS = 100_000;
@@ -30,16 +31,6 @@ export function parseRecentlySeen(found: readonly unknown[], olderMs: Millis): R
     if (typeof name !== 'string' || typeof agoMs !== 'number') return [];
     return [typeof place === 'string' ? [name, agoMs + olderMs, place] : [name, agoMs + olderMs]];
   });
-}
-
-export interface SeenCluster {
-  /** All known members, whatever their status. */
-  readonly members: readonly MemberInfo[];
-  readonly suspects: ReadonlySet<string>;
-  /**
-   * True if other members count as alive, but none of them has sent traffic to this node for an abnormally long time.
-   */
-  readonly silent: boolean;
 }
 
 interface Seen {
@@ -79,7 +70,11 @@ export class RecentMembers {
    * Updates the recent members from the unfiltered member list. Forgets members that have not been alive within the
    * window.
    */
-  observe(now: Millis, facts: SeenCluster, windowMs: Millis): ClusterSize {
+  observe(
+    now: Millis,
+    facts: Pick<ClusterFacts, 'members' | 'suspects' | 'silent'>,
+    windowMs: Millis,
+  ): ClusterSize {
     let alive = 0;
     let suspected = 0;
     let failed = 0;
