@@ -3,7 +3,15 @@ import { GuardStateFile } from '../../../src/feature/guard-state.ts';
 import type { RestartState } from '../../../src/platform/stores.ts';
 import { virtualHost } from '../../support/platform.ts';
 
-const STATE = { applied: ['a'], seen: [['a', 5]], agoMs: 0 } as const;
+const ENTRY = {
+  name: 'a',
+  addr: Uint8Array.of(10, 0, 0, 1),
+  port: 7946,
+  status: 'alive',
+  tags: new Map([['role', 'web']]),
+};
+const SPAN = { name: 'a', node: 'a', service: '', place: '10.0.0.1 7946', from: 2, until: 3, endedAt: -5 };
+const STATE = { entries: [ENTRY], alive: [SPAN], live: [SPAN], agoMs: 0 };
 
 let host: ReturnType<typeof virtualHost>;
 beforeEach(() => {
@@ -20,16 +28,11 @@ const store = (text: string): void =>
   host.disk.replace(new Map([['guards/renderer-lb.json', Buffer.from(text)]]));
 
 describe('the saved state of guards', () => {
-  it('is restored at the next run, with ages increased by the downtime', async () => {
+  it('is restored at the next run, with its age', async () => {
     const foreign = { target: '/etc/hosts', lines: 3 };
     start().guards.keep('lb', { ...STATE, foreign });
     await host.pass(1_000);
-    expect(start().guards.restore('lb')).toEqual({
-      applied: ['a'],
-      seen: [['a', 1_005]],
-      agoMs: 1_000,
-      foreign,
-    });
+    expect(start().guards.restore('lb')).toMatchObject({ ...STATE, agoMs: 1_000, foreign });
     expect([...host.disk.files.keys()]).toEqual(['guards/renderer-lb.json']);
   });
 
@@ -37,7 +40,7 @@ describe('the saved state of guards', () => {
     start().guards.keep('lb', STATE);
     await host.pass(10);
     host.machine.wallErrorMs = -500_000;
-    expect(start().guards.restore('lb')).toEqual(STATE);
+    expect(start().guards.restore('lb')).toMatchObject(STATE);
   });
 
   it('is empty before the first success', async () => {
@@ -52,7 +55,9 @@ describe('the saved state of guards', () => {
       host.disk.isReadOnly = true;
       const { guards, stores } = start({ hasDirectory });
       guards.keep('lb', STATE);
-      expect(start({ hasDirectory, inherited: stores.restartState() }).guards.restore('lb')).toEqual(STATE);
+      expect(start({ hasDirectory, inherited: stores.restartState() }).guards.restore('lb')).toMatchObject(
+        STATE,
+      );
     },
   );
 
@@ -60,7 +65,7 @@ describe('the saved state of guards', () => {
     start().guards.keep('../x', STATE);
     await host.pass(10);
     expect([...host.disk.files.keys()]).toEqual(['guards/renderer-..%2Fx.json']);
-    expect(start().guards.restore('../x')?.applied).toEqual(['a']);
+    expect(start().guards.restore('../x')).toMatchObject(STATE);
   });
 
   it.each(['', 'null', '[]', '{"at":"x"}', '{"at":1,"applied":[1],"seen":'])(
@@ -75,8 +80,8 @@ describe('the saved state of guards', () => {
   it('skips entries that are not names', () => {
     store('{"at":0,"applied":["a",1],"seen":[["a"],["b",2],3]}');
     expect(start().guards.restore('lb')).toMatchObject({
-      applied: ['a'],
-      seen: [['b', host.machine.wall + 2]],
+      entries: [{ name: 'a', isNameOnly: true }],
+      alive: [{ name: 'b', endedAt: -2 }],
     });
   });
 });

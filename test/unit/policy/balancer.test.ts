@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { buildInstances, NO_SERVICES } from '../../../src/catalog/instances.ts';
 import type { MemberInfo } from '../../../src/events/event.ts';
+import { parseState } from '../../../src/feature/guard-state.ts';
 import { DEFAULT_RETRY, type GuardConfig } from '../../../src/policy/config.ts';
 import type { GovernorOptions } from '../../../src/policy/governor-types.ts';
 import { GovernorLoop } from '../../../src/policy/loop.ts';
@@ -39,7 +40,7 @@ function rig(filter = IN_SERVICE, guards: Partial<GuardConfig> = {}, saved?: rea
   const loop = new GovernorLoop(
     { kind: 'renderer', options: () => options, act },
     { facts, log: () => {}, clock: { now: () => state.now, after: () => () => {} } },
-    saved && { applied: saved, seen: [], agoMs: 0 },
+    saved && parseState({ applied: saved, seen: [], at: 0 }, 0),
   );
   loop.wake();
   const ask = (target: MemberInfo): string | undefined => {

@@ -178,6 +178,7 @@ describe('members out of service', () => {
       {
         guard: 'allow_all_failing',
         text: 'no member would be left, because the checks of 2 members are failing: the checks may be broken',
+        partial: true,
       },
     ]);
     expect(step(one, 2, seen({ a: FAILING, b: {} }))).toEqual(['b']);
@@ -214,6 +215,15 @@ describe('a failed member that is due for removal', () => {
     const subject = governor({}, guards);
     const cutOff = silent();
     step(subject, 0, facts('me -x b c d e f', cutOff));
+    expect(step(subject, 100_000, facts('me x -b c d e f', cutOff))).toEqual([
+      'b',
+      'c',
+      'd',
+      'e',
+      'f',
+      'me',
+      'x',
+    ]);
     for (let now = 100_000; now < 110_000; now += 100) {
       expect(step(subject, now, facts('me x -b c d e f', cutOff))).toBeUndefined();
     }

@@ -27,7 +27,18 @@ const services: ClusterFacts['services'] = {
     const name = tags.get('role') ?? 'none';
     const status = tags.has('maint') ? 'maintenance' : 'passing';
     return [
-      { id: name, name, node, address: '10.0.0.1', port: 80, tags: [], weight: 1, source: 'role', status },
+      {
+        id: name,
+        name,
+        node,
+        address: '10.0.0.1',
+        port: 80,
+        tags: [],
+        weight: 1,
+        source: 'role',
+        healthy: status === 'passing',
+        status,
+      },
     ];
   },
 };

@@ -43,7 +43,7 @@ describe('a partitioned load balancer', () => {
     const watch = new Watch({ maxRemoved: { count: 3 } });
     watch.sees(TEN, MINUTE).sees(failed(5), MINUTE);
     expect(watch.held).toBe('max_removed');
-    for (let turn = 0; turn < 12; turn += 1) {
+    for (let turn = 0; turn < 13; turn += 1) {
       watch.sees(failed(turn % 2 === 0 ? 2 : 1), 5 * SECOND);
     }
     expect(watch.file).not.toBe(TEN);

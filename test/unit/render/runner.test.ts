@@ -3,6 +3,7 @@ import { chmodSync, chownSync, existsSync, mkdirSync, rmSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import type { MemberInfo } from '../../../src/events/event.ts';
+import { parseState } from '../../../src/feature/guard-state.ts';
 import type { SavedGuardState } from '../../../src/policy/governor-types.ts';
 import type { RenderContext } from '../../../src/render/context.ts';
 import { OwnWrites } from '../../../src/render/file/siblings.ts';
@@ -200,15 +201,15 @@ describe('a renderer in an agent', () => {
   it('resumes from the guard state of an earlier run, and saves its own', async () => {
     const base = spec('');
     const policy = { ...base.policy, guards: { ...base.policy.guards, maxRemoved: { count: 1 } } };
-    const memory = { applied: ['a', 'b', 'c'], seen: [], agoMs: 10 };
+    const memory = parseState({ applied: ['a', 'b', 'c'], seen: [], at: 0 }, 10);
     const { runner, cluster, logs, kept } = await rig({ policy }, HOSTS_TEMPLATE, memory);
     await runner.start();
     expect(logs.join()).toContain('max_removed: 2 of 3 members would be removed');
-    expect(kept).toEqual([]);
+    expect(outcomes(runner)).toEqual([]);
     cluster.members = [host('a', 2), host('b', 3)];
     runner.approve();
     await until(() => outcomes(runner).length === 1);
-    expect(kept).toMatchObject([{ applied: ['a', 'b'], agoMs: 0 }]);
+    expect(kept.at(-1)).toMatchObject({ entries: [{ name: 'a' }, { name: 'b' }], agoMs: 0 });
   });
 
   it('does nothing once the agent leaves', async () => {

@@ -85,7 +85,7 @@ describe('the fallback to failing instances', () => {
       ]);
       return facts(members, { services: { ...source, pending: () => [] } });
     };
-    const renderer = governor({ filter: viewFilter({ provides: 'db' }) }, { maxRemoved: { share: 0.3 } });
+    const renderer = governor({ filter: viewFilter({ provides: 'db' }) }, { requireQuorum: 1 });
     expect(step(renderer, 0, seen('me a b', 'failing'))).toEqual(['a/db']);
     expect(step(renderer, 1, seen('me -a b', 'passing'))).toEqual(expected);
   });

@@ -150,6 +150,11 @@ async function previewed(name: string, flags: Flags, context: CommandContext): P
   }
 }
 
-function succeeded({ attempt }: RenderRunRecord): boolean {
-  return attempt !== undefined && attempt.outcome !== 'failed';
+/** A hold counts as a failure, unless it affects only single services. */
+function succeeded({ attempt, holds }: RenderRunRecord): boolean {
+  return (
+    attempt !== undefined &&
+    attempt.outcome !== 'failed' &&
+    holds.every(({ service }) => service !== undefined)
+  );
 }

@@ -79,7 +79,7 @@ describe('a state handler', () => {
     await until(() => runner.units[0]?.status.state === 'held', 'the hold');
     expect(inputs(file('out'))).toHaveLength(1);
     expect(context.lines).toContain(
-      "[WARN] Handler 'h' is held back (allow_empty: an empty view would replace a non-empty view); to override the hold and run the handler once, use 'reeve handlers approve h'",
+      "[WARN] handler 'h' still lists a, because the removal is held (allow_empty: an empty view would replace a non-empty view); to override the hold and run the handler once, use 'reeve handlers approve h'",
     );
     expect(runner.units[0]?.approve?.()).toBe(true);
     await until(() => inputs(file('out')).length === 2, 'the approved run');
@@ -87,7 +87,7 @@ describe('a state handler', () => {
     expect(runner.units[0]?.approve?.()).toBe(false);
   });
 
-  test('runs on request even if nothing changed, unless it is held', async () => {
+  test('runs on request even if nothing changed, and with the kept members during a hold', async () => {
     const { runner, context, file } = supervisedRunner([supervised('h', { kind, run: 'cat >> DIR/out' })]);
     context.table = [member('a')];
     await until(() => runner.units[0]?.status.runs === 1, 'the start');
@@ -96,10 +96,11 @@ describe('a state handler', () => {
     context.table = [];
     runner.dispatch(joined);
     await until(() => runner.units[0]?.status.state === 'held', 'the hold');
-    expect(await runner.units[0]?.again(undefined, 'rerun')).toBeUndefined();
+    expect(await runner.units[0]?.again(undefined, 'rerun')).toMatchObject({ ok: true });
+    expect(inputs(file('out'))[2]).toMatchObject({ members: [{ name: 'a' }], removed: [] });
   });
 
-  test('does not leave callers waiting for a held run after the previous run ends', async () => {
+  test('does not leave callers waiting if a hold starts during the previous run', async () => {
     const run = 'echo x >> DIR/out; until [ -e DIR/go ]; do sleep 0.01; done';
     const { runner, context, folder, file } = supervisedRunner([supervised('h', { kind, run })]);
     context.table = [member('a')];
@@ -107,7 +108,7 @@ describe('a state handler', () => {
     context.table = [];
     const again = runner.units[0]?.again(undefined, 'rerun');
     writeFileSync(join(folder, 'go'), '');
-    expect(await again).toBeUndefined();
+    expect(await again).toMatchObject({ ok: true });
     expect(runner.units[0]?.status.state).toBe('held');
   });
 });
