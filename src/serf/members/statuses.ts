@@ -14,6 +14,7 @@ import { Departures } from './departures.ts';
 import { addressOf } from './infos.ts';
 import { evaluateJoin, evaluateLeave, RecentIntents } from './intents.ts';
 import { PrunedMembers } from './pruned.ts';
+import { notifyOfLeave, watchLeave } from './stuck-leaving.ts';
 import {
   EVENT_COUNTERS,
   infoOf,
@@ -34,10 +35,6 @@ export const REFUTE_AGAIN_MS = 15_000;
  * if the rejoin arrives less than this long after the intent.
  */
 const REORDER_WINDOW_MS = 2_000;
-/**
- * A member that stays `leaving` for this many times the maximum duration of a leave is reset to `alive` (serf.md 8.2).
- */
-const OVERDUE = 3;
 
 export interface StatusParts {
   readonly table: SerfMembers;
@@ -85,6 +82,7 @@ export class MemberStatuses {
     const known = this.#table.get(facts.name);
     const record = known === undefined ? this.#admit(now, facts) : this.#revive(now, known, facts);
     if (record.status === 'alive') this.departures.back(record.name);
+    else notifyOfLeave(now, this.#context, this.#table, record.name);
     this.#log('INFO', 'EventMemberJoin', `EventMemberJoin: ${record.name} ${addressOf(record)}`, record);
     this.#context.counters.metrics?.count('serf.member.join', 1);
     this.#context.onFinding?.({ type: 'join', member: infoOf(record) });
@@ -302,22 +300,7 @@ export class MemberStatuses {
 
   #setLeaving(now: Millis, record: MemberRecord): void {
     this.#table.setStatus(record, 'leaving');
-    if (record.name !== this.#context.self) this.#recheckLeaveLater(now + this.#maxLeaveMs, record.name);
-  }
-
-  get #maxLeaveMs(): Millis {
-    const { broadcastTimeoutMs, leavePropagateDelayMs } = this.#context.config;
-    return 2 * broadcastTimeoutMs + leavePropagateDelayMs;
-  }
-
-  /**
-   * Schedules a check of whether a member is stuck in `leaving`. A member can get stuck if it was wrongly declared to
-   * be leaving and its refutation was ignored.
-   */
-  #recheckLeaveLater(at: Millis, name: string): void {
-    this.#context.deadlines.set(`leaving:${name}`, at, (now) => {
-      if (this.#table.overdue(name)) this.#recheckLeaveLater(now + (OVERDUE - 1) * this.#maxLeaveMs, name);
-    });
+    if (record.name !== this.#context.self) watchLeave(now, this.#context, this.#table, record.name);
   }
 
   /**

@@ -55,6 +55,17 @@ describe('saved peers', () => {
     expect(booted.map(({ alive }) => alive())).toEqual([4, 4, 4, 4]);
   });
 
+  it('list a rebooted host as alive, although its leave arrived while they did not know the host', () => {
+    const { world, seed: balancer } = cluster(2);
+    // This buffers the intent that a peer may still be gossiping.
+    balancer.node.run((now, id) => balancer.node.serf.forceLeave(now, id, 'n5', false));
+    world.run(20_000);
+    boot(world, 5, [peer(1)]);
+    world.run(1_000);
+    expect(balancer.node.member('n5')?.status).toBe('alive');
+    expect(balancer.node.serf.departureOf('n5')).toBeUndefined();
+  });
+
   it('are still contacted after the first has answered, so that islands merge', () => {
     const world = new World(1);
     const first = boot(world, 1, [peer(2), peer(3)]);

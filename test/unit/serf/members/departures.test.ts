@@ -66,15 +66,35 @@ describe('the kind of a leave', () => {
     expect(webOn(lb)).toEqual(['failed', undefined]);
   });
 
-  it('survives a restart', () => {
+  it.each([undefined, 'leaving'])('survives a restart (status afterwards: %s)', (status) => {
     const { lb, web, leave } = cluster();
-    leave(web, true);
+    if (status === 'leaving') remove(lb, 'web');
+    else leave(web, true);
     kill(lb);
     lb.run((now) => {
       const resume = lb.serf.resumeState(now).node;
       const lastTimes = { member: Number(lb.serf.stats().get('member_time')) - 1, event: 0, query: 0 };
-      expect(webOn(addSerf(new World(2), 'lb', 1, { resume, lastTimes }))).toEqual([undefined, 'gone']);
+      expect(webOn(addSerf(new World(2), 'lb', 1, { resume, lastTimes }))).toEqual([status, 'gone']);
     });
+  });
+
+  it.each([
+    [false, 'left'],
+    [true, 'failed'],
+  ])('reaches a node that missed the force-leave (prune: %s)', (prune, status) => {
+    const { world, lb, web } = cluster();
+    kill(web);
+    world.run(120_000);
+    const other = addSerf(world, 'other', 4, { lastTimes: { member: 20, event: 0, query: 0 } });
+    const sameWeb = addSerf(world, 'web', 5);
+    sameWeb.join(other);
+    world.run(5_000);
+    kill(sameWeb);
+    world.run(120_000);
+    remove(other, 'web', prune);
+    other.join(lb);
+    world.run(5_000);
+    expect(webOn(lb)).toEqual([status, 'gone']);
   });
 
   it('expires at the tombstone timeout, also on a node that learned it later', () => {

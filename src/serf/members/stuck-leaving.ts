@@ -1,0 +1,51 @@
+import type { Millis } from '../../base/machine.ts';
+import type { SerfContext } from '../context.ts';
+import { leaveCodec } from '../messages.ts';
+import type { SerfMembers, SerfMemberView } from './table.ts';
+
+/** The notice is repeated because the datagram may be lost. */
+const MAX_NOTICES = 4;
+const NOTICE_INTERVAL_MS = 1_000;
+/**
+ * A member that stays `leaving` for this many times the maximum duration of a leave is reset to `alive` (serf.md 8.2).
+ */
+const OVERDUE = 3;
+
+/**
+ * Schedules the checks of whether a member is stuck in `leaving`. A member can get stuck if it was wrongly declared to
+ * be leaving and its refutation was ignored.
+ */
+export function watchLeave(
+  now: Millis,
+  { config, deadlines }: SerfContext,
+  table: SerfMembers,
+  name: string,
+): void {
+  const maxLeaveMs = 2 * config.broadcastTimeoutMs + config.leavePropagateDelayMs;
+  const schedule = (at: Millis): void =>
+    deadlines.set(`leaving:${name}`, at, (due) => {
+      if (table.overdue(name)) schedule(due + (OVERDUE - 1) * maxLeaveMs);
+    });
+  schedule(now + maxLeaveMs);
+}
+
+/**
+ * Sends a buffered leave intent to the member that has just appeared (serf.md 6.5). The intent may date from before the
+ * member's reboot. A member that has returned refutes the intent, and a member that is really leaving ignores it.
+ */
+export function notifyOfLeave(
+  now: Millis,
+  context: SerfContext,
+  members: SerfMemberView,
+  node: string,
+): void {
+  const schedule = (at: Millis, remaining: number): void =>
+    context.deadlines.set(`leave-notice:${node}`, at, (due) => {
+      const member = members.get(node);
+      if (member?.status !== 'leaving') return;
+      const intent = leaveCodec.encode({ ltime: member.statusLTime, node, prune: false });
+      context.swim.sendUser(member.facts.address, intent, node);
+      if (remaining > 1) schedule(due + NOTICE_INTERVAL_MS, remaining - 1);
+    });
+  schedule(now, MAX_NOTICES);
+}
