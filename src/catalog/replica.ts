@@ -51,6 +51,11 @@ export class ServiceReplica {
     this.catalog.refresh(this.statements.setOwn(document));
   }
 
+  /** Adds documents from before a restart. A document that no member announces is ignored. */
+  restore(documents: readonly ServiceDocument[]): void {
+    this.catalog.refresh(documents.flatMap((document) => this.statements.add(document)));
+  }
+
   /** Answers another member's request. The reply is empty if this node does not have the document. */
   answer(request: Uint8Array): Uint8Array {
     if (request.length !== DIGEST_LENGTH) return NO_BYTES;

@@ -47,6 +47,10 @@ export class Statements {
     return { documents: this.#stored.size, bytes: this.#storedBytes };
   }
 
+  documents(): ServiceDocument[] {
+    return [...this.#stored.values()].map(({ document }) => document);
+  }
+
   document(digest: string): ServiceDocument | undefined {
     return this.#stored.get(digest)?.document ?? (this.#own?.digest === digest ? this.#own : undefined);
   }

@@ -44,6 +44,8 @@ export class NodeServices {
   /** Starts answering other members' requests for service documents. */
   start(): void {
     this.#node.direct.onRequest(SERVICES_TOPIC, (_from, request) => this.replica.answer(request));
+    // Read the members that a restart has restored now. Otherwise the catalog would seem complete without their services.
+    this.#applyChanges();
   }
 
   stop(): void {
