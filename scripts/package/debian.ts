@@ -65,6 +65,8 @@ export async function writeDebianPackage(
     'lib/systemd/system/reeve-backoff.service',
     readFileSync(join(ROOT, 'packaging/reeve-backoff.service')),
   );
+  const drain = readFileSync(join(ROOT, 'packaging/reeve-drain.service'), 'utf8');
+  add('lib/systemd/system/reeve-drain.service', drain.replace('exec reeve ', 'exec /usr/bin/reeve '));
   // Restrict access to the configuration file, because it may contain encryption keys.
   add('etc/reeve/reeve.json', readFileSync(join(debian, 'reeve.json')), 0o600);
 

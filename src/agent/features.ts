@@ -74,6 +74,7 @@ export async function startFeatures(
     duties,
     balancers: () => [...renderers.balancers(), ...runner.balancers()],
   });
+  add(drain);
   const target = add(targetFeature(host, jobSystem, drain.service));
   const coordinator = add(coordinatorFeature(host, { drain: drain.service, target }));
   const isJobRunning = target.isRunning;
@@ -107,6 +108,7 @@ export async function startFeatures(
   const dispatched = dispatchEvents(host, all);
   duties.start({ host, handlers: runner, checks: checks.operations.checks, probePort });
   checks.start(systemProbe({ ...host, runner, self: () => host.cluster.localMember() }), runner.history);
+  drain.start();
   target.start();
   return { ...features, host, all, operations, runner, dispatched, peerFile };
 }

@@ -32,6 +32,13 @@ export const MAINT_RECORD = s.object({
 });
 export type MaintRecord = s.Infer<typeof MAINT_RECORD>;
 
+/** The longest wait for confirmations. It is shorter than an RPC client's timeout for slow commands. */
+export const MAX_MAINT_WAIT_MS = 240_000;
+
+/** The outcome of the drain for a shutdown. */
+export const SHUTDOWN_RESULT = s.object({ isComplete: s.flag, text: s.text });
+export type ShutdownResult = s.Infer<typeof SHUTDOWN_RESULT>;
+
 /** The answer to a `MAINT_QUERY`. */
 export type MaintAnswer = { readonly record: MaintRecord } | { readonly error: string };
 

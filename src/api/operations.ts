@@ -17,7 +17,7 @@ import {
   REGISTRATION_RECORD,
   SERVICE_MAINT_REQUEST,
 } from './local-services.ts';
-import { MAINT_RECORD, MAINT_REQUEST } from './maintenance.ts';
+import { MAINT_RECORD, MAINT_REQUEST, SHUTDOWN_RESULT } from './maintenance.ts';
 import * as redacted from './public-status.ts';
 import { RELOAD_RECORD } from './reload.ts';
 import { PREVIEW_RECORD, RENDER_RUN_RECORD, RENDERER_RECORD } from './renderers.ts';
@@ -74,6 +74,13 @@ export const OPERATIONS = {
   'join-info': { request: NOTHING, reply: JOIN_INFO, access: 'never' },
   maint: { request: NOTHING, reply: MAINT_RECORD, access: 'read' },
   'maint-set': { request: MAINT_REQUEST, reply: MAINT_RECORD, access: 'all', isSlow: true },
+  'maint-wait': {
+    request: s.request({ timeoutMs: s.duration }),
+    reply: s.object({ notes: s.texts }),
+    access: 'all',
+    isSlow: true,
+  },
+  'maint-shutdown': { request: NOTHING, reply: SHUTDOWN_RESULT, access: 'never', isSlow: true },
   duties: {
     request: NOTHING,
     reply: DUTY_LIST,

@@ -19,6 +19,11 @@ const BY_BYTES = 16;
 /** The name that is shown as the requester when a job starts maintenance. */
 const BY_JOB = 'reeve job';
 
+/** If the agent still runs this long after the drain for a shutdown, the shutdown has not happened. */
+const MAX_SHUTDOWN_MS = 300_000;
+/** The saved expiry of a shutdown's maintenance. After a rollback, an earlier release therefore ends it at once. */
+const EXPIRED = '1970-01-01T00:00:00.000Z';
+
 export interface MaintenanceParts {
   readonly node: string;
   readonly clock: Clock;
@@ -49,6 +54,8 @@ interface Kept {
    * maintenance mode.
    */
   readonly isOnlyForJob?: boolean;
+  /** Present only if a shutdown has started the maintenance: the checks that must pass after the boot. */
+  readonly shutdownChecks?: readonly string[];
 }
 
 /**
@@ -73,12 +80,18 @@ export class Maintenance {
       consequence: 'a crash would undo the last change of maintenance mode',
       ifUnreadable: 'This node starts with maintenance mode off.',
       parse: (json) => (isKept(json) ? json : undefined),
-      current: () => this.#kept && { ...this.#kept, until: this.#expiry?.time },
+      current: () =>
+        this.#kept && { ...this.#kept, until: this.shutdownChecks ? EXPIRED : this.#expiry?.time },
     });
     const kept = this.#store.initial;
     if (kept === undefined) return;
     this.#kept = kept;
-    if (kept.until !== undefined && Date.parse(kept.until) <= parts.clock.wall()) {
+    if (kept.shutdownChecks?.length === 0) {
+      this.endForShutdown('the host has booted');
+      return;
+    }
+    if (kept.shutdownChecks !== undefined) this.#kept = { ...kept, until: undefined };
+    else if (kept.until !== undefined && Date.parse(kept.until) <= parts.clock.wall()) {
       const { job, since } = kept;
       if (job === undefined) {
         this.#forget();
@@ -105,6 +118,11 @@ export class Maintenance {
   /** The reason that was passed to `beginForJob`. Undefined unless `isKeptByJob` is true. */
   get jobReason(): string | undefined {
     return this.#kept?.job;
+  }
+
+  /** The list that was passed to `beginForShutdown`. Undefined unless the maintenance belongs to a shutdown. */
+  get shutdownChecks(): readonly string[] | undefined {
+    return this.#kept?.shutdownChecks;
   }
 
   get record(): MaintRecord {
@@ -147,7 +165,7 @@ export class Maintenance {
   beginForJob(reason: string): Promise<Unsaved> {
     const kept = this.#kept;
     if (kept?.job === reason) return this.#store.saved();
-    if (kept !== undefined && kept.isOnlyForJob !== true) {
+    if (kept !== undefined && kept.isOnlyForJob !== true && kept.shutdownChecks === undefined) {
       this.#kept = { ...kept, job: reason };
       return this.#store.save();
     }
@@ -169,6 +187,26 @@ export class Maintenance {
     return this.#store.saved();
   }
 
+  /**
+   * Starts maintenance for a shutdown, unless an operator or a job has turned the mode on. If either requests the mode
+   * later, it takes the maintenance over.
+   * @throws CodedError `ERR_TAGS_SIZE` as `set` does
+   */
+  beginForShutdown(shutdownChecks: readonly string[]): void {
+    if (this.#kept !== undefined && this.shutdownChecks === undefined) return;
+    const { clock } = this.#parts;
+    this.#apply({ reason: 'shutdown', by: 'reeve', since: dateOf(clock).toISOString(), shutdownChecks });
+    this.#cancelTimer = clock.after(MAX_SHUTDOWN_MS, () => this.endForShutdown('the host has not shut down'));
+    this.#broadcast();
+  }
+
+  /** Ends the maintenance only if it belongs to a shutdown. */
+  endForShutdown(why: string): void {
+    if (this.shutdownChecks === undefined) return;
+    this.#forget();
+    this.#parts.notify(`ends: ${why}`);
+  }
+
   /** Stops without deleting the saved state, so that maintenance resumes after a restart. */
   close(): void {
     this.#cancelTimer?.();
@@ -186,6 +224,8 @@ export class Maintenance {
     const { reason, by, since, until, job } = kept;
     if (until !== undefined && job !== undefined)
       notes.push(`maintenance mode continues after its expiry for as long as ${job} needs it`);
+    if (kept.shutdownChecks !== undefined)
+      notes.push('maintenance mode ends automatically when the checks pass after the boot');
     return { node, on: true, reason, by, since, ...(until !== undefined && { until }), notes };
   }
 
@@ -278,13 +318,16 @@ function keptForJob(reason: string, since: string): Kept {
 }
 
 function isKept(value: unknown): value is Kept {
-  const { reason, by, since, until, forMs, job } = (value ?? {}) as Readonly<Record<string, unknown>>;
+  const { reason, by, since, until, forMs, job, shutdownChecks } = (value ?? {}) as Readonly<
+    Record<string, unknown>
+  >;
   const isTime = (text: unknown): boolean => typeof text === 'string' && !Number.isNaN(Date.parse(text));
   return (
     typeof reason === 'string' &&
     typeof by === 'string' &&
     isTime(since) &&
     (forMs === undefined || (typeof forMs === 'number' && forMs > 0)) &&
+    (shutdownChecks === undefined || Array.isArray(shutdownChecks)) &&
     (job === undefined || typeof job === 'string') &&
     (until === undefined || isTime(until))
   );

@@ -16,6 +16,8 @@ export interface Balancer {
    * balancer.
    */
   unapplied(member: MemberInfo): string | undefined;
+  /** Whether the output has the member in service, or is about to. Undefined if the output is unknown. */
+  lists?(node: string): boolean | undefined;
 }
 
 export const isInMaintenance = ({ tags }: MemberInfo): boolean => (tags.get(MAINT_TAG) ?? '') !== '';
@@ -55,6 +57,14 @@ export class AppliedViews {
 
   get isKnown(): boolean {
     return this.#applied !== undefined;
+  }
+
+  /** See `Balancer.lists`. */
+  lists(node: string, { view }: GovernorStatus): boolean | undefined {
+    if (this.#applied === undefined) return undefined;
+    const isListed = (entry: ViewEntry): boolean => nodeOf(entry) === node && !isInMaintenance(entry);
+    const views = [view.members, this.#applied, this.#running];
+    return this.#attempted?.has(node) || views.some((entries) => entries?.some(isListed));
   }
 
   began(entries: readonly ViewEntry[]): void {

@@ -143,6 +143,7 @@ export class GovernorLoop {
       label: `${this.#governed.kind} '${name}'`,
       filter,
       unapplied: (member) => this.#unapplied(member),
+      lists: (node) => this.#views.lists(node, this.governor.status),
     };
   }
 

@@ -1,18 +1,21 @@
 import { SERVICE_MAINT_QUERY } from '../../api/local-services.ts';
 import {
   MAINT_QUERY,
+  MAX_MAINT_WAIT_MS,
   type MaintAnswer,
   type MaintRecord,
   type MaintRequest,
   sanitizeReason,
 } from '../../api/maintenance.ts';
 import { MAINT_TAG, outOfService } from '../../api/service.ts';
+import { formatDuration } from '../../base/duration.ts';
 import { messageOf } from '../../base/errors.ts';
 import { nearest } from '../../base/suggest.ts';
 import { jsonIn } from '../../base/text.ts';
 import type { MemberInfo } from '../../events/event.ts';
 import { RPC_ERRORS } from '../../rpc/protocol.ts';
 import { clock } from '../../system/local-time.ts';
+import { readServiceRecord } from '../../system/service-record.ts';
 import {
   type AgentClient,
   type CommandContext,
@@ -42,6 +45,7 @@ export const command = defineCommand({
   examples: [
     ['', 'List members and services in maintenance mode, with the start time and reason'],
     ['on new disk -for=2h', 'Take this host out of service for two hours, with the reason "new disk"'],
+    ['on -wait', 'Take this host out of service, and wait until the load balancers have confirmed'],
     ['off', 'Return this host to service'],
     ['on -service=api deploy', 'Drain only the service api on this host'],
     ['on -node=web3 kernel', 'Take web3 out of service (web3 must set remote_maint)'],
@@ -49,7 +53,7 @@ export const command = defineCommand({
   describe: [
     'Turns maintenance mode on or off. A host in maintenance mode remains a member, but load balancers managed by reeve send no new traffic to the host. All members can see who started the maintenance and why. Maintenance mode persists across restarts of the agent or the host. With -for, maintenance mode ends automatically.',
     'With -service, maintenance mode applies to one service, and the other services of the host keep receiving traffic. Other hosts cannot see why a service is in maintenance mode.',
-    'Before you stop a service, wait a few seconds so that load balancers can drain the host.',
+    "Before you stop a service, use -wait so that load balancers can drain the host. When the host powers off or reboots, reeve-drain.service runs 'reeve maint shutdown', which drains the host until its checks pass after the boot.",
   ].join('\n\n'),
   flagsAnywhere: true,
   builder: {
@@ -72,6 +76,16 @@ export const command = defineCommand({
       describe:
         'Apply to one service instead of the whole host. Give a service name (all its instances) or an instance ID.',
     },
+    wait: {
+      type: 'boolean',
+      describe:
+        'Wait until the load balancers have removed this host. Exit with 1 if one of them does not confirm.',
+    },
+    timeout: {
+      type: 'string',
+      value: 'duration',
+      describe: 'The time limit of -wait, up to 4m. Default: 30s.',
+    },
     ...FORMAT_FLAGS,
     ...RPC_FLAGS,
   },
@@ -79,6 +93,15 @@ export const command = defineCommand({
     const [action, ...words] = args;
     const format = outputFormat(flags);
     const paint = palette(context.screen.colours);
+    const timeoutMs = waitLimit(action, flags);
+    if (action === 'shutdown') {
+      if (words.length > 0 || flags.for || flags.node || flags.service || format === 'json')
+        throw usageError("'shutdown' accepts only -rpc-addr and -rpc-auth");
+      // The service's record has the address and the key of its agent, whatever the configuration is.
+      const service = flags['rpc-addr'] || context.env['SERF_RPC_ADDR'] ? undefined : readServiceRecord();
+      const agent = service ? { 'rpc-addr': service.rpcAddress, 'rpc-auth': service.rpcAuth } : flags;
+      return withAgent(context, agent, (client) => drainForShutdown(client, context));
+    }
     if (action === undefined) {
       if (flags.for !== '') throw usageError("-for requires 'on'");
       return withAgent(context, flags, async (client) => {
@@ -99,7 +122,11 @@ export const command = defineCommand({
     }
     const request = requestOf(action, words, flags.for, context);
     return withAgent(context, flags, async (client) => {
-      const records = await execute(client, request, flags, context);
+      const changed = await execute(client, request, flags, context);
+      const { notes } = flags.wait
+        ? await explained('Error waiting for the load balancers', client.call('maint-wait', { timeoutMs }))
+        : { notes: [] };
+      const records = changed.map((record) => ({ ...record, notes: [...record.notes, ...notes] }));
       const json = flags.service === '' ? records[0] : { maintenance: records };
       if (format === 'json') context.out.line(goJson(json as unknown as Json));
       else context.out.line(listText(records, paint));
@@ -107,6 +134,28 @@ export const command = defineCommand({
     });
   },
 });
+
+/** Checks the use of -wait and -timeout, and returns the time limit. */
+function waitLimit(
+  action: string | undefined,
+  { wait, timeout, node, service }: Selection & { readonly wait: boolean; readonly timeout: string },
+): number {
+  if (!wait && timeout !== '') throw usageError('-timeout requires -wait');
+  if (wait && action !== 'on') throw usageError("-wait requires 'on'");
+  if (wait && (node !== '' || service !== ''))
+    throw usageError('-wait drains the whole local host; run it on that host, without -node and -service');
+  const ms = positiveDuration('timeout', timeout || '30s');
+  if (ms > MAX_MAINT_WAIT_MS)
+    throw usageError(`-timeout must be at most ${formatDuration(MAX_MAINT_WAIT_MS)}`);
+  return ms;
+}
+
+async function drainForShutdown(client: AgentClient, { out }: CommandContext) {
+  const { isComplete, text } = await explained('Error draining this host', client.call('maint-shutdown'));
+  if (!isComplete) throw failure(printable(text));
+  out.line(printable(text));
+  return EXIT.ok;
+}
 
 function requestOf(
   action: string,

@@ -11,6 +11,7 @@ export type SendDrainRequest = <T extends DrainTopic>(
   topic: T,
   message: DrainMessage<T>,
   signal: AbortSignal,
+  timeoutMs?: number,
 ) => Promise<DrainReply<T>>;
 
 /** A `legacy` member is a Serf agent, an agent of an older release, or a program that uses the library. */

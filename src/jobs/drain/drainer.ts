@@ -24,7 +24,7 @@ const DUTIES_POLL_MS = 200;
  * How long a drain waits before it concludes that no other candidate can take a duty. In a rolling run, the successor may
  * have left maintenance mode only a moment ago.
  */
-const SUCCESSOR_GOSSIP_MS = 2_000;
+export const SUCCESSOR_GOSSIP_MS = 2_000;
 
 const NO_CHECKS = 'the host has no health checks, so its services were not verified';
 const NO_WANTED_CHECKS =
@@ -231,6 +231,6 @@ const reasonOf = (runId: string, job: string): string => `run ${runId} of job ${
  * example during a rolling reboot. A balancer that failed or left outside maintenance mode must still confirm, because
  * its proxy may keep running without the agent.
  */
-function isExcused(member: MemberInfo): boolean {
+export function isExcused(member: MemberInfo): boolean {
   return member.status !== 'alive' && isInMaintenance(member);
 }

@@ -1,28 +1,36 @@
+import { MAX_MAINT_WAIT_MS } from '../../api/maintenance.ts';
 import { MAINT_TAG } from '../../api/service.ts';
+import { CodedError } from '../../base/errors.ts';
 import type { Feature } from '../../feature/feature.ts';
 import type { FeatureHost } from '../../feature/host.ts';
-import type { Balancer } from '../../policy/balancer.ts';
+import { oneLine } from '../../log/log-rate-limit.ts';
+import { type Balancer, mayList } from '../../policy/balancer.ts';
+import { viewFilter } from '../../policy/view.ts';
 import type { JobSpec } from '../config.ts';
 import { confirmReply, type LocalBalancers, surveyReply, unlistedReply } from './answers.ts';
 import { Drainer, type DrainerParts } from './drainer.ts';
+import { awaitMaintenance } from './maint-wait.ts';
 import { DRAIN_MESSAGES } from './messages.ts';
 import type { DrainService } from './service.ts';
+import { drainForShutdown, returnAfterBoot, type ShutdownParts } from './shutdown.ts';
 
 /** A member replies without waiting for anything, so a short timeout is sufficient. */
 const REQUEST_TIMEOUT_MS = 5_000;
 
 interface DrainConfig {
+  readonly values: { readonly drain_on_shutdown: boolean };
   readonly dns: { readonly ttlSeconds: number } | undefined;
   readonly consul: object | undefined;
   readonly jobs: readonly Pick<JobSpec, 'name' | 'checks'>[];
 }
 
-export interface DrainSources extends Pick<DrainerParts, 'maintenance' | 'checks' | 'duties'> {
+export interface DrainSources extends Pick<DrainerParts, 'checks' | 'duties'> {
+  readonly maintenance: DrainerParts['maintenance'] & ShutdownParts['maintenance'];
   /** Returns the renderers and state handlers on this member whose results depend on maintenance mode. */
   readonly balancers: () => readonly Balancer[];
 }
 
-/** Answers the drain requests of other members, and provides the `DrainService` for the jobs of this member. */
+/** Answers the drain requests of other members, and drains this host for a job, an operator or a shutdown. */
 export function drainFeature(
   host: FeatureHost<DrainConfig>,
   { balancers, maintenance, checks, duties }: DrainSources,
@@ -34,8 +42,16 @@ export function drainFeature(
     const dnsTtlMs = dns === undefined ? consul && 0 : dns.ttlSeconds * 1_000;
     return { balancers: balancers(), dnsTtlMs };
   };
+  const lists = (node: string): boolean => {
+    const member = cluster.members().find(({ name }) => name === node);
+    if (member === undefined) return false;
+    const { balancers, dnsTtlMs } = local();
+    const selects = (filter: Balancer['filter']) => mayList(filter, member, host.nodeName, host.services);
+    if (dnsTtlMs !== undefined && selects(viewFilter({ provides: '*' }))) return true;
+    return balancers.some((balancer) => balancer.lists?.(node) ?? selects(balancer.filter));
+  };
   const requests = topics.requests(DRAIN_MESSAGES, 'ERR_JOB_MESSAGE');
-  requests.serve('drain-survey', () => surveyReply(local()));
+  requests.serve('drain-survey', (from) => ({ ...surveyReply(local()), listsSender: lists(from) }));
   requests.serve('drain-confirm', (from, { maint }) => {
     const target = cluster.members().find(({ name }) => name === from);
     return confirmReply(local(), target, maint);
@@ -43,16 +59,38 @@ export function drainFeature(
   requests.serve('drain-unlisted', (_from, { job }) =>
     unlistedReply(checks.checkStates(), config().jobs.find(({ name }) => name === job)?.checks),
   );
-  const service: DrainService = new Drainer({
+  const stopped = new AbortController();
+  const parts: DrainerParts & ShutdownParts = {
+    signal: stopped.signal,
     maintenance,
     checks,
     duties,
     clock,
     self: host.nodeName,
-    send: (member, topic, message, signal) =>
-      requests.ask(member, topic, message as never, { timeoutMs: REQUEST_TIMEOUT_MS, signal }),
+    send: (member, topic, message, signal, timeoutMs = REQUEST_TIMEOUT_MS) =>
+      requests.ask(member, topic, message as never, { timeoutMs, signal }),
     members: () => cluster.members(),
     maintenanceTag: () => tags.current.get(MAINT_TAG) ?? '',
-  });
-  return { ...({ operations: {} } satisfies Feature<DrainConfig>), service };
+  };
+  const feature = {
+    operations: {
+      'maint-wait': async ({ timeoutMs }) => {
+        const options = {
+          timeoutMs: Math.min(timeoutMs || MAX_MAINT_WAIT_MS, MAX_MAINT_WAIT_MS),
+          signal: stopped.signal,
+        };
+        return { notes: await awaitMaintenance(parts, options) };
+      },
+      'maint-shutdown': async () => {
+        const result = config().values.drain_on_shutdown
+          ? await drainForShutdown(parts)
+          : { isComplete: true, text: "This host is not drained, because 'drain_on_shutdown' is false." };
+        host.log.write(result.isComplete ? 'INFO' : 'WARN', 'agent', oneLine(`Shutdown: ${result.text}`));
+        return result;
+      },
+    },
+    stop: () => stopped.abort(new CodedError('ERR_DRAIN', 'the agent stopped during the drain')),
+  } satisfies Feature<DrainConfig>;
+  const service: DrainService = new Drainer(parts);
+  return { ...feature, service, start: () => void returnAfterBoot(parts) };
 }

@@ -113,6 +113,13 @@ export class Host {
     await this.#booted(before);
   }
 
+  /** Shuts down gracefully, and resolves when the host is off. */
+  async powerOff(): Promise<void> {
+    // The shutdown may kill this command before it exits.
+    this.run('systemctl poweroff');
+    await this.until('the shutdown', () => !this.#isOn(), MAX_WAIT_MS);
+  }
+
   /** Stops every process at once. The disk keeps all writes, even those that were not synced. */
   async cutPower(): Promise<void> {
     const isOff = (): boolean => {

@@ -15,7 +15,7 @@ export function installBuild(host: Host): void {
   execFileSync(process.execPath, [join(ROOT, 'scripts/build.mjs'), '--if-stale'], { stdio: 'pipe' });
   host.copy(process.execPath, '/usr/bin');
   for (const name of ['dist', 'handlers-examples', 'package.json']) host.copy(join(ROOT, name), NPM_PACKAGE);
-  for (const unit of ['reeve.service', 'reeve-backoff.service']) {
+  for (const unit of ['reeve.service', 'reeve-backoff.service', 'reeve-drain.service']) {
     host.copy(join(ROOT, 'packaging', unit), '/etc/systemd/system');
   }
   host.succeed(

@@ -32,6 +32,7 @@ const SERF = [
   'leave',
   'tags',
   'maint-set',
+  'maint-wait',
   'service-register',
   'service-deregister',
   'service-maint',
