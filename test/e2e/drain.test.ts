@@ -31,7 +31,10 @@ const BALANCER = {
     },
   },
 };
-const HOST = { jobs: { show: { run: `cat ${path('pool.json')}`, drain: true, drain_wait: '0s' } } };
+const HOST = {
+  drain_on_shutdown: false,
+  jobs: { show: { run: `cat ${path('pool.json')}`, drain: true, drain_wait: '0s' } },
+};
 
 let lb: Daemon;
 let web: Daemon;
@@ -71,6 +74,23 @@ describe('a drain', () => {
       output: expect.stringContaining(`run ${id} of job show`),
     });
     expect(readFileSync(path('pool.json'), 'utf8')).not.toContain(id);
+  });
+
+  it('is skipped at shutdown if drain_on_shutdown is false', async () => {
+    expect((await web.cli(['maint', 'shutdown'])).stdout).toContain('is not drained');
+    expect((await web.cli(['maint'])).stdout).toContain('web is in service');
+  });
+
+  it('with maint on -wait ends after the confirmation, or names the balancer', async () => {
+    expect(await web.cli(['maint', 'on', '-wait', 'scale-in'])).toMatchObject({ code: 0 });
+    expect(readFileSync(path('pool.json'), 'utf8')).toContain('scale-in');
+    await web.cli(['maint', 'off']);
+    await web.cli(['tags', '-set', 'role=db']);
+    expect(await web.cli(['maint', 'on', '-wait', '-timeout=2s'])).toMatchObject({
+      code: 1,
+      stderr: expect.stringMatching(/not confirmed within 2s by .*lb: /),
+    });
+    await web.cli(['maint', 'off']);
   });
 
   it('waits for a renderer that cannot start, and ends the maintenance when the run is cancelled', async () => {

@@ -14,8 +14,9 @@ const MAX_TEST_MS = 240_000;
 
 /** Answers with the host's name. The unit knows nothing of reeve, and /slow makes it listen later than the agent. */
 const WEB_SERVER = `
-echo 'setTimeout(() => http.createServer((_, reply) => reply.end(os.hostname())).listen(80), fs.existsSync("/slow") ? 4000 : 0)' >/srv/www.js
-printf '[Service]\\nExecStart=sh -c "exec node - </srv/www.js"\\n[Install]\\nWantedBy=multi-user.target\\n' >/etc/systemd/system/www.service
+echo 'const [fs, http, os] = ["fs", "http", "os"].map(require);
+setTimeout(() => http.createServer((_, reply) => reply.end(os.hostname())).listen(80), fs.existsSync("/slow") ? 4000 : 0)' >/srv/www.js
+printf '[Service]\\nExecStart=node /srv/www.js\\n[Install]\\nWantedBy=multi-user.target\\n' >/etc/systemd/system/www.service
 systemctl enable --now www
 timeout 60 sh -c 'until curl -sf localhost; do sleep 0.1; done'`;
 

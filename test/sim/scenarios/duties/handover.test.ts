@@ -130,3 +130,12 @@ describe('a 2 s lease whose voters need 3 s for each fsync', () => {
     expect(cluster.events).toEqual([`${B} acquired`]);
   });
 });
+
+it.each(MODES)('a drain at shutdown ends after the duty has moved, with %s', async (_name, mode) => {
+  const { cluster, a } = await started(mode);
+  cluster.scriptMs = () => 1_000;
+  let isComplete = false;
+  void a.call('maint-shutdown', {}).then((result) => ({ isComplete } = result));
+  await cluster.runUntil(() => isComplete);
+  expect([cluster.events, cluster.working]).toEqual([[`${A} handover`, `${B} acquired`], [B]]);
+});

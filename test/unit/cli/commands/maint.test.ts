@@ -61,6 +61,11 @@ describe('maint', () => {
       "unknown action 'web1'; use on or off. To turn on maintenance mode on another host, run: reeve maint on -node=web1",
     ],
     [['maint', 'off', 'why'], "'off' does not accept a reason"],
+    [['maint', 'off', '-wait'], "-wait requires 'on'"],
+    [['maint', 'on', '-wait', '-node=web2'], 'without -node and -service'],
+    [['maint', 'on', '-timeout=1s'], '-timeout requires -wait'],
+    [['maint', 'on', '-wait', '-timeout=1h'], 'must be at most'],
+    [['maint', 'shutdown', '-node=web2'], 'accepts only'],
     [['maint', 'on', '-for=2'], 'missing unit'],
     [['maint', 'on', '-for=0s'], 'must be greater than 0'],
   ])('%j is rejected with an explanation', async (words, text) => {
