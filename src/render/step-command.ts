@@ -51,6 +51,22 @@ export function checkFailure(record: CommandRecord): CodedError {
   return new CodedError('ERR_RENDER_CHECK', `check failed, the file was not touched: ${described(record)}`);
 }
 
+/** @param again the reload after the rollback */
+export function rolledBack(record: CommandRecord, again: CommandRecord | undefined): CodedError {
+  const after = again?.ok === false ? `; the reload after the rollback also failed: ${described(again)}` : '';
+  return new CodedError(
+    'ERR_RENDER_ROLLED_BACK',
+    `${record.step} failed, the change was rolled back: ${described(record)}${after}`,
+  );
+}
+
+export function failureWithoutRollback(record: CommandRecord): CodedError {
+  return new CodedError(
+    'ERR_RENDER',
+    `${record.step} failed and will be retried; the file stays, because no other version is known: ${described(record)}`,
+  );
+}
+
 export function described({ argv, outcome, stdout, stderr }: CommandRecord): string {
   const lastLine = (stderr.trim() === '' ? stdout : stderr).trim().split('\n').at(-1) ?? '';
   return `${argv[0]}: ${outcome}${lastLine === '' ? '' : `: ${lastLine}`}`;

@@ -8,12 +8,14 @@ import type { ViewEntry } from '../policy/entries.ts';
 import { inRenderSlot, type Slots } from '../system/disk-slots.ts';
 import { type FileState, removeIfThere } from '../system/files.ts';
 import { runInSlices } from '../system/time-slices.ts';
+import { keepBackup, removeBackup } from './file/backup.ts';
 import { composeInSteps } from './file/compose.ts';
 import { isInterrupted, recover } from './file/in-place.ts';
 import { inTurn, withLock } from './file/lock.ts';
 import { asContinued, type Overwritten } from './file/overwrite-recovery.ts';
+import { rollBack } from './file/rollback.ts';
 import { type Staged, stage } from './file/stage.ts';
-import { keepBackup, removeBackup, rollBack, rollBackBlock, type SwapKind, swapIn } from './file/swap.ts';
+import { type SwapKind, swapIn } from './file/swap.ts';
 import {
   isChangedSince,
   isOurs,
@@ -24,7 +26,14 @@ import {
 } from './file/target.ts';
 import { findRejected } from './rejected.ts';
 import type { RendererSpec, Step } from './spec.ts';
-import { checkFailure, described, isRejection, runStep } from './step-command.ts';
+import {
+  checkFailure,
+  described,
+  failureWithoutRollback,
+  isRejection,
+  rolledBack,
+  runStep,
+} from './step-command.ts';
 import type { Template } from './template/template.ts';
 
 /** How many times a render is tried if other programs keep changing the file concurrently. */
@@ -194,7 +203,7 @@ class Run {
       this.notes.push(
         'an earlier run ended before the file was reloaded and verified; reloading and verifying now',
       );
-      await this.#afterSwap(target, bytes);
+      await this.#afterSwap(target, known, bytes);
       return 'confirmed';
     }
     const staged = await this.#onDisk(() => stage(target, bytes, known, spec.mode, env['PATH']));
@@ -209,19 +218,19 @@ class Run {
     this.#overwritten =
       kind === 'in-place' && this.#isShared && theirs !== undefined ? { theirs, ours: bytes } : undefined;
     this.#noteWrite(target);
-    if (hasMore) await this.#afterSwap(target, bytes);
+    if (hasMore) await this.#afterSwap(target, known, bytes);
     return kind;
   }
 
   /** Installs the new version. Resolves with undefined if another program has changed the file since it was read. */
   async #swap(target: Target, { bytes, known, staged, hasMore }: Swap): Promise<SwapKind | undefined> {
-    const needsBackup = hasMore && !isOurs(target.pending);
-    if (needsBackup) await keepBackup(target, known);
+    const isResumed = isOurs(target.pending);
+    if (hasMore) await keepBackup(target, known);
     // Check last, because the backup can take seconds on a slow disk.
     const isStopped = this.#transaction.signal?.aborted === true;
     if (!isStopped && !isChangedSince(target, known))
       return await swapIn(target, bytes, known, this.#staysSameFile() ? undefined : staged);
-    if (needsBackup) await removeBackup(target);
+    if (hasMore && !isResumed) await removeBackup(target);
     if (!isStopped) return undefined;
     throw new CodedError(
       'ERR_RENDER_STOPPED',
@@ -289,8 +298,8 @@ class Run {
     return false;
   }
 
-  async #afterSwap(target: Target, written: Buffer): Promise<void> {
-    const { spec, clock, signal } = this.#transaction;
+  async #afterSwap(target: Target, known: FileState | undefined, written: Buffer): Promise<void> {
+    const { spec, clock, env, signal } = this.#transaction;
     for (const step of ['reload', 'verify'] as const) {
       const record = await this.#command(step, target);
       if (record === undefined || record.ok) continue;
@@ -301,22 +310,16 @@ class Run {
           `${step} was interrupted because the agent is stopping; the step runs again at the next start`,
         );
       }
-      const { block, reloadIntervalMs = 0 } = spec;
-      if (block === undefined || !(await this.#onDisk(() => rollBackBlock(target, written, block)))) {
-        await this.#onDisk(() => rollBack(target, this.#staysSameFile()));
-        this.#noteWrite(target);
-      }
+      const change = { spec, known, written, inPlace: this.#staysSameFile(), path: env['PATH'] };
+      const rollback = await this.#onDisk(() => rollBack(target, change));
+      // The marker stays, so that the next render does not take the failed version for a verified one.
+      if (rollback === 'nothing') throw failureWithoutRollback(record);
+      if (rollback === 'restored') this.#noteWrite(target);
+      const { reloadIntervalMs = 0 } = spec;
       if (reloadIntervalMs > 0) await sleep(clock, reloadIntervalMs, signal);
       const again = await this.#command('reload', target);
       await this.#onDisk(() => removeBackup(target));
-      const after =
-        again === undefined || again.ok
-          ? ''
-          : `; the reload after the rollback also failed: ${described(again)}`;
-      throw new CodedError(
-        'ERR_RENDER_ROLLED_BACK',
-        `${step} failed, the change was rolled back: ${described(record)}${after}`,
-      );
+      throw rolledBack(record, again);
     }
     await this.#onDisk(() => removeBackup(target));
   }

@@ -4,7 +4,7 @@ import { CodedError, messageOf } from '../../base/errors.ts';
 import { type FileState, isSameFile, makePrivateDirectory, readState } from '../../system/files.ts';
 import { isTrustedUser, locate, type PinnedPath } from '../../system/safe-path.ts';
 
-const MAX_FILE_BYTES = 64 << 20;
+export const MAX_FILE_BYTES = 64 << 20;
 
 /**
  * A renderer's file and its hidden helper files. The directories are held open, so that an attacker cannot redirect
