@@ -8,10 +8,10 @@ export type LeftOut = s.Infer<typeof LEFT_OUT>;
 
 const MAX_NAMED_ENTRIES = 5;
 
-/** Describes a partial hold. The result follows the name of the renderer or handler. */
+/** Names the entries that a guard keeps. */
 export function keptText(kept: readonly string[]): string {
   const more = kept.length > MAX_NAMED_ENTRIES ? ` and ${kept.length - MAX_NAMED_ENTRIES} more` : '';
-  return `still lists ${kept.slice(0, MAX_NAMED_ENTRIES).join(', ')}${more}, because the removal is held`;
+  return `still lists ${kept.slice(0, MAX_NAMED_ENTRIES).join(', ')}${more}`;
 }
 
 /** A guard that is in force for a renderer. */

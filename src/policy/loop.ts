@@ -215,7 +215,7 @@ export class GovernorLoop {
         level === 'INFO'
           ? ''
           : `; to override the hold and ${VERBS[kind]} once, use 'reeve handlers approve ${name}'`;
-      const text = isBlocking(holds) ? HELD[kind](name, why) : `${kind} '${name}' ${keptText(kept)} (${why})`;
+      const text = HELD[kind](name, why, isBlocking(holds) ? undefined : ` and ${keptText(kept)}`);
       this.#context.log(level, `${text}${next}`);
       this.#loggedAt = now;
     }
@@ -228,9 +228,9 @@ export class GovernorLoop {
 const VERBS = { handler: 'run the handler', renderer: 'write the file' } as const;
 
 const HELD = {
-  handler: (name: string, why: string) => `Handler '${name}' is held back (${why})`,
-  renderer: (name: string, why: string) =>
-    `renderer '${name}' is on hold, so its file is not updated: ${why}`,
+  handler: (name: string, why: string, effect = '') => `Handler '${name}' is held back${effect} (${why})`,
+  renderer: (name: string, why: string, effect = ', so its file is not updated') =>
+    `renderer '${name}' is on hold${effect}: ${why}`,
 } as const;
 
 const RELEASED = {

@@ -17,7 +17,7 @@ export function rendererProblems(renderers: readonly RendererRecord[]): readonly
       const next = `new members are still added; if these hosts no longer serve, 'reeve handlers approve ${name}' removes them now`;
       problems.unshift({
         ...common,
-        text: `renderer '${name}' ${keptText(kept)}: ${hold.text}`,
+        text: `renderer '${name}' is held and ${keptText(kept)}: ${hold.text}`,
         next,
       });
     } else if (hold !== undefined) {

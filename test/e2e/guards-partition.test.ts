@@ -117,12 +117,12 @@ async function expectLoud(): Promise<void> {
   await expect
     .poll(log)
     .toMatch(
-      /\[WARN\] agent: renderer 'removed' is on hold, so its file is not updated: max_removed: [345] of 6 members/,
+      /\[WARN\] agent: renderer 'removed' is on hold and still lists [\w, ]+: max_removed: [345] of 6 members/,
     );
   await expect
     .poll(log)
     .toMatch(
-      /\[WARN\] agent: Handler 'counter' is held back \(require_quorum: [123] of the 6 recently seen members/,
+      /\[WARN\] agent: Handler 'counter' is held back and still lists [\w, ]+ \(require_quorum: [123] of the 6 recently seen members/,
     );
   expect(ask('render', '-list')).toContain('min_members');
   expect(ask('handlers', 'list')).toContain('require_quorum');

@@ -142,16 +142,13 @@ async function expectLoud(at: Site): Promise<void> {
     execFileSync(process.execPath, [AGENT, ...words, `-rpc-addr=unix:${at.socket(BALANCER)}`], {
       encoding: 'utf8',
     });
-  expect(ask('render', '-list')).toContain('no traffic from any other member');
+  expect(ask('render', '-list')).toContain('this node is isolated');
   expect(ask('info')).toContain('hold_when_isolated');
   const told = at
     .log(BALANCER)
     .split('\n')
     .filter((line) => line.includes("renderer 'haproxy' is on hold"));
-  // Which of the two it sees first is a matter of chance.
-  expect(told.at(-1)).toMatch(
-    /hold_when_isolated: (?:no traffic from any other member|every other member is suspected)/,
-  );
+  expect(told.at(-1)).toMatch(/hold_when_isolated: .*this node is isolated/);
   at.agent(BALANCER)?.kill('SIGUSR1');
   await at.until('the counters are told', () =>
     /render:held:hold_when_isolated: [1-9]/.test(at.log(BALANCER)),

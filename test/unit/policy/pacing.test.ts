@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
+import { RecentMembers } from '../../../src/duties/core/recent-members.ts';
 import type { FlapConfig } from '../../../src/policy/config.ts';
 import { Debounce } from '../../../src/policy/debounce.ts';
 import { FlapDamping } from '../../../src/policy/flaps.ts';
 import { Removals } from '../../../src/policy/guards.ts';
-import { RecentMembers } from '../../../src/policy/recent-members.ts';
 import { splayOf } from '../../../src/policy/splay.ts';
 import { facts } from './samples.ts';
 

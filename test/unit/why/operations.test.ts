@@ -47,7 +47,7 @@ it('lists the files that still contain a departed member, and how to update them
   } as unknown as Parameters<typeof explainMember>[1];
   const { sentences, next } = explainMember(context, parts, 'web3');
   expect(sentences.at(-1)).toBe(
-    '/etc/haproxy/haproxy.cfg on this node still lists web3, because a guard is blocking the update: 2 of 3 members would be gone.',
+    '/etc/haproxy/haproxy.cfg on this node still lists web3, because a guard is blocking the removal: 2 of 3 members would be gone.',
   );
   expect(next[0]).toMatch(/reeve handlers approve haproxy$/);
   expect(explainMember(context, parts, 'self').sentences.join()).not.toContain('still lists');

@@ -79,7 +79,7 @@ describe('a state handler', () => {
     await until(() => runner.units[0]?.status.state === 'held', 'the hold');
     expect(inputs(file('out'))).toHaveLength(1);
     expect(context.lines).toContain(
-      "[WARN] handler 'h' still lists a, because the removal is held (allow_empty: an empty view would replace a non-empty view); to override the hold and run the handler once, use 'reeve handlers approve h'",
+      "[WARN] Handler 'h' is held back and still lists a (allow_empty: an empty view would replace a non-empty view); to override the hold and run the handler once, use 'reeve handlers approve h'",
     );
     expect(runner.units[0]?.approve?.()).toBe(true);
     await until(() => inputs(file('out')).length === 2, 'the approved run');
