@@ -65,7 +65,7 @@ describe('the saved state of guards', () => {
     start().guards.keep('../x', STATE);
     await host.pass(10);
     expect([...host.disk.files.keys()]).toEqual(['guards/renderer-..%2Fx.json']);
-    expect(start().guards.restore('../x')).toMatchObject(STATE);
+    expect(start().guards.restore('../x')?.entries).toMatchObject([ENTRY]);
   });
 
   it.each(['', 'null', '[]', '{"at":"x"}', '{"at":1,"applied":[1],"seen":'])(

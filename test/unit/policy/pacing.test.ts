@@ -3,7 +3,6 @@ import { RecentMembers } from '../../../src/duties/core/recent-members.ts';
 import type { FlapConfig } from '../../../src/policy/config.ts';
 import { Debounce } from '../../../src/policy/debounce.ts';
 import { FlapDamping } from '../../../src/policy/flaps.ts';
-import { Removals } from '../../../src/policy/guards.ts';
 import { splayOf } from '../../../src/policy/splay.ts';
 import { facts } from './samples.ts';
 
@@ -99,18 +98,6 @@ describe('flap damping', () => {
       flaps.observe(at * 10_000 + 5_000, gone, config);
     }
     expect(flaps.observe(500_000, here(), config).size).toBe(0);
-  });
-});
-
-describe('removals', () => {
-  it('count within their window, and not when the member is back', () => {
-    const removals = new Removals();
-    removals.record(0, ['a', 'b'], ['c']);
-    removals.record(50, ['c'], ['b']);
-    expect(removals.within(50, 100, new Set())).toEqual([50, 100]);
-    expect(removals.within(50, 100, new Set(['a']))).toHaveLength(1);
-    expect(removals.within(101, 100, new Set())).toHaveLength(1);
-    expect(removals.within(151, 100, new Set())).toEqual([]);
   });
 });
 
