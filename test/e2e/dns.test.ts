@@ -3,6 +3,7 @@ import { Resolver } from 'node:dns/promises';
 import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, expect, it } from 'vitest';
 import { startReeve, stopAll, waitFor } from '../interop/helpers.ts';
 import { folderOfTest } from '../support/folder.ts';
@@ -68,4 +69,31 @@ it('reports a port that is in use, and applies DNS settings on reload', async ()
   expect(await lookUp(3, 'n3.node.reeve')).toBe('EREFUSED');
   reload({});
   await answers(3, 'n3.node.consul', 'ECONNREFUSED');
+}, 60_000);
+
+it('never denies a healthy service while its host or the DNS server restarts', async () => {
+  const config = join(folderOfTest(), 'config.json');
+  const checks = { up: { run: 'true' } };
+  writeFileSync(config, JSON.stringify({ checks, services: { api: { port: 80, checks: ['up'] } } }));
+  // With this profile, a slow restart does not make the member fail.
+  const start = (n: number, arg: string) =>
+    startReeve({ name: `n${n}`, ip: ipOf(n), args: ['-profile=wan', `-dns-addr=${ipOf(n)}`, arg] });
+  const agents = [await start(4, `-config-file=${config}`), await start(5, `-join=${ipOf(4)}`)];
+  await answers(5, 'api.service.reeve', ipOf(4));
+  const seen = new Set<string>();
+  let isRestarting = true;
+  const polling = [4, 5].map(async (n) => {
+    while (isRestarting) {
+      seen.add(await lookUp(n, 'api.service.reeve'));
+      await sleep(5);
+    }
+    seen.add(await lookUp(n, 'api.service.reeve'));
+  });
+  try {
+    for (const agent of agents) expect((await agent.cli(['restart'])).code).toBe(0);
+  } finally {
+    isRestarting = false;
+    await Promise.all(polling);
+  }
+  expect([...seen].filter((answer) => answer !== 'ECONNREFUSED' && answer !== 'ETIMEOUT')).toEqual([ipOf(4)]);
 }, 60_000);

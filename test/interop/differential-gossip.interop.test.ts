@@ -65,6 +65,11 @@ function shown(message: Uint8Array): unknown {
       return plain({ ...response, payload: keyResponseCodec.decode(payload) });
     return plain(response);
   }
+  if (message[0] === SerfType.leave) {
+    // Only reeve marks a leave as permanent.
+    const { isGone, ...intent } = leaveCodec.decode(message);
+    if (isGone) return shown(leaveCodec.encode(intent));
+  }
   const codec = CODECS[message[0] ?? -1];
   const bytes = Buffer.from(message).toString('hex');
   return codec === undefined ? bytes : { ...(plain(codec.decode(message)) as object), bytes };

@@ -94,7 +94,8 @@ export class Leaving {
       const text = `force-leave of ${name} has no lasting effect while that member is alive; stop or isolate its agent first`;
       this.#context.log('WARN', 'force-leave of a live member', text, { member: name });
     }
-    const message = this.#declare(now, { node: name, prune, isGone: true });
+    // A prune is permanent without the marker.
+    const message = this.#declare(now, { node: name, prune, isGone: !prune });
     if (!hasPeers) {
       effects.settle(operation, { type: 'done' });
       return;
