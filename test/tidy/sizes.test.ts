@@ -10,10 +10,6 @@ function statements(count: number): string {
   return Array.from({ length: count }, (_, index) => `call(${index});`).join('\n');
 }
 
-function table(rows: number): string {
-  return `export const TABLE = {\n${'  key: 1,\n'.repeat(rows)}} as const satisfies Record<string, number>;\n`;
-}
-
 describe('sizes', () => {
   it('leave every file and function readable', () => {
     expect(sizeViolations(productSources())).toEqual([]);
@@ -21,18 +17,9 @@ describe('sizes', () => {
 });
 
 describe('the rule of sizes', () => {
-  it('allows 300 lines of code and catches 301', () => {
-    expect(violations(statements(300))).toEqual([]);
-    expect(violations(statements(301))).toEqual(['src/base/a.ts: 301 lines, the limit is 300']);
-  });
-
-  it('allows 400 lines to a file that is mostly a table', () => {
-    expect(violations(table(398))).toEqual([]);
-    expect(violations(table(399))).toEqual(['src/base/a.ts: 401 lines, the limit is 400']);
-  });
-
-  it('takes no table for one when code outweighs it', () => {
-    expect(violations(`${table(150)}${statements(160)}`)).toHaveLength(1);
+  it('allows 500 lines of code and catches 501', () => {
+    expect(violations(statements(500))).toEqual([]);
+    expect(violations(statements(501))).toEqual(['src/base/a.ts: 501 lines, the limit is 500']);
   });
 
   it('allows a comment of 132 characters and catches 133, and leaves texts alone', () => {

@@ -1,9 +1,8 @@
 import ts from 'typescript';
 import { placeOf, type Source, walk } from './source.ts';
 
-const MAX_CODE_LINES = 300;
-/** A file that is mostly one or more literals is read by looking up, not from top to bottom. */
-const MAX_TABLE_LINES = 400;
+/** A backstop. The rule is that a file has one job. */
+const MAX_CODE_LINES = 500;
 const MAX_FUNCTION_LINES = 70;
 /** The formatter sees to the width of code, and not to that of comments. */
 const MAX_COMMENT_WIDTH = 132;
@@ -16,8 +15,8 @@ export function sizeViolations(sources: readonly Source[]): string[] {
     const lines = source.ast.text.trimEnd().split('\n');
     // Comments do not count, so that the limit never argues for a cryptic one.
     const { length } = lines.filter((line) => !COMMENT.test(line));
-    const limit = isTable(source, lines.length) ? MAX_TABLE_LINES : MAX_CODE_LINES;
-    const found = length > limit ? [`${source.path}: ${length} lines, the limit is ${limit}`] : [];
+    const found =
+      length > MAX_CODE_LINES ? [`${source.path}: ${length} lines, the limit is ${MAX_CODE_LINES}`] : [];
     for (const [at, line] of lines.entries()) {
       if (line.length > MAX_COMMENT_WIDTH && COMMENT.test(line))
         found.push(`${source.path}:${at + 1}: a comment of ${line.length} characters`);
@@ -30,23 +29,6 @@ export function sizeViolations(sources: readonly Source[]): string[] {
     });
     return found;
   });
-}
-
-/** True when more than half of a file's lines are the literals of its top-level constants. */
-function isTable(source: Source, lines: number): boolean {
-  let literal = 0;
-  for (const statement of source.ast.statements) {
-    if (!ts.isVariableStatement(statement)) continue;
-    for (const { initializer } of statement.declarationList.declarations) {
-      if (initializer !== undefined && isLiteral(initializer)) literal += linesOf(source, initializer);
-    }
-  }
-  return literal * 2 > lines;
-}
-
-function isLiteral(node: ts.Expression): boolean {
-  if (ts.isAsExpression(node) || ts.isSatisfiesExpression(node)) return isLiteral(node.expression);
-  return ts.isObjectLiteralExpression(node) || ts.isArrayLiteralExpression(node);
 }
 
 function linesOf(source: Source, node: ts.Node): number {
