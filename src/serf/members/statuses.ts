@@ -25,6 +25,9 @@ import {
 } from './table.ts';
 import { reportUnreadableTags } from './tags.ts';
 
+/** A failure is compared with only this many recent joins, so that a mass failure does not take quadratic time. */
+const MAX_ARRIVALS = 256;
+
 /**
  * The delay before a false leave intent is refuted a second time. By then, peers no longer retransmit the leave intent.
  */
@@ -53,6 +56,8 @@ export class MemberStatuses {
   readonly #table: SerfMembers;
   readonly #intents = new RecentIntents();
   readonly #pruned: PrunedMembers;
+  /** The latest joins and moves, oldest first. */
+  readonly #arrivals: MemberFacts[] = [];
   /** The member clock at startup. Older intents about this node date from before the restart. */
   readonly #startLTime: LamportTime;
 
@@ -77,7 +82,7 @@ export class MemberStatuses {
   }
 
   joined(now: Millis, facts: MemberFacts): void {
-    this.#retirePredecessors(now, facts);
+    this.#arrived(now, facts);
     this.#pruned.back(facts.name);
     const known = this.#table.get(facts.name);
     const record = known === undefined ? this.#admit(now, facts) : this.#revive(now, known, facts);
@@ -111,12 +116,18 @@ export class MemberStatuses {
     this.#context.counters.metrics?.count(left ? 'serf.member.left' : 'serf.member.failed', 1);
     this.#context.onFinding?.({ type: left ? 'leave' : 'failed', member: infoOf(record), death });
     this.#emit(now, left ? 'member-leave' : 'member-failed', record);
+    // The successor at this address may have joined before the failure was detected.
+    for (const arrival of left ? [] : this.#arrivals) {
+      const successor = haveSameAddress(arrival, record.facts) ? this.#table.get(arrival.name) : undefined;
+      if (successor?.status === 'alive') this.#retirePredecessors(now, successor.facts);
+    }
   }
 
   /** Handles SWIM's report that a member's address, tags or versions changed. */
   updated(now: Millis, facts: MemberFacts): void {
     const record = this.#table.get(facts.name);
     if (record === undefined) return;
+    if (!haveSameAddress(facts, record.facts)) this.#arrived(now, facts);
     const { onFinding } = this.#context;
     const before = onFinding === undefined ? undefined : infoOf(record);
     this.#describe(record, facts);
@@ -238,6 +249,11 @@ export class MemberStatuses {
     }
   }
 
+  #arrived(now: Millis, facts: MemberFacts): void {
+    if (this.#arrivals.push(facts) > MAX_ARRIVALS) this.#arrivals.shift();
+    this.#retirePredecessors(now, facts);
+  }
+
   /**
    * Removes each failed member whose address now belongs to a member with another name. The failed member will not
    * return at that address.
@@ -343,4 +359,8 @@ export class MemberStatuses {
   #log(level: TraceLevel, message: string, text: string, member: SerfMember): void {
     this.#context.log(level, message, text, { member: member.name });
   }
+}
+
+function haveSameAddress({ address: a }: MemberFacts, { address: b }: MemberFacts): boolean {
+  return a.ip === b.ip && a.port === b.port;
 }

@@ -97,3 +97,13 @@ describe('a configured seed that was replaced under a new name', () => {
     expect(a.view()).toEqual(['n1:alive', 'n2:alive', 'new:alive']);
   });
 });
+
+describe('a failed member whose address passes to a new member', () => {
+  it.each(['before', 'after'])('is removed if the new member joins %s the failure is detected', (order) => {
+    const { world, a, b, awaitFailure } = withKilledMember();
+    if (order === 'after') awaitFailure();
+    addSerf(world, 'new', 3).join(a);
+    world.run(MINUTE);
+    for (const node of [a, b]) expect(node.view()).toEqual(['n1:alive', 'n2:alive', 'new:alive']);
+  });
+});
