@@ -74,6 +74,7 @@ export function bench(settings: BenchOptions = {}): Bench {
   });
   context.connect({
     addTombstone: nothing,
+    sendUser: nothing,
     mover: { moved: undefined, hasMoved: () => false },
     self: { facts: facts(name, 100) },
     ...port,
