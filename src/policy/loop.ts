@@ -105,13 +105,15 @@ export class GovernorLoop {
   /**
    * Call this method when the cluster settings change. Also call the method when members or their services
    * change and event coalescing is still delaying the event. The governor is evaluated only if it selects
-   * services, has `wait.removal` or `wait.addition`, or uses a changed setting.
+   * services, has `wait.removal` or `wait.addition`, uses a changed setting, or last saw a member leaving.
    */
   wakeEarly(): void {
     const { filter, wait, settings } = this.#governed.options();
     const hasNewSettings = this.governor.settings.isOutdated(settings);
-    if (filter.provides !== undefined || (wait.removalMs ?? wait.additionMs) !== undefined || hasNewSettings)
-      this.wake();
+    const isEager = filter.provides !== undefined || (wait.removalMs ?? wait.additionMs) !== undefined;
+    // A member that refutes its leave becomes alive without an event.
+    const sawLeaving = this.#facts?.members.some(({ status }) => status === 'leaving');
+    if (isEager || hasNewSettings || sawLeaving) this.wake();
   }
 
   /**
