@@ -86,6 +86,11 @@ const BENCHMARKS = {
     file: 'test/bench/haproxy-socket.ts',
     needsBuild: true,
   },
+  replace: {
+    summary: "Time and reloads until HAProxy's file lists new servers, compared with Serf",
+    file: 'test/bench/replace.ts',
+    needsBuild: true,
+  },
   rolling: {
     summary: 'Requests lost behind HAProxy during a rolling deploy to ten hosts',
     file: 'test/bench/rolling.ts',
