@@ -1,19 +1,21 @@
-import { cpSync, existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { execFileSync } from 'node:child_process';
+import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { afterEach, describe, expect, it, onTestFinished } from 'vitest';
 import { RpcClient } from '../../src/index.ts';
 import { startReeve, stopAll } from '../interop/helpers.ts';
 import { BadDisk, skipsBadDisk } from '../support/bad-disk.ts';
 import { folderOfTest } from '../support/folder.ts';
-import { frozenPath, frozenState, recordsIn } from '../support/releases.ts';
+import { frozenPath, frozenState, moveAddresses, recordsIn } from '../support/releases.ts';
 
-/** Everything that release e3e6a95d stores, as the current agent reports it. releases.test.ts covers keys, tags and runs. */
-
-const RELEASE = 'e3e6a95d';
-const frozen = (name: string): string => frozenPath(RELEASE, `state/${name}`);
-const stored = (name: string) => JSON.parse(readFileSync(frozen(name), 'utf8'));
+/** Everything that the releases since e3e6a95d store, as the current agent reports it. releases.test.ts covers keys, tags and runs. */
 
 afterEach(stopAll);
+
+function withoutPeers(state: string): string {
+  rmSync(join(state, 'peers.json'), { force: true });
+  return state;
+}
 
 /** Starts web1. Its scripts append to the file `ran`, and its check never has a result. */
 async function startOn(state: string, ip: string, within: readonly string[] = []) {
@@ -32,9 +34,12 @@ async function startOn(state: string, ip: string, within: readonly string[] = []
   return { agent, ran: () => (existsSync(ran) ? readFileSync(ran, 'utf8').trim().split('\n').sort() : []) };
 }
 
-describe(`the state directory of release ${RELEASE}`, () => {
+describe.each(['e3e6a95d', 'af3b0a62'])('the state directory of release %s', (release) => {
+  const frozen = (name: string): string => frozenPath(release, `state/${name}`);
+  const stored = (name: string) => JSON.parse(readFileSync(frozen(name), 'utf8'));
+
   it('yields its settings, registrations, maintenance, job runs and history', async () => {
-    const state = frozenState(RELEASE);
+    const state = withoutPeers(frozenState(release));
     const { agent, ran } = await startOn(state, '127.28.68.1');
     const client = await RpcClient.connect({ address: { path: join(state, 'rpc.sock') } });
     onTestFinished(() => client.close());
@@ -88,7 +93,7 @@ describe(`the state directory of release ${RELEASE}`, () => {
     async () => {
       const disk = await BadDisk.open(folderOfTest());
       onTestFinished(() => disk.close());
-      cpSync(frozenState(RELEASE), disk.seen, { recursive: true });
+      cpSync(withoutPeers(frozenState(release)), disk.seen, { recursive: true });
       for (const name of ['maintenance.json', 'job-runs']) rmSync(join(disk.seen, name), { recursive: true });
       const { at, held } = stored('duties.json');
       disk.setClockOffset(Math.ceil((at - Date.now()) / 1_000));
@@ -99,4 +104,31 @@ describe(`the state directory of release ${RELEASE}`, () => {
       expect((await agent.members()).get('web1')?.tags).toMatchObject({ health: 'passing' });
     },
   );
+});
+
+describe('the files that release af3b0a62 added', () => {
+  it('let the agent rejoin through its saved peers, without a snapshot', async () => {
+    const state = frozenState('af3b0a62');
+    moveAddresses(state, '127.28.68.1');
+    await startReeve({ name: 'web2', ip: '127.28.68.12' });
+    const { agent } = await startOn(state, '127.28.68.11');
+    await expect
+      .poll(async () => (await agent.members()).get('web2')?.status, { timeout: 30_000 })
+      .toBe('alive');
+  });
+
+  it('yield the result of a job whose unit ended during the upgrade', async () => {
+    const state = join(folderOfTest(), 'state');
+    mkdirSync(state, { mode: 0o700 });
+    execFileSync('tar', ['-xzf', frozenPath('af3b0a62', 'job-unit.tar.gz'), '-C', state]);
+    const id = readdirSync(join(state, 'coordinated-runs'))[0].replace('.json', '');
+    const { ran } = await startOn(state, '127.28.68.3');
+    await using client = await RpcClient.connect({ address: { path: join(state, 'rpc.sock') } });
+
+    // The directory is deleted when the result has been saved.
+    await expect.poll(() => readdirSync(join(state, 'job-units')), { timeout: 30_000 }).toEqual([]);
+    expect(readFileSync(join(state, `job-runs/${id}.json`), 'utf8')).toContain('"exitCode":3');
+    const { output } = await client.call('job-output', { id, node: 'web1' });
+    expect([Buffer.from(output, 'base64').toString(), ran()]).toEqual(['before\nafter\n', []]);
+  });
 });

@@ -13,7 +13,7 @@ import type { RunRecord } from '../../src/api/handlers.ts';
 import type { HealthRecord } from '../../src/api/health.ts';
 import { type Daemon, runProgram, startReeve, stopAll, waitFor, waitForMember } from '../interop/helpers.ts';
 import { folderOfTest } from '../support/folder.ts';
-import { frozenPath, frozenState, RELEASES, recordsIn } from '../support/releases.ts';
+import { frozenPath, frozenState, moveAddresses, RELEASES, recordsIn } from '../support/releases.ts';
 
 /** The two promises to users of an earlier release: their programs keep working, and their stored state keeps opening. */
 
@@ -91,9 +91,7 @@ describe.each(RELEASES.map((release, index) => [release, `127.28.6${index}`]))(
 
     it('has a state directory on which an agent finds its cluster, keys, tags and runs', async () => {
       const state = frozenState(release);
-      // The frozen addresses are those of a network namespace. Here every test has its own.
-      const snapshot = join(state, 'serf.snapshot');
-      writeFileSync(snapshot, readFileSync(snapshot, 'utf8').replaceAll('127.0.0.', `${net}.1`));
+      moveAddresses(state, `${net}.1`);
       const stored = recordsIn<RunRecord>(join(state, 'handler-runs.jsonl')).filter(
         (run) => run.handler === 'deploy',
       );

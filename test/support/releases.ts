@@ -1,10 +1,10 @@
 import { execFileSync } from 'node:child_process';
-import { cpSync, readFileSync } from 'node:fs';
+import { cpSync, existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { folderOfTest } from './folder.ts';
 
 /** The commits of earlier releases. Each has a frozen state directory and a frozen program in test/releases. */
-export const RELEASES = ['8a06eae', '316f3049', 'e3e6a95d'] as const;
+export const RELEASES = ['8a06eae', '316f3049', 'e3e6a95d', 'af3b0a62'] as const;
 
 export function frozenPath(release: string, name: string): string {
   return join(import.meta.dirname, '../releases', release, name);
@@ -16,6 +16,12 @@ export function frozenState(release: string): string {
   cpSync(frozenPath(release, 'state'), directory, { recursive: true });
   execFileSync('chmod', ['-R', 'go=', directory]);
   return directory;
+}
+
+/** Changes each frozen address 127.0.0.N to `prefix` followed by N, because every test has its own addresses. */
+export function moveAddresses(state: string, prefix: string): void {
+  for (const path of ['serf.snapshot', 'peers.json'].map((name) => join(state, name)).filter(existsSync))
+    writeFileSync(path, readFileSync(path, 'utf8').replaceAll('127.0.0.', prefix));
 }
 
 /** The records in a JSON Lines file, sorted by id and without the format version. Of several lines with one id, the last one counts. */
