@@ -93,7 +93,10 @@ describe.runIf(canRunLab('the Debian package on a clean system'))('the Debian pa
     await host.until('the slow handler', () => succeed('reeve handlers').includes('user:slow'));
     succeed('reeve event -coalesce=false slow');
     const first = pid();
+    // Release 0.3.0 has no such unit, so the upgrade must start it.
+    succeed('systemctl stop reeve-drain');
     expect(upgrade('9.0.1')).toContain('Restart complete');
+    await host.until('the drain unit', () => host.run('systemctl is-active reeve-drain').code === 0);
     expect(succeed('cat /var/lib/reeve/slow')).toBe('done\n');
     const second = pid();
     expect(second).toBe(first);
