@@ -1,4 +1,5 @@
 import { availableParallelism, cpus } from 'node:os';
+import { MAINT_TAG } from '../api/service.ts';
 import { CodedError, messageOf } from '../base/errors.ts';
 import { PROGRAM, VERSION } from '../base/release.ts';
 import type { KeyRequest } from '../base/requests.ts';
@@ -53,7 +54,8 @@ export async function leaveCluster({ all, host }: Features, { isPermanent = fals
   // Hand over work before leaving. The next owner can see the handover only while this node is still a member.
   for (const feature of all) await feature.release?.();
   host.log.write('INFO', 'agent', 'requesting graceful leave from Serf');
-  await (isPermanent ? host.cluster.leavePermanently() : host.cluster.leave());
+  // A balancer that is down or partitioned now never sees the maintenance tag, but learns the kind of the leave later.
+  await (isPermanent || host.tags.current.get(MAINT_TAG) ? host.cluster.leaveAsGone() : host.cluster.leave());
 }
 
 type ClusterRequests = Pick<RpcBackend, 'join' | 'leave' | 'forceLeave' | 'userEvent' | 'query' | 'keys'>;

@@ -55,7 +55,7 @@ export function clusterFacts({
     exchanges: cluster.counters().get(EXCHANGES) ?? 0,
     nobodyToJoin: hasNoJoinTargets(cluster, config()),
     reachability,
-    isGone: (name) => cluster.departureOf(name) === 'gone',
+    departureOf: (name) => cluster.departureOf(name),
   };
 }
 

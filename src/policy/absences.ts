@@ -26,7 +26,8 @@ export class Absences {
   /** True if the member no longer counts for `require_quorum`. */
   hasLeft(host: Host): boolean {
     const status = this.#members.get(host.node)?.status;
-    return status === 'left' || status === 'leaving' || this.#isGone(host);
+    const hasStopped = this.#facts.departureOf?.(host.node) === 'stopped';
+    return status === 'left' || status === 'leaving' || hasStopped || this.#isGone(host);
   }
 
   /** True if all entries of the member are withdrawn. */
@@ -63,6 +64,6 @@ export class Absences {
     this.#owners ??= new Map(
       this.#facts.members.filter(({ status }) => status === 'alive').map((one) => [placeOf(one), one.name]),
     );
-    return this.#facts.isGone?.(node) === true || (this.#owners.get(place) ?? node) !== node;
+    return this.#facts.departureOf?.(node) === 'gone' || (this.#owners.get(place) ?? node) !== node;
   }
 }

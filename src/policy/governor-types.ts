@@ -47,8 +47,8 @@ export interface ClusterFacts {
   readonly suspects: ReadonlySet<string>;
   /** True if other members count as alive, but none of them has sent traffic to this node for an abnormally long time. */
   readonly silent: boolean;
-  /** True if the member is known to be gone for good, after `reeve leave` or `force-leave`. */
-  readonly isGone?: (name: string) => boolean;
+  /** The kind of a member's leave, even if the member is not listed (docs/protocol/departures.md). */
+  readonly departureOf?: (name: string) => 'stopped' | 'gone' | undefined;
   /** The number of push/pulls that this agent has completed since it started. */
   readonly exchanges: number;
   /** True if this agent has no configured or remembered address to join. */

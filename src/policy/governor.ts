@@ -110,6 +110,7 @@ export class Governor {
     const facts = this.#missing.observe(now, seen, self, guards);
     const hasNewSettings = this.settings.observe(facts.settings, this.#options.settings);
     const selection = this.#select(now, facts);
+    const wasKept = new Set(this.#verdict.kept.map(({ name }) => name));
     this.#record(now, this.#decide(now, facts, selection));
     const { holds, kept } = this.#verdict;
     const { members, leftOut, placeholders, warnings } = selection;
@@ -122,8 +123,9 @@ export class Governor {
     const isNew = this.#view === NO_VIEW || hasNewSettings || context !== this.#self || !isUnchanged(change);
     this.#self = context;
     this.#view = { ...built, settings: this.settings.current, generation: this.#view.generation + +isNew };
-    if (change.added.length > 0 && this.#applied !== undefined)
-      this.#debounce.added(now, wait.minMs + splayMs);
+    // A new host may have the name of a kept entry.
+    const hasAddition = change.added.length > 0 || change.changed.some(({ name }) => wasKept.has(name));
+    if (hasAddition && this.#applied !== undefined) this.#debounce.added(now, wait.minMs + splayMs);
     if (isNew) this.#schedule(now);
   }
 

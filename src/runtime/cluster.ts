@@ -205,8 +205,8 @@ export class Cluster {
     await this.#node.operate((now, serf, operation) => serf.leave(now, operation));
   }
 
-  /** @internal Leaves as `leave` does, and announces that this node will not return. */
-  async leavePermanently(): Promise<void> {
+  /** @internal Leaves as `leave` does, and announces that this host no longer serves. */
+  async leaveAsGone(): Promise<void> {
     await this.#node.operate((now, serf, operation) => serf.leave(now, operation, true));
   }
 

@@ -81,7 +81,7 @@ export interface LeaveIntent {
   readonly prune: boolean;
   /** The member stops, and rejoins at its next start. Serf and older releases of reeve skip this key. */
   readonly willReturn?: boolean | undefined;
-  /** The member leaves permanently, by `reeve leave` or a force-leave. Serf and older releases skip this key too. */
+  /** The host no longer serves, after `reeve leave`, a force-leave or a drain. Serf and older releases skip this key too. */
   readonly isGone?: boolean | undefined;
 }
 

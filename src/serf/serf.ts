@@ -172,9 +172,9 @@ export class Serf implements Machine {
   /**
    * Leaves the cluster gracefully. The operation's outcome is `done`, even if a broadcast was not sent in time.
    *
-   * @param isPermanent announces that this node will not return
+   * @param isGone announces that this host no longer serves
    */
-  leave(now: Millis, operation: OperationId, isPermanent = false): void {
+  leave(now: Millis, operation: OperationId, isGone = false): void {
     switch (this.#context.state) {
       case 'left':
         this.#context.effects.settle(operation, { type: 'done' });
@@ -186,7 +186,7 @@ export class Serf implements Machine {
       case 'alive':
         this.#context.state = 'leaving';
         this.#parts.recorder.leave();
-        this.#parts.leaving.leave(now, operation, isPermanent);
+        this.#parts.leaving.leave(now, operation, isGone);
         this.#fireDue(now);
         return;
       default:

@@ -112,4 +112,20 @@ describe('a drain', () => {
     await web.cli(['job', 'cancel', id]);
     expect((await targetOf(id, '-follow')).state).toBe('not-started');
   });
+
+  it('removes a stopped host from a balancer that was down during the drain', async () => {
+    const run = `cat > ${path('guarded.json')}`;
+    const config = { handlers: { pool: { kind: 'state', run, guards: { max_removed: '1%' } } } };
+    const pool = () => expect.poll(() => readFileSync(path('guarded.json'), 'utf8'), { timeout: 20_000 });
+    const server = await start('retired', 4, {}, `-join=${web.ip}`);
+    const balancer = await start('guarded', 5, config, `-join=${server.ip}`);
+    const state = () => readFileSync(path('guarded/guards/handler-pool.json'), 'utf8');
+    await expect.poll(state, { timeout: 20_000 }).toContain('retired');
+    await balancer.stop();
+    await server.cli(['maint', 'on']);
+    await server.stop();
+    await waitForMember(web, 'retired', 'left');
+    await start('guarded', 5, config, `-join=${web.ip}`);
+    await pool().toSatisfy((text: string) => text.includes('guarded') && !text.includes('retired'));
+  });
 });

@@ -11,7 +11,7 @@ const EVICTED_AT_ONCE = 256;
 /** Bounds the size of a push/pull. The kind of leave of a member with a longer name stays unknown. */
 const MAX_NAME_CHARS = 512;
 
-/** The kind of a leave: a `stopped` member rejoins at its next start, and a `gone` member has left permanently. */
+/** The kind of a leave: a `stopped` member may still serve, and a `gone` member was removed or drained. */
 export type Departure = 'stopped' | 'gone';
 
 interface Entry {

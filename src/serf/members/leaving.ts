@@ -46,7 +46,7 @@ export class Leaving {
       node: self,
       prune: false,
       isGone,
-      willReturn: !isGone && config.peerStore?.willReturn,
+      willReturn: config.peerStore?.willReturn,
     });
     if (!hasAlivePeer(this.#statuses.members, self)) {
       this.#leaveSwim(now);

@@ -66,7 +66,7 @@ describe.each([
       const facts = {
         members: [...this.members.values()],
         services,
-        isGone: (name: string) => this.gone.has(name),
+        departureOf: (name: string) => (this.gone.has(name) ? ('gone' as const) : undefined),
         ...more,
       };
       for (let left = ms; left > 0; left -= 10 * SECOND)
@@ -114,6 +114,24 @@ describe.each([
       for (const status of ['alive', 'failed'] as const) fleet.set([name], status, {}).after(SECOND);
     expect(fleet.set(['w0'], 'failed').after(100)).toEqual(OLD.slice(1));
     expect(fleet.restart().set(['w1'], 'failed').after(100)).toEqual(OLD.slice(2));
+  });
+
+  it('drops a dead server after 20 other hosts have stopped while the balancer was down', () => {
+    const fleet = new Fleet();
+    const others = named('x', 20);
+    fleet.set(others, 'alive', {}).after(MINUTE);
+    const departureOf = (name: string) => (others.includes(name) ? 'stopped' : undefined);
+    fleet.set(others, 'left', {}).restart().after(MINUTE, { departureOf });
+    expect(fleet.set(['w0'], 'failed').after(100, { departureOf })).toEqual(OLD.slice(1));
+  });
+
+  it('writes a replacement with the name of a kept server at once', () => {
+    const fleet = new Fleet();
+    fleet.set(OLD, 'failed').after(MINUTE);
+    const writes = fleet.watch.written.length;
+    fleet.members.set('w0', member('w0', 'alive', WEB, ownAddress('n0')));
+    fleet.after(1);
+    expect(fleet.watch.written).toHaveLength(writes + 1);
   });
 
   it('keeps nine servers whose agents stopped, until the quorum window ends', () => {
