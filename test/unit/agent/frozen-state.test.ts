@@ -44,10 +44,17 @@ describe.each(RELEASES)('the state directory of release %s', (release) => {
   ] as const)('loads the complete guard state of %s %s', (kind, name) => {
     const { warnings, open } = rig(release);
     const { content, context } = open(`guards/${kind}-${name}.json`);
-    expect([new GuardStateFile(context, kind).restore(name), warnings]).toEqual([
-      { ...content, agoMs: 0 },
-      [],
-    ]);
+    const state = new GuardStateFile(context, kind).restore(name);
+    const loaded = {
+      applied: state?.entries.map((entry) => entry.name),
+      seen: state?.alive.map((span) => [
+        span.name,
+        -span.endedAt,
+        ...(span.place === '' ? [] : [span.place]),
+      ]),
+      foreign: state?.foreign,
+    };
+    expect([loaded, state?.agoMs, warnings]).toEqual([content, 0, []]);
   });
 });
 
