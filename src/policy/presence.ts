@@ -10,7 +10,7 @@ export interface Span {
   readonly node: string;
   readonly service: string;
   readonly place: string;
-  /** The first observation that had the entry, and the first that lacked it. Times cannot order these: the guards' clock can stop. */
+  /** The first observation with the entry, and the first without it. These are not times, because the clock can stop. */
   readonly from: number;
   readonly until: number;
   /** In a saved span, this time is relative to the moment of saving. */
