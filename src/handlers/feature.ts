@@ -18,6 +18,7 @@ import { HandlerRestart } from './restart.ts';
 import { HandlerRunner } from './runner.ts';
 import type { HandlerSpec } from './spec.ts';
 import type { SupervisedSpec } from './supervised.ts';
+import type { UnitParts } from './unit.ts';
 
 const HISTORY_NAME = 'handler-runs.jsonl';
 
@@ -74,7 +75,10 @@ export function handlersFeature(
 }
 
 /** Starts the handlers. Loads their run history if there is a state directory. */
-export function startHandlers(host: FeatureHost<HandlersConfig>): HandlerRunner {
+export function startHandlers(
+  host: FeatureHost<HandlersConfig>,
+  runProgram?: UnitParts['runProgram'],
+): HandlerRunner {
   const { env, cluster, log, metrics, config, history } = host;
   const { handlers, supervised, values } = config();
   const { state_dir: stateDir, handler_timeout: timeoutMs } = values;
@@ -82,6 +86,7 @@ export function startHandlers(host: FeatureHost<HandlersConfig>): HandlerRunner 
   return new HandlerRunner({
     handlers,
     supervised,
+    runProgram,
     limits: { timeoutMs },
     history: new RunHistory({
       clock: host.clock,

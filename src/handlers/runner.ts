@@ -20,7 +20,7 @@ import type { HandlerSpec } from './spec.ts';
 import type { SupervisedSpec } from './supervised.ts';
 import type { HandlerUnit, UnitParts } from './unit.ts';
 
-export interface HandlerRunnerOptions {
+export interface HandlerRunnerOptions extends Pick<UnitParts, 'runProgram'> {
   /** The entries of `event_handlers`. */
   readonly handlers: readonly HandlerSpec[];
   readonly supervised?: readonly SupervisedSpec[] | undefined;
@@ -43,13 +43,13 @@ export class HandlerRunner implements ProgramRunner {
   #stopped: Promise<void> | undefined;
 
   constructor(options: HandlerRunnerOptions) {
-    const { context } = options;
+    const { context, runProgram } = options;
     this.history = options.history ?? new RunHistory({ clock: context.clock });
     const pool = new ChannelPool((reason) => {
       context.log('WARN', `Handlers get sockets instead of pipes, so they cannot open /dev/stdin: ${reason}`);
     });
     const limits = { ...DEFAULT_HANDLER_LIMITS, ...options.limits };
-    this.#parts = { context, limits, pool, history: this.history, inherited: { ...process.env } };
+    this.#parts = { context, limits, pool, runProgram, history: this.history, inherited: { ...process.env } };
     const supervised = options.supervised ?? [];
     this.replace(options.handlers, supervised);
     this.#resume(supervised);

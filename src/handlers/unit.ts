@@ -2,7 +2,7 @@ import type { HandlerStatus } from '../api/handlers.ts';
 import { type ClusterEvent, describeEvent } from '../events/event.ts';
 import type { RunHistory } from '../process/history.ts';
 import type { RunOutcome } from '../process/outcome.ts';
-import type { ProgramParts } from '../process/program.ts';
+import type { ProgramParts, runSupervised } from '../process/program.ts';
 import type { HandlerContext, HandlerLimits } from './context.ts';
 import type { HandlerKind, SupervisedSpec } from './supervised.ts';
 
@@ -56,4 +56,6 @@ export interface UnitParts extends ProgramParts {
   readonly context: HandlerContext;
   readonly limits: HandlerLimits;
   readonly history: RunHistory;
+  /** Replaces the programs of state handlers in the simulator. */
+  readonly runProgram?: typeof runSupervised | undefined;
 }

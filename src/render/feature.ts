@@ -17,8 +17,9 @@ import { commandEnvironment } from '../system/command-environment.ts';
 import type { AttemptRecorder } from './attempt-record.ts';
 import type { RenderContext } from './context.ts';
 import { OwnWrites } from './file/siblings.ts';
+import { type RenderFiles, systemFiles } from './files.ts';
 import { oldRedisRecipeProblems } from './old-redis-recipe.ts';
-import { type PreparedRenderer, prepareRenderer } from './prepare.ts';
+import type { PreparedRenderer } from './prepare.ts';
 import { otherWriterProblems, rendererProblems, stalledDiskProblem } from './problems.ts';
 import { summaryOf } from './report.ts';
 import { RendererRunner } from './runner.ts';
@@ -47,6 +48,7 @@ export class Renderers implements Feature<RenderConfig> {
     render: ({ name }) => this.#started.then(() => this.#run(name)),
   } satisfies Partial<OperationHandlers>;
   readonly #context: RenderContext;
+  readonly #files: RenderFiles;
   #runners: readonly RendererRunner[] = [];
   /** Renderers without a valid template, with the reason. */
   readonly #waiting = new Map<string, { readonly spec: RendererSpec; reason: string }>();
@@ -60,7 +62,8 @@ export class Renderers implements Feature<RenderConfig> {
   #prepared: readonly PreparedRenderer[] = [];
 
   /** @param history stores the attempts */
-  constructor(host: FeatureHost<RenderConfig>, history: RunHistory) {
+  constructor(host: FeatureHost<RenderConfig>, history: RunHistory, files = systemFiles()) {
+    this.#files = files;
     this.#context = renderContext(host, history);
   }
 
@@ -80,7 +83,7 @@ export class Renderers implements Feature<RenderConfig> {
   async #startWaiting(): Promise<void> {
     for (const [name, waiting] of this.#waiting) {
       try {
-        const runner = new RendererRunner(await this.#prepare(waiting.spec), this.#context);
+        const runner = new RendererRunner(await this.#prepare(waiting.spec), this.#context, this.#files);
         // A reload or shutdown may have happened in the meantime.
         if (this.#waiting.get(name) !== waiting || this.#ended.signal.aborted) continue;
         this.#waiting.delete(name);
@@ -96,7 +99,7 @@ export class Renderers implements Feature<RenderConfig> {
   }
 
   async #prepare(spec: RendererSpec): Promise<PreparedRenderer> {
-    const prepared = await prepareRenderer(spec);
+    const prepared = await this.#files.prepare(spec);
     if (prepared.warning !== undefined) this.#context.log('WARN', prepared.warning);
     return prepared;
   }
@@ -130,7 +133,7 @@ export class Renderers implements Feature<RenderConfig> {
         runner.replace(one);
         return runner;
       }
-      const made = new RendererRunner(one, this.#context);
+      const made = new RendererRunner(one, this.#context, this.#files);
       fresh.push(made);
       return made;
     });

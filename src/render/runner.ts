@@ -1,5 +1,3 @@
-import { existsSync } from 'node:fs';
-import { dirname } from 'node:path';
 import type { LeftOut, Preview, RenderAttempt, RendererRecord } from '../api/renderers.ts';
 import type { Millis } from '../base/machine.ts';
 import { plural } from '../base/text.ts';
@@ -11,17 +9,15 @@ import { inputEntries } from '../policy/view.ts';
 import { inRenderSlot } from '../system/disk-slots.ts';
 import { AttemptRecord } from './attempt-record.ts';
 import type { RenderContext } from './context.ts';
-import { holdsContent } from './file/compose.ts';
-import { isBeingWritten } from './file/open-writers.ts';
 import { withSiblings } from './file/siblings.ts';
-import { readTarget, withTarget } from './file/target.ts';
-import { TargetWatch } from './file/watch.ts';
-import { type PreparedRenderer, prepareRenderer } from './prepare.ts';
+import type { TargetWatch } from './file/watch.ts';
+import { type RenderFiles, systemFiles } from './files.ts';
+import type { PreparedRenderer } from './prepare.ts';
 import { preview } from './preview.ts';
 import { attemptOf, reportOf } from './report.ts';
 import { RendererReporter } from './reporter.ts';
 import type { RendererSpec } from './spec.ts';
-import { type Rendered, render } from './transaction.ts';
+import type { Rendered } from './transaction.ts';
 
 /** The number of render attempts kept for reports. Older attempts are only in the log. */
 const MAX_ATTEMPTS_KEPT = 16;
@@ -41,6 +37,7 @@ const MAX_HEALTHY_WRITE_MS = 10_000;
 export class RendererRunner implements Governed {
   readonly kind = 'renderer';
   readonly #context: RenderContext;
+  readonly #files: RenderFiles;
   readonly #loop: GovernorLoop;
   readonly #attempts: RenderAttempt[] = [];
   /** Terminates running commands. */
@@ -58,12 +55,12 @@ export class RendererRunner implements Governed {
   #reloadedAt: Millis = Number.NEGATIVE_INFINITY;
   #writingSince: Millis | undefined;
 
-  /** @param isOpen checks whether a process has a file open for writing */
-  constructor(prepared: PreparedRenderer, context: RenderContext, isOpen = isBeingWritten) {
+  constructor(prepared: PreparedRenderer, context: RenderContext, files = systemFiles()) {
+    this.#files = files;
     this.#prepared = prepared;
     this.#context = context;
     this.#reporter = new RendererReporter(() => this.spec, context);
-    this.#watch = new TargetWatch(context.clock, () => this.#loop.resync(), isOpen, context.ownWrites);
+    this.#watch = files.watch(context, () => this.#loop.resync());
     const memory = context.memory?.restore(this.spec.name);
     this.#foreign = memory?.foreign;
     this.#loop = new GovernorLoop(this, context, memory);
@@ -75,15 +72,7 @@ export class RendererRunner implements Governed {
 
   /** Starts the renderer. From then on, calls of `wake` and the renderer's own timer trigger renders. */
   async start(): Promise<void> {
-    const { spec } = this;
-    try {
-      const state = await withTarget(spec.target, undefined, readTarget);
-      this.#loop.governor.foundContent(holdsContent(spec, state?.bytes));
-    } catch {
-      // The target file is unreadable, and the first render will report the error. If the directory exists,
-      // assume that the file has content.
-      this.#loop.governor.foundContent(existsSync(dirname(spec.target)));
-    }
+    this.#loop.governor.foundContent(await this.#files.hasContent(this.spec));
     this.wake();
   }
 
@@ -148,7 +137,7 @@ export class RendererRunner implements Governed {
    */
   async renderNow(): Promise<RenderAttempt | undefined> {
     const { spec } = this;
-    const prepared = await prepareRenderer(spec);
+    const prepared = await this.#files.prepare(spec);
     // Discard the prepared template if a reload has replaced the spec in the meantime.
     if (spec === this.spec) this.#prepared = prepared;
     await this.#running;
@@ -164,7 +153,7 @@ export class RendererRunner implements Governed {
    * @throws CodedError if the template or the file is invalid
    */
   async preview(): Promise<Preview> {
-    const { template } = await prepareRenderer(this.spec);
+    const { template } = await this.#files.prepare(this.spec);
     // Refreshes the view. If the members have changed, the refresh also schedules a render.
     this.wake();
     const { view } = this.#loop.governor.status;
@@ -222,7 +211,7 @@ export class RendererRunner implements Governed {
     const began = clock.now();
     this.#watch.start(spec, this.#foreign?.target === spec.target ? this.#foreign.lines : 0);
     log('DEBUG', `renderer '${spec.name}': ${action.reason}, ${action.view.members.length} members`);
-    const result = await render({
+    const result = await this.#files.render({
       spec,
       template,
       self: this.#context.self(),

@@ -219,7 +219,7 @@ function programRun(
   parts: UnitParts,
   input: Uint8Array,
 ): Promise<ProgramRun> {
-  return runSupervised(spec, parts, {
+  return (parts.runProgram ?? runSupervised)(spec, parts, {
     input,
     about: STATE_VARIABLES,
     subject: viewText(action),

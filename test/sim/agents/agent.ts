@@ -9,6 +9,7 @@ import type { OperationHandlers } from '../../../src/api/operations.ts';
 import { CodedError, messageOf } from '../../../src/base/errors.ts';
 import type { Millis } from '../../../src/base/machine.ts';
 import { repeat, sleep } from '../../../src/platform/clock.ts';
+import type { RpcBackend } from '../../../src/rpc/backend.ts';
 import type { SimProcess } from '../platform/process.ts';
 import { outsideOf } from '../platform/run.ts';
 import { parseConfig } from './config.ts';
@@ -36,6 +37,8 @@ export class Agent {
   running: RunningAgent | undefined;
   /** Set together with `running`. `features.host` has the cluster, the catalog and the cluster settings. */
   features = undefined as unknown as Features;
+  /** Performs Serf's commands. Set together with `features`. */
+  backend: RpcBackend | undefined;
   /** The problems of the features and the stores, as `reeve health` lists them. */
   problems: () => readonly HealthProblem[] = () => [];
   /** True from the moment at which the agent begins to stop or to hand over. */
@@ -106,7 +109,7 @@ export class Agent {
     } as never);
     this.running = running;
     if (predecessor !== undefined) reportRunning(predecessor);
-    for (const workload of stage.workloads) workload.onStart?.(this);
+    for (const workload of host.workloads) workload.onStart?.(this);
     this.#keepJoining(running);
     if (takeover?.handover.needsReload === true) await this.#reload(running);
     const options = {
@@ -151,7 +154,7 @@ export class Agent {
     const { hosts } = this.host.stage;
     const addresses = hosts.filter((host) => host !== this.host).map(({ machine }) => machine.address.ip);
     const join = (): void => {
-      if (cluster.state === 'alive' && cluster.directory.size < hosts.length)
+      if (cluster.state === 'alive' && hosts.some(({ name }) => cluster.directory.member(name) === undefined))
         cluster.reach(addresses).catch(() => undefined);
     };
     join();
@@ -174,7 +177,7 @@ export class Agent {
     const write = (level: string, _source: string, text: string): void => {
       if (level !== 'DEBUG' && level !== 'TRACE') host.note?.(`[${level}] ${text}`);
       if (INTERNAL_ERROR.test(text)) host.stage.fail('internal-error', `${host.name}: ${text}`);
-      for (const workload of host.stage.workloads) workload.onLog?.(this, level, text);
+      for (const workload of host.workloads) workload.onLog?.(this, level, text);
     };
     return {
       write,

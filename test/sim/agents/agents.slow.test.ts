@@ -19,7 +19,7 @@ describe('whole agents with all features in a simulated cluster', () => {
   });
 
   it('behave identically in two runs of one seed', async () => {
-    expect(await tryAgents(3)).toEqual(await tryAgents(3));
+    expect(await tryAgents(12)).toEqual(await tryAgents(12));
   });
 
   it('would give a duty two owners if fsync blocked the event loop', { timeout: 600_000 }, async () => {

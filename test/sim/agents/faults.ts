@@ -24,9 +24,9 @@ export function cutFor(stage: Stage, forMs: Millis, cut: Cut): void {
 
 /** Returns the host, alone or together with random other hosts. */
 export function sideOf(host: Host): Host[] {
-  const { hosts, random, note } = host.stage;
+  const { allHosts, random, note } = host.stage;
   const share = pick(random, [0, 0, 0.3, 0.5]);
-  const side = hosts.filter((other) => other === host || random.float() < share);
+  const side = allHosts.filter((other) => other === host || random.float() < share);
   note?.(`one side has ${side.map(({ name }) => name)}`);
   return side;
 }
@@ -57,14 +57,14 @@ export const FAULTS = {
       pick(host.stage.random, [blockInbound, blockOutbound])(addressesOf(sideOf(host))),
     ),
   'broken links': ({ stage }, forMs) => {
-    const ips = addressesOf(stage.hosts).map(({ ip }) => ip);
+    const ips = addressesOf(stage.allHosts).map(({ ip }) => ip);
     const links = ips.flatMap((from) => ips.flatMap((to) => (from === to ? [] : [`${from} ${to}`])));
     const broken = new Set(links.filter(() => stage.random.below(3) === 0));
     cutFor(stage, forMs, (from, to) => broken.has(`${from.ip} ${to.ip}`));
   },
   'delayed links': ({ stage, machine: { address } }, forMs) => {
-    const { world, hosts, random } = stage;
-    for (const other of addressesOf(hosts)) {
+    const { world, allHosts, random } = stage;
+    for (const other of addressesOf(allHosts)) {
       if (random.below(2) === 0) world.clog(address, other, random.float() * forMs);
       if (random.below(3) === 0) world.clog(other, address, random.float() * forMs);
     }

@@ -4,21 +4,33 @@ import type { Files } from '../platform/disk.ts';
 import { SimMachine } from '../platform/machine.ts';
 import { Agent, type AgentEnd } from './agent.ts';
 import type { Stage } from './stage.ts';
+import type { Workload } from './workload.ts';
 
 /** How long the service manager waits before it starts an agent that has exited unexpectedly. */
 const RESTART_DELAY_MS: Millis = 1_000;
 
-/** A simulated host with its service manager. The agent is started again after every exit. */
+export interface HostOptions {
+  readonly name?: string;
+  /** Hosts that use one address after each other need different seeds. */
+  readonly seed?: number;
+  readonly workloads?: readonly Workload[];
+}
+
+/** A simulated host with its service manager. The agent is started again after every exit, unless `downMs` is infinite. */
 export class Host {
   readonly stage: Stage;
   readonly name: string;
   readonly machine: SimMachine;
+  /** The workloads whose hooks are called for this host's agents. */
+  readonly workloads: readonly Workload[];
   /** The configuration file. Change it, and then call `reload`. */
   readonly config: Record<string, unknown>;
   /** All agent processes. There are two during a restart. */
   readonly agents = new Set<Agent>();
   /** The running scripts. Each function kills its script. */
   readonly scripts = new Set<() => void>();
+  /** The rendered files by path. */
+  readonly files = new Map<string, string>();
   readonly note: ((text: string) => void) | undefined;
   /** The process that receives commands and signals. Undefined while the agent is down. */
   agent: Agent | undefined;
@@ -30,11 +42,12 @@ export class Host {
   #takeoverDelayMs: Millis = 0;
   #downMs: Millis = RESTART_DELAY_MS;
 
-  constructor(stage: Stage, number: number) {
+  constructor(stage: Stage, number: number, options: HostOptions = {}) {
     const ip = `10.0.${number >> 8}.${number & 255}`;
     this.stage = stage;
-    this.name = `n${number}`;
-    this.machine = new SimMachine(stage.world, { ip, port: 7946 }, stage.seed);
+    this.name = options.name ?? `n${number}`;
+    this.workloads = options.workloads ?? stage.workloads;
+    this.machine = new SimMachine(stage.world, { ip, port: 7946 }, options.seed ?? stage.seed);
     this.config = { node_name: this.name, bind: ip, state_dir: '/var/lib/reeve', retry_join: ['10.0.0.1'] };
     this.note = stage.note && ((text) => stage.note?.(`${this.name}: ${text}`));
   }
@@ -68,6 +81,16 @@ export class Host {
     this.agent?.signals.push('SIGINT');
   }
 
+  /** Runs `reeve leave`. The host does not return. */
+  leave(): void {
+    const backend = this.agent?.backend;
+    this.#downMs = Number.POSITIVE_INFINITY;
+    void backend
+      ?.leave()
+      .catch((error: unknown) => this.note?.(`reeve leave: ${messageOf(error)}`))
+      .then(() => backend.afterLeave());
+  }
+
   /** Kills all agent processes. Their scripts keep running. */
   crash(downMs: Millis): void {
     this.#downMs = downMs;
@@ -99,11 +122,12 @@ export class Host {
   ended(agent: Agent, how: AgentEnd): void {
     if (agent.running !== undefined) {
       this.note?.(`the agent has ended: ${how}`);
-      for (const workload of this.stage.workloads) workload.onEnd?.(agent, how);
+      for (const workload of this.workloads) workload.onEnd?.(agent, how);
     }
     if (agent !== this.agent) return;
     this.agent = undefined;
-    this.stage.endAfter(this.#downMs, () => this.start());
+    if (Number.isFinite(this.#downMs)) this.stage.endAfter(this.#downMs, () => this.start());
+    else this.stage.addedHosts.delete(this);
     this.#downMs = RESTART_DELAY_MS;
   }
 }

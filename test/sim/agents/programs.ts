@@ -10,6 +10,7 @@ export interface ScriptCall {
   readonly agent: Agent;
   readonly args: readonly string[];
   readonly env: ReadonlyMap<string, string>;
+  readonly input: Uint8Array;
 }
 
 /** What a fake script will do. A script outlives its agent, but not a power failure. */
@@ -30,13 +31,14 @@ export function startScript(
   agent: Agent,
   spec: Pick<ProgramSpec, 'command' | 'timeoutMs'>,
   env: ScriptCall['env'],
+  input: Uint8Array = NO_BYTES,
 ) {
   const { host, process } = agent;
   const { world, scripts, random } = host.stage;
   const [name = '', ...args] = spec.command;
   const script = scripts.get(name);
   if (script === undefined) throw new Error(`no workload has defined the script '${name}'`);
-  const plan = script({ agent, args, env });
+  const plan = script({ agent, args, env, input });
   const beganAt = world.now;
   let why: ScriptResult['why'] = 'finished';
   let settle: (result: ScriptResult) => void = () => undefined;
@@ -73,12 +75,12 @@ export function startScript(
   return { done, stop };
 }
 
-/** Runs the programs of duties and checks as fake scripts. */
+/** Runs the programs of duties, checks and state handlers as fake scripts. */
 export function fakeRunner(agent: Agent): ProgramRunner {
   return {
     history: new RunHistory({ clock: agent.process.clock }),
     begin(spec, work) {
-      const { done, stop } = startScript(agent, spec, work.about);
+      const { done, stop } = startScript(agent, spec, work.about, work.input);
       const outcome = done.then(({ exit, why, output, errors }) => {
         const ok = why === 'finished' && exit.type === 'code' && exit.code === 0;
         return { ok, exit: exit.type === 'code' ? `exit status ${exit.code}` : why, output, errors };

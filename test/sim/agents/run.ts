@@ -1,4 +1,5 @@
 import { exitWithUsage, readArguments, wholeNumber } from '../../../scripts/lib/arguments.ts';
+import { BALANCER_TRIAL } from './balancer/trial.ts';
 import { tryAgents } from './trial.ts';
 import { WORKLOADS } from './workloads.ts';
 
@@ -7,12 +8,14 @@ import { WORKLOADS } from './workloads.ts';
 const USAGE = `npm run sim -- agents --seeds 200        the number of seeds
                       --from 1           the first seed
                       --workloads A,B    run only these of: ${Object.keys(WORKLOADS).join(', ')}
+                      --churn            run only the balancer's workload, for longer and in every seed
                       --trace            print the faults, the commands and the agents' logs`;
 
 const { values } = readArguments(USAGE, {
   seeds: { type: 'string', default: '200' },
   from: { type: 'string', default: '1' },
   workloads: { type: 'string' },
+  churn: { type: 'boolean', default: false },
   trace: { type: 'boolean', default: false },
 });
 const seeds = wholeNumber(USAGE, 'seeds', values.seeds, 1);
@@ -20,12 +23,16 @@ const from = wholeNumber(USAGE, 'from', values.from, 0);
 const workloads = values.workloads
   ?.split(',')
   .map((name) => WORKLOADS[name] ?? exitWithUsage(USAGE, `There is no workload '${name}'`));
+const options = values.churn ? BALANCER_TRIAL : { workloads };
 const print = (line: string): void => void process.stdout.write(`${line}\n`);
 
 const totals = new Map<string, number>();
 let violations = 0;
 for (let seed = from; seed < from + seeds; seed += 1) {
-  const { violation, counts } = await tryAgents(seed, { workloads, trace: values.trace ? print : undefined });
+  const { violation, counts } = await tryAgents(seed, {
+    ...options,
+    trace: values.trace ? print : undefined,
+  });
   for (const [name, count] of counts) totals.set(name, (totals.get(name) ?? 0) + count);
   if (violation === undefined) continue;
   violations += 1;

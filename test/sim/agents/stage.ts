@@ -33,7 +33,10 @@ export class Stage {
   readonly seed: number;
   readonly world: World;
   readonly random: Random;
+  /** The permanent hosts, which all workloads use. */
   readonly hosts: readonly Host[];
+  /** The hosts that one workload has added for itself, until they are gone for good. Network faults affect them too. */
+  readonly addedHosts = new Set<Host>();
   readonly workloads: Workload[] = [];
   /** The fake scripts by program name. `"run": ["duty", "lost"]` in a configuration runs the script `duty`. */
   readonly scripts = new Map<string, Script>();
@@ -54,6 +57,10 @@ export class Stage {
     this.#only = only;
     const length = hosts ?? pick(this.random, [3, 3, 4, 4, 5]);
     this.hosts = Array.from({ length }, (_, index) => new Host(this, index + 1));
+  }
+
+  get allHosts(): readonly Host[] {
+    return [...this.hosts, ...this.addedHosts];
   }
 
   host(name: string): Host {

@@ -2,13 +2,14 @@ import { agentBackend } from '../../../src/agent/rpc-backend.ts';
 import { type Surroundings, SYSTEM_SURROUNDINGS } from '../../../src/agent/surroundings.ts';
 import { HistoryRecorder } from '../../../src/history/recorder.ts';
 import type { Agent } from './agent.ts';
+import { shippedHandlers } from './handlers.ts';
 import { fakeRunner } from './programs.ts';
 
 const nothing = async (): Promise<void> => undefined;
 
 /** Gives an agent the simulated platform and fake scripts. It has no servers, because the simulation calls it directly. */
 export function simulatedSurroundings(agent: Agent): Surroundings {
-  const { workloads } = agent.host.stage;
+  const { workloads } = agent.host;
   const surroundings = {
     createSettings: SYSTEM_SURROUNDINGS.createSettings,
     platform: () => agent.process,
@@ -19,17 +20,18 @@ export function simulatedSurroundings(agent: Agent): Surroundings {
       const idle = { operations: {} };
       const parts = {
         runner: { ...fakeRunner(agent), balancers: () => [], stop: nothing, abort: nothing },
-        renderers: { ...idle, balancers: () => [], stop: nothing },
+        renderers: { ...idle, balancers: () => [], start: nothing, stop: nothing },
         handlers: idle,
         dns: idle,
         consul: { ...idle, stop: nothing },
         health: idle,
         why: idle,
         jobSystem: { beginShutdown() {}, close() {} },
+        ...shippedHandlers(agent, host, sources),
       };
       return Object.assign(parts, ...workloads.map((one) => one.hostFeatures?.(agent, host, sources)));
     },
-    startServers: async ({ end }, features) => {
+    startServers: async ({ end, config }, features) => {
       agent.features = features;
       const backend = agentBackend({
         ...features.host,
@@ -37,6 +39,8 @@ export function simulatedSurroundings(agent: Agent): Surroundings {
         counters: () => new Map(),
         onLeft: () => end(0),
       });
+      agent.backend = backend;
+      await features.renderers.start(config.renderers);
       return { backend, mdns: undefined, server: { close: () => agent.closeRpc() } };
     },
     holdPort: () => nothing,

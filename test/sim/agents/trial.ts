@@ -85,12 +85,12 @@ export async function startAgents(stage: Stage, workloads: readonly CreateWorklo
   if (!(await passUntil(stage, isReady, MAX_START_MS))) stage.fail('start', 'the cluster does not get ready');
 }
 
-/** True if every agent runs, and considers every member alive. */
+/** True if the agent of every permanent host runs, and considers all of these hosts alive. */
 export function isFormed({ hosts }: Stage): boolean {
   const aliveOn = ({ agent }: Host) =>
-    agent?.running?.cluster.members().filter(({ status }) => status === 'alive');
+    hosts.filter(({ name }) => agent?.running?.cluster.directory.member(name)?.status === 'alive');
   return hosts.every(
-    (host) => host.isAwake && host.agents.size === 1 && aliveOn(host)?.length === hosts.length,
+    (host) => host.isAwake && host.agents.size === 1 && aliveOn(host).length === hosts.length,
   );
 }
 

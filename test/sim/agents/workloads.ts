@@ -1,3 +1,4 @@
+import { BalancerWorkload } from './balancer/workload.ts';
 import { handoverWorkload, lastInstanceWorkload } from './drains.ts';
 import { DutyWorkload } from './duties/workload.ts';
 import { jobWorkload } from './jobs/workload.ts';
@@ -8,6 +9,8 @@ import type { CreateWorkload } from './workload.ts';
 
 /** The workloads that run together on each node of the combined simulation. */
 export const WORKLOADS: Readonly<Record<string, CreateWorkload>> = {
+  // The web servers enlarge the cluster, and the other workloads also need seeds with a small cluster.
+  balancer: (stage) => (stage.seed % 6 === 0 ? new BalancerWorkload(stage) : {}),
   duties: (stage) => new DutyWorkload(stage),
   settings: (stage) => new SettingsWorkload(stage),
   services: (stage) => new ServicesWorkload(stage),

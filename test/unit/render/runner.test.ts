@@ -7,6 +7,7 @@ import { parseState } from '../../../src/feature/guard-state.ts';
 import type { SavedGuardState } from '../../../src/policy/governor-types.ts';
 import type { RenderContext } from '../../../src/render/context.ts';
 import { OwnWrites } from '../../../src/render/file/siblings.ts';
+import { systemFiles } from '../../../src/render/files.ts';
 import { prepareRenderer } from '../../../src/render/prepare.ts';
 import { RendererRunner } from '../../../src/render/runner.ts';
 import type { RendererSpec } from '../../../src/render/spec.ts';
@@ -66,7 +67,11 @@ async function rig(
     },
   };
   const prepared = await prepareRenderer(spec(target, { template: files.path('t'), ...more }));
-  const runner = new RendererRunner(prepared, context, async () => false);
+  const runner = new RendererRunner(
+    prepared,
+    context,
+    systemFiles(async () => false),
+  );
   runners.push(runner);
   specs.push(prepared.spec);
   return { runner, cluster, logs, target, prepared, gauges, kept };

@@ -65,8 +65,8 @@ export class SettingsWorkload implements Workload {
       );
       if (change.warnings.some((warning) => warning.includes('not saved yet')))
         this.#stage.count('setting that is not saved yet');
-      for (const { name } of counted)
-        if (name !== host.name || !isUnsavedHere) this.monitor.confirmed(this.#stage.host(name), change);
+      for (const other of counted.flatMap(({ name }) => this.#stage.host(name) ?? []))
+        if (other !== host || !isUnsavedHere) this.monitor.confirmed(other, change);
     };
     attempt(reply, replied, /^ERR_SETTING_(?:UNKNOWN|LIMIT)$/);
   }

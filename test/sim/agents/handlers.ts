@@ -1,0 +1,59 @@
+import type { AgentConfig } from '../../../src/agent/config/config.ts';
+import type { HostFeatureSources } from '../../../src/agent/host-features.ts';
+import { CodedError } from '../../../src/base/errors.ts';
+import type { FeatureHost } from '../../../src/feature/host.ts';
+import { handlersFeature, startHandlers } from '../../../src/handlers/feature.ts';
+import { Renderers } from '../../../src/render/feature.ts';
+import { compose } from '../../../src/render/file/compose.ts';
+import type { RenderFiles } from '../../../src/render/files.ts';
+import { compileTemplate } from '../../../src/render/template/template.ts';
+import type { RenderResult, Transaction } from '../../../src/render/transaction.ts';
+import type { Agent } from './agent.ts';
+import { fakeRunner, startScript } from './programs.ts';
+
+/** The template of every renderer. It writes a heading, and then a line for each member. */
+const TEMPLATE = compileTemplate(
+  'list',
+  'servers\n{% for m in members %}\n{{ m.name }} {{ m.addr }}\n{% endfor %}\n',
+);
+
+/** Creates the shipped state handlers and renderers, if the host has any. Scripts and the file transaction are replaced. */
+export function shippedHandlers(agent: Agent, host: FeatureHost<AgentConfig>, { add }: HostFeatureSources) {
+  const config = host.config();
+  if (config.supervised.length + config.renderers.length === 0) return {};
+  const { begin, runQuietly } = fakeRunner(agent);
+  // The file of the run history is not on the platform.
+  const withoutHistoryFile = { ...config, values: { ...config.values, state_dir: '' } };
+  const runner = startHandlers({ ...host, config: () => withoutHistoryFile }, async (spec, _parts, work) =>
+    begin(spec, work, 'change', 1),
+  );
+  const renderers = new Renderers(host, runner.history, fakeFiles(agent));
+  const handlers = add(handlersFeature(host, runner, renderers));
+  return { runner: Object.assign(runner, { begin, runQuietly }), handlers, renderers: add(renderers) };
+}
+
+function fakeFiles(agent: Agent): RenderFiles {
+  return {
+    prepare: async (spec) => ({ spec, template: TEMPLATE }),
+    hasContent: async ({ target }) => agent.host.files.has(target),
+    render: (transaction) => render(agent, transaction),
+    watch: () => ({ start() {}, stop() {}, wasRight() {} }) as never,
+  };
+}
+
+async function render(agent: Agent, transaction: Transaction): Promise<RenderResult> {
+  const { files } = agent.host;
+  const { target, commands, timeoutMs } = transaction.spec;
+  const { bytes, ...composed } = compose({ ...transaction, present: undefined });
+  const result = { ...composed, overwritten: undefined, stats: undefined, commands: [], notes: [] };
+  if (files.get(target) === bytes.toString()) return { ...result, outcome: 'unchanged' };
+  await transaction.begins?.();
+  if (transaction.signal?.aborted === true)
+    return { ...result, error: new CodedError('ERR_RENDER_STOPPED', 'the agent is stopping') };
+  files.set(target, bytes.toString());
+  const argv = commands.reload;
+  if (argv === undefined) return { ...result, outcome: 'in-place' };
+  const { tookMs } = await startScript(agent, { command: argv, timeoutMs }, new Map()).done;
+  const reload = { argv, ok: true, outcome: 'exit 0', stdout: '', stderr: '', durationMs: tookMs };
+  return { ...result, outcome: 'in-place', commands: [{ step: 'reload', ...reload }] };
+}
