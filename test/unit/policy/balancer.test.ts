@@ -137,3 +137,14 @@ describe('a balancer', () => {
     expect(ask(SERVING)).toBe('is waiting for the service definitions of this host');
   });
 });
+
+describe('a renderer without a short wait', () => {
+  it('lists a member again that refutes its leave, although no event reports that', () => {
+    const { state, loop, apply } = rig();
+    state.finish(true);
+    apply(member('web1', 'leaving', WEB));
+    state.target = SERVING;
+    loop.wakeEarly();
+    expect(loop.governor.status.view.members).toContain(SERVING);
+  });
+});
