@@ -165,7 +165,7 @@ export class SerfNode {
       });
     try {
       if (snapshot !== undefined)
-        this.#snapshot = await SnapshotFile.open(snapshot, observers.trace, observers.metrics);
+        this.#snapshot = await SnapshotFile.open(this.platform, snapshot, observers.trace, observers.metrics);
       await this.#pump.start(make, this.#controller.signal);
       this.services.start();
       this.#follower = AddressFollower.start(this, this.#options);

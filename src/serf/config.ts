@@ -63,6 +63,8 @@ export interface ResumeState {
    * bits.
    */
   readonly eventMinTime: string;
+  /** True if the node was still waiting for its first state sync. */
+  readonly isNew?: boolean;
 }
 
 /** The configuration of the Serf layer (serf.md 19). Durations are in milliseconds, sizes in bytes. */
@@ -123,6 +125,8 @@ export interface SerfConfig {
    * ignores events that were sent before it joined.
    */
   readonly isReturning: boolean;
+  /** True if the last run ended with a leave. A first join with replay then overrides `eventMinTime`. */
+  readonly isAfterLeave?: boolean;
   /** The last Lamport times from before the restart. Each clock resumes after its saved time. */
   readonly lastTimes: LastTimes;
   /**

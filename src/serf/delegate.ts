@@ -10,6 +10,7 @@ import type { Coordinates } from './coordinates/coordinates.ts';
 import type { FlappingMembers } from './events/flapping.ts';
 import type { SerfQueues } from './events/queues.ts';
 import type { EventRepair } from './events/repair.ts';
+import { spreadEventClock } from './events/spread-clock.ts';
 import type { UserEvents } from './events/user-events.ts';
 import type { Joins } from './join/joins.ts';
 import { admissionError } from './members/admission.ts';
@@ -31,6 +32,7 @@ import type { IncomingQueries } from './queries/answer.ts';
 import type { OutgoingQueries } from './queries/ask.ts';
 import type { NameConflict } from './queries/conflict.ts';
 import { forwardRelayed } from './queries/relay.ts';
+import type { Recorder } from './snapshot/recorder.ts';
 
 export interface DelegateParts {
   readonly statuses: MemberStatuses;
@@ -45,6 +47,7 @@ export interface DelegateParts {
   readonly farTimes: ClockJumpGuard;
   readonly remembered: RememberedFailures;
   readonly flapping: FlappingMembers;
+  readonly recorder: Recorder;
 }
 
 /** Receives SWIM's callbacks, decodes Serf messages and dispatches them to the Serf layer's parts (serf.md 2). */
@@ -64,6 +67,10 @@ export class SerfDelegate implements SwimDelegate {
     this.#isNew = !context.config.isReturning;
   }
 
+  get isNew(): boolean {
+    return this.#isNew;
+  }
+
   /** True while a push/pull may still make this node ignore the events that were sent before it joined. */
   get mayDiscardOld(): boolean {
     return this.#isNew || this.#parts.joins.ignoresOld === true;
@@ -72,6 +79,7 @@ export class SerfDelegate implements SwimDelegate {
   /** Records that this node knows the cluster without a push/pull. */
   preloaded(): void {
     this.#isNew = false;
+    this.#parts.recorder.synced();
   }
 
   readonly isDetached = (): boolean => this.#context.config.peerStore?.isDetached === true;
@@ -151,13 +159,17 @@ export class SerfDelegate implements SwimDelegate {
       this.#context.log('ERR', 'remote state is unusable', text);
     });
     if (decoded === undefined) return;
-    const { joins } = this.#parts;
+    const { joins, userEvents, recorder } = this.#parts;
     const isNew = this.#isNew;
-    const ignoreOld = joins.ignoresOld === undefined ? isNew : joining && joins.ignoresOld;
+    const ignoreOld = isNew ? !joins.wantsReplay : joining && joins.ignoresOld === true;
+    const isBack = isNew && this.#context.config.isAfterLeave === true;
+    if (isBack && !ignoreOld) userEvents.acceptOld();
     if (this.#context.swim.members.size > 1) this.#isNew = false;
     const isUp = (name: string): boolean => this.#isUp(name);
     const { clocks } = this.#context;
     mergePushPull(now, decoded, from, { ...this.#parts, clocks, ignoreOld, isNew, isUp });
+    recorder.synced();
+    if (isBack) spreadEventClock(now, this.#context, decoded.eventLTime);
     this.#parts.remembered.reconcile(now, decoded, left, joining && from.isAsked);
     if (decoded.settings) this.#context.effects.settingsAnnounced?.(decoded.settings);
   }

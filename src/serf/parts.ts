@@ -71,7 +71,13 @@ export function buildParts(context: SerfContext, evict: (now: Millis, reason: st
   const repair = new EventRepair(context, { userEvents, queues, mayDiscardOld });
   const shared = { statuses, userEvents, repair, incoming, outgoing, coordinates, queues, joins, remembered };
   const { flapping } = pipeline;
-  const delegate: SerfDelegate = new SerfDelegate(context, { ...shared, conflict, farTimes, flapping });
+  const delegate: SerfDelegate = new SerfDelegate(context, {
+    ...shared,
+    conflict,
+    farTimes,
+    flapping,
+    recorder,
+  });
   return {
     ...shared,
     table,

@@ -37,6 +37,13 @@ export interface LineStore {
   abandon?(): void;
 }
 
+/** A `LineStore` with what startup needs. `SnapshotDisk` describes the members. */
+export interface SnapshotStore extends LineStore {
+  readonly openError: string | undefined;
+  read(take: (chunk: Uint8Array) => void): Promise<number>;
+  truncate(size: number): Promise<void>;
+}
+
 /**
  * The error codes which show that the path can never be a snapshot file. Such a path is a configuration error and
  * prevents startup, as in Serf.
@@ -81,8 +88,8 @@ function noSnapshot(path: string, error: unknown): CodedError {
   return new CodedError('ERR_SNAPSHOT', why, { cause: error });
 }
 
-/** The snapshot file on disk. Calls to the methods of this class must not overlap. */
-export class SnapshotDisk implements LineStore {
+/** The snapshot file on disk. Calls to the methods of this class must not overlap, except for `sync`. */
+export class SnapshotDisk implements SnapshotStore {
   readonly #path: string;
   #mode = NEW_FILE_MODE;
   #handle: FileHandle | undefined;

@@ -2,6 +2,7 @@ import { Counters } from '../../base/counters.ts';
 import { CodedError, messageOf } from '../../base/errors.ts';
 import type { Metrics } from '../../base/metrics.ts';
 import type { Trace } from '../../base/trace.ts';
+import type { Clock } from '../../platform/clock.ts';
 import type { PreviousNode } from '../../serf/config.ts';
 import { LineReader } from '../../serf/snapshot/line-reader.ts';
 import {
@@ -12,8 +13,7 @@ import {
   Snapshot,
   snapshotLine,
 } from '../../serf/snapshot/snapshot.ts';
-import { systemClock } from '../system.ts';
-import { SnapshotDisk } from './disk.ts';
+import type { SnapshotStore } from './disk.ts';
 import { SnapshotWriter } from './writer.ts';
 
 /**
@@ -38,8 +38,14 @@ export interface SnapshotOptions {
   readonly hasLeft?: boolean | undefined;
 }
 
+interface SnapshotPlatform {
+  readonly clock: Clock;
+  openSnapshot(path: string): Promise<SnapshotStore>;
+}
+
 interface OpenedFile {
-  readonly disk: SnapshotDisk;
+  readonly clock: Clock;
+  readonly disk: SnapshotStore;
   readonly snapshot: Snapshot;
   readonly trace: Trace | undefined;
   readonly metrics: Metrics | undefined;
@@ -57,23 +63,31 @@ export class SnapshotFile {
    * Opens and replays the file. Corrupt content or an unwritable disk does not prevent the node from starting, and
    * writing is retried every 30 seconds. Rejects with ERR_SNAPSHOT if the path is not a file or cannot be read.
    */
-  static async open(options: SnapshotOptions, trace?: Trace, metrics?: Metrics): Promise<SnapshotFile> {
-    const disk = await SnapshotDisk.open(options.path);
+  static async open(
+    platform: SnapshotPlatform,
+    options: SnapshotOptions,
+    trace?: Trace,
+    metrics?: Metrics,
+  ): Promise<SnapshotFile> {
+    const disk = await platform.openSnapshot(options.path);
     const snapshot = new Snapshot(options.rejoinAfterLeave === true);
     try {
       const isWhole = options.isForeign !== true && (await replay(disk, snapshot, trace));
-      const missesLeave = options.hasLeft === true && snapshot.aliveCount + snapshot.failed.length > 1;
+      // The event clock must go too, because the next cluster may be a different one.
+      const knowsCluster = snapshot.aliveCount + snapshot.failed.length > 1 || snapshot.lastTimes.event > 0;
+      const missesLeave = options.hasLeft === true && knowsCluster;
       if (missesLeave) snapshot.apply(snapshotLine.leave());
       if (disk.openError !== undefined) warn(trace, 'The snapshot is kept in memory for now', disk.openError);
       const isRepaired = isWhole && !missesLeave && disk.openError === undefined;
-      return new SnapshotFile({ disk, snapshot, trace, metrics, isRepaired });
+      return new SnapshotFile({ clock: platform.clock, disk, snapshot, trace, metrics, isRepaired });
     } catch (error) {
       await disk.close();
       throw new CodedError('ERR_SNAPSHOT', `Failed to setup snapshot: ${messageOf(error)}`, { cause: error });
     }
   }
 
-  private constructor({ disk, snapshot, trace, metrics, isRepaired }: OpenedFile) {
+  private constructor({ clock, disk, snapshot, trace, metrics, isRepaired }: OpenedFile) {
+    const calendarSeconds = (): number => clock.wall() / MILLIS_PER_SECOND;
     this.#snapshot = snapshot;
     this.#counters = new Counters(metrics);
     snapshot.forgetFailedBefore(calendarSeconds() - SNAPSHOT_FAILED_SECONDS);
@@ -83,7 +97,7 @@ export class SnapshotFile {
       snapshot,
       counters: this.#counters,
       trace,
-      clock: systemClock,
+      clock,
       calendarSeconds,
     });
     if (!isRepaired) this.#writer.rewrite();
@@ -117,7 +131,7 @@ export class SnapshotFile {
  * Reads every line into `snapshot`. An incomplete last line is removed from the file, because the next line would
  * otherwise be appended to the incomplete line. Returns false if the removal failed.
  */
-async function replay(disk: SnapshotDisk, snapshot: Snapshot, trace: Trace | undefined): Promise<boolean> {
+async function replay(disk: SnapshotStore, snapshot: Snapshot, trace: Trace | undefined): Promise<boolean> {
   let warningCount = 0;
   const reader = new LineReader(MAX_SNAPSHOT_LINE_BYTES, (line) => {
     const warning = snapshot.apply(line);
@@ -144,8 +158,4 @@ async function replay(disk: SnapshotDisk, snapshot: Snapshot, trace: Trace | und
 
 function warn(trace: Trace | undefined, message: string, detail: string): void {
   trace?.note({ level: 'WARN', source: 'serf', message, text: `${message}: ${detail}` });
-}
-
-function calendarSeconds(): number {
-  return Date.now() / MILLIS_PER_SECOND;
 }

@@ -3,16 +3,16 @@ import type { Counters } from '../../base/counters.ts';
 import { messageOf } from '../../base/errors.ts';
 import type { Millis } from '../../base/machine.ts';
 import type { Trace, TraceLevel } from '../../base/trace.ts';
+import { type Cancel, type Clock, within } from '../../platform/clock.ts';
 import {
   isDeliveryLine,
+  isEventLine,
   isLeaveLine,
   needsCompaction,
   SNAPSHOT_FAILED_SECONDS,
   type Snapshot,
   stamped,
 } from '../../serf/snapshot/snapshot.ts';
-import { startTimer, type Timer, within } from '../../system/timers.ts';
-import type { Clock } from '../system.ts';
 import type { LineStore } from './disk.ts';
 
 /**
@@ -23,6 +23,8 @@ export const MAX_SNAPSHOT_QUEUE = 2_048;
 
 /** Lines about members are collected for at most this long and then written together (serf.md 16.2). */
 const FLUSH_MS = 500;
+/** The delay between a user event and the `fsync` that keeps a power failure from repeating the event. */
+const EVENT_SYNC_MS = 500;
 /** The backoff between attempts to rewrite the file (serf.md 16.3). */
 const RETRY_MS = 30_000;
 /** The maximum time that shutdown waits for a hung disk. */
@@ -34,7 +36,7 @@ export interface SnapshotWriterParts {
   readonly snapshot: Snapshot;
   readonly counters: Counters;
   readonly trace: Trace | undefined;
-  readonly clock: Clock;
+  readonly clock: Pick<Clock, 'now' | 'after'>;
   /** Returns the current unix time, in seconds. */
   readonly calendarSeconds: () => number;
 }
@@ -63,7 +65,10 @@ export class SnapshotWriter {
    * another compaction immediately.
    */
   #compactBytes = 0;
-  #timer: Timer | undefined;
+  #cancelWrite: Cancel | undefined;
+  #hasUnsyncedEvent = false;
+  /** Defined until the `fsync` for user events has finished. */
+  #cancelSync: Cancel | undefined;
   #work: Promise<void> | undefined;
 
   constructor(parts: SnapshotWriterParts) {
@@ -101,8 +106,9 @@ export class SnapshotWriter {
   async close(): Promise<void> {
     if (this.#isClosed) return;
     this.#isClosed = true;
-    clearTimeout(this.#timer);
-    await within(MAX_CLOSE_MS, this.#finish());
+    this.#cancelWrite?.();
+    this.#cancelSync?.();
+    await within(this.#parts.clock, MAX_CLOSE_MS, this.#finish());
     this.#parts.store.abandon?.();
   }
 
@@ -119,15 +125,15 @@ export class SnapshotWriter {
   #arm(): void {
     if (this.#work !== undefined || this.#isClosed) return;
     if (this.#isUrgent && !this.#isBehind) {
-      clearTimeout(this.#timer);
+      this.#cancelWrite?.();
       this.#run();
       return;
     }
-    if (this.#timer !== undefined && !this.#needsSync) return;
-    const waitMs = this.#dueAt() - this.#parts.clock();
+    if (this.#cancelWrite !== undefined && !this.#needsSync) return;
+    const waitMs = this.#dueAt() - this.#parts.clock.now();
     if (waitMs === Number.POSITIVE_INFINITY) return;
-    clearTimeout(this.#timer);
-    this.#timer = startTimer(() => this.#run(), Math.max(0, waitMs)).unref();
+    this.#cancelWrite?.();
+    this.#cancelWrite = this.#parts.clock.after(Math.max(0, waitMs), () => this.#run());
   }
 
   #dueAt(): Millis {
@@ -137,7 +143,7 @@ export class SnapshotWriter {
   }
 
   #run(): void {
-    this.#timer = undefined;
+    this.#cancelWrite = undefined;
     this.#isUrgent = false;
     this.#work = this.#step().finally(() => {
       this.#work = undefined;
@@ -161,10 +167,16 @@ export class SnapshotWriter {
 
   async #append(): Promise<void> {
     const { store, snapshot } = this.#parts;
-    this.#flushedAt = this.#parts.clock();
+    this.#flushedAt = this.#parts.clock.now();
     if (this.#queue.length === 0) return;
-    await store.append(bytesOf(this.#queue.splice(0)));
-    this.#parts.counters.metrics?.sample('serf.snapshot.appendLine', this.#parts.clock() - this.#flushedAt);
+    const lines = this.#queue.splice(0);
+    await store.append(bytesOf(lines));
+    this.#hasUnsyncedEvent ||= lines.some(isEventLine);
+    this.#armSync();
+    this.#parts.counters.metrics?.sample(
+      'serf.snapshot.appendLine',
+      this.#parts.clock.now() - this.#flushedAt,
+    );
     const isOver = needsCompaction(store.size, snapshot.aliveCount) && store.size > 2 * this.#compactBytes;
     if (!isOver || this.#flushedAt < this.#rewriteFrom) return;
     try {
@@ -175,12 +187,30 @@ export class SnapshotWriter {
     }
   }
 
+  /** Syncs in parallel with the writes, so that a slow `fsync` does not keep later events out of the file. */
+  #armSync(): void {
+    if (!this.#hasUnsyncedEvent || this.#cancelSync !== undefined || this.#isClosed) return;
+    this.#cancelSync = this.#parts.clock.after(EVENT_SYNC_MS, () => void this.#syncEvents());
+  }
+
+  async #syncEvents(): Promise<void> {
+    this.#hasUnsyncedEvent = false;
+    try {
+      await this.#parts.store.sync();
+    } catch (error) {
+      this.#logError('Failed to update snapshot', error);
+      this.rewrite();
+    }
+    this.#cancelSync = undefined;
+    this.#armSync();
+  }
+
   /** Rewrites the file after an error. */
   async #repair(): Promise<void> {
     this.#log('INFO', 'Attempting compaction to recover from error...');
     // Resume queueing. New lines are appended after the rewrite.
     this.#isBehind = false;
-    this.#rewriteFrom = this.#parts.clock() + RETRY_MS;
+    this.#rewriteFrom = this.#parts.clock.now() + RETRY_MS;
     try {
       await this.#compact();
       this.#log('INFO', 'Finished compaction, successfully recovered from error state');
@@ -194,11 +224,11 @@ export class SnapshotWriter {
   async #compact(): Promise<void> {
     const { store, snapshot, counters, calendarSeconds } = this.#parts;
     snapshot.forgetFailedBefore(calendarSeconds() - SNAPSHOT_FAILED_SECONDS);
-    const startedAt = this.#parts.clock();
+    const startedAt = this.#parts.clock.now();
     const bytes = bytesOf(snapshot.lines());
     const included = this.#queue.length;
     await store.replace(bytes);
-    counters.metrics?.sample('serf.snapshot.compact', this.#parts.clock() - startedAt);
+    counters.metrics?.sample('serf.snapshot.compact', this.#parts.clock.now() - startedAt);
     this.#queue.splice(0, included);
     this.#compactBytes = bytes.length;
     counters.add('snapshot-compactions');

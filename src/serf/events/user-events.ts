@@ -144,6 +144,11 @@ export class UserEvents {
     this.#minTime = laterOf(this.#minTime, ltime);
   }
 
+  /** Accepts the events of earlier runs again, for a join with replay. */
+  acceptOld(): void {
+    this.#minTime = 0;
+  }
+
   /**
    * Keeps accepting events near the current Lamport time. Call this method before the event clock jumps, because the
    * peers' clocks may not jump.

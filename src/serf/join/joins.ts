@@ -67,6 +67,11 @@ export class Joins {
     return this.#operators.current?.ignoreOld ?? [...this.#running].some(({ ignoreOld }) => ignoreOld);
   }
 
+  /** True while a join runs for which a client has requested past user events. */
+  get wantsReplay(): boolean {
+    return (this.#operators.current ?? this.#unprivileged.current)?.ignoreOld === false;
+  }
+
   get load(): QueueUsage {
     const size = this.#operators.waiting.length + this.#unprivileged.waiting.length;
     return { what: 'waiting joins', size, limit: 2 * MAX_WAITING_JOINS };

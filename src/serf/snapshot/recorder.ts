@@ -21,6 +21,7 @@ export class Recorder {
   readonly #written: Record<ClockName, LamportTime>;
   #hasLeft = false;
   #isCheckDue = false;
+  #hasSynced = false;
 
   constructor(context: SerfContext, members: Pick<SerfMemberView, 'get'>) {
     this.#members = members;
@@ -42,11 +43,13 @@ export class Recorder {
 
   /** Receives every event, including internal queries, before any other observer. */
   see(_now: Millis, event: ClusterEvent): void {
+    if (event.type === 'user' && this.#recordsEvents) this.#time('event', event.ltime);
     if (!this.#isRecording || this.#hasLeft) return;
     switch (event.type) {
       case 'user':
+        return;
       case 'query':
-        this.#time(event.type === 'user' ? 'event' : 'query', event.ltime);
+        this.#time('query', event.ltime);
         return;
       case 'member-join':
         for (const member of event.members) this.#node('alive', member);
@@ -73,6 +76,16 @@ export class Recorder {
     this.#checkClock();
   }
 
+  /**
+   * Records the event clock after a state sync, because a restart must not deliver the events that the sync skipped.
+   * The first call writes even the time 0, which shows that every event is new to this node.
+   */
+  synced(): void {
+    if (!this.#recordsEvents) return;
+    this.#time('event', movedBy(this.#context.clocks.event.time, -1), !this.#hasSynced);
+    this.#hasSynced = true;
+  }
+
   /** Records that a former member should no longer be contacted. */
   forget(name: string): void {
     if (this.#isRecording && !this.#hasLeft) this.#line(snapshotLine.notAlive(name));
@@ -82,16 +95,23 @@ export class Recorder {
     if (this.#isRecording && !this.#hasLeft) this.#line(snapshotLine.failedState(name, state));
   }
 
-  /** Records this node's leave. After the leave, the recorder writes only the member clock. */
+  /** Records this node's leave. After the leave, the recorder writes only clocks. */
   leave(): void {
     if (!this.#isRecording) return;
     this.#context.effects.record(snapshotLine.leave());
     this.#hasLeft = true;
+    // The `leave` line resets all clocks, so repeat the event clock.
+    if (this.#recordsEvents && this.#written.event > 0) this.#time('event', this.#written.event, true);
   }
 
   /** Records the final clock value when the node stops. */
   stop(): void {
     if (this.#isRecording) this.#checkClock();
+  }
+
+  /** A node with saved peers returns to its cluster after a leave, and must still know which events it has handled. */
+  get #recordsEvents(): boolean {
+    return this.#isRecording && (!this.#hasLeft || this.#context.config.peerStore !== undefined);
   }
 
   get #isRecording(): boolean {
@@ -106,8 +126,8 @@ export class Recorder {
     this.#time('member', movedBy(this.#context.clocks.member.time, -1));
   }
 
-  #time(clock: ClockName, time: LamportTime): void {
-    if (time <= this.#written[clock]) return;
+  #time(clock: ClockName, time: LamportTime, isForced = false): void {
+    if (time <= this.#written[clock] && !isForced) return;
     this.#written[clock] = time;
     this.#context.effects.record(snapshotLine.clock(clock, time));
   }

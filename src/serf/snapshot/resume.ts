@@ -45,6 +45,7 @@ export function resumeStateOf(now: Millis, context: SerfContext, parts: SerfPart
     // The saved push/pull state omits older events. After the restart, this agent must reject those older events,
     // because the agent cannot detect duplicates of those events.
     eventMinTime: String(laterOf(userEvents.minTime, movedBy(clocks.event.time, -config.eventBuffer))),
+    ...(parts.delegate.isNew && { isNew: true }),
   };
 }
 
@@ -66,7 +67,7 @@ export function resumedConfig(config: SerfConfig, state: ResumeState): SerfConfi
     lastTimes: { member: movedBy(ltime, -1), event: movedBy(eventLTime, -1), query: movedBy(queryLTime, -1) },
     eventMinTime: lamportTime(BigInt(state.eventMinTime)),
     queryMinTime: queryLTime,
-    isReturning: config.isReturning || alive.length + failures.length > 0,
+    isReturning: state.isNew !== true && (config.isReturning || alive.length + failures.length > 0),
     previousNodes: { alive, failed: config.recordSnapshot ? config.previousNodes.failed : failures },
     // Prefer the list from the snapshot file, because that list also includes the dormant failed members.
     rememberedFailures: config.rememberedFailures ?? failures,
@@ -90,6 +91,7 @@ export function resume(now: Millis, context: SerfContext, parts: SerfParts): voi
   // The snapshot file may be empty, because snapshots may have been disabled until this restart.
   const records = members.flatMap(({ facts }) => table.get(facts.name) ?? []);
   recorder.see(now, { type: 'member-join', members: records.map(infoOf) });
+  if (config.isReturning || config.lastTimes.event > 0) recorder.synced();
   const state = decodeSerfState(config.resume);
   parts.statuses.departures.merge(now, state?.departures);
   // A member that was still leaving has been restored as alive.

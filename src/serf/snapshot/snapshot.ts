@@ -68,12 +68,16 @@ export function isLeaveLine(line: string): boolean {
   return line === LEAVE;
 }
 
+export function isEventLine(line: string): boolean {
+  return line.startsWith(CLOCKS.event.prefix);
+}
+
 /**
  * True for a line that marks a user event or a query as seen. If the line were lost, a restarted node would deliver the
  * event or query again.
  */
 export function isDeliveryLine(line: string): boolean {
-  return line.startsWith(CLOCKS.event.prefix) || line.startsWith(CLOCKS.query.prefix);
+  return isEventLine(line) || line.startsWith(CLOCKS.query.prefix);
 }
 
 /**
@@ -93,8 +97,8 @@ export class Snapshot {
   readonly #alive = new Map<string, Address>();
   readonly #failed = new FailedMembers();
   readonly #times: Record<ClockName, LamportTime> = { member: 0, event: 0, query: 0 };
-  /** True if the snapshot shows which events were handled. False if the saved event clock was rejected. */
-  #knowsEvents = true;
+  /** True if the snapshot shows which events were handled. False if the event clock is missing or was rejected. */
+  #knowsEvents = false;
   /** True if this node has left the cluster and has seen no member since the leave. */
   #hasLeft = false;
 
@@ -132,6 +136,11 @@ export class Snapshot {
     return this.#knowsEvents && this.#alive.size + this.failed.length > 1;
   }
 
+  /** True if the last run ended with a leave that cleared the members. */
+  get isAfterLeave(): boolean {
+    return this.#hasLeft && !this.#rejoinAfterLeave;
+  }
+
   get lastTimes(): LastTimes {
     return { ...this.#times };
   }
@@ -164,7 +173,8 @@ export class Snapshot {
     for (const [name, address] of this.#alive) add(lines, snapshotLine.alive(name, address));
     lines.push(...this.#failed.lines());
     if (this.#hasLeft) lines.push(LEAVE);
-    for (const clock of CLOCK_NAMES) lines.push(snapshotLine.clock(clock, this.#times[clock]));
+    for (const clock of CLOCK_NAMES)
+      if (clock !== 'event' || this.#knowsEvents) lines.push(snapshotLine.clock(clock, this.#times[clock]));
     return lines;
   }
 
@@ -189,6 +199,7 @@ export class Snapshot {
     this.#alive.clear();
     this.#failed.leave();
     for (const clock of CLOCK_NAMES) this.#times[clock] = 0;
+    this.#knowsEvents = false;
     return undefined;
   }
 
@@ -230,6 +241,7 @@ export type RestoredConfig = Pick<
   | 'eventMinTime'
   | 'queryMinTime'
   | 'isReturning'
+  | 'isAfterLeave'
   | 'previousNodes'
   | 'rememberedFailures'
   | 'recordSnapshot'
@@ -246,6 +258,7 @@ export function restoredConfigOf(snapshot: Snapshot, seconds: number): RestoredC
     eventMinTime: movedBy(lastTimes.event, 1),
     queryMinTime: movedBy(lastTimes.query, 1),
     isReturning,
+    ...(snapshot.isAfterLeave && { isAfterLeave: true }),
     previousNodes: { alive, failed },
     rememberedFailures: snapshot.failures(seconds),
     recordSnapshot: true,

@@ -18,6 +18,8 @@ export class SimDisk {
   isBlocking = false;
   /** Called when a change becomes visible. `bytes` is undefined if the file was removed. */
   onChange: ((name: string, bytes: Uint8Array | undefined) => void) | undefined;
+  /** Each function is called when the disk may have lost its unsynced changes, or any of its files. */
+  readonly onLoss: ((what: 'unsynced' | 'any') => void)[] = [];
   /** What processes see. */
   #visible = new Map<string, Uint8Array>();
   /** What survives a power failure for certain. */
@@ -41,6 +43,21 @@ export class SimDisk {
   replace(files: Files): void {
     this.#visible = new Map(files);
     this.#durable = new Map(files);
+    for (const notify of this.onLoss) notify('any');
+  }
+
+  writeUnsynced(name: string, bytes: Uint8Array): void {
+    this.#requireWritable(true);
+    this.#visible.set(name, bytes);
+  }
+
+  syncFile(name: string): void {
+    put(this.#durable, name, this.#visible.get(name));
+  }
+
+  #requireWritable(needsSpace: boolean): void {
+    if (this.isReadOnly) throw new Error('read-only file system');
+    if (needsSpace && this.isFull) throw new Error('no space left on device');
   }
 
   /** Each change that was not synced yet is either kept or undone. */
@@ -50,6 +67,7 @@ export class SimDisk {
       if (visible !== durable && random.below(2) === 0) put(this.#durable, name, visible);
     }
     this.#visible = new Map(this.#durable);
+    for (const notify of this.onLoss) notify('unsynced');
   }
 
   /** Returns the disk as one process sees it. */
@@ -57,8 +75,7 @@ export class SimDisk {
     const sync = (): Promise<void> => new Promise((resolve) => later(this.syncMs, resolve));
     const begin = async (needsSpace: boolean): Promise<void> => {
       await new Promise<void>((resolve) => later(0, resolve));
-      if (this.isReadOnly) throw new Error('read-only file system');
-      if (needsSpace && this.isFull) throw new Error('no space left on device');
+      this.#requireWritable(needsSpace);
     };
     const commit = async (changes: readonly (readonly [string, Uint8Array | undefined])[]): Promise<void> => {
       for (const [name, bytes] of changes) {

@@ -7,6 +7,7 @@ import type { Transport } from '../../../src/runtime/network/transport.ts';
 import type { Platform } from '../../../src/runtime/platform.ts';
 import type { Scheduler } from '../../../src/runtime/pump.ts';
 import type { SimMachine } from './machine.ts';
+import { SimSnapshot } from './snapshot.ts';
 import { WorldTransport } from './transport.ts';
 
 /** The shortest delay of a timer, as in Node.js. */
@@ -21,6 +22,7 @@ export class SimProcess implements Platform {
   readonly clock: Clock;
   readonly random: Random;
   readonly scheduler: Scheduler;
+  snapshot: SimSnapshot | undefined;
   readonly #timers = new Deadlines();
   readonly #onEnd: () => void;
   /** Input that has arrived during a stall, in order. */
@@ -70,6 +72,11 @@ export class SimProcess implements Platform {
       if (disk.isBlocking && ms > 0) this.stall(ms);
       this.later(ms, action);
     });
+  }
+
+  async openSnapshot(): Promise<SimSnapshot> {
+    this.snapshot = new SimSnapshot(this.machine.disk, (ms, action) => this.later(ms, action));
+    return this.snapshot;
   }
 
   /** Delivers an input from outside the process, such as the exit of a script, after `ms` of virtual time. */

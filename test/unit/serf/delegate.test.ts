@@ -390,8 +390,20 @@ describe('push/pull', () => {
     expect(seen.events.flatMap((event) => (event.type === 'user' ? [event.name] : []))).toEqual(['at 4']);
   });
 
+  it.each([
+    ['skips past events, even in a periodic push/pull', true, 0],
+    ['delivers handled events again if the join requests replay', false, 2],
+  ])('during the first join after a leave, a node %s', (_what, ignoreOld, count) => {
+    const { serf, delegate, seen, up } = node({ eventMinTime: 4, isAfterLeave: true });
+    up.set('x', member('x', 1));
+    const events = [3, 4].map((ltime) => ({ ltime, events: [{ name: 'old', payload: null }] }));
+    serf.join(0, 1, [], { ignoreOld });
+    delegate.mergeRemoteState(0, state({ eventLTime: 5, events }), false);
+    expect(seen.events.filter((event) => event.type === 'user')).toHaveLength(count);
+  });
+
   it('after first contact, only a join that ignores old events raises the minimum time, and only while it runs', () => {
-    const { serf, delegate, seen, up } = node();
+    const { serf, delegate, seen, up } = node({ isReturning: true });
     up.set('x', member('x', 1));
     const events = [{ ltime: 3, events: [{ name: 'old', payload: null }] }];
     serf.join(0, 1, [], { ignoreOld: true });

@@ -16,6 +16,7 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeEach, describe, expect, it } from 'vitest';
+import { systemPlatform } from '../../../../src/runtime/platform.ts';
 import { refuseNoSnapshot, SnapshotDisk } from '../../../../src/runtime/snapshot/disk.ts';
 import { SnapshotFile } from '../../../../src/runtime/snapshot/file.ts';
 import { holdTimers } from '../../../support/held-timers.ts';
@@ -37,7 +38,7 @@ function fresh(content?: string | Uint8Array): string {
 async function open(path: string, rejoinAfterLeave = false) {
   const log: string[] = [];
   const trace = { note: ({ text }: { readonly text?: string }) => void log.push(text ?? '') };
-  const file = await SnapshotFile.open({ path, rejoinAfterLeave }, trace);
+  const file = await SnapshotFile.open(systemPlatform(), { path, rejoinAfterLeave }, trace);
   return { file, log };
 }
 

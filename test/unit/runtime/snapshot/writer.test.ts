@@ -51,7 +51,13 @@ function start(rejoinAfterLeave = false) {
     snapshot,
     counters,
     trace: { note: ({ level, text }) => void log.push(`${level} ${text}`) },
-    clock: () => Date.now(),
+    clock: {
+      now: () => Date.now(),
+      after(ms, action) {
+        const timer = setTimeout(action, ms);
+        return () => clearTimeout(timer);
+      },
+    },
     calendarSeconds: () => 1_000_000 + Date.now() / 1_000,
   });
   const written = (): string[] => state.text.split('\n').slice(0, -1);
@@ -100,6 +106,15 @@ describe('writing a snapshot', () => {
       expect(state.calls).toEqual(['append', 'append', 'append']);
     },
   );
+
+  it('syncs once for a burst of user events', async () => {
+    const { state, writer } = start();
+    for (const time of [1, 2, 3]) writer.record(`event-clock: ${time}`);
+    await pass(500);
+    expect(state.calls).toEqual(['append', 'append', 'sync']);
+    await pass(10_000);
+    expect(state.calls).toHaveLength(3);
+  });
 
   it('makes a leave durable at once', async () => {
     const { state, writer, written } = start();
@@ -280,7 +295,7 @@ describe('compaction', () => {
     writer.record(alive(6));
     await pass(500);
     expect(tries()).toBe(2);
-    expect(written()).toEqual([alive(5), alive(6), 'clock: 21999', 'event-clock: 0', 'query-clock: 0']);
+    expect(written()).toEqual([alive(5), alive(6), 'clock: 21999', 'query-clock: 0']);
   });
 
   it('is not repeated immediately when lines are longer than usual', async () => {
@@ -301,6 +316,6 @@ describe('compaction', () => {
     await pass(SNAPSHOT_FAILED_SECONDS * 1_000 + 1_000);
     writer.rewrite();
     await pass(0);
-    expect(written()).toEqual(['clock: 0', 'event-clock: 0', 'query-clock: 0']);
+    expect(written()).toEqual(['clock: 0', 'query-clock: 0']);
   });
 });
