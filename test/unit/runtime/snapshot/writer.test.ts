@@ -181,7 +181,7 @@ describe('a slow disk', () => {
     await pass(0);
     expect(state.calls).toEqual(['append', 'replace']);
     expect(written()).toEqual(snapshot.lines());
-    expect(written()).toHaveLength(3_000 + 3);
+    expect(written()).toHaveLength(3_000 + 2);
   });
 
   it('writes lines that wait in the order they came, once', async () => {

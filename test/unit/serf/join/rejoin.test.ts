@@ -62,6 +62,7 @@ describe('a node started again from its snapshot', () => {
     expect(b.records.filter((line) => !line.startsWith('clock'))).toEqual([
       'alive: b 127.0.0.2:7946',
       'alive: a 127.0.0.1:7946',
+      'event-clock: 0',
       'leave',
     ]);
     expect(b.records.at(-1)).toMatch(/^clock: \d+$/);
