@@ -13,7 +13,8 @@ groups:
           description: "Run 'reeve why {{ $labels.member }}' on any other host to see the failed probes and what to check."
 
       - alert: ReeveAgentSilent
-        expr: up{job="reeve"} == 0
+        # A terminated ephemeral host stays a target until the next service discovery.
+        expr: up{job="reeve"} == 0 unless on (job, instance) last_over_time(reeve_ephemeral[1h]) == 1
         for: 1m
         labels: { severity: warning }
         annotations:
@@ -124,7 +125,8 @@ groups:
           description: "The problem is on this host. Run 'reeve health' there for details."
 
       - alert: ReeveSlow
-        expr: min_over_time(reeve_health_score[5m]) > 0
+        # The score cannot recover without a peer, for example after the last ephemeral host was terminated.
+        expr: min_over_time(reeve_health_score[5m]) > 0 unless on (job, instance) reeve_members{status="alive"} == 1
         labels: { severity: warning }
         annotations:
           summary: '{{ $labels.node }} is too slow to detect failures reliably'

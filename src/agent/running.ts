@@ -1,5 +1,7 @@
 import { RELOAD_DURING_RESTART } from '../api/reload.ts';
 import type { Mdns } from '../discovery/mdns/mdns.ts';
+import { ephemeralTags } from '../events/ephemeral.ts';
+import { EPHEMERAL_TAG_OWNER } from '../feature/agent-tags.ts';
 import { within } from '../platform/clock.ts';
 import type { RpcBackend } from '../rpc/backend.ts';
 import type { RpcServer } from '../rpc/server/server.ts';
@@ -121,6 +123,7 @@ export class RunningAgent {
   async check(config: AgentConfig): Promise<void> {
     refuseConflicts(config);
     this.#parts.host.tags.reconfigured(this.config.tags, config.tags);
+    this.#parts.host.tags.checkKept(EPHEMERAL_TAG_OWNER, ephemeralTags(config.values.ephemeral));
     for (const feature of this.#parts.all) await feature.prepareReload?.(config);
   }
 
@@ -135,6 +138,7 @@ export class RunningAgent {
     this.#lifecycle.config = config;
     this.#lifecycle.needsRestart = needsRestart;
     log.setLevel(config.logLevel);
+    tags.keep(EPHEMERAL_TAG_OWNER, ephemeralTags(config.values.ephemeral), { isUrgent: true });
     // Start all reloads in the same tick, so that no event is handled with a mix of old and new values.
     await Promise.all(this.#parts.all.map((feature) => feature.reload?.(config)));
     if (changed !== undefined) await tags.replace(changed);

@@ -1,6 +1,7 @@
 import { messageOf } from '../base/errors.ts';
 import { listed } from '../base/format.ts';
-import { AgentTags } from '../feature/agent-tags.ts';
+import { ephemeralTags } from '../events/ephemeral.ts';
+import { AgentTags, EPHEMERAL_TAG_OWNER } from '../feature/agent-tags.ts';
 import type { FeatureHost, StartupHost } from '../feature/host.ts';
 import { LocalServices } from '../feature/local-services.ts';
 import { oneLine } from '../log/log-rate-limit.ts';
@@ -71,6 +72,7 @@ export async function prepareHost(
     warn,
   });
   cleanups.push(() => tags.close());
+  tags.keep(EPHEMERAL_TAG_OWNER, ephemeralTags(values.ephemeral));
   const current = { config: () => lifecycle.config, needsRestart: () => lifecycle.needsRestart };
   const startup: StartupHost<AgentConfig> = {
     nodeName: config.nodeName,

@@ -3,6 +3,7 @@ import { CodedError, messageOf } from '../base/errors.ts';
 import { readKeyringFile } from '../config/keyring-file.ts';
 import { readTagsFile } from '../config/tags-file.ts';
 import { virtualIpsOf } from '../duties/virtual-ips.ts';
+import { ephemeralTags } from '../events/ephemeral.ts';
 import { requireStateDirectory } from '../jobs/config.ts';
 import { Cluster } from '../runtime/cluster.ts';
 import { type ClusterOptions, serfConfigOf } from '../runtime/cluster-options.ts';
@@ -146,7 +147,7 @@ export function nodeConfigErrors(config: AgentConfig, state: StartState): readon
     : options;
   const errors = serfConfigErrors(serfConfigOf({ ...known, keys: [] }, bind.port));
   try {
-    encodeTags(state.tags, config.values.protocol);
+    encodeTags(new Map([...state.tags, ...ephemeralTags(config.values.ephemeral)]), config.values.protocol);
     return errors;
   } catch (error) {
     if (!(error instanceof CodedError)) throw error;

@@ -6,6 +6,7 @@ import {
   type ServiceInstance,
 } from '../api/services.ts';
 import { ipText } from '../base/address.ts';
+import { isAbsentEphemeral } from '../events/ephemeral.ts';
 import type { MemberInfo } from '../events/event.ts';
 import { NO_TAGS } from './document.ts';
 import { hasNeverPassedAt, healthAt } from './tag.ts';
@@ -40,11 +41,11 @@ export function isListed({ status }: MemberInfo): boolean {
 
 /**
  * Builds a member's instances from its announced services, its `role` tag and its host health. The result is sorted by
- * ID.
+ * ID. A failed ephemeral host has none, because they would count as unhealthy although they are not expected back.
  */
 export function buildInstances(member: MemberInfo, statement: Statement): readonly ServiceInstance[] {
   const memberAddress = ipText(member.addr);
-  if (!isListed(member) || memberAddress === undefined) return NO_INSTANCES;
+  if (!isListed(member) || isAbsentEphemeral(member) || memberAddress === undefined) return NO_INSTANCES;
   const host = hostStatus(member);
   const instance = (
     { id, name, address, port, tags, weight, fallback }: ServiceDefinition,

@@ -1,6 +1,7 @@
 import { SERVICES_TAG } from '../api/services.ts';
 import { CodedError, messageOf } from '../base/errors.ts';
 import type { Millis } from '../base/machine.ts';
+import { EPHEMERAL_TAG } from '../events/ephemeral.ts';
 import type { Cancel, Clock } from '../platform/clock.ts';
 import { MAX_TAGS_BYTES } from '../serf/config.ts';
 import { encodeTags, FIRST_PROTOCOL_WITH_TAGS, fitsTagLimit } from '../serf/members/tags.ts';
@@ -11,6 +12,13 @@ type Tags = ReadonlyMap<string, string>;
 type TagOwner = `by ${string}`;
 
 export const SERVICES_TAG_OWNER = "by this node's services: see 'reeve services'";
+export const EPHEMERAL_TAG_OWNER = "by the configuration key 'ephemeral'";
+
+/** The tags that a user cannot set even while no feature sets them. */
+const RESERVED = new Map<string, TagOwner>([
+  [SERVICES_TAG, SERVICES_TAG_OWNER],
+  [EPHEMERAL_TAG, EPHEMERAL_TAG_OWNER],
+]);
 
 /** Tag changes made within this time are gossiped as one update. */
 const BATCH_MS = 200;
@@ -74,7 +82,7 @@ export class AgentTags {
   /** Deletes the tags in `remove`, then applies `set` (agent.md 3.3). Throws a CodedError with Serf's message. */
   async update(set: Tags, remove: readonly string[]): Promise<void> {
     for (const name of [...set.keys(), ...remove]) {
-      const owner = name === SERVICES_TAG ? SERVICES_TAG_OWNER : this.#ownerOf(name);
+      const owner = RESERVED.get(name) ?? this.#ownerOf(name);
       if (owner !== undefined)
         throw new CodedError(
           'ERR_TAG_KEPT',
@@ -178,15 +186,17 @@ export class AgentTags {
   }
 
   /**
-   * Removes a services tag that was copied from another member. Otherwise this node would announce that member's
-   * services as its own.
+   * Removes reserved tags that were copied from another member. Otherwise this node would, for example, announce that
+   * member's services as its own.
    */
   #withoutReserved(tags: Tags): Tags {
-    if (!tags.has(SERVICES_TAG)) return tags;
-    this.#options.warn(
-      `Tag '${SERVICES_TAG}' is ignored, because it is managed ${SERVICES_TAG_OWNER}. Remove the tag from the configuration or the tags file.`,
-    );
-    return new Map([...tags].filter(([name]) => name !== SERVICES_TAG));
+    for (const [name, owner] of RESERVED) {
+      if (!tags.has(name)) continue;
+      this.#options.warn(
+        `Tag '${name}' is ignored, because it is managed ${owner}. Remove the tag from the configuration or the tags file.`,
+      );
+    }
+    return new Map([...tags].filter(([name]) => !RESERVED.has(name)));
   }
 
   #ownerOf(name: string): TagOwner | undefined {

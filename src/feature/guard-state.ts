@@ -48,7 +48,7 @@ export class GuardStateFile implements GuardStateStore {
 }
 
 export function stateJson(
-  { entries, alive, live, foreign }: SavedGuardState,
+  { entries, alive, live, foreign, ephemeral = [] }: SavedGuardState,
   at: number,
 ): Record<string, unknown> {
   const applied = [...new Set(entries.map(nodeOf))];
@@ -59,6 +59,7 @@ export function stateJson(
     live: live.map(spanJson),
     foreign,
     hosts: savedHosts(entries),
+    ...(ephemeral.length > 0 && { ephemeral }),
   };
 }
 
@@ -83,7 +84,9 @@ function parseSpan(found: unknown): readonly Span[] {
  * is treated as zero.
  */
 export function parseState(found: unknown, now: number): SavedGuardState | undefined {
-  const { at, applied, seen, live, foreign, hosts } = (found ?? {}) as Readonly<Record<string, unknown>>;
+  const { at, applied, seen, live, foreign, hosts, ephemeral } = (found ?? {}) as Readonly<
+    Record<string, unknown>
+  >;
   if (typeof at !== 'number' || !Array.isArray(applied) || !Array.isArray(seen)) return undefined;
   const known = Array.isArray(hosts) ? parseSavedHosts(hosts) : [];
   const nodes = new Set(known.map(nodeOf));
@@ -94,6 +97,7 @@ export function parseState(found: unknown, now: number): SavedGuardState | undef
   return {
     agoMs: Math.max(0, now - at),
     ...foreignOf(foreign),
+    ...(Array.isArray(ephemeral) && { ephemeral: ephemeral.filter((name) => typeof name === 'string') }),
     entries,
     alive: seen.flatMap(parseSpan),
     live: Array.isArray(live)

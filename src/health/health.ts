@@ -1,6 +1,7 @@
 import type { HealthProblem, HealthRecord } from '../api/health.ts';
 import { listed } from '../base/format.ts';
 import { incompatiblePeers } from '../discovery/incompatible-peers.ts';
+import { isAbsentEphemeral, isEphemeral } from '../events/ephemeral.ts';
 import { hasNoJoinTargets } from '../feature/cluster-facts.ts';
 import type { FeatureHost } from '../feature/host.ts';
 import { describeNewerFile, newerStateFiles } from '../system/state-file.ts';
@@ -97,7 +98,8 @@ function blockedDatagrams({ cluster }: HealthSources): readonly HealthProblem[] 
 
 /** Reports flapping members, which may be listed as alive but are left out of rendered files. */
 function flappingLinks({ cluster }: HealthSources): readonly HealthProblem[] {
-  const { flapping } = cluster.peerHealth();
+  const flapping = new Set(cluster.peerHealth().flapping);
+  for (const { name } of cluster.members().filter(isAbsentEphemeral)) flapping.delete(name);
   if (flapping.size === 0) return [];
   const text = `the link to ${listed([...flapping])} is flapping: handlers and renderers treat a flapping member as failed until its link is stable`;
   const next =
@@ -109,10 +111,12 @@ function flappingLinks({ cluster }: HealthSources): readonly HealthProblem[] {
 function slowness(score: number, { cluster }: HealthSources): readonly HealthProblem[] {
   if (score === 0) return [];
   const { suspects } = cluster.peerHealth();
-  const missing = cluster
-    .members()
-    .filter(({ name, status }) => status === 'failed' || suspects.has(name))
-    .map(({ name }) => name);
+  const silent = cluster.members().filter(({ name, status }) => status === 'failed' || suspects.has(name));
+  const missing = silent.filter((member) => !isEphemeral(member)).map(({ name }) => name);
+  // Missing ephemeral hosts raise the score while they are still probed, or if few members are left to lower it again.
+  const peers = cluster.members().filter(({ status }) => status === 'alive').length - 1;
+  const isExplained = suspects.size > 0 || silent.length >= Math.max(1, peers);
+  if (isExplained && missing.length === 0) return [];
   const load = "check this host's load with 'top' or 'vmstat 1'";
   const [text, next] =
     missing.length === 0

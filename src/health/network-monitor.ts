@@ -1,6 +1,7 @@
 import { ipBytes, ipText, sameIp } from '../base/address.ts';
 import { NO_BYTES } from '../base/bytes.ts';
 import { incompatiblePeers } from '../discovery/incompatible-peers.ts';
+import { isAbsentEphemeral } from '../events/ephemeral.ts';
 import { maxSilenceMs } from '../feature/cluster-facts.ts';
 import type { FeatureHost } from '../feature/host.ts';
 import { logTime } from '../log/log-rate-limit.ts';
@@ -150,7 +151,9 @@ export class NetworkMonitor {
   #hasPeers(): boolean {
     const { cluster } = this.#host;
     const self = cluster.localMember().name;
-    return cluster.members().some(({ name, status }) => name !== self && status !== 'left');
+    return cluster
+      .members()
+      .some((one) => one.name !== self && one.status !== 'left' && !isAbsentEphemeral(one));
   }
 
   #silence(): string | undefined {

@@ -3,6 +3,7 @@ import * as s from '../api/schema.ts';
 import type { ServiceInstance, ServiceRecord } from '../api/services.ts';
 import { hostPort } from '../base/address.ts';
 import { CodedError } from '../base/errors.ts';
+import { isAbsentEphemeral } from '../events/ephemeral.ts';
 import type { Search } from './events.ts';
 
 /** The schema of the scrape targets for Prometheus' HTTP service discovery (`http_sd`). */
@@ -10,7 +11,7 @@ export const TARGETS = s.list(s.object({ targets: s.nonEmptyTexts, labels: s.map
 
 /**
  * Lists members or service instances as scrape targets. Failed members stay in the list, so that Prometheus reports
- * them as down. Members that left are omitted.
+ * them as down. Members that left and absent ephemeral hosts are omitted.
  * @param search the URL parameters. `port` is the port to scrape, and defaults to `ownPort`. `tag` filters by `NAME` or
  * `NAME:VALUE`.
  * @param services if given, each instance is a target, and the default port is the instance's port
@@ -29,6 +30,7 @@ export function targetsOf(
   const [name = '', ...value] = tag.split(':');
   const isWanted = ({ status, tags }: MemberRecord): boolean =>
     status !== 'left' &&
+    !isAbsentEphemeral({ status, tags: new Map(Object.entries(tags)) }) &&
     (name === '' || (Object.hasOwn(tags, name) && (value.length === 0 || tags[name] === value.join(':'))));
   const wanted = members.filter(isWanted);
   if (services === undefined) {

@@ -15,9 +15,12 @@ export class Absences {
   readonly #facts: ClusterFacts;
   readonly #options: GovernorOptions;
   readonly #members: ReadonlyMap<string, MemberInfo>;
+  readonly #removed: ReadonlySet<string>;
   #owners: ReadonlyMap<string, string> | undefined;
 
-  constructor(facts: ClusterFacts, options: GovernorOptions) {
+  /** @param removed the ephemeral hosts that were removed from the member list */
+  constructor(facts: ClusterFacts, options: GovernorOptions, removed: ReadonlySet<string>) {
+    this.#removed = removed;
     this.#facts = facts;
     this.#options = options;
     this.#members = new Map(facts.members.map((member) => [member.name, member]));
@@ -61,6 +64,7 @@ export class Absences {
   }
 
   #isGone({ node, place }: Host): boolean {
+    if (this.#removed.has(node)) return true;
     this.#owners ??= new Map(
       this.#facts.members.filter(({ status }) => status === 'alive').map((one) => [placeOf(one), one.name]),
     );

@@ -94,6 +94,8 @@ export interface GuardState {
   readonly alive: readonly Span[];
   /** When each entry was live, for `max_removed`. */
   readonly live: readonly Span[];
+  /** The names of the ephemeral hosts among the entries and spans. */
+  readonly ephemeral?: readonly string[];
   /** The age of this state. */
   readonly agoMs: Millis;
 }

@@ -1,6 +1,7 @@
 import type { Millis } from '../base/machine.ts';
 import { Absences } from './absences.ts';
 import { isInstance, nodeOf, serviceOf, type ViewEntry } from './entries.ts';
+import { EphemeralHosts } from './ephemeral-hosts.ts';
 import type { ClusterFacts, GovernorOptions, GuardState } from './governor-types.ts';
 import {
   type ClusterCensus,
@@ -38,7 +39,7 @@ interface Situation {
 /**
  * Applies the guards to members and service instances alike. A guard can only keep entries of the last applied view, so
  * it never delays an addition. Every guard can keep a lost entry, but only a guard that sets a minimum can keep a
- * withdrawn one (see `Absences`).
+ * withdrawn one (see `Absences`). No guard keeps an ephemeral host that was removed from the member list.
  */
 export class Keeper {
   /** True if there is content that an empty view would erase. */
@@ -46,6 +47,7 @@ export class Keeper {
   /** The entries of the last applied view, also from before a restart. Undefined if they are unknown. */
   #previous: readonly ViewEntry[] | undefined;
   readonly #alive: Presence;
+  readonly #ephemeral: EphemeralHosts;
   #live: Presence;
   /** By service. */
   #cooldowns = new Map<string, HoldCooldown>();
@@ -58,6 +60,7 @@ export class Keeper {
     this.#previous = saved?.entries;
     this.#alive = new Presence(saved?.alive);
     this.#live = new Presence(saved?.live);
+    this.#ephemeral = new EphemeralHosts(saved);
   }
 
   savedState(): GuardState | undefined {
@@ -67,6 +70,7 @@ export class Keeper {
         entries,
         alive: this.#alive.saved(this.#time),
         live: this.#live.saved(this.#time),
+        ephemeral: this.#ephemeral.names,
         agoMs: 0,
       }
     );
@@ -93,7 +97,8 @@ export class Keeper {
       this.#previous = undefined;
       this.#live = new Presence();
     }
-    const absences = new Absences(facts, options);
+    const removed = this.#ephemeral.observe(this.#time, facts.members, this.#alive, this.#previous);
+    const absences = new Absences(facts, options, removed);
     const cluster = this.#countMembers(situation, absences);
     const { missing, lost } = this.#findMissing(situation, absences);
     this.#runningSince = lost.length > 0 && signOfIsolation(cluster) !== undefined ? undefined : now;
@@ -102,7 +107,8 @@ export class Keeper {
     if (this.#previous === undefined) return { ...NOTHING_KEPT, holds: [...minimums, ...partitions] };
 
     const found = this.#keepLost(situation, lost, [...minimums, ...partitions], cluster);
-    const kept = (minimums.length > 0 ? missing : found.kept).slice(0, MAX_KEPT_ENTRIES);
+    const keepable = missing.filter((entry) => !removed.has(nodeOf(entry)));
+    const kept = (minimums.length > 0 ? keepable : found.kept).slice(0, MAX_KEPT_ENTRIES);
     const keptSet = new Set(kept);
     const released = lost.filter((entry) => !keptSet.has(entry));
     if (kept.length === 0) return { ...NOTHING_KEPT, released };

@@ -1,5 +1,6 @@
 import type { MissingReason, SettingChange, SettingRecord } from '../api/settings.ts';
 import { compareText, plural } from '../base/text.ts';
+import { isEphemeral } from '../events/ephemeral.ts';
 import type { MemberInfo } from '../events/event.ts';
 import type { Confirmations } from './core/confirmation.ts';
 import type { Copy, Entry } from './core/copy.ts';
@@ -22,14 +23,14 @@ export function settingRecords(copy: Copy): readonly SettingRecord[] {
 
 /**
  * Counts the members that have confirmed a write, and reports why each of the others has not. Members that have left
- * the cluster are ignored.
+ * the cluster and failed ephemeral hosts are ignored.
  */
 export function countMembers(
   members: readonly MemberInfo[],
   confirmations: Confirmations,
 ): Pick<SettingChange, 'members' | 'confirmed' | 'missing'> {
   const states = members
-    .filter(({ status }) => status === 'alive' || status === 'failed')
+    .filter((member) => member.status === 'alive' || (member.status === 'failed' && !isEphemeral(member)))
     .map((member) => ({ node: member.name, state: confirmations.get(member.name) ?? whyNotAsked(member) }));
   const missing = states
     .flatMap(({ node, state }) =>

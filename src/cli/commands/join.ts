@@ -8,6 +8,7 @@ import { SETUP_FLAGS } from './setup/flags.ts';
 
 const TOKEN_FLAGS = {
   ...SETUP_FLAGS,
+  ephemeral: { type: 'boolean', describe: 'Mark this host as never expected back, like a spot instance.' },
   'token-file': {
     type: 'string',
     value: 'path',
@@ -34,7 +35,7 @@ export const command = defineCommand({
   ],
   describe: [
     'With a token, makes this host a member of an encrypted cluster. Verifies the token against a member, saves the key, enables and starts the reeve service, and waits until the agent has joined. The command is idempotent and never replaces a different key. If no systemd unit uses the configuration directory, it only writes the files and prints the command that starts the agent.',
-    "The token is a secret, and sudo's log and ps show arguments. To avoid that, use - or -token-file. The flags -tag, -config-dir and -token-file apply only to a token.",
+    "The token is a secret, and sudo's log and ps show arguments. To avoid that, use - or -token-file. The flags -tag, -ephemeral, -config-dir and -token-file apply only to a token.",
     'With addresses, joins the running agent to a cluster through at least one existing member. Each address is a host name or an IP address, with an optional gossip port (default 7946).',
   ].join('\n\n'),
   builder: FLAGS,
@@ -54,8 +55,12 @@ export const command = defineCommand({
     }
     const misplaced = line.given.find(({ name }) => Object.hasOwn(TOKEN_FLAGS, name));
     if (misplaced !== undefined) {
+      const instead =
+        misplaced.name === 'ephemeral'
+          ? `Without a token, set "ephemeral": true in the configuration`
+          : `To tag a running agent, use '${context.program} tags -set key=value'`;
       throw usageError(
-        `-${misplaced.name} needs a join token, which '${context.program} token' prints on a member. To tag a running agent, use '${context.program} tags -set key=value'.`,
+        `-${misplaced.name} needs a join token, which '${context.program} token' prints on a member. ${instead}.`,
       );
     }
     if (args.length === 0) throw usageError('At least one address to join must be specified.');

@@ -4,6 +4,7 @@ import type { ServiceCatalog } from '../../api/services.ts';
 import { listed } from '../../base/format.ts';
 import type { Millis } from '../../base/machine.ts';
 import { distance } from '../../coordinates/coordinate.ts';
+import { isEphemeral } from '../../events/ephemeral.ts';
 import type { Clock } from '../../platform/clock.ts';
 import type { Cluster } from '../../runtime/cluster.ts';
 import { clusterView, failingServices } from '../core/cluster-view.ts';
@@ -98,7 +99,8 @@ export class LiveView {
         warning(text, "run 'reeve services' to find the instances, and 'reeve checks' on their hosts"),
       );
     }
-    if (this.#isolation.retained.size > 0) {
+    const { retained } = this.#isolation;
+    if (this.#host.cluster.members().some((member) => retained.has(member.name) && !isEphemeral(member))) {
       const text =
         'DNS still lists failed members, because they failed while this node could not reach any member';
       problems.push(

@@ -15,6 +15,7 @@ import {
   statusOfRule,
 } from './ownership.ts';
 import { type ElectionView, RankElection } from './rank-election.ts';
+import { quorumCount } from './recent-members.ts';
 import { Rivals } from './rivals.ts';
 import { Supervision } from './supervision.ts';
 
@@ -331,8 +332,8 @@ export class Duty {
     const { quorum, count, hasRank } = this.#rule;
     if (!isFit) return this.whyIneligible(self);
     if (!hasQuorum(quorum, cluster)) {
-      const confirmedAlive = cluster.silent ? Math.min(1, cluster.alive) : cluster.alive - cluster.suspected;
-      return `${confirmedAlive} of the ${plural(cluster.largest, 'member')} seen recently are reachable: no quorum`;
+      const { reachable, total } = quorumCount(cluster);
+      return `${reachable} of the ${plural(total, 'member')} seen recently are reachable: no quorum`;
     }
     if (above.length >= count) return `${above[0]} owns it with a higher epoch`;
     // With `rank`, the election decides which member claims a vacant duty.

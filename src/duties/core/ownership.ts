@@ -3,7 +3,7 @@ import { outOfService } from '../../api/service.ts';
 import type { Millis } from '../../base/machine.ts';
 import { compareText } from '../../base/text.ts';
 import type { MemberInfo } from '../../events/event.ts';
-import type { ClusterSize } from './recent-members.ts';
+import { type ClusterSize, quorumCount } from './recent-members.ts';
 import { byRendezvous, type Candidate } from './rendezvous.ts';
 
 /** The rule for assigning a duty. All candidates for the duty should use the same rule. Only the weight may differ. */
@@ -180,8 +180,8 @@ export function rankedCandidates(duty: string, members: readonly MemberInfo[]): 
  * True if enough members are reachable. Suspected and unresponsive members already count as absent. The reason is that,
  * during a partition, the unreachable members are marked as failed one at a time rather than all at once.
  */
-export function hasQuorum(share: number, { alive, suspected, silent, largest }: ClusterSize): boolean {
-  const confirmedAlive = silent ? Math.min(1, alive) : alive - suspected;
+export function hasQuorum(share: number, size: ClusterSize): boolean {
+  const { reachable, total } = quorumCount(size);
   // The epsilon compensates for floating-point rounding.
-  return share === 0 || confirmedAlive > share * largest + 1e-9;
+  return share === 0 || reachable > share * total + 1e-9;
 }

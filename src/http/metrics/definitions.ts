@@ -9,6 +9,7 @@ import {
 } from '../../api/public-status.ts';
 import { outOfService, VERDICTS } from '../../api/service.ts';
 import { VERSION } from '../../base/release.ts';
+import { isEphemeral } from '../../events/ephemeral.ts';
 import { VIEW_STATUSES } from '../../events/event.ts';
 import type { HttpBackend, NodeMetrics } from '../backend.ts';
 import { dutyMetrics } from './duties.ts';
@@ -53,7 +54,7 @@ function memberMetrics(
   checks: readonly CheckRecord[],
 ): readonly MetricFamily[] {
   const alive = members.filter(({ status }) => status === 'alive');
-  const failed = members.filter(({ status }) => status === 'failed');
+  const failed = members.filter((member) => member.status === 'failed' && !isEphemeral(member));
   return [
     gauge(
       'reeve_members',
@@ -63,7 +64,7 @@ function memberMetrics(
     ),
     gauge(
       'reeve_failed_member',
-      `1 for each member that has failed. At most ${MAX_NAMED_MEMBERS} members are reported.`,
+      `1 for each member that has failed and is not ephemeral. At most ${MAX_NAMED_MEMBERS} members are reported.`,
       ['member'],
       failed.slice(0, MAX_NAMED_MEMBERS).map(({ name }) => [1, name]),
     ),
@@ -87,6 +88,12 @@ function memberMetrics(
       'Live members by the program they run.',
       ['agent'],
       counted(alive.map(({ agent = 'other' }) => [agent])),
+    ),
+    gauge(
+      'reeve_ephemeral',
+      '1 if this node is an ephemeral host.',
+      [],
+      [[Number(members.some((member) => member.name === health.node && isEphemeral(member)))]],
     ),
     gauge(
       'reeve_ready',

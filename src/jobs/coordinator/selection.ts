@@ -3,6 +3,7 @@ import type { RequestOf } from '../../api/operations.ts';
 import type { ServiceCatalog } from '../../api/services.ts';
 import { CodedError } from '../../base/errors.ts';
 import type { Random } from '../../base/random.ts';
+import { isAbsentEphemeral } from '../../events/ephemeral.ts';
 import type { MemberInfo } from '../../events/event.ts';
 import { Expressions } from '../../system/expressions.ts';
 import { executionOrder } from '../core/coordinator/order.ts';
@@ -27,7 +28,8 @@ export function newRunId(now: Date, random: Random): string {
 
 /**
  * Returns the members that pass all filters, in the order of execution. If there is no filter, returns the members that
- * declare the job. Failed members are included, and members that have left are not. Throws `ERR_JOB_TARGETS`.
+ * declare the job. Failed members are included, and members that have left are not. A failed ephemeral host is included
+ * only if `-node` names it. Throws `ERR_JOB_TARGETS`.
  */
 export function selectTargets(filters: Filters, source: SelectionSource): JobTargets['targets'] {
   const { job } = filters;
@@ -38,6 +40,7 @@ export function selectTargets(filters: Filters, source: SelectionSource): JobTar
     tests.length === 0 ? source.member(member.name)?.job !== undefined : tests.every((test) => test(member));
   const names = [...source.members.values()]
     .filter((member) => isPresent(member) && matches(member))
+    .filter((member) => !isAbsentEphemeral(member) || filters.nodes.includes(member.name))
     .map(({ name }) => name);
   if (names.length === 0) {
     throw problem(

@@ -1,6 +1,7 @@
 import { formatDuration } from '../../base/duration.ts';
 import { CodedError } from '../../base/errors.ts';
 import type { Millis } from '../../base/machine.ts';
+import { isEphemeral } from '../../events/ephemeral.ts';
 import type { MemberInfo } from '../../events/event.ts';
 import { type Clock, sleep } from '../../platform/clock.ts';
 import type { Unsaved } from '../../platform/writer.ts';
@@ -229,8 +230,8 @@ const reasonOf = (runId: string, job: string): string => `run ${runId} of job ${
 /**
  * True if a balancer no longer has to confirm the drain, because the balancer went down in maintenance mode, for
  * example during a rolling reboot. A balancer that failed or left outside maintenance mode must still confirm, because
- * its proxy may keep running without the agent.
+ * its proxy may keep running without the agent. An ephemeral host is taken to be terminated.
  */
 export function isExcused(member: MemberInfo): boolean {
-  return member.status !== 'alive' && isInMaintenance(member);
+  return member.status !== 'alive' && (isInMaintenance(member) || isEphemeral(member));
 }

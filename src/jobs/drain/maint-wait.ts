@@ -2,6 +2,7 @@ import { formatDuration } from '../../base/duration.ts';
 import { CodedError } from '../../base/errors.ts';
 import { listed } from '../../base/format.ts';
 import type { Millis } from '../../base/machine.ts';
+import { isAbsentEphemeral } from '../../events/ephemeral.ts';
 import { sleep } from '../../platform/clock.ts';
 import { collectConfirmations } from './confirmations.ts';
 import { type DrainerParts, isExcused } from './drainer.ts';
@@ -27,7 +28,9 @@ export async function awaitMaintenance(
     throw new CodedError('ERR_DRAIN', 'maintenance mode has ended, so this host is in service');
   };
   const named = (wanted: string) =>
-    members().flatMap(({ name, status }) => (status === wanted ? [name] : []));
+    members().flatMap((member) =>
+      member.status === wanted && !isAbsentEphemeral(member) ? [member.name] : [],
+    );
   const excused = () => members().flatMap((member) => (isExcused(member) ? [member.name] : []));
   const failed = named('failed').sort();
   const { missing, hasLegacy, dnsTtlMs } = await collectConfirmations(

@@ -1,5 +1,6 @@
 import { formatDuration } from '../../base/duration.ts';
 import { listed } from '../../base/format.ts';
+import { isAbsentEphemeral, isEphemeral } from '../../events/ephemeral.ts';
 import type { MemberInfo } from '../../events/event.ts';
 import { LEGACY_DRAIN_WAIT_MS } from '../core/drain-wait.ts';
 import { type Answer, askEach, type SendDrainRequest } from './ask.ts';
@@ -10,6 +11,8 @@ export class Survey {
   readonly #send: SendDrainRequest;
   readonly #signal: AbortSignal;
   readonly #answers = new Map<string, Answer<'drain-survey'>>();
+  /** The ephemeral hosts that were alive at the last update. */
+  #ephemeral: readonly MemberInfo[] = [];
   /** Serializes the updates, so that a caller never gets a result while members are still being asked. */
   #updates: Promise<void> = Promise.resolve();
 
@@ -19,7 +22,8 @@ export class Survey {
   }
 
   /** Asks the alive members that have not been asked yet, and returns everything that is known so far. */
-  async update(members: readonly MemberInfo[]): Promise<DrainSurvey> {
+  async update(all: readonly MemberInfo[]): Promise<DrainSurvey> {
+    const members = all.filter((member) => !isAbsentEphemeral(member));
     const unasked = (wanted: MemberInfo['status']): string[] =>
       members.flatMap(({ name, status }) => (status === wanted && !this.#answers.has(name) ? [name] : []));
     this.#updates = this.#updates.then(() =>
@@ -32,6 +36,9 @@ export class Survey {
     );
     await this.#updates;
     this.#signal.throwIfAborted();
+    const names = new Set(members.map(({ name }) => name));
+    for (const { name } of this.#ephemeral) if (!names.has(name)) this.#answers.delete(name);
+    this.#ephemeral = members.filter(isEphemeral);
     return this.#result(unasked('failed'));
   }
 

@@ -2,6 +2,7 @@ import { hostPort, ipText } from '../../base/address.ts';
 import type { Address, Millis } from '../../base/machine.ts';
 import type { QueueUsage } from '../../base/queue-usage.ts';
 import type { Random } from '../../base/random.ts';
+import { isEphemeral } from '../../events/ephemeral.ts';
 import type { ClusterEvent } from '../../events/event.ts';
 import type { PreviousNode } from '../config.ts';
 
@@ -13,7 +14,12 @@ import type { PreviousNode } from '../config.ts';
  */
 export type ReconnectReason = 'failed' | 'lost' | 'claimed';
 
-export interface ReconnectTarget extends PreviousNode {
+interface MissingMember extends PreviousNode {
+  /** Ephemeral hosts are evicted first, so that they never displace a member that is expected back. */
+  readonly isEphemeral?: boolean;
+}
+
+export interface ReconnectTarget extends MissingMember {
   readonly why: ReconnectReason;
   readonly since: Millis;
   /** True for a peer that was saved before a stop. Hosts often boot together, so the first attempts come sooner. */
@@ -90,14 +96,21 @@ export class ReconnectTargets {
    * Adds a target. The first attempt is scheduled at a random time, so that members that were lost at the same time are
    * not all contacted at once.
    */
-  add(now: Millis, why: ReconnectReason, { name, address }: PreviousNode, isSaved = false): void {
+  add(
+    now: Millis,
+    why: ReconnectReason,
+    { name, address, isEphemeral = false }: MissingMember,
+    isSaved = false,
+  ): void {
     const list = this.#lists[why];
     const { limit, everyMs } = RETRY_SCHEDULES[why];
     const tryAt = list.get(name)?.tryAt ?? now + (isSaved ? SECOND_MS : everyMs) * this.#random.float();
     list.delete(name);
-    list.set(name, { name, address, why, since: now, isSaved, tryAt });
-    const [first] = list.keys();
-    if (list.size > limit && first !== undefined) list.delete(first);
+    list.set(name, { name, address, why, since: now, isSaved, isEphemeral, tryAt });
+    if (list.size <= limit) return;
+    const targets = [...list.values()];
+    const evicted = targets.find((target) => target.isEphemeral) ?? targets[0];
+    if (evicted !== undefined) list.delete(evicted.name);
   }
 
   all(now: Millis, why: ReconnectReason): ReconnectTarget[] {
@@ -138,10 +151,10 @@ export class ReconnectTargets {
   /** Updates the targets after a membership event. A member that left or was force-left is no longer a target. */
   see(now: Millis, event: ClusterEvent): void {
     if (!('members' in event)) return;
-    for (const { name, addr, port, status } of event.members) {
+    for (const { name, addr, port, status, tags } of event.members) {
       this.drop('failed', name);
       this.drop('lost', name);
-      const member = { name, address: { ip: ipText(addr) ?? '', port } };
+      const member = { name, address: { ip: ipText(addr) ?? '', port }, isEphemeral: isEphemeral({ tags }) };
       if (event.type === 'member-failed') this.add(now, 'failed', member);
       else if (event.type === 'member-reap' && status === 'failed') this.add(now, 'lost', member);
       else this.drop('claimed', name);

@@ -1,5 +1,6 @@
 import { hostPort, ipText } from '../../base/address.ts';
 import type { Address, Millis } from '../../base/machine.ts';
+import { isEphemeral } from '../../events/ephemeral.ts';
 import type { ClusterEvent } from '../../events/event.ts';
 import type { PeerStore, PreviousNode } from '../config.ts';
 import type { SerfContext } from '../context.ts';
@@ -48,7 +49,11 @@ export class SavedPeers {
   }
 
   see(now: Millis, event: ClusterEvent): void {
-    if (this.#store === undefined || !('members' in event) || event.type === 'member-reap') return;
+    if (this.#store === undefined || !('members' in event)) return;
+    if (event.type === 'member-reap') {
+      for (const { name } of event.members.filter(isEphemeral)) this.#forget(name);
+      return;
+    }
     for (const { name, addr, port } of event.members) {
       const peer = this.#peers.get(name);
       if (event.type === 'member-join' || event.type === 'member-update')

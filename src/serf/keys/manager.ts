@@ -4,6 +4,7 @@ import { CodedError } from '../../base/errors.ts';
 import type { Millis, OperationId } from '../../base/machine.ts';
 import type { QueueUsage } from '../../base/queue-usage.ts';
 import { type KeyReport, type KeyRequest, plainQuery } from '../../base/requests.ts';
+import { isAbsentEphemeral } from '../../events/ephemeral.ts';
 import { isLive } from '../../swim/members/table.ts';
 import type { SerfContext } from '../context.ts';
 import type { SerfMemberView } from '../members/table.ts';
@@ -126,7 +127,7 @@ export class KeyManager {
     }
     this.#ask(now, job, 'list', (at, listing, answers) => {
       const removed = encodeBase64(job.key);
-      const members = this.#members.values();
+      const members = [...this.#members.values()].filter((member) => !isAbsentEphemeral(member));
       const problems = lockedOutBy({ removed, primary, members, listings: answers });
       if (problems.size === 0) {
         this.#ask(at, job, 'remove', (end, report) => this.#finish(end, job, report));

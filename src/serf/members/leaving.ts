@@ -1,11 +1,13 @@
 import { CodedError } from '../../base/errors.ts';
 import type { Millis, OperationId } from '../../base/machine.ts';
+import { isEphemeral } from '../../events/ephemeral.ts';
 import { isReeve } from '../../swim/members/versions.ts';
 import type { SerfContext } from '../context.ts';
 import type { SerfQueues } from '../events/queues.ts';
 import { type LeaveIntent, leaveCodec } from '../messages.ts';
 import type { MemberStatuses } from './statuses.ts';
 import { hasAlivePeer } from './table.ts';
+import { decodeTags } from './tags.ts';
 
 /** The limit on force-leaves that are waiting for their broadcast. */
 const MAX_PENDING_REMOVALS = 1024;
@@ -46,7 +48,9 @@ export class Leaving {
       node: self,
       prune: false,
       isGone,
-      willReturn: config.peerStore?.willReturn,
+      willReturn:
+        config.peerStore?.willReturn &&
+        !isEphemeral({ tags: decodeTags(this.#context.swim.self.facts.meta) }),
     });
     if (!hasAlivePeer(this.#statuses.members, self)) {
       this.#leaveSwim(now);

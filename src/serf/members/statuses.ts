@@ -11,6 +11,7 @@ import type { SerfQueues } from '../events/queues.ts';
 import type { SavedPeers } from '../join/saved-peers.ts';
 import { type JoinIntent, joinCodec, type LeaveIntent, STATUS_NUMBERS } from '../messages.ts';
 import { Departures } from './departures.ts';
+import { EphemeralReaper } from './ephemeral-reaper.ts';
 import { addressOf } from './infos.ts';
 import { evaluateJoin, evaluateLeave, RecentIntents } from './intents.ts';
 import { PrunedMembers } from './pruned.ts';
@@ -72,9 +73,13 @@ export class MemberStatuses {
 
   start(now: Millis): void {
     const { config } = this.#context;
-    this.#context.every(now, 'reap', config.reapIntervalMs, (due) =>
-      this.reap(due, config.reconnectTimeoutMs, config.tombstoneTimeoutMs),
+    const ephemeral = new EphemeralReaper(this.#context, this.#table, (due, name) =>
+      this.#reapOne(due, name, 'because it is an ephemeral host'),
     );
+    this.#context.every(now, 'reap', config.reapIntervalMs, (due) => {
+      this.reap(due, config.reconnectTimeoutMs, config.tombstoneTimeoutMs);
+      ephemeral.reap(due);
+    });
   }
 
   get members(): SerfMemberView {
@@ -241,12 +246,17 @@ export class MemberStatuses {
   #reapList(now: Millis, list: ReadonlySet<SerfMember>, limitMs: number): void {
     for (const member of [...list]) {
       const limit = this.#context.config.reconnectTimeoutOverride?.(infoOf(member), limitMs) ?? limitMs;
-      const record = this.#table.get(member.name);
-      if (record === undefined || now - (record.leaveTime ?? now) <= limit) continue;
-      this.#log('INFO', 'EventMemberReap', `EventMemberReap: ${record.name}`, record);
-      this.#pruned.reaped(record);
-      this.#erase(now, record, `${record.status} for ${formatDuration(limit)}`);
+      if (now - (member.leaveTime ?? now) > limit)
+        this.#reapOne(now, member.name, `${member.status} for ${formatDuration(limit)}`);
     }
+  }
+
+  #reapOne(now: Millis, name: string, why: string): void {
+    const record = this.#table.get(name);
+    if (record === undefined) return;
+    this.#log('INFO', 'EventMemberReap', `EventMemberReap: ${record.name}`, record);
+    this.#pruned.reaped(record);
+    this.#erase(now, record, why);
   }
 
   #arrived(now: Millis, facts: MemberFacts): void {

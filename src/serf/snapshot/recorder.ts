@@ -1,6 +1,7 @@
 import { ipText } from '../../base/address.ts';
 import { type LamportTime, movedBy } from '../../base/lamport-time.ts';
 import type { Millis } from '../../base/machine.ts';
+import { isEphemeral } from '../../events/ephemeral.ts';
 import type { ClusterEvent, MemberInfo } from '../../events/event.ts';
 import type { ClockName } from '../clocks/lamport.ts';
 import type { SerfContext } from '../context.ts';
@@ -65,8 +66,10 @@ export class Recorder {
         }
         break;
       case 'member-reap':
-        for (const { name, status } of event.members)
-          if (status === 'failed') this.failedState(name, 'reaped');
+        for (const member of event.members.filter(({ status }) => status === 'failed')) {
+          if (isEphemeral(member)) this.forget(member.name);
+          else this.failedState(member.name, 'reaped');
+        }
         break;
       case 'member-update':
         for (const member of event.members)

@@ -96,6 +96,36 @@ describe.each([
     expect(fleet.watch.held).toBe('');
   });
 
+  const SPOT = { ...WEB, 'reeve.ephemeral': '1' };
+  const spotFleet = () => {
+    const fleet = new Fleet([]).set(OLD, 'alive', SPOT);
+    fleet.after(MINUTE);
+    return fleet;
+  };
+
+  it.each([2, 0])('drops ephemeral servers when they are removed, with %i left', (left) => {
+    const fleet = spotFleet();
+    expect(fleet.set(OLD.slice(left), 'failed', SPOT).after(5 * MINUTE)).toEqual(OLD);
+    for (const name of OLD.slice(left)) fleet.members.delete(name);
+    expect(fleet.after(5 * SECOND).join()).toBe(OLD.slice(0, left).join());
+    expect(fleet.watch.held).toBe('');
+    fleet.after(MINUTE);
+    expect(JSON.stringify(fleet.watch.subject.savedState())).not.toContain('w9');
+  });
+
+  it('keeps unlisted ephemeral servers after a restart while it is alone, and then for five minutes', () => {
+    const fleet = spotFleet().restart();
+    for (const name of [...OLD, 'db']) fleet.members.delete(name);
+    expect(fleet.after(20 * MINUTE)).toEqual(OLD);
+    expect(
+      fleet
+        .set(['db'], 'alive', {})
+        .set(['w0'], 'alive', SPOT)
+        .after(4 * MINUTE),
+    ).toEqual(OLD);
+    expect(fleet.after(2 * MINUTE)).toEqual(['w0']);
+  });
+
   it('drops eight servers that drained and powered off, and no longer counts them', () => {
     const fleet = new Fleet();
     expect(fleet.set(OLD.slice(2), 'left', DRAINED).after(100)).toEqual(['w0', 'w1']);

@@ -164,6 +164,12 @@ export const LIFE_KEYS = {
     flag: 'rejoin',
     doc: 'Rejoin the cluster from the snapshot even after a graceful leave, including the leave command. Requires a snapshot.',
   },
+  ephemeral: {
+    ...SWITCH,
+    own: true,
+    reloadable: true,
+    doc: 'This host is never expected back, like a spot instance. Its absence is not a problem, and the other members remove it five minutes after it stops or fails.',
+  },
   leave_on_terminate: {
     ...SWITCH,
     reloadable: true,

@@ -7,6 +7,7 @@ import { sharedSecretNotes } from '../../../config/secrets.ts';
 import { dnsConfig } from '../../../dns/config.ts';
 import { checkDutyChecks, checkDutyTagSize, dutySpecs } from '../../../duties/config.ts';
 import { virtualIpsOf } from '../../../duties/virtual-ips.ts';
+import { ephemeralTags } from '../../../events/ephemeral.ts';
 import { supervisedSpecs } from '../../../handlers/config.ts';
 import { parseHandlerSpec } from '../../../handlers/spec.ts';
 import { checkJobChecks, jobSpecs, withJobsTag } from '../../../jobs/config.ts';
@@ -20,6 +21,7 @@ import type { AgentConfig, CheckedConfig } from '../config.ts';
 import type { ConfigHost } from '../host.ts';
 import { CONFIG_KEYS, CONFIG_TABLE, type ConfigKey, type ConfigValues } from '../table/table.ts';
 import { parseCidr } from './address.ts';
+import { ephemeralNotes } from './ephemeral.ts';
 import { httpConfig } from './http.ts';
 import { checkInterface, checkMdns } from './interface.ts';
 import { checkJoinEntries } from './join-entries.ts';
@@ -114,6 +116,7 @@ export async function checkConfig(
     ...sharedSecretNotes(CONFIG_TABLE, merged),
     ...openPortNotes(values, config.rpcAuth),
     ...openGossipNotes(config),
+    ...ephemeralNotes(config),
     ...reservedTagNotes(values.checks),
   );
   const allNotes = [...notes, ...(await runInSlices(programNotes(config)))];
@@ -178,7 +181,7 @@ function checkedServices(
   const assigned = ownChecks.map((check) => ({ ...check, spec: assignCheck(check.spec, services) }));
   const withChecks = checks.run(['checks', 'tags'], tags, () => {
     checkTheirTags(assigned, tags, values.protocol);
-    return new Map([...tags, ...tagsOfChecks(assigned)]);
+    return new Map([...tags, ...ephemeralTags(values.ephemeral), ...tagsOfChecks(assigned)]);
   });
   const otherTags = checks.run(['services'], withChecks, () =>
     withServicesTag(services, withChecks, values.protocol),

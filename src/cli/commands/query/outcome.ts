@@ -2,6 +2,7 @@ import { RE2JS } from 're2js';
 import { bytesOfText, textOfBytes } from '../../../base/bytes.ts';
 import { messageOf } from '../../../base/errors.ts';
 import type { QueryParams } from '../../../base/requests.ts';
+import { isEphemeral } from '../../../events/ephemeral.ts';
 import type { MemberInfo } from '../../../events/event.ts';
 import type { Subscription } from '../../../events/subscription.ts';
 import type { ClientQuery } from '../../../rpc/client/bodies.ts';
@@ -113,14 +114,14 @@ export function queryTargets(
   );
 }
 
-/** Returns the sorted names of the failed members that match a query's filters. */
+/** Returns the sorted names of the failed members that match a query's filters and are not ephemeral. */
 export function failedMatches(
   members: readonly MemberInfo[],
   { filterNodes, filterTags }: Pick<QueryParams, 'filterNodes' | 'filterTags'>,
 ): readonly string[] {
   const passes = tagTest(filterTags);
   return members
-    .filter((member) => member.status === 'failed' && passes(member))
+    .filter((member) => member.status === 'failed' && !isEphemeral(member) && passes(member))
     .map(({ name }) => name)
     .filter((name) => filterNodes.length === 0 || filterNodes.includes(name))
     .sort();

@@ -19,7 +19,7 @@ const MAX_OWN_PEERS = 4;
 
 export async function joinWithToken(
   given: JoinToken,
-  flags: SetupFlags,
+  flags: SetupFlags & { readonly ephemeral: boolean },
   context: CommandContext,
 ): Promise<void> {
   const tags = readTags(flags.tag);
@@ -27,7 +27,7 @@ export async function joinWithToken(
   // The agent tries its seeds in turn, and a dead seed takes ten seconds.
   const token = { ...given, addresses: [answer.address, ...given.addresses] };
   const check = (host: Host, agent: AgentState | undefined) => checkName(token, answer, host, agent, context);
-  await setUp({ flags, tags, token, check }, context, async (client) => {
+  await setUp({ flags, tags, token, check, ephemeral: flags.ephemeral }, context, async (client) => {
     if (client !== undefined) context.out.line(await awaitMembership(client, token, answer));
   });
 }

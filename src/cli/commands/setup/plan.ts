@@ -25,6 +25,8 @@ export interface Wish {
   /** Absent for `init`. */
   readonly token?: JoinToken;
   readonly tags: ReadonlyMap<string, string>;
+  /** If false or absent, the host keeps its current setting. */
+  readonly ephemeral?: boolean;
 }
 
 /** The files to write. A file that is already correct is undefined. */
@@ -65,6 +67,7 @@ export async function planSetup(host: Host, agent: AgentState | undefined, wish:
     after['retry_join'] = [...new Set([...seeds, ...((before['retry_join'] as string[] | null) ?? [])])];
   }
   if (tags.size > 0) after['tags'] = { ...(before['tags'] as object), ...Object.fromEntries(tags) };
+  if (wish.ephemeral) after['ephemeral'] = true;
   const text = `${JSON.stringify(after, null, 2)}\n`;
   return { keyring, fragment: isDeepStrictEqual(before, after) ? undefined : { path, text } };
 }

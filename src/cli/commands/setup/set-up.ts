@@ -3,6 +3,7 @@ import { join, resolve } from 'node:path';
 import { systemHost } from '../../../agent/config/host.ts';
 import { messageOf } from '../../../base/errors.ts';
 import { writeKeyringFile } from '../../../config/keyring-file.ts';
+import { ephemeralTags } from '../../../events/ephemeral.ts';
 import { codeOf, systemText } from '../../../system/errors.ts';
 import { replaceFile } from '../../../system/files.ts';
 import { type Lock, lockFile } from '../../../system/lock.ts';
@@ -130,11 +131,17 @@ async function write({ keyring, fragment }: Plan, { launch }: Host, { out }: Com
 
 type Step = 'start' | 'restart' | 'reload';
 
-function stepFor(agent: AgentState | undefined, { tags }: Wish, plan: Plan): Step | undefined {
+function stepFor(
+  agent: AgentState | undefined,
+  { tags, ephemeral = false }: Wish,
+  plan: Plan,
+): Step | undefined {
   if (agent === undefined) return 'start';
   // A reload does not enable encryption.
   if (agent.keys.length === 0) return 'restart';
-  const lacksTag = [...tags].some(([name, value]) => agent.self?.tags.get(name) !== value);
+  const lacksTag = [...tags, ...ephemeralTags(ephemeral)].some(
+    ([name, value]) => agent.self?.tags.get(name) !== value,
+  );
   return lacksTag || plan.fragment !== undefined ? 'reload' : undefined;
 }
 

@@ -10,6 +10,7 @@ import {
 import { outOfService } from '../../../api/service.ts';
 import type { Millis } from '../../../base/machine.ts';
 import { byName } from '../../../base/text.ts';
+import { isEphemeral } from '../../../events/ephemeral.ts';
 import type { MemberInfo } from '../../../events/event.ts';
 import type { Duty } from '../duty.ts';
 import type { LeaseStatus } from '../leased/status.ts';
@@ -61,6 +62,7 @@ export function surveyDuties(sources: SurveySources): readonly DutySurvey[] {
   const found = new Map<string, Candidate[]>(sources.local.map(({ duty }) => [duty.rule.name, []]));
   for (const member of sources.members) {
     if (member.status === 'left' || member.agent === undefined) continue;
+    if (member.status === 'failed' && isEphemeral(member)) continue;
     const [statuses, owned] = [dutyStatusesOf(member), ownedBy(member)];
     for (const name of new Set([...statuses.keys(), ...owned.keys()])) {
       const candidates = found.get(name) ?? [];

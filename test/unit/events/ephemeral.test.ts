@@ -1,0 +1,41 @@
+import { describe, expect, it } from 'vitest';
+import { hasQuorum } from '../../../src/duties/core/ownership.ts';
+import { parseRecentlySeen, RecentMembers } from '../../../src/duties/core/recent-members.ts';
+import { ephemeralTags, mayRemoveEphemeral } from '../../../src/events/ephemeral.ts';
+import { clusterFacts, member, ownAddress } from '../../support/member.ts';
+
+/** A name that starts with `e` is ephemeral, and `-` marks a failed member. */
+const members = (text: string) =>
+  text.split(' ').map((word) => {
+    const name = word.replace('-', '');
+    return member(name, {
+      addr: ownAddress(name),
+      status: word === name ? 'alive' : 'failed',
+      tags: ephemeralTags(name.startsWith('e')),
+    });
+  });
+
+describe('ephemeral hosts', () => {
+  it.each([
+    ['a -e1', false],
+    ['a -b e1 -e2', true],
+    ['a -b -c e1 e2 e3 -e4', false],
+    ['e1 e2 -e3 -e4 -e5', true],
+  ])('may be removed from "%s": %s', (text, expected) => {
+    expect(mayRemoveEphemeral(members(text))).toBe(expected);
+  });
+
+  it.each([
+    ['a b -c -e1 -e2 -e3', 1, true],
+    ['-a -b c e1 e2 e3', 1, false],
+    ['e1 e2 -e3 -e4 -e5', 1, false],
+    ['e1 e2 -e3 -e4 -e5', 6, true],
+  ])('leave a restarted duty a quorum in "%s" after %i minutes: %s', (text, minutes, expected) => {
+    const [before, after] = [new RecentMembers(), new RecentMembers()];
+    before.observe(0, clusterFacts(members(text.replaceAll('-', ''))), 3_600_000);
+    after.restore(0, parseRecentlySeen(before.recentlySeen(0), 0));
+    expect(hasQuorum(0.5, after.observe(minutes * 60_000, clusterFacts(members(text)), 3_600_000))).toBe(
+      expected,
+    );
+  });
+});
