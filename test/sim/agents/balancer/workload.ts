@@ -85,15 +85,24 @@ export class BalancerWorkload implements Workload {
   }
 
   unsettled(): Violation | undefined {
-    const { agent } = this.#host;
     const expected = [...this.#fleet.servers].map(lineOf).sort();
     const holds = this.#holds();
     if (holds.length > 0) return { check: 'hold-ends', text: `the hold of ${holds} does not end` };
     if (`${this.#list}` !== `${expected}`)
       return { check: 'list-converges', text: `the list is [${this.#list}] instead of [${expected}]` };
-    // Duties still count the dead servers for their quorum.
-    for (const { name, status } of agent?.running?.cluster.members() ?? [])
-      if (status === 'failed') forceLeave(this.#host, name, false);
+    return this.#removeDeadServers();
+  }
+
+  /** The other workloads recover only afterwards: duties count a dead server for their quorum, and a drain waits for it. */
+  #removeDeadServers(): Violation | undefined {
+    const names = new Set(this.#stage.allHosts.map(({ name }) => name));
+    for (const host of this.#stage.hosts) {
+      const members = host.agent?.running?.cluster.members() ?? [];
+      const wrong = members.find(({ name, status }) => status !== (names.has(name) ? 'alive' : 'left'));
+      if (wrong === undefined) continue;
+      if (wrong.status === 'failed' && !names.has(wrong.name)) forceLeave(host, wrong.name, false);
+      return { check: 'membership', text: `${host.name} lists ${wrong.name} as ${wrong.status}` };
+    }
     return undefined;
   }
 
