@@ -46,7 +46,11 @@ export function clusterView({
   return {
     self,
     nodes: lazy(() => listed.map(({ name, addr, tags }) => ({ name, ip: ipText(addr) ?? '', tags }))),
-    services: () => catalog.names(),
+    // The catalog lacks a service whose hosts are all ephemeral and have failed.
+    services: () =>
+      retained.size === 0
+        ? catalog.names()
+        : [...new Set([...catalog.names(), ...retainedInstances().keys()])].sort(),
     duties: () => [...duties().keys()],
     instancesOf(service) {
       const current = catalog.instances(service);

@@ -3,6 +3,7 @@ import { EPHEMERAL_TAG } from '../../../src/events/ephemeral.ts';
 import { Serf } from '../../../src/serf/serf.ts';
 import { Snapshot, stamped } from '../../../src/serf/snapshot/snapshot.ts';
 import { World } from '../../../src/sim/world/world.ts';
+import { PROFILES, type ProfileName } from '../../../src/swim/config.ts';
 import { recording, serfConfig } from './serf-node.ts';
 
 export interface Churn {
@@ -10,8 +11,7 @@ export interface Churn {
   readonly ephemeral: number;
   readonly replacements: number;
   readonly everyMs: Millis;
-  /** The number of addresses that ephemeral hosts use in turn. By default, no address is reused. */
-  readonly addresses?: number;
+  readonly profile?: ProfileName;
 }
 
 const LEAVE_MS: Millis = 10_000;
@@ -21,7 +21,7 @@ const SETTLE_MS: Millis = 360_000;
  * Replaces ephemeral hosts one by one, every second one without a leave. Yields the state of the first permanent member
  * after each replacement, and once more when the cluster has settled.
  */
-export function* churn({ permanent, ephemeral, replacements, everyMs, addresses = 60_000 }: Churn) {
+export function* churn({ permanent, ephemeral, replacements, everyMs, profile = 'lan' }: Churn) {
   const world = new World(1);
   const snapshot = new Snapshot(false);
   const addressOf = (at: number): Address => ({ ip: `10.0.${(at + 1) >> 8}.${(at + 1) & 255}`, port: 7946 });
@@ -29,12 +29,13 @@ export function* churn({ permanent, ephemeral, replacements, everyMs, addresses 
   let started = 0;
   const start = () => {
     const at = started++;
-    const address = addressOf(at < permanent ? at : permanent + ((at - permanent) % addresses));
+    const address = addressOf(at);
     const save = (peers: readonly unknown[]): void => {
       if (at === 0) savedPeers = peers.length;
     };
     const config = serfConfig(`n${at}`, address, {
       tags: at < permanent ? {} : { [EPHEMERAL_TAG]: '1' },
+      swim: PROFILES[profile],
       recordSnapshot: at === 0,
       peerStore: { initial: [], awaited: [], willReturn: true, met() {}, save },
     });
