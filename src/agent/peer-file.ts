@@ -4,7 +4,8 @@ import { CodedError } from '../base/errors.ts';
 import type { StartupHost } from '../feature/host.ts';
 import { within } from '../platform/clock.ts';
 import type { Store } from '../platform/stores.ts';
-import type { PeerStore, PreviousNode } from '../serf/config.ts';
+import type { PeerStore, PreviousNode, SavedRoster } from '../serf/config.ts';
+import { ROSTER, type RosterJson, readRoster, rosterJson } from './roster-json.ts';
 
 export const PEERS_FILE = 'peers.json';
 
@@ -14,6 +15,7 @@ const MAX_PORT = 65_535;
 
 const SAVED = s.object({
   peers: s.list(s.object({ name: s.text, address: s.object({ ip: s.text, port: s.count }) })),
+  roster: s.optional(ROSTER),
   /** True from `reeve leave` until the agent has a peer again. */
   left: s.optional(s.flag),
   /** Only in the restart state: the previous process had already found its cluster. */
@@ -25,9 +27,11 @@ type Host = Pick<StartupHost, 'clock' | 'stores'>;
 /** Keeps the members through which the agent rejoins its cluster in the state directory. */
 export class PeerFile implements PeerStore {
   readonly initial: readonly PreviousNode[];
+  readonly roster: SavedRoster | undefined;
   readonly #host: Host;
   readonly #store: Store<s.Infer<typeof SAVED>>;
   #peers: readonly PreviousNode[];
+  #roster: RosterJson | undefined;
   #hasLeft: boolean;
   #hasMet: boolean;
   #willReturn = true;
@@ -45,17 +49,20 @@ export class PeerFile implements PeerStore {
       parse: (json) => s.parse(SAVED, json),
       current: (isRestart) => ({
         peers: this.#peers,
+        ...(this.#roster && { roster: this.#roster }),
         ...(this.#hasLeft && { left: true }),
         ...(isRestart && { met: this.#hasMet }),
       }),
     });
-    const { peers = [], left = false, met = false } = this.#store.initial ?? {};
+    const { peers = [], left = false, met = false, roster } = this.#store.initial ?? {};
     this.initial = peers.filter(
       ({ address: { ip, port } }) => isIP(ip) !== 0 && port > 0 && port <= MAX_PORT,
     );
     this.#peers = this.initial;
     this.#hasLeft = left && !rejoinAfterLeave;
     this.#hasMet = met;
+    this.#roster = roster;
+    this.roster = roster && readRoster(roster, host.clock.wall());
   }
 
   get awaited(): readonly PreviousNode[] {
@@ -78,6 +85,16 @@ export class PeerFile implements PeerStore {
     if (!this.#willReturn) return;
     this.#peers = peers;
     this.#hasLeft = false;
+    this.#saveSoon();
+  }
+
+  saveRoster(roster: SavedRoster): void {
+    if (this.#hasLeft) return;
+    this.#roster = rosterJson(roster, this.#host.clock.wall());
+    this.#saveSoon();
+  }
+
+  #saveSoon(): void {
     if (this.#isSaveDue) return;
     this.#isSaveDue = true;
     this.#host.clock.soon(() => {
@@ -96,6 +113,7 @@ export class PeerFile implements PeerStore {
     this.#willReturn = false;
     this.#hasLeft = true;
     this.#peers = [];
+    this.#roster = undefined;
     void this.#store.save();
     await leave();
     const saved = this.#store.saved().then((reason) => ({ reason }));

@@ -218,6 +218,14 @@ export class Cluster {
     return this.#node.serf.departureOf(name);
   }
 
+  /**
+   * @internal The absent members that are expected back: `failed` members, and stopped members, whose status is `left`.
+   * Unlike `members`, the list includes those that have not returned since this node started.
+   */
+  expectedBack(): readonly MemberInfo[] {
+    return this.#node.serf.expectedBack();
+  }
+
   /** Marks a failed member as left. With `prune`, the member is removed immediately. */
   async forceLeave(name: string, options: { readonly prune?: boolean } = {}): Promise<void> {
     const prune = options.prune === true;

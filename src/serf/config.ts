@@ -7,6 +7,7 @@ import type { MemberInfo } from '../events/event.ts';
 import type { SwimConfig } from '../swim/config.ts';
 import { isAllowed, MAX_NAME_LENGTH } from '../swim/members/admission.ts';
 import type { LastTimes } from './clocks/lamport.ts';
+import type { SharedDeparture } from './messages.ts';
 
 /** The range of supported Serf protocol versions (serf.md 4.3). */
 export const MIN_PROTOCOL = 2;
@@ -247,6 +248,15 @@ export function nodeNameError(name: string): string | undefined {
   return undefined;
 }
 
+/** The members that are alive or expected back, and the kinds of the recent leaves. */
+export interface SavedRoster {
+  readonly members: readonly (Omit<RememberedFailure, 'ageMs' | 'isDormant'> & {
+    /** Undefined if the member was alive. */
+    readonly absentMs: number | undefined;
+  })[];
+  readonly departures: readonly SharedDeparture[];
+}
+
 /** Stores the list of `SavedPeers`. The methods are called from inside the state machine, and must not call the node. */
 export interface PeerStore {
   /** The peers from the previous run. */
@@ -260,4 +270,7 @@ export interface PeerStore {
   /** Reports that another member is alive. */
   met(): void;
   save(peers: readonly PreviousNode[]): void;
+  /** The roster from the previous run. */
+  readonly roster?: SavedRoster | undefined;
+  saveRoster?(roster: SavedRoster): void;
 }

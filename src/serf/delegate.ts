@@ -16,6 +16,7 @@ import type { Joins } from './join/joins.ts';
 import { admissionError } from './members/admission.ts';
 import { decodePushPull, encodePushPull, mergePushPull } from './members/push-pull.ts';
 import type { RememberedFailures } from './members/remembered.ts';
+import type { Roster } from './members/roster.ts';
 import type { MemberStatuses } from './members/statuses.ts';
 import { encodeTags } from './members/tags.ts';
 import {
@@ -45,6 +46,7 @@ export interface DelegateParts {
   readonly queues: SerfQueues;
   readonly joins: Joins;
   readonly farTimes: ClockJumpGuard;
+  readonly roster: Pick<Roster, 'review'>;
   readonly remembered: RememberedFailures;
   readonly flapping: FlappingMembers;
   readonly recorder: Recorder;
@@ -171,6 +173,7 @@ export class SerfDelegate implements SwimDelegate {
     recorder.synced();
     if (isBack) spreadEventClock(now, this.#context, decoded.eventLTime);
     this.#parts.remembered.reconcile(now, decoded, left, joining && from.isAsked);
+    this.#parts.roster.review(now, [...decoded.leftMembers, ...left]);
     if (decoded.settings) this.#context.effects.settingsAnnounced?.(decoded.settings);
   }
 

@@ -112,6 +112,8 @@ const sharedDeparture = structOf({
   ltime: ['LTime', u64],
   isGone: ['Gone', bool],
   ageSeconds: ['Age', u32],
+  /** True if a gone member was only drained before it stopped. */
+  willReturn: ['WillReturn', optional(bool), 'omit-empty'],
 });
 export type SharedDeparture = typeof sharedDeparture.zero;
 

@@ -16,6 +16,7 @@ import { KeyManager } from './keys/manager.ts';
 import { MemberDirectory } from './members/directory.ts';
 import { Leaving } from './members/leaving.ts';
 import { RememberedFailures } from './members/remembered.ts';
+import { Roster } from './members/roster.ts';
 import { MemberStatuses } from './members/statuses.ts';
 import { SerfMembers } from './members/table.ts';
 import { IncomingQueries } from './queries/answer.ts';
@@ -38,6 +39,7 @@ export function buildParts(context: SerfContext, evict: (now: Millis, reason: st
   const recorder = new Recorder(context, table);
   const wanted = new ReconnectTargets(context.random);
   const savedPeers = new SavedPeers(context, table);
+  const roster: Roster = new Roster(context, table, () => statuses.departures);
   const coordinates = new Coordinates(context, table);
   const remembered: RememberedFailures = new RememberedFailures(context, {
     table,
@@ -47,13 +49,20 @@ export function buildParts(context: SerfContext, evict: (now: Millis, reason: st
   });
   const pipeline: EventPipeline = new EventPipeline(
     context,
-    [recorder, wanted, remembered, savedPeers, coordinates],
+    [recorder, wanted, remembered, savedPeers, roster, coordinates],
     (now, query) => internal.handle(now, query),
   );
   const unknownMemberLeft = (name: string): void => {
     if (wanted.drop('lost', name) || remembered.drop(name)) recorder.forget(name);
   };
-  const statuses = new MemberStatuses(context, { table, queues, pipeline, savedPeers, unknownMemberLeft });
+  const statuses = new MemberStatuses(context, {
+    table,
+    queues,
+    pipeline,
+    savedPeers,
+    roster,
+    unknownMemberLeft,
+  });
   const userEvents = new UserEvents(context, queues, pipeline);
   const incoming = new IncomingQueries(context, table, pipeline);
   const outgoing = new OutgoingQueries(context, { members: table, queues, incoming });
@@ -69,7 +78,18 @@ export function buildParts(context: SerfContext, evict: (now: Millis, reason: st
   });
   const mayDiscardOld = (): boolean => delegate.mayDiscardOld;
   const repair = new EventRepair(context, { userEvents, queues, mayDiscardOld });
-  const shared = { statuses, userEvents, repair, incoming, outgoing, coordinates, queues, joins, remembered };
+  const shared = {
+    roster,
+    statuses,
+    userEvents,
+    repair,
+    incoming,
+    outgoing,
+    coordinates,
+    queues,
+    joins,
+    remembered,
+  };
   const { flapping } = pipeline;
   const delegate: SerfDelegate = new SerfDelegate(context, {
     ...shared,

@@ -92,6 +92,7 @@ export class Serf implements Machine {
     this.#context.swim.start(now);
     resume(now, this.#context, this.#parts);
     this.#parts.remembered.start(now);
+    this.#parts.roster.start(now);
     this.#parts.savedPeers.start(now);
     this.#parts.reconnector.start(now);
     this.#parts.repair.start();
@@ -288,6 +289,10 @@ export class Serf implements Machine {
       const agent = agentText(members.get(info.name)?.facts.vsn ?? NO_BYTES);
       return agent === undefined ? info : Object.assign(info, { agent });
     });
+  }
+
+  expectedBack(): MemberInfo[] {
+    return this.#parts.roster.expected();
   }
 
   departureOf(name: string): Departure | undefined {

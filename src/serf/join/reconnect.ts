@@ -1,10 +1,12 @@
 import { hostPort, ipText } from '../../base/address.ts';
 import type { Millis } from '../../base/machine.ts';
 import { type Random, shuffle } from '../../base/random.ts';
+import type { JoinTarget } from '../../swim/delegate.ts';
 import type { PreviousNode } from '../config.ts';
 import type { SerfContext, SwimSettled } from '../context.ts';
 import type { RememberedFailures } from '../members/remembered.ts';
 import type { SerfMemberView } from '../members/table.ts';
+import { isInOwnCluster } from './own-cluster.ts';
 import {
   RECONNECT_PING_INTERVAL_MS,
   RETRY_SCHEDULES,
@@ -162,7 +164,26 @@ export class Reconnector {
    */
   #join(now: Millis, { name, address }: PreviousNode, ended: SwimSettled): void {
     const { swim, operations } = this.#context;
-    swim.join(now, operations.begin(ended), [{ address, name, label: `${name}/${hostPort(address)}` }]);
+    const target = { address, name, label: `${name}/${hostPort(address)}`, ...this.#clusterTest(name) };
+    swim.join(now, operations.begin(ended), [target]);
+  }
+
+  /** A peer from before this node's start may have moved to another cluster, with the same name and address. */
+  #clusterTest(peer: string): Pick<JoinTarget, 'accepts'> {
+    const { peerStore, previousNodes } = this.#context.config;
+    if (peerStore === undefined) return {};
+    const saved = [...peerStore.initial, ...(peerStore.roster?.members ?? []), ...previousNodes.alive];
+    if (![...saved, ...previousNodes.failed].some(({ name }) => name === peer)) return {};
+    return {
+      accepts: (state) => {
+        const present = [...this.#members.values()].filter(({ status }) => status !== 'left');
+        const known = [...saved, ...previousNodes.failed, ...present.map(({ facts }) => facts)];
+        if (isInOwnCluster(peer, state, known)) return true;
+        const text = `Not joining the saved peer ${peer}, which now belongs to another cluster; 'reeve join' merges the two clusters`;
+        this.#context.log('WARN', 'Not joining a saved peer', text, { member: peer });
+        return false;
+      },
+    };
   }
 
   /** The number of members that have neither failed nor left. */

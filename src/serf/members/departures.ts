@@ -17,6 +17,8 @@ export type Departure = 'stopped' | 'gone';
 interface Entry {
   /** Undefined if the kind is unknown or the member has returned. The entry then only rejects older reports. */
   kind: Departure | undefined;
+  /** Also true for a member that is `gone` only because it was drained before it stopped. */
+  willReturn: boolean;
   /** The time of the leave intent. Unlike the status time of a left member, it does not grow with every push/pull. */
   readonly ltime: LamportTime;
   readonly at: Millis;
@@ -30,6 +32,7 @@ export class Departures {
   readonly #context: SerfContext;
   readonly #members: SerfMemberView;
   readonly #entries = new Map<string, Entry>();
+  #version = 0;
 
   constructor(context: SerfContext, members: SerfMemberView) {
     this.#context = context;
@@ -41,10 +44,28 @@ export class Departures {
     return kind === undefined || this.#members.get(name)?.status === 'alive' ? undefined : kind;
   }
 
+  /** Increases with every recorded leave. */
+  get version(): number {
+    return this.#version;
+  }
+
+  willReturn(name: string): boolean {
+    return this.of(name) !== undefined && this.#entries.get(name)?.willReturn === true;
+  }
+
+  /** Records that the address of a member that has left now belongs to another member. */
+  replaced(name: string): void {
+    const entry = this.#entries.get(name);
+    if (entry?.kind !== undefined) this.#put(name, { ...entry, kind: 'gone', willReturn: false });
+  }
+
   /** Records a leave intent. Returns true if the intent has a kind and is newer than the member's recorded leave. */
   record(now: Millis, { node, ltime, prune, isGone, willReturn }: LeaveIntent): boolean {
     const kind = prune || isGone ? 'gone' : willReturn ? 'stopped' : undefined;
-    return this.#put(node, { kind, ltime, at: now }) && kind !== undefined;
+    return (
+      this.#put(node, { kind, willReturn: willReturn === true && !prune, ltime, at: now }) &&
+      kind !== undefined
+    );
   }
 
   /** Records that the member has been alive since its last leave. */
@@ -57,10 +78,11 @@ export class Departures {
   shared(now: Millis): SharedDeparture[] {
     return [...this.#entries]
       .filter(([node]) => this.of(node) !== undefined)
-      .map(([node, { kind, ltime, at }]) => ({
+      .map(([node, { kind, willReturn, ltime, at }]) => ({
         node,
         ltime,
         isGone: kind === 'gone',
+        willReturn: (kind === 'gone' && willReturn) || undefined,
         ageSeconds: Math.max(0, Math.ceil((now - at) / 1000)),
       }));
   }
@@ -68,13 +90,18 @@ export class Departures {
   /** Merges the entries of a peer, or of this node before a restart. Call this method after merging the members. */
   merge(now: Millis, shared: readonly SharedDeparture[] = []): void {
     const { clocks, config, self } = this.#context;
-    for (const { node, ltime, isGone, ageSeconds } of shared.slice(0, MAX_DEPARTURES)) {
+    for (const { node, ltime, isGone, willReturn = false, ageSeconds } of shared.slice(0, MAX_DEPARTURES)) {
       const ageMs = ageSeconds * 1000;
       if (node === self || ageMs > config.tombstoneTimeoutMs || ltime >= clocks.member.time) continue;
       const member = this.#members.get(node);
       const hasNewerIntent = member !== undefined && member.status !== 'left' && member.statusLTime > ltime;
       if (member?.status === 'alive' || hasNewerIntent) continue;
-      this.#put(node, { kind: isGone ? 'gone' : 'stopped', ltime, at: now - ageMs });
+      this.#put(node, {
+        kind: isGone ? 'gone' : 'stopped',
+        willReturn: willReturn || !isGone,
+        ltime,
+        at: now - ageMs,
+      });
     }
   }
 
@@ -86,6 +113,7 @@ export class Departures {
     const known = this.#entries.get(name);
     if (name.length > MAX_NAME_CHARS || (known !== undefined && !supersedes(entry, known))) return false;
     this.#entries.set(name, entry);
+    this.#version += 1;
     if (this.#entries.size > MAX_DEPARTURES) this.#evict();
     return true;
   }
@@ -100,5 +128,5 @@ export class Departures {
 /** A force-leave wins over a concurrent stop, so that all nodes agree. */
 function supersedes(entry: Entry, known: Entry): boolean {
   if (entry.ltime !== known.ltime) return entry.ltime > known.ltime;
-  return entry.kind === 'gone' && known.kind === 'stopped';
+  return entry.kind === 'gone' && !entry.willReturn && known.kind !== undefined && known.willReturn;
 }

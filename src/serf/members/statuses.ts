@@ -15,6 +15,7 @@ import { EphemeralReaper } from './ephemeral-reaper.ts';
 import { addressOf } from './infos.ts';
 import { evaluateJoin, evaluateLeave, RecentIntents } from './intents.ts';
 import { PrunedMembers } from './pruned.ts';
+import type { Roster } from './roster.ts';
 import { notifyOfLeave, watchLeave } from './stuck-leaving.ts';
 import {
   EVENT_COUNTERS,
@@ -44,6 +45,7 @@ export interface StatusParts {
   readonly table: SerfMembers;
   readonly queues: Pick<SerfQueues, 'add'>;
   readonly pipeline: Pick<EventPipeline, 'accept'>;
+  readonly roster?: Pick<Roster, 'leaveIntent' | 'review'>;
   readonly savedPeers?: Pick<SavedPeers, 'leaveIntent'>;
   /** Called for a leave intent about an unknown node, which may be a former member. */
   readonly unknownMemberLeft: (name: string) => void;
@@ -157,6 +159,7 @@ export class MemberStatuses {
     // Every push/pull raises the status time of a left member, so a new force-leave of that member can seem stale.
     const applies = verdict === 'stale' ? record?.status === 'left' : verdict !== 'refute';
     const hasNewKind = applies && (!isSecondHand || intent.prune) && this.departures.record(now, intent);
+    if (applies && !isSecondHand) this.#parts.roster?.leaveIntent(now, intent.node);
     if (record === undefined || verdict === 'buffer') {
       this.#parts.unknownMemberLeft(intent.node);
       if (intent.prune) this.#pruned.add(now, intent.node, intent.ltime);
@@ -230,6 +233,7 @@ export class MemberStatuses {
     this.#reapList(now, this.#table.failed, failedLimitMs);
     this.#reapList(now, this.#table.left, leftLimitMs);
     this.departures.expire(now, leftLimitMs);
+    this.#parts.roster?.review(now);
     this.#intents.expire(now, this.#context.config.recentIntentTimeoutMs);
   }
 

@@ -95,9 +95,15 @@ export function resume(now: Millis, context: SerfContext, parts: SerfParts): voi
   const state = decodeSerfState(config.resume);
   parts.statuses.departures.merge(now, state?.departures);
   // A member that was still leaving has been restored as alive.
-  for (const { node, ltime, isGone } of state?.departures ?? [])
+  for (const { node, ltime, isGone, willReturn } of state?.departures ?? [])
     if (table.get(node)?.status === 'alive')
-      parts.statuses.leaveIntent(now, { node, ltime, prune: false, isGone, willReturn: !isGone });
+      parts.statuses.leaveIntent(now, {
+        node,
+        ltime,
+        prune: false,
+        isGone,
+        willReturn: willReturn || !isGone,
+      });
   for (const slot of state?.events ?? []) {
     if (slot === null) continue;
     userEvents.markSeen(slot);

@@ -56,7 +56,9 @@ export class Dialer {
     return pingRole(this.#context, name, this.#parts.acks.nextSeq(), {
       answered: (now, stream) => {
         stream.close();
-        this.#dial(now, target, exchange);
+        const isTrusted =
+          target.accepts === undefined || this.#context.envelope.keyring?.primary !== undefined;
+        this.#dial(now, target, isTrusted ? exchange : this.#preview(target, exchange, done));
       },
       failed: (now, _isRefused, error) => {
         const isUnreachable = error !== undefined && (!error.opened || error.type === 'timeout');
@@ -70,7 +72,7 @@ export class Dialer {
   #preview(target: JoinTarget, exchange: StreamRole, done: Done): StreamRole {
     return previewRole(this.#context, (now, reply) => {
       if ('code' in reply) done(now, reply);
-      else if (this.#isReplacement(reply)) this.#dial(now, target, exchange);
+      else if (target.accepts?.(reply) ?? this.#isReplacement(reply)) this.#dial(now, target, exchange);
       else
         done(now, this.#reused(target, "belongs to another cluster; 'reeve join' merges the two clusters"));
     });

@@ -1,0 +1,30 @@
+import { hostPort } from '../../base/address.ts';
+import type { JoinTarget } from '../../swim/delegate.ts';
+import { STATE_NUMBERS } from '../../swim/exchange/state-codec.ts';
+import type { PreviousNode } from '../config.ts';
+import { decodePushPull } from '../members/push-pull.ts';
+
+type RemoteState = Parameters<NonNullable<JoinTarget['accepts']>>[0];
+
+/**
+ * True if a saved peer is alone, or lists one of the `known` members other than itself. Otherwise the peer has moved to
+ * another cluster. Clusters may use the same names, so a live member must also have the known address.
+ */
+export function isInOwnCluster(peer: string, remote: RemoteState, known: readonly PreviousNode[]): boolean {
+  const live = new Map(
+    remote.members
+      .filter(({ state }) => state <= STATE_NUMBERS.suspect)
+      .map(({ facts }) => [facts.name, hostPort(facts.address)]),
+  );
+  if (live.size <= 1) return true;
+  // SWIM soon forgets an absent member. Serf's state keeps the name, but has no address.
+  const state = decodePushPull(remote.userState, () => undefined);
+  const names = new Set([
+    ...(state?.statusLTimes.keys() ?? []),
+    ...(state?.departures ?? []).map(({ node }) => node),
+  ]);
+  return known.some(
+    ({ name, address }) =>
+      name !== peer && (live.has(name) ? live.get(name) === hostPort(address) : names.has(name)),
+  );
+}
