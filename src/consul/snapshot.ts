@@ -6,6 +6,7 @@ import { byName } from '../base/text.ts';
 import { isListed } from '../catalog/instances.ts';
 import { lazy } from '../dns/core/lazy.ts';
 import type { ClusterView } from '../dns/core/view.ts';
+import { isEphemeral } from '../events/ephemeral.ts';
 import type { MemberInfo } from '../events/event.ts';
 
 export interface CatalogNode {
@@ -74,9 +75,11 @@ export class Snapshot {
     return entries.length === 0 || entries.some(({ instance }) => instance.status !== 'failed');
   }
 
-  /** True if a failed member is still reported as healthy. */
+  /** True if a failed member that is not ephemeral is still reported as healthy. */
   get hasRetained(): boolean {
-    return this.nodes().some((node) => node.member.status === 'failed' && this.isUp(node));
+    return this.nodes().some(
+      (node) => node.member.status === 'failed' && !isEphemeral(node.member) && this.isUp(node),
+    );
   }
 }
 
