@@ -5,6 +5,7 @@ import { PROGRAM, VERSION } from '../base/release.ts';
 import type { KeyRequest } from '../base/requests.ts';
 import { holdsToken, TOKEN_AS_ADDRESS } from '../base/token-text.ts';
 import type { TraceLevel } from '../base/trace.ts';
+import { membersWithAbsent } from '../events/absence.ts';
 import type { MemberInfo } from '../events/event.ts';
 import type { FeatureHost } from '../feature/host.ts';
 import type { HandlerSpec } from '../handlers/spec.ts';
@@ -39,6 +40,7 @@ export function agentBackend(parts: Parts): RpcBackend {
     operations: features.operations,
     history: history.journal,
     members: () => cluster.members(),
+    membersWithAbsent: () => membersWithAbsent(cluster),
     networkProblems: () => features.health.network.warnings(),
     afterLeave: parts.onLeft,
     respond: (queryId, payload) => cluster.respond(queryId, payload),

@@ -37,6 +37,8 @@ export const MEMBER_RECORD = s.object({
   address: s.text,
   port: s.count,
   status: s.oneOf<MemberStatus>(VIEW_STATUSES),
+  /** Only for a failed or left member. A left member that is expected back is stopped; any other is gone. */
+  expected_back: s.optional(s.flag),
   /** The time when the member's status last changed. Absent if unknown. */
   since: s.optional(s.time),
   /** The member that reported the status to this node. */

@@ -211,7 +211,13 @@ const CANDIDATE = s.object({
 export type JobCandidate = s.Infer<typeof CANDIDATE>;
 
 /** `id` is a new run ID, `now` is the agent's time, and `targets` is in the order of execution. */
-export const JOB_TARGETS = s.object({ id: s.text, now: s.time, targets: s.list(CANDIDATE) });
+export const JOB_TARGETS = s.object({
+  id: s.text,
+  now: s.time,
+  targets: s.list(CANDIDATE),
+  /** The members that match and are expected back, but cannot be targets. */
+  absent: s.optional(s.list(s.object({ node: s.text, stopped: s.flag }))),
+});
 export type JobTargets = s.Infer<typeof JOB_TARGETS>;
 
 /** Starts or resumes a run. `plan` is a `JobPlan` as JSON, and `input` is the standard input in base64. */

@@ -15,6 +15,7 @@ const DIGEST_LENGTH = 22;
 
 export interface ReplicaHost extends MemberSource, Pick<FetcherParts, 'memberCount' | 'anyPeer' | 'request'> {
   readonly random: Random;
+  willReturn?(name: string): boolean;
 }
 
 /** One node's copy of the services of all members. Real nodes and the simulator both run this state machine. */
@@ -41,7 +42,11 @@ export class ServiceReplica {
 
   /** Reads the current state of members that were added, changed or removed. */
   membersChanged(now: Millis, names: readonly string[]): void {
-    const missing = new Set(names.map((name) => this.statements.update(name, this.#host.member(name))));
+    const missing = new Set(
+      names.map((name) =>
+        this.statements.update(name, this.#host.member(name), this.#host.willReturn?.(name)),
+      ),
+    );
     for (const digest of missing) if (digest !== undefined) this.#fetcher.want(now, digest);
     this.catalog.refresh(names);
   }

@@ -89,10 +89,11 @@ export class Statements {
 
   /**
    * Records the current state of a member. `member` is undefined if the member was removed. Returns the digest of the
-   * member's document if that document must be fetched.
+   * member's document if that document must be fetched. The document of a member that stops and `willReturn` is kept.
    */
-  update(name: string, member: MemberInfo | undefined): string | undefined {
-    const announced = member !== undefined && isListed(member) ? announcementOf(member) : undefined;
+  update(name: string, member: MemberInfo | undefined, willReturn = false): string | undefined {
+    const announced =
+      member !== undefined && (isListed(member) || willReturn) ? announcementOf(member) : undefined;
     const isAlive = member?.status === 'alive';
     const hadRole = this.#roleOnly.delete(name);
     const known = this.#announcers.get(name);

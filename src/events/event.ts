@@ -42,6 +42,8 @@ export interface MemberInfo {
    */
   readonly since?: string;
   readonly reportedBy?: string;
+  /** Whether a failed or left member is expected back. Set only if the caller that lists the members requests it. */
+  readonly expectedBack?: boolean;
 }
 
 export const MEMBER_EVENT_TYPES = [

@@ -2,6 +2,7 @@ import type { MemberListRecord, MemberRecord } from '../api/health.ts';
 import { ipText } from '../base/address.ts';
 import { type Coordinate, distance, isCompatible } from '../coordinates/coordinate.ts';
 import { Plane } from '../coordinates/plane.ts';
+import { membersWithAbsent } from '../events/absence.ts';
 import type { MemberInfo } from '../events/event.ts';
 import type { FeatureHost } from '../feature/host.ts';
 import { statusOriginOf } from '../history/reader.ts';
@@ -26,7 +27,7 @@ export class MemberRecords {
   list(): MemberListRecord {
     const { cluster, now, network } = this.#parts;
     const { name: self } = cluster.localMember();
-    const members = cluster.members();
+    const members = membersWithAbsent(cluster);
     const own = this.#coordinateOf(self);
     const places = new Map<string, Coordinate>();
     for (const { name } of members) {
@@ -66,6 +67,7 @@ export class MemberRecords {
       address: ipText(addr) ?? '',
       port,
       status,
+      ...(member.expectedBack !== undefined && { expected_back: member.expectedBack }),
       ...(since !== undefined && { since }),
       ...(reportedBy !== undefined && { reported_by: reportedBy }),
       tags: Object.fromEntries(tags),

@@ -10,8 +10,8 @@ import type { Search } from './events.ts';
 export const TARGETS = s.list(s.object({ targets: s.nonEmptyTexts, labels: s.map(s.text) }));
 
 /**
- * Lists members or service instances as scrape targets. Failed members stay in the list, so that Prometheus reports
- * them as down. Members that left and absent ephemeral hosts are omitted.
+ * Lists members or service instances as scrape targets. Failed and stopped members stay in the list, so that Prometheus reports
+ * them as down. Members that are gone and absent ephemeral hosts are omitted.
  * @param search the URL parameters. `port` is the port to scrape, and defaults to `ownPort`. `tag` filters by `NAME` or
  * `NAME:VALUE`.
  * @param services if given, each instance is a target, and the default port is the instance's port
@@ -28,8 +28,8 @@ export function targetsOf(
     throw new CodedError('ERR_HTTP_QUERY', `port=${text} is invalid: use a number such as 9100`);
   }
   const [name = '', ...value] = tag.split(':');
-  const isWanted = ({ status, tags }: MemberRecord): boolean =>
-    status !== 'left' &&
+  const isWanted = ({ status, tags, expected_back }: MemberRecord): boolean =>
+    (status !== 'left' || expected_back === true) &&
     !isAbsentEphemeral({ status, tags: new Map(Object.entries(tags)) }) &&
     (name === '' || (Object.hasOwn(tags, name) && (value.length === 0 || tags[name] === value.join(':'))));
   const wanted = members.filter(isWanted);

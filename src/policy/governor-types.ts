@@ -49,6 +49,8 @@ export interface ClusterFacts {
   readonly silent: boolean;
   /** The kind of a member's leave, even if the member is not listed (docs/protocol/departures.md). */
   readonly departureOf?: (name: string) => 'stopped' | 'gone' | undefined;
+  /** The absent members that are expected back. Only renderers receive them. */
+  readonly expectedBack?: readonly MemberInfo[];
   /** The number of push/pulls that this agent has completed since it started. */
   readonly exchanges: number;
   /** True if this agent has no configured or remembered address to join. */

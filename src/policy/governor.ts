@@ -252,7 +252,7 @@ export class Governor {
   /** Applies the filter and flap damping. */
   #select(now: Millis, facts: ClusterFacts): Selection {
     const { filter, self, guards } = this.#options;
-    const { members, ...rest } = select(facts.members, filter, self, facts.services);
+    const { members, ...rest } = select(facts.members, filter, self, facts.services, facts.expectedBack);
     this.#damped = guards.flap
       ? this.#flaps.observe(now, new Map(members.map((entry) => [entry.name, placeOf(entry)])), guards.flap)
       : new Set();

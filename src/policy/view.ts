@@ -136,6 +136,9 @@ export interface Selection extends Required<Omit<View, 'generation' | 'settings'
   readonly excused: ReadonlySet<string>;
 }
 
+/** The statuses of the recipes that list a member for as long as it may return. */
+const UNTIL_GONE = ['alive', 'leaving', 'failed'] as const;
+
 export type InstanceSource = Pick<ServiceCatalog, 'instancesOf'>;
 
 /**
@@ -143,16 +146,20 @@ export type InstanceSource = Pick<ServiceCatalog, 'instancesOf'>;
  *
  * @param self this node's name
  * @param services needed only if the filter selects service instances
+ * @param expectedBack absent members, which a filter for alive, leaving and failed members also selects
  */
 export function select(
   all: readonly MemberInfo[],
   filter: ViewFilter,
   self: string,
   services?: InstanceSource,
+  expectedBack?: readonly MemberInfo[],
 ): Selection {
-  const candidates = all
-    .filter((member) => filter.statuses.has(member.status) && selects(filter, member, self))
-    .flatMap((member) => entriesOf(member, filter, services))
+  const keepsAbsent = expectedBack !== undefined && UNTIL_GONE.every((status) => filter.statuses.has(status));
+  const source = keepsAbsent && services !== undefined ? withStopped(services, expectedBack) : services;
+  const candidates = byStatus(all, filter, keepsAbsent ? expectedBack : [])
+    .filter((member) => selects(filter, member, self))
+    .flatMap((member) => entriesOf(member, filter, source))
     .map((entry) => ({
       entry,
       service: serviceOf(entry),
@@ -192,6 +199,31 @@ export function select(
     excused,
     placeholders: [...placeholders.values()].map((entry) => ({ ...entry, isPlaceholder: true })),
     warnings: [...allFailing].sort(compareText).map(allFailingText),
+  };
+}
+
+function byStatus(
+  all: readonly MemberInfo[],
+  filter: ViewFilter,
+  absent: readonly MemberInfo[],
+): MemberInfo[] {
+  const listed = all.filter(({ status }) => filter.statuses.has(status));
+  if (absent.length === 0) return listed;
+  const names = new Set(listed.map(({ name }) => name));
+  // Stopping must not return a drained member to service.
+  const isDrained = ({ tags }: MemberInfo): boolean =>
+    filter.inService === true && Boolean(tags.get(MAINT_TAG));
+  return [...listed, ...absent.filter((member) => !names.has(member.name) && !isDrained(member))];
+}
+
+/** The catalog has no instances of a member that is leaving or stopped. This source lists them as failed. */
+function withStopped(services: InstanceSource, absent: readonly MemberInfo[]): InstanceSource {
+  const names = new Set(absent.map(({ name }) => name));
+  return {
+    instancesOf: (member) =>
+      services.instancesOf(
+        member.status === 'leaving' || names.has(member.name) ? { ...member, status: 'failed' } : member,
+      ),
   };
 }
 

@@ -59,7 +59,7 @@ export const RENDERER_FIELDS = {
       statuses: {
         type: 'strings',
         defaultText: '`alive`',
-        doc: 'The member statuses to include: alive, leaving, left, failed.',
+        doc: 'The member statuses to include: alive, leaving, left, failed. A list with alive, leaving and failed also includes the members that are expected back, such as a rebooting host.',
       },
       service: {
         ...MEMBER_FIELDS.service,

@@ -248,7 +248,7 @@ function renderContext(host: FeatureHost<RenderConfig>, history: RunHistory): Re
   return {
     clock: host.clock,
     self: () => cluster.localMember(),
-    facts: () => steadyFacts(host),
+    facts: () => ({ ...steadyFacts(host), expectedBack: host.cluster.expectedBack() }),
     isStaying: () => cluster.state === 'alive',
     log: (level, text) => log.write(level, 'agent', oneLine(text)),
     date: now,

@@ -9,6 +9,8 @@ import type { History } from '../history/reader.ts';
 export interface RpcBackend {
   /** Every known member, sorted by name. Includes members that have failed or left. */
   members(): readonly MemberInfo[];
+  /** Also lists the remembered members, and says which members are expected back. */
+  membersWithAbsent?(): readonly MemberInfo[];
   /**
    * Describes problems with this node's own network. If there are any problems, the result of `members` may be out of
    * date.

@@ -153,6 +153,8 @@ export interface MemberFilter {
    * Also report when each member's status changed and which node reported the change. Serf does not support this field.
    */
   readonly since?: boolean;
+  /** Also report `expectedBack`, and the members that have not returned since the agent started. Serf ignores this field. */
+  readonly absent?: boolean;
 }
 
 /** Groups of named strings, as returned by `stats`. */

@@ -30,6 +30,7 @@ export class NodeServices {
       random,
       member: (name) => node.serf.directory.member(name),
       members: () => node.serf.members(),
+      willReturn: (name) => node.serf.willReturn(name),
       memberCount: () => node.serf.directory.size,
       anyPeer: () => node.serf.directory.anyReevePeer(random),
       request: (member, digest, settled) =>

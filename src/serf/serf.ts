@@ -291,6 +291,10 @@ export class Serf implements Machine {
     });
   }
 
+  willReturn(name: string): boolean {
+    return this.#parts.statuses.departures.willReturn(name);
+  }
+
   expectedBack(): MemberInfo[] {
     return this.#parts.roster.expected();
   }

@@ -8,6 +8,8 @@ export interface KnownMember {
   /** The member's gossip address, as `IP:PORT`. */
   readonly address: string;
   readonly tags: ReadonlyMap<string, string>;
+  /** True if the member is stopped, or has not returned since this agent started. */
+  readonly isAwaited?: boolean;
   /** Estimated round-trip time from this node, if known. */
   readonly rttMs?: number | undefined;
 }

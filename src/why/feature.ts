@@ -1,6 +1,7 @@
 import type { HealthProblem } from '../api/health.ts';
 import { CodedError } from '../base/errors.ts';
 import { soundText } from '../base/text.ts';
+import { membersWithAbsent } from '../events/absence.ts';
 import type { Feature } from '../feature/feature.ts';
 import type { FeatureHost } from '../feature/host.ts';
 import type { MemberRecords } from '../health/member-records.ts';
@@ -32,7 +33,7 @@ export function whyFeature(host: FeatureHost<WhyConfig>, sources: Sources) {
         return { warnings: sources.network.warnings(), first: journal.first, last: journal.last, entries };
       },
       async why({ name }) {
-        const status = host.cluster.members().find((one) => one.name === name)?.status ?? null;
+        const status = membersWithAbsent(host.cluster).find((one) => one.name === name)?.status ?? null;
         return { node: name, status, ...(await examineMember(host, sources, name)) };
       },
       member({ name }) {

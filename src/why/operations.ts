@@ -5,6 +5,7 @@ import { capital } from '../base/format.ts';
 import { splitHostPort } from '../base/host-port.ts';
 import { distance } from '../coordinates/coordinate.ts';
 import { incompatiblePeers } from '../discovery/incompatible-peers.ts';
+import { isStopped, membersWithAbsent } from '../events/absence.ts';
 import type { MemberInfo } from '../events/event.ts';
 import type { FeatureHost } from '../feature/host.ts';
 import type { NetworkMonitor } from '../health/network-monitor.ts';
@@ -36,7 +37,7 @@ type PortProbes = Pick<WhyFacts, 'port' | 'rivalPort'>;
  * any second node with the same name. The history alone may not show whether these nodes are running now.
  */
 export async function examineMember(host: Host, parts: Parts, node: string): Promise<Explanation> {
-  const member = host.cluster.members().find(({ name }) => name === node);
+  const member = membersWithAbsent(host.cluster).find(({ name }) => name === node);
   const isGone = member?.status === 'failed' || member?.status === 'left';
   const ask = async (address: string | undefined): Promise<WhyFacts['port']> => {
     if (address === undefined) return undefined;
@@ -61,7 +62,7 @@ function addressOf({ addr, port }: Pick<MemberInfo, 'addr' | 'port'>): string {
 export function explainMember(host: Host, parts: Parts, node: string, answers: PortProbes = {}): Explanation {
   const incompatible = incompatiblePeers(host.cluster);
   const held = parts.renderers.reports().filter(({ kept = [] }) => kept.includes(node));
-  const member = host.cluster.members().find(({ name }) => name === node);
+  const member = membersWithAbsent(host.cluster).find(({ name }) => name === node);
   const isSelf = node === host.cluster.localMember().name;
   const service = member === undefined ? explainNamedService(host.services.instances(node)) : undefined;
   const updates = host.history.journal.entries({ types: ['update'], node: (name) => name === node });
@@ -107,11 +108,13 @@ function explainStatus(
     const other = own === undefined ? undefined : cluster.coordinate(name);
     return own === undefined || other === undefined ? undefined : distance(own, other) * 1_000;
   };
+  const listed = new Set(cluster.members().map(({ name }) => name));
   return explain({
     node,
     self: cluster.localMember().name,
     now: now(),
-    members: cluster.members().map((member) => ({
+    members: membersWithAbsent(cluster).map((member) => ({
+      isAwaited: isStopped(member) || !listed.has(member.name),
       name: member.name,
       status: member.status,
       tags: member.tags,

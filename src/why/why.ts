@@ -3,6 +3,7 @@ import { capital } from '../base/format.ts';
 import { shellWord } from '../base/text.ts';
 import { recent } from '../history/reader.ts';
 import { clock } from '../system/local-time.ts';
+import { explainAbsent } from './absent.ts';
 import { explainLiving } from './alive.ts';
 import { hostOf, type WhyContext, type WhyFacts } from './facts.ts';
 import { explainFailed } from './failed.ts';
@@ -39,6 +40,7 @@ export function explain(facts: WhyFacts): Explanation {
 
 function byStatus(facts: WhyContext): Explanation {
   const { member } = facts;
+  if (member?.isAwaited === true) return explainAbsent(facts, member);
   switch (member?.status) {
     case 'failed':
       return explainFailed(facts, member);

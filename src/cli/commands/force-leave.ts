@@ -24,7 +24,7 @@ export const command = defineCommand({
       throw usageError('A node name must be specified to force leave.');
     }
     return withAgent(context, flags, async (client) => {
-      const members = await explained('Error force leaving', client.members());
+      const members = await explained('Error force leaving', client.membersFiltered({ absent: true }));
       // Send the request even if this agent does not know the name. Another member may know the name, and scripts
       // written for Serf expect success.
       await explained('Error force leaving', client.forceLeave(name, flags.prune));

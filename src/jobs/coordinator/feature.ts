@@ -112,6 +112,7 @@ function coordinatorHost(
     survey: (signal) => drain.survey(signal),
     unlistedServices: (members, job) => drain.unlistedServices(members, job),
     members: () => cluster.members(),
+    expectedBack: () => cluster.expectedBack(),
     warn: (text) => log.write('WARN', 'agent', oneLine(text)),
     record: ({ id, job, by, state, reason }, change) => {
       if (typeof change === 'object') {

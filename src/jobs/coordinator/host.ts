@@ -23,6 +23,7 @@ export interface CoordinatorHost {
   readonly survey: DrainService['survey'];
   readonly unlistedServices: DrainService['unlistedServices'];
   members(): readonly MemberInfo[];
+  expectedBack?(): readonly MemberInfo[];
   warn(text: string): void;
   /** Records a new state of a run, or the result of one of the run's targets, in the history and in the log. */
   record(run: RunStatus, change: 'started' | 'resumed' | 'superseded' | 'ended' | TargetRecord): void;

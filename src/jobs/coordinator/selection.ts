@@ -2,12 +2,14 @@ import { JOB_NAME, type JobTargets, MAX_JOB_TARGETS } from '../../api/jobs.ts';
 import type { RequestOf } from '../../api/operations.ts';
 import type { ServiceCatalog } from '../../api/services.ts';
 import { CodedError } from '../../base/errors.ts';
+import { listed } from '../../base/format.ts';
 import type { Random } from '../../base/random.ts';
 import { isAbsentEphemeral } from '../../events/ephemeral.ts';
 import type { MemberInfo } from '../../events/event.ts';
 import { Expressions } from '../../system/expressions.ts';
 import { executionOrder } from '../core/coordinator/order.ts';
 import { type ClusterParts, obstacleOf } from '../core/coordinator/parts.ts';
+import { jobFinder } from '../core/tag.ts';
 
 type Filters = RequestOf<'job-targets'>;
 
@@ -31,17 +33,27 @@ export function newRunId(now: Date, random: Random): string {
  * declare the job. Failed members are included, and members that have left are not. A failed ephemeral host is included
  * only if `-node` names it. Throws `ERR_JOB_TARGETS`.
  */
-export function selectTargets(filters: Filters, source: SelectionSource): JobTargets['targets'] {
+export function selectTargets(
+  filters: Filters,
+  source: SelectionSource,
+  absent: readonly string[] = [],
+): JobTargets['targets'] {
   const { job } = filters;
   if (!JOB_NAME.test(job))
     throw problem(`'${job}' is not a valid job name; use up to 64 letters, digits, '_', '-' or '.'`);
-  const tests = [...nodeTests(filters, source), ...tagTests(filters), ...serviceTests(filters, source)];
+  if (filters.nodes.length > 0 && absent.length > 0) throw absentProblem(absent);
+  const tests = [
+    ...nodeTests(filters, source),
+    ...tagTests(filters),
+    ...serviceTests(filters, source, absent),
+  ];
   const matches = (member: MemberInfo): boolean =>
     tests.length === 0 ? source.member(member.name)?.job !== undefined : tests.every((test) => test(member));
   const names = [...source.members.values()]
     .filter((member) => isPresent(member) && matches(member))
     .filter((member) => !isAbsentEphemeral(member) || filters.nodes.includes(member.name))
     .map(({ name }) => name);
+  if (names.length === 0 && absent.length > 0) throw absentProblem(absent);
   if (names.length === 0) {
     throw problem(
       tests.length === 0
@@ -65,6 +77,35 @@ export function selectTargets(filters: Filters, source: SelectionSource): JobTar
       ...(obstacle && { obstacle }),
     };
   });
+}
+
+/** Returns the members that pass the filters and are expected back, except failed members, which are targets. */
+export function selectAbsent(
+  filters: Filters,
+  expectedBack: readonly MemberInfo[],
+  {
+    members,
+    services,
+  }: Pick<SelectionSource, 'members'> & { readonly services: Pick<ServiceCatalog, 'instancesOf'> },
+): NonNullable<JobTargets['absent']> {
+  const tests = tagTests(filters);
+  const wanted = new Set(filters.services.map((name) => name.toLowerCase()));
+  const findJob = jobFinder(filters.job);
+  if (filters.nodes.length > 0) tests.push(({ name }) => filters.nodes.includes(name));
+  if (wanted.size > 0)
+    tests.push((member) =>
+      services.instancesOf({ ...member, status: 'failed' }).some(({ name }) => wanted.has(name)),
+    );
+  if (tests.length === 0) tests.push(({ tags }) => findJob(tags) !== undefined);
+  return expectedBack
+    .filter((member) => members.get(member.name)?.status !== 'failed' && tests.every((test) => test(member)))
+    .map(({ name, status }) => ({ node: name, stopped: status === 'left' }));
+}
+
+function absentProblem(names: readonly string[]): CodedError {
+  return problem(
+    `Nothing was started, because the agent is stopped or has not returned on ${listed(names)}; repeat this command when the agent is back`,
+  );
 }
 
 type Test = (member: MemberInfo) => boolean;
@@ -97,7 +138,11 @@ function tagTests({ tags }: Filters): Test[] {
 }
 
 /** A member passes if it has an instance of any of the services, whatever the health of that instance. */
-function serviceTests({ services: wanted }: Filters, { services }: SelectionSource): Test[] {
+function serviceTests(
+  { services: wanted }: Filters,
+  { services }: SelectionSource,
+  absent: readonly string[],
+): Test[] {
   if (wanted.length === 0) return [];
   const [pending] = services.pending();
   if (pending !== undefined) {
@@ -108,6 +153,7 @@ function serviceTests({ services: wanted }: Filters, { services }: SelectionSour
   const names = new Set<string>();
   for (const name of wanted) {
     const instances = name === '' ? [] : services.instances(name);
+    if (instances.length === 0 && wanted.length === 1 && absent.length > 0) throw absentProblem(absent);
     if (instances.length === 0)
       throw problem(`No member provides the service '${name}'; see 'reeve services'`);
     for (const { node } of instances) names.add(node);

@@ -23,7 +23,7 @@ import { type Located, Locator } from './locator.ts';
 import { OverlapGuard } from './overlap.ts';
 import { OwnRuns } from './own-runs.ts';
 import { Peers } from './peers.ts';
-import { newRunId, selectTargets } from './selection.ts';
+import { newRunId, selectAbsent, selectTargets } from './selection.ts';
 import { sharedServicesOf } from './shared-services.ts';
 
 /** The longest time for which `job-status` waits for a change. */
@@ -61,11 +61,17 @@ export class CoordinatorService {
     const { services } = this.#host;
     if (filters.services.length > 0) await this.#awaitCatalog();
     const source = { ...this.#peers.clusterFor(filters.job), members: this.#peers.members, services };
+    const absent = selectAbsent(filters, this.#host.expectedBack?.() ?? [], source);
     const now = dateOf(this.#host.clock);
     return {
       id: newRunId(now, this.#host.random),
       now: now.toISOString(),
-      targets: selectTargets(filters, source),
+      targets: selectTargets(
+        filters,
+        source,
+        absent.map(({ node }) => node),
+      ),
+      ...(absent.length > 0 && { absent }),
     };
   }
 

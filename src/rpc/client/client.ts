@@ -171,6 +171,7 @@ export class RpcClient {
   ): Promise<readonly MemberInfo[]> {
     const body = {
       ...(filter.agents ? { Agents: true } : {}),
+      ...(filter.absent ? { Absent: true } : {}),
       ...(filter.since ? { Since: true } : {}),
       ...(onWarning === undefined ? {} : { Warn: true }),
       Name: wireText(filter.name ?? ''),

@@ -163,6 +163,7 @@ function memberOf(fields: Fields): MemberInfo {
     delegateMax: versionField(fields, 'DelegateMax'),
     delegateCur: versionField(fields, 'DelegateCur'),
     ...(fields.has('Agent') ? { agent: textField(fields, 'Agent') } : {}),
+    ...(fields.has('ExpectedBack') ? { expectedBack: boolField(fields, 'ExpectedBack') } : {}),
     ...(fields.has('Since') ? { since: textField(fields, 'Since') } : {}),
     ...(fields.has('ReportedBy') ? { reportedBy: textField(fields, 'ReportedBy') } : {}),
   };

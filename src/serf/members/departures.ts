@@ -106,7 +106,11 @@ export class Departures {
   }
 
   expire(now: Millis, timeoutMs: Millis): void {
-    for (const [name, { at }] of this.#entries) if (now - at > timeoutMs) this.#entries.delete(name);
+    for (const [name, { at }] of this.#entries) {
+      if (now - at <= timeoutMs) continue;
+      this.#entries.delete(name);
+      this.#context.effects.memberChanged?.(name);
+    }
   }
 
   #put(name: string, entry: Entry): boolean {
@@ -114,6 +118,7 @@ export class Departures {
     if (name.length > MAX_NAME_CHARS || (known !== undefined && !supersedes(entry, known))) return false;
     this.#entries.set(name, entry);
     this.#version += 1;
+    this.#context.effects.memberChanged?.(name);
     if (this.#entries.size > MAX_DEPARTURES) this.#evict();
     return true;
   }

@@ -133,6 +133,7 @@ export class Roster {
   }
 
   #forget(now: Millis, name: string): void {
+    this.#context.effects.memberChanged?.(name);
     this.#missing.delete(name);
     this.#leavers.add(name);
     this.#saveSoon(now);

@@ -40,6 +40,10 @@ function newestFailure(a: MemberRecord, b: MemberRecord): number {
   return (a.since ?? '') > (b.since ?? '') ? -1 : 1;
 }
 
+export function statusLabelOf({ status, expected_back }: MemberRecord): string {
+  return status === 'left' && expected_back === true ? 'stopped' : status;
+}
+
 export function countByStatus(members: readonly MemberRecord[]): ReadonlyMap<string, number> {
   const counts = new Map<string, number>();
   for (const { status } of members) counts.set(status, (counts.get(status) ?? 0) + 1);

@@ -6,6 +6,7 @@ import { failingServices, members, now, selected, shown, stale } from '../data/s
 import { columnWidthsOf } from '../model/columns.ts';
 import { dutiesOf, dutyLabelsOf } from '../model/duties.ts';
 import { briefTimeOf, listOf, rttOf } from '../model/format.ts';
+import { statusLabelOf } from '../model/members.ts';
 import { isOut, SERVICE_STATUS_LABELS, serviceStatusOf } from '../model/service-status.ts';
 import { Cursor } from './cursor.tsx';
 import { Filters } from './filters.tsx';
@@ -191,7 +192,7 @@ function Row({ member, index, tabbable, move }: RowProps): JSX.Element {
         )}
       </span>
       <span class="state" title={failing && `Failing: ${failing.join(', ')}`}>
-        {state === 'alive' ? <span class="hidden">alive</span> : state}
+        {state === 'alive' ? <span class="hidden">alive</span> : statusLabelOf(member)}
         {state !== 'alive' && since !== undefined && ` ${briefTimeOf(Date.parse(since), now.value)}`}
         {state === 'alive' && (problem ?? (self ? 'this node' : rtt !== undefined && rttOf(rtt)))}
       </span>

@@ -6,6 +6,7 @@ import { read } from '../data/api.ts';
 import { memberHistories, members, now, query, selected, services } from '../data/state.ts';
 import { dutiesOf } from '../model/duties.ts';
 import { describeEntry, entriesAbout, exactTimeOf, rttOf, timeOf } from '../model/format.ts';
+import { statusLabelOf } from '../model/members.ts';
 import { userTagsOf, withTag } from '../model/search.ts';
 import { serviceStatusOf } from '../model/service-status.ts';
 import { endpointOf, INSTANCE_LABELS, instancesInOrder, shapeOf } from '../model/services.ts';
@@ -108,11 +109,14 @@ function Why({ answer: { why } }: { answer: MemberDetail }): JSX.Element {
 }
 
 function Facts({ member }: { member: MemberRecord }): JSX.Element {
-  const { agent, rtt_ms: rtt, since, reported_by: by, status } = member;
+  const { agent, rtt_ms: rtt, since, reported_by: by } = member;
   const facts: readonly (readonly [string, string | undefined])[] = [
     ['address', endpointOf(member)],
     ['round trip', rtt === undefined ? undefined : rttOf(rtt)],
-    [status, since === undefined ? undefined : `since ${timeOf(Date.parse(since), now.value)}`],
+    [
+      statusLabelOf(member),
+      since === undefined ? undefined : `since ${timeOf(Date.parse(since), now.value)}`,
+    ],
     ['told by', by],
     ['agent', agent],
     ['owns duties', dutiesOf(member).join(', ')],

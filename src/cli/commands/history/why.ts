@@ -1,6 +1,7 @@
 import type { Explanation, WhyAnswer } from '../../../api/history.ts';
-import { capital } from '../../../base/format.ts';
+import { capital, listed } from '../../../base/format.ts';
 import { plural } from '../../../base/text.ts';
+import { isStopped } from '../../../events/absence.ts';
 import { explainNamedService } from '../../../why/services.ts';
 import {
   type AgentClient,
@@ -55,7 +56,7 @@ async function explainCluster(
   format: OutputFormat,
   { out, screen, program }: CommandContext,
 ): Promise<void> {
-  const members = await explained('Error retrieving members', client.members());
+  const members = await explained('Error retrieving members', client.membersFiltered({ absent: true }));
   const answers: WhyAnswer[] = [];
   for (const { name } of members.filter(({ status }) => status === 'failed').slice(0, MAX_ANSWERS)) {
     answers.push(await explained('Error explaining the status', client.call('why', { name })));
@@ -67,6 +68,8 @@ async function explainCluster(
   const paint = palette(screen.colours);
   if (answers.length > 0) out.line(answers.map((one) => whyText(one, paint)).join('\n\n'));
   else out.line(`No member has failed. To explain any member's status: ${program} why NAME`);
+  const stopped = members.filter(isStopped).map(({ name }) => printable(name));
+  if (stopped.length > 0) out.line(`\nStopped and expected back: ${listed(stopped)}`);
   // The services are requested last, because an older agent closes the connection after this request.
   const problems = [...(await dutyProblems(client)), ...(await unhealthyServices(client))];
   for (const problem of problems) out.line(`\n${whyText(problem, paint)}`);

@@ -5,6 +5,7 @@ import { type FlagTable, outputFormat } from '../../flags.ts';
 import { goJson, type Json } from '../../format.ts';
 import { operatorName } from '../../operator.ts';
 import { palette } from '../../style.ts';
+import { absentLines } from './absent.ts';
 import { withLink } from './agent-link.ts';
 import { checkJobArguments, refuseMisplacedOptions } from './arguments.ts';
 import { dryRunText } from './dry-run.ts';
@@ -77,7 +78,7 @@ export const command = defineCommand({
       const startedAt = performance.now();
       const [input, selection] = await Promise.all([readInput(wanted, context), select()]);
       const isStale = performance.now() - startedAt > MAX_SELECTION_AGE_MS;
-      const { id, now, targets } = isStale ? await select() : selection;
+      const { id, now, targets, absent } = isStale ? await select() : selection;
       const request = {
         id,
         job,
@@ -94,6 +95,8 @@ export const command = defineCommand({
         by: operatorName(context.env),
         ...(flags.service.length > 0 && { services: flags.service }),
       };
+      for (const line of absentLines(absent, request, input.length > 0, context.program, flags))
+        context.out.error(line);
       if (flags['dry-run']) {
         const json = { dryRun: true, job, args, inputBytes: input.length, rollout, targets };
         const paint = palette(context.screen.colours);

@@ -35,7 +35,7 @@ export const command = defineCommand({
     detailed: {
       type: 'boolean',
       describe:
-        'Also show protocol versions and the release of each reeve member. With --json, also show when each status changed.',
+        'Also show protocol versions and the release of each reeve member. With --json, also show when each status changed and which members are expected back.',
     },
     ...FORMAT_FLAGS,
     name: { type: 'string', value: 'regexp', describe: 'Show only members whose name matches.' },
@@ -71,6 +71,7 @@ export const command = defineCommand({
     const asked = {
       ...(flags.detailed && program !== 'serf' && { agents: true }),
       ...((flags.detailed || forPeople) && { since: true }),
+      ...((forPeople || (flags.detailed && format === 'json')) && program !== 'serf' && { absent: true }),
     };
     const filter = { tags: readTags(tagWords), status: flags.status, name: flags.name, ...asked };
     if (flags.watch) {

@@ -3,6 +3,7 @@ import { isInternalTag } from '../../../api/services.ts';
 import { hostPort, ipText } from '../../../base/address.ts';
 import { plural } from '../../../base/text.ts';
 import { wrapWords } from '../../../base/wrap.ts';
+import { isStopped } from '../../../events/absence.ts';
 import type { MemberInfo, MemberStatus } from '../../../events/event.ts';
 import { type Json, sortedByBytes } from '../../format.ts';
 import { nextColumnAt, serfTable, tableLines } from '../../layout.ts';
@@ -53,6 +54,7 @@ export function memberJson(member: MemberInfo): Json {
     status: member.status,
     protocol: { max: member.delegateMax, min: member.delegateMin, version: member.delegateCur },
     ...(member.agent === undefined ? {} : { agent: member.agent }),
+    ...(member.expectedBack === undefined ? {} : { expected_back: member.expectedBack }),
     ...(member.since === undefined ? {} : { since: member.since }),
     ...(member.reportedBy === undefined ? {} : { reported_by: member.reportedBy }),
   };
@@ -115,7 +117,7 @@ export function membersTable(members: readonly MemberInfo[], options: TableOptio
   const rows = members.map((member) => [
     paint.bold(printable(member.name)),
     paint.dim(addressText(member)),
-    statusPaint(member.status, paint)(member.status),
+    isStopped(member) ? paint.yellow('left (stopped)') : statusPaint(member.status, paint)(member.status),
     ...notes.map(({ cell }) => paint.dim(cell(member))),
     ...(detailed
       ? [`${member.delegateCur} [${member.delegateMin}-${member.delegateMax}]`, member.agent ?? ''].map(

@@ -4,6 +4,7 @@ import type { RunState, RunSummary } from '../../../api/jobs.ts';
 import { outOfService } from '../../../api/service.ts';
 import { listed } from '../../../base/format.ts';
 import { plural, shellWord } from '../../../base/text.ts';
+import { isStopped } from '../../../events/absence.ts';
 import type { MemberInfo } from '../../../events/event.ts';
 import type { AgentClient } from '../../command.ts';
 import { ifSupported } from '../../if-supported.ts';
@@ -28,6 +29,8 @@ export interface DutyOwners {
 export interface ClusterStatus {
   readonly node: string;
   readonly members: Readonly<Record<'total' | 'alive' | 'failed' | 'leaving' | 'left', number>>;
+  /** The members that have left and are expected back. Absent if there are none. */
+  readonly stopped?: readonly string[];
   readonly services: readonly ServiceCount[];
   readonly duties: readonly DutyOwners[];
   /** The job runs that are known to this agent and are active, were interrupted or have recently failed. */
@@ -40,7 +43,7 @@ export interface ClusterStatus {
 
 export async function collectStatus(client: AgentClient): Promise<ClusterStatus> {
   const node = (await client.stats()).get('agent')?.get('name') ?? '';
-  const members = await client.members();
+  const members = await client.membersFiltered({ absent: true });
   const unsupported: string[] = [];
   // An agent closes the connection after an unsupported request. The requests are therefore sent in the order in which
   // releases added them, and no request is sent after the first unsupported request.
@@ -60,6 +63,7 @@ export async function collectStatus(client: AgentClient): Promise<ClusterStatus>
     ...serviceProblems(services, catalog === undefined ? 'reeve members -tag role=' : 'reeve services '),
     ...memberProblems(members, health === undefined ? 'reeve members -name=' : 'reeve why '),
   ];
+  const stopped = members.filter(isStopped).map(({ name }) => name);
   const count = (wanted: string): number => members.filter(({ status }) => status === wanted).length;
   return {
     node,
@@ -70,6 +74,7 @@ export async function collectStatus(client: AgentClient): Promise<ClusterStatus>
       leaving: count('leaving'),
       left: count('left'),
     },
+    ...(stopped.length > 0 && { stopped }),
     services,
     duties: duties?.duties.map(ownersOf) ?? [],
     runs: notableRuns(jobs?.runs ?? [], Date.now()),

@@ -54,6 +54,9 @@ export function statusLines(
         ].map((line) => paint.dim(clip(line, size.columns)))),
     '',
     `${paint.bold('Members:')} ${memberCounts(status, paint)}`,
+    ...(status.stopped === undefined
+      ? []
+      : [GAP + paint.yellow(clip(`Stopped and expected back: ${printable(listed(status.stopped))}`, width))]),
   ];
   const countOf = (list: readonly unknown[], request: string): string =>
     unsupported.includes(request) && list.length === 0 ? 'unknown' : `${list.length || 'none'}`;
@@ -98,11 +101,13 @@ function shareRows(wanted: readonly number[], available: number): readonly numbe
   return rows;
 }
 
-function memberCounts({ members }: ClusterStatus, paint: Palette): string {
+function memberCounts({ members: counts, stopped = [] }: ClusterStatus, paint: Palette): string {
+  const members = { ...counts, stopped: stopped.length, left: counts.left - stopped.length };
   const paints = [
     ['alive', paint.green],
     ['failed', paint.red],
     ['leaving', paint.yellow],
+    ['stopped', paint.yellow],
     ['left', paint.dim],
   ] as const;
   return paints

@@ -16,9 +16,10 @@ export const members: Command = {
 
 /**
  * Lists the members whose tags, status and name match the request. If an expression is invalid, the reply has an error
- * and an empty list. Serf closes the connection instead. Three request fields are reeve extensions. `Warn` adds
+ * and an empty list. Serf closes the connection instead. Four request fields are reeve extensions. `Warn` adds
  * `Warnings`, which explain why the list may be inaccurate. `Agents` adds each member's agent software. `Since` adds
- * the time of each member's last status change. Without these fields, the reply has exactly Serf's fields.
+ * the time of each member's last status change. `Absent` adds `ExpectedBack`, and the members that have not returned
+ * since the agent started. Without these fields, the reply has exactly Serf's fields.
  */
 export const membersFiltered: Command = {
   emptyBody: { Members: [] },
@@ -34,7 +35,8 @@ export const membersFiltered: Command = {
       tags.every(({ tag, fits }) => fits(member.tags.get(tag) ?? '')) &&
       (status?.(member.status) ?? true) &&
       (name?.(member.name) ?? true);
-    const members = backend.members().filter(wanted);
+    const absent = boolField(body, 'Absent') ? backend.membersWithAbsent?.() : undefined;
+    const members = (absent ?? backend.members()).filter(wanted);
     const entry = entryFor(backend, { agent: boolField(body, 'Agents'), since: boolField(body, 'Since') });
     const warnings = boolField(body, 'Warn') ? { Warnings: backend.networkProblems() } : {};
     return { body: wireListStruct('Members', members, entry, warnings) };
@@ -46,10 +48,10 @@ function entryFor(
   { history }: Pick<RpcBackend, 'history'>,
   asked: { readonly agent: boolean; readonly since: boolean },
 ): (member: MemberInfo) => WireStruct {
-  if (!asked.agent && !asked.since) return memberBody;
   return (member) => ({
     ...(asked.agent && member.agent !== undefined && { Agent: member.agent }),
     ...memberBody(member),
+    ...(member.expectedBack !== undefined && { ExpectedBack: member.expectedBack }),
     ...(asked.since && statusOriginBody(statusOriginOf(history, member))),
   });
 }

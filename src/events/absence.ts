@@ -1,0 +1,29 @@
+import { byName } from '../base/text.ts';
+import type { MemberInfo } from './event.ts';
+
+interface Source {
+  members(): readonly MemberInfo[];
+  expectedBack(): readonly MemberInfo[];
+}
+
+/**
+ * The member list for operators. Every failed or left member has `expectedBack`, and the list includes the members that
+ * have not returned since this node started.
+ */
+export function membersWithAbsent(source: Source): MemberInfo[] {
+  const expected = new Map(source.expectedBack().map((member) => [member.name, member]));
+  const listed = source
+    .members()
+    .map((member) =>
+      member.status === 'failed' || member.status === 'left'
+        ? { ...member, expectedBack: expected.delete(member.name) }
+        : member,
+    );
+  return [...listed, ...[...expected.values()].map((member) => ({ ...member, expectedBack: true }))].sort(
+    byName,
+  );
+}
+
+export function isStopped({ status, expectedBack }: Pick<MemberInfo, 'status' | 'expectedBack'>): boolean {
+  return status === 'left' && expectedBack === true;
+}
