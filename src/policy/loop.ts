@@ -105,7 +105,7 @@ export class GovernorLoop {
   /**
    * Call this method when the cluster settings change. Also call the method when members or their services
    * change and event coalescing is still delaying the event. The governor is evaluated only if it selects
-   * services, has `wait.removal` or `wait.addition`, uses a changed setting, or last saw a member leaving.
+   * services, has `wait.removal` or `wait.addition`, uses a changed setting, or last saw a member leaving or absent.
    */
   wakeEarly(): void {
     const { filter, wait, settings } = this.#governed.options();
@@ -113,7 +113,9 @@ export class GovernorLoop {
     const isEager = filter.provides !== undefined || (wait.removalMs ?? wait.additionMs) !== undefined;
     // A member that refutes its leave becomes alive without an event.
     const sawLeaving = this.#facts?.members.some(({ status }) => status === 'leaving');
-    if (isEager || hasNewSettings || sawLeaving) this.wake();
+    // No event reports that a stopped or remembered member is no longer expected back.
+    const sawAbsent = filter.statuses.has('failed') && (this.#facts?.expectedBack?.length ?? 0) > 0;
+    if (isEager || hasNewSettings || sawLeaving || sawAbsent) this.wake();
   }
 
   /**

@@ -63,7 +63,7 @@ export async function run(words: readonly string[], world: FakeWorld = {}): Prom
     keys: unexpected,
     leave: unexpected,
     members: async () => [],
-    membersFiltered: unexpected,
+    membersFiltered: async () => [],
     monitor: unexpected,
     previewRenderer: unexpected,
     query: unexpected,

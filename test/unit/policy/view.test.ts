@@ -103,3 +103,21 @@ describe('members in service', () => {
     expect([found.failing, [...found.excused]]).toEqual([1, ['idle']]);
   });
 });
+
+describe('members that are expected back', () => {
+  it.each([
+    [
+      ['alive', 'leaving', 'failed'],
+      ['me', 'remembered', 'stopped'],
+    ],
+    [['alive', 'failed'], ['me']],
+  ])('with the statuses %j, the view lists %j', (statuses, listed) => {
+    const stopped = member('stopped', 'left');
+    const all = [member('me', 'alive'), member('gone', 'left'), stopped];
+    const view = select(all, viewFilter({ statuses }), 'me', undefined, [
+      stopped,
+      member('remembered', 'failed'),
+    ]);
+    expect(names(view.members)).toEqual(listed);
+  });
+});

@@ -229,7 +229,7 @@ describe('join, leave, force-leave, tags, info', () => {
 
   it('force-leave says nothing when it worked', async () => {
     const forceLeave = vi.fn(async () => undefined);
-    const client = { forceLeave, members: async () => [member('db3', { status: 'failed' })] };
+    const client = { forceLeave, membersFiltered: async () => [member('db3', { status: 'failed' })] };
     expect(await run(['force-leave', '-prune', 'db3'], { client })).toMatchObject({
       code: 0,
       stdout: '',
@@ -239,7 +239,7 @@ describe('join, leave, force-leave, tags, info', () => {
   });
 
   it('force-leave of a live member warns, also without a terminal, and exits with 0', async () => {
-    const client = { forceLeave: async () => undefined, members: async () => [member('web3')] };
+    const client = { forceLeave: async () => undefined, membersFiltered: async () => [member('web3')] };
     expect(await run(['force-leave', 'web3'], { client })).toMatchObject({
       code: 0,
       stdout: '',
@@ -248,7 +248,7 @@ describe('join, leave, force-leave, tags, info', () => {
   });
 
   it('force-leave of an unknown name reports that and suggests a similar name', async () => {
-    const client = { forceLeave: async () => undefined, members: async () => [member('web3')] };
+    const client = { forceLeave: async () => undefined, membersFiltered: async () => [member('web3')] };
     expect(await run(['force-leave', 'wbe3'], { client })).toMatchObject({
       code: 0,
       stdout: '',

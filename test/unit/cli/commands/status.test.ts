@@ -7,6 +7,7 @@ const MEMBERS = [
   member('web1', tags({ role: 'web', 'reeve.services': 'digest.A', 'duty.vip': '3' })),
   member('web2', { ...tags({ role: 'web' }), status: 'failed' }),
   member('web3', { ...tags({ role: 'web' }), status: 'left' }),
+  member('web4', { status: 'left', expectedBack: true }),
 ];
 
 /** Runs `reeve status` against an agent that, like Serf, closes the connection after an unsupported request. */
@@ -22,7 +23,7 @@ function status(replies: Record<string, unknown>, ...words: string[]) {
   };
   const stats = async () => new Map([['agent', new Map([['name', 'web1']])]]);
   return run(['status', ...words], {
-    client: { call: call as AgentClient['call'], stats, members: async () => MEMBERS },
+    client: { call: call as AgentClient['call'], stats, membersFiltered: async () => MEMBERS },
   });
 }
 
@@ -73,7 +74,8 @@ describe('reeve status', () => {
     expect(code).toBe(0);
     expect(stdout.split('\n').filter(Boolean)).toEqual([
       'Cluster status as seen by web1',
-      'Members: 1 alive, 1 failed, 1 left',
+      'Members: 1 alive, 1 failed, 1 stopped, 1 left',
+      '  Stopped and expected back: web4',
       'Services: 1 (healthy/total instances)',
       '  api  0/1',
       'Duties: 1',

@@ -6,7 +6,7 @@ import { seededRandom } from '../../../../src/base/random.ts';
 import type { MemberInfo } from '../../../../src/events/event.ts';
 import type { CoordinatorHost } from '../../../../src/jobs/coordinator/host.ts';
 import { Peers } from '../../../../src/jobs/coordinator/peers.ts';
-import { newRunId, selectTargets } from '../../../../src/jobs/coordinator/selection.ts';
+import { newRunId, selectAbsent, selectTargets } from '../../../../src/jobs/coordinator/selection.ts';
 import { encodeJobsTag } from '../../../../src/jobs/core/tag.ts';
 import { member } from '../../../support/member.ts';
 
@@ -77,5 +77,21 @@ describe('selecting targets', () => {
   it('creates a run ID from the UTC time', () => {
     const id = newRunId(new Date('2026-12-26T06:01:02Z'), seededRandom(1));
     expect([RUN_ID.test(id), id.slice(0, 15)]).toEqual([true, '20261226-060102']);
+  });
+});
+
+describe('selecting absent members', () => {
+  it.each<[Filters, string[]]>([
+    [{}, ['web3', 'web4']],
+    [{ nodes: ['web3'] }, ['web3']],
+    [{ tags: ['role=db'] }, []],
+    [{ job: 'other' }, []],
+  ])('with %j names %j, and no failed member that is a target', (filters, nodes) => {
+    const absent = selectAbsent(
+      { job: 'deploy', nodes: [], tags: [], services: [], ...filters },
+      [web('web2', 'failed'), web('web3', 'left'), web('web4', 'failed')],
+      { members: new Map(MEMBERS.map((one) => [one.name, one])), services: { instancesOf: () => [] } },
+    );
+    expect(absent.map(({ node }) => node)).toEqual(nodes);
   });
 });

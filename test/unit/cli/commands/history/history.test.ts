@@ -102,7 +102,7 @@ describe('why', () => {
   it('without a name explains the failed members', async () => {
     const client = (...statuses: MemberStatus[]) => ({
       ...agent([{ ...ANSWER, problems: [], services: [] }]).client,
-      members: async () => statuses.map((status, i) => member(`n${i}`, { status })),
+      membersFiltered: async () => statuses.map((status, i) => member(`n${i}`, { status })),
     });
     const { stdout } = await run(['why'], { client: client('alive', 'failed', 'failed') });
     expect(stdout.match(/^db2 is failed\.$/gm)).toHaveLength(2);
