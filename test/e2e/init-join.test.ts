@@ -49,7 +49,7 @@ async function startAgent(directory: string, number: number, ...flags: readonly 
   const client = await RpcClient.connect({ address: { path } });
   onTestFinished(() => client.close());
   const token = async () => (await reeve(['token', '-q', `-rpc-addr=unix:${path}`])).text.trim();
-  return { client, token, log: () => log };
+  return { client, token, log: () => log, kill: () => child.kill('SIGKILL') };
 }
 
 const refusal = (text: string) => ({ isOk: false, text: expect.stringContaining(text) });
@@ -103,6 +103,32 @@ it('init and join form an encrypted cluster, and reject every token that does no
 
   await expect(first.client.join([token])).rejects.toThrow('join token');
   expect(first.log() + second.log()).not.toContain('reeve1-');
+});
+
+it('a host that joined with -ephemeral and was killed causes no problem and blocks no key removal', async () => {
+  const folder = folderOfTest();
+  const [a, b] = [join(folder, 'a'), join(folder, 'b')];
+  const ask = (...words: string[]) => reeve([...words, `-rpc-addr=unix:${a}.state/rpc.sock`]);
+  await reeve(['init', '-config-dir', a]);
+  const first = await startAgent(a, 21, '-profile=local');
+  await reeve(['join', '-ephemeral', '-tag', 'role=web', '-config-dir', b, await first.token()]);
+  const spot = await startAgent(b, 22, '-profile=local');
+  const statusOfSpot = async () =>
+    (await first.client.members()).find(({ tags }) => tags.has('reeve.ephemeral'))?.status;
+  await until(async () => (await statusOfSpot()) === 'alive');
+  spot.kill();
+  expect(await ask('tags', '-set', 'reeve.ephemeral=1')).toEqual(refusal('cannot be set manually'));
+  writeFileSync(
+    join(b, 'duty.json'),
+    JSON.stringify({ node_name: 'n22', duties: { cron: { run: 'true', voters: ['n22'] } } }),
+  );
+  expect((await reeve(['config', 'check', '-config-dir', b])).text).toContain('is a voter');
+  await until(async () => (await statusOfSpot()) === 'failed');
+  const key = Buffer.alloc(32, 1).toString('base64');
+  for (const step of ['install', 'remove'])
+    expect(await ask('keys', `-${step}=${key}`)).toMatchObject({ isOk: true });
+  const { problems } = JSON.parse((await ask('status', '-json')).text);
+  expect(problems).toEqual([]);
 });
 
 it('init refuses on a member of a cluster without a key, whose unsigned job causes a warning', async () => {

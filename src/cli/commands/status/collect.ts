@@ -118,7 +118,7 @@ function serviceProblems(services: readonly ServiceCount[], command: string): re
 }
 
 function memberProblems(members: readonly MemberInfo[], command: string): readonly HealthProblem[] {
-  const failed = members.filter(({ status }) => status === 'failed');
+  const failed = members.filter(({ status, expectedBack }) => status === 'failed' && expectedBack !== false);
   const failing = members.filter((member) => outOfService(member) === 'failing');
   const drained = members.filter((member) => outOfService(member) === 'maintenance');
   return [
