@@ -32,37 +32,8 @@ export type SerfParts = ReturnType<typeof buildParts>;
  * @param evict called if this node loses a name conflict vote
  */
 export function buildParts(context: SerfContext, evict: (now: Millis, reason: string) => void) {
-  const table = new SerfMembers(context.random.below(2 ** 32), (name) =>
-    context.effects.memberChanged?.(name),
-  );
-  const queues = new SerfQueues(context, table);
-  const recorder = new Recorder(context, table);
-  const wanted = new ReconnectTargets(context.random);
-  const savedPeers = new SavedPeers(context, table);
-  const roster: Roster = new Roster(context, table, () => statuses.departures);
-  const coordinates = new Coordinates(context, table);
-  const remembered: RememberedFailures = new RememberedFailures(context, {
-    table,
-    wanted,
-    recorder,
-    leaveIntent: (...intent) => statuses.leaveIntent(...intent),
-  });
-  const pipeline: EventPipeline = new EventPipeline(
-    context,
-    [recorder, wanted, remembered, savedPeers, roster, coordinates],
-    (now, query) => internal.handle(now, query),
-  );
-  const unknownMemberLeft = (name: string): void => {
-    if (wanted.drop('lost', name) || remembered.drop(name)) recorder.forget(name);
-  };
-  const statuses = new MemberStatuses(context, {
-    table,
-    queues,
-    pipeline,
-    savedPeers,
-    roster,
-    unknownMemberLeft,
-  });
+  const { table, queues, recorder, wanted, savedPeers, roster, coordinates, remembered, pipeline, statuses } =
+    buildMemberParts(context, (now, query): ReturnType<QueryHandler> => internal.handle(now, query));
   const userEvents = new UserEvents(context, queues, pipeline);
   const incoming = new IncomingQueries(context, table, pipeline);
   const outgoing = new OutgoingQueries(context, { members: table, queues, incoming });
@@ -112,4 +83,42 @@ export function buildParts(context: SerfContext, evict: (now: Millis, reason: st
     moveAnnouncer: new MoveAnnouncer(context, { table, wanted, remembered }),
     delegate,
   };
+}
+
+type QueryHandler = ConstructorParameters<typeof EventPipeline>[2];
+
+/** Builds the member table and the parts that follow its events. */
+function buildMemberParts(context: SerfContext, onQuery: QueryHandler) {
+  const table = new SerfMembers(context.random.below(2 ** 32), (name) =>
+    context.effects.memberChanged?.(name),
+  );
+  const queues = new SerfQueues(context, table);
+  const recorder = new Recorder(context, table);
+  const wanted = new ReconnectTargets(context.random);
+  const savedPeers = new SavedPeers(context, table);
+  const roster: Roster = new Roster(context, table, () => statuses.departures);
+  const coordinates = new Coordinates(context, table);
+  const remembered: RememberedFailures = new RememberedFailures(context, {
+    table,
+    wanted,
+    recorder,
+    leaveIntent: (...intent) => statuses.leaveIntent(...intent),
+  });
+  const pipeline: EventPipeline = new EventPipeline(
+    context,
+    [recorder, wanted, remembered, savedPeers, roster, coordinates],
+    onQuery,
+  );
+  const unknownMemberLeft = (name: string): void => {
+    if (wanted.drop('lost', name) || remembered.drop(name)) recorder.forget(name);
+  };
+  const statuses = new MemberStatuses(context, {
+    table,
+    queues,
+    pipeline,
+    savedPeers,
+    roster,
+    unknownMemberLeft,
+  });
+  return { table, queues, recorder, wanted, savedPeers, roster, coordinates, remembered, pipeline, statuses };
 }

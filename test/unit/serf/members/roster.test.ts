@@ -7,10 +7,9 @@ import { addSerf } from '../../../support/machines/serf-node.ts';
 
 type Node = ReturnType<typeof addSerf>;
 
-const kill = (node: Node) => node.run((now) => node.serf.shutdown(now));
 const expected = ({ serf }: Node) => serf.expectedBack().map(({ name, status }) => `${name} ${status}`);
 
-function cluster(webTags = new Map<string, string>()) {
+function cluster(webTags: Record<string, string> = {}) {
   const world = new World(1);
   const peers = new Map<string, readonly PreviousNode[]>();
   const rosters = new Map<string, RosterJson>();
@@ -36,13 +35,14 @@ function cluster(webTags = new Map<string, string>()) {
     world.run(5_000);
     return node;
   };
+  const kill = (node: Node) => world.kill(node.address);
   const stop = (node: Node, isDrained = false): void => {
     node.run((now, id) => node.serf.leave(now, id, isDrained));
     world.run(3_000);
     kill(node);
   };
   const lb = boot('lb', 1);
-  return { world, boot, stop, lb, db: boot('db', 2, lb), web: boot('web', 3, lb) };
+  return { world, kill, boot, stop, lb, db: boot('db', 2, lb), web: boot('web', 3, lb) };
 }
 
 describe('the members that are expected back', () => {
@@ -62,7 +62,7 @@ describe('the members that are expected back', () => {
   );
 
   it('include a member that stays down after a power cut until the reconnect timeout, despite restarts', () => {
-    const { world, boot, lb, db, web } = cluster();
+    const { world, boot, kill, lb, db, web } = cluster();
     for (const node of [lb, db, web]) kill(node);
     const first = boot('lb', 1);
     world.run(250_000);
@@ -74,7 +74,7 @@ describe('the members that are expected back', () => {
   });
 
   it.each(['force-leave', 'replacement'])('exclude a listed or remembered member after a %s', (cause) => {
-    const { world, boot, stop, lb, db, web } = cluster();
+    const { world, boot, kill, stop, lb, db, web } = cluster();
     stop(web, true);
     stop(db);
     const restarted = boot('db', 2);
@@ -88,7 +88,7 @@ describe('the members that are expected back', () => {
   });
 
   it('exclude an ephemeral host', () => {
-    const { boot, stop, lb, web } = cluster(new Map([[EPHEMERAL_TAG, '1']]));
+    const { boot, kill, stop, lb, web } = cluster({ [EPHEMERAL_TAG]: '1' });
     stop(web);
     expect(expected(lb)).toEqual([]);
     kill(lb);
@@ -98,7 +98,7 @@ describe('the members that are expected back', () => {
 
 describe('a saved peer without an encryption key', () => {
   it.each(['other', 'db'])('is not joined after it has moved to the cluster of %s', (name) => {
-    const { world, boot, lb, db, web } = cluster();
+    const { world, boot, kill, lb, db, web } = cluster();
     for (const node of [lb, db, web]) kill(node);
     const other = addSerf(world, name, 4, {});
     boot('web', 3, other);
