@@ -136,7 +136,7 @@ export class Agent {
     const text = JSON.stringify(this.host.config);
     const config = await outsideOf(this.host.stage.world, () => parseConfig(text));
     await new Promise<void>((resolve) => this.process.later(tookMs, resolve));
-    return config;
+    return this.host.keepsSnapshot ? config : { ...config, snapshotPath: '' };
   }
 
   async #reload(running: RunningAgent): Promise<void> {
@@ -151,7 +151,7 @@ export class Agent {
   }
 
   #keepJoining({ cluster }: RunningAgent): void {
-    const { hosts } = this.host.stage;
+    const hosts = this.host.anchors ?? this.host.stage.hosts;
     const addresses = hosts.filter((host) => host !== this.host).map(({ machine }) => machine.address.ip);
     const join = (): void => {
       if (cluster.state === 'alive' && hosts.some(({ name }) => cluster.directory.member(name) === undefined))

@@ -16,8 +16,7 @@ export async function parseConfig(text: string): Promise<AgentConfig> {
   if ('error' in read) throw read.error;
   const checked = await checkConfig(mergeLayers(CONFIG_TABLE, [read.layer]), systemHost);
   if ('error' in checked) throw checked.error;
-  // The snapshot is not on the platform. The simulation of the protocol covers it.
-  const config = { ...checked.config, snapshotPath: '' };
+  const { config } = checked;
   if (cache.size >= MAX_CACHED_CONFIGS) cache.clear();
   cache.set(text, config);
   return config;

@@ -34,6 +34,10 @@ export class Host {
   readonly note: ((text: string) => void) | undefined;
   /** The process that receives commands and signals. Undefined while the agent is down. */
   agent: Agent | undefined;
+  /** If false, the state directory has no snapshot, which saves time in simulations of a single feature. */
+  keepsSnapshot = false;
+  /** The hosts that the next agent keeps joining. By default, the permanent hosts. */
+  anchors: readonly Host[] | undefined;
   /** An earlier copy of the state directory. */
   backup: Files = new Map();
   /** The end of the latest injected stall. A disk that blocks the agent does not count. */

@@ -1,6 +1,7 @@
 import { BalancerWorkload } from './balancer/workload.ts';
 import { handoverWorkload, lastInstanceWorkload } from './drains.ts';
 import { DutyWorkload } from './duties/workload.ts';
+import { EventWorkload } from './events/workload.ts';
 import { jobWorkload } from './jobs/workload.ts';
 import { maintenanceWorkload } from './maintenance.ts';
 import { ServicesWorkload } from './services/workload.ts';
@@ -18,4 +19,5 @@ export const WORKLOADS: Readonly<Record<string, CreateWorkload>> = {
   jobs: jobWorkload,
   'last-instance': lastInstanceWorkload,
   handover: handoverWorkload,
+  events: (stage) => new EventWorkload(stage),
 };
