@@ -1,3 +1,4 @@
+import { absenceWorkload } from './absence/workload.ts';
 import { BalancerWorkload } from './balancer/workload.ts';
 import { handoverWorkload, lastInstanceWorkload } from './drains.ts';
 import { DutyWorkload } from './duties/workload.ts';
@@ -20,4 +21,5 @@ export const WORKLOADS: Readonly<Record<string, CreateWorkload>> = {
   'last-instance': lastInstanceWorkload,
   handover: handoverWorkload,
   events: (stage) => new EventWorkload(stage),
+  absence: (stage) => absenceWorkload(stage),
 };
