@@ -14,7 +14,13 @@ const MAX_FORGET_MS = 30_000;
 const MAX_PORT = 65_535;
 
 const SAVED = s.object({
-  peers: s.list(s.object({ name: s.text, address: s.object({ ip: s.text, port: s.count }) })),
+  peers: s.list(
+    s.object({
+      name: s.text,
+      address: s.object({ ip: s.text, port: s.count }),
+      isEphemeral: s.optional(s.flag),
+    }),
+  ),
   roster: s.optional(ROSTER),
   /** True from `reeve leave` until the agent has a peer again. */
   left: s.optional(s.flag),

@@ -63,9 +63,13 @@ export function clusterFacts({
  * True if this node has no address to join. The node is then a single-node cluster and need not wait for other members.
  */
 export function hasNoJoinTargets(cluster: Cluster, config: ClusterFactsConfig): boolean {
+  return !hasJoinAddresses(config) && cluster.remembered().length === 0;
+}
+
+export function hasJoinAddresses(config: ClusterFactsConfig): boolean {
   const { start_join, retry_join, anchors, discover } = config.values;
   const configured = start_join.length + retry_join.length + anchors.length;
-  return configured === 0 && discover === '' && cluster.remembered().length === 0;
+  return configured > 0 || discover !== '';
 }
 
 function hasOthers(members: readonly MemberInfo[]): boolean {

@@ -2,7 +2,7 @@ import type { HealthProblem, HealthRecord } from '../api/health.ts';
 import { listed } from '../base/format.ts';
 import { incompatiblePeers } from '../discovery/incompatible-peers.ts';
 import { isAbsentEphemeral, isEphemeral } from '../events/ephemeral.ts';
-import { hasNoJoinTargets } from '../feature/cluster-facts.ts';
+import { hasJoinAddresses } from '../feature/cluster-facts.ts';
 import type { FeatureHost } from '../feature/host.ts';
 import { describeNewerFile, newerStateFiles } from '../system/state-file.ts';
 import { bridgeProblems } from './bridge-address.ts';
@@ -68,10 +68,12 @@ function networkProblems({ cluster, config, network }: HealthSources): readonly 
   // The member count alone does not prove that this node has reached a peer. The count includes `failed` members that
   // were loaded from the snapshot.
   const hasNoPeerContact = cluster.members().length <= 1 || cluster.peerHealth().heardAt === undefined;
-  const isAlone = hasNoPeerContact && !hasNoJoinTargets(cluster, config());
-  if (found.length > 0 || !isAlone) return found;
+  if (found.length > 0 || !hasNoPeerContact) return found;
+  const awaited = new Set(cluster.remembered().map(({ name }) => name));
+  for (const peer of cluster.remembered()) if (peer.isEphemeral) awaited.delete(peer.name);
+  if (awaited.size === 0 && !hasJoinAddresses(config())) return [];
   const text = 'this node has found no other member yet';
-  const names = [...new Set(cluster.remembered().map(({ name }) => name))].sort();
+  const names = [...awaited].sort();
   const firewalls = 'that firewalls allow UDP and TCP on the gossip port';
   const problem = { what: 'alone', severity: 'warning' } as const;
   if (names.length === 0) return [{ ...problem, text, next: `check the join addresses, and ${firewalls}` }];

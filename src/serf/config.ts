@@ -32,6 +32,8 @@ const MAX_NODE_NAME_BYTES = 128;
 export interface PreviousNode {
   readonly name: string;
   readonly address: Address;
+  /** The snapshot does not record this. */
+  readonly isEphemeral?: boolean;
 }
 
 /** A member that had failed, but had not been reaped yet, when this agent last stopped. */

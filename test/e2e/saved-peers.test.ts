@@ -1,4 +1,5 @@
-import { cpSync } from 'node:fs';
+import { execFileSync } from 'node:child_process';
+import { cpSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, describe, expect, it } from 'vitest';
 import { type Daemon, LAN, startReeve, stopAll, waitFor, waitForMember } from '../interop/helpers.ts';
@@ -8,10 +9,14 @@ afterEach(stopAll);
 
 const health = async (agent: Daemon): Promise<string> => (await agent.cli(['health'])).stdout;
 
-async function pair(group: number) {
+async function pair(group: number, flags: Readonly<Record<string, string[]>> = {}) {
   const folder = folderOfTest();
   const start = (name: string, host: number) =>
-    startReeve({ name, ip: `127.139.${group}.${host}`, args: [LAN, `-state-dir=${join(folder, name)}`] });
+    startReeve({
+      name,
+      ip: `127.139.${group}.${host}`,
+      args: [LAN, `-state-dir=${join(folder, name)}`, ...(flags[name] ?? [])],
+    });
   const [a, b] = await Promise.all([start('a', 1), start('b', 2)]);
   await b.cli(['join', a.ip]);
   await waitForMember(a, 'b', 'alive');
@@ -41,6 +46,40 @@ describe('an agent with a state directory', () => {
     }
   });
 
+  it('is OK after a restart without its peers if they were ephemeral', async () => {
+    const config = join(folderOfTest(), 'ephemeral.json');
+    writeFileSync(config, '{"ephemeral": true}');
+    const { start, a, b } = await pair(73, { b: [`-config-file=${config}`] });
+    await a.stop();
+    await b.stop();
+    expect(await health(await start('a', 1))).toMatch(/^OK/);
+  });
+
+  it('stays in the hosts file after a stop, until a force-leave', async () => {
+    const folder = folderOfTest();
+    const [config, hosts] = [join(folder, 'config'), join(folder, 'hosts')];
+    mkdirSync(config);
+    writeFileSync(hosts, '');
+    execFileSync(process.execPath, [
+      'dist/bin/agent.js',
+      'recipe',
+      'add',
+      'hosts',
+      `-config-dir=${config}`,
+      `-target=${hosts}`,
+    ]);
+    const { start, a, b } = await pair(74, { a: [`-config-dir=${config}`] });
+    const lists = ({ ip }: Daemon) => readFileSync(hosts, 'utf8').includes(ip);
+    await b.stop();
+    await waitForMember(a, 'b', 'left');
+    const c = await start('c', 3);
+    await c.cli(['join', a.ip]);
+    await waitFor('a render after the stop', () => lists(c));
+    expect(lists(b)).toBe(true);
+    await a.cli(['force-leave', 'b']);
+    await waitFor('the removal of the name', () => !lists(b));
+  });
+
   it('does not pass its cluster to a clone, and is OK again after a force-leave of the missing peer', async () => {
     const { folder, start, a, b } = await pair(72);
     await b.stop();
@@ -51,7 +90,7 @@ describe('an agent with a state directory', () => {
     expect(await health(clone)).toMatch(/^OK/);
     expect(clone.logs()).not.toContain('re-join to');
     expect(await health(alone)).toContain('looking for a');
-    await alone.cli(['force-leave', 'a']);
+    expect(await alone.cli(['force-leave', 'a'])).toMatchObject({ code: 0, stderr: '' });
     expect(await health(alone)).toMatch(/^OK/);
   });
 });

@@ -14,12 +14,7 @@ import type { PreviousNode } from '../config.ts';
  */
 export type ReconnectReason = 'failed' | 'lost' | 'claimed';
 
-interface MissingMember extends PreviousNode {
-  /** Ephemeral hosts are evicted first, so that they never displace a member that is expected back. */
-  readonly isEphemeral?: boolean;
-}
-
-export interface ReconnectTarget extends MissingMember {
+export interface ReconnectTarget extends PreviousNode {
   readonly why: ReconnectReason;
   readonly since: Millis;
   /** True for a peer that was saved before a stop. Hosts often boot together, so the first attempts come sooner. */
@@ -99,7 +94,7 @@ export class ReconnectTargets {
   add(
     now: Millis,
     why: ReconnectReason,
-    { name, address, isEphemeral = false }: MissingMember,
+    { name, address, isEphemeral = false }: PreviousNode,
     isSaved = false,
   ): void {
     const list = this.#lists[why];
@@ -109,6 +104,7 @@ export class ReconnectTargets {
     list.set(name, { name, address, why, since: now, isSaved, isEphemeral, tryAt });
     if (list.size <= limit) return;
     const targets = [...list.values()];
+    // Ephemeral hosts are evicted first, so that they never displace a member that is expected back.
     const evicted = targets.find((target) => target.isEphemeral) ?? targets[0];
     if (evicted !== undefined) list.delete(evicted.name);
   }

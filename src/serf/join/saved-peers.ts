@@ -16,6 +16,7 @@ const EXPIRY_CHECK_MS = 3_600_000;
 
 interface Peer {
   readonly address: Address;
+  readonly isEphemeral: boolean;
   /** Undefined while the peer is alive. */
   absentSince: Millis | undefined;
   /** True if the peer's last leave intent announced that the peer will return. */
@@ -40,11 +41,11 @@ export class SavedPeers {
 
   start(now: Millis): void {
     if (this.#store === undefined) return;
-    for (const { name, address } of this.#store.initial.slice(0, MAX_SAVED_PEERS))
-      this.#peers.set(name, { address, absentSince: now, willReturn: false });
+    for (const { name, address, isEphemeral = false } of this.#store.initial.slice(0, MAX_SAVED_PEERS))
+      this.#peers.set(name, { address, isEphemeral, absentSince: now, willReturn: false });
     // A planned restart restores members without events.
-    for (const { name, status, facts } of this.#members.values())
-      if (status === 'alive') this.#add(name, facts.address);
+    for (const { name, status, facts, tags } of this.#members.values())
+      if (status === 'alive') this.#add(name, facts.address, isEphemeral({ tags }));
     this.#context.every(now, 'saved-peers', EXPIRY_CHECK_MS, (due) => this.#expire(due));
   }
 
@@ -54,10 +55,10 @@ export class SavedPeers {
       for (const { name } of event.members.filter(isEphemeral)) this.#forget(name);
       return;
     }
-    for (const { name, addr, port } of event.members) {
+    for (const { name, addr, port, tags } of event.members) {
       const peer = this.#peers.get(name);
       if (event.type === 'member-join' || event.type === 'member-update')
-        this.#add(name, { ip: ipText(addr) ?? '', port });
+        this.#add(name, { ip: ipText(addr) ?? '', port }, isEphemeral({ tags }));
       else if (peer !== undefined && (event.type === 'member-failed' || peer.willReturn)) {
         peer.absentSince ??= now;
         this.#refill();
@@ -76,14 +77,15 @@ export class SavedPeers {
     if (!willReturn && status !== 'alive' && status !== 'leaving') this.#forget(node);
   }
 
-  #add(name: string, address: Address): void {
+  #add(name: string, address: Address, isEphemeral: boolean): void {
     if (name === this.#context.self || address.ip === '') return;
     const known = this.#peers.get(name);
     const place = hostPort(address);
-    const isSame = known !== undefined && hostPort(known.address) === place;
+    const isSame =
+      known !== undefined && hostPort(known.address) === place && known.isEphemeral === isEphemeral;
     if (known === undefined) this.#evictFor(place);
     const isListed = known !== undefined || this.#peers.size < MAX_SAVED_PEERS;
-    if (isListed) this.#peers.set(name, { address, absentSince: undefined, willReturn: false });
+    if (isListed) this.#peers.set(name, { address, isEphemeral, absentSince: undefined, willReturn: false });
     if (isListed && !isSame) this.#save();
     this.#store?.met();
   }
@@ -112,7 +114,7 @@ export class SavedPeers {
       const member = this.#members.any(this.#context.random);
       if (member?.status !== 'alive' || member.name === this.#context.self || this.#peers.has(member.name))
         continue;
-      this.#add(member.name, member.facts.address);
+      this.#add(member.name, member.facts.address, isEphemeral(member));
       return;
     }
   }
@@ -125,6 +127,14 @@ export class SavedPeers {
   }
 
   #save(): void {
-    this.#store?.save([...this.#peers].map(([name, { address }]): PreviousNode => ({ name, address })));
+    this.#store?.save(
+      [...this.#peers].map(
+        ([name, { address, isEphemeral }]): PreviousNode => ({
+          name,
+          address,
+          ...(isEphemeral && { isEphemeral }),
+        }),
+      ),
+    );
   }
 }

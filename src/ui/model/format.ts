@@ -81,7 +81,9 @@ export function headlineOf(
   problems: readonly HealthProblem[] = [],
   services: readonly ServiceRecord[] = [],
 ): Headline {
-  const failed = members.filter(({ status }) => status === 'failed').map(({ name }) => name);
+  const failed = members
+    .filter(({ status, expected_back }) => status === 'failed' && expected_back !== false)
+    .map(({ name }) => name);
   const alive = members.filter(({ status }) => status === 'alive').length;
   const unfit = members.map((member) => ({ name: member.name, unfit: serviceStatusOf(member) }));
   const failing = unfit.filter((each) => each.unfit === 'failing').map(({ name }) => name);
@@ -98,7 +100,7 @@ export function headlineOf(
   const maintenance = inMaintenance === 0 ? '' : `, ${inMaintenance.toLocaleString('en')} in maintenance`;
   return {
     ...(error !== '' && { problem: error }),
-    rest: `${aliveText(members, alive, failed.length)}${maintenance}.`,
+    rest: `${aliveText(members, alive)}${maintenance}.`,
   };
 }
 
@@ -136,8 +138,9 @@ function namesText(names: readonly string[]): string {
 }
 
 /** Summarizes how many members are alive, without a final period. */
-function aliveText(members: readonly MemberRecord[], alive: number, failed: number): string {
-  if (failed > 0) return `${alive.toLocaleString('en')} of ${members.length.toLocaleString('en')} alive`;
+function aliveText(members: readonly MemberRecord[], alive: number): string {
+  if (members.some(({ status }) => status === 'failed'))
+    return `${alive.toLocaleString('en')} of ${members.length.toLocaleString('en')} alive`;
   if (members.length === 0) return 'No member is known yet';
   if (members.length === 1) return `${members[0]?.name} is alone`;
   if (alive === members.length) return `All ${alive.toLocaleString('en')} members are alive`;

@@ -4,6 +4,7 @@ import { buildInstances, NO_SERVICES } from '../../../src/catalog/instances.ts';
 import { Answers } from '../../../src/consul/answers.ts';
 import { consulApi } from '../../../src/consul/server.ts';
 import { Watchers } from '../../../src/consul/watchers.ts';
+import { ephemeralTags } from '../../../src/events/ephemeral.ts';
 import type { MemberInfo } from '../../../src/events/event.ts';
 import type { AccessRules } from '../../../src/http/access.ts';
 import { HttpListener } from '../../../src/http/listener.ts';
@@ -167,6 +168,15 @@ describe('a client keeps its backends', () => {
     expect(await nodes('health/service/web?passing')).toEqual(['n2', 'n3']);
     expect(await get('health/state/any')).toEqual(before);
     expect(problems()).toEqual([expect.stringContaining('reports failed members as healthy')]);
+  });
+
+  it('while the agent is isolated from ephemeral hosts, without a problem', async () => {
+    const { nodes, state, change, problems } = await serve(['lb', 'web']);
+    change('n2', { tags: new Map([['role', 'web'], ...ephemeralTags(true)]) });
+    expect(await nodes('health/service/web?passing')).toEqual(['n2']);
+    state.now = 4_000;
+    change('n2', FAILED);
+    expect([await nodes('health/service/web?passing'), problems()]).toEqual([['n2'], []]);
   });
 
   it("except for the agent's only peer, if the agent's own instance is healthy", async () => {

@@ -2,6 +2,7 @@ import { execFileSync } from 'node:child_process';
 import { describe, expect, it } from 'vitest';
 import { shownHandler } from '../../../src/api/handlers.ts';
 import type { RunSummary } from '../../../src/api/jobs.ts';
+import { ephemeralTags } from '../../../src/events/ephemeral.ts';
 import type { MemberInfo } from '../../../src/events/event.ts';
 import { rig } from './harness.ts';
 import { HANDLERS, RENDERERS } from './runs.ts';
@@ -156,6 +157,15 @@ describe('/metrics', () => {
       expect(text).toContain(`# TYPE reeve_dropped${isOpen ? '' : '_total'} counter\n`);
       expect(text).toContain('\nreeve_dropped_total{reason="event-duplicate"} 4\n');
     }
+  });
+
+  it('counts a failed ephemeral host, but does not name it for the alert', async () => {
+    await using rigged = await busy();
+    const members = [{ ...member('spot', 'failed'), tags: ephemeralTags(true) }];
+    rigged.backend.nodeFigures = { ...rigged.backend.nodeFigures, members };
+    const { text } = await rigged.get('/metrics');
+    expect(text).toContain('reeve_members{status="failed"} 1');
+    expect(text).not.toContain('reeve_failed_member{');
   });
 
   it('forgets a member that is back', async () => {

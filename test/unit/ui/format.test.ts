@@ -40,6 +40,11 @@ describe('the headline', () => {
     const { problem: trouble = '', rest } = headlineOf(members(...statuses));
     expect(`${trouble} | ${rest}`.trim()).toBe(expected);
   });
+
+  it('has no problem for a failed member that is not expected back', () => {
+    const list = members('alive', 'failed').map((member) => ({ ...member, expected_back: false }));
+    expect(headlineOf(list)).toEqual({ rest: '1 of 2 alive.' });
+  });
 });
 
 describe('members out of service', () => {

@@ -2,6 +2,7 @@ import { describe, expect, it } from 'vitest';
 import type { ServiceCatalog } from '../../../../src/api/services.ts';
 import { buildInstances, NO_SERVICES } from '../../../../src/catalog/instances.ts';
 import { LiveView } from '../../../../src/dns/server/live-view.ts';
+import { ephemeralTags } from '../../../../src/events/ephemeral.ts';
 import type { MemberInfo } from '../../../../src/events/event.ts';
 import { SYSTEM_CLOCK } from '../../../../src/runtime/platform.ts';
 import { dnsQuery, responderOf, summary } from '../../../support/dns.ts';
@@ -116,6 +117,14 @@ describe('a failed member', () => {
     expect(ask(`${role}.service`)).toBe(expected);
     change('n2', { status: 'left' });
     expect(ask('n2.node')).toBe('nxdomain');
+  });
+
+  it('that is ephemeral stays listed during an isolation, without a problem', () => {
+    const { change, advance, ask, problems } = world('lb', 'web');
+    change('n2', { tags: new Map([['role', 'web'], ...ephemeralTags(true)]) });
+    advance(4_000, false);
+    change('n2', FAILED);
+    expect([ask('web.service'), problems()]).toEqual(['10.0.0.2', []]);
   });
 
   it('that was the only peer leaves DNS if its host refuses connections', () => {

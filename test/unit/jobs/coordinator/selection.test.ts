@@ -3,6 +3,7 @@ import { JOBS_TAG, RUN_ID } from '../../../../src/api/jobs.ts';
 import type { RequestOf } from '../../../../src/api/operations.ts';
 import type { ServiceInstance } from '../../../../src/api/services.ts';
 import { seededRandom } from '../../../../src/base/random.ts';
+import { ephemeralTags } from '../../../../src/events/ephemeral.ts';
 import type { MemberInfo } from '../../../../src/events/event.ts';
 import type { CoordinatorHost } from '../../../../src/jobs/coordinator/host.ts';
 import { Peers } from '../../../../src/jobs/coordinator/peers.ts';
@@ -24,6 +25,7 @@ const MEMBERS = [
   web('web10'),
   web('web2', 'failed'),
   web('web3', 'left'),
+  { ...web('spot1', 'failed'), tags: new Map([...web('spot1').tags, ...ephemeralTags(true)]) },
   member('serf1', { tags: new Map([['role', 'web']]) }),
   member('cache1', { agent: 'reeve', tags: new Map([['role', 'webcache']]) }),
 ];
@@ -47,6 +49,7 @@ describe('selecting targets', () => {
   it.each<[Filters, string]>([
     [{}, 'web2:unreachable web10 web1'],
     [{ tags: ['role=web'] }, 'serf1:refused web2:unreachable web10 web1'],
+    [{ nodes: ['spot1'] }, 'spot1:unreachable'],
     [{ tags: ['role=web.+'] }, 'cache1:refused'],
     [{ nodes: ['web1', 'cache1'], tags: ['role=web'] }, 'web1'],
     [{ services: ['api', 'cache'] }, 'cache1:refused web2:unreachable web1'],

@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { CodedError } from '../../../../src/base/errors.ts';
 import type { KeyReport, KeyRequest, QueryParams } from '../../../../src/base/requests.ts';
+import { ephemeralTags } from '../../../../src/events/ephemeral.ts';
 import type { MemberStatus } from '../../../../src/events/event.ts';
 import type { Outcome } from '../../../../src/serf/effects.ts';
 import { KeyManager, WAITING_KEY_OPERATIONS } from '../../../../src/serf/keys/manager.ts';
@@ -26,7 +27,14 @@ const no = (message: string): KeyResponseMessage => ({ ...YES, result: false, me
 const holds = (...keys: string[]): KeyResponseMessage => ({ ...YES, keys, primaryKey: keys[0] ?? '' });
 
 function member(name: string, status: MemberStatus): SerfMember {
-  return { name, facts: facts(name), tags: new Map(), status, statusLTime: 0, leaveTime: undefined };
+  return {
+    name,
+    facts: facts(name),
+    tags: ephemeralTags(name === 'spot'),
+    status,
+    statusLTime: 0,
+    leaveTime: undefined,
+  };
 }
 
 interface Asked {
@@ -389,6 +397,13 @@ describe('a removal', () => {
     left.start({ action: 'remove', key: OLD });
     left.answer({ a: both });
     expect(left.names()).toEqual(['list-keys', 'remove-key']);
+  });
+
+  it('is not refused for a failed ephemeral host', () => {
+    const on = rig({ members: { a: 'alive', spot: 'failed' } });
+    on.start({ action: 'remove', key: OLD });
+    on.answer({ a: both });
+    expect(on.names()).toEqual(['list-keys', 'remove-key']);
   });
 
   it('names ten members and the number of the others', () => {
