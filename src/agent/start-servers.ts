@@ -1,4 +1,5 @@
 import { startMdns } from '../discovery/mdns/mdns.ts';
+import { membersWithAbsent } from '../events/absence.ts';
 import type { Announcer } from '../log/output.ts';
 import type { Features } from './features.ts';
 import type { Lifecycle } from './lifecycle.ts';
@@ -38,7 +39,7 @@ export async function startServers(
     operations,
     history: host.history.journal,
     nodeMetrics: () => ({
-      members: cluster.members(),
+      members: membersWithAbsent(cluster),
       counters: counters(),
       stats: cluster.stats(),
       loads: cluster.loads(),

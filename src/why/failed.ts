@@ -1,6 +1,7 @@
 import type { Explanation, HistoryEntry } from '../api/history.ts';
 import { listed, span } from '../base/format.ts';
 import { plural, shellWord } from '../base/text.ts';
+import { isEphemeral } from '../events/ephemeral.ts';
 import { clock } from '../system/local-time.ts';
 import { askThere, hostOf, type KnownMember, timeOf, WHY_ENDED, type WhyContext } from './facts.ts';
 import { failedWith, sharedTrait } from './shared.ts';
@@ -182,7 +183,11 @@ function describeTrafficAfterDeath(
 }
 
 /** Troubleshooting steps, starting with the most likely cause. */
-function nextSteps(cause: Cause, { node }: WhyContext, { address }: KnownMember): readonly string[] {
+function nextSteps(cause: Cause, { node }: WhyContext, { address, tags }: KnownMember): readonly string[] {
+  if (isEphemeral({ tags }))
+    return [
+      `Nothing, if the host was terminated: ${node} is ephemeral, so it is not expected back and is removed automatically`,
+    ];
   const host = hostOf(address);
   const port = address.slice(address.lastIndexOf(':') + 1);
   const back = `${node} rejoins automatically once it is reachable. If ${node} is gone permanently: reeve force-leave ${shellWord(node)}`;

@@ -1,5 +1,5 @@
 import { execFileSync } from 'node:child_process';
-import { cpSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { cpSync, existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, describe, expect, it } from 'vitest';
 import { type Daemon, LAN, startReeve, stopAll, waitFor, waitForMember } from '../interop/helpers.ts';
@@ -53,6 +53,22 @@ describe('an agent with a state directory', () => {
     await a.stop();
     await b.stop();
     expect(await health(await start('a', 1))).toMatch(/^OK/);
+  });
+
+  it('reports a member that stays down after a power cut in its metrics', async () => {
+    const http = '127.139.75.1:7380';
+    const { folder, start, a, b } = await pair(75, { a: [`-http-addr=${http}`] });
+    const file = join(folder, 'a', 'peers.json');
+    await waitFor(
+      'the saved roster',
+      () => existsSync(file) && readFileSync(file, 'utf8').includes('"meta"'),
+    );
+    for (const agent of [a, b]) agent.kill('SIGKILL');
+    await Promise.all([a.gone, b.gone]);
+    await start('a', 1);
+    expect(await (await fetch(`http://${http}/metrics`)).text()).toContain(
+      'reeve_failed_member{member="b"} 1',
+    );
   });
 
   it('stays in the hosts file after a stop, until a force-leave', async () => {

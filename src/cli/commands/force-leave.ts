@@ -47,12 +47,10 @@ function warnIfIneffective(
     );
     const meant = near === undefined ? '' : ` Did you mean '${nameText(near, screen)}'?`;
     const isAlone = members.filter(({ status }) => status === 'alive').length <= 1;
-    const former = isAlone
-      ? ' If the agent was looking for a former member of that name, it has stopped.'
-      : '';
-    out.error(
-      `No member is called '${name}', so no member was removed.${former}${meant} '${program} members' lists all members.`,
-    );
+    const effect = isAlone
+      ? '. If the agent was looking for a former member of that name, it has stopped.'
+      : ', so no member was removed.';
+    out.error(`No member is called '${name}'${effect}${meant} '${program} members' lists all members.`);
   } else if (known.status === 'alive') {
     out.error(
       `Warning: '${name}' is alive, so force-leave has no lasting effect: the member rejoins at once. ` +

@@ -54,7 +54,7 @@ function memberMetrics(
   checks: readonly CheckRecord[],
 ): readonly MetricFamily[] {
   const alive = members.filter(({ status }) => status === 'alive');
-  const failed = members.filter((member) => member.status === 'failed' && !isEphemeral(member));
+  const failed = members.filter((member) => member.status === 'failed' && member.expectedBack !== false);
   return [
     gauge(
       'reeve_members',
@@ -64,7 +64,7 @@ function memberMetrics(
     ),
     gauge(
       'reeve_failed_member',
-      `1 for each member that has failed and is not ephemeral. At most ${MAX_NAMED_MEMBERS} members are reported.`,
+      `1 for each member that has failed and is expected back. At most ${MAX_NAMED_MEMBERS} members are reported.`,
       ['member'],
       failed.slice(0, MAX_NAMED_MEMBERS).map(({ name }) => [1, name]),
     ),

@@ -49,6 +49,13 @@ describe('why a member is failed', () => {
     });
   });
 
+  it('asks for no repair of an ephemeral host', () => {
+    const { world, at } = historyCluster(NAMES, () => ({ 'reeve.ephemeral': '1' }));
+    world.kill(at('db1').address);
+    world.run(30_000);
+    expect(at('web1').why('db1').next).toEqual([expect.stringContaining('db1 is ephemeral')]);
+  });
+
   it('is explained by probing its port now if the cause was unknown at the time', () => {
     const { at } = having(({ world, at }) => {
       world.kill(at('db1').address, { powerLoss: true });

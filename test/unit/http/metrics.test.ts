@@ -161,7 +161,7 @@ describe('/metrics', () => {
 
   it('counts a failed ephemeral host, but does not name it for the alert', async () => {
     await using rigged = await busy();
-    const members = [{ ...member('spot', 'failed'), tags: ephemeralTags(true) }];
+    const members = [{ ...member('spot', 'failed'), tags: ephemeralTags(true), expectedBack: false }];
     rigged.backend.nodeFigures = { ...rigged.backend.nodeFigures, members };
     const { text } = await rigged.get('/metrics');
     expect(text).toContain('reeve_members{status="failed"} 1');

@@ -252,7 +252,9 @@ describe('join, leave, force-leave, tags, info', () => {
     expect(await run(['force-leave', 'wbe3'], { client })).toMatchObject({
       code: 0,
       stdout: '',
-      stderr: expect.stringMatching(/^No member is called 'wbe3'.* Did you mean 'web3'\?/),
+      stderr: expect.stringMatching(
+        /^No member is called 'wbe3'\. If the agent was looking .* Did you mean 'web3'\?/,
+      ),
     });
   });
 
