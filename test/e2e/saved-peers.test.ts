@@ -65,7 +65,8 @@ describe('an agent with a state directory', () => {
     );
     for (const agent of [a, b]) agent.kill('SIGKILL');
     await Promise.all([a.gone, b.gone]);
-    await start('a', 1);
+    const alone = await start('a', 1);
+    await waitFor('the HTTP server', () => alone.logs().includes('HTTP server listening'));
     expect(await (await fetch(`http://${http}/metrics`)).text()).toContain(
       'reeve_failed_member{member="b"} 1',
     );
