@@ -347,16 +347,18 @@ describe('why a member is gone', () => {
   });
 
   it.each([
-    ['after', 30_000, /^db2 is no longer a member: it was removed .* because db9 now uses its address\.$/],
-    ['before', 0, /^db2 failed at 14:01:\d\d: db9 now uses its address\.$/],
-  ])('reports a host that returned under a new name %s its failure', (_when, awayMs, verdict) => {
+    ['after', 30_000],
+    ['before', 0],
+  ])('reports a host that returned under a new name %s its failure', (_when, awayMs) => {
     const { at } = having(({ world, at }) => {
       world.kill(at('db2').address);
       world.run(awayMs);
       addHistoryNode(world, 'db9', NAMES.length).join(at('web1'));
       world.run(30_000);
     });
-    expect(at('web1').why('db2').verdict).toMatch(verdict);
+    expect(at('web1').why('db2').verdict).toMatch(
+      /^db2 is no longer a member: it was removed .* because db9 now uses its address\.$/,
+    );
     expect(at('web1').recorder.journal.entries({ types: ['speaks'] })).toEqual([]);
   });
 
