@@ -111,13 +111,16 @@ export async function startCluster(
   }
 }
 
+/** The options that determine the node's address. */
+export function addressOptions(config: AgentConfig): ClusterOptions {
+  const { nodeName, bind, advertise, route, duties, cidrsAllowed } = config;
+  return { nodeName, bind, advertise, route, virtualIps: virtualIpsOf(duties), swim: { cidrsAllowed } };
+}
+
 function clusterOptions(config: AgentConfig, state: StartState, wall: number): ClusterOptions {
   const protocol = protocolOptions(config);
   return {
-    nodeName: config.nodeName,
-    bind: config.bind,
-    advertise: config.advertise,
-    virtualIps: virtualIpsOf(config.duties),
+    ...addressOptions(config),
     profile: config.profile,
     tags: state.tags,
     keys: state.keys,

@@ -7,5 +7,7 @@ export const JOIN_INFO = s.object({
   label: s.text,
   /** The gossip addresses of a few live members, starting with this agent. */
   addresses: s.texts,
+  /** The protocols, `udp` and `tcp`, over which a member has just reached this agent's advertised address. */
+  reachedOver: s.optional(s.texts),
 });
 export type JoinInfo = s.Infer<typeof JOIN_INFO>;

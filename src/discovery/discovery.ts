@@ -151,6 +151,6 @@ function schedule({ processHost, log, until }: DiscoveryContext, firstMs: number
 }
 
 /** Returns the environment in which `exec:` sources run: the agent's environment without the agent's secrets. */
-function withoutSecrets(env: Environment): Environment {
+export function withoutSecrets(env: Environment): Environment {
   return Object.fromEntries(Object.entries(env).filter(([name]) => !SECRET_VARIABLES.includes(name)));
 }

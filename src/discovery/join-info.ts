@@ -1,14 +1,17 @@
 import type { JoinInfo } from '../api/join-info.ts';
 import { hostPort, ipText } from '../base/address.ts';
 import { encodeBase64 } from '../base/base64.ts';
+import { isEphemeral } from '../events/ephemeral.ts';
 import type { Feature } from '../feature/feature.ts';
 import type { FeatureHost } from '../feature/host.ts';
 
 /** More addresses would keep a token usable for longer, but each adds ten characters. */
 const MAX_ADDRESSES = 4;
+/** Longer than the probe interval of every profile. */
+const MAX_PING_AGE_MS = 6_000;
 
 /** Provides the contents of a join token. */
-export function joinInfoFeature({ cluster, config }: FeatureHost<{ readonly label: string }>) {
+export function joinInfoFeature({ clock, cluster, config }: FeatureHost<{ readonly label: string }>) {
   // A reload does not change the label that the node uses.
   const { label } = config();
   const joinInfo = (): JoinInfo => {
@@ -16,11 +19,16 @@ export function joinInfoFeature({ cluster, config }: FeatureHost<{ readonly labe
     const others = cluster
       .members()
       .filter(({ name, status }) => status === 'alive' && name !== self.name)
-      .sort((a, b) => (a.name < b.name ? -1 : 1));
+      // Permanent hosts keep a token usable for longer.
+      .sort((a, b) => +isEphemeral(a) - +isEphemeral(b) || (a.name < b.name ? -1 : 1));
     const addresses = [self, ...others]
       .slice(0, MAX_ADDRESSES)
       .map(({ addr, port }) => hostPort({ ip: ipText(addr) ?? '', port }));
-    return { keys: cluster.resumeState().keys.map(encodeBase64), label, addresses };
+    const { udpAt, tcpAt } = cluster.peerHealth().visibility ?? {};
+    const reachedOver = Object.entries({ udp: udpAt, tcp: tcpAt }).flatMap(([protocol, at]) =>
+      at !== undefined && clock.now() - at <= MAX_PING_AGE_MS ? [protocol] : [],
+    );
+    return { keys: cluster.resumeState().keys.map(encodeBase64), label, addresses, reachedOver };
   };
   return { operations: { 'join-info': joinInfo } } satisfies Feature;
 }

@@ -8,9 +8,10 @@ import { describeNewerFile, newerStateFiles } from '../system/state-file.ts';
 import { bridgeProblems } from './bridge-address.ts';
 import type { HealthConfig } from './config.ts';
 import type { NetworkMonitor } from './network-monitor.ts';
+import { visibilityProblems } from './visibility.ts';
 
 export interface HealthSources
-  extends Pick<FeatureHost<HealthConfig>, 'cluster' | 'config' | 'needsRestart'> {
+  extends Pick<FeatureHost<HealthConfig>, 'clock' | 'cluster' | 'config' | 'needsRestart'> {
   readonly network: Pick<NetworkMonitor, 'problems'>;
   readonly featureProblems: () => readonly HealthProblem[];
 }
@@ -27,11 +28,13 @@ const ORDER: readonly string[] = ['maint', 'check', 'score', 'renderer', 'handle
 export function healthOf(sources: HealthSources): HealthRecord {
   const { cluster } = sources;
   const score = Number(cluster.stats().get('health_score') ?? 0);
+  const unlisted = visibilityProblems(sources);
   const problems = [
     ...lifeProblems(sources),
     ...networkProblems(sources),
     ...bridgeProblems(sources),
-    ...blockedDatagrams(sources),
+    // Acks go to the advertised address, so a wrong address also looks like blocked UDP.
+    ...(unlisted.length > 0 ? unlisted : blockedDatagrams(sources)),
     ...flappingLinks(sources),
     ...[...sources.featureProblems(), ...slowness(score, sources)].sort(
       (a, b) => ORDER.indexOf(a.what) - ORDER.indexOf(b.what),

@@ -44,11 +44,12 @@ export class AddressFollower {
   readonly #choice: AddressChoice;
   #pausedUntil: Millis = 0;
 
-  private constructor(node: FollowedNode, { virtualIps = [], swim }: ClusterOptions) {
+  private constructor(node: FollowedNode, { virtualIps = [], swim, route }: ClusterOptions) {
     this.#node = node;
     this.#choice = new AddressChoice(
       ipText(node.serf.localMember().addr) ?? '',
       (ip) => !virtualIps.includes(ip) && isAllowed(ipBytes(ip) ?? NO_BYTES, swim?.cidrsAllowed ?? []),
+      route,
     );
   }
 

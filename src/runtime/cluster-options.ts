@@ -13,9 +13,17 @@ import { resumedConfig } from '../serf/snapshot/resume.ts';
 import type { RestoredConfig } from '../serf/snapshot/snapshot.ts';
 import { PROFILES, type ProfileName, SWIM_DEFAULTS, type SwimConfig } from '../swim/config.ts';
 import type { Findings } from '../swim/findings.ts';
+import { isAllowed } from '../swim/members/admission.ts';
 import { Keyring } from '../wire/keyring.ts';
-import { hostAddresses, mappedBytes, privateAddress } from './network/interfaces.ts';
+import {
+  hostAddresses,
+  isPrivate,
+  mappedBytes,
+  privateAddress,
+  routableAmong,
+} from './network/interfaces.ts';
 import type { Lookup } from './network/resolve.ts';
+import { addressesOn, type Route } from './network/route.ts';
 import type { SnapshotOptions } from './snapshot/file.ts';
 
 /** Serf's default gossip port. */
@@ -45,6 +53,8 @@ export interface ClusterOptions {
   readonly advertise?: { readonly ip: string; readonly port?: number } | undefined;
   /** IP addresses that move between hosts. These addresses are never chosen as the default for `advertise`. */
   readonly virtualIps?: readonly string[];
+  /** @internal Selects the default for `advertise`. */
+  readonly route?: Route | undefined;
   /** Selects the timing presets: `lan` (the default), `wan` for the internet, or `local` for one machine. */
   readonly profile?: ProfileName;
   readonly tags?: ReadonlyMap<string, string>;
@@ -169,8 +179,25 @@ function announced(options: ClusterOptions, boundPort: number): Pick<SwimConfig,
     return { addr, port: advertise.port === undefined || advertise.port === 0 ? boundPort : advertise.port };
   }
   if (!isAutomatic(options)) return { addr: bytesOfIp(bound), port: boundPort };
-  const ownAddresses = () => hostAddresses().filter(({ ip }) => options.virtualIps?.includes(ip) !== true);
-  return { addr: mappedBytes(bytesOfIp(privateAddress(bound, ownAddresses))), port: boundPort };
+  return { addr: mappedBytes(bytesOfIp(automaticAddress(options))), port: boundPort };
+}
+
+/**
+ * Chooses among the host's addresses. Only a route or `cidrsAllowed` can select a public address.
+ *
+ * @throws CodedError `ERR_NO_PRIVATE_ADDRESS`
+ */
+export function automaticAddress(options: ClusterOptions, find = hostAddresses): string {
+  const { route, virtualIps = [], swim: { cidrsAllowed = [] } = {} } = options;
+  const own = () => find().filter(({ ip }) => !virtualIps.includes(ip));
+  const { ip: bindIp } = bindAddressOf(options);
+  if (route === undefined && cidrsAllowed.length === 0) return privateAddress(bindIp, own);
+  const allowed = own().filter(({ ip }) => isAllowed(bytesOfIp(ip), cidrsAllowed));
+  const [onRoute] = route === undefined ? [] : addressesOn(route, allowed);
+  if (onRoute !== undefined) return onRoute.ip;
+  if (allowed.some(({ ip }) => isPrivate(ip))) return privateAddress(bindIp, () => allowed);
+  const [inRange] = cidrsAllowed.length === 0 ? [] : routableAmong(allowed);
+  return inRange?.ip ?? privateAddress(bindIp, own);
 }
 
 /** Parses an IP into bytes. An IPv4-mapped address yields four bytes. */

@@ -14,7 +14,7 @@ import { startTimeout } from '../system/timers.ts';
 import { NetTransport } from './network/net-transport.ts';
 import type { Transport } from './network/transport.ts';
 import { NODE_SCHEDULER, type Scheduler } from './pump.ts';
-import { SnapshotDisk, type SnapshotStore } from './snapshot/disk.ts';
+import type { SnapshotStore } from './snapshot/disk.ts';
 import { systemClock, systemRandom } from './system.ts';
 
 /** Only the agent's user may read state files, because they can contain the output of scripts. */
@@ -31,7 +31,8 @@ export interface Platform {
   readonly scheduler: Scheduler;
   transport(bind: Address): Transport;
   disk(stateDirectory: string): Disk;
-  openSnapshot(path: string): Promise<SnapshotStore>;
+  /** By default, the snapshot is a real file. */
+  openSnapshot?(path: string): Promise<SnapshotStore>;
 }
 
 export const SYSTEM_CLOCK: Clock = {
@@ -50,7 +51,6 @@ export function systemPlatform(): Platform {
     scheduler: NODE_SCHEDULER,
     transport: (bind) => new NetTransport(bind),
     disk: systemDisk,
-    openSnapshot: (path) => SnapshotDisk.open(path),
   };
 }
 

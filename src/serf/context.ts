@@ -47,6 +47,8 @@ export class SerfContext {
   readonly operations = new SwimOperations();
   state: SerfState = 'alive';
   tags: ReadonlyMap<string, string>;
+  /** See `withLongHeader`. */
+  hasLongTagsHeader = false;
   #swim: SwimPort | undefined;
 
   constructor({ config, random, effects, trace, metrics, onFinding }: SerfOptions) {

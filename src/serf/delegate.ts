@@ -18,7 +18,7 @@ import { decodePushPull, encodePushPull, mergePushPull } from './members/push-pu
 import type { RememberedFailures } from './members/remembered.ts';
 import type { Roster } from './members/roster.ts';
 import type { MemberStatuses } from './members/statuses.ts';
-import { encodeTags } from './members/tags.ts';
+import { encodeTags, withLongHeader } from './members/tags.ts';
 import {
   joinCodec,
   leaveCodec,
@@ -87,8 +87,9 @@ export class SerfDelegate implements SwimDelegate {
   readonly isDetached = (): boolean => this.#context.config.peerStore?.isDetached === true;
 
   meta(_limit: number): Uint8Array {
-    const { tags, config } = this.#context;
-    return encodeTags(tags, config.protocolVersion);
+    const { tags, config, hasLongTagsHeader } = this.#context;
+    const meta = encodeTags(tags, config.protocolVersion);
+    return hasLongTagsHeader ? withLongHeader(meta) : meta;
   }
 
   receive(now: Millis, payload: Uint8Array, from: Address): Broadcast | undefined {

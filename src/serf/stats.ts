@@ -1,5 +1,6 @@
 import type { Millis } from '../base/machine.ts';
 import type { QueueUsage } from '../base/queue-usage.ts';
+import type { VisibilityRecord } from '../swim/members/visibility.ts';
 import type { Detour } from '../swim/probe/prober.ts';
 import type { SerfContext } from './context.ts';
 import type { SerfParts } from './parts.ts';
@@ -47,6 +48,8 @@ export interface PeerHealth {
    * current status.
    */
   readonly flapping: ReadonlySet<string>;
+  /** @internal */
+  readonly visibility?: VisibilityRecord;
 }
 
 export function peerHealthOf({ swim }: SerfContext, { pipeline }: Pick<SerfParts, 'pipeline'>): PeerHealth {
@@ -57,6 +60,7 @@ export function peerHealthOf({ swim }: SerfContext, { pipeline }: Pick<SerfParts
   suspects.delete(self.facts.name);
   return {
     heardAt: members.heardAt,
+    visibility: members.visibility,
     live: members.liveCount,
     suspects,
     detours,

@@ -176,7 +176,8 @@ export class Receiver {
           this.#parts.parallel.ack(seqNo) ||
           contacts.ack(now, seqNo) ||
           direct.datagrams.ack(seqNo);
-        if (!expected) this.#context.counters.add('ack-unmatched');
+        if (expected) this.#context.members.visibility.udpAt = now;
+        else this.#context.counters.add('ack-unmatched');
         return;
       }
       default:

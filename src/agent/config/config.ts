@@ -9,6 +9,7 @@ import type { SupervisedSpec } from '../../handlers/supervised.ts';
 import type { JobSpec } from '../../jobs/config.ts';
 import type { RendererSpec } from '../../render/spec.ts';
 import type { OthersMay } from '../../rpc/protocol.ts';
+import type { Route } from '../../runtime/network/route.ts';
 import type { ServiceSpec } from '../../services/local/spec.ts';
 import type { MetricsTarget } from '../../statsd/sender.ts';
 import type { Cidr, ProfileName } from '../../swim/config.ts';
@@ -24,6 +25,8 @@ export interface AgentConfig {
   readonly bind: Address;
   /** If undefined, the bind address is advertised. */
   readonly advertise: Address | undefined;
+  /** Selects the address if neither `bind` nor `advertise` gives one. */
+  readonly route?: Route;
   /** Configured tags, `role` included. */
   readonly tags: ReadonlyMap<string, string>;
   /** The configured encryption key. Does not include keys from a keyring file. */

@@ -8,6 +8,7 @@ import { withoutInvalidOptionalFiles } from '../../config/read/optional-files.ts
 import type { Environment } from '../../system/programs.ts';
 import type { AgentConfig, CheckedConfig } from './config.ts';
 import type { ConfigHost } from './host.ts';
+import { readRoute } from './route-file.ts';
 import type { ConfigValues } from './table/table.ts';
 import { CONFIG_TABLE } from './table/table.ts';
 import { checkConfig } from './validate/validate.ts';
@@ -36,6 +37,11 @@ export async function readConfiguration(
   host: ConfigHost,
 ): Promise<ReadConfiguration> {
   const sources = await readAllSources(CONFIG_TABLE, flags, env);
+  const sourceNotes = [...sources.notes];
+  const route = readRoute(
+    flags.flatMap(({ name, value }) => (name === 'config-dir' ? [value] : [])),
+    sourceNotes,
+  );
   const validate = async (files: readonly SourceFile[]): Promise<ReadConfiguration> => {
     const { merged, ...read } = sources.merge(files);
     const checked = await checkConfig(merged, host);
@@ -43,10 +49,10 @@ export async function readConfiguration(
     return {
       files,
       merged,
-      config: 'error' in checked ? undefined : checked.config,
+      config: 'error' in checked ? undefined : { ...checked.config, ...(route && { route }) },
       faults: refusals.flatMap(({ faults: diagnostics }) => diagnostics),
       error: refusals[0]?.error,
-      notes: [...sources.notes, ...files.flatMap(({ warning }) => warning ?? []), ...checked.notes],
+      notes: [...sourceNotes, ...files.flatMap(({ warning }) => warning ?? []), ...checked.notes],
     };
   };
   if (!sources.files.some(({ isOptional }) => isOptional)) return validate(sources.files);

@@ -9,6 +9,11 @@ import { SETUP_FLAGS } from './setup/flags.ts';
 const TOKEN_FLAGS = {
   ...SETUP_FLAGS,
   ephemeral: { type: 'boolean', describe: 'Mark this host as never expected back, like a spot instance.' },
+  timeout: {
+    type: 'string',
+    value: 'duration',
+    describe: 'Keep trying for this long until a member answers. By default, try once.',
+  },
   'token-file': {
     type: 'string',
     value: 'path',
@@ -28,15 +33,17 @@ export const command = defineCommand({
   command: 'join [token|address..]',
   examples: [
     ['-tag role=web reeve1-…', "Set this host up with the token from 'init' or 'token'"],
+    ['-timeout 5m reeve1-… seed.example', 'Also find members by this name, and wait for them'],
     ['-token-file /run/token', 'Read the token from a file; - reads it from stdin'],
     ['10.0.0.1', 'Join the cluster that this address belongs to'],
     ['10.0.0.1:7950 db.example', 'Try several addresses; at least one must respond'],
     ['-replay 10.0.0.1', 'Also receive past user events'],
   ],
   describe: [
-    'With a token, makes this host a member of an encrypted cluster. Verifies the token against a member, saves the key, enables and starts the reeve service, and waits until the agent has joined. The command is idempotent and never replaces a different key. If no systemd unit uses the configuration directory, it only writes the files and prints the command that starts the agent.',
-    "The token is a secret, and sudo's log and ps show arguments. To avoid that, use - or -token-file. The flags -tag, -ephemeral, -config-dir and -token-file apply only to a token.",
-    'With addresses, joins the running agent to a cluster through at least one existing member. Each address is a host name or an IP address, with an optional gossip port (default 7946).',
+    'With a token, makes this host a member of an encrypted cluster. Verifies the token against a member, saves the key, enables and starts the reeve service, and waits until a member has reached this host. The command is idempotent and never replaces a different key. If no systemd unit uses the configuration directory, it only writes the files and prints the command that starts the agent.',
+    'Addresses after the token find members if the hosts in the token are gone. They take every form of retry_join, such as a DNS name, srv+ or exec:, and are saved there. The configured retry_join is tried too.',
+    "The token is a secret, and sudo's log and ps show arguments. To avoid that, use - or -token-file. The flags -tag, -ephemeral, -iface, -advertise, -timeout, -config-dir and -token-file apply only to a token.",
+    'Without a token, joins the running agent to a cluster through at least one existing member. Each address is a host name or an IP address, with an optional gossip port (default 7946).',
   ].join('\n\n'),
   builder: FLAGS,
   handler: async ({ _: args, ...flags }, context, given) => {
@@ -47,20 +54,18 @@ export const command = defineCommand({
       const all = parseFlags(yargsArgs(line, FLAGS), FLAGS);
       if (all === undefined) throw usageError('A flag after the token is unknown or lacks its value.');
       if (all.replay) throw usageError('-replay applies only to addresses, not to a token.');
-      const { readToken } = await import('./setup/read-token.ts');
-      const token = await readToken(rest.args, all['token-file'], context);
       const { joinWithToken } = await import('./setup/join-cluster.ts');
-      await joinWithToken(token, all, context);
+      await joinWithToken(rest.args, all, context);
       return EXIT.ok;
     }
     const misplaced = line.given.find(({ name }) => Object.hasOwn(TOKEN_FLAGS, name));
     if (misplaced !== undefined) {
-      const instead =
-        misplaced.name === 'ephemeral'
-          ? `Without a token, set "ephemeral": true in the configuration`
-          : `To tag a running agent, use '${context.program} tags -set key=value'`;
+      const instead: Readonly<Record<string, string>> = {
+        ephemeral: ' Without a token, set "ephemeral": true in the configuration.',
+        tag: ` To tag a running agent, use '${context.program} tags -set key=value'.`,
+      };
       throw usageError(
-        `-${misplaced.name} needs a join token, which '${context.program} token' prints on a member. ${instead}.`,
+        `-${misplaced.name} needs a join token, which '${context.program} token' prints on a member.${instead[misplaced.name] ?? ''}`,
       );
     }
     if (args.length === 0) throw usageError('At least one address to join must be specified.');

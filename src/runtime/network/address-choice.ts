@@ -1,6 +1,7 @@
 import type { Millis } from '../../base/machine.ts';
 import { keepNewest } from '../../base/newest.ts';
 import { chooseAddress, containerBridgeOf, type InterfaceAddress } from './interfaces.ts';
+import { addressesOn, type Route } from './route.ts';
 
 /** How long an address stays in use while its link is down, even if another address appears. */
 export const LINK_DOWN_GRACE_MS = 30_000;
@@ -31,20 +32,24 @@ export class AddressChoice {
   readonly #additional = new Map<string, true>();
   /** Addresses that this node has used, which are therefore not virtual IPs. */
   readonly #used = new Map<string, true>();
+  readonly #route: Route | undefined;
   #ip: string;
+  /** True if the node started before the network of its route was up. */
+  #isOffRoute = false;
   #lastSeen: InterfaceAddress | undefined;
   #bridge: string | undefined;
   /** Since when a replacement has been available. */
   #waitingSince: Millis | undefined;
 
-  constructor(ip: string, isAllowed: (ip: string) => boolean) {
+  constructor(ip: string, isAllowed: (ip: string) => boolean, route?: Route) {
+    this.#route = route;
     this.#ip = ip;
     this.#isAllowed = isAllowed;
   }
 
-  /** True while the address belongs to a container bridge. */
+  /** True while the address belongs to a container bridge, or is not on the route to the cluster. */
   get isProvisional(): boolean {
-    return this.#bridge !== undefined;
+    return this.#bridge !== undefined || this.#isOffRoute;
   }
 
   /** Returns the move that the node must make now, if any. */
@@ -54,8 +59,9 @@ export class AddressChoice {
     if (own !== undefined) {
       this.#lastSeen = own;
       this.#bridge = containerBridgeOf(own.ip, addresses, network.uplink);
+      this.#isOffRoute = this.#route !== undefined && addressesOn(this.#route, [own]).length === 0;
     }
-    if (own !== undefined && this.#bridge === undefined) {
+    if (own !== undefined && !this.isProvisional) {
       for (const { ip } of addresses) keepNewest(this.#additional, ip, true, MAX_REMEMBERED_ADDRESSES);
       this.#waitingSince = undefined;
       return undefined;
@@ -74,6 +80,7 @@ export class AddressChoice {
   }
 
   #terms(ip: string, isKept: boolean): [graceMs: Millis, reason: string] {
+    if (this.#isOffRoute) return [0, 'the former address is not on the network of the cluster'];
     if (this.#bridge !== undefined) {
       const graceMs = isV6(ip) === isV6(this.#ip) ? 0 : OTHER_FAMILY_GRACE_MS;
       return [graceMs, `the former address belongs to the container bridge ${this.#bridge}`];
@@ -92,6 +99,12 @@ export class AddressChoice {
         containerBridgeOf(address.ip, addresses, () => uplink) === undefined &&
         !this.#mayBeVirtual(address, addresses, uplink),
     );
+    if (this.#route !== undefined) {
+      const [onRoute] = addressesOn(this.#route, usable);
+      // If the route's network never appears, the usual rules still replace a bridge or a lost address.
+      const isUsable = this.#bridge === undefined && addresses.some(({ ip }) => ip === this.#ip);
+      if (onRoute !== undefined || isUsable || !this.#isOffRoute) return onRoute?.ip;
+    }
     const family = isV6(this.#ip) ? 6 : 4;
     const sameFamily = usable.filter(({ ip }) => isV6(ip) === isV6(this.#ip));
     if (this.isProvisional)
@@ -110,10 +123,17 @@ export class AddressChoice {
     // A name such as eth0:1 is the label of an alias.
     if (this.#additional.has(ip) || name.includes(':')) return true;
     if (!isHostRoute(address)) return false;
-    // Some clouds assign a /32 as the only address of the uplink.
-    const isOnly = !all.some((other) => other.name === name && other.ip !== ip && !isV6(other.ip));
+    // VPNs and some clouds assign a /32 as the only address of an interface. A dummy interface only holds virtual IPs.
+    const isOnly = !all.some(
+      (other) =>
+        other.name === name &&
+        other.ip !== ip &&
+        isV6(other.ip) === isV6(ip) &&
+        !other.ip.startsWith('fe80:'),
+    );
     const isUsual = this.isProvisional || (this.#lastSeen !== undefined && isHostRoute(this.#lastSeen));
-    return !(isUsual && isOnly && name === uplink);
+    const isOwnLink = name === uplink || name === this.#lastSeen?.name;
+    return !(isUsual && isOnly && (isOwnLink || (this.isProvisional && !/dummy|ipvs/.test(name))));
   }
 }
 

@@ -11,6 +11,8 @@ export interface InterfaceAddress {
   readonly ip: string;
   /** The network prefix length in bits. */
   readonly prefix: number;
+  /** True for an IPv6 privacy address, which expires within days (RFC 8981). */
+  readonly isTemporary?: boolean;
 }
 
 /**
@@ -33,6 +35,7 @@ const OWN_BRIDGE =
   /^(br-[0-9a-f]{12}|docker_gwbridge|(cni|cni-podman|docker|incusbr|lxcbr|lxdbr|nerdctl|podman|virbr)\d+)$/;
 
 const ANY = '00000000';
+const LOOPBACK_OR_LINK_LOCAL = /^(?:127\.|169\.254\.|::1$|fe[89ab].:)/;
 
 /** True for an address that Serf would advertise by default. */
 export function isPrivate(ip: string): boolean {
@@ -63,8 +66,27 @@ export function chooseAddress(
     ip.includes(':') === (prefer === 6) ? 0 : 1,
     prefix,
   ];
-  const usable = addresses.filter(({ ip }) => isPrivate(ip));
-  return usable.sort((a, b) => compare(rank(a), rank(b)))[0]?.ip;
+  const usable = preferStable(addresses.filter(({ ip }) => isPrivate(ip)));
+  return usable.sort((a, b) => compareRanks(rank(a), rank(b)))[0]?.ip;
+}
+
+/** The addresses that another host may be able to reach, private or public. */
+export function routableAmong(addresses: readonly InterfaceAddress[]): readonly InterfaceAddress[] {
+  return preferStable(
+    addresses.filter(
+      (one) => !LOOPBACK_OR_LINK_LOCAL.test(one.ip) && containerBridgeOf(one.ip, [one]) === undefined,
+    ),
+  );
+}
+
+/** Omits the temporary IPv6 addresses of each interface that has a stable one. */
+function preferStable(addresses: readonly InterfaceAddress[]): InterfaceAddress[] {
+  const stable = addresses.filter(
+    ({ ip, isTemporary }) => !isTemporary && ip.includes(':') && !LOOPBACK_OR_LINK_LOCAL.test(ip),
+  );
+  return addresses.filter(
+    ({ name, isTemporary }) => !isTemporary || !stable.some((one) => one.name === name),
+  );
 }
 
 /**
@@ -81,7 +103,7 @@ export function containerBridgeOf(
 }
 
 /** Compares two lists lexicographically. */
-function compare(a: readonly number[], b: readonly number[]): number {
+export function compareRanks(a: readonly number[], b: readonly number[]): number {
   return a.map((value, at) => value - (b[at] ?? 0)).find((difference) => difference !== 0) ?? 0;
 }
 
@@ -120,9 +142,14 @@ export function mappedBytes(bytes: Uint8Array): Uint8Array {
 
 /** Every address of every interface that is up and has a carrier. Node.js omits the other interfaces. */
 export function hostAddresses(): readonly InterfaceAddress[] {
-  return Object.entries(networkInterfaces()).flatMap(([name, infos = []]) =>
+  const all = Object.entries(networkInterfaces()).flatMap(([name, infos = []]) =>
     infos.map(({ address, cidr }) => ({ name, ip: address, prefix: Number(cidr?.split('/')[1]) })),
   );
+  if (!all.some(({ ip }) => ip.includes(':') && !LOOPBACK_OR_LINK_LOCAL.test(ip))) return all;
+  // The fifth column holds the flags, whose lowest bit is IFA_F_TEMPORARY.
+  const found = readNetTable('if_inet6')?.match(/^\w{32}(?=(?: \w+){3} \w*[13579bdf] )/gm) ?? [];
+  const temporary = new Set(found.map((hex) => ipText(Buffer.from(hex, 'hex'))));
+  return all.map((one) => (temporary.has(one.ip) ? { ...one, isTemporary: true } : one));
 }
 
 /**
@@ -143,12 +170,15 @@ export function configuredIps(): readonly string[] {
 }
 
 /**
- * The addresses of an interface, or undefined if it has none. If the interface has no carrier, they are the host's
+ * The addresses of an interface, temporary ones last, or undefined if it has none. Without a carrier, they are the host's
  * otherwise unlisted IPv4 addresses in the interface's subnets.
  */
 export function addressesOf(name: string): readonly string[] | undefined {
   const listed = hostAddresses();
-  const own = listed.filter((each) => each.name === name).map(({ ip }) => ip);
+  const own = listed
+    .filter((each) => each.name === name)
+    .sort((a, b) => Number(a.isTemporary ?? 0) - Number(b.isTemporary ?? 0))
+    .map(({ ip }) => ip);
   if (own.length > 0) return own;
   const routes = (readNetTable('route') ?? '').split('\n').map((line) => line.trim().split(/\s+/));
   const isInSubnet = (ip: string): boolean => {

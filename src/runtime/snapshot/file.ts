@@ -13,7 +13,7 @@ import {
   Snapshot,
   snapshotLine,
 } from '../../serf/snapshot/snapshot.ts';
-import type { SnapshotStore } from './disk.ts';
+import { SnapshotDisk, type SnapshotStore } from './disk.ts';
 import { SnapshotWriter } from './writer.ts';
 
 /**
@@ -40,7 +40,7 @@ export interface SnapshotOptions {
 
 interface SnapshotPlatform {
   readonly clock: Clock;
-  openSnapshot(path: string): Promise<SnapshotStore>;
+  openSnapshot?(path: string): Promise<SnapshotStore>;
 }
 
 interface OpenedFile {
@@ -69,7 +69,7 @@ export class SnapshotFile {
     trace?: Trace,
     metrics?: Metrics,
   ): Promise<SnapshotFile> {
-    const disk = await platform.openSnapshot(options.path);
+    const disk = await (platform.openSnapshot?.(options.path) ?? SnapshotDisk.open(options.path));
     const snapshot = new Snapshot(options.rejoinAfterLeave === true);
     try {
       const isWhole = options.isForeign !== true && (await replay(disk, snapshot, trace));

@@ -1,6 +1,7 @@
 import { hostPort } from '../../base/address.ts';
 import type { Millis } from '../../base/machine.ts';
 import { shuffle } from '../../base/random.ts';
+import { isReeve } from '../../swim/members/versions.ts';
 import type { PreviousNode } from '../config.ts';
 import type { SerfContext } from '../context.ts';
 import type { RememberedFailures } from '../members/remembered.ts';
@@ -36,6 +37,7 @@ export class MoveAnnouncer {
   #movedAt: Millis = 0;
   #isSynced = false;
   #isSyncing = false;
+  #isUpdateDue = false;
 
   constructor(context: SerfContext, parts: MoveAnnouncerParts) {
     this.#context = context;
@@ -56,6 +58,7 @@ export class MoveAnnouncer {
       this.#delivered.clear();
       return;
     }
+    if (this.#isUpdateDue) this.#causeUpdate(now);
     const delivered = this.#delivered;
     const due = this.#targets(now).filter((target) => (delivered.get(keyOf(target)) ?? 0) < DELIVERIES);
     shuffle(due, random);
@@ -63,11 +66,25 @@ export class MoveAnnouncer {
       const count = delivered.get(keyOf(target)) ?? 0;
       swim.mover.announce(now, target, count > 0, (at) => {
         delivered.set(keyOf(target), count + 1);
+        const vsn = this.#parts.table.get(target.name)?.facts.vsn;
+        this.#isUpdateDue ||= count + 1 === DELIVERIES && vsn !== undefined && !isReeve(vsn);
         this.#sync(at, target);
       });
     }
     const pauseMs = ageMs < FAST_PHASE_MS ? ROUND_MS : SLOW_ROUND_MS;
     deadlines.set('announce-move', now + pauseMs, (at) => this.#round(at));
+  }
+
+  /** Serf's coalescing drops a failure and a join that arrive together, so only an update reaches its handlers. */
+  #causeUpdate(now: Millis): void {
+    const context = this.#context;
+    this.#isUpdateDue = false;
+    context.hasLongTagsHeader = !context.hasLongTagsHeader;
+    context.swim.update(
+      now,
+      context.operations.begin(() => {}),
+      context.config.broadcastTimeoutMs,
+    );
   }
 
   /** Includes claimed addresses, because a member may have moved at the same time as this node. */

@@ -34,7 +34,7 @@ export class Roster {
   }
 
   start(now: Millis): void {
-    const { config, clocks, self, swim } = this.#context;
+    const { config, clocks, self } = this.#context;
     const { members = [], departures = [] } = config.peerStore?.roster ?? {};
     for (const { node, ltime } of departures) {
       if (clocks.member.reaches(ltime)) clocks.member.witness(ltime);
@@ -48,7 +48,7 @@ export class Roster {
       this.#missing.set(name, { facts, since: now - absentMs });
       this.#places.set(hostPort(address), name);
     }
-    this.#replace(hostPort(swim.self.facts.address), self);
+    this.#replace(hostPort({ ip: ipText(config.swim.addr) ?? '', port: config.swim.port }), self);
     // A stop that has expired meanwhile must not become a failure.
     this.review(now, [...this.#leavers]);
     if (members.length > 0 || this.#table.size > 1) this.#saveSoon(now);

@@ -12,6 +12,9 @@ const TAGS_MAGIC = 0xff;
 /** The first protocol version that supports tags. Older protocol versions gossip only the value of the `role` tag. */
 export const FIRST_PROTOCOL_WITH_TAGS = 3;
 
+const MAP_16 = 0xde;
+const MAP_32 = 0xdf;
+
 const tagMap = mapOf(text);
 
 /** Encodes tags as SWIM metadata (serf.md 4.2). Throws a CodedError if the encoded tags exceed 512 bytes. */
@@ -26,6 +29,17 @@ export function encodeTags(tags: ReadonlyMap<string, string>, protocolVersion: n
     throw new CodedError('ERR_TAGS_SIZE', `Encoded length of tags exceeds limit of ${MAX_TAGS_BYTES} bytes`);
   }
   return meta;
+}
+
+/**
+ * Encodes the same tags with the next longer MessagePack map header. Serf compares the bytes, and reports a
+ * `member-update`. Returns `meta` itself if it has no map, or no room.
+ */
+export function withLongHeader(meta: Uint8Array): Uint8Array {
+  const [magic, header = 0] = meta;
+  if (magic !== TAGS_MAGIC || meta.length + 2 > MAX_TAGS_BYTES) return meta;
+  const longer = header === MAP_16 ? [MAP_32, 0, 0] : [MAP_16, 0, header & 0x0f];
+  return Uint8Array.from([magic, ...longer, ...meta.subarray(2)]);
 }
 
 export function fitsTagLimit(tags: ReadonlyMap<string, string>, protocolVersion: number): boolean {

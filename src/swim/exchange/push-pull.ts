@@ -1,5 +1,5 @@
 import { hostPort } from '../../base/address.ts';
-import type { Millis, StreamId } from '../../base/machine.ts';
+import type { Address, Millis, StreamId } from '../../base/machine.ts';
 import type { Metrics } from '../../base/metrics.ts';
 import type { SwimContext } from '../context.ts';
 import type { StateSource } from '../delegate.ts';
@@ -21,6 +21,10 @@ export const EXCHANGES = 'push-pull-completed';
  * contact its other seeds.
  */
 const JOINER_HEAD_START_MS = 500;
+
+/** While peers do not list this node, it repeats the push/pull at this interval, to notice when they accept it. */
+const RECHECK_MS = 2_000;
+const MAX_RECHECKS = 60;
 
 /** Runs anti-entropy, which is a periodic push/pull with one random member (memberlist.md 2.2, 4.1). */
 export class AntiEntropy {
@@ -82,11 +86,13 @@ export class AntiEntropy {
   }
 
   /**
-   * Called when an exchange ends; ignores exchanges that anti-entropy did not start. The interval until the next
-   * push/pull starts when the exchange ends.
+   * Called when an exchange ends. The interval until the next push/pull starts when anti-entropy's own exchange ends.
    */
   exchanged(now: Millis, stream: StreamId, failure: ExchangeFailure | undefined): void {
-    if (stream !== this.#stream) return;
+    if (stream !== this.#stream) {
+      if (this.#stream === undefined && this.#isInDoubt()) this.#arm(now);
+      return;
+    }
     this.#stream = undefined;
     if (failure !== undefined) {
       this.#context.trace?.note({
@@ -110,9 +116,16 @@ export class AntiEntropy {
     }
   }
 
+  #isInDoubt(): boolean {
+    const { config, members } = this.#context;
+    const { doubts } = members.visibility;
+    return config.pushPullIntervalMs > 0 && doubts > 0 && doubts <= MAX_RECHECKS && members.liveCount > 1;
+  }
+
   #arm(from: Millis): void {
     const { config, members, deadlines } = this.#context;
-    const at = from + config.pushPullIntervalMs * pushPullScale(members.size);
+    const at =
+      from + (this.#isInDoubt() ? RECHECK_MS : config.pushPullIntervalMs * pushPullScale(members.size));
     deadlines.set('push-pull', at, (now) => this.#onInterval(now));
   }
 }
@@ -155,6 +168,7 @@ export class StateExchange {
         return refusal;
       }
     }
+    if (from.isAsked) members.visibility.synced(now, this.#listing(remote, joining));
     const hadNoPeers = !membership.hasOthers();
     for (const member of remote.members) this.#mergeMember(now, member);
     if (joining && from.isAsked && hadNoPeers && membership.hasOthers()) membership.introduce();
@@ -168,6 +182,16 @@ export class StateExchange {
       .map(({ facts }) => facts.name);
     if (remote.userState.length > 0) delegate.mergeRemoteState(now, remote.userState, joining, from, left);
     return undefined;
+  }
+
+  /** How the peer lists this node. Its reply does not yet show the effect of the request, such as a join or a move. */
+  #listing({ members }: RemoteState, joining: boolean): 'here' | 'absent' | Address {
+    const { self, moves } = this.#membership;
+    const listed = members.find(({ facts }) => facts.name === this.#context.config.name);
+    if (listed === undefined || self === undefined) return joining ? 'here' : 'absent';
+    const { facts, state } = listed;
+    const isFree = state === STATE_NUMBERS.left || (moves.own !== undefined && state !== STATE_NUMBERS.dead);
+    return isFree || hostPort(facts.address) === hostPort(self.facts.address) ? 'here' : facts.address;
   }
 
   /**

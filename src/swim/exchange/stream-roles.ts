@@ -74,6 +74,7 @@ export function inboundRole(context: SwimContext, exchange: StateExchange, inbou
       return false;
     }
     members.markReceived(now);
+    members.visibility.tcpAt = now;
     answer(stream, encodeAck({ seqNo, payload: null }));
     return inbound.pinged(now, stream, sourceNode);
   };

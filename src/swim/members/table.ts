@@ -8,6 +8,7 @@ import type { SwimConfig } from '../config.ts';
 import type { MemberFacts, SwimMember, SwimStatus } from '../delegate.ts';
 import { isLater, laterOf } from './incarnation.ts';
 import { type Columns, LAST_LIVE_STATUS, type MemberRecord, Row, STATUSES } from './row.ts';
+import { Visibility, type VisibilityRecord } from './visibility.ts';
 
 export type { MemberRecord };
 
@@ -20,6 +21,7 @@ export interface MemberView {
   readonly counts: Readonly<Record<SwimStatus, number>>;
   /** The time when the last message from any peer arrived. Undefined if no message has arrived yet. */
   readonly heardAt: Millis | undefined;
+  readonly visibility: VisibilityRecord;
   get(name: string): SwimMember | undefined;
   values(): Iterable<SwimMember>;
   /** Like `values`, but allocates no object per record. */
@@ -56,6 +58,7 @@ export function receivesGossip(member: SwimMember, config: SwimConfig, now: Mill
  * (memberlist.md 3.9, 4.1).
  */
 export class MemberTable implements MemberView {
+  readonly visibility = new Visibility();
   readonly #columns: Columns;
   /** Rows in probe order. Only the first `size` entries are valid. */
   #order = new Uint32Array(0);

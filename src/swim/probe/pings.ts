@@ -46,6 +46,7 @@ export class PingResponder {
       counters.add('drop:ping-after-leave');
       return;
     }
+    this.#context.members.visibility.udpAt = now;
     const payload = delegate.ackPayload() ?? null;
     this.#sender.sendWithBroadcasts(to, encodeAck({ seqNo, payload, digest: delegate.digest?.(now) }));
   }

@@ -143,7 +143,7 @@ export const SERF_MUTATIONS: readonly Mutation[] = [
   {
     name: 'the time of events is not written to the snapshot',
     file: 'src/serf/snapshot/recorder.ts',
-    from: "this.#time(event.type === 'user' ? 'event' : 'query', event.ltime);",
+    from: "if (event.type === 'user' && this.#recordsEvents) this.#time('event', event.ltime);",
     to: '',
   },
   {

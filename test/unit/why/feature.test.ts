@@ -13,6 +13,7 @@ it('a member whose name is not valid UTF-8 is found by its name in the JSON outp
     cluster: {
       localMember: () => members[0],
       members: () => members,
+      expectedBack: () => [],
       coordinate: () => undefined,
       joinFailures: () => [],
     },

@@ -12,6 +12,7 @@ function agent(unjoined: string) {
     cluster: {
       localMember: () => member('self'),
       members: () => members,
+      expectedBack: () => [],
       joinFailures: () => [{ text: unjoined, target: { address: ADDRESS } }],
     },
     config: () => ({ values: { disable_coordinates: true } }),

@@ -4,8 +4,10 @@ import type { AgentConfig } from '../../../agent/config/config.ts';
 import { systemHost } from '../../../agent/config/host.ts';
 import { readConfiguration } from '../../../agent/config/load.ts';
 import { NO_PORT } from '../../../agent/config/validate/address.ts';
+import { ipText } from '../../../base/address.ts';
 import { decodeBase64 } from '../../../base/base64.ts';
 import { messageOf } from '../../../base/errors.ts';
+import type { Address } from '../../../base/machine.ts';
 import type { SourceFile } from '../../../config/read/file.ts';
 import type { MemberInfo } from '../../../events/event.ts';
 import { RpcClient } from '../../../rpc/client/client.ts';
@@ -35,6 +37,12 @@ export interface AgentState {
   readonly keys: readonly Uint8Array[];
   /** Known only if the agent has a key. */
   readonly label: string | undefined;
+  /** Whether a member has recently reached the advertised address. Undefined if the agent does not report that. */
+  readonly isReached: boolean | undefined;
+}
+
+export function addressOf({ addr, port }: MemberInfo): Address {
+  return { ip: ipText(addr) ?? '', port };
 }
 
 export async function readHost(directory: string, { env }: CommandContext): Promise<Host> {
@@ -97,6 +105,7 @@ export async function stateOf(client: AgentClient | undefined): Promise<AgentSta
       ),
       keys: info?.keys.map(decodeBase64) ?? [],
       label: info?.label,
+      isReached: info?.reachedOver && info.reachedOver.length > 0,
     };
   };
   return explained('Error inspecting the running agent', ask()).finally(() => client.close());

@@ -8,6 +8,7 @@ export const command = defineCommand({
   examples: [
     ['', 'Start an encrypted cluster on this host'],
     ['-tag role=lb', 'Also set a tag'],
+    ['-iface eth1', 'Use this network of a host that has several'],
     ['-config-dir ./conf', 'Only write the files, for an agent that you start yourself'],
   ],
   describe: [

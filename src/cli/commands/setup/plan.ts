@@ -10,8 +10,12 @@ import { equalBytes } from '../../../base/bytes.ts';
 import { readKeyringFile } from '../../../config/keyring-file.ts';
 import { decodeText } from '../../../system/decode-text.ts';
 import { failure } from '../../command.ts';
+import type { GivenFlag } from '../../flags.ts';
 import { type JoinToken, MIGRATION } from '../../join-token.ts';
+import { type AddressPlan, planAddress } from './address.ts';
+import type { SetupFlags } from './flags.ts';
 import { type AgentState, type Host, invalidConfig } from './host.ts';
+import type { Answer } from './probe.ts';
 
 /** Decides which files `init` and `join TOKEN` write, or why they refuse. */
 
@@ -20,10 +24,17 @@ const FRAGMENT_NAME = 'cluster.json';
 const KEYRING_NAME = 'keyring';
 /** The key size for AES-256. */
 const KEY_BYTES = 32;
+const ADDRESS_KEYS = [
+  ['interface', 'iface'],
+  ['advertise', 'advertise'],
+] as const;
 
 export interface Wish {
-  /** Absent for `init`. */
+  readonly flags: SetupFlags;
+  /** The token, the addresses after it, and the answer of a member. All are absent for `init`. */
   readonly token?: JoinToken;
+  readonly entries?: readonly string[];
+  readonly answer?: Answer;
   readonly tags: ReadonlyMap<string, string>;
   /** If false or absent, the host keeps its current setting. */
   readonly ephemeral?: boolean;
@@ -33,11 +44,12 @@ export interface Wish {
 export interface Plan {
   readonly keyring: { readonly path: string; readonly keys: readonly Uint8Array[] } | undefined;
   readonly fragment: { readonly path: string; readonly text: string } | undefined;
+  readonly address: AddressPlan;
 }
 
 export async function planSetup(host: Host, agent: AgentState | undefined, wish: Wish): Promise<Plan> {
   const { directory, config, launch } = host;
-  const { token, tags } = wish;
+  const { token, tags, entries = [], answer } = wish;
   const { keyring_file: configured } = config.values;
   const usesKeyring = config.encryptKey === undefined && !launch.hasHiddenKey;
   const keyringPath = resolve(launch.workingDirectory, configured || join(directory, KEYRING_NAME));
@@ -54,22 +66,53 @@ export async function planSetup(host: Host, agent: AgentState | undefined, wish:
   const keyring = usesKeyring && saved === undefined ? { path: keyringPath, keys } : undefined;
 
   const path = join(directory, FRAGMENT_NAME);
-  await refuseUnusable(host, path, tags, keyring !== undefined);
   const before = readFragment(path);
   const after = { ...before };
+  const addressFlags = setAddressKeys(after, host, path, wish.flags);
+  const next = await refuseUnusable(host, path, tags, keyring !== undefined, addressFlags);
   if (usesKeyring && configured === '') after['keyring_file'] = keyringPath;
   if (token !== undefined && token.label !== config.label) after['label'] = token.label;
   // The command itself joins the service, which then remembers its peers. Seeds would undo a later `reeve leave`.
   const remembersPeers = launch.isService && config.values.state_dir !== '';
-  const seeds = remembersPeers ? [] : (token?.addresses.map(hostPort) ?? []);
-  // A member keeps its seeds, because new seeds would need a restart, and the agent remembers its peers anyway.
-  if (!isEncrypted && seeds.some((seed) => !config.values.retry_join.includes(seed))) {
+  // A member needs no seeds either. The agent tries its seeds in turn, and a dead seed takes ten seconds.
+  const needsSeeds = token !== undefined && answer !== undefined && !remembersPeers && !isEncrypted;
+  const seeds = needsSeeds
+    ? [hostPort(answer.address), ...entries, ...token.addresses.map(hostPort)]
+    : entries;
+  if (seeds.some((seed) => !config.values.retry_join.includes(seed))) {
     after['retry_join'] = [...new Set([...seeds, ...((before['retry_join'] as string[] | null) ?? [])])];
   }
   if (tags.size > 0) after['tags'] = { ...(before['tags'] as object), ...Object.fromEntries(tags) };
   if (wish.ephemeral) after['ephemeral'] = true;
   const text = `${JSON.stringify(after, null, 2)}\n`;
-  return { keyring, fragment: isDeepStrictEqual(before, after) ? undefined : { path, text } };
+  const fragment = isDeepStrictEqual(before, after) ? undefined : { path, text };
+  return { keyring, fragment, address: planAddress(next, agent, answer) };
+}
+
+/**
+ * Applies -iface and -advertise to the fragment at `path`, in place of an earlier choice. Returns the flags that have the
+ * same effect.
+ */
+function setAddressKeys(
+  fragment: Record<string, unknown>,
+  { config }: Host,
+  path: string,
+  flags: SetupFlags,
+): GivenFlag[] {
+  if (flags.iface === '' && flags.advertise === '') return [];
+  return ADDRESS_KEYS.flatMap(([key, name]) => {
+    const value = flags[name];
+    const current = config.values[key];
+    const where = config.merged.origins.get(key)?.at(-1)?.at;
+    const isForeign = current !== '' && current !== fragment[key];
+    if (isForeign && value !== current && (value !== '' || key === 'advertise'))
+      throw failure(
+        `${where} sets '${key}' to ${current}, which conflicts with ${path}, so nothing was changed. Change the key there.`,
+      );
+    delete fragment[key];
+    if (value !== '') fragment[key] = value;
+    return value === '' ? [] : [{ name, value }];
+  });
 }
 
 /** Throws if the token, or a new key, would take a running agent out of its cluster. */
@@ -104,11 +147,21 @@ function keySource({ config: { values, merged } }: Host): string {
   return values.encrypt_key_file || (merged.origins.get('encrypt_key')?.at(-1)?.at ?? 'encrypt_key');
 }
 
-/** Throws if an agent would not start with the new tags, or if another source would override one of them. */
-async function refuseUnusable(host: Host, path: string, tags: Wish['tags'], isKeyringNew: boolean) {
+/** Returns the new configuration. Throws if an agent would not start with it, or if another source overrides a tag. */
+async function refuseUnusable(
+  host: Host,
+  path: string,
+  tags: Wish['tags'],
+  isKeyringNew: boolean,
+  more: readonly GivenFlag[],
+) {
   const { directory, launch, files } = host;
   const flags = [...tags].map(([key, value]) => ({ name: 'tag', value: `${key}=${value}` }));
-  const { config, error } = await readConfiguration([...flags, ...launch.flags], launch.env, systemHost);
+  const { config, error } = await readConfiguration(
+    [...flags, ...more, ...launch.flags],
+    launch.env,
+    systemHost,
+  );
   if (config === undefined || error !== undefined) throw invalidConfig(directory, error);
   const fault = startErrors(config).find(
     ({ error: { code } }) => !isKeyringNew || code !== 'ERR_KEYRING_FILE',
@@ -126,6 +179,10 @@ async function refuseUnusable(host: Host, path: string, tags: Wish['tags'], isKe
     const where = inFile === wanted ? "The agent's flags or its 'role' key" : entry?.origin.at;
     throw failure(`${where} would override the tag '${name}', so nothing was changed. Change the tag there.`);
   }
+  // -iface alone removes an earlier -advertise.
+  return more.length > 0 && more.every(({ name }) => name === 'iface')
+    ? { ...config, advertise: undefined }
+    : config;
 }
 
 function readFragment(path: string): Record<string, unknown> {

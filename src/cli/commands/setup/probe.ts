@@ -1,3 +1,4 @@
+import { setMaxListeners } from 'node:events';
 import { connect } from 'node:net';
 import { hostPort } from '../../../base/address.ts';
 import { bytesOfText, NO_BYTES } from '../../../base/bytes.ts';
@@ -11,7 +12,6 @@ import { codeOf } from '../../../system/errors.ts';
 import { startTimer } from '../../../system/timers.ts';
 import { type EnvelopeConfig, labelHeader, sealStream } from '../../../wire/envelope.ts';
 import { Keyring } from '../../../wire/keyring.ts';
-import { failure } from '../../command.ts';
 import { type JoinToken, MIGRATION } from '../../join-token.ts';
 
 /** Asks members for their member list with an empty push/pull, which adds no member to the cluster. */
@@ -22,8 +22,13 @@ const PROTOCOL_VERSION = 2;
 
 export interface Answer {
   readonly address: Address;
-  /** The addresses of the live members, by name. */
-  readonly live: ReadonlyMap<string, Address>;
+  /** The address of this host from which the member was reached. */
+  readonly localIp: string | undefined;
+  /** The members that have not left, by name. */
+  readonly members: ReadonlyMap<
+    string,
+    { readonly address: Address; readonly state: 'alive' | 'suspect' | 'failed' }
+  >;
 }
 
 /** The reasons why a probe fails, most specific first. */
@@ -33,10 +38,13 @@ const REASONS = {
   label:
     "A member (%) closed the connection without an answer. Its cluster label differs from the token's label, or the port is not a gossip port. Get a new token with 'reeve token' on a member.",
   garbage: "The program at % is not a gossip agent. Get a new token with 'reeve token' on a member.",
+  stalled:
+    'A member (%) accepted the connection, but its answer did not arrive. The path probably drops large packets: lower the MTU of the interface on both hosts. Otherwise, check whether that agent hangs.',
+  own: "The address % is this host's own. If hosts share it, as behind the NAT of a hypervisor, the member advertises the wrong address: run 'reeve init -iface NAME' there, and use the new token. If this host replaces that member, give the address of another member after the token.",
   refused:
-    "Cannot reach %: connection refused, so the gossip port is closed. Start the agent on that host, or open the port for TCP and UDP. 'reeve token' on a member prints a token with current addresses.",
+    'Cannot reach %: connection refused, so the gossip port is closed. Start the agent on that host, or open the port for TCP and UDP. If that host is gone, give the address of a current member after the token.',
   silent:
-    "Cannot reach %: no answer. Check that the host is up, and that firewalls allow TCP and UDP to the gossip port. 'reeve token' on a member prints a token with current addresses.",
+    'Cannot reach %: no answer. Check that the host is up, and that firewalls allow TCP and UDP to the gossip port. If that host is gone, give the address of a current member after the token.',
 } as const;
 
 export interface Miss {
@@ -57,28 +65,28 @@ export async function probe(token: JoinToken, maxMs = MAX_PROBE_MS): Promise<Ans
     protocolVersion: PROTOCOL_VERSION,
   };
   const done = new AbortController();
+  setMaxListeners(0, done.signal);
   const timer = startTimer(() => done.abort(), maxMs);
   const results = await Promise.all(
     token.addresses.map(async (address) => {
       const result = await ask(address, envelope, done.signal);
       if (typeof result === 'string') return { address, reason: result };
       done.abort();
-      return { address, live: result };
+      return { address, ...result };
     }),
   );
   clearTimeout(timer);
-  return results.find((one): one is Answer => one.live !== undefined) ?? (results as Miss[]);
+  return results.find((one): one is Answer => 'members' in one) ?? (results as Miss[]);
 }
 
-export function probeFailure(misses: readonly Miss[]): Error {
-  const lines = Object.entries(REASONS).flatMap(([reason, text]) => {
+export function missTexts(misses: readonly Miss[]): string[] {
+  return Object.entries(REASONS).flatMap(([reason, text]) => {
     const places = misses.filter((one) => one.reason === reason).map(({ address }) => hostPort(address));
     return places.length === 0 ? [] : [text.replace('%', places.join(', '))];
   });
-  return failure([...lines, 'Nothing was changed.'].join('\n'));
 }
 
-type Result = Answer['live'] | Miss['reason'];
+type Result = Omit<Answer, 'address'> | Miss['reason'];
 
 function ask({ ip, port }: Address, envelope: EnvelopeConfig, signal: AbortSignal): Promise<Result> {
   const socket = connect({ host: ip, port, signal });
@@ -86,13 +94,17 @@ function ask({ ip, port }: Address, envelope: EnvelopeConfig, signal: AbortSigna
   socket.write(Buffer.concat([labelHeader(envelope), sealStream(request, envelope, systemRandom())]));
   const decoder = new StreamDecoder(envelope, 'dialling');
   let isEncrypted: boolean | undefined;
+  let localIp: string | undefined;
+  socket.on('connect', () => {
+    localIp = socket.localAddress;
+  });
   return new Promise<Result>((resolve, reject) => {
     socket.on('data', (bytes) => {
       isEncrypted ??= bytes[0] === MessageType.encrypt;
       try {
         decoder.push(bytes);
         const message = decoder.take();
-        if (message !== undefined) resolve(isEncrypted ? liveMembers(message, port) : 'plaintext');
+        if (message !== undefined) resolve(isEncrypted ? answerIn(message, port, localIp) : 'plaintext');
       } catch (error) {
         if (error instanceof WireError) resolve(error.code.startsWith('cipher-') ? 'key' : 'garbage');
         else reject(error);
@@ -102,14 +114,22 @@ function ask({ ip, port }: Address, envelope: EnvelopeConfig, signal: AbortSigna
     socket.on('error', (error) => {
       const code = codeOf(error);
       if (code === 'ECONNRESET' || code === 'EPIPE') resolve('label');
+      else if (localIp !== undefined) resolve('stalled');
       else resolve(code === 'ECONNREFUSED' ? 'refused' : 'silent');
     });
   }).finally(() => socket.destroy());
 }
 
-function liveMembers(message: Uint8Array, bindPort: number): Result {
+function answerIn(message: Uint8Array, bindPort: number, localIp: string | undefined): Result {
   if (message[0] !== MessageType.pushPull) return 'garbage';
   const { members } = decodeState(message.subarray(1), { bindPort, protocolVersion: PROTOCOL_VERSION });
-  const live = members.filter(({ state }) => state === STATE_NUMBERS.alive);
-  return new Map(live.map(({ facts }) => [facts.name, facts.address]));
+  const { alive, suspect, left } = STATE_NUMBERS;
+  const listed = members.filter(({ state }) => state !== left);
+  const stateOf = (state: number) => (state === alive ? 'alive' : state === suspect ? 'suspect' : 'failed');
+  return {
+    localIp,
+    members: new Map(
+      listed.map(({ facts: { name, address }, state }) => [name, { address, state: stateOf(state) }]),
+    ),
+  };
 }

@@ -1,4 +1,5 @@
 import { createReadStream } from 'node:fs';
+import { resolve } from 'node:path';
 import { holdsToken } from '../../../base/token-text.ts';
 import { systemText } from '../../../system/errors.ts';
 import { type CommandContext, failure, usageError } from '../../command.ts';
@@ -6,25 +7,34 @@ import { decodeToken, type JoinToken } from '../../join-token.ts';
 
 const MAX_INPUT_BYTES = 65_536;
 
-/** Reads the token from the arguments, from standard input or from `file`. */
-export async function readToken(
-  args: readonly string[],
-  file: string,
-  context: CommandContext,
-): Promise<JoinToken> {
-  return decodeToken(await tokenText(args, file, context));
-}
-
-async function tokenText(args: readonly string[], file: string, context: CommandContext): Promise<string> {
+/** Separates the word that gives the token from the join addresses. With a token file, there is no such word. */
+export function splitArguments(args: readonly string[], file: string): { source: string; entries: string[] } {
   // The whole printed command may have been pasted behind `join`.
   const words = args.slice(args.lastIndexOf('join') + 1);
-  if (file !== '' && args.length > 0) throw usageError('Give either a token or -token-file, but not both.');
-  if (words.length > 1) {
-    throw usageError('Give one token, without spaces or line breaks in it, and without any address.');
+  const isToken = (word: string): boolean =>
+    word === '-' || (holdsToken(word) && !/^(?:exec|file):/.test(word));
+  const [source = ''] = file === '' ? words.splice(Math.max(0, words.findIndex(isToken)), 1) : [];
+  if (words.some(isToken)) {
+    throw usageError(
+      file === ''
+        ? 'Give one token, without spaces or line breaks in it.'
+        : 'Give either a token or -token-file, but not both.',
+    );
   }
+  // The agent has another working directory.
+  const entries = words.map((word) => word.trim().replace(/(?<=^file:).+/, (path) => resolve(path.trim())));
+  return { source, entries: entries.filter((entry) => entry !== '') };
+}
+
+/** Reads the token from `word`, from standard input if the word is `-`, or from `file`. */
+export async function readToken(word: string, file: string, context: CommandContext): Promise<JoinToken> {
+  return decodeToken(await tokenText(word, file, context));
+}
+
+async function tokenText(word: string, file: string, context: CommandContext): Promise<string> {
   if (holdsToken(file) && !file.includes('/'))
     throw usageError('-token-file takes the path of a file, not the token.');
-  const source = file || words[0] || '';
+  const source = file || word;
   if (file === '' && source !== '-') return source;
   const input = source === '-' ? context.stdin() : createReadStream(source);
   const isTyped = 'isTTY' in input && input.isTTY === true;

@@ -1,6 +1,7 @@
 import { accessSync, chownSync, constants, mkdirSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { systemHost } from '../../../agent/config/host.ts';
+import { ROUTE_FILE } from '../../../agent/config/route-file.ts';
 import { messageOf } from '../../../base/errors.ts';
 import { writeKeyringFile } from '../../../config/keyring-file.ts';
 import { ephemeralTags } from '../../../events/ephemeral.ts';
@@ -12,8 +13,7 @@ import { type AgentClient, type CommandContext, failure } from '../../command.ts
 import { nextStep } from '../recipe/agents.ts';
 import { DEFAULT_CONFIG_DIR } from '../recipe/flags.ts';
 import { refuseAbsentMember } from './absent-member.ts';
-import type { SetupFlags } from './flags.ts';
-import { type AgentState, connectTo, type Host, readHost, stateOf } from './host.ts';
+import { type AgentState, addressOf, connectTo, type Host, readHost, stateOf } from './host.ts';
 import { type Plan, planSetup, refuseOtherCluster, type Wish } from './plan.ts';
 
 /** The steps that `init` and `join TOKEN` share: check the host, write the files, and start the service. */
@@ -24,9 +24,8 @@ const MAX_LOCK_WAIT_MS = 60_000;
 const MAX_SERVICE_STEP_MS = 360_000;
 
 export interface Setup extends Wish {
-  readonly flags: SetupFlags;
-  /** A further check before any file is written. */
-  readonly check?: (host: Host, agent: AgentState | undefined) => Promise<void>;
+  /** A further check before any file is written. `ip` is the address that the host will advertise. */
+  readonly check?: (host: Host, agent: AgentState | undefined, ip: string | undefined) => Promise<void>;
 }
 
 /** @param finish gets a connection to the agent, or undefined if the operator has yet to start the agent with its key */
@@ -44,7 +43,7 @@ export async function setUp(
     if (agent === undefined) await checkOtherAgent(directory, setup, context);
     await refuseAbsentMember(host, agent);
     const plan = await planSetup(host, agent, setup);
-    await setup.check?.(host, agent);
+    await setup.check?.(host, agent, plan.address.ip);
     await write(plan, host, context);
     const step = stepFor(agent, setup, plan);
     const isManaged = host.launch.isService && process.getuid?.() === 0;
@@ -111,22 +110,27 @@ async function checkOtherAgent(directory: string, { flags, token }: Setup, conte
 }
 
 /** Writes the keyring first, because a configuration that names a missing keyring does not start. */
-async function write({ keyring, fragment }: Plan, { launch }: Host, { out }: CommandContext): Promise<void> {
+async function write(
+  { keyring, fragment, address: { route, note } }: Plan,
+  { launch, directory }: Host,
+  { out }: CommandContext,
+): Promise<void> {
   if (keyring !== undefined) {
     await writeKeyringFile(keyring.path, keyring.keys);
     const owner = launch.user === '' ? undefined : systemHost.user(launch.user);
     if (owner !== undefined) chownSync(keyring.path, owner.uid, owner.gid);
     out.line(`Wrote ${keyring.path}`);
   }
-  if (fragment !== undefined) {
-    await replaceFile(fragment.path, fragment.text, 0o644).catch((error: unknown) => {
-      throw failure(
-        `Cannot write ${fragment.path}: ${systemText(error)}. Fix the cause, and repeat this command.`,
-      );
+  const routeFile = route && { path: join(directory, ROUTE_FILE), text: `${JSON.stringify(route)}\n` };
+  const files = [routeFile, fragment].filter((file) => file !== undefined);
+  for (const { path, text } of files) {
+    await replaceFile(path, text, 0o644).catch((error: unknown) => {
+      throw failure(`Cannot write ${path}: ${systemText(error)}. Fix the cause, and repeat this command.`);
     });
-    out.line(`Wrote ${fragment.path}`);
+    out.line(`Wrote ${path}`);
   }
-  if (keyring === undefined && fragment === undefined) out.line('The configuration is already up to date.');
+  if (keyring === undefined && files.length === 0) out.line('The configuration is already up to date.');
+  if (note !== undefined) out.line(note);
 }
 
 type Step = 'start' | 'restart' | 'reload';
@@ -137,8 +141,10 @@ function stepFor(
   plan: Plan,
 ): Step | undefined {
   if (agent === undefined) return 'start';
-  // A reload does not enable encryption.
-  if (agent.keys.length === 0) return 'restart';
+  // A reload neither enables encryption nor changes the address.
+  const { ip } = plan.address;
+  const moves = ip !== undefined && agent.self !== undefined && addressOf(agent.self).ip !== ip;
+  if (agent.keys.length === 0 || moves) return 'restart';
   const lacksTag = [...tags, ...ephemeralTags(ephemeral)].some(
     ([name, value]) => agent.self?.tags.get(name) !== value,
   );
@@ -153,5 +159,5 @@ function instruction(step: Step, { directory, launch }: Host, { program }: Comma
   const start = `${program} run -config-dir=${path}`;
   return step === 'start'
     ? `No systemd unit uses this directory. To start the agent, run:\n  ${start}`
-    : `The running agent (process ${launch.pid}) uses the key only after a restart. Stop it, and start it again:\n  ${start}`;
+    : `The running agent (process ${launch.pid}) uses the new configuration only after a restart. Stop it, and start it again:\n  ${start}`;
 }

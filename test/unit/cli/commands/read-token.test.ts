@@ -11,5 +11,5 @@ const CLUSTER = { key: new Uint8Array(32), label: 'prod', addresses: [{ ip: '10.
 it.each(['utf8', 'utf16le'] as const)('reads a token file that Windows saved as %s', async (encoding) => {
   const path = join(folderOfTest(), 'token');
   writeFileSync(path, `\ufeff${encodeToken(CLUSTER)}\r\n`, encoding);
-  expect(encodeToken(await readToken([], path, {} as CommandContext))).toBe(encodeToken(CLUSTER));
+  expect(encodeToken(await readToken('', path, {} as CommandContext))).toBe(encodeToken(CLUSTER));
 });

@@ -1,0 +1,141 @@
+import { hostPort } from '../../../base/address.ts';
+import type { Address } from '../../../base/machine.ts';
+import { plural } from '../../../base/text.ts';
+import { sleep } from '../../../system/timers.ts';
+import { type AgentClient, type CommandContext, explained, failure } from '../../command.ts';
+import type { JoinToken } from '../../join-token.ts';
+import { type AgentState, addressOf, type Host, POLL_MS } from './host.ts';
+import { type Answer, probe } from './probe.ts';
+
+/** Checks that a joining host can have its name, and waits until the cluster lists and reaches the host. */
+
+const MAX_JOIN_MS = 15_000;
+const MAX_NAMESAKE_MS = 1_000;
+/** Covers the detection of a failure and the default `dead_node_reclaim_time`. */
+const MAX_RESERVED_MS = 120_000;
+/** Each probe makes a member send its whole state. */
+const SLOW_POLL_MS = 1_000;
+/** TCP may just have been faster, so UDP gets this long before it counts as blocked. */
+const MAX_UDP_DELAY_MS = 3_000;
+
+export class Admission {
+  readonly #token: JoinToken;
+  readonly #out: CommandContext['out'];
+  #answer: Answer;
+  #reservedSince: number | undefined;
+
+  constructor(token: JoinToken, answer: Answer, { out }: CommandContext) {
+    this.#token = token;
+    this.#answer = answer;
+    this.#out = out;
+  }
+
+  /** Reports another running agent that has this host's name, which is common among cloned machines. */
+  async checkName(
+    { config, launch }: Host,
+    agent: AgentState | undefined,
+    ip: string | undefined,
+  ): Promise<void> {
+    const name = agent?.name ?? config.nodeName;
+    const self = agent?.self && hostPort(addressOf(agent.self));
+    for (;;) {
+      const { address, state } = this.#answer.members.get(name) ?? {};
+      if (address === undefined || state === 'failed' || hostPort(address) === self) return;
+      if (await this.#answers(address)) {
+        const problem = `The member at ${hostPort(address)} already has the name '${name}', and names must be unique`;
+        if (launch.isService)
+          throw failure(
+            `${problem}. Nothing was changed. Change the host name or set node_name, and repeat this command.`,
+          );
+        // An operator who starts the agent by hand can still pass another name.
+        this.#out.error(`Warning: ${problem}. Start this agent with -node=NAME.`);
+        return;
+      }
+      if (!launch.isService || address.ip === ip) return;
+      // An agent that starts before its predecessor's failure is detected can lose the vote on the name, and exit.
+      await this.#waitForName(name, address);
+      await this.#refresh();
+    }
+  }
+
+  /** Joins through the member that answered. Resolves when a member lists this agent and has reached its address. */
+  async awaitMembership(client: AgentClient): Promise<void> {
+    const name = (await client.stats()).get('agent')?.get('name') ?? '';
+    let giveUpAt = performance.now() + MAX_JOIN_MS;
+    for (let round = 0; ; round += 1) {
+      const live = (await client.members()).filter(({ status }) => status === 'alive');
+      const [own = ''] = live.filter((one) => one.name === name).map((one) => hostPort(addressOf(one)));
+      await this.#refresh();
+      const { address, members } = this.#answer;
+      const listed = members.get(name);
+      const isHere = listed !== undefined && hostPort(listed.address) === own;
+      const isOwnSeed = hostPort(address) === own;
+      if (isHere && !isOwnSeed && live.length > 1) await this.#awaitPing(client, own);
+      if (isHere && listed.state === 'alive' && (isOwnSeed || live.length > 1)) {
+        this.#out.line(`Joined the cluster as '${name}'. It has ${plural(live.length, 'live member')}.`);
+        return;
+      }
+      if (listed !== undefined && !isHere) {
+        if (listed.state === 'alive' && (await this.#answers(listed.address)) && round > 2)
+          throw failure(
+            `The agent is running, but has not joined: the name '${name}' is already used by ${hostPort(listed.address)}. Start this agent under another name, or stop the other agent.`,
+          );
+        await this.#waitForName(name, listed.address);
+        giveUpAt = performance.now() + MAX_JOIN_MS;
+        if (listed.state !== 'failed') continue;
+      } else if (performance.now() > giveUpAt) {
+        throw failure(
+          `The agent is running, but has not joined: the member at ${hostPort(address)} does not list its advertised address ${own}. Check 'cidrs_allowed' on that member, or repeat this command with -iface NAME or -advertise ADDRESS.`,
+        );
+      } else if (round > 0) await sleep(round < 3 ? POLL_MS : SLOW_POLL_MS);
+      await explained(
+        'Error joining the cluster',
+        client.join([hostPort(address)], false, () => {}),
+      );
+    }
+  }
+
+  async #awaitPing(client: AgentClient, own: string): Promise<void> {
+    const began = performance.now();
+    for (;;) {
+      // An agent of 0.3.0 does not report this.
+      const { reachedOver = ['udp'] } = await client.call('join-info');
+      if (reachedOver.includes('udp')) return;
+      const waitedMs = performance.now() - began;
+      if (reachedOver.includes('tcp') && waitedMs > MAX_UDP_DELAY_MS) {
+        this.#out.error(
+          `Warning: the members reach ${own} only over TCP, so gossip is slow. Open the gossip port for UDP in both directions.`,
+        );
+        return;
+      }
+      if (waitedMs > MAX_JOIN_MS)
+        throw failure(
+          `The agent is running, but no member can reach its advertised address ${own}, so the cluster treats this host as failed. Repeat this command with -iface NAME or -advertise ADDRESS, or open the gossip port for TCP and UDP on this host.`,
+        );
+      await sleep(POLL_MS);
+    }
+  }
+
+  async #waitForName(name: string, address: Address): Promise<void> {
+    const problem = `The name '${name}' is still reserved for ${hostPort(address)}`;
+    if (this.#reservedSince === undefined)
+      this.#out.line(`${problem}. Waiting until the cluster releases it, which usually takes 30 seconds.`);
+    this.#reservedSince ??= performance.now();
+    if (performance.now() - this.#reservedSince > MAX_RESERVED_MS)
+      throw failure(
+        `${problem}, so this host has not joined. Check on a member with 'reeve why ${name}' that the former host is down, and repeat this command.`,
+      );
+    await sleep(SLOW_POLL_MS);
+  }
+
+  async #answers(address: Address): Promise<boolean> {
+    return !Array.isArray(await probe({ ...this.#token, addresses: [address] }, MAX_NAMESAKE_MS));
+  }
+
+  /** Asks the same member again. If it has just gone, the following join reports that. */
+  async #refresh(): Promise<void> {
+    const { address } = this.#answer;
+    const result = await probe({ ...this.#token, addresses: [address] });
+    this.#answer = Array.isArray(result) ? { ...this.#answer, members: new Map() } : result;
+  }
+}
