@@ -24,8 +24,8 @@ export interface ConfirmationParts {
   readonly send: SendDrainRequest;
   /** Returns this host's maintenance tag. Throws if the wait must fail because the maintenance state has changed. */
   readonly maintenanceTag: () => string;
-  /** Returns the members that no longer have to confirm this host's maintenance state. */
-  readonly excused: () => readonly string[];
+  /** Returns the members that are still worth waiting for. Any other member no longer has to confirm. */
+  readonly awaited: () => readonly string[];
 }
 
 export interface Confirmations {
@@ -41,7 +41,7 @@ export interface Confirmations {
 
 /** Polls the members until each member has applied this host's maintenance state, or until the timeout. */
 export async function collectConfirmations(
-  { clock, send, maintenanceTag, excused }: ConfirmationParts,
+  { clock, send, maintenanceTag, awaited }: ConfirmationParts,
   members: readonly string[],
   { timeoutMs, signal, onWaiting }: WaitOptions,
 ): Promise<Confirmations> {
@@ -62,7 +62,8 @@ export async function collectConfirmations(
   let reported = '';
   try {
     while (!ended.aborted) {
-      for (const member of excused()) obstacles.delete(member);
+      const names = new Set(awaited());
+      for (const member of obstacles.keys()) if (!names.has(member)) obstacles.delete(member);
       const message = { maint: maintenanceTag() };
       await askEach(send, [...obstacles.keys()], {
         topic: 'drain-confirm',

@@ -26,6 +26,8 @@ const DUTIES_POLL_MS = 200;
  * have left maintenance mode only a moment ago.
  */
 export const SUCCESSOR_GOSSIP_MS = 2_000;
+/** How long a drain waits for a balancer that this host does not know. It may have just joined; otherwise it was removed. */
+const JOIN_GOSSIP_MS = 5_000;
 
 const NO_CHECKS = 'the host has no health checks, so its services were not verified';
 const NO_WANTED_CHECKS =
@@ -38,6 +40,8 @@ export interface DrainerParts {
   readonly self: string;
   readonly send: SendDrainRequest;
   readonly members: () => readonly MemberInfo[];
+  /** Includes the members that this host has not seen since its restart. */
+  readonly expectedBack: () => readonly MemberInfo[];
   /** Returns this host's maintenance tag, or an empty string if the host is in service. */
   readonly maintenanceTag: () => string;
   readonly maintenance: {
@@ -207,10 +211,18 @@ export class Drainer implements DrainService {
   }
 
   #confirm(peers: DrainPeers, maintenanceTag: () => string, options: WaitOptions): Promise<Confirmations> {
-    const { clock, self, send, members } = this.#parts;
-    const excused = (): string[] => members().flatMap((member) => (isExcused(member) ? [member.name] : []));
+    const { clock, self, send, members, expectedBack } = this.#parts;
+    const settledAt = clock.now() + Math.min(JOIN_GOSSIP_MS, options.timeoutMs / 2);
+    const awaited = (): string[] => {
+      const known = new Map([...expectedBack(), ...members()].map((member) => [member.name, member]));
+      const mustConfirm = (name: string): boolean => {
+        const member = known.get(name);
+        return member === undefined ? clock.now() < settledAt : !isExcused(member);
+      };
+      return [...peers.balancers.filter(mustConfirm), self];
+    };
     return collectConfirmations(
-      { clock, send, maintenanceTag, excused },
+      { clock, send, maintenanceTag, awaited },
       [...peers.balancers, self],
       options,
     );

@@ -70,6 +70,7 @@ export function drainFeature(
     send: (member, topic, message, signal, timeoutMs = REQUEST_TIMEOUT_MS) =>
       requests.ask(member, topic, message as never, { timeoutMs, signal }),
     members: () => cluster.members(),
+    expectedBack: () => cluster.expectedBack(),
     maintenanceTag: () => tags.current.get(MAINT_TAG) ?? '',
   };
   const feature = {

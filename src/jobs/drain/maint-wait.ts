@@ -31,10 +31,10 @@ export async function awaitMaintenance(
     members().flatMap((member) =>
       member.status === wanted && !isAbsentEphemeral(member) ? [member.name] : [],
     );
-  const excused = () => members().flatMap((member) => (isExcused(member) ? [member.name] : []));
+  const awaited = () => members().flatMap((member) => (isExcused(member) ? [] : [member.name]));
   const failed = named('failed').sort();
   const { missing, hasLegacy, dnsTtlMs } = await collectConfirmations(
-    { clock, send, maintenanceTag, excused },
+    { clock, send, maintenanceTag, awaited },
     named('alive'),
     options,
   );

@@ -109,9 +109,9 @@ async function awaitRemoval(
 ): Promise<string | undefined> {
   if (balancers.length === 0) return undefined;
   const { clock, members, signal } = parts;
-  const excused = () => members().flatMap(({ name, status }) => (status === 'alive' ? [] : [name]));
+  const awaited = () => members().flatMap(({ name, status }) => (status === 'alive' ? [name] : []));
   const options = { timeoutMs: leftMs(), signal };
-  const { missing, dnsTtlMs } = await collectConfirmations({ ...parts, excused }, balancers, options);
+  const { missing, dnsTtlMs } = await collectConfirmations({ ...parts, awaited }, balancers, options);
   await sleep(clock, Math.min(leftMs(), dnsTtlMs + OPEN_CONNECTIONS_MS), signal);
   return missing;
 }

@@ -1,6 +1,6 @@
 import { formatDuration } from '../../base/duration.ts';
 import { listed } from '../../base/format.ts';
-import { isAbsentEphemeral, isEphemeral } from '../../events/ephemeral.ts';
+import { isAbsentEphemeral } from '../../events/ephemeral.ts';
 import type { MemberInfo } from '../../events/event.ts';
 import { LEGACY_DRAIN_WAIT_MS } from '../core/drain-wait.ts';
 import { type Answer, askEach, type SendDrainRequest } from './ask.ts';
@@ -11,8 +11,6 @@ export class Survey {
   readonly #send: SendDrainRequest;
   readonly #signal: AbortSignal;
   readonly #answers = new Map<string, Answer<'drain-survey'>>();
-  /** The ephemeral hosts that were alive at the last update. */
-  #ephemeral: readonly MemberInfo[] = [];
   /** Serializes the updates, so that a caller never gets a result while members are still being asked. */
   #updates: Promise<void> = Promise.resolve();
 
@@ -37,8 +35,7 @@ export class Survey {
     await this.#updates;
     this.#signal.throwIfAborted();
     const names = new Set(members.map(({ name }) => name));
-    for (const { name } of this.#ephemeral) if (!names.has(name)) this.#answers.delete(name);
-    this.#ephemeral = members.filter(isEphemeral);
+    for (const name of this.#answers.keys()) if (!names.has(name)) this.#answers.delete(name);
     return this.#result(unasked('failed'));
   }
 

@@ -43,6 +43,7 @@ function rig(cluster: Record<string, LocalBalancers | CodedError>) {
     tag: 'run 2',
     gossiped: 'run 2',
     gone: [] as MemberInfo[],
+    expectedBack: [] as MemberInfo[],
     unpassed: [] as string[],
     saved: Promise.resolve<string | undefined>(undefined),
     checks: [{ name: 'up', services: ['db'], isFailing: false }] as CheckState[],
@@ -59,7 +60,7 @@ function rig(cluster: Record<string, LocalBalancers | CodedError>) {
     state.mostInFlight = Math.max(state.mostInFlight, state.inFlight);
     await Promise.resolve();
     state.inFlight -= 1;
-    const local = cluster[name] ?? PLAIN;
+    const local = cluster[name] ?? (name === 'web1' ? PLAIN : UNREACHABLE);
     if (local instanceof CodedError) throw local;
     const target = member('web1', 'alive', { maint: state.gossiped });
     return topic === 'drain-survey' ? surveyReply(local) : confirmReply(local, target, maint);
@@ -75,6 +76,7 @@ function rig(cluster: Record<string, LocalBalancers | CodedError>) {
     self: 'web1',
     send: send as SendDrainRequest,
     members: () => [...Object.keys(cluster).map((name) => member(name)), ...state.gone],
+    expectedBack: () => state.expectedBack,
     maintenanceTag: () => state.tag,
     maintenance: {
       isKeptByJob: true,
@@ -221,6 +223,22 @@ describe('a drain', () => {
     const { drainer, state, options } = rig({ lb: UNREACHABLE });
     state.gone = [gone];
     expect(await watch(drainer.awaitDrained(peers(['lb']), options))(10_000)).toEqual(expected);
+  });
+
+  it('stops waiting for a silent member that has been removed from the list', async () => {
+    const cluster: Record<string, CodedError> = { dead: UNREACHABLE };
+    const { drainer, options } = rig(cluster);
+    const survey = await drainer.survey(options.signal);
+    delete cluster['dead'];
+    const outcomeIn = watch(drainer.awaitDrained(survey.peers, options));
+    expect([await outcomeIn(4_000), await outcomeIn(3_000)]).toEqual(['pending', 'done']);
+    expect((await drainer.survey(options.signal)).peers.balancers).toEqual([]);
+  });
+
+  it('waits for a balancer that this host has not seen since its restart', async () => {
+    const { drainer, state, options } = rig({});
+    state.expectedBack = [member('lb', 'failed')];
+    expect(await watch(drainer.awaitDrained(peers(['lb']), options))(10_000)).toContain('not confirmed');
   });
 
   it('fails if an operator ends maintenance mode before the job starts', async () => {
