@@ -18,7 +18,7 @@ describe.runIf(canRunLab('the Debian package on a clean system'))('the Debian pa
 
   beforeAll(async () => {
     // The lab's usual image has programs that would hide a missing dependency.
-    lab = await startLab(['one', 'peer'], debianTree());
+    lab = await startLab(['one', 'peer'], { image: debianTree() });
     ({ one: host, peer } = lab.hosts);
     copyDebianPackage([host, peer], '/opt');
     succeed('mv /opt/reeve_*.deb /opt/reeve.deb');

@@ -22,11 +22,12 @@ ip link set lo up
 ip link add switch address 02:00:00:00:00:fe up type bridge
 ip address add 10.0.0.254/24 dev switch
 
-# DNS answers NXDOMAIN for every name, so that no lookup waits for a timeout.
+# DNS answers NXDOMAIN for every name that is not in /run/lab/names, so that no lookup waits for a timeout.
 mkdir /run/lab/dhcp
+touch /run/lab/names
 dnsmasq --conf-file=/dev/null --user=root --interface=switch --bind-interfaces --no-hosts --no-resolv --address=/#/ \
   --dhcp-range=10.0.0.0,static,12h --dhcp-hostsfile=/run/lab/dhcp --dhcp-authoritative --dhcp-ignore-names --no-ping \
-  --dhcp-leasefile=/run/lab/leases --pid-file=/run/lab/dnsmasq.pid --log-facility=/run/lab/dnsmasq.log
+  --addn-hosts=/run/lab/names --dhcp-leasefile=/run/lab/leases --pid-file=/run/lab/dnsmasq.pid --log-facility=/run/lab/dnsmasq.log
 
 echo ready
 read -r || true

@@ -20,6 +20,8 @@ export interface Rack {
 /** A host whose PID 1 is systemd. Scripts run as root, also while the network is down. */
 export class Host {
   readonly name: string;
+  /** The address of eth1, in a lab with a private network. */
+  readonly privateAddress: string;
   /** A user who may use sudo without a password. Scripts start in /home/admin. */
   readonly admin: Shell;
   readonly #root: Shell;
@@ -33,6 +35,7 @@ export class Host {
   constructor(rack: Rack, name: string, number: number) {
     this.#root = new Shell(name, () => [...enterHost(rack, name), 'env', 'HOME=/root']);
     this.name = name;
+    this.privateAddress = `192.168.50.${number}`;
     this.#rack = rack;
     this.#mac = `02:00:00:00:00:${number.toString(16).padStart(2, '0')}`;
     this.admin = new Shell(`admin@${name}`, () => [
@@ -93,7 +96,7 @@ export class Host {
   async powerOn(): Promise<void> {
     if (this.#isOn()) throw new Error(`${this.name} is already on`);
     const script = [join(import.meta.dirname, 'machine.sh'), this.name, this.#mac, this.#rack.image];
-    const machine = spawn('nsenter', [...this.#rack.enter, 'bash', ...script], {
+    const machine = spawn('nsenter', [...this.#rack.enter, 'bash', ...script, this.privateAddress], {
       env: ENVIRONMENT,
       detached: true,
       stdio: ['ignore', 'ignore', 'pipe'],
@@ -125,7 +128,7 @@ export class Host {
     const isOff = (): boolean => {
       if (!this.#isOn()) return true;
       // A host that loses power sends no TCP resets.
-      this.#rack.gateway.run(`ip link set ${this.name} down`);
+      this.#rack.gateway.run(`ip link set ${this.name} down; ip link set ${this.name}-p down`);
       const init = this.#init();
       if (init !== undefined) process.kill(init, 'SIGKILL');
       return false;
@@ -133,7 +136,7 @@ export class Host {
     await this.until('the power cut', isOff, MAX_WAIT_MS);
   }
 
-  /** Plugs or unplugs the cable. The state lasts across reboots and power cuts. */
+  /** Plugs or unplugs the cable of eth0. The state lasts across reboots and power cuts. */
   link(state: 'up' | 'down'): void {
     this.#plugged = state === 'up';
     this.#rack.gateway.succeed(`${this.#plugged ? 'rm -f' : 'touch'} /run/lab/${this.name}.unplugged`);

@@ -13,6 +13,8 @@ export interface Lab<Name extends string> {
   readonly hosts: Readonly<Record<Name, Host>>;
   /** Runs this machine's programs at 10.0.0.254. The gateway forwards nothing. */
   readonly gateway: Shell;
+  /** Adds an A record to the DNS server that the hosts use. */
+  addDnsRecord(name: string, address: string): void;
   /** Removes the lab. This also happens when the test's process exits or is killed. */
   close(): Promise<void>;
 }
@@ -30,10 +32,13 @@ export function canRunLab(subject: string): boolean {
   return reason === undefined;
 }
 
-/** Boots one host per name. A name has at most 15 characters. */
+/**
+ * Boots one host per name. A name has at most 13 characters. With `hasPrivateNetwork`, the hosts reach each other only
+ * through eth1, while eth0 has the default route and reaches only the gateway.
+ */
 export async function startLab<Name extends string>(
   names: readonly Name[],
-  image = labImage(),
+  { image = labImage(), hasPrivateNetwork = false } = {},
 ): Promise<Lab<Name>> {
   const cgroup = join(ownCgroup() ?? '/sys/fs/cgroup', `reeve-lab-${randomUUID()}`);
   // In its own session, the script survives Ctrl-C and removes the control groups.
@@ -54,10 +59,14 @@ export async function startLab<Name extends string>(
     await Promise.race([closed, new Promise((resolve) => keeper.stdout.once('data', resolve))]);
     const enter = ['--mount', '--pid', '--net', `--target=${childOf(childOf(keeper.pid))}`];
     const gateway = new Shell('gateway', () => enter);
+    if (hasPrivateNetwork) gateway.succeed('ip link add private up type bridge; touch /run/lab/private');
+    const addDnsRecord = (name: string, address: string): void => {
+      gateway.succeed(`echo ${address} ${name} >>/run/lab/names; kill -HUP "$(cat /run/lab/dnsmasq.pid)"`);
+    };
     const hosts = names.map((name, index) => new Host({ gateway, enter, cgroup, image }, name, index + 1));
     await Promise.all(hosts.map((host) => host.powerOn()));
     const byName = Object.fromEntries(hosts.map((host) => [host.name, host])) as Record<Name, Host>;
-    return { hosts: byName, gateway, close };
+    return { hosts: byName, gateway, addDnsRecord, close };
   } catch (error) {
     await close();
     throw error;
