@@ -8,6 +8,8 @@ export const LINK_DOWN_GRACE_MS = 30_000;
 /** How long a node on a container bridge ignores the other address family. SLAAC is often faster than DHCP. */
 export const OTHER_FAMILY_GRACE_MS = 5_000;
 const MAX_REMEMBERED_ADDRESSES = 1_024;
+/** A VPN's interface can have any name. On these interfaces, a lone /32 is more likely a virtual IP. */
+const NOT_A_VPN = /^(?:eth|en|bond)|dummy|ipvs/;
 
 /** The state of the host's network. The functions are called only if the node may have to move. */
 export interface HostNetwork {
@@ -123,7 +125,7 @@ export class AddressChoice {
     // A name such as eth0:1 is the label of an alias.
     if (this.#additional.has(ip) || name.includes(':')) return true;
     if (!isHostRoute(address)) return false;
-    // VPNs and some clouds assign a /32 as the only address of an interface. A dummy interface only holds virtual IPs.
+    // VPNs and some clouds assign a /32 as the only address of an interface.
     const isOnly = !all.some(
       (other) =>
         other.name === name &&
@@ -132,8 +134,8 @@ export class AddressChoice {
         !other.ip.startsWith('fe80:'),
     );
     const isUsual = this.isProvisional || (this.#lastSeen !== undefined && isHostRoute(this.#lastSeen));
-    const isOwnLink = name === uplink || name === this.#lastSeen?.name;
-    return !(isUsual && isOnly && (isOwnLink || (this.isProvisional && !/dummy|ipvs/.test(name))));
+    const isOwnLink = [uplink, this.#lastSeen?.name, this.#route?.interface].includes(name);
+    return !(isUsual && isOnly && (isOwnLink || (this.isProvisional && !NOT_A_VPN.test(name))));
   }
 }
 

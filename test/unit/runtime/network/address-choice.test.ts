@@ -46,6 +46,7 @@ it.each([
   ],
   ['ignores a /32', [OWN, 'eth0=10.0.0.9/32 routed'], '10.0.0.2'],
   ['ignores a /32 while on a bridge', [DOCKER, `${DOCKER} eth0=10.0.0.9/32`], '172.17.0.1'],
+  ['moves from a bridge to the /32 of a VPN', [DOCKER, `${DOCKER} wg0=100.64.0.2/32`], '100.64.0.2'],
   ['ignores an alias', [OWN, 'eth0:1=10.0.0.9/24'], '10.0.0.2'],
   ['ignores an address that is not allowed', [OWN, 'eth0=10.0.0.200/24'], '10.0.0.2'],
   ['ignores a bridge', [OWN, DOCKER], '10.0.0.2'],
