@@ -67,6 +67,7 @@ export async function startFeatures(
     add,
     ownerReports: (duty) => duties.ownerReports(duty),
     problems: () => [...all, host.stores].flatMap((part) => part.problems?.() ?? []),
+    refreshProblems: (): Promise<unknown> => Promise.allSettled(all.map((part) => part.refreshProblems?.())),
   });
   const drain = drainFeature(host, {
     maintenance: maintenance.mode,

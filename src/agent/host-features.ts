@@ -20,6 +20,7 @@ export interface HostFeatureSources {
   readonly add: <F extends Feature<AgentConfig>>(feature: F) => F;
   readonly ownerReports: (duty: string) => readonly OwnerReport[];
   readonly problems: () => readonly HealthProblem[];
+  readonly refreshProblems: () => Promise<unknown>;
 }
 
 /** Creates the features that run programs, write rendered files, or use the host's other network interfaces and ports. */
@@ -39,7 +40,9 @@ export function createHostFeatures(host: FeatureHost<AgentConfig>, sources: Host
       log: (level, text) => host.log.write(level, 'agent', text),
     }),
   );
-  const health = add(healthFeature(host, () => [...files.problems(), ...sources.problems()]));
+  const health = add(
+    healthFeature(host, () => [...files.problems(), ...sources.problems()], sources.refreshProblems),
+  );
   const why = add(whyFeature(host, { ...health, renderers }));
   const jobSystem: JobSystem = new JobScripts(host, runner.history);
   return { runner, handlers, renderers, dns, consul, health, why, jobSystem };

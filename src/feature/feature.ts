@@ -22,6 +22,11 @@ export interface Feature<C = unknown> {
    * commands or command output.
    */
   problems?(): readonly HealthProblem[];
+  /**
+   * Runs the checks that are made only on request, so that `problems` is current. The `health` operation waits briefly for
+   * the hook. Any client can cause calls, so the hook must limit its own rate.
+   */
+  refreshProblems?(): Promise<void>;
   /** Counters included in the metrics that SIGUSR1 prints. */
   counters?(): ReadonlyMap<string, number>;
   /**

@@ -1,18 +1,26 @@
 import type { Feature } from '../feature/feature.ts';
 import type { FeatureHost } from '../feature/host.ts';
+import { within } from '../platform/clock.ts';
 import type { HealthConfig } from './config.ts';
 import { type HealthSources, healthOf } from './health.ts';
 import { MemberRecords } from './member-records.ts';
 import { NetworkMonitor } from './network-monitor.ts';
 
+/** How long a report waits for the checks on request. A later result appears in the next report. */
+const MAX_REFRESH_MS = 500;
+
 export function healthFeature(
   host: FeatureHost<HealthConfig>,
   featureProblems: HealthSources['featureProblems'],
+  refreshProblems: () => Promise<unknown>,
 ) {
   const network = new NetworkMonitor(host);
   const members = new MemberRecords({ ...host, network });
   const operations = {
-    health: () => healthOf({ ...host, network, featureProblems }),
+    health: async () => {
+      await within(host.clock, MAX_REFRESH_MS, refreshProblems());
+      return healthOf({ ...host, network, featureProblems });
+    },
     'member-list': () => members.list(),
   } satisfies Feature['operations'];
   return { operations, network, members, featureProblems };
