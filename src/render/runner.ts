@@ -217,7 +217,9 @@ export class RendererRunner implements Governed {
       self: this.#context.self(),
       members: inputEntries(action.view),
       settings: action.view.settings,
-      emptyApproved: action.reason === 'approve',
+      // The guards release the last entries only if no guard may keep them, as for removed ephemeral hosts.
+      emptyApproved:
+        action.reason === 'approve' || (action.view.members.length === 0 && action.change.removed.length > 0),
       others: this.#watch,
       overwritten: this.#foreign?.target === spec.target ? this.#overwritten : undefined,
       env,

@@ -217,6 +217,20 @@ describe('a renderer in an agent', () => {
     expect(kept.at(-1)).toMatchObject({ entries: [{ name: 'a' }, { name: 'b' }], agoMs: 0 });
   });
 
+  it('empties its file when the last ephemeral host has been removed', async () => {
+    const { policy } = spec('');
+    const filter = { ...policy.filter, name: (name: string) => name === 'spot' };
+    const { runner, cluster, target } = await rig({ policy: { ...policy, filter } });
+    const permanent = [host('me', 1), host('db', 2)];
+    cluster.members = [...permanent, host('spot', 3, { 'reeve.ephemeral': '1' })];
+    await runner.start();
+    await until(() => runner.report().state === 'idle');
+    cluster.members = permanent;
+    runner.wake();
+    await until(() => outcomes(runner).length === 2);
+    expect(text(target)).toBe('');
+  });
+
   it('does nothing once the agent leaves', async () => {
     const { runner, cluster } = await rig();
     await runner.start();
