@@ -163,3 +163,22 @@ groups:
         annotations:
           summary: 'The clock of {{ $labels.node }} is {{ $value | humanizeDuration }} off'
           description: 'Timestamps in its log and history are unreliable. Check time synchronisation on that host.'
+
+      - alert: ReeveLongMaintenance
+        expr: reeve_problems{what="maint"} > 0
+        for: 1d
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $labels.node }} has been in maintenance for a day'
+          description: "If the work is finished, run 'reeve maint off' on that host."
+
+      - alert: ReeveProblem
+        # Matches every kind that the rules above do not cover completely, including kinds that later releases add.
+        # The alert has the problem's severity.
+        expr: >-
+          reeve_problems{what!~"peers|address|duty|duty-lease|score|maint"} > 0
+          unless reeve_problems{what="dns",severity="critical"}
+        for: 5m
+        annotations:
+          summary: "{{ $labels.node }} has a problem of the kind '{{ $labels.what }}'"
+          description: "Run 'reeve status' on any host to see the problem and the next step."

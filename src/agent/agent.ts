@@ -1,13 +1,15 @@
 import { CodedError, messageOf } from '../base/errors.ts';
-import type { GivenFlag } from '../config/read/flags.ts';
+import { configPaths, type GivenFlag } from '../config/read/flags.ts';
 import { joinAddresses, startDiscovery } from '../discovery/discovery.ts';
 import { AgentLog } from '../log/logging.ts';
 import { type Announcer, announcer, bannerLines, jsonAnnouncer } from '../log/output.ts';
 import { Syslog } from '../log/syslog.ts';
+import { SYSTEM_CLOCK } from '../runtime/platform.ts';
 import type { MetricsHub } from '../statsd/hub.ts';
 import { startMetrics } from '../statsd/start.ts';
-import type { AgentConfig, CheckedConfig } from './config/config.ts';
+import type { AgentConfig } from './config/config.ts';
 import { loadConfig } from './config/load.ts';
+import { ConfigDrift } from './config-drift.ts';
 import { currentProcess, type ProcessHost } from './process-host.ts';
 import { reload } from './reload.ts';
 import type { PreparedRestart } from './restart/restart.ts';
@@ -17,8 +19,7 @@ import { type SignalSource, supervise } from './signals.ts';
 import { SYSTEM_SURROUNDINGS } from './surroundings.ts';
 
 interface Run {
-  /** The original command-line flags. They are kept so that a reload can read the flags again. */
-  readonly flags: readonly GivenFlag[];
+  readonly drift: ConfigDrift;
   readonly processHost: ProcessHost;
   readonly ui: Announcer;
   readonly log: AgentLog;
@@ -46,7 +47,8 @@ export async function runAgent(
   /** Callbacks that flush the remaining output at exit. */
   const closing: (() => Promise<void> | undefined)[] = [];
   try {
-    const checked = await loadConfig(flags, processHost.env, processHost.host);
+    const load = () => loadConfig(flags, processHost.env, processHost.host);
+    const checked = await load();
     const { logLevel: level, logFormat: format } = checked.config;
     const json =
       format === 'json' ? (await import('../log/json-lines.ts')).jsonLines(processHost.now) : undefined;
@@ -65,7 +67,7 @@ export async function runAgent(
     const metrics = startMetrics(checked.config, processHost.host, warn, controller.signal);
     closing.push(() => metrics?.close());
     return await runWith(checked.config, {
-      flags,
+      drift: new ConfigDrift(checked, { clock: SYSTEM_CLOCK, paths: configPaths(flags), load }),
       processHost,
       ui,
       log,
@@ -176,8 +178,9 @@ async function interrupted(signals: SignalSource): Promise<number> {
 }
 
 async function superviseAgent(agent: RunningAgent, signals: SignalSource, run: Run): Promise<Outcome> {
-  const { processHost, ui, log, flags, metrics, until } = run;
-  const load = (): Promise<CheckedConfig> => loadConfig(flags, processHost.env, processHost.host);
+  const { processHost, ui, log, drift, metrics, until } = run;
+  agent.reloads.watch(drift);
+  const load = () => drift.load();
   const started = agent.config;
   const reloadNow = (): Promise<void> => agent.reloads.serve(() => reload({ agent, started, log, ui, load }));
   if (run.needsReload === true) await reloadNow();

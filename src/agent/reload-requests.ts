@@ -5,6 +5,11 @@ import type { Feature } from '../feature/feature.ts';
 
 export type ReloadOutcome = ReloadRecord | CodedError;
 
+interface Drift {
+  refresh(): Promise<void>;
+  problems(): readonly HealthProblem[];
+}
+
 /**
  * Passes `reeve reload` to the agent's main loop, which performs one reload at a time. All requests that wait share the
  * next reload, so every reply belongs to a reload that read the files after the request arrived.
@@ -15,6 +20,7 @@ export class ReloadRequests implements Feature {
   #wake: () => void = () => undefined;
   #refusal: CodedError | undefined;
   #hasFailed = false;
+  #drift: Drift | undefined;
 
   get isPending(): boolean {
     return this.#next !== undefined;
@@ -48,9 +54,18 @@ export class ReloadRequests implements Feature {
     this.close('the agent is stopping; it reads the configuration when it starts again');
   }
 
+  /** Also reports changes on disk for which no reload was attempted. */
+  watch(drift: Drift): void {
+    this.#drift = drift;
+  }
+
+  async refreshProblems(): Promise<void> {
+    if (!this.#hasFailed) await this.#drift?.refresh();
+  }
+
   /** The reason is omitted, because it may quote the configuration. */
   problems(): readonly HealthProblem[] {
-    if (!this.#hasFailed) return [];
+    if (!this.#hasFailed) return this.#drift?.problems() ?? [];
     const text = 'the last reload failed, so the configuration on disk is not in effect';
     const next = "run 'reeve reload' to see the reason, fix the configuration, and reload again";
     return [{ what: 'reload', severity: 'warning', text, next }];

@@ -72,18 +72,23 @@ function changedSecrets(started: AgentConfig, after: AgentConfig): readonly Conf
   return keys;
 }
 
+export interface Candidate extends CheckedConfig {
+  /** Called when the configuration has passed all checks. */
+  readonly onAccepted?: () => void;
+}
+
 export interface ReloadOptions {
   readonly agent: Pick<RunningAgent, 'config' | 'check' | 'apply'>;
   readonly started: AgentConfig;
   readonly log: Pick<AgentLog, 'write'>;
   readonly ui: Announcer;
-  readonly load: () => Promise<CheckedConfig>;
+  readonly load: () => Promise<Candidate>;
 }
 
 /** Applies a changed configuration completely or not at all (agent.md 10.3). Never rejects; errors are logged and returned. */
 export async function reload({ agent, started, log, ui, load }: ReloadOptions): Promise<ReloadOutcome> {
   ui.heading('Reloading configuration...');
-  let checked: CheckedConfig;
+  let checked: Candidate;
   try {
     checked = await inTime(load());
     await yieldToEventLoop();
@@ -96,6 +101,7 @@ export async function reload({ agent, started, log, ui, load }: ReloadOptions): 
     const outcome = reason === RELOAD_DURING_RESTART ? '' : '\nThe agent keeps its previous configuration.';
     return new CodedError('ERR_RELOAD', reason + outcome);
   }
+  checked.onAccepted?.();
   for (const note of checked.notes) ui.heading(note);
   const { config } = checked;
   const plan = await planReload(started.values, agent.config.values, config.values);

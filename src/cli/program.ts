@@ -5,6 +5,7 @@ import { PARSER_CONFIGURATION } from './argv.ts';
 import type { Command, CommandContext } from './command.ts';
 import { commandsBelow, GROUPS } from './commands/index.ts';
 import type { Flag, FlagTable } from './flags.ts';
+import { overview } from './overview.ts';
 import { palette } from './style.ts';
 
 /**
@@ -15,14 +16,6 @@ import { palette } from './style.ts';
 
 /** Maximum width of help text. The limit also applies on wide terminals, because long lines are hard to read. */
 const MAX_WIDTH = 100;
-
-const EXAMPLES: [string, string][] = [
-  ['$0 run', 'Run an agent on this host'],
-  ['$0 run -join=10.0.0.1', 'Run an agent and join a cluster'],
-  ['$0 members', 'List the members'],
-  ['$0 event deploy v42', 'Send an event to every node'],
-  ['$0 query uptime', 'Query every node'],
-];
 
 /** Replaces the messages of yargs with Go's messages, which scripts expect. */
 const YARGS_MESSAGES = {
@@ -70,12 +63,7 @@ function program(name: string, { program: called, screen }: HelpContext, command
     }
   };
   add(cli, '', first);
-  return name === ''
-    ? cli
-        .option('version', { type: 'boolean', describe: 'Print the version.' })
-        .example(EXAMPLES)
-        .epilogue('Packages install the manual that messages refer to in /usr/share/doc/reeve/docs.')
-    : cli;
+  return name === '' ? cli.option('version', { type: 'boolean', describe: 'Print the version.' }) : cli;
 }
 
 function describeCommand(
@@ -139,7 +127,10 @@ function printed(cli: Argv, args: readonly string[]): string {
 
 /** Returns the help for a command or group, or for the whole program if `name` is empty. */
 export function helpText(name: string, context: HelpContext, command?: Command): string {
-  const text = printed(program(name, context, command), [...name.split(' ').filter(Boolean), '--help']);
+  const text =
+    name === ''
+      ? overview(context.program)
+      : printed(program(name, context, command), [...name.split(' '), '--help']);
   const paint = palette(context.screen.colours);
   // Show flags with one dash, to match the examples and Serf's documentation. yargs indents them further if the
   // command has a one-letter flag.

@@ -24,6 +24,7 @@ import { otherWriterProblems, rendererProblems, stalledDiskProblem } from './pro
 import { summaryOf } from './report.ts';
 import { RendererRunner } from './runner.ts';
 import type { RendererSpec } from './spec.ts';
+import { StoppedUnits } from './stopped-units.ts';
 
 /**
  * How long a running `check`, `reload` or `verify` command may continue when the agent stops. The first limit applies
@@ -49,6 +50,7 @@ export class Renderers implements Feature<RenderConfig> {
   } satisfies Partial<OperationHandlers>;
   readonly #context: RenderContext;
   readonly #files: RenderFiles;
+  readonly #units: StoppedUnits;
   #runners: readonly RendererRunner[] = [];
   /** Renderers without a valid template, with the reason. */
   readonly #waiting = new Map<string, { readonly spec: RendererSpec; reason: string }>();
@@ -65,6 +67,7 @@ export class Renderers implements Feature<RenderConfig> {
   constructor(host: FeatureHost<RenderConfig>, history: RunHistory, files = systemFiles()) {
     this.#files = files;
     this.#context = renderContext(host, history);
+    this.#units = new StoppedUnits(this.#context, (unit) => files.isUnitStopped(unit, this.#ended.signal));
   }
 
   /**
@@ -145,7 +148,9 @@ export class Renderers implements Feature<RenderConfig> {
   balancers(): readonly Balancer[] {
     return this.#context.specs().flatMap((spec) => {
       const runner = this.#runners.find((one) => one.spec.name === spec.name);
-      return (runner === undefined ? this.#unstartedBalancer(spec) : runner.asBalancer()) ?? [];
+      const balancer = runner === undefined ? this.#unstartedBalancer(spec) : runner.asBalancer();
+      const warning = () => this.#units.refresh().then(() => this.#units.problems(spec)[0]?.text);
+      return balancer === undefined ? [] : { ...balancer, warning };
     });
   }
 
@@ -215,8 +220,13 @@ export class Renderers implements Feature<RenderConfig> {
     return this.#runners.find((runner) => runner.spec.name === name)?.approve();
   }
 
+  refreshProblems(): Promise<void> {
+    return this.#units.refresh();
+  }
+
   problems(): readonly HealthProblem[] {
     return [
+      ...this.#runners.flatMap(({ spec }) => this.#units.problems(spec)),
       ...rendererProblems(this.reports()),
       ...this.#runners.filter((runner) => runner.isDiskStalled).map(({ spec }) => stalledDiskProblem(spec)),
       ...this.#runners.flatMap(({ spec, waitReason }) => otherWriterProblems(spec, waitReason)),

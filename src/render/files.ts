@@ -1,5 +1,6 @@
 import { existsSync } from 'node:fs';
 import { dirname } from 'node:path';
+import { isUnitStopped } from '../system/reloaded-units.ts';
 import type { RenderContext } from './context.ts';
 import { holdsContent } from './file/compose.ts';
 import { isBeingWritten } from './file/open-writers.ts';
@@ -12,7 +13,7 @@ import { render } from './transaction.ts';
 export type RenderFiles = ReturnType<typeof systemFiles>;
 
 /**
- * How a renderer reaches its template and its target. The simulator replaces these functions.
+ * How a renderer reaches its template, its target and its unit. The simulator replaces these functions.
  *
  * @param isOpen checks whether a process has a file open for writing
  */
@@ -21,6 +22,7 @@ export function systemFiles(isOpen = isBeingWritten) {
     prepare: prepareRenderer,
     hasContent,
     render,
+    isUnitStopped,
     watch: ({ clock, ownWrites }: RenderContext, onChange: () => void) =>
       new TargetWatch(clock, onChange, isOpen, ownWrites),
   };

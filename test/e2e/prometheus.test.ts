@@ -154,6 +154,10 @@ describeWithPrometheus('the real Prometheus', () => {
     ['ReeveDutyVacant', 'reeve_duty_vacant{duty="vip"}', '0x10', []],
     ['ReeveDutyFailing', 'reeve_duty_failing{duty="vip"}', '1x10', ['']],
     ['ReeveDutyFailing', 'reeve_duty_failing{duty="vip"}', '0x10', []],
+    ['ReeveProblem', 'reeve_problems{what="added-later",severity="warning"}', '1x10', ['']],
+    ['ReeveProblem', 'reeve_problems{what="dns",severity="warning"}', '1x10', ['']],
+    ['ReeveProblem', 'reeve_problems{what="dns",severity="critical"}', '1x10', []],
+    ['ReeveProblem', 'reeve_problems{what="maint",severity="warning"}', '1x10', []],
     ['ReeveDutyLease', 'reeve_problems{what="duty-lease"}', '1x10', ['']],
   ])('evaluates %s for %s at %s to %j', (alert, series, values, labels) => {
     expectAlerts(alert, [{ series, values }], { by: 'job, check', at: '5m', labels });

@@ -81,10 +81,20 @@ describe.runIf(canRunLab('the test of changes to the service'))('a change to the
     expectUnnoticed();
   });
 
-  it('reports that the program of a recipe is stopped, or that it rejects the rendered file', () => {
+  it('reports that the program of a recipe is stopped, or that it rejects the rendered file', async () => {
     const add = 'reeve recipe add haproxy -tag kept=1 -now';
     const stopped = web.run(`systemctl stop haproxy; ${add}`);
     expect([stopped.code, stopped.text]).toEqual([0, expect.stringContaining('haproxy is not running')]);
+    expect(ask('reeve health')).toContain('haproxy is not running');
+    peer.succeed('reeve tags -set kept=1');
+    await web.until(
+      'the second server',
+      () => web.run('grep "server peer" /etc/haproxy/haproxy.cfg').code === 0,
+    );
+    const drain = peer.run('reeve maint on -wait && reeve maint off');
+    expect([drain.code, drain.text]).toEqual([0, expect.stringContaining('on web: haproxy is not running')]);
+    web.succeed('systemctl start haproxy');
+    await web.until('the end of the problem', () => !ask('reeve health').includes('is not running'));
     const rejected = web.run(`${add} -set server=bogus`);
     expect(rejected.text).toMatch(/haproxy does not work yet.*\nhaproxy: FAILED: .*bogus/s);
     expect(rejected.code).toBe(1);

@@ -2,9 +2,11 @@ import type { CodedError } from '../../base/errors.ts';
 import { readAllSources } from '../../config/load.ts';
 import type { Diagnostic } from '../../config/read/diagnostic.ts';
 import type { SourceFile } from '../../config/read/file.ts';
-import type { GivenFlag } from '../../config/read/flags.ts';
+import { configPaths, type GivenFlag } from '../../config/read/flags.ts';
 import type { MergedConfig } from '../../config/read/merge.ts';
 import { withoutInvalidOptionalFiles } from '../../config/read/optional-files.ts';
+import type { FileLayers } from '../../config/read/overrides.ts';
+import { type Stamps, stampsOf } from '../../config/read/stamps.ts';
 import type { Environment } from '../../system/programs.ts';
 import type { AgentConfig, CheckedConfig } from './config.ts';
 import type { ConfigHost } from './host.ts';
@@ -73,6 +75,12 @@ async function errorsOf({ faults, config }: ReadConfiguration): Promise<readonly
   return [...faults.map(({ text }) => text), ...certain.map(({ message }) => message)];
 }
 
+export interface LoadedConfig extends CheckedConfig {
+  readonly layers: FileLayers;
+  /** Taken before the files were read, so that an edit during the read counts as a change. */
+  readonly stamps: Stamps | undefined;
+}
+
 /**
  * Loads the agent's configuration.
  *
@@ -82,8 +90,10 @@ export async function loadConfig(
   flags: readonly GivenFlag[],
   env: Environment,
   host: ConfigHost,
-): Promise<CheckedConfig> {
-  const { config, notes, error } = await readConfiguration(flags, env, host);
+): Promise<LoadedConfig> {
+  const stamps = stampsOf(configPaths(flags));
+  const { files, config, notes, error } = await readConfiguration(flags, env, host);
   if (config === undefined || error !== undefined) throw error;
-  return { config, notes };
+  const layers = new Map(files.map(({ path, read }) => [path, 'error' in read ? [] : read.layer]));
+  return { config, notes, layers, stamps };
 }

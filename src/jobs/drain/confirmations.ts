@@ -34,6 +34,8 @@ export interface Confirmations {
    * has confirmed.
    */
   readonly missing: string | undefined;
+  /** Names the members that confirmed although their load balancer is not running. */
+  readonly warning: string | undefined;
   /** True if one of the members cannot confirm a drain, for example because it is a Serf agent. */
   readonly hasLegacy: boolean;
   readonly dnsTtlMs: number;
@@ -46,11 +48,14 @@ export async function collectConfirmations(
   { timeoutMs, signal, onWaiting }: WaitOptions,
 ): Promise<Confirmations> {
   const obstacles = new Map(members.map((member) => [member, NO_ANSWER]));
+  const warnings = new Map<string, string>();
   let hasLegacy = false;
   let dnsTtlMs = 0;
   const onAnswer = (member: string, answer: Answer<'drain-confirm'>): void => {
     if (answer.kind === 'legacy') hasLegacy = true;
     if (answer.kind === 'reply') dnsTtlMs = Math.max(dnsTtlMs, answer.reply.dnsTtlMs);
+    if (answer.kind === 'reply' && answer.reply.warning !== undefined)
+      warnings.set(member, answer.reply.warning.slice(0, MAX_REASON_CHARS));
     const obstacle = obstacleIn(answer);
     if (obstacle === undefined) obstacles.delete(member);
     else obstacles.set(member, obstacle.slice(0, MAX_REASON_CHARS));
@@ -82,7 +87,8 @@ export async function collectConfirmations(
     cancelTimeout();
   }
   signal.throwIfAborted();
-  return { missing: obstacles.size === 0 ? undefined : describe(obstacles), hasLegacy, dnsTtlMs };
+  const warning = warnings.size === 0 ? undefined : `on ${describe(warnings)}`;
+  return { missing: obstacles.size === 0 ? undefined : describe(obstacles), warning, hasLegacy, dnsTtlMs };
 }
 
 function obstacleIn(answer: Answer<'drain-confirm'>): string | undefined {

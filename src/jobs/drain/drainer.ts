@@ -161,8 +161,8 @@ export class Drainer implements DrainService {
   async awaitReturned(peers: DrainPeers, options: WaitOptions): Promise<string | undefined> {
     // If an operator keeps this host in maintenance mode, the balancers have nothing to apply.
     if (this.#parts.maintenanceTag() !== '') return KEPT_BY_OPERATOR;
-    const { missing } = await this.#confirm(peers, this.#parts.maintenanceTag, options);
-    if (missing === undefined) return undefined;
+    const { missing, warning } = await this.#confirm(peers, this.#parts.maintenanceTag, options);
+    if (missing === undefined) return warning;
     throw new CodedError(
       'ERR_DRAIN',
       `the return to service was not confirmed within ${formatDuration(options.timeoutMs)} by ${missing}`,

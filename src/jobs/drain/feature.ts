@@ -4,6 +4,7 @@ import { CodedError } from '../../base/errors.ts';
 import type { Feature } from '../../feature/feature.ts';
 import type { FeatureHost } from '../../feature/host.ts';
 import { oneLine } from '../../log/log-rate-limit.ts';
+import { within } from '../../platform/clock.ts';
 import { type Balancer, mayList } from '../../policy/balancer.ts';
 import { viewFilter } from '../../policy/view.ts';
 import type { JobSpec } from '../config.ts';
@@ -14,7 +15,9 @@ import { DRAIN_MESSAGES } from './messages.ts';
 import type { DrainService } from './service.ts';
 import { drainForShutdown, returnAfterBoot, type ShutdownParts } from './shutdown.ts';
 
-/** A member replies without waiting for anything, so a short timeout is sufficient. */
+/** How long a reply waits for the state of the balancers' units. */
+const MAX_UNIT_CHECK_MS = 500;
+/** A member waits for nothing else before it replies, so a short timeout is sufficient. */
 const REQUEST_TIMEOUT_MS = 5_000;
 
 interface DrainConfig {
@@ -52,9 +55,16 @@ export function drainFeature(
   };
   const requests = topics.requests(DRAIN_MESSAGES, 'ERR_JOB_MESSAGE');
   requests.serve('drain-survey', (from) => ({ ...surveyReply(local()), listsSender: lists(from) }));
-  requests.serve('drain-confirm', (from, { maint }) => {
+  requests.serve('drain-confirm', async (from, { maint }) => {
     const target = cluster.members().find(({ name }) => name === from);
-    return confirmReply(local(), target, maint);
+    const reply = confirmReply(local(), target, maint);
+    if (reply.obstacle !== undefined || target === undefined) return reply;
+    // A stopped program sends no requests and reads the current file when it starts, so it does not block the drain.
+    const checked = balancers()
+      .filter(({ filter }) => mayList(filter, target, host.nodeName, host.services))
+      .map((balancer) => balancer.warning?.());
+    const warning = (await within(clock, MAX_UNIT_CHECK_MS, Promise.all(checked)))?.find(Boolean);
+    return warning === undefined ? reply : { ...reply, warning };
   });
   requests.serve('drain-unlisted', (_from, { job }) =>
     unlistedReply(checks.checkStates(), config().jobs.find(({ name }) => name === job)?.checks),

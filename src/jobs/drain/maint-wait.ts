@@ -33,7 +33,7 @@ export async function awaitMaintenance(
     );
   const awaited = () => members().flatMap((member) => (isExcused(member) ? [] : [member.name]));
   const failed = named('failed').sort();
-  const { missing, hasLegacy, dnsTtlMs } = await collectConfirmations(
+  const { missing, warning, hasLegacy, dnsTtlMs } = await collectConfirmations(
     { clock, send, maintenanceTag, awaited },
     named('alive'),
     options,
@@ -49,6 +49,7 @@ export async function awaitMaintenance(
   signal.throwIfAborted();
   maintenanceTag();
   return [
+    warning !== undefined && warning,
     dnsTtlMs > leftMs && `cached DNS answers may list this host for up to ${formatDuration(dnsTtlMs)}`,
     hasLegacy &&
       'Serf agents, older releases of reeve and programs that use the library cannot confirm a drain, so a load balancer on such a member may still list this host',

@@ -10,11 +10,11 @@ export const DRAIN_MESSAGES = {
   /**
    * A target asks whether the member has applied the target's maintenance state. `maint` is the value of the target's
    * maintenance tag, and is empty if the target has left maintenance mode. A reply without an `obstacle` is a
-   * confirmation.
+   * confirmation, which may have a `warning` for the operator.
    */
   'drain-confirm': {
     request: s.object({ maint: s.text }),
-    reply: s.object({ obstacle: s.optional(s.text), dnsTtlMs: s.duration }),
+    reply: s.object({ obstacle: s.optional(s.text), warning: s.optional(s.text), dnsTtlMs: s.duration }),
   },
   /**
    * A coordinator asks the owner of a duty which of its services have a check that the job's `checks` key omits. The reply

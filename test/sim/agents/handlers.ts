@@ -37,6 +37,7 @@ function fakeFiles(agent: Agent): RenderFiles {
     prepare: async (spec) => ({ spec, template: TEMPLATE }),
     hasContent: async ({ target }) => agent.host.files.has(target),
     render: (transaction) => render(agent, transaction),
+    isUnitStopped: async () => false,
     watch: () => ({ start() {}, stop() {}, wasRight() {} }) as never,
   };
 }

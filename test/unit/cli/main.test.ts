@@ -6,7 +6,7 @@ import { COMMANDS, commandsBelow, loadCommand, nameOf } from '../../../src/cli/c
 import { programName } from '../../../src/cli/main.ts';
 import { run } from './fake-context.ts';
 
-const USAGE = 'Usage: reeve <command>\n\nCommands:\n';
+const USAGE = 'Usage: reeve <command>\n\nSee what is happening:\n  reeve status ';
 
 describe('the command line', () => {
   it('without a command shows the list on stderr, exit 127', async () => {
@@ -19,6 +19,12 @@ describe('the command line', () => {
     const outcome = await run([word]);
     expect(outcome).toMatchObject({ code: 0, stderr: '' });
     expect(outcome.stdout).toContain(USAGE);
+  });
+
+  it('lists every command once in the help, and starts the examples with init', async () => {
+    const [list = '', examples] = (await run(['--help'])).stdout.split('Examples:\n');
+    expect(list.match(/(?<=^ {2}reeve )\S+/gm)?.sort()).toEqual(commandsBelow('').map(([name]) => name));
+    expect(examples).toMatch(/^ {2}reeve init /);
   });
 
   it('an unknown command names the nearest, exit 127', async () => {

@@ -1,5 +1,5 @@
 import type { RendererRecord } from '../../../api/renderers.ts';
-import { systemctl } from '../../../system/systemctl.ts';
+import { isUnitStopped, reloadedUnits } from '../../../system/reloaded-units.ts';
 import { sleep, within } from '../../../system/timers.ts';
 import { type CommandContext, failure, withAgent } from '../../command.ts';
 import type { FlagValues, RPC_FLAGS } from '../../flags.ts';
@@ -49,11 +49,9 @@ function isUnderWay({ state, holds }: RendererRecord): boolean {
 
 /** Warns if the renderer's `reload` command succeeds only because the unit that reads the file is stopped. */
 export async function warnOfStoppedUnit(reload: readonly string[], { out }: CommandContext): Promise<void> {
-  const [program, verb, unit] = reload;
-  if (program !== 'systemctl' || verb !== 'try-reload-or-restart' || unit === undefined) return;
-  const state = await systemctl(['show', '--property=ActiveState', '--value', '--', unit]).catch(() => '');
-  if (!['inactive', 'failed'].includes(state.trim())) return;
-  out.error(
-    `Warning: ${unit} is not running, so nothing uses the file yet. To start it: systemctl enable --now ${unit}`,
-  );
+  for (const unit of reloadedUnits(reload))
+    if (await isUnitStopped(unit))
+      out.error(
+        `Warning: ${unit} is not running, so nothing uses the file yet. To start it: systemctl enable --now ${unit}`,
+      );
 }

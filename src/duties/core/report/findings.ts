@@ -170,7 +170,12 @@ const VOTER_PROBLEMS: Partial<Record<VoterState, readonly [text: string, next: s
 function voterFindings({ name, lease }: DutySurvey): Finding[] {
   const voters = lease?.voters ?? [];
   const working = voters.filter(({ state }) => VOTER_PROBLEMS[state] === undefined).length;
-  const majority = working > voters.length / 2 ? '' : ', and too few voters remain for a majority';
+  const spare = working - (Math.floor(voters.length / 2) + 1);
+  const risk =
+    spare < 0
+      ? 'too few voters remain for a majority'
+      : 'the duty loses its majority if one more voter fails';
+  const majority = spare > 0 ? '' : `, and ${risk}`;
   return voters.flatMap(({ node, state }) => {
     const [text, next] = VOTER_PROBLEMS[state] ?? [];
     if (text === undefined || next === undefined) return [];

@@ -126,3 +126,14 @@ it.each([
   expect(at(0, ...members).texts).toEqual([]);
   expect(at(10, ...members).texts).toEqual(text === undefined ? [] : [expect.stringContaining(text)]);
 });
+
+it.each([
+  [['a', 'b', 'dead'], ', and the duty loses its majority if one more voter fails'],
+  [['a', 'b', 'c', 'd', 'dead'], ''],
+  [['a', 'dead'], ', and too few voters remain for a majority'],
+])('reports the risk to the majority of the voters %j', (voters, risk) => {
+  const { at } = observer(leased(voters, { voters: [] }));
+  const members = [host('a', OWNER), host('b'), host('c'), host('d'), host('dead', {}, FAILED)];
+  at(0, ...members);
+  expect(at(10, ...members).texts).toEqual([`voter dead of duty 'vip' is unreachable${risk}`]);
+});

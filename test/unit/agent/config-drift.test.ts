@@ -1,0 +1,73 @@
+import { rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { expect, it, vi } from 'vitest';
+import { systemHost } from '../../../src/agent/config/host.ts';
+import { loadConfig } from '../../../src/agent/config/load.ts';
+import { ConfigDrift } from '../../../src/agent/config-drift.ts';
+import { flagsForPaths } from '../../../src/config/read/flags.ts';
+import { stampsOf } from '../../../src/config/read/stamps.ts';
+import { folderOfTest } from '../../support/folder.ts';
+
+async function loaded() {
+  const folder = folderOfTest();
+  const write = async (name: string, text: string) => {
+    writeFileSync(join(folder, name), text, { mode: 0o600 });
+    // File times advance only once per kernel tick.
+    await sleep(15);
+  };
+  await write('a.json', '{"tags": {"role": "a"}}');
+  await write('z.json', '{"tags": {"role": "z"}}');
+  let now = 0;
+  const clock = { now: () => now, wall: () => Date.now() + now };
+  const load = vi.fn(() => loadConfig(flagsForPaths([folder]), {}, systemHost));
+  const drift = new ConfigDrift(await load(), { clock, paths: [folder], load });
+  const after = async (seconds: number) => {
+    now += seconds * 1_000;
+    await drift.refresh();
+    return drift
+      .problems()
+      .map(({ text }) => text)
+      .join();
+  };
+  return { folder, write, load, drift, after };
+}
+
+it('reports an edit after a minute and until a reload, and parses it once', async () => {
+  const { write, load, drift, after } = await loaded();
+  expect(await after(1)).toBe('');
+  await write('b.json', '{"log_level": "debug"}');
+  expect(await after(1)).toBe('');
+  expect(await after(60)).toContain('was not reloaded (log_level)');
+  expect(load).toHaveBeenCalledTimes(2);
+  (await drift.load()).onAccepted?.();
+  expect(await after(1)).toBe('');
+});
+
+it('reports an old removal at the first request', async () => {
+  const { folder, after } = await loaded();
+  rmSync(join(folder, 'z.json'));
+  expect(await after(61)).toContain('(tags)');
+});
+
+it('reports an invalid file at once, and ignores a file that changes no value', async () => {
+  const { write, after } = await loaded();
+  await write('b.json', '{');
+  expect(await after(1)).toContain('is invalid');
+  await write('b.json', '{}');
+  expect(await after(61)).toBe('');
+});
+
+it('does not compare a source that is not a regular file', () => {
+  expect(stampsOf(['/dev/null'])).toBeUndefined();
+});
+
+it('names the overriding file only for a value that was edited', async () => {
+  const { write, drift } = await loaded();
+  const notes = async () => (await drift.load()).notes.filter((note) => note.includes('overrides'));
+  expect(await notes()).toEqual([]);
+  await write('a.json', '{"tags": {"role": "b", "rack": "1"}}');
+  expect(await notes()).toEqual([
+    expect.stringMatching(/'tags.role' in \S+a.json:1 .* \S+z.json:1 overrides/),
+  ]);
+});
