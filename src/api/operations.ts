@@ -11,6 +11,7 @@ import { HEALTH_RECORD, MEMBER_LIST_RECORD } from './health.ts';
 import { HISTORY_PAGE, HISTORY_REQUEST, MEMBER_DETAIL, WHY_ANSWER } from './history.ts';
 import * as jobs from './jobs.ts';
 import { JOIN_INFO } from './join-info.ts';
+import { KEYRINGS } from './keyrings.ts';
 import {
   LOCAL_SERVICE_LIST,
   REGISTER_REQUEST,
@@ -71,6 +72,7 @@ export const OPERATIONS = {
     access: 'read',
     http: { path: '/v1/health', summary: 'Get the health of this agent, with suggested fixes' },
   },
+  keyrings: { request: NOTHING, reply: KEYRINGS, access: 'never', isSlow: true },
   'join-info': { request: NOTHING, reply: JOIN_INFO, access: 'never' },
   maint: { request: NOTHING, reply: MAINT_RECORD, access: 'read' },
   'maint-set': { request: MAINT_REQUEST, reply: MAINT_RECORD, access: 'all', isSlow: true },

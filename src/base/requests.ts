@@ -60,8 +60,21 @@ export interface KeyRequest {
   readonly key?: string;
   /** If true, a key is removed even if the removal may lock members out of the cluster. Serf agents ignore this field. */
   readonly force?: boolean;
+  /** @internal If true, the report of a listing has `listings`. */
+  readonly detailed?: boolean;
   /** How many random members relay a copy of each reply, 0..255. */
   readonly relayFactor?: number;
+}
+
+/** One member's response to a key query. */
+export interface KeyResponse {
+  readonly result: boolean;
+  readonly message: string;
+  /** The keys in base64, primary key first. */
+  readonly keys: readonly string[];
+  readonly primaryKey: string;
+  /** `file` or `memory`. Only reeve sends this field, and only in a detailed listing. */
+  readonly storage?: string | undefined;
 }
 
 /** The result of a key operation (serf.md 12). RPC clients get this result even if the operation failed. */
@@ -79,6 +92,8 @@ export interface KeyReport {
    * never fills this map.
    */
   readonly primaryKeys: ReadonlyMap<string, number>;
+  /** @internal Each member's response to a detailed listing. */
+  readonly listings?: ReadonlyMap<string, KeyResponse>;
   /** The reason why the operation failed. Absent if every member confirmed the operation. */
   readonly error?: string;
 }

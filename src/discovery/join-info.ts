@@ -4,13 +4,14 @@ import { encodeBase64 } from '../base/base64.ts';
 import { isEphemeral } from '../events/ephemeral.ts';
 import type { Feature } from '../feature/feature.ts';
 import type { FeatureHost } from '../feature/host.ts';
+import { listKeyrings } from './keyrings.ts';
 
 /** More addresses would keep a token usable for longer, but each adds ten characters. */
 const MAX_ADDRESSES = 4;
 /** Longer than the probe interval of every profile. */
 const MAX_PING_AGE_MS = 6_000;
 
-/** Provides the contents of a join token. */
+/** Provides the contents of a join token, and the keys of all members. */
 export function joinInfoFeature({ clock, cluster, config }: FeatureHost<{ readonly label: string }>) {
   // A reload does not change the label that the node uses.
   const { label } = config();
@@ -30,5 +31,6 @@ export function joinInfoFeature({ clock, cluster, config }: FeatureHost<{ readon
     );
     return { keys: cluster.resumeState().keys.map(encodeBase64), label, addresses, reachedOver };
   };
-  return { operations: { 'join-info': joinInfo } } satisfies Feature;
+  const keyrings = async () => ({ members: await listKeyrings(cluster) });
+  return { operations: { 'join-info': joinInfo, keyrings } } satisfies Feature;
 }

@@ -15,7 +15,7 @@ import type { PreviousNode, ResumeState } from '../serf/config.ts';
 import type { SerfState } from '../serf/context.ts';
 import type { Departure } from '../serf/members/departures.ts';
 import type { MemberDirectory } from '../serf/members/directory.ts';
-import type { PeerHealth } from '../serf/stats.ts';
+import type { KeyEvidence, PeerHealth } from '../serf/stats.ts';
 import type { JoinFailure, JoinTarget } from '../swim/delegate.ts';
 import type { DirectChannel } from '../system/direct-channel.ts';
 import { sleep } from '../system/timers.ts';
@@ -190,6 +190,11 @@ export class Cluster {
     const resolving = { defaultPort: bindAddress.port, signal, lookup };
     const entries = await resolveJoinEntries(addresses, resolving, contact);
     return { missing: [...missing, ...entries.filter((entry) => typeof entry === 'string')], contacted };
+  }
+
+  /** @internal */
+  keyEvidence(): KeyEvidence {
+    return this.#node.serf.keyEvidence(this.#node.platform.clock.now());
   }
 
   /** The latest error for each address that `join` or `reach` could not join. */

@@ -1,5 +1,6 @@
 import { WireError } from '../base/errors.ts';
 import type { LamportTime } from '../base/lamport-time.ts';
+import type { KeyResponse } from '../base/requests.ts';
 import type { MemberStatus } from '../events/event.ts';
 import {
   arrayOf,
@@ -218,7 +219,10 @@ export type ConflictMember = typeof conflictMember.zero;
 export const conflictCodec = codec(SerfType.conflictResponse, nullable(conflictMember));
 
 /** A key query's payload: the raw key, which is empty when listing keys. */
-export const keyRequestCodec = codec(SerfType.keyRequest, structOf({ key: ['Key', bytes] }));
+export const keyRequestCodec = codec(
+  SerfType.keyRequest,
+  structOf({ key: ['Key', bytes], detailed: ['ReeveDetailed', optional(bool), 'omit-empty'] }),
+) as MessageCodec<{ readonly key: Uint8Array; readonly detailed?: boolean | undefined }>;
 
 export const keyResponseCodec = codec(
   SerfType.keyResponse,
@@ -228,8 +232,9 @@ export const keyResponseCodec = codec(
     /** The keys, in base64. */
     keys: ['Keys', arrayOf(text)],
     primaryKey: ['PrimaryKey', text],
+    storage: ['ReeveStorage', optional(text), 'omit-empty'],
   }),
-);
+) as MessageCodec<KeyResponse>;
 export type KeyResponseMessage = MessageIn<typeof keyResponseCodec>;
 
 /** The destination to which a relay forwards the enclosed message. */

@@ -26,7 +26,7 @@ import { infoOf, memberInfo } from './members/table.ts';
 import { encodeTags } from './members/tags.ts';
 import { buildParts, type SerfParts } from './parts.ts';
 import { resume, resumeStateOf } from './snapshot/resume.ts';
-import { type PeerHealth, peerHealthOf, serfLoads, serfStats } from './stats.ts';
+import { type KeyEvidence, type PeerHealth, peerHealthOf, serfLoads, serfStats } from './stats.ts';
 
 /**
  * A Serf node as a synchronous state machine. The node adds tags, intents, user events and queries to SWIM. This class
@@ -293,6 +293,14 @@ export class Serf implements Machine {
 
   willReturn(name: string): boolean {
     return this.#parts.statuses.departures.willReturn(name);
+  }
+
+  keyEvidence(now: Millis): KeyEvidence {
+    const { swim, config } = this.#context;
+    return {
+      undecryptable: swim.members.keyMismatches.recent(now),
+      installed: config.swim.keyring?.size ?? 0,
+    };
   }
 
   expectedBack(): MemberInfo[] {

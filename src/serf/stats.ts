@@ -67,3 +67,11 @@ export function peerHealthOf({ swim }: SerfContext, { pipeline }: Pick<SerfParts
     flapping: pipeline.flapping.held,
   };
 }
+
+/** Evidence that this node and an absent member have different gossip keys. */
+export interface KeyEvidence {
+  /** The gossip addresses, as `IP:PORT`, whose recent traffic this node could not decrypt. */
+  readonly undecryptable: readonly string[];
+  /** The number of keys that this node has. */
+  readonly installed: number;
+}

@@ -86,9 +86,11 @@ export class Receiver {
     try {
       message = openPacket(bytes, this.#context.envelope);
     } catch (error) {
+      if (error instanceof WireError) this.#context.members.keyMismatches.dropped(now, from, error);
       this.#drop(from, error);
       return;
     }
+    this.#context.members.keyMismatches.decrypted(from);
     if (isContainer(message)) this.#container(now, from, message);
     else this.#part(now, from, message);
     this.#events.length = 0;

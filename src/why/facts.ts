@@ -1,6 +1,7 @@
 import type { HistoryEntry } from '../api/history.ts';
 import type { MemberStatus } from '../events/event.ts';
 import type { History } from '../history/reader.ts';
+import type { KeyEvidence } from '../serf/stats.ts';
 
 export interface KnownMember {
   readonly name: string;
@@ -29,6 +30,7 @@ export interface WhyFacts {
   readonly port?: 'accepts' | 'refused' | 'silent' | undefined;
   /** The result of probing the port of a second node with the same name, if such a node was seen recently. */
   readonly rivalPort?: WhyFacts['port'];
+  readonly keys?: KeyEvidence;
   /** True if one of the member's services is not passing. */
   readonly hasImpairedServices?: boolean;
 }

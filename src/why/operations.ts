@@ -123,6 +123,7 @@ function explainStatus(
     })),
     history: history.journal,
     problems: [...network.problems().values()],
+    keys: cluster.keyEvidence(),
     ...answers,
   });
 }

@@ -8,6 +8,7 @@ import { explainLiving } from './alive.ts';
 import { hostOf, type WhyContext, type WhyFacts } from './facts.ts';
 import { explainFailed } from './failed.ts';
 import { explainLeaving, explainLeft, explainUnknown } from './left.ts';
+import { explainOtherKey } from './other-key.ts';
 
 /** Name conflicts older than this are ignored, because the second node may have been renamed since. */
 const CONFLICT_MS = 10 * 60_000;
@@ -21,7 +22,11 @@ export function explain(facts: WhyFacts): Explanation {
   const nodeEntries = history
     .entries({ node: (name) => name === node })
     .filter((entry) => entry.node === node);
-  const found = withConflict({ ...facts, member, memberHistory: nodeEntries });
+  const context = { ...facts, member, memberHistory: nodeEntries };
+  // A different key also looks like a network problem, so the key takes precedence.
+  const otherKey = explainOtherKey(context);
+  if (otherKey !== undefined) return otherKey;
+  const found = withConflict(context);
   const [problem, ...others] = problems;
   if (problem === undefined) return found;
   return {

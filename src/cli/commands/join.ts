@@ -9,6 +9,10 @@ import { SETUP_FLAGS } from './setup/flags.ts';
 const TOKEN_FLAGS = {
   ...SETUP_FLAGS,
   ephemeral: { type: 'boolean', describe: 'Mark this host as never expected back, like a spot instance.' },
+  force: {
+    type: 'boolean',
+    describe: "Replace the keyring of a host that missed a key rotation with the token's key.",
+  },
   timeout: {
     type: 'string',
     value: 'duration',
@@ -35,14 +39,15 @@ export const command = defineCommand({
     ['-tag role=web reeve1-…', "Set this host up with the token from 'init' or 'token'"],
     ['-timeout 5m reeve1-… seed.example', 'Also find members by this name, and wait for them'],
     ['-token-file /run/token', 'Read the token from a file; - reads it from stdin'],
+    ['-force reeve1-…', 'Bring this host back after it missed a key rotation'],
     ['10.0.0.1', 'Join the cluster that this address belongs to'],
     ['10.0.0.1:7950 db.example', 'Try several addresses; at least one must respond'],
     ['-replay 10.0.0.1', 'Also receive past user events'],
   ],
   describe: [
-    'With a token, makes this host a member of an encrypted cluster. Verifies the token against a member, saves the key, enables and starts the reeve service, and waits until a member has reached this host. The command is idempotent and never replaces a different key. If no systemd unit uses the configuration directory, it only writes the files and prints the command that starts the agent.',
+    'With a token, makes this host a member of an encrypted cluster. Verifies the token against a member, saves the key, enables and starts the reeve service, and waits until a member has reached this host. The command is idempotent, and replaces a different key only with -force. If no systemd unit uses the configuration directory, it only writes the files and prints the command that starts the agent.',
     'Addresses after the token find members if the hosts in the token are gone. They take every form of retry_join, such as a DNS name, srv+ or exec:, and are saved there. The configured retry_join is tried too.',
-    "The token is a secret, and sudo's log and ps show arguments. To avoid that, use - or -token-file. The flags -tag, -ephemeral, -iface, -advertise, -timeout, -config-dir and -token-file apply only to a token.",
+    "The token is a secret, and sudo's log and ps show arguments. To avoid that, use - or -token-file. The flags -tag, -ephemeral, -force, -iface, -advertise, -timeout, -config-dir and -token-file apply only to a token.",
     'Without a token, joins the running agent to a cluster through at least one existing member. Each address is a host name or an IP address, with an optional gossip port (default 7946).',
   ].join('\n\n'),
   builder: FLAGS,

@@ -27,6 +27,7 @@ interface Job {
   readonly action: Action;
   readonly key: Uint8Array;
   readonly force: boolean;
+  readonly detailed: boolean;
   readonly relayFactor: number;
 }
 
@@ -66,7 +67,7 @@ export class KeyManager {
    * queue is full.
    */
   start(now: Millis, operation: OperationId, request: KeyRequest): void {
-    const { action, force = false, relayFactor = 0 } = request;
+    const { action, force = false, detailed = false, relayFactor = 0 } = request;
     let key: Uint8Array = NO_BYTES;
     try {
       if (action !== 'list') key = decodeBase64(request.key ?? '');
@@ -78,7 +79,7 @@ export class KeyManager {
     if (this.#waiting.length >= WAITING_KEY_OPERATIONS) {
       throw new CodedError('ERR_KEYS_BUSY', `${WAITING_KEY_OPERATIONS} key operations are already waiting`);
     }
-    this.#waiting.push({ operation, action, key, force, relayFactor });
+    this.#waiting.push({ operation, action, key, force, detailed, relayFactor });
     this.#startDue(now);
   }
 
@@ -109,7 +110,9 @@ export class KeyManager {
   #run(now: Millis, job: Job): void {
     const primary = this.#context.config.swim.keyring?.primary;
     if (job.action !== 'remove' || job.force || primary === undefined) {
-      this.#ask(now, job, job.action, (at, report) => this.#finish(at, job, report));
+      this.#ask(now, job, job.action, (at, report, listings) =>
+        this.#finish(at, job, job.detailed ? { ...report, listings } : report),
+      );
       return;
     }
     this.#removeGuarded(now, job, encodeBase64(primary));
@@ -153,7 +156,10 @@ export class KeyManager {
     });
     const key = action === 'list' ? NO_BYTES : job.key;
     const params = {
-      ...plainQuery(QUERIES[action], keyRequestCodec.encode({ key })),
+      ...plainQuery(
+        QUERIES[action],
+        keyRequestCodec.encode(job.detailed ? { key, detailed: true } : { key }),
+      ),
       relayFactor: job.relayFactor,
     };
     let query: RunningQuery | undefined;

@@ -181,13 +181,16 @@ export class InternalQueries {
    */
   #memoryWarning({ name }: QueryEvent, key: Uint8Array): string {
     const isConfigured = this.#configured.has(base64(key));
-    const { saveKeyring, persistKeyring } = this.#context.config;
-    const hasFile = (saveKeyring ?? persistKeyring) !== undefined;
-    if (hasFile || isConfigured !== (name === InternalQuery.removeKey)) return '';
+    if (this.#hasFile || isConfigured !== (name === InternalQuery.removeKey)) return '';
     const text =
       'keeps its keys in memory only and will be locked out after a restart; set keyring_file, or change the key in its configuration';
     this.#context.log('WARN', 'keys are kept in memory only', `this node ${text}`);
     return text;
+  }
+
+  get #hasFile(): boolean {
+    const { saveKeyring, persistKeyring } = this.#context.config;
+    return (saveKeyring ?? persistKeyring) !== undefined;
   }
 
   #listKeys(now: Millis, query: QueryEvent): void {
@@ -201,7 +204,14 @@ export class InternalQueries {
     this.#context.log('INFO', 'Received list-keys query', 'Received list-keys query');
     const keys = keyring.list().map(base64);
     const primaryKey = keyring.primary === undefined ? '' : base64(keyring.primary);
-    const listing = this.#fittingListing(query.id, { result: true, message: '', keys, primaryKey });
+    const details = wantsDetails(query) && { storage: this.#hasFile ? 'file' : 'memory' };
+    const listing = this.#fittingListing(query.id, {
+      result: true,
+      message: '',
+      keys,
+      primaryKey,
+      ...details,
+    });
     if (listing === undefined) {
       const message = 'Failed to truncate response so that it fits into message';
       this.#context.log('ERR', message, message);
@@ -234,6 +244,16 @@ export class InternalQueries {
       const message = `Failed to respond to ${kind} query`;
       this.#context.log('ERR', message, `${message}: ${messageOf(withoutRefusalPrefix(error))}`);
     }
+  }
+}
+
+/** Serf ignores the payload of a listing, so an invalid payload is not an error. */
+function wantsDetails({ payload }: QueryEvent): boolean {
+  try {
+    return keyRequestCodec.decode(payload ?? NO_BYTES).detailed === true;
+  } catch (error) {
+    if (!(error instanceof WireError)) throw error;
+    return false;
   }
 }
 

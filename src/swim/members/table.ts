@@ -7,6 +7,7 @@ import type { Random } from '../../base/random.ts';
 import type { SwimConfig } from '../config.ts';
 import type { MemberFacts, SwimMember, SwimStatus } from '../delegate.ts';
 import { isLater, laterOf } from './incarnation.ts';
+import { KeyMismatches } from './key-mismatches.ts';
 import { type Columns, LAST_LIVE_STATUS, type MemberRecord, Row, STATUSES } from './row.ts';
 import { Visibility, type VisibilityRecord } from './visibility.ts';
 
@@ -22,6 +23,7 @@ export interface MemberView {
   /** The time when the last message from any peer arrived. Undefined if no message has arrived yet. */
   readonly heardAt: Millis | undefined;
   readonly visibility: VisibilityRecord;
+  readonly keyMismatches: Pick<KeyMismatches, 'recent'>;
   get(name: string): SwimMember | undefined;
   values(): Iterable<SwimMember>;
   /** Like `values`, but allocates no object per record. */
@@ -59,6 +61,7 @@ export function receivesGossip(member: SwimMember, config: SwimConfig, now: Mill
  */
 export class MemberTable implements MemberView {
   readonly visibility = new Visibility();
+  readonly keyMismatches = new KeyMismatches();
   readonly #columns: Columns;
   /** Rows in probe order. Only the first `size` entries are valid. */
   #order = new Uint32Array(0);

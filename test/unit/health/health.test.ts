@@ -47,6 +47,7 @@ function node() {
         flapping: given.flapping,
       }),
       remembered: () => [],
+      keyEvidence: () => ({ undecryptable: [], installed: 1 }),
       joinFailures: () =>
         given.unjoined.map((text, i) => ({
           text,

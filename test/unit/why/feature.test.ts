@@ -15,6 +15,7 @@ it('a member whose name is not valid UTF-8 is found by its name in the JSON outp
       members: () => members,
       expectedBack: () => [],
       coordinate: () => undefined,
+      keyEvidence: () => ({ undecryptable: [], installed: 1 }),
       joinFailures: () => [],
     },
     config: () => ({ values: { disable_coordinates: false } }),

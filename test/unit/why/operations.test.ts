@@ -13,6 +13,7 @@ function agent(unjoined: string) {
       localMember: () => member('self'),
       members: () => members,
       expectedBack: () => [],
+      keyEvidence: () => ({ undecryptable: [], installed: 1 }),
       joinFailures: () => [{ text: unjoined, target: { address: ADDRESS } }],
     },
     config: () => ({ values: { disable_coordinates: true } }),

@@ -55,7 +55,7 @@ export async function refuseAbsentMember(
   }
 }
 
-function jsonOf(path: string): Record<string, unknown> {
+export function jsonOf(path: string): Record<string, unknown> {
   try {
     return { ...JSON.parse(readFileSync(path, 'utf8')) };
   } catch {

@@ -8,7 +8,7 @@ import type { SetupFlags } from './flags.ts';
 import { readToken, splitArguments } from './read-token.ts';
 import { setUp } from './set-up.ts';
 
-type JoinFlags = SetupFlags & { readonly ephemeral: boolean } & Readonly<
+type JoinFlags = SetupFlags & { readonly ephemeral: boolean; readonly force: boolean } & Readonly<
     Record<'timeout' | 'token-file', string>
   >;
 
@@ -28,7 +28,16 @@ export async function joinWithToken(
   );
   const admission = new Admission(token, answer, context);
   const check = admission.checkName.bind(admission);
-  const setup = { flags, tags, token, entries, answer, check, ephemeral: flags.ephemeral };
+  const setup = {
+    flags,
+    tags,
+    token,
+    entries,
+    answer,
+    check,
+    ephemeral: flags.ephemeral,
+    force: flags.force,
+  };
   await setUp(setup, context, async (client) => client && (await admission.awaitMembership(client)));
 }
 

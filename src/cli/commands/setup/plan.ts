@@ -16,6 +16,7 @@ import { type AddressPlan, planAddress } from './address.ts';
 import type { SetupFlags } from './flags.ts';
 import { type AgentState, type Host, invalidConfig } from './host.ts';
 import type { Answer } from './probe.ts';
+import { mustReplaceKeys } from './replace-key.ts';
 
 /** Decides which files `init` and `join TOKEN` write, or why they refuse. */
 
@@ -38,6 +39,8 @@ export interface Wish {
   readonly tags: ReadonlyMap<string, string>;
   /** If false or absent, the host keeps its current setting. */
   readonly ephemeral?: boolean;
+  /** Allows the token's key to replace the keys of a host that missed a rotation. */
+  readonly force?: boolean;
 }
 
 /** The files to write. A file that is already correct is undefined. */
@@ -45,6 +48,7 @@ export interface Plan {
   readonly keyring: { readonly path: string; readonly keys: readonly Uint8Array[] } | undefined;
   readonly fragment: { readonly path: string; readonly text: string } | undefined;
   readonly address: AddressPlan;
+  readonly replacesKeys: boolean;
 }
 
 export async function planSetup(host: Host, agent: AgentState | undefined, wish: Wish): Promise<Plan> {
@@ -55,15 +59,21 @@ export async function planSetup(host: Host, agent: AgentState | undefined, wish:
   const keyringPath = resolve(launch.workingDirectory, configured || join(directory, KEYRING_NAME));
   // A keyring that the configuration does not name yet, as after an interrupted run, counts too.
   const saved = usesKeyring && existsSync(keyringPath) ? readKeyringFile(keyringPath) : undefined;
-  if (agent !== undefined) refuseOtherCluster(agent, token);
+  const replacesKeys =
+    wish.force === true &&
+    token !== undefined &&
+    answer !== undefined &&
+    mustReplaceKeys(host, agent, saved, { token, answer });
+  if (agent !== undefined) refuseOtherCluster(agent, replacesKeys ? undefined : token);
   if (token !== undefined) {
-    if (saved !== undefined) refuseOtherKey(saved, token, keyringPath);
+    if (saved !== undefined && !replacesKeys) refuseOtherKey(saved, token, keyringPath);
     if (config.encryptKey !== undefined) refuseOtherKey([config.encryptKey], token, keySource(host));
     if (config.label !== '') refuseOtherLabel(config.label, token);
   }
-  const isEncrypted = agent !== undefined && agent.keys.length > 0;
+  const isEncrypted = agent !== undefined && agent.keys.length > 0 && !replacesKeys;
   const keys = isEncrypted ? agent.keys : [token?.key ?? randomBytes(KEY_BYTES)];
-  const keyring = usesKeyring && saved === undefined ? { path: keyringPath, keys } : undefined;
+  const keyring =
+    usesKeyring && (saved === undefined || replacesKeys) ? { path: keyringPath, keys } : undefined;
 
   const path = join(directory, FRAGMENT_NAME);
   const before = readFragment(path);
@@ -86,7 +96,7 @@ export async function planSetup(host: Host, agent: AgentState | undefined, wish:
   if (wish.ephemeral) after['ephemeral'] = true;
   const text = `${JSON.stringify(after, null, 2)}\n`;
   const fragment = isDeepStrictEqual(before, after) ? undefined : { path, text };
-  return { keyring, fragment, address: planAddress(next, agent, answer) };
+  return { keyring, fragment, replacesKeys, address: planAddress(next, agent, answer) };
 }
 
 /**
@@ -132,7 +142,7 @@ function plaintextMember(): Error {
 function refuseOtherKey(keys: readonly Uint8Array[], token: JoinToken, where: string): void {
   if (keys.some((key) => equalBytes(key, token.key))) return;
   throw failure(
-    `This host already has a different gossip key (in ${where}), and reeve never replaces a key. Nothing was changed. If the host missed a key rotation or moves to another cluster, run 'reeve leave', remove the old key, and repeat this command.`,
+    `This host already has a different gossip key (in ${where}). Nothing was changed. If the host missed a key rotation, repeat this command with -force. If it moves to another cluster, run 'reeve leave', remove the old key, and repeat this command.`,
   );
 }
 

@@ -24,6 +24,8 @@ export interface Answer {
   readonly address: Address;
   /** The address of this host from which the member was reached. */
   readonly localIp: string | undefined;
+  /** The address of every listed member, even if it has left, by name. */
+  readonly addresses: ReadonlyMap<string, Address>;
   /** The members that have not left, by name. */
   readonly members: ReadonlyMap<
     string,
@@ -128,6 +130,7 @@ function answerIn(message: Uint8Array, bindPort: number, localIp: string | undef
   const stateOf = (state: number) => (state === alive ? 'alive' : state === suspect ? 'suspect' : 'failed');
   return {
     localIp,
+    addresses: new Map(members.map(({ facts }) => [facts.name, facts.address])),
     members: new Map(
       listed.map(({ facts: { name, address }, state }) => [name, { address, state: stateOf(state) }]),
     ),

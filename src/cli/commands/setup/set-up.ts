@@ -141,10 +141,10 @@ function stepFor(
   plan: Plan,
 ): Step | undefined {
   if (agent === undefined) return 'start';
-  // A reload neither enables encryption nor changes the address.
+  // A reload changes neither the keys nor the address.
   const { ip } = plan.address;
   const moves = ip !== undefined && agent.self !== undefined && addressOf(agent.self).ip !== ip;
-  if (agent.keys.length === 0 || moves) return 'restart';
+  if (agent.keys.length === 0 || plan.replacesKeys || moves) return 'restart';
   const lacksTag = [...tags, ...ephemeralTags(ephemeral)].some(
     ([name, value]) => agent.self?.tags.get(name) !== value,
   );

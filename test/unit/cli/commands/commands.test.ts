@@ -405,7 +405,7 @@ describe('keys', () => {
     const wrong = await run(['keys', '-use=k==', '-force'], { client: { keys } });
     expect(wrong).toMatchObject({
       code: 1,
-      stderr: expect.stringContaining('-force requires -remove.'),
+      stderr: expect.stringContaining('-force requires -remove or -rotate.'),
     });
     expect(keys).toHaveBeenCalledTimes(1);
   });
@@ -436,9 +436,9 @@ describe('keys', () => {
 
   it('a failure without member messages prints none', async () => {
     const keys = async () => ({ ...report, error: 'bad' });
-    expect((await run(['keys', '-use=x'], { client: { keys } })).stderr).toBe(
-      '\nError changing primary key: bad\n',
-    );
+    expect(
+      (await run(['keys', '-use=x'], { client: { keys, membersFiltered: async () => [] } })).stderr,
+    ).toBe('\nError changing primary key: bad\n');
   });
 
   it('only one action at a time', async () => {

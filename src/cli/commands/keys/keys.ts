@@ -1,5 +1,7 @@
-import type { KeyReport, KeyRequest } from '../../base/requests.ts';
+import { messageOf } from '../../../base/errors.ts';
+import type { KeyReport, KeyRequest } from '../../../base/requests.ts';
 import {
+  type AgentClient,
   type CommandContext,
   defineCommand,
   EXIT,
@@ -7,11 +9,11 @@ import {
   failure,
   usageError,
   withAgent,
-} from '../command.ts';
-import { FORMAT_FLAGS, outputFormat, RPC_FLAGS } from '../flags.ts';
-import { goJson, type Json, sortedByBytes } from '../format.ts';
-import { serfTable } from '../layout.ts';
-import { nameText } from '../style.ts';
+} from '../../command.ts';
+import { FORMAT_FLAGS, outputFormat, RPC_FLAGS } from '../../flags.ts';
+import { goJson, type Json, sortedByBytes } from '../../format.ts';
+import { serfTable } from '../../layout.ts';
+import { nameText } from '../../style.ts';
 
 interface Messages {
   readonly start: string;
@@ -46,18 +48,24 @@ const MESSAGES = {
 export const command = defineCommand({
   command: 'keys',
   examples: [
+    ['-rotate', 'Replace the key on all members, and print the new join command'],
     ['-list', 'List the keys and how many members have each key'],
     ['-list --json', 'Print the list as JSON'],
-    ['-install="$(cat new.key)"', 'Key rotation, step 1: install the new key'],
+    ['-install="$(cat new.key)"', 'Manual rotation, step 1: install the new key'],
     ['-use="$(cat new.key)"', 'Step 2: make the new key the primary key'],
     ['-remove="$(cat old.key)"', 'Step 3: remove the old key'],
   ],
   describe: [
     'Manages encryption keys across the cluster. Each change is sent to every member and is idempotent. The command fails if any member does not respond or reports an error.',
+    '-rotate refuses if a member that is expected back is absent, or would lose the key at a restart. If it is interrupted, run it again. Run one rotation at a time.',
     'Before a reeve agent removes a key, every known member must confirm that the member is using the current primary key for encryption. Failed members must also confirm.',
     'Keep multiple keys installed only during a key rotation.',
   ].join('\n\n'),
   builder: {
+    rotate: {
+      type: 'boolean',
+      describe: 'Generate a key, install it, switch to it, remove all other keys, and verify the result.',
+    },
     install: {
       type: 'string',
       value: 'key',
@@ -72,7 +80,7 @@ export const command = defineCommand({
     force: {
       type: 'boolean',
       describe:
-        'With -remove: proceed even if some members have not confirmed the primary key. Those members may be locked out of the cluster.',
+        'With -rotate or -remove: proceed even if some members have not confirmed the new key. Those members may be locked out of the cluster.',
     },
     list: { type: 'boolean', describe: 'List the keys and show how many members have each key.' },
     ...FORMAT_FLAGS,
@@ -85,16 +93,26 @@ export const command = defineCommand({
       .map((action): KeyRequest => ({ action, key: flags[action], ...(flags.force ? { force: true } : {}) }));
     if (flags.list) requests.push({ action: 'list', key: '' });
     const [request] = requests;
-    if (request === undefined)
-      throw usageError('One of -install, -use, -remove, or -list must be specified.');
-    if (flags.force && flags.remove === '') throw usageError('-force requires -remove.');
-    if (requests.length > 1) throw failure('Only one of -install, -use, -remove, or -list allowed');
     const json = outputFormat(flags) === 'json';
+    if (flags.rotate) {
+      if (request !== undefined || json)
+        throw usageError('-rotate cannot be combined with -install, -use, -remove, -list or -format=json.');
+      const { Rotation } = await import('./rotate.ts');
+      return withAgent(context, flags, async (client) => {
+        await new Rotation(client, context, flags.force).run();
+        return EXIT.ok;
+      });
+    }
+    if (request === undefined)
+      throw usageError('One of -rotate, -install, -use, -remove, or -list must be specified.');
+    if (flags.force && flags.remove === '') throw usageError('-force requires -remove or -rotate.');
+    if (requests.length > 1) throw failure('Only one of -install, -use, -remove, or -list allowed');
     if (json && request.action !== 'list') throw usageError('-format=json requires -list.');
     return withAgent(context, flags, async (client) => {
       const messages = MESSAGES[request.action];
       if (!json) context.out.line(`==> ${messages.start}`);
       const report = await explained(messages.error, client.keys(request));
+      if (request.action === 'use' || request.action === 'remove') await warnOfAbsent(client, context);
       if (json) context.out.line(goJson(reportJson(report)));
       if (json && report.error === undefined) return EXIT.ok;
       if (report.error !== undefined)
@@ -104,6 +122,20 @@ export const command = defineCommand({
     });
   },
 });
+
+async function warnOfAbsent(client: AgentClient, { out, screen, program }: CommandContext): Promise<void> {
+  try {
+    for (const { name, expectedBack } of await client.membersFiltered({ absent: true })) {
+      if (expectedBack !== true) continue;
+      out.error(
+        `warning: ${nameText(name, screen)} is absent and expected back, and misses key changes. If it cannot rejoin, run '${program} join -force TOKEN' on it.`,
+      );
+    }
+  } catch (error) {
+    // The exit code reports only the key change.
+    out.error(`warning: cannot check for absent members: ${messageOf(error)}`);
+  }
+}
 
 function reportJson({ keys, messages, numNodes, numResp, numErr }: KeyReport): Json {
   return { keys, nodes: numNodes, responses: numResp, errors: numErr, messages };

@@ -1,0 +1,172 @@
+import { randomBytes } from 'node:crypto';
+import type { MemberKeyring } from '../../../api/keyrings.ts';
+import { messageOf } from '../../../base/errors.ts';
+import type { KeyReport, KeyRequest } from '../../../base/requests.ts';
+import { plural } from '../../../base/text.ts';
+import { type AgentClient, type CommandContext, explained, failure } from '../../command.ts';
+import { ifSupported } from '../../if-supported.ts';
+import { joinCommand, MIGRATION, tokenOf } from '../../join-token.ts';
+import { printable } from '../../style.ts';
+import { cannotSave, NO_FILE, obstacleOf } from './obstacles.ts';
+
+/** The key size for AES-256. */
+const KEY_BYTES = 32;
+/** With the new key, a keyring must still fit in one response. A larger listing crashes Serf 0.9.4. */
+const MAX_OLD_KEYS = 15;
+/** Part of the warning that reeve 0.3.0 sends if it installs a key without a keyring file. */
+const MEMORY_WARNING = 'in memory only';
+
+/**
+ * `keys -rotate`. Each step starts only after a listing shows the result of the previous step. The members can therefore
+ * decrypt each other's traffic wherever the command is interrupted.
+ */
+export class Rotation {
+  readonly #client: AgentClient;
+  readonly #context: CommandContext;
+  readonly #force: boolean;
+  readonly #key = randomKey();
+  /** The members that only -force can go on without, each with the reason. */
+  readonly #obstacles = new Map<string, string>();
+  /** The latest listing. */
+  #members: readonly MemberKeyring[] = [];
+
+  constructor(client: AgentClient, context: CommandContext, force: boolean) {
+    this.#client = client;
+    this.#context = context;
+    this.#force = force;
+  }
+
+  async run(): Promise<void> {
+    const { out, program } = this.#context;
+    out.line('==> Asking all members for their keys...');
+    await explained('The key was not rotated', this.#prepare());
+    await this.#replaceKeys().catch((error: unknown) => {
+      throw failure(
+        `The rotation stopped: ${messageOf(error)}\nMembers may still trust the old key. To finish with a fresh key, run '${program} keys -rotate' again.`,
+        error,
+      );
+    });
+    const rotated = this.#members.filter(({ keys }) => keys !== undefined);
+    out.line(`==> Rotated the key on ${plural(rotated.length, 'member')}. Earlier join tokens are invalid.`);
+    this.#warnOfOldKeys();
+    const token = tokenOf(await explained('Error creating the token', this.#client.call('join-info')));
+    out.line(`\nTo add a host, run this command on it:\n  ${joinCommand(program, token)}`);
+  }
+
+  async #prepare(): Promise<void> {
+    const own = await ifSupported(this.#client.call('join-info'));
+    if (own?.keys.length === 0) throw failure(`this agent has no gossip key. To add a key, ${MIGRATION}`);
+    if (own !== undefined && own.keys.length > MAX_OLD_KEYS)
+      throw failure(
+        `more than ${MAX_OLD_KEYS} keys are installed, which is too many to verify. Remove unused keys with -remove.`,
+      );
+    const listing = own && (await ifSupported(this.#client.call('keyrings')));
+    if (listing === undefined)
+      throw failure(
+        'this agent is Serf or an earlier release of reeve. Run the command on an upgraded member, or use -install, -use and -remove.',
+      );
+    this.#members = listing.members;
+    // Removing a key that no member has changes nothing, but makes every member write its keyring file.
+    const { messages } = await this.#client.keys({ action: 'remove', key: randomKey(), force: true });
+    for (const member of this.#members) {
+      const unsaved = messages.get(member.name);
+      const obstacle = obstacleOf(member) ?? (unsaved === undefined ? undefined : cannotSave(unsaved));
+      if (obstacle !== undefined) this.#obstacles.set(member.name, obstacle);
+    }
+    if (this.#obstacles.size > 0 && !this.#force) throw this.#refusal();
+    this.#warn(
+      this.#members.filter(({ keys, hasFile }) => keys !== undefined && hasFile === undefined),
+      "Serf agents and earlier releases of reeve cannot report a keyring file. Check that these members set 'keyring_file', or they lose the new key at a restart",
+    );
+  }
+
+  async #replaceKeys(): Promise<void> {
+    const { out } = this.#context;
+    const key = this.#key;
+    const oldKeys = new Set(this.#members.flatMap(({ keys = [] }) => keys));
+    out.line('==> Installing a new key...');
+    const { messages } = await this.#step({ action: 'install', key }, (keys) => [...keys, key]);
+    for (const [name, text] of messages)
+      if (text.includes(MEMORY_WARNING)) this.#obstacles.set(name, NO_FILE);
+    if (this.#obstacles.size > 0 && !this.#force) {
+      await this.#remove(key);
+      throw this.#refusal();
+    }
+    out.line('==> Switching to the new key...');
+    await this.#step({ action: 'use', key }, (keys) => [key, ...keys.filter((one) => one !== key)]);
+    out.line(`==> Removing ${plural(oldKeys.size, 'old key')}...`);
+    for (const old of oldKeys) await this.#remove(old);
+  }
+
+  /** The latest listing replaces the agent's own safety check, which cannot exempt single members. */
+  #remove(key: string): Promise<KeyReport> {
+    return this.#step({ action: 'remove', key, force: true }, (keys) => keys.filter((one) => one !== key));
+  }
+
+  /** Sends one change, and verifies that `change` is all that has happened to each keyring. */
+  async #step(request: KeyRequest, change: (keys: readonly string[]) => string[]): Promise<KeyReport> {
+    const before = new Map(this.#members.map(({ name, keys }) => [name, keys]));
+    const report = await this.#client.keys(request);
+    this.#members = (await this.#client.call('keyrings')).members;
+    const faults = this.#members.flatMap((member): [string, string][] => {
+      const { name, keys } = member;
+      const previous = before.get(name);
+      const isExempt = this.#obstacles.has(name);
+      if (keys === undefined) return isExempt && !previous ? [] : [[name, obstacleOf(member) ?? '']];
+      if (previous === undefined) return [[name, 'joined or returned during the rotation.']];
+      const message = report.messages.get(name);
+      if (report.numErr > 0 && message !== undefined && !isExempt && !message.includes(MEMORY_WARNING))
+        return [[name, `reported an error: ${message}`]];
+      if (isSameKeyring(keys, change(previous))) return [];
+      if (report.error !== undefined && isSameKeyring(keys, previous))
+        return [[name, `did not apply the change: ${report.error}`]];
+      return [[name, 'has keys that someone else has changed. Run one rotation at a time.']];
+    });
+    if (faults.length > 0)
+      throw failure(`not every member has confirmed the expected keys.\n${rows(faults)}`);
+    // Only the response to the change shows that a member has also saved its keys.
+    const listed = this.#members.filter(({ keys }) => keys !== undefined);
+    if (report.numResp < listed.length)
+      throw failure(
+        `only ${report.numResp} of ${listed.length} members confirmed that they saved the change.`,
+      );
+    return report;
+  }
+
+  #refusal(): Error {
+    return failure(
+      `${plural(this.#obstacles.size, 'member')} would be locked out.\n${rows(this.#obstacles)}\nNothing was changed. To rotate the key anyway, add -force.`,
+    );
+  }
+
+  #warnOfOldKeys(): void {
+    const { program } = this.#context;
+    const exempt = this.#members.filter(({ name }) => this.#obstacles.has(name));
+    this.#warn(
+      exempt.filter(({ keys }) => keys === undefined),
+      `these hosts still trust the old key, and are locked out until you run '${program} join -force TOKEN' on them`,
+    );
+    this.#warn(
+      exempt.filter(({ keys }) => keys !== undefined),
+      `these hosts have not saved the new key, and trust the old key again after a restart unless you configure the key from '${program} keys -list' on them`,
+    );
+  }
+
+  #warn(members: readonly MemberKeyring[], text: string): void {
+    if (members.length === 0) return;
+    this.#context.out.error(`warning: ${text}: ${members.map(({ name }) => printable(name)).join(', ')}`);
+  }
+}
+
+function randomKey(): string {
+  return randomBytes(KEY_BYTES).toString('base64');
+}
+
+/** Only the position of the primary key matters. */
+function isSameKeyring(a: readonly string[], b: readonly string[]): boolean {
+  return a[0] === b[0] && a.length === b.length && a.every((key) => b.includes(key));
+}
+
+function rows(reasons: Iterable<readonly [name: string, reason: string]>): string {
+  return [...reasons].map(([name, reason]) => `  ${printable(`${name} ${reason}`)}`).join('\n');
+}

@@ -1,0 +1,58 @@
+import { resolve } from 'node:path';
+import { PEERS_FILE } from '../../../agent/peer-file.ts';
+import { hostPort } from '../../../base/address.ts';
+import { equalBytes } from '../../../base/bytes.ts';
+import { hostAddresses } from '../../../runtime/network/interfaces.ts';
+import { failure } from '../../command.ts';
+import type { JoinToken } from '../../join-token.ts';
+import { jsonOf } from './absent-member.ts';
+import { type AgentState, addressOf, type Host } from './host.ts';
+import type { Answer } from './probe.ts';
+
+/** Decides whether `join -force` replaces this host's keys. Throws if the keys differ but must not be replaced. */
+export function mustReplaceKeys(
+  host: Host,
+  agent: AgentState | undefined,
+  saved: readonly Uint8Array[] | undefined,
+  { token, answer }: { readonly token: JoinToken; readonly answer: Answer },
+): boolean {
+  const { encryptKey } = host.config;
+  const keys = [...(saved ?? []), ...(agent?.keys ?? []), ...(encryptKey ? [encryptKey] : [])];
+  const isCurrent = (key: Uint8Array): boolean => equalBytes(key, token.key);
+  if (keys.every(isCurrent)) return false;
+  if (host.launch.hasHiddenKey || (encryptKey !== undefined && !isCurrent(encryptKey))) {
+    throw failure(
+      `This host's gossip key is not in a keyring file, so -force cannot replace it. Nothing was changed. Remove ${keySetting(host)}, stop the agent, and repeat this command.`,
+    );
+  }
+  if (isSameCluster(host, agent, answer)) return true;
+  throw failure(
+    `The member at ${hostPort(answer.address)} lists neither this host nor any of its saved peers, so the token probably belongs to another cluster. Nothing was changed. To move the host to that cluster, run 'reeve leave', delete its keyring file, and repeat this command.`,
+  );
+}
+
+function keySetting({ config: { values, merged }, launch }: Host): string {
+  if (launch.hasHiddenKey) return "the agent's flag -encrypt";
+  const key = values.encrypt_key_file === '' ? 'encrypt_key' : 'encrypt_key_file';
+  const where = merged.origins.get(key)?.at(-1)?.at;
+  return `the setting '${key}'${where === undefined ? '' : ` (${where})`}`;
+}
+
+/** Compares addresses too, because names such as web1 occur in many clusters. */
+function isSameCluster(host: Host, agent: AgentState | undefined, { addresses }: Answer): boolean {
+  const name = agent?.name ?? host.config.nodeName;
+  const running = [...(agent?.peers ?? []), ...(agent?.self ? [agent.self] : [])];
+  const known = [
+    ...running.map((member) => ({ name: member.name, ip: addressOf(member).ip })),
+    ...hostAddresses().map(({ ip }) => ({ name, ip })),
+    ...savedPeers(host),
+  ];
+  return known.some((one) => addresses.get(one.name)?.ip === one.ip);
+}
+
+function savedPeers({ config: { values }, launch }: Host): { name: string; ip: string }[] {
+  if (values.state_dir === '') return [];
+  const { peers } = jsonOf(resolve(launch.workingDirectory, values.state_dir, PEERS_FILE));
+  if (!Array.isArray(peers)) return [];
+  return peers.map((peer) => ({ name: String(peer?.name), ip: String(peer?.address?.ip) }));
+}

@@ -1,0 +1,60 @@
+import { expect, it } from 'vitest';
+import type { KeyRequest } from '../../../../src/base/requests.ts';
+import { run } from '../fake-context.ts';
+
+const OLD = Buffer.alloc(32, 1).toString('base64');
+const member = (name: string) => ({ name, keys: [OLD], isAbsent: false, hasFile: true });
+type Member = ReturnType<typeof member>;
+
+/** @param afterChange runs each time that one member has applied a change */
+function rotate(members: Member[], afterChange = (_action: string) => {}) {
+  const call = async (name: string) =>
+    name === 'keyrings'
+      ? structuredClone({ members })
+      : { keys: members[0]?.keys, label: '', addresses: ['10.0.0.1:7946'] };
+  const keys = async ({ action, key = '' }: KeyRequest) => {
+    for (const one of members) {
+      one.keys = one.keys.filter((other) => other !== key);
+      if (action === 'install') one.keys.push(key);
+      if (action === 'use') one.keys.unshift(key);
+      afterChange(action);
+    }
+    return { messages: new Map(), numErr: 0, numResp: members.length };
+  };
+  return run(['keys', '-rotate'], { client: { call, keys } as never });
+}
+
+it.each([3, 4, 5, 6, 7, 8])(
+  'an interruption at change %i keeps the cluster whole for another run',
+  async (at) => {
+    const [a, b] = [member('a'), member('b')];
+    let changes = 0;
+    const interrupted = await rotate([a, b], () => {
+      changes += 1;
+      if (changes === at) throw new Error('connection closed');
+    });
+    expect(interrupted.code).toBe(1);
+    expect(a.keys).toContain(b.keys[0]);
+    expect(b.keys).toContain(a.keys[0]);
+    const used = [...a.keys, ...b.keys];
+    expect(await rotate([a, b])).toMatchObject({ code: 0, stdout: expect.stringContaining('join reeve1-') });
+    expect([a.keys.length, b.keys]).toEqual([1, a.keys]);
+    expect(used).not.toContain(a.keys[0]);
+  },
+);
+
+it.each(['install', 'use'])('stops if someone else adds a key during %s', async (step) => {
+  const a = member('a');
+  const result = await rotate([a], (action) => {
+    if (action === step) a.keys.push('other');
+  });
+  expect(result).toMatchObject({ code: 1, stderr: expect.stringContaining('someone else') });
+  expect(a.keys).toContain(OLD);
+});
+
+it('changes nothing if a member has no keyring file', async () => {
+  const a = member('a');
+  const result = await rotate([a, { ...member('b'), hasFile: false }]);
+  expect(result).toMatchObject({ code: 1, stderr: expect.stringContaining('b has no keyring file') });
+  expect(a.keys).toEqual([OLD]);
+});
