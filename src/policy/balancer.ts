@@ -18,8 +18,6 @@ export interface Balancer {
   unapplied(member: MemberInfo): string | undefined;
   /** Whether the output has the member in service, or is about to. Undefined if the output is unknown. */
   lists?(node: string): boolean | undefined;
-  /** Checks that the program that uses the output is running, and describes the problem if it is not. */
-  warning?(): Promise<string | undefined>;
 }
 
 export const isInMaintenance = ({ tags }: MemberInfo): boolean => (tags.get(MAINT_TAG) ?? '') !== '';

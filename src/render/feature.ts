@@ -145,7 +145,7 @@ export class Renderers implements Feature<RenderConfig> {
   }
 
   /** Returns the renderers whose files depend on maintenance mode. These renderers must confirm a drain. */
-  balancers(): readonly Balancer[] {
+  balancers(): readonly (Balancer & { warning(): Promise<string | undefined> })[] {
     return this.#context.specs().flatMap((spec) => {
       const runner = this.#runners.find((one) => one.spec.name === spec.name);
       const balancer = runner === undefined ? this.#unstartedBalancer(spec) : runner.asBalancer();

@@ -1,6 +1,7 @@
 import { MAX_MAINT_WAIT_MS } from '../../api/maintenance.ts';
 import { MAINT_TAG } from '../../api/service.ts';
 import { CodedError } from '../../base/errors.ts';
+import type { MemberInfo } from '../../events/event.ts';
 import type { Feature } from '../../feature/feature.ts';
 import type { FeatureHost } from '../../feature/host.ts';
 import { oneLine } from '../../log/log-rate-limit.ts';
@@ -27,10 +28,15 @@ interface DrainConfig {
   readonly jobs: readonly Pick<JobSpec, 'name' | 'checks'>[];
 }
 
+interface CheckedBalancer extends Balancer {
+  /** Checks that the program that uses the output is running, and describes the problem if it is not. */
+  warning?(): Promise<string | undefined>;
+}
+
 export interface DrainSources extends Pick<DrainerParts, 'checks' | 'duties'> {
   readonly maintenance: DrainerParts['maintenance'] & ShutdownParts['maintenance'];
   /** Returns the renderers and state handlers on this member whose results depend on maintenance mode. */
-  readonly balancers: () => readonly Balancer[];
+  readonly balancers: () => readonly CheckedBalancer[];
 }
 
 /** Answers the drain requests of other members, and drains this host for a job, an operator or a shutdown. */
@@ -59,11 +65,7 @@ export function drainFeature(
     const target = cluster.members().find(({ name }) => name === from);
     const reply = confirmReply(local(), target, maint);
     if (reply.obstacle !== undefined || target === undefined) return reply;
-    // A stopped program sends no requests and reads the current file when it starts, so it does not block the drain.
-    const checked = balancers()
-      .filter(({ filter }) => mayList(filter, target, host.nodeName, host.services))
-      .map((balancer) => balancer.warning?.());
-    const warning = (await within(clock, MAX_UNIT_CHECK_MS, Promise.all(checked)))?.find(Boolean);
+    const warning = await firstWarning(host, balancers(), target);
     return warning === undefined ? reply : { ...reply, warning };
   });
   requests.serve('drain-unlisted', (_from, { job }) =>
@@ -104,4 +106,16 @@ export function drainFeature(
   } satisfies Feature<DrainConfig>;
   const service: DrainService = new Drainer(parts);
   return { ...feature, service, start: () => void returnAfterBoot(parts) };
+}
+
+/** A stopped program sends no requests and reads the current file when it starts, so it does not block the drain. */
+async function firstWarning(
+  host: FeatureHost<DrainConfig>,
+  balancers: readonly CheckedBalancer[],
+  target: MemberInfo,
+): Promise<string | undefined> {
+  const checked = balancers
+    .filter(({ filter }) => mayList(filter, target, host.nodeName, host.services))
+    .map((balancer) => balancer.warning?.());
+  return (await within(host.clock, MAX_UNIT_CHECK_MS, Promise.all(checked)))?.find(Boolean);
 }
