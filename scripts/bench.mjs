@@ -31,6 +31,11 @@ const BENCHMARKS = {
     file: 'test/bench/mass-join.ts',
     needsBuild: true,
   },
+  status: {
+    summary: 'Time of `reeve status` with N real agents (default 24), also with a silent member',
+    file: 'test/bench/status.ts',
+    needsBuild: true,
+  },
   fast: {
     summary: 'Propagation latency of events and changes, compared with Serf',
     file: 'test/bench/propagation/fast.ts',

@@ -3,7 +3,7 @@ import * as s from './schema.ts';
 
 /** The health and member records that `reeve health -json` and the HTTP server return. */
 
-export const HEALTH_PROBLEM = s.object({
+const PROBLEM_FIELDS = {
   /** A short machine-readable category of the problem, such as `peers` or `renderer`. */
   what: s.text,
   /** `critical` means that the agent cannot do its job. */
@@ -14,7 +14,8 @@ export const HEALTH_PROBLEM = s.object({
   next: s.text,
   /** The name of the duty, if the problem concerns a duty. */
   duty: s.optional(s.text),
-});
+};
+export const HEALTH_PROBLEM = s.object(PROBLEM_FIELDS);
 export type HealthProblem = s.Infer<typeof HEALTH_PROBLEM>;
 
 export const HEALTH_RECORD = s.object({
@@ -30,6 +31,24 @@ export const HEALTH_RECORD = s.object({
   problems: s.list(HEALTH_PROBLEM),
 });
 export type HealthRecord = s.Infer<typeof HEALTH_RECORD>;
+
+const CLUSTER_PROBLEM = s.object({
+  ...PROBLEM_FIELDS,
+  /** The members that report the problem. Absent for a problem of the cluster as a whole. */
+  members: s.optional(s.texts),
+});
+export type ClusterProblem = s.Infer<typeof CLUSTER_PROBLEM>;
+
+export const CLUSTER_HEALTH = s.object({
+  node: s.text,
+  /** The problems of all live members, worst first. */
+  problems: s.list(CLUSTER_PROBLEM),
+  /** The live members that did not answer in time. */
+  silent: s.texts,
+  /** The live members that cannot report problems, because they run Serf or an older release. */
+  not_asked: s.texts,
+});
+export type ClusterHealth = s.Infer<typeof CLUSTER_HEALTH>;
 
 /** One member as this node sees it. */
 export const MEMBER_RECORD = s.object({

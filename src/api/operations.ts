@@ -7,7 +7,7 @@ import {
   OUTCOME_RECORD,
   RUN_RECORD,
 } from './handlers.ts';
-import { HEALTH_RECORD, MEMBER_LIST_RECORD } from './health.ts';
+import { CLUSTER_HEALTH, HEALTH_RECORD, MEMBER_LIST_RECORD } from './health.ts';
 import { HISTORY_PAGE, HISTORY_REQUEST, MEMBER_DETAIL, WHY_ANSWER } from './history.ts';
 import * as jobs from './jobs.ts';
 import { JOIN_INFO } from './join-info.ts';
@@ -73,6 +73,15 @@ export const OPERATIONS = {
     http: { path: '/v1/health', summary: 'Get the health of this agent, with suggested fixes' },
   },
   keyrings: { request: NOTHING, reply: KEYRINGS, access: 'never', isSlow: true },
+  'cluster-health': {
+    request: NOTHING,
+    reply: CLUSTER_HEALTH,
+    access: 'read',
+    http: {
+      path: '/v1/cluster-health',
+      summary: 'Get the problems of all live members, with suggested fixes',
+    },
+  },
   'join-info': { request: NOTHING, reply: JOIN_INFO, access: 'never' },
   maint: { request: NOTHING, reply: MAINT_RECORD, access: 'read' },
   'maint-set': { request: MAINT_REQUEST, reply: MAINT_RECORD, access: 'all', isSlow: true },

@@ -5,6 +5,7 @@ import type { HealthConfig } from './config.ts';
 import { type HealthSources, healthOf } from './health.ts';
 import { MemberRecords } from './member-records.ts';
 import { NetworkMonitor } from './network-monitor.ts';
+import { HealthSurvey } from './survey.ts';
 
 /** How long a report waits for the checks on request. A later result appears in the next report. */
 const MAX_REFRESH_MS = 500;
@@ -16,11 +17,13 @@ export function healthFeature(
 ) {
   const network = new NetworkMonitor(host);
   const members = new MemberRecords({ ...host, network });
+  const survey: HealthSurvey = new HealthSurvey(host, async () => (await operations.health()).problems);
   const operations = {
     health: async () => {
       await within(host.clock, MAX_REFRESH_MS, refreshProblems());
       return healthOf({ ...host, network, featureProblems });
     },
+    'cluster-health': () => survey.report(),
     'member-list': () => members.list(),
   } satisfies Feature['operations'];
   return { operations, network, members, featureProblems };

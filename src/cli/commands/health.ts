@@ -1,9 +1,12 @@
-import type { HealthProblem, HealthRecord } from '../../api/health.ts';
+import type { HealthRecord } from '../../api/health.ts';
+import { bySeverity } from '../../api/severity.ts';
 import { messageOf } from '../../base/errors.ts';
-import { defineCommand, EXIT, explained, withAgent } from '../command.ts';
+import { type AgentClient, defineCommand, EXIT, explained, withAgent } from '../command.ts';
 import { FORMAT_FLAGS, outputFormat, RPC_FLAGS } from '../flags.ts';
 import { goJson, type Json } from '../format.ts';
 import { type Palette, palette, printable } from '../style.ts';
+import { collectStatus } from './status/collect.ts';
+import { coverageNotes, withMembers } from './status/problems.ts';
 
 /** Exit codes by health status, following the convention of monitoring plugins such as those of Nagios. */
 const EXITS = { ok: EXIT.ok, warning: 1, critical: 2 } as const satisfies Record<
@@ -20,14 +23,17 @@ export const command = defineCommand({
   command: 'health',
   examples: [
     ['', 'Show problems with this agent and how to fix them'],
+    ['-all', 'Show the problems of the whole cluster'],
     ['-live', 'Liveness probe: exit 0 unless the agent needs a restart'],
     ['-ready', 'Readiness probe: exit 0 while other members can rely on this node'],
   ],
   describe: [
     "Reports the agent's health. The first line is a summary for monitoring systems. Exit codes: 0 healthy, 1 warning, 2 critical or agent unreachable.",
+    "With -all, the command reports the same problems as 'reeve status': those of all members, failed members and unhealthy services.",
     'With -live or -ready, the command checks only liveness or readiness, and ignores warnings. The exit code is then 0 or 2.',
   ].join('\n\n'),
   builder: {
+    all: { type: 'boolean', describe: 'Report the problems of the whole cluster.' },
     live: { type: 'boolean', describe: 'Check only liveness: whether the agent is working.' },
     ready: {
       type: 'boolean',
@@ -40,11 +46,13 @@ export const command = defineCommand({
     const format = outputFormat(flags);
     const { out, screen } = context;
     try {
+      if (flags.all && (flags.live || flags.ready))
+        throw new Error('-live and -ready check only this agent, so they cannot be combined with -all');
       return await withAgent(context, flags, async (client) => {
-        const health = await explained('Error querying agent', client.call('health'));
-        const status = statusAsked(health, flags);
-        if (format === 'json') out.line(goJson(health as unknown as Json));
-        else out.line(healthText({ ...health, status }, palette(screen.colours)));
+        const paint = palette(screen.colours);
+        const report = flags.all ? clusterReport(client, paint) : localReport(client, flags, paint);
+        const { status, record, text } = await explained('Error querying agent', report);
+        out.line(format === 'json' ? goJson(record as Json) : text);
         return EXITS[status];
       });
     } catch (error) {
@@ -57,29 +65,59 @@ export const command = defineCommand({
   },
 });
 
+interface Report {
+  readonly status: HealthRecord['status'];
+  readonly record: unknown;
+  readonly text: string;
+}
+
+type Probes = Readonly<Record<'live' | 'ready', boolean>>;
+
+async function localReport(client: AgentClient, asked: Probes, paint: Palette): Promise<Report> {
+  const record = await client.call('health');
+  const { node, ready, problems } = record;
+  const status = statusAsked(record, asked);
+  const state = problems.length === 0 ? 'a healthy member' : ready ? 'ready' : 'live';
+  return { status, record, text: healthText({ status, problems }, `${node} is ${state}`, paint) };
+}
+
+async function clusterReport(client: AgentClient, paint: Palette): Promise<Report> {
+  const cluster = await collectStatus(client);
+  const { node, problems, silent, not_asked } = cluster;
+  if (silent === undefined)
+    throw new Error(
+      'this agent is Serf or an older reeve, so it cannot ask the other members; upgrade it, or omit -all',
+    );
+  const status = problems[0]?.severity ?? 'ok';
+  const located = problems.map((problem) => withMembers(problem, node));
+  const text = healthText({ status, problems: located }, 'no member reports a problem', paint);
+  return {
+    status,
+    record: { node, status, problems, silent, not_asked },
+    text: [text, ...coverageNotes(cluster)].join('\n'),
+  };
+}
+
 /** Returns the health status to report. With `-live` or `-ready`, the status depends only on liveness or readiness. */
-function statusAsked(
-  health: HealthRecord,
-  asked: { readonly live: boolean; readonly ready: boolean },
-): HealthRecord['status'] {
+function statusAsked(health: HealthRecord, asked: Probes): HealthRecord['status'] {
   if (!asked.live && !asked.ready) return health.status;
   return (health.live || !asked.live) && (health.ready || !asked.ready) ? 'ok' : 'critical';
 }
 
 /** Formats the health report: the worst problem on the first line, then every problem with its suggested fix. */
-function healthText({ node, status, ready, problems }: HealthRecord, paint: Palette): string {
+function healthText(
+  { status, problems }: Pick<HealthRecord, 'status' | 'problems'>,
+  okText: string,
+  paint: Palette,
+): string {
   const head = paint[PAINTS[status]](status.toUpperCase());
-  const [worst] = [...problems].sort((a, b) => rank(a) - rank(b));
-  if (worst === undefined) return `${head}: ${printable(node)} is a healthy member`;
+  const [worst] = [...problems].sort(bySeverity);
+  if (worst === undefined) return `${head}: ${printable(okText)}`;
   const more = problems.length === 1 ? '' : ` (and ${problems.length - 1} more)`;
-  const first = status === 'ok' ? `${node} is ${ready ? 'ready' : 'live'}` : `${worst.text}${more}`;
+  const first = status === 'ok' ? okText : `${worst.text}${more}`;
   const lines = problems.flatMap(({ text, next }) => [
     `- ${printable(text)}`,
     `  ${paint.dim(printable(next))}`,
   ]);
   return [`${head}: ${printable(first)}`, '', ...lines].join('\n');
-}
-
-function rank({ severity }: HealthProblem): number {
-  return severity === 'critical' ? 0 : 1;
 }

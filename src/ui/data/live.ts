@@ -7,6 +7,7 @@ import type { SettingList } from '../../api/settings.ts';
 import { LANE_TYPES } from '../model/lanes.ts';
 import { withEntries } from '../model/members.ts';
 import { DeniedError, read } from './api.ts';
+import { loadProblems } from './problems.ts';
 import { loadServices } from './services.ts';
 import {
   ahead,
@@ -50,6 +51,7 @@ let settling = false;
 export async function keepUp(): Promise<never> {
   setInterval(tick, TICK_MS);
   setInterval(() => void refresh(), REFRESH_MS);
+  document.addEventListener('visibilitychange', () => void loadProblems());
   void followProgress();
   for (let wait = MIN_RETRY_MS; ; wait = Math.min(wait * 1.6, MAX_RETRY_MS)) {
     try {
@@ -159,6 +161,8 @@ async function loadMembers(): Promise<void> {
 }
 
 async function loadRest(): Promise<void> {
+  // A silent member delays the problems, and must not delay the rest of the page.
+  void loadProblems();
   const [well, files, runs, values] = await Promise.all([
     read<HealthRecord>('v1/health'),
     read<{ readonly renderers: readonly PublicRendererStatus[] }>('v1/renderers'),

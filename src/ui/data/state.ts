@@ -1,5 +1,5 @@
 import { computed, signal } from '@preact/signals';
-import type { HealthRecord, MemberListRecord, MemberRecord } from '../../api/health.ts';
+import type { ClusterHealth, HealthRecord, MemberListRecord, MemberRecord } from '../../api/health.ts';
 import type { HistoryEntry } from '../../api/history.ts';
 import type { JobList } from '../../api/jobs.ts';
 import type { PublicHandlerStatus, PublicRendererStatus } from '../../api/public-status.ts';
@@ -22,7 +22,7 @@ export interface Link {
   readonly why?: string;
 }
 
-/** Data from the agent. Only `live.ts` and `services.ts` write these signals. */
+/** Data from the agent. Only `live.ts`, `problems.ts` and `services.ts` write these signals. */
 export const link = signal<Link>({ state: 'starting', since: 0 });
 export const answer = signal<MemberListRecord | undefined>(undefined);
 export const services = signal<readonly ServiceRecord[]>([]);
@@ -31,6 +31,9 @@ export const areServicesStale = signal(false);
 export const jobs = signal<JobList | undefined>(undefined);
 export const settings = signal<SettingList | undefined>(undefined);
 export const health = signal<HealthRecord | undefined>(undefined);
+export const clusterHealth = signal<ClusterHealth | undefined>(undefined);
+/** True if the last request for the problems of all members failed. */
+export const areProblemsStale = signal(false);
 export const renderers = signal<readonly PublicRendererStatus[] | undefined>(undefined);
 export const handlers = signal<readonly PublicHandlerStatus[] | undefined>(undefined);
 /** The history entries from which lanes (per-member timelines) are built, oldest first. */

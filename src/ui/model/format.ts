@@ -1,4 +1,4 @@
-import type { HealthProblem, MemberRecord } from '../../api/health.ts';
+import type { ClusterProblem, HealthProblem, MemberRecord } from '../../api/health.ts';
 import type { HistoryEntry } from '../../api/history.ts';
 import { JOBS_TAG } from '../../api/jobs.ts';
 import { NEVER_PASSED_TAG } from '../../api/service.ts';
@@ -80,6 +80,7 @@ export function headlineOf(
   members: readonly MemberRecord[],
   problems: readonly HealthProblem[] = [],
   services: readonly ServiceRecord[] = [],
+  reported: readonly ClusterProblem[] = [],
 ): Headline {
   const failed = members
     .filter(({ status, expected_back }) => status === 'failed' && expected_back !== false)
@@ -96,12 +97,25 @@ export function headlineOf(
     ...new Set(
       problems.filter(({ what }) => what === 'duty-script').map(({ duty }) => `Duty ${duty} is failing.`),
     ),
+    ...reportedProblems(reported),
   ].join(' ');
   const maintenance = inMaintenance === 0 ? '' : `, ${inMaintenance.toLocaleString('en')} in maintenance`;
   return {
     ...(error !== '' && { problem: error }),
     rest: `${aliveText(members, alive)}${maintenance}.`,
   };
+}
+
+/** The headline has its own words for these kinds of problem. */
+const DESCRIBED_KINDS = ['maint', 'check', 'service', 'duty', 'duty-script'];
+
+function reportedProblems(problems: readonly ClusterProblem[]): string[] {
+  const others = problems.filter(({ what }) => !DESCRIBED_KINDS.includes(what));
+  const names = [...new Set(others.flatMap(({ members = [] }) => members))];
+  return [
+    ...(names.length === 0 ? [] : [`Problems on ${namesText(names)}.`]),
+    ...(problems.some(({ what }) => what === 'silent') ? ['Not all members answer.'] : []),
+  ];
 }
 
 /** Describes the services that are down or failing. `failingHosts` are the members that the headline already names. */

@@ -10,6 +10,7 @@ import { MemberView } from './member.tsx';
 import { MemberList } from './member-list.tsx';
 import { ThisNode } from './node.tsx';
 import { Notices } from './notices.tsx';
+import { Problems } from './problems.tsx';
 import { ServiceList } from './service-list.tsx';
 import { SettingList } from './setting-list.tsx';
 
@@ -43,6 +44,7 @@ export function App(): JSX.Element {
           <NetworkMap />
           {selected.value === '' ? (
             <>
+              <Problems />
               <ThisNode />
               <Files />
               <Activity />

@@ -1,7 +1,7 @@
 import type { JSX } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
 import { escapeLineForTerminal } from '../../base/terminal-escape.ts';
-import { ahead, answer, health, link, members, services, stale } from '../data/state.ts';
+import { ahead, answer, clusterHealth, health, link, members, services, stale } from '../data/state.ts';
 import { exactTimeOf, headlineOf } from '../model/format.ts';
 import { ThemeButton } from './theme.tsx';
 
@@ -9,7 +9,12 @@ import { ThemeButton } from './theme.tsx';
 const LONG = 160;
 
 export function Headline(): JSX.Element {
-  const { problem, rest } = headlineOf(members.value, health.value?.problems, services.value);
+  const { problem, rest } = headlineOf(
+    members.value,
+    health.value?.problems,
+    services.value,
+    clusterHealth.value?.problems,
+  );
   const isKnown = answer.value !== undefined;
   const isStale = stale.value;
   useEffect(() => {

@@ -1,8 +1,7 @@
 import type { JSX } from 'preact';
 import { answer, health } from '../data/state.ts';
-import { sentence } from '../model/format.ts';
+import { countOf } from '../model/format.ts';
 import { endpointOf } from '../model/services.ts';
-import { Prose } from './prose.tsx';
 import { StatusIcon } from './status-icon.tsx';
 
 export function ThisNode(): JSX.Element {
@@ -21,17 +20,14 @@ export function ThisNode(): JSX.Element {
           </span>
         </p>
       )}
-      {problems.map(({ what, text, next, severity }) => (
-        <p key={what + text} class={severity}>
+      {problems.length > 0 && (
+        <p class={well?.status}>
           <StatusIcon shape="warning" />
           <span>
-            <Prose text={sentence(text)} />{' '}
-            <span class="quiet">
-              <Prose text={sentence(next)} />
-            </span>
+            <b>{answer.value?.node}</b> has {countOf(problems.length, 'problem')}.
           </span>
         </p>
-      ))}
+      )}
       {self !== undefined && (
         <p class="quiet facts">
           {endpointOf(self)} {self.agent}

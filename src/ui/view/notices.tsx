@@ -1,6 +1,6 @@
 import type { JSX } from 'preact';
 import { rememberToken } from '../data/api.ts';
-import { answer, areServicesStale, link, now } from '../data/state.ts';
+import { answer, areProblemsStale, areServicesStale, link, now } from '../data/state.ts';
 import { sentence, timeOf } from '../model/format.ts';
 import { Prose } from './prose.tsx';
 import { StatusIcon } from './status-icon.tsx';
@@ -11,6 +11,8 @@ export function Notices(): JSX.Element {
   const lines = [...(answer.value?.warnings ?? [])];
   if (state === 'live' && areServicesStale.value)
     lines.push('Cannot load the services from the agent, so their health may be out of date. Retrying.');
+  if (state === 'live' && areProblemsStale.value)
+    lines.push('Cannot load the problems of the members, so they may be out of date. Retrying.');
   if (state === 'denied') lines.unshift(`Access denied: ${why}`);
   if (state === 'lost') {
     const last =

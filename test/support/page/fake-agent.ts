@@ -6,6 +6,7 @@ import { fileURLToPath } from 'node:url';
 import type { HistoryEntry } from '../../../src/api/history.ts';
 import { type FakeCluster, type FakeClusterOptions, fakeCluster } from './fake-cluster.ts';
 import { FakeJobs, fakeSettings } from './fake-jobs.ts';
+import { fakeProblems } from './fake-problems.ts';
 import { fakeServices } from './fake-services.ts';
 
 /** Answers like an agent's HTTP port, for clusters that no machine could run: thousands of members, a node cut off. */
@@ -107,6 +108,7 @@ function answerTo(
   if (what === 'jobs') return name === undefined ? jobs.list() : jobs.runs().find(({ id }) => id === name);
   if (what === 'settings') return fakeSettings(cluster.node);
   if (what === 'health') return cluster.health;
+  if (what === 'cluster-health') return fakeProblems(cluster);
   if (what === 'renderers') return { renderers: cluster.renderers };
   if (what === 'handlers') return { handlers: cluster.handlers };
   const types = searchParams.get('type')?.split(',');

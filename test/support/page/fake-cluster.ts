@@ -10,6 +10,8 @@ export interface FakeCluster {
   readonly members: readonly MemberRecord[];
   /** The failing service instances, as `MEMBER/SERVICE`. A test can change the set while the web UI is open. */
   readonly failing: Set<string>;
+  /** The members with a failing handler. A test can change the set. */
+  readonly affected: Set<string>;
   readonly extraServices: number;
   readonly events: readonly HistoryEntry[];
   readonly health: HealthRecord;
@@ -118,6 +120,7 @@ export function fakeCluster({
     failing: new Set(count < 40 ? [] : [`${members[1]?.name}/api`]),
     extraServices,
     events,
+    affected: new Set(),
     health: healthOf(members[0]?.name ?? '', isCutOff),
     renderers: count < 10 ? [] : renderersOf(now, count, isCutOff),
     handlers: count < 10 ? [] : handlersOf(now),

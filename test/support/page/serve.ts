@@ -1,6 +1,6 @@
 import { startFakeAgent } from './fake-agent.ts';
 
-/** `npm run page -- 3000 [cut-off|long-names]`: the page with a made-up cluster, where something happens every few seconds. */
+/** `npm run page -- 3000 [cut-off|long-names|problems]`: the page with a made-up cluster that changes every few seconds. */
 const [count = '40', state] = process.argv.slice(2);
 const fakeAgent = await startFakeAgent({
   count: Number(count),
@@ -9,7 +9,8 @@ const fakeAgent = await startFakeAgent({
   port: 7380,
 });
 process.stdout.write(`${fakeAgent.url}\n`);
-const { members, failing } = fakeAgent.cluster;
+const { members, failing, affected } = fakeAgent.cluster;
+if (state === 'problems') for (const { name } of members) affected.add(name);
 for (let round = 1; ; round += 1) {
   await new Promise((resolve) => setTimeout(resolve, 4000));
   fakeAgent.jobs.advance();

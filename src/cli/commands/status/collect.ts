@@ -1,7 +1,8 @@
 import type { DutyRecord } from '../../../api/duties.ts';
-import type { HealthProblem } from '../../../api/health.ts';
+import type { ClusterProblem, HealthProblem } from '../../../api/health.ts';
 import type { RunState, RunSummary } from '../../../api/jobs.ts';
 import { outOfService } from '../../../api/service.ts';
+import { bySeverity } from '../../../api/severity.ts';
 import { listed } from '../../../base/format.ts';
 import { plural, shellWord } from '../../../base/text.ts';
 import { isStopped } from '../../../events/absence.ts';
@@ -35,8 +36,11 @@ export interface ClusterStatus {
   readonly duties: readonly DutyOwners[];
   /** The job runs that are known to this agent and are active, were interrupted or have recently failed. */
   readonly runs: readonly RunSummary[];
-  /** The problems of this agent and of the cluster. Critical problems come first. */
-  readonly problems: readonly HealthProblem[];
+  /** The problems of the members and of the cluster. Critical problems come first. */
+  readonly problems: readonly ClusterProblem[];
+  /** See `ClusterHealth`. Both lists are absent if the agent cannot ask other members. */
+  readonly silent?: readonly string[];
+  readonly not_asked?: readonly string[];
   /** The requests that the agent does not support, because the agent is Serf or an older release of reeve. */
   readonly unsupported: readonly string[];
 }
@@ -56,10 +60,11 @@ export async function collectStatus(client: AgentClient): Promise<ClusterStatus>
   const duties = await ask('duties', () => client.call('duties'));
   const catalog = await ask('services', () => client.call('services', {}));
   const jobs = await ask('jobs', () => client.call('jobs'));
+  const all = jobs && (await ask('cluster-health', () => client.call('cluster-health')));
   const services =
     catalog?.services.map(({ name, healthy, total }) => ({ name, healthy, total })) ?? roleCounts(members);
   const problems = [
-    ...(health?.problems ?? []),
+    ...((all ?? health)?.problems ?? []),
     ...serviceProblems(services, catalog === undefined ? 'reeve members -tag role=' : 'reeve services '),
     ...memberProblems(members, health === undefined ? 'reeve members -name=' : 'reeve why '),
   ];
@@ -78,7 +83,8 @@ export async function collectStatus(client: AgentClient): Promise<ClusterStatus>
     services,
     duties: duties?.duties.map(ownersOf) ?? [],
     runs: notableRuns(jobs?.runs ?? [], Date.now()),
-    problems: problems.sort((a, b) => Number(b.severity === 'critical') - Number(a.severity === 'critical')),
+    problems: problems.sort(bySeverity),
+    ...(all && { silent: all.silent, not_asked: all.not_asked }),
     unsupported,
   };
 }

@@ -12,8 +12,8 @@ export const command = defineCommand({
     ['-json', 'Print the complete summary as JSON'],
   ],
   describe: [
-    'Summarises the cluster as this agent sees it: members by status; services with their numbers of healthy and total instances; duties with their owners; job runs that are active, were interrupted or failed recently; and current problems. Lists are shortened to fit on one screen, with unhealthy entries first. The JSON output is complete.',
-    "The exit code is 0 whenever the agent answers. For monitoring, use 'reeve health'. A Serf agent or an older reeve agent has no service catalog. With those agents, the command counts services from the members' 'role' tags.",
+    'Summarises the cluster as this agent sees it: members by status; services with their numbers of healthy and total instances; duties with their owners; job runs that are active, were interrupted or failed recently; and the problems of all members. Lists are shortened to fit on one screen, with unhealthy entries first. The JSON output is complete.',
+    "The exit code is 0 whenever the agent answers. For monitoring, use 'reeve health -all'. A Serf agent or an older reeve agent has no service catalog. With those agents, the command counts services from the members' 'role' tags.",
   ].join('\n\n'),
   builder: { ...FORMAT_FLAGS, ...RPC_FLAGS },
   handler: async (flags, context) => {
@@ -22,7 +22,8 @@ export const command = defineCommand({
     return withAgent(context, flags, async (client) => {
       const status = await explained('Error querying agent', collectStatus(client));
       if (format === 'json') out.line(goJson(status as unknown as Json));
-      else out.line(statusLines(status, palette(screen.colours), screen.size()).join('\n'));
+      else
+        out.line(statusLines(status, palette(screen.colours), screen.size(), screen.interactive).join('\n'));
       return EXIT.ok;
     });
   },

@@ -1,7 +1,6 @@
-import type { HealthProblem } from '../../../api/health.ts';
 import { ACTIVE_STATES, RESULTS, type RunSummary } from '../../../api/jobs.ts';
 import { listed } from '../../../base/format.ts';
-import { GAP, wrap } from '../../layout.ts';
+import { GAP } from '../../layout.ts';
 import { cells, clip, fill, type Paint, type Palette, printable } from '../../style.ts';
 import {
   type ClusterStatus,
@@ -10,6 +9,7 @@ import {
   LISTED_RUN_STATES,
   type ServiceCount,
 } from './collect.ts';
+import { coverageNotes, problemLines } from './problems.ts';
 
 const COLUMN_GAP = '    ';
 const MAX_NAME_WIDTH = 28;
@@ -18,6 +18,8 @@ const MAX_OWNERS_WIDTH = 40;
  * The layout assumes at least this many rows. On a shorter terminal, the output scrolls instead of omitting a section.
  */
 const MIN_ROWS = 16;
+/** If rows are scarce, the problems get this many rows for each further row of another section. */
+const PROBLEM_SHARE = 4;
 
 /** One service or duty. */
 interface Entry {
@@ -34,11 +36,12 @@ interface Section {
   readonly lines: (rows: number) => readonly string[];
 }
 
-/** Formats the summary so that it fits on the screen together with the shell's next prompt. */
+/** Formats the summary so that it fits on the screen together with the shell's next prompt. A pipe gets all problems. */
 export function statusLines(
   status: ClusterStatus,
   paint: Palette,
   size: { readonly columns: number; readonly rows: number },
+  isTerminal: boolean,
 ): readonly string[] {
   const { node, services, duties, runs, problems, unsupported } = status;
   const width = size.columns - GAP.length;
@@ -57,6 +60,7 @@ export function statusLines(
     ...(status.stopped === undefined
       ? []
       : [GAP + paint.yellow(clip(`Stopped and expected back: ${printable(listed(status.stopped))}`, width))]),
+    ...coverageNotes(status).map((note) => GAP + paint.dim(clip(note, width))),
   ];
   const countOf = (list: readonly unknown[], request: string): string =>
     unsupported.includes(request) && list.length === 0 ? 'unknown' : `${list.length || 'none'}`;
@@ -72,13 +76,13 @@ export function statusLines(
     ...(runs.length === 0 ? [] : [runSection(runs, paint, width)]),
     {
       title: `${paint.bold('Problems:')} ${countOf(problems, 'health')}`,
-      lines: (rows) => problemLines(problems, paint, width, rows),
+      lines: (rows) => problemLines(status, paint, width, isTerminal ? rows : Infinity),
     },
   ];
   // Each section has a blank line and a title, and one row is left for the prompt.
   const available = Math.max(size.rows, MIN_ROWS) - head.length - 2 * sections.length - 1;
   const rows = shareRows(
-    sections.map(({ lines }) => lines(available).length),
+    sections.map(({ lines }) => Math.min(lines(available).length, available)),
     available,
   );
   return [
@@ -91,12 +95,15 @@ export function statusLines(
   ];
 }
 
-/** Divides the available rows evenly. Rows that one section does not need go to the other sections. */
+/** Divides the rows among the sections, of which the problems are the last. Rows that one does not need go to the others. */
 function shareRows(wanted: readonly number[], available: number): readonly number[] {
   const rows = [...wanted];
   while (rows.reduce((sum, count) => sum + count, 0) > available) {
-    const largest = Math.max(...rows);
-    rows[rows.indexOf(largest)] = largest - 1;
+    const shares = rows.map((count, at) =>
+      at === rows.length - 1 && count > 0 ? 1 + count / PROBLEM_SHARE : count,
+    );
+    const largest = shares.indexOf(Math.max(...shares));
+    rows[largest] = (rows[largest] ?? 0) - 1;
   }
   return rows;
 }
@@ -191,27 +198,6 @@ function grid(entries: readonly Entry[], width: number, rows: number, command: s
       .trimEnd(),
   );
   return [...lines, ...omitted(entries.length - shown.length, command)];
-}
-
-/** Prints each problem with its next step. If there are too few rows, each problem is truncated to one line. */
-function problemLines(
-  problems: readonly HealthProblem[],
-  paint: Palette,
-  width: number,
-  rows: number,
-): readonly string[] {
-  const colourOf = ({ severity }: HealthProblem): Paint =>
-    severity === 'critical' ? paint.red : paint.yellow;
-  const wrapped = (text: string): readonly string[] =>
-    wrap(printable(text), width - GAP.length).map((line) => clip(line, width - GAP.length));
-  const complete = problems.flatMap((problem) => [
-    ...wrapped(problem.text).map((line, at) => colourOf(problem)((at === 0 ? '- ' : GAP) + line)),
-    ...wrapped(problem.next).map((line) => paint.dim(GAP + line)),
-  ]);
-  if (complete.length <= rows) return complete;
-  const shown = problems.length <= rows ? problems : problems.slice(0, rows - 1);
-  const lines = shown.map((problem) => colourOf(problem)(clip(`- ${printable(problem.text)}`, width)));
-  return [...lines, ...omitted(problems.length - shown.length, 'reeve status -json')];
 }
 
 function omitted(count: number, command: string): readonly string[] {

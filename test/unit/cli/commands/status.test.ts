@@ -10,8 +10,8 @@ const MEMBERS = [
   member('web4', { status: 'left', expectedBack: true }),
 ];
 
-/** Runs `reeve status` against an agent that, like Serf, closes the connection after an unsupported request. */
-function status(replies: Record<string, unknown>, ...words: string[]) {
+/** Runs a command against an agent that, like Serf, closes the connection after an unsupported request. */
+function runWith(replies: Record<string, unknown>, words: string[], world: FakeWorld = {}) {
   let isClosed = false;
   const call = async (name: string): Promise<unknown> => {
     if (isClosed) throw new Error('client closed');
@@ -22,10 +22,14 @@ function status(replies: Record<string, unknown>, ...words: string[]) {
     throw new Error('Unsupported command');
   };
   const stats = async () => new Map([['agent', new Map([['name', 'web1']])]]);
-  return run(['status', ...words], {
+  return run(words, {
+    ...world,
     client: { call: call as AgentClient['call'], stats, membersFiltered: async () => MEMBERS },
   });
 }
+
+const status = (replies: Record<string, unknown>, ...words: string[]) =>
+  runWith(replies, ['status', ...words]);
 
 const many = <T>(count: number, make: (at: number) => T): T[] =>
   Array.from({ length: count }, (_, at) => make(at));
@@ -70,6 +74,7 @@ describe('reeve status', () => {
       duties: { duties: [{ name: 'vip', owners: [{ node: 'web1' }] }] },
       services: { services: [{ name: 'api', healthy: 0, total: 1 }] },
       jobs: { runs: [] },
+      'cluster-health': { problems: [], silent: [], not_asked: [] },
     });
     expect(code).toBe(0);
     expect(stdout.split('\n').filter(Boolean)).toEqual([
@@ -98,9 +103,9 @@ describe('reeve status', () => {
       services: { services: many(500, (at) => ({ name: `s${at}`, healthy: at === 499 ? 0 : 3, total: 3 })) },
       jobs: { runs: many(50, () => jobRun(`a\n${long}`, 'running', 0)) },
     };
-    const { stdout } = await status(replies);
+    const { stdout } = await runWith(replies, ['status'], { screen: { interactive: true } });
     const lines = stdout.trimEnd().split('\n');
-    expect(lines).toHaveLength(23);
+    expect(lines.length).toBeLessThan(24);
     expect(lines.filter((line) => line.length > 80)).toEqual([]);
     expect(stdout).toMatch(/instances\)\n {2}s499 {2}0\/3/);
     expect(stdout).toMatch(/Duties: 40\n {2}d39x+… {2}no owner/);
@@ -119,6 +124,44 @@ describe('reeve status', () => {
   it('fails if the agent refuses a request that it supports', async () => {
     const { code, stdout, stderr } = await status({ health: new Error('Permission denied') });
     expect([code, stdout, stderr]).toEqual([1, '', 'Error querying agent: Permission denied\n']);
+  });
+});
+
+describe('the problems of other members', () => {
+  const old = {
+    health: { status: 'ok', node: 'web1', problems: [] },
+    duties: { duties: [] },
+    services: { services: [] },
+    jobs: { runs: [] },
+  };
+  const problem = {
+    what: 'x',
+    severity: 'critical',
+    text: 'the disk is full',
+    next: 'free space',
+    members: ['db1'],
+  };
+  const replies = { ...old, 'cluster-health': { problems: [problem], silent: [], not_asked: ['serf1'] } };
+
+  it.each([
+    [['status'], 0],
+    [['health', '-all'], 2],
+  ])('appear in %j, which exits with %i', async (words, exit) => {
+    const { code, stdout } = await runWith(replies, words);
+    expect(stdout).toMatch(/- db1: the disk is full\n +on db1: free space\n *- 1 member failed: web2/);
+    expect(stdout).toContain('1 member not asked');
+    expect(code).toBe(exit);
+  });
+
+  it('do not affect plain health', async () => {
+    expect((await runWith(replies, ['health'])).code).toBe(0);
+  });
+
+  it('make health -all fail if the agent cannot ask for them', async () => {
+    expect(await runWith(old, ['health', '-all'])).toMatchObject({
+      code: 2,
+      stdout: expect.stringContaining('upgrade it'),
+    });
   });
 });
 

@@ -1,0 +1,60 @@
+import type { ClusterProblem, HealthProblem } from '../../../api/health.ts';
+import { listed } from '../../../base/format.ts';
+import { plural } from '../../../base/text.ts';
+import { GAP, wrap } from '../../layout.ts';
+import { clip, type Palette, printable } from '../../style.ts';
+import type { ClusterStatus } from './collect.ts';
+
+/** Adds the affected members to a problem's text, and says where to take the next step if that is not on `node`. */
+export function withMembers({ members, ...problem }: ClusterProblem, node: string): HealthProblem {
+  if (members === undefined) return problem;
+  const place = members.length > 1 ? 'on each: ' : members[0] === node ? '' : `on ${members[0]}: `;
+  return { ...problem, text: `${listed(members)}: ${problem.text}`, next: place + problem.next };
+}
+
+/** Describes the live members whose problems are unknown, unless a problem already reports silent members. */
+export function coverageNotes({ silent = [], not_asked = [], problems }: ClusterStatus): readonly string[] {
+  const isSilenceShown = silent.length === 0 || problems.some(({ what }) => what === 'silent');
+  return [
+    ...(isSilenceShown ? [] : [`Ephemeral hosts that did not answer: ${listed(silent)}`]),
+    ...(not_asked.length === 0
+      ? []
+      : [
+          `${plural(not_asked.length, 'member')} not asked for problems (Serf or an older reeve): ${listed(not_asked)}`,
+        ]),
+  ].map(printable);
+}
+
+/** Prints each problem with its next step. If there are too few rows, the last problems are truncated, and then omitted. */
+export function problemLines(
+  { node, problems }: ClusterStatus,
+  paint: Palette,
+  width: number,
+  rows: number,
+): readonly string[] {
+  const room = width - GAP.length;
+  const linesOf = (problem: ClusterProblem, split: (text: string) => readonly string[]): string[] => {
+    const { severity, text, next } = withMembers(problem, node);
+    const colour = severity === 'critical' ? paint.red : paint.yellow;
+    return [
+      ...split(printable(text)).map((line, at) => colour((at === 0 ? '- ' : GAP) + clip(line, room))),
+      ...split(printable(next)).map((line) => paint.dim(GAP + clip(line, room))),
+    ];
+  };
+  const complete = problems.map((problem) => linesOf(problem, (text) => wrap(text, room)));
+  if (complete.flat().length <= rows) return complete.flat();
+  const shown = problems.slice(0, Math.max(Math.floor((rows - 1) / 2), 0));
+  const lines: string[] = [];
+  for (const [at, problem] of shown.entries()) {
+    const whole = complete[at] ?? [];
+    const fits = lines.length + whole.length + 2 * (shown.length - at - 1) < rows;
+    lines.push(...(fits ? whole : linesOf(problem, (text) => [text])));
+  }
+  const more = problems.length - shown.length;
+  return [
+    ...lines,
+    more === 0
+      ? "'reeve health -all' shows the full text"
+      : `and ${more} more; 'reeve health -all' lists all`,
+  ];
+}
