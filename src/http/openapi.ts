@@ -1,7 +1,7 @@
 import { type JsonSchema, toJsonSchemaDefs } from '@valibot/to-json-schema';
 import type { GenericSchema } from 'valibot';
 import { DUTY_LIST, DUTY_RECORD } from '../api/duties.ts';
-import { HEALTH_RECORD, MEMBER_LIST_RECORD, MEMBER_RECORD } from '../api/health.ts';
+import { CLUSTER_HEALTH, HEALTH_RECORD, MEMBER_LIST_RECORD, MEMBER_RECORD } from '../api/health.ts';
 import { EVENT_LIST, HISTORY_ENTRY, MEMBER_DETAIL } from '../api/history.ts';
 import { JOB_LIST, RUN_SUMMARY, TARGET_RECORD } from '../api/jobs.ts';
 import { OPERATION_LIST } from '../api/operations.ts';
@@ -43,6 +43,7 @@ const NAMED = {
   RunTarget: TARGET_RECORD,
   Run: redacted.PUBLIC_RUN_STATUS,
   Health: HEALTH_RECORD,
+  ClusterHealth: CLUSTER_HEALTH,
   Targets: TARGETS,
 };
 

@@ -14,8 +14,8 @@ export function Problems(): JSX.Element | null {
   if (problems.length + silent.length + not_asked.length === 0) return null;
   return (
     // biome-ignore lint/a11y/noNoninteractiveTabindex: a keyboard must be able to scroll the list
-    <section class="problems" aria-labelledby="problems-title" tabIndex={0}>
-      <h2 id="problems-title">Problems: {problems.length || 'none'}</h2>
+    <section class="reported" aria-labelledby="problems-title" tabIndex={0}>
+      <h2 id="problems-title">Problems of live members: {problems.length || 'none'}</h2>
       <ul>
         {problems.map((problem) => (
           <Problem key={problem.what + problem.text + problem.next} {...problem} />

@@ -72,6 +72,7 @@ export class FakeBackend implements HttpBackend {
     'member-list': () => this.members(),
     member: ({ name }) => this.member(name),
     health: () => this.record,
+    'cluster-health': () => ({ node: 'db1', problems: [], silent: [], not_asked: [] }),
     duties: () => this.duties(),
     services: () => ({ node: 'db1', services: [] }),
     jobs: () => this.jobList,

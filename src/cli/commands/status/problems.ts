@@ -6,10 +6,19 @@ import { clip, type Palette, printable } from '../../style.ts';
 import type { ClusterStatus } from './collect.ts';
 
 /** Adds the affected members to a problem's text, and says where to take the next step if that is not on `node`. */
-export function withMembers({ members, ...problem }: ClusterProblem, node: string): HealthProblem {
+export function withMembers(
+  { members, ...problem }: ClusterProblem,
+  node: string,
+  list = listed,
+): HealthProblem {
   if (members === undefined) return problem;
   const place = members.length > 1 ? 'on each: ' : members[0] === node ? '' : `on ${members[0]}: `;
-  return { ...problem, text: `${listed(members)}: ${problem.text}`, next: place + problem.next };
+  return { ...problem, text: `${list(members)}: ${problem.text}`, next: place + problem.next };
+}
+
+/** Leaves room for the problem on a truncated line. */
+function briefList(names: readonly string[]): string {
+  return names.length <= 2 ? listed(names) : `${names[0]} and ${names.length - 1} others`;
 }
 
 /** Describes the live members whose problems are unknown, unless a problem already reports silent members. */
@@ -33,8 +42,12 @@ export function problemLines(
   rows: number,
 ): readonly string[] {
   const room = width - GAP.length;
-  const linesOf = (problem: ClusterProblem, split: (text: string) => readonly string[]): string[] => {
-    const { severity, text, next } = withMembers(problem, node);
+  const linesOf = (
+    problem: ClusterProblem,
+    split: (text: string) => readonly string[],
+    list = listed,
+  ): string[] => {
+    const { severity, text, next } = withMembers(problem, node, list);
     const colour = severity === 'critical' ? paint.red : paint.yellow;
     return [
       ...split(printable(text)).map((line, at) => colour((at === 0 ? '- ' : GAP) + clip(line, room))),
@@ -48,7 +61,7 @@ export function problemLines(
   for (const [at, problem] of shown.entries()) {
     const whole = complete[at] ?? [];
     const fits = lines.length + whole.length + 2 * (shown.length - at - 1) < rows;
-    lines.push(...(fits ? whole : linesOf(problem, (text) => [text])));
+    lines.push(...(fits ? whole : linesOf(problem, (text) => [text], briefList)));
   }
   const more = problems.length - shown.length;
   return [

@@ -18,6 +18,7 @@ const READ = [
   'duty-status',
   'get-coordinate',
   'health',
+  'cluster-health',
   'history',
   'jobs',
   'local-services',
