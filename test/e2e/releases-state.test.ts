@@ -129,6 +129,8 @@ describe('the files that release af3b0a62 added', () => {
     await expect.poll(() => readdirSync(join(state, 'job-units')), { timeout: 30_000 }).toEqual([]);
     expect(readFileSync(join(state, `job-runs/${id}.json`), 'utf8')).toContain('"exitCode":3');
     const { output } = await client.call('job-output', { id, node: 'web1' });
-    expect([Buffer.from(output, 'base64').toString(), ran()]).toEqual(['before\nafter\n', []]);
+    expect(Buffer.from(output, 'base64').toString()).toBe('before\nafter\n');
+    // The duties may have started by now.
+    expect(ran().filter((line) => /report|upgrade/.test(line))).toEqual([]);
   });
 });
