@@ -118,12 +118,12 @@ describeWithSerf('keys in a mixed cluster', () => {
       const refusal = (why: string): string =>
         `failed:  s2  ${why}\n\nError removing key: key not removed: s2 did not confirm the primary key and could be ` +
         'locked out. Repeat -install and -use for the primary key, run force-leave for members that are gone, or override this check with -force\n';
-      const isRefused = async (why: string): Promise<void> => {
+      const isRefused = async (why: string, warning = ''): Promise<void> => {
         const ours = await r1.keys(`-remove=${K1}`)('reeve');
         expect(ours).toEqual({
           code: 1,
           stdout: '==> Removing key on all members...\n',
-          stderr: refusal(why),
+          stderr: warning + refusal(why),
         });
         const theirs = await r2.keys(`-remove=${K1}`)('serf');
         expect(theirs).toEqual({
@@ -133,7 +133,10 @@ describeWithSerf('keys in a mixed cluster', () => {
         });
         for (const { file } of [s1, r1, r2]) expect(keysIn(file)).toEqual([K2, K1]);
       };
-      await isRefused('has failed, so its keys are unknown');
+      await isRefused(
+        'has failed, so its keys are unknown',
+        "warning: s2 is absent and expected back, and misses key changes. If it cannot rejoin, run 'reeve join -force TOKEN' on it.\n",
+      );
 
       // For a moment the change of the key is still passed on, also to whoever returns.
       for (const node of [s1, r1, r2]) {
