@@ -162,7 +162,7 @@ describe.skipIf(NO_NAMESPACES !== undefined)('init and join', () => {
     await second.start();
     await expect.poll(() => second.ask('health'), POLL).toContain('still reserved for 10.78.0.2:7946');
     expect(await second.setUp('join', token)).toEqual(said(true, /still reserved.*Joined the cluster/s));
-    await expect.poll(() => second.ask('health'), POLL).not.toContain('reserved');
+    expect(await second.ask('health')).not.toContain('reserved');
   });
 
   it('find a member through a command if the hosts in the token are gone, and wait for it', async () => {

@@ -10,6 +10,7 @@ import { type Answer, probe } from './probe.ts';
 /** Checks that a joining host can have its name, and waits until the cluster lists and reaches the host. */
 
 const MAX_JOIN_MS = 15_000;
+const MAX_OTHER_MEMBERS = 4;
 const MAX_NAMESAKE_MS = 1_000;
 /** Covers the detection of a failure and the default `dead_node_reclaim_time`. */
 const MAX_RESERVED_MS = 120_000;
@@ -54,7 +55,7 @@ export class Admission {
       if (!launch.isService || address.ip === ip) return;
       // An agent that starts before its predecessor's failure is detected can lose the vote on the name, and exit.
       await this.#waitForName(name, address);
-      await this.#refresh();
+      await this.#refresh(name);
     }
   }
 
@@ -65,13 +66,15 @@ export class Admission {
     for (let round = 0; ; round += 1) {
       const live = (await client.members()).filter(({ status }) => status === 'alive');
       const [own = ''] = live.filter((one) => one.name === name).map((one) => hostPort(addressOf(one)));
-      await this.#refresh();
+      await this.#refresh(name);
       const { address, members } = this.#answer;
       const listed = members.get(name);
       const isHere = listed !== undefined && hostPort(listed.address) === own;
       const isOwnSeed = hostPort(address) === own;
       if (isHere && !isOwnSeed && live.length > 1) await this.#awaitPing(client, own);
       if (isHere && listed.state === 'alive' && (isOwnSeed || live.length > 1)) {
+        // Until its next state sync, the agent's health would still report the reserved name.
+        if (this.#reservedSince !== undefined) await this.#join(client);
         this.#out.line(`Joined the cluster as '${name}'. It has ${plural(live.length, 'live member')}.`);
         return;
       }
@@ -88,11 +91,15 @@ export class Admission {
           `The agent is running, but has not joined: the member at ${hostPort(address)} does not list its advertised address ${own}. Check 'cidrs_allowed' on that member, or repeat this command with -iface NAME or -advertise ADDRESS.`,
         );
       } else if (round > 0) await sleep(round < 3 ? POLL_MS : SLOW_POLL_MS);
-      await explained(
-        'Error joining the cluster',
-        client.join([hostPort(address)], false, () => {}),
-      );
+      await this.#join(client);
     }
+  }
+
+  async #join(client: AgentClient): Promise<void> {
+    await explained(
+      'Error joining the cluster',
+      client.join([hostPort(this.#answer.address)], false, () => {}),
+    );
   }
 
   async #awaitPing(client: AgentClient, own: string): Promise<void> {
@@ -132,10 +139,15 @@ export class Admission {
     return !Array.isArray(await probe({ ...this.#token, addresses: [address] }, MAX_NAMESAKE_MS));
   }
 
-  /** Asks the same member again. If it has just gone, the following join reports that. */
-  async #refresh(): Promise<void> {
-    const { address } = this.#answer;
-    const result = await probe({ ...this.#token, addresses: [address] });
+  /** Asks the same member again, or others if it has just gone. If none answers, the following join reports that. */
+  async #refresh(self: string): Promise<void> {
+    const { address, members } = this.#answer;
+    const others = [...members].flatMap(([name, one]) =>
+      name !== self && one.state === 'alive' ? [one.address] : [],
+    );
+    let result = await probe({ ...this.#token, addresses: [address] });
+    if (Array.isArray(result))
+      result = await probe({ ...this.#token, addresses: others.slice(0, MAX_OTHER_MEMBERS) });
     this.#answer = Array.isArray(result) ? { ...this.#answer, members: new Map() } : result;
   }
 }
