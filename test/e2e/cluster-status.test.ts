@@ -52,6 +52,6 @@ describe.runIf(canRunLab('cluster status'))('reeve status on an unaffected host'
       .poll(unwrapped, { timeout: MAX_REPORT_MS, interval: 3_000 })
       .toSatisfy((text: string) => FAULTS.every((fault) => fault.test(text)));
     expect(admin.run('reeve health -all').code).toBeGreaterThan(0);
-    expect(admin.run('reeve health').stdout).not.toMatch(/haproxy|flush/);
+    expect(admin.succeed('reeve health || true')).not.toMatch(/haproxy|flush/);
   });
 });
