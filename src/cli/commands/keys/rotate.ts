@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import type { MemberKeyring } from '../../../api/keyrings.ts';
 import { messageOf } from '../../../base/errors.ts';
-import type { KeyReport, KeyRequest } from '../../../base/requests.ts';
+import type { KeyRequest } from '../../../base/requests.ts';
 import { plural } from '../../../base/text.ts';
 import { type AgentClient, type CommandContext, explained, failure } from '../../command.ts';
 import { ifSupported } from '../../if-supported.ts';
@@ -15,6 +15,7 @@ const KEY_BYTES = 32;
 const MAX_OLD_KEYS = 15;
 /** Part of the warning that reeve 0.3.0 sends if it installs a key without a keyring file. */
 const MEMORY_WARNING = 'in memory only';
+const WRITE_ERROR = 'Failed to write keyring file';
 
 /**
  * `keys -rotate`. Each step starts only after a listing shows the result of the previous step. The members can therefore
@@ -66,7 +67,8 @@ export class Rotation {
         'this agent is Serf or an earlier release of reeve. Run the command on an upgraded member, or use -install, -use and -remove.',
       );
     this.#members = listing.members;
-    // Removing a key that no member has changes nothing, but makes every member write its keyring file.
+    // Removing a key that no member has changes nothing, but makes most members write their keyring file.
+    // A reeve agent that has already written the same keys skips that, so its bad disk shows only at the installation.
     const { messages } = await this.#client.keys({ action: 'remove', key: randomKey(), force: true });
     for (const member of this.#members) {
       const unsaved = messages.get(member.name);
@@ -85,9 +87,7 @@ export class Rotation {
     const key = this.#key;
     const oldKeys = new Set(this.#members.flatMap(({ keys = [] }) => keys));
     out.line('==> Installing a new key...');
-    const { messages } = await this.#step({ action: 'install', key }, (keys) => [...keys, key]);
-    for (const [name, text] of messages)
-      if (text.includes(MEMORY_WARNING)) this.#obstacles.set(name, NO_FILE);
+    await this.#step({ action: 'install', key }, (keys) => [...keys, key]);
     if (this.#obstacles.size > 0 && !this.#force) {
       await this.#remove(key);
       throw this.#refusal();
@@ -99,14 +99,18 @@ export class Rotation {
   }
 
   /** The latest listing replaces the agent's own safety check, which cannot exempt single members. */
-  #remove(key: string): Promise<KeyReport> {
+  #remove(key: string): Promise<void> {
     return this.#step({ action: 'remove', key, force: true }, (keys) => keys.filter((one) => one !== key));
   }
 
   /** Sends one change, and verifies that `change` is all that has happened to each keyring. */
-  async #step(request: KeyRequest, change: (keys: readonly string[]) => string[]): Promise<KeyReport> {
+  async #step(request: KeyRequest, change: (keys: readonly string[]) => string[]): Promise<void> {
     const before = new Map(this.#members.map(({ name, keys }) => [name, keys]));
     const report = await this.#client.keys(request);
+    for (const [name, text] of request.action === 'install' ? report.messages : []) {
+      if (text.includes(MEMORY_WARNING)) this.#obstacles.set(name, NO_FILE);
+      if (text.includes(WRITE_ERROR)) this.#obstacles.set(name, cannotSave(text));
+    }
     this.#members = (await this.#client.call('keyrings')).members;
     const faults = this.#members.flatMap((member): [string, string][] => {
       const { name, keys } = member;
@@ -130,7 +134,6 @@ export class Rotation {
       throw failure(
         `only ${report.numResp} of ${listed.length} members confirmed that they saved the change.`,
       );
-    return report;
   }
 
   #refusal(): Error {

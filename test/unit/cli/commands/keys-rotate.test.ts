@@ -4,24 +4,28 @@ import { run } from '../fake-context.ts';
 
 const OLD = Buffer.alloc(32, 1).toString('base64');
 const member = (name: string) => ({ name, keys: [OLD], isAbsent: false, hasFile: true });
-type Member = ReturnType<typeof member>;
+type Member = ReturnType<typeof member> & { isDiskFull?: boolean };
 
 /** @param afterChange runs each time that one member has applied a change */
-function rotate(members: Member[], afterChange = (_action: string) => {}) {
+function rotate(members: Member[], afterChange = (_action: string) => {}, flags: string[] = []) {
   const call = async (name: string) =>
     name === 'keyrings'
       ? structuredClone({ members })
       : { keys: members[0]?.keys, label: '', addresses: ['10.0.0.1:7946'] };
   const keys = async ({ action, key = '' }: KeyRequest) => {
+    const messages = new Map<string, string>();
     for (const one of members) {
+      const before = one.keys.join();
       one.keys = one.keys.filter((other) => other !== key);
       if (action === 'install') one.keys.push(key);
       if (action === 'use') one.keys.unshift(key);
+      if (one.isDiskFull && one.keys.join() !== before)
+        messages.set(one.name, 'Failed to write keyring file: no space left on device');
       afterChange(action);
     }
-    return { messages: new Map(), numErr: 0, numResp: members.length };
+    return { messages, numErr: messages.size, numResp: members.length };
   };
-  return run(['keys', '-rotate'], { client: { call, keys } as never });
+  return run(['keys', '-rotate', ...flags], { client: { call, keys } as never });
 }
 
 it.each([3, 4, 5, 6, 7, 8])(
@@ -50,6 +54,14 @@ it.each(['install', 'use'])('stops if someone else adds a key during %s', async 
   });
   expect(result).toMatchObject({ code: 1, stderr: expect.stringContaining('someone else') });
   expect(a.keys).toContain(OLD);
+});
+
+it('takes the new key back if a member cannot save it, unless -force is given', async () => {
+  const members = [member('a'), { ...member('b'), isDiskFull: true }];
+  expect(await rotate(members)).toMatchObject({ code: 1, stderr: expect.stringContaining('b cannot save') });
+  expect(members.map(({ keys }) => keys)).toEqual([[OLD], [OLD]]);
+  const forced = await rotate(members, undefined, ['-force']);
+  expect(forced).toMatchObject({ code: 0, stderr: expect.stringMatching(/not saved the new key.*: b/) });
 });
 
 it('changes nothing if a member has no keyring file', async () => {
