@@ -63,10 +63,12 @@ function lifeProblems({ cluster }: HealthSources): readonly HealthProblem[] {
 }
 
 function networkProblems({ cluster, config, network }: HealthSources): readonly HealthProblem[] {
-  const found = [...network.problems()].map(([what, text]): HealthProblem => {
-    return { what, severity: 'critical', text, next: NETWORK_STEPS[what] };
-  });
   const incompatible = incompatiblePeers(cluster);
+  const found = [...network.problems()].map(([what, text]): HealthProblem => {
+    // If the peers respond but are incompatible, the silence is not the firewall's fault.
+    const next = (what === 'peers' ? incompatible[0]?.next : undefined) ?? NETWORK_STEPS[what];
+    return { what, severity: 'critical', text, next };
+  });
   if (incompatible.length > 0) return [...found, ...incompatible];
   // The member count alone does not prove that this node has reached a peer. The count includes `failed` members that
   // were loaded from the snapshot.

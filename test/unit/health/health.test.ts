@@ -197,3 +197,11 @@ describe('the health of an agent', () => {
     expect(JSON.stringify(health())).not.toContain('s3cret');
   });
 });
+
+it('does not blame the firewall for the silence of a peer with another key', () => {
+  const { given, health } = node();
+  given.members = [member('self')];
+  given.network.set('peers', 'this node has received no gossip');
+  given.unjoined = ['the nodes have different encrypt keys'];
+  expect(health().problems[0]).toMatchObject({ what: 'peers', next: expect.stringContaining('join -force') });
+});
