@@ -95,6 +95,8 @@ export class AntiEntropy {
     }
     this.#stream = undefined;
     if (failure !== undefined) {
+      // A recheck that fails counts towards the limit too.
+      if (this.#isInDoubt()) this.#context.members.visibility.doubts += 1;
       this.#context.trace?.note({
         level: 'ERR',
         source: 'memberlist',

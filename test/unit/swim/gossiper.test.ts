@@ -200,7 +200,8 @@ describe('anti-entropy', () => {
     expect(stream.to?.ip).toBe('10.0.0.2');
     node.swim.stream(node.now, stream.id, { type: 'opened' });
     expect(decodePushPull(stream.written[0]!.subarray(1)).join).toBe(false);
-    const reply = encodePushPull({ join: true, nodes: [], userState: Buffer.from('s') });
+    const self = { ...node.swim.self.facts, incarnation: node.swim.self.incarnation, state: 0 };
+    const reply = encodePushPull({ join: true, nodes: [self], userState: Buffer.from('s') });
     node.swim.stream(node.now, stream.id, { type: 'data', bytes: reply });
     expect([stream.closed, node.received]).toEqual([true, ['state s']]);
     const opened = node.streams.size;
