@@ -44,6 +44,9 @@ export class RememberedFailures {
   start(now: Millis): void {
     this.#startedAt = now;
     for (const failure of this.#context.config.rememberedFailures ?? []) {
+      // After a planned restart on a full disk, the snapshot can be older than the members that were handed over.
+      if (this.#parts.table.get(failure.name)?.status === 'alive' && failure.name !== this.#context.self)
+        continue;
       if (!this.#list(now, failure)) continue;
       if (failure.isDormant) this.#dormant.set(failure.name, failure);
       else this.#parts.wanted.add(now, 'failed', failure);
