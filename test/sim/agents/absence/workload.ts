@@ -43,6 +43,10 @@ export function absenceWorkload(stage: Stage): Workload {
       formedAt ??= stage.world.now;
       return stage.world.now >= formedAt + SAVE_MS;
     },
+    onFault(fault, host) {
+      // After a step of a year, every saved absence seems to have expired.
+      if (fault === 'wall clock step') withLostState.add(host);
+    },
     onStart(agent) {
       audit(agent);
       repeat(agent.process.clock, POLL_MS, () => audit(agent), agent.features.host.cluster.signal);

@@ -110,6 +110,8 @@ export class BalancerWorkload implements Workload {
     const side = sideOf(this.#host);
     const forMs = pick(this.#stage.random, PARTITION_LENGTHS_MS);
     this.#stage.note?.(`the partition lasts ${forMs} ms`);
+    for (const workload of this.#stage.workloads)
+      if (workload !== this) workload.onFault?.('partition', this.#host, forMs);
     cutFor(this.#stage, forMs, separate(addressesOf(side)));
     if (this.#host.isAwake) this.#shrinking.partitioned(side.length, forMs);
   }
