@@ -3,7 +3,7 @@ import { CodedError } from '../../base/errors.ts';
 import { listed } from '../../base/format.ts';
 import { sleep } from '../../platform/clock.ts';
 import { obstacleOf } from '../core/coordinator/parts.ts';
-import type { JobReply } from '../core/messages.ts';
+import type { JobMessage, JobReply, JobTopic } from '../core/messages.ts';
 import type { CoordinatorHost } from './host.ts';
 import type { OwnRuns } from './own-runs.ts';
 import type { Peers } from './peers.ts';
@@ -56,7 +56,7 @@ export class OverlapGuard {
     );
     const replies = new Map<string, JobReply<'job-survey'>>();
     const ask = async (name: string): Promise<void> => {
-      const reply = await this.#peers.tryAsk(name, 'job-survey', { id, job });
+      const reply = await this.#ask(name, 'job-survey', { id, job });
       if (reply !== undefined) replies.set(name, reply);
     };
     await Promise.all([...new Set([self, ...names])].map(ask));
@@ -80,6 +80,21 @@ export class OverlapGuard {
     ]);
   }
 
+  /** Resolves to undefined if the member does not answer. A request that this agent's stop has aborted proves nothing. */
+  async #ask<T extends JobTopic>(
+    member: string,
+    topic: T,
+    message: JobMessage<T>,
+  ): Promise<JobReply<T> | undefined> {
+    const outcome = await this.#peers.ask(member, topic, message);
+    if (!(outcome instanceof CodedError)) return outcome;
+    if (outcome.code !== 'ERR_DIRECT_ABORTED' && outcome.code !== 'ERR_SHUTDOWN') return undefined;
+    throw new CodedError(
+      'ERR_SHUTDOWN',
+      'Nothing was started, because the agent is stopping; try again when it is back',
+    );
+  }
+
   /** A run whose coordinator does not answer is interrupted, and does not block other runs. */
   async #requireNoOverlap({ request }: JobPlan, other: { id: string; coordinator: string }): Promise<void> {
     const { clock } = this.#host;
@@ -88,7 +103,7 @@ export class OverlapGuard {
     const giveUpAt = clock.now() + MAX_TIE_WAIT_MS;
     while (this.#peers.isAlive(coordinator)) {
       const { page, startingOn = [] } =
-        (await this.#peers.tryAsk(coordinator, 'job-status', { id, offset: 0, known: '' })) ?? {};
+        (await this.#ask(coordinator, 'job-status', { id, offset: 0, known: '' })) ?? {};
       const isRunning = page?.state === 'running';
       const shared = (isRunning ? page.run.plan.request.targets : startingOn).filter((name) =>
         targets.has(name),
