@@ -88,7 +88,7 @@ export class OverlapGuard {
   ): Promise<JobReply<T> | undefined> {
     const outcome = await this.#peers.ask(member, topic, message);
     if (!(outcome instanceof CodedError)) return outcome;
-    if (outcome.code !== 'ERR_DIRECT_ABORTED' && outcome.code !== 'ERR_SHUTDOWN') return undefined;
+    if (outcome.code !== 'ERR_SHUTDOWN') return undefined;
     throw new CodedError(
       'ERR_SHUTDOWN',
       'Nothing was started, because the agent is stopping; try again when it is back',

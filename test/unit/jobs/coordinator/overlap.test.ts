@@ -3,8 +3,8 @@ import { CodedError } from '../../../../src/base/errors.ts';
 import { OverlapGuard } from '../../../../src/jobs/coordinator/overlap.ts';
 
 it.each([
-  ['ERR_DIRECT_TIMEOUT', 'begun'],
-  ['ERR_DIRECT_ABORTED', 'ERR_SHUTDOWN'],
+  ['ERR_DIRECT_ABORTED', 'begun'],
+  ['ERR_SHUTDOWN', 'ERR_SHUTDOWN'],
 ])('a guarded run whose survey fails with %s ends as: %s', async (code, expected) => {
   const peers = {
     members: new Map(),
