@@ -3,16 +3,17 @@ import { createHash } from 'node:crypto';
 import { existsSync, mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 
-/** A clean Debian 12 as a folder: its smallest set of packages and systemd, with no Node.js. Made once, by Debian's own mirror. */
+/** A clean Debian as a folder: its smallest set of packages and systemd, with no Node.js. Made once, by Debian's own mirror. */
 
 const CACHE = '/var/cache/reeve-test';
 const PACKAGES = ['systemd-sysv', 'dbus', 'iproute2'];
+const SUITES = { 12: 'bookworm', 13: 'trixie' };
 
 /** Builds in memory, because dpkg waits for the disk after each file. Another process may have built the tree while this one waited for the lock. */
 const MAKE = `
 [ ! -e "$1" ] || exit 0
 mount -t tmpfs tmpfs /mnt
-TMPDIR=/mnt mmdebstrap --quiet --variant=minbase --include="$2" bookworm /mnt/tree.tar
+TMPDIR=/mnt mmdebstrap --quiet --variant=minbase --include="$2" "$3" /mnt/tree.tar
 rm -rf "$1.new"
 mkdir -m 755 "$1.new"
 tar -xf /mnt/tree.tar -C "$1.new"
@@ -33,15 +34,14 @@ function whyNoDebian(): string | undefined {
 export const NO_DEBIAN: string | undefined = whyNoDebian();
 
 /** The folder, with `extraPackages` installed. It is for reading: hosts see it through an overlay. */
-export function debianTree(extraPackages: readonly string[] = []): string {
+export function debianTree(extraPackages: readonly string[] = [], version: keyof typeof SUITES = 12): string {
   const packages = [...PACKAGES, ...extraPackages].join(',');
   const suffix =
     extraPackages.length === 0 ? '' : `-${createHash('sha256').update(packages).digest('hex').slice(0, 8)}`;
-  const tree = join(CACHE, `debian-12${suffix}`);
+  const tree = join(CACHE, `debian-${version}${suffix}`);
   if (existsSync(tree)) return tree;
   mkdirSync(CACHE, { recursive: true });
-  execFileSync('flock', [`${tree}.lock`, 'unshare', '--mount', 'sh', '-ec', MAKE, 'sh', tree, packages], {
-    stdio: 'pipe',
-  });
+  const make = ['sh', '-ec', MAKE, 'sh', tree, packages, SUITES[version]];
+  execFileSync('flock', [`${tree}.lock`, 'unshare', '--mount', ...make], { stdio: 'pipe' });
   return tree;
 }

@@ -7,6 +7,7 @@ const PACKAGES = [
   'iputils-arping',
   'jq',
   'libndp-tools',
+  'nftables',
   'procps',
   'python3',
   'sudo',
@@ -16,3 +17,14 @@ const PACKAGES = [
 export function labImage(): string {
   return debianTree(PACKAGES);
 }
+
+/** Debian 13 with two defaults of Ubuntu Server: the Rust coreutils and needrestart. `machine.sh` turns both on. */
+export function recentLabImage(): string {
+  return debianTree([...PACKAGES, 'needrestart', 'rust-coreutils'], 13);
+}
+
+/** The images, for tests that run on every system. */
+export const SYSTEMS = [
+  { name: 'Debian 12', image: labImage },
+  { name: 'Debian 13', image: recentLabImage },
+];
