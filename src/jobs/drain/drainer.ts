@@ -214,10 +214,12 @@ export class Drainer implements DrainService {
     const { clock, self, send, members, expectedBack } = this.#parts;
     const settledAt = clock.now() + Math.min(JOIN_GOSSIP_MS, options.timeoutMs / 2);
     const awaited = (): string[] => {
-      const known = new Map([...expectedBack(), ...members()].map((member) => [member.name, member]));
+      const known = new Map(members().map((member) => [member.name, member]));
       const mustConfirm = (name: string): boolean => {
         const member = known.get(name);
-        return member === undefined ? clock.now() < settledAt : !isExcused(member);
+        if (member !== undefined) return !isExcused(member);
+        // Saved tags are no excuse: a balancer that this host has not seen since its restart may be in service again.
+        return clock.now() < settledAt || expectedBack().some((absent) => absent.name === name);
       };
       return [...peers.balancers.filter(mustConfirm), self];
     };
