@@ -20,6 +20,10 @@ const TOOLS = {
     file: 'test/sim/mutations/run.ts',
   },
   duties: { summary: 'Measure the failover times of duties', file: 'test/sim/scenarios/duties/run.ts' },
+  ephemeral: {
+    summary: 'Replace ephemeral hosts for a day, and measure the member list, the state and the ping rate',
+    file: 'test/sim/scenarios/ephemeral/run.ts',
+  },
   jobs: {
     summary: "Check the guarantees of jobs under random faults, and measure the coordinator's memory",
     file: 'test/sim/scenarios/jobs/run.ts',

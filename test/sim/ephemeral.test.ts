@@ -3,8 +3,8 @@ import { seededRandom } from '../../src/base/random.ts';
 import { EPHEMERAL_TAG } from '../../src/events/ephemeral.ts';
 import { ReconnectTargets } from '../../src/serf/join/reconnect-targets.ts';
 import { World } from '../../src/sim/world/world.ts';
-import { churn } from '../support/machines/ephemeral-churn.ts';
 import { addSerf, type SerfNode, serfCluster } from '../support/machines/serf-node.ts';
+import { churn } from './scenarios/ephemeral/churn.ts';
 
 const MINUTE = 60_000;
 
@@ -61,10 +61,18 @@ describe('an ephemeral host', () => {
     expect(targets.all(0, 'lost')[0]?.name).toBe('n0');
   });
 
-  it('leaves no trace when hosts are replaced continuously', () => {
-    const samples = [...churn({ permanent: 3, ephemeral: 3, replacements: 30, everyMs: MINUTE })];
+  it('leaves no trace when hosts are replaced continuously', async () => {
+    const samples = [];
+    for await (const sample of churn({ permanent: 3, ephemeral: 3, replacements: 30, everyMs: MINUTE }))
+      samples.push(sample);
     expect(Math.max(...samples.map(({ members }) => members))).toBeLessThanOrEqual(12);
-    expect(samples.at(-1)).toMatchObject({ members: 6, absent: 0, savedPeers: 5, snapshotMembers: 6 });
-    expect(samples.at(-1)?.pingsPerSecond).toBeCloseTo(1, 0);
+    expect(samples.at(-1)).toMatchObject({
+      members: 6,
+      rendered: 6,
+      absent: 0,
+      expectedBack: 0,
+      problems: 0,
+      pingsPerSecond: 1,
+    });
   });
 });

@@ -15,7 +15,7 @@ import { tryLongAbsences } from '../scenarios/settings/trial.ts';
 const [from, count] = process.argv.slice(2).map(Number);
 if (from === undefined || count === undefined)
   throw new Error(
-    'usage: find-failing-seed.ts FROM COUNT [random | settings | services | local-state | jobs INVARIANT | LEASE_VARIANT]',
+    'usage: find-failing-seed.ts FROM COUNT [random | settings | services | local-state | absence | jobs INVARIANT | LEASE_VARIANT]',
   );
 const scenarios = process.argv[4] ?? 'random';
 
@@ -29,6 +29,7 @@ async function firstViolation(
     return (await tryWorkloads('settings')) ?? (await tryLongAbsences(seed)).violation;
   if (scenarios === 'services') return (await tryRacks(seed)).violation;
   if (scenarios === 'local-state') return tryWorkloads('services', 'maintenance');
+  if (scenarios === 'absence') return tryWorkloads('events', 'absence');
   if (scenarios === 'jobs') return (await tryJobs(seed, { only: process.argv[5] })).violation;
   return (await tryLeases(seed, { variant: scenarios as VariantName })).violation;
 }

@@ -48,7 +48,7 @@ const { values } = readArguments(USAGE, {
 /** A copy of what the campaign needs, the bug in it. Its owner removes it. */
 function copyWith(mutation: Mutation | undefined): string {
   const folder = mkdtempSync(join(tmpdir(), 'reeve-mutation-'));
-  for (const part of ['src', 'test/sim', 'package.json', 'tsconfig.json'])
+  for (const part of ['src', 'test/sim', 'handlers-examples', 'package.json', 'tsconfig.json'])
     cpSync(join(ROOT, part), join(folder, part), { recursive: true });
   symlinkSync(join(ROOT, 'node_modules'), join(folder, 'node_modules'));
   for (const change of mutation === undefined ? [] : changesOf(mutation)) {

@@ -1,3 +1,4 @@
+import { ABSENCE_MUTATIONS } from './absence.ts';
 import { JOB_MUTATIONS } from './jobs.ts';
 import { LEASE_MUTATIONS } from './leases.ts';
 import { LOCAL_STATE_MUTATIONS } from './local-state.ts';
@@ -15,5 +16,6 @@ export const MUTATIONS: readonly Mutation[] = [
   ...LEASE_MUTATIONS,
   ...SETTINGS_MUTATIONS,
   ...LOCAL_STATE_MUTATIONS,
+  ...ABSENCE_MUTATIONS,
   ...JOB_MUTATIONS,
 ];

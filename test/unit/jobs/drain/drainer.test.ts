@@ -235,11 +235,14 @@ describe('a drain', () => {
     expect((await drainer.survey(options.signal)).peers.balancers).toEqual([]);
   });
 
-  it('waits for a balancer that this host has not seen since its restart', async () => {
-    const { drainer, state, options } = rig({});
-    state.expectedBack = [member('lb', 'failed')];
-    expect(await watch(drainer.awaitDrained(peers(['lb']), options))(10_000)).toContain('not confirmed');
-  });
+  it.each([{}, { maint: 'work' }])(
+    'waits for a balancer not seen since a restart, with the saved tags %j',
+    async (tags) => {
+      const { drainer, state, options } = rig({});
+      state.expectedBack = [member('lb', 'failed', tags)];
+      expect(await watch(drainer.awaitDrained(peers(['lb']), options))(10_000)).toContain('not confirmed');
+    },
+  );
 
   it('fails if an operator ends maintenance mode before the job starts', async () => {
     const { drainer, state, options } = rig({});

@@ -1,0 +1,19 @@
+import type { Mutation } from './mutation.ts';
+
+/** Bugs in what an agent remembers about absent members. */
+export const ABSENCE_MUTATIONS: readonly Mutation[] = [
+  {
+    name: 'absence: a restart forgets the members that have not returned',
+    scenarios: 'absence',
+    file: 'src/serf/members/roster.ts',
+    from: 'this.#missing.set(name, { facts, since: now - absentMs });',
+    to: '',
+  },
+  {
+    name: 'absence: a saved peer is joined in any cluster',
+    scenarios: 'absence',
+    file: 'src/serf/join/own-cluster.ts',
+    from: 'if (live.size <= 1) return true;',
+    to: 'if (live.size >= 0) return true;',
+  },
+];
