@@ -109,7 +109,7 @@ function coordinatorHost(
     random,
     requests,
     services,
-    survey: (signal) => drain.survey(signal),
+    survey: (signal, inherited) => drain.survey(signal, inherited),
     unlistedServices: (members, job) => drain.unlistedServices(members, job),
     members: () => cluster.members(),
     expectedBack: () => cluster.expectedBack(),

@@ -87,9 +87,9 @@ export class LiveRun {
       },
       instances: (service) => services.instances(service),
       date: () => dateOf(host.clock).toISOString(),
-      survey: (settled) =>
+      survey: (inherited, settled) =>
         void host
-          .survey(this.#stopped.signal)
+          .survey(this.#stopped.signal, inherited)
           .catch((error: unknown) => new CodedError('ERR_DRAIN', messageOf(error)))
           .then((outcome) => this.drive((now) => settled(now, outcome))),
       save: (saved, settled) =>

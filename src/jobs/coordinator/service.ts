@@ -23,6 +23,7 @@ import { type Located, Locator } from './locator.ts';
 import { OverlapGuard } from './overlap.ts';
 import { OwnRuns } from './own-runs.ts';
 import { Peers } from './peers.ts';
+import { confirmReturned, seemReturned, withReturned } from './returned-hosts.ts';
 import { newRunId, selectAbsent, selectTargets } from './selection.ts';
 import { sharedServicesOf } from './shared-services.ts';
 
@@ -135,6 +136,11 @@ export class CoordinatorService {
 
   /** Returns the status of a run to an unprivileged client. Finds only the runs that this member knows. */
   async publicStatus(id: string): Promise<RunStatus> {
+    const status = await this.#sharedLookup(id);
+    return withReturned(status, seemReturned(status, this.#peers));
+  }
+
+  async #sharedLookup(id: string): Promise<RunStatus> {
     const live = this.own.live(id);
     if (live?.coordinator.isRunning === true) return live.status();
     let lookup = this.#lookups.get(id);
@@ -221,7 +227,8 @@ export class CoordinatorService {
   }
 
   async #statusOf(saved: SavedRun): Promise<RunStatus> {
-    return statusOf(await this.own.withSaveNote(saved));
+    const status = statusOf(await this.own.withSaveNote(saved));
+    return withReturned(status, await confirmReturned(status, this.#peers));
   }
 
   /**

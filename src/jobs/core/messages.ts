@@ -133,6 +133,8 @@ export const SAVED_RUN = s.object({
    * The other members that have coordinated the run. Those members are notified when this term begins and when it ends.
    */
   predecessors: s.optional(s.texts),
+  /** The balancers that the current round has found. A new survey would miss those whose agent has stopped since. */
+  peers: s.optional(DRAIN_PEERS),
   version: s.count,
   /** One record for each name in `request.targets`, in the same order. */
   targets: s.list(TARGET_RECORD),
@@ -171,12 +173,14 @@ export const JOB_MESSAGES = {
       summary: s.optional(RUN_SUMMARY),
       cancel: s.optional(CANCEL),
     }),
-    /** From `summary` and `cancel`, a coordinator learns what it could not save before a crash. */
+    /** From `summary`, `cancel` and `peers`, a coordinator learns what it could not save before a crash. */
     reply: s.object({
       state: MEMBER_STATE,
       ledger: s.optional(LEDGER),
       summary: s.optional(RUN_SUMMARY),
       cancel: s.optional(CANCEL),
+      /** The balancers that the member received when it accepted the job. */
+      peers: s.optional(DRAIN_PEERS),
     }),
   },
   /** Reads a member's state without changing it. `want` selects the larger parts that the reply also contains. */

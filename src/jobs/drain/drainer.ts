@@ -78,10 +78,10 @@ export class Drainer implements DrainService {
     return this.#parts.maintenance.isKeptByJob;
   }
 
-  survey(signal: AbortSignal): Promise<DrainSurvey> {
+  survey(signal: AbortSignal, inherited?: DrainPeers): Promise<DrainSurvey> {
     const survey = this.#surveys.get(signal) ?? new Survey(this.#parts.send, signal);
     this.#surveys.set(signal, survey);
-    return survey.update(this.#parts.members());
+    return survey.update(this.#parts.members(), this.#parts.expectedBack(), inherited);
   }
 
   async unlistedServices(

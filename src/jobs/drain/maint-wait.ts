@@ -7,6 +7,7 @@ import { sleep } from '../../platform/clock.ts';
 import { collectConfirmations } from './confirmations.ts';
 import { type DrainerParts, isExcused } from './drainer.ts';
 import type { WaitOptions } from './service.ts';
+import { stoppedMembers } from './survey.ts';
 
 /** A proxy's reload command may return shortly before the old process stops accepting connections. */
 const RELOAD_MS: Millis = 1_000;
@@ -16,7 +17,7 @@ const RELOAD_MS: Millis = 1_000;
  * for the operator. Rejects with `ERR_DRAIN`.
  */
 export async function awaitMaintenance(
-  parts: Pick<DrainerParts, 'clock' | 'send' | 'members' | 'maintenanceTag'>,
+  parts: Pick<DrainerParts, 'clock' | 'send' | 'members' | 'expectedBack' | 'maintenanceTag'>,
   options: WaitOptions,
 ): Promise<string[]> {
   const { clock, send, members } = parts;
@@ -33,6 +34,7 @@ export async function awaitMaintenance(
     );
   const awaited = () => members().flatMap((member) => (isExcused(member) ? [] : [member.name]));
   const failed = named('failed').sort();
+  const stopped = stoppedMembers(members(), parts.expectedBack());
   const { missing, warning, hasLegacy, dnsTtlMs } = await collectConfirmations(
     { clock, send, maintenanceTag, awaited },
     named('alive'),
@@ -54,5 +56,7 @@ export async function awaitMaintenance(
     hasLegacy &&
       'Serf agents, older releases of reeve and programs that use the library cannot confirm a drain, so a load balancer on such a member may still list this host',
     failed.length > 0 && `a load balancer on a failed member may still list this host: ${listed(failed)}`,
+    stopped.length > 0 &&
+      `a load balancer whose agent is stopped may still list this host: ${listed(stopped)}`,
   ].filter((note) => note !== false);
 }

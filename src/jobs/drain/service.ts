@@ -28,9 +28,10 @@ export interface DrainOptions extends WaitOptions {
 export interface DrainService {
   /**
    * Finds the balancers of the cluster. Calls with the same signal belong to one run. Across those calls, each member
-   * is asked only once. Rejects only if the signal is aborted.
+   * is asked only once. An `inherited` balancer stays in the result unless it answers that it is not a balancer.
+   * Rejects only if the signal is aborted.
    */
-  survey(signal: AbortSignal): Promise<DrainSurvey>;
+  survey(signal: AbortSignal, inherited?: DrainPeers): Promise<DrainSurvey>;
   /** Asks each member which of its services have a check that the job does not list. Omits members that do not answer. */
   unlistedServices(members: readonly string[], job: string): Promise<ReadonlyMap<string, readonly string[]>>;
   /** Returns the state of this host that the later steps need. Call it before `enter`, with the names from `-service`. */

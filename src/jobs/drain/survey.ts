@@ -3,8 +3,22 @@ import { listed } from '../../base/format.ts';
 import { isAbsentEphemeral } from '../../events/ephemeral.ts';
 import type { MemberInfo } from '../../events/event.ts';
 import { LEGACY_DRAIN_WAIT_MS } from '../core/drain-wait.ts';
+import type { DrainPeers } from '../core/messages.ts';
 import { type Answer, askEach, type SendDrainRequest } from './ask.ts';
 import type { DrainSurvey } from './service.ts';
+
+const NO_PEERS: DrainPeers = { balancers: [], legacy: false, dnsTtlMs: 0 };
+
+/** Returns the members that are expected back, but have stopped or have not been seen since this agent started. */
+export function stoppedMembers(
+  members: readonly MemberInfo[],
+  expectedBack: readonly MemberInfo[],
+): string[] {
+  const others = new Set(
+    members.flatMap(({ name, status }) => (status === 'alive' || status === 'failed' ? [name] : [])),
+  );
+  return expectedBack.flatMap(({ name }) => (others.has(name) ? [] : [name])).sort();
+}
 
 /** Finds the balancers of the cluster for one run. Each member is asked once. */
 export class Survey {
@@ -20,7 +34,11 @@ export class Survey {
   }
 
   /** Asks the alive members that have not been asked yet, and returns everything that is known so far. */
-  async update(all: readonly MemberInfo[]): Promise<DrainSurvey> {
+  async update(
+    all: readonly MemberInfo[],
+    expectedBack: readonly MemberInfo[],
+    inherited = NO_PEERS,
+  ): Promise<DrainSurvey> {
     const members = all.filter((member) => !isAbsentEphemeral(member));
     const unasked = (wanted: MemberInfo['status']): string[] =>
       members.flatMap(({ name, status }) => (status === wanted && !this.#answers.has(name) ? [name] : []));
@@ -34,21 +52,28 @@ export class Survey {
     );
     await this.#updates;
     this.#signal.throwIfAborted();
-    const names = new Set(members.map(({ name }) => name));
+    const names = new Set([...members, ...expectedBack].map(({ name }) => name));
     for (const name of this.#answers.keys()) if (!names.has(name)) this.#answers.delete(name);
-    return this.#result(unasked('failed'));
+    const isIgnored = (name: string): boolean =>
+      !this.#answers.has(name) && !inherited.balancers.includes(name);
+    return this.#result(
+      inherited,
+      unasked('failed').filter(isIgnored),
+      stoppedMembers(all, expectedBack).filter(isIgnored),
+    );
   }
 
-  #result(failed: readonly string[]): DrainSurvey {
+  #result(inherited: DrainPeers, failed: readonly string[], stopped: readonly string[]): DrainSurvey {
     const names: Record<Answer<never>['kind'], string[]> = { reply: [], legacy: [], silent: [] };
-    let dnsTtlMs = 0;
+    let { dnsTtlMs } = inherited;
     for (const [member, answer] of this.#answers) {
       if (answer.kind !== 'reply' || answer.reply.isBalancer) names[answer.kind].push(member);
       if (answer.kind === 'reply') dnsTtlMs = Math.max(dnsTtlMs, answer.reply.dnsTtlMs);
     }
     const { legacy, silent } = names;
+    const lost = inherited.balancers.filter((name) => !this.#answers.has(name));
     // A member that did not answer may be a balancer, so treat the member as a balancer that must confirm each drain.
-    const balancers = [...names.reply, ...silent].sort();
+    const balancers = [...names.reply, ...silent, ...lost].sort();
     const notes = [
       legacy.length > 0 &&
         `Each drain takes at least ${formatDuration(LEGACY_DRAIN_WAIT_MS)}, because Serf agents, older releases of reeve and programs that use the library cannot confirm a drain: ${listed(legacy.sort())}.`,
@@ -56,9 +81,12 @@ export class Survey {
         `Each drain needs a confirmation from the members that did not answer, because they may be load balancers. These members are: ${listed(silent.sort())}.`,
       failed.length > 0 &&
         `Drains do not wait for failed members, so a load balancer on such a member may still send requests to a drained host. Failed members: ${listed([...failed].sort())}.`,
+      stopped.length > 0 &&
+        `Drains do not wait for stopped agents, so a load balancer on such a host may still send requests to a drained host. Stopped agents: ${listed(stopped)}.`,
       balancers.length + legacy.length === 0 &&
+        !inherited.legacy &&
         "No member has a renderer, state handler, DNS server or Consul API that reacts to maintenance mode, so each drain waits only for the job's 'drain_wait'.",
     ].filter((note) => note !== false);
-    return { peers: { balancers, legacy: legacy.length > 0, dnsTtlMs }, notes };
+    return { peers: { balancers, legacy: inherited.legacy || legacy.length > 0, dnsTtlMs }, notes };
   }
 }

@@ -56,7 +56,7 @@ export function countsText({ counts }: Pick<RunSummary, 'counts'>): string {
 export function detailOf({ state, reason = '', exitCode = 0, drained }: TargetRecord): string {
   const hasCode = exitCode === 0 || new RegExp(`(?:code|status) ${exitCode}\\b`).test(reason);
   const parts = [hasCode ? '' : `exit code ${exitCode}`, printable(reason)];
-  if (drained && isResult(state) && !reason.includes('maintenance')) parts.push('still in maintenance');
+  if (drained && isResult(state)) parts.push('still in maintenance');
   return parts.filter((part) => part !== '').join('; ');
 }
 

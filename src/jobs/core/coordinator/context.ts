@@ -23,7 +23,7 @@ export interface RunContext {
    * run has ended for any reason, in which case the reply must be ignored.
    */
   continuesAfter(now: Millis, stored: Term | undefined): boolean;
-  /** Stops the run if a member's reply shows that this coordinator had cancelled or ended the run before a crash. */
+  /** Applies what a member has stored and this coordinator may lack: the balancers, a cancellation or the run's end. */
   recall(reply: JobReply<'job-store'>): void;
 }
 

@@ -1,6 +1,7 @@
 import type { TargetState } from '../../../api/jobs.ts';
 import { CodedError } from '../../../base/errors.ts';
 import type { Millis } from '../../../base/machine.ts';
+import type { Settled } from '../link.ts';
 import type { DrainPeers } from '../messages.ts';
 import type { RunContext } from './context.ts';
 import { obstacleOf } from './parts.ts';
@@ -15,7 +16,8 @@ const SLOW_WITNESS_MS = 3_000;
 export interface LaunchContext extends RunContext {
   /** Returns each target's current ledger entry. */
   states(): readonly TargetState[];
-  note(text: string): void;
+  /** Finds the balancers, and saves them with the run. */
+  survey(settled: Settled<DrainPeers>): void;
   setWaitReason(reason: string | undefined): void;
   interrupt(now: Millis, reason: string): void;
   /** Lets the coordinator act on an event that bypassed its request queue, such as the result of a survey. */
@@ -55,12 +57,10 @@ export class Launcher {
     this.#reserved = reserved;
     if (needsLedger) this.witnesses.write(context.states(), stepDone);
     if (needsSurvey) {
-      context.parts.survey((now, survey) => {
-        if (!context.continuesAfter(now, undefined)) return;
+      context.survey((now, survey) => {
         if (survey instanceof CodedError) context.interrupt(now, survey.message);
         else {
-          peers = survey.peers;
-          for (const note of survey.notes) context.note(note);
+          peers = survey;
           stepDone();
         }
         context.advance(now);

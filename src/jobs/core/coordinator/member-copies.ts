@@ -1,4 +1,4 @@
-import type { JobMessage, JobReply, SavedRun } from '../messages.ts';
+import type { DrainPeers, JobMessage, JobReply, Run, SavedRun } from '../messages.ts';
 import type { RunContext } from './context.ts';
 import type { TargetSession } from './target-session.ts';
 
@@ -9,6 +9,7 @@ import type { TargetSession } from './target-session.ts';
 
 /** The number of members that store a cancellation. The witnesses are always among them. */
 const MAX_CANCEL_COPIES = 5;
+const MAX_INHERITED_BALANCERS = 5_000;
 
 type Copy = Pick<JobMessage<'job-store'>, 'cancel' | 'summary'>;
 
@@ -27,6 +28,21 @@ export function sendCopies(context: RunContext, sessions: Iterable<TargetSession
       ),
     );
   }
+}
+
+/** Adds the balancers that a target has received in the current round. A new round finds the balancers again. */
+export function withStoredPeers(
+  known: DrainPeers | undefined,
+  { plan }: Run,
+  { state, peers }: JobReply<'job-store'>,
+): DrainPeers | undefined {
+  if (peers === undefined || state.record?.round !== plan.request.round) return known;
+  const { balancers, legacy, dnsTtlMs } = known ?? peers;
+  return {
+    balancers: [...new Set([...balancers, ...peers.balancers])].slice(0, MAX_INHERITED_BALANCERS),
+    legacy: legacy || peers.legacy,
+    dnsTtlMs: Math.max(dnsTtlMs, peers.dnsTtlMs),
+  };
 }
 
 /** Returns the cancellation or the reason for the failure that a member has stored. */

@@ -40,8 +40,11 @@ export interface CatalogParts {
 export interface CoordinatorParts extends ClusterParts, CatalogParts {
   /** Returns the wall-clock time in ISO 8601 format. The time is only displayed. */
   date(): string;
-  /** Finds the members that must confirm a drain. */
-  survey(settled: Settled<{ readonly peers: DrainPeers; readonly notes: readonly string[] }>): void;
+  /** Finds the members that must confirm a drain, in addition to those that an earlier coordinator process has found. */
+  survey(
+    inherited: DrainPeers | undefined,
+    settled: Settled<{ readonly peers: DrainPeers; readonly notes: readonly string[] }>,
+  ): void;
   /** Replaces the run's file. `settled` receives the outcome of the first attempt; a failed write is retried. */
   save(run: SavedRun, settled?: Settled<undefined>): void;
   /** Reports that `status()` has changed. */

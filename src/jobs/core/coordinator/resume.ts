@@ -31,7 +31,7 @@ export interface ResumeRequest {
   /** Set if the run is taken over only to cancel it. */
   readonly cancel?: 'stop' | 'kill';
   /** The previous coordinator's record of the run, if that record is available. */
-  readonly previous?: Pick<SavedRun, 'term' | 'state' | 'targets'> | undefined;
+  readonly previous?: Pick<SavedRun, 'term' | 'state' | 'targets' | 'peers'> | undefined;
   /** The term of this member's own copy of the run, read after the inspection has ended. */
   readonly ownTerm?: Term | undefined;
 }
@@ -124,13 +124,14 @@ export function resumedRun(
       ? chooseWitnesses(plan, cluster)
       : [];
   const next = { epoch: term.epoch + 1, coordinator: cluster.self };
+  const peers = request.previous?.peers;
   return {
     run: withOrigin({ ...run, plan, witnesses, ...(!keepsWitnesses && { witnessTerm: next }) }, run),
     term: next,
     state: 'running',
     ...(cancel !== undefined && { cancel }),
     ...(force && { isForced: true }),
-    ...(plan.request.round > run.plan.request.round && { isRetry: true }),
+    ...(plan.request.round > run.plan.request.round ? { isRetry: true } : peers && { peers }),
     version: 1,
     targets,
     notes: [],

@@ -1,12 +1,20 @@
 import type { RunState, RunStatus, TargetState } from '../../../api/jobs.ts';
 import { Deadlines } from '../../../base/deadlines.ts';
+import { CodedError } from '../../../base/errors.ts';
 import type { Millis } from '../../../base/machine.ts';
 import type { Settled } from '../link.ts';
-import { isBefore, isSupersededBy, type Ledger, type MemberState, type Term } from '../messages.ts';
+import {
+  type DrainPeers,
+  isBefore,
+  isSupersededBy,
+  type Ledger,
+  type MemberState,
+  type Term,
+} from '../messages.ts';
 import type { SessionContext } from './context.ts';
 import { KeptOutputs } from './kept-outputs.ts';
 import { type LaunchContext, Launcher } from './launcher.ts';
-import { sendCopies, storedStop } from './member-copies.ts';
+import { sendCopies, storedStop, withStoredPeers } from './member-copies.ts';
 import type { CoordinatorParts } from './parts.ts';
 import { MAX_OPEN_REQUESTS, RequestQueue } from './request-queue.ts';
 import { knownRecord, recoveredRecord } from './resume.ts';
@@ -47,12 +55,15 @@ export class RunCoordinator {
   readonly #outputs = new KeptOutputs();
   /** The run's saved state. The up-to-date record of each target is in that target's session. */
   #saved: SavedRun;
+  /** The balancers that earlier coordinator processes have found in this round. */
+  #inheritedPeers: DrainPeers | undefined;
   #isChanged = false;
   #waitReason: string | undefined;
   #isStopping = false;
   /** Set if a target is busy with another run, or if the run had already failed before the coordinator crashed. */
   #failure: string | undefined;
   #isRestored = false;
+  #hasSurveyed = false;
   /** False until the ledger of the earlier coordinators has been read. */
   #isScheduling = false;
 
@@ -60,6 +71,7 @@ export class RunCoordinator {
   constructor(parts: CoordinatorParts, saved: SavedRun, input: string | undefined) {
     this.#parts = parts;
     this.#saved = saved;
+    this.#inheritedPeers = saved.peers;
     const limit = Math.min(MAX_OPEN_REQUESTS, Math.ceil(MAX_INPUT_IN_FLIGHT_BYTES / (input?.length || 1)));
     this.#requests = new RequestQueue(parts.send, limit, (now) => this.#advance(now));
     this.#scheduler = new Scheduler(saved.run, parts, saved.isForced === true);
@@ -73,6 +85,9 @@ export class RunCoordinator {
       invalidate: (sent) => this.#invalidate(sent),
       continuesAfter: (now, stored) => this.#continuesAfter(now, stored),
       recall: (reply) => {
+        // A target that this process has started knows nothing new, and may list a balancer that was removed since.
+        if (!this.#hasSurveyed)
+          this.#inheritedPeers = withStoredPeers(this.#inheritedPeers, saved.run, reply);
         const { cancel, failure } = storedStop(reply);
         this.#failure ??= failure;
         if (cancel !== undefined && cancel !== this.#saved.cancel) this.#setCancel(cancel);
@@ -89,7 +104,7 @@ export class RunCoordinator {
         this.#isChanged = true;
       },
       states: () => this.#states(),
-      note: (text) => this.#note(text),
+      survey: (settled) => this.#survey(settled),
       setWaitReason: (reason) => this.#setWaitReason(reason),
       interrupt: (now, reason) => this.#end(now, 'interrupted', reason),
       advance: (now) => this.#advance(now),
@@ -331,6 +346,17 @@ export class RunCoordinator {
   #save(settled?: Settled<undefined>): void {
     this.#deadlines.cancel('save');
     this.#parts.save(this.snapshot(), settled);
+  }
+
+  #survey(settled: Settled<DrainPeers>): void {
+    this.#hasSurveyed = true;
+    this.#parts.survey(this.#inheritedPeers, (now, survey) => {
+      if (!this.isRunning) return;
+      if (survey instanceof CodedError) return settled(now, survey);
+      this.#saved = { ...this.#saved, peers: survey.peers };
+      for (const note of survey.notes) this.#note(note);
+      settled(now, survey.peers);
+    });
   }
 
   #note(text: string): void {

@@ -52,6 +52,8 @@ export class Scheduler {
    * success.
    */
   readonly #finallyFailed = new Set<TargetSession>();
+  /** The waiting and active targets that repeat the job after a failure in an earlier round. */
+  readonly #retrying = new Set<TargetSession>();
   readonly #outOfService = new Set<string>();
   #isSorted = false;
   #hasCanarySucceeded = false;
@@ -71,7 +73,7 @@ export class Scheduler {
     const isLost = lostUntil !== undefined;
     const isExcused = isLost && this.#isForced && session.isInherited;
     const isOpen = phase !== 'waiting' && phase !== 'done';
-    const isFinal = phase === 'done' && isFailure(record.state) && session.earlier === undefined;
+    const isFinal = phase === 'done' && isFailure(record.state);
     if (phase === 'waiting' && !this.#waiting.has(session)) this.#isSorted = false;
     toggle(this.#waiting, session, phase === 'waiting');
     toggle(this.#recovering, session, phase === 'recovering');
@@ -79,6 +81,7 @@ export class Scheduler {
     toggle(this.#lost, session, isLost && !isExcused && lostUntil !== Number.NEGATIVE_INFINITY);
     toggle(this.#failed, session, isFinal || (isLost && !isExcused));
     toggle(this.#finallyFailed, session, isFinal);
+    toggle(this.#retrying, session, session.earlier !== undefined && phase !== 'done' && !isLost);
     toggle(this.#outOfService, session.node, isOpen || (record.drained ?? session.earlier?.drained) === true);
     const { round } = this.#plan.request;
     if (record.state === 'succeeded' && (record.round ?? 1) >= round) this.#hasCanarySucceeded = true;
@@ -102,6 +105,8 @@ export class Scheduler {
     const { reserved, blocked } = this.#reserve(now);
     if (this.active.size > 0) return { reserved, ...(blocked !== undefined && { reason: blocked }) };
     if (this.#waiting.size === 0) return { reserved, isOver: true };
+    // A retry that was skipped just now may have exhausted the budget.
+    if (this.#budgetReason(this.#failed) !== undefined) return this.decide(now);
     if (blocked === undefined) return this.#blockedByLost();
     this.#blockedSince ??= now;
     const reason = `${blocked}; waiting for up to ${formatDuration(this.#patienceMs)}`;
@@ -133,10 +138,15 @@ export class Scheduler {
     const window =
       rollout.batch === 0 ? Number.POSITIVE_INFINITY : this.#hasCanarySucceeded ? rollout.batch : 1;
     const hasWaitedEnough = now >= (this.#blockedSince ?? Number.POSITIVE_INFINITY) + this.#patienceMs;
+    // A failure counts until its retry has succeeded. Otherwise a broken release would reach one more host in each round.
+    const isRetryOnly =
+      this.#failed.size + this.#retrying.size > (rollout.maxFailures ?? Number.POSITIVE_INFINITY);
+    const eligible = isRetryOnly ? this.#retrying : this.#waiting;
     const reserved: TargetSession[] = [];
     const blocked: string[] = [];
     for (const session of this.#sortedWaiting()) {
       if (this.active.size + this.#lost.size >= window || blocked.length >= MAX_LOOKAHEAD) break;
+      if (!eligible.has(session)) continue;
       const member = this.#parts.member(session.node);
       const obstacle = obstacleOf(member, request.job);
       if (obstacle !== undefined) {
@@ -144,8 +154,7 @@ export class Scheduler {
         continue;
       }
       const isDisruptive = rollout.batch > 0 || member?.job?.drain || member?.job?.reboot;
-      if (session.node === this.#parts.self && isDisruptive && this.active.size + this.#waiting.size > 1)
-        continue;
+      if (session.node === this.#parts.self && isDisruptive && this.active.size + eligible.size > 1) continue;
       const reason = member?.job?.drain ? this.#minHealthy.obstacle(session.node) : undefined;
       if (reason === undefined) {
         session.reserve();

@@ -98,8 +98,13 @@ export function storeRun(
   const { id, term } = message;
   withRun(now, context, id, reply, (at, answer) => {
     const answerState = (later: Millis, error?: CodedError): void => {
-      const { ledger, summary, cancel } = table.get(id) ?? {};
-      const stored = { ...(ledger && { ledger }), ...(summary && { summary }), ...(cancel && { cancel }) };
+      const { ledger, summary, cancel, attempt } = table.get(id) ?? {};
+      const stored = {
+        ...(ledger && { ledger }),
+        ...(summary && { summary }),
+        ...(cancel && { cancel }),
+        ...(attempt?.peers && { peers: attempt.peers }),
+      };
       answer(later, error ?? { state: stateOf(later, id), ...stored });
     };
     const known = table.get(id);

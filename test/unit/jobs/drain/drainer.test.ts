@@ -150,6 +150,18 @@ describe('the survey', () => {
     });
   });
 
+  it('keeps the inherited balancers that it cannot ask, and names other stopped agents', async () => {
+    const { drainer, state, ended } = rig({ app: PLAIN });
+    state.gone = [member('dead', 'failed'), member('lb', 'left'), member('other', 'left')];
+    state.expectedBack = state.gone;
+    expect(
+      await drainer.survey(ended.signal, peers(['app', 'dead', 'lb', 'unseen'], { dnsTtlMs: 5 })),
+    ).toEqual({
+      peers: peers(['dead', 'lb', 'unseen'], { dnsTtlMs: 5 }),
+      notes: [expect.stringMatching(/Stopped agents: other\.$/)],
+    });
+  });
+
   it('asks each member once per run, including members that join later', async () => {
     const cluster: Record<string, LocalBalancers> = { app: PLAIN };
     const { drainer, asked, ended } = rig(cluster);

@@ -15,6 +15,31 @@ function abandoned(): Rig {
   return rig;
 }
 
+describe('a balancer that stops during a run', () => {
+  const restartAfterSave = (rig: Rig): void => {
+    rig.coordinators.get('a')?.flush();
+    rig.settle();
+    // A target with an older release does not return the balancers.
+    rig.host('web1').peers = undefined;
+    rig.restart();
+  };
+
+  it.each<[string, (rig: Rig) => unknown, string[]]>([
+    ['is remembered after a restart', restartAfterSave, ['lb']],
+    ['is remembered after a crash that precedes the save', (rig) => rig.restart(), ['lb']],
+    ['is remembered after a resume on another member', (rig) => rig.resume('b'), ['lb']],
+    ['is dropped in a new round', (rig) => rig.resume('b', { plan: nextRound(rig) }), []],
+  ])('%s', (_title, replaceCoordinator, expected) => {
+    const rig = new Rig(webs(3), { batch: 1 }, { drain: true });
+    rig.balancers = ['lb'];
+    rig.start();
+    rig.balancers = [];
+    replaceCoordinator(rig);
+    rig.finish('web1');
+    expect(rig.host('web2').peers?.balancers).toEqual(expected);
+  });
+});
+
 describe('a restarted coordinator', () => {
   it('continues within the window, although it had not saved its progress', () => {
     const rig = abandoned();
@@ -113,7 +138,7 @@ describe('resuming a run', () => {
     expect([third.status().state, startsOf(rig)]).toEqual(['succeeded', [1, 2, 1]]);
   });
 
-  it('keeps the failure of a target that cannot be repeated, without using the new budget', () => {
+  it('keeps the failure of a target that cannot be repeated, and continues only with a larger budget', () => {
     const rig = new Rig(webs(5), { batch: 1, maxFailures: 0 });
     rig.start();
     rig.finish('web1', { state: 'failed' });
@@ -121,8 +146,22 @@ describe('resuming a run', () => {
     const run = rig.resume('b', { plan: nextRound(rig) });
     expect(run.status().targets.slice(0, 2)).toMatchObject([
       { state: 'failed', reason: expect.stringContaining('not repeated') },
-      { state: 'running' },
+      { state: 'not-started', reason: expect.stringContaining('-max-failures is 0') },
     ]);
+    rig.resume('b', { plan: { ...nextRound(rig), rollout: { ...rig.plan.rollout, maxFailures: 1 } } });
+    expect(rig.running).toEqual(['web2']);
+  });
+
+  it.each(['b', 'web2'])('retries the failed canary before any other target if %s coordinates', (self) => {
+    const rig = new Rig(webs(3), { batch: 1, maxFailures: 0 });
+    rig.setStatus('web1', 'failed');
+    rig.start();
+    rig.finish('web2', { state: 'failed' });
+    rig.setStatus('web1', 'alive');
+    rig.resume(self, { plan: nextRound(rig) });
+    expect(rig.running).toEqual(['web2']);
+    rig.finish('web2');
+    expect(rig.running).toEqual(['web1']);
   });
 
   it.each([

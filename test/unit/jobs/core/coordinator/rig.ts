@@ -9,6 +9,7 @@ import { newRun, type SavedRun } from '../../../../../src/jobs/core/coordinator/
 import { storeIdsOf } from '../../../../../src/jobs/core/coordinator/store-ids.ts';
 import { laterLedger } from '../../../../../src/jobs/core/coordinator/witnesses.ts';
 import {
+  type DrainPeers,
   isBefore,
   isSupersededBy,
   type JobMessage,
@@ -21,7 +22,7 @@ import {
 
 export const ID = '20261226-060102-k3x9qa';
 
-type Message = Partial<JobMessage<'job-store'> & JobMessage<'job-abort'>>;
+type Message = Partial<JobMessage<'job-store'> & JobMessage<'job-abort'> & JobMessage<'job-start'>>;
 
 /** A target and witness whose job ends when the test says so. */
 export class FakeHost {
@@ -38,6 +39,7 @@ export class FakeHost {
   run: Run | undefined;
   ledger: Ledger | undefined;
   record: TargetRecord | undefined;
+  peers: DrainPeers | undefined;
   revision = 0;
   copies: Pick<Message, 'cancel' | 'summary'> = {};
   readonly name: string;
@@ -59,18 +61,21 @@ export class FakeHost {
     };
   }
 
-  handle(topic: JobTopic, { term, run, ledger, kill, cancel, summary }: Message): unknown {
+  handle(topic: JobTopic, { term, run, ledger, kill, cancel, summary, peers }: Message): unknown {
     if (term !== undefined && !isBefore(term, this.term ?? term)) {
       const kept = isSupersededBy(this.term ?? term, term) ? {} : this.copies;
       this.copies = { ...kept, ...(cancel && { cancel }), ...(summary && { summary }) };
       this.term = term;
+      this.peers = peers ?? this.peers;
       this.run = run ?? this.run;
       this.ledger = laterLedger(this.ledger, ledger);
       if (topic === 'job-abort') this.aborts.push(kill === true);
       if (topic === 'job-start') this.#start(run?.plan.request.round ?? 1);
     }
     const isPlain = topic === 'job-start' || topic === 'job-abort';
-    return isPlain ? this.state : { state: this.state, run: this.run, ledger: this.ledger, ...this.copies };
+    return isPlain
+      ? this.state
+      : { state: this.state, run: this.run, ledger: this.ledger, peers: this.peers, ...this.copies };
   }
 
   loseStateDirectory(): void {
@@ -109,6 +114,8 @@ export class Rig {
   maxOpenRequests = 0;
   sent = 0;
   isDiskFull = false;
+  /** The balancers that answer a survey. */
+  balancers: string[] = [];
   /** If set, receives the coordinators' writes, which the test then performs. */
   stalledWrites: (() => void)[] | undefined;
   readonly plan: JobPlan;
@@ -230,7 +237,7 @@ export class Rig {
   }
 
   #parts(self: string): CoordinatorParts {
-    const peers = { balancers: [], legacy: false, dnsTtlMs: 0 };
+    const peers = { balancers: this.balancers, legacy: false, dnsTtlMs: 0 };
     return {
       self,
       member: (name) => this.#hosts.get(name)?.view,
@@ -249,7 +256,8 @@ export class Rig {
           status: this.host(node).isHealthy ? 'passing' : 'failing',
         })),
       date: () => '',
-      survey: (settled) => void this.#pending.push(() => settled(this.now, { peers, notes: [] })),
+      survey: (inherited, settled) =>
+        void this.#pending.push(() => settled(this.now, { peers: inherited ?? peers, notes: [] })),
       save: (saved, settled) => {
         const write = (): void => {
           if (!this.isDiskFull) this.disks.set(self, saved);
