@@ -1,3 +1,4 @@
+import { type Backoff, backoffMs } from '../base/backoff.ts';
 import type { Counters } from '../base/counters.ts';
 import { isUnsupported } from '../base/direct.ts';
 import type { CodedError } from '../base/errors.ts';
@@ -15,8 +16,7 @@ export const MAX_CONCURRENT_FETCHES = 16;
 const REQUEST_SPACING_MS = 2;
 const MAX_SPREAD_MS = 10_000;
 
-const FIRST_BACKOFF_MS = 200;
-export const MAX_BACKOFF_MS = 15_000;
+const BACKOFF: Backoff = { firstMs: 200, maxMs: 15_000 };
 
 export type FetchSettled = (now: Millis, reply: Uint8Array | CodedError) => void;
 
@@ -122,9 +122,9 @@ export class Fetcher {
     const { random, counters, store, unsupported } = this.#parts;
     this.#running -= 1;
     // Schedule the retry first, so that the fetch is not left stuck if a catalog listener throws.
-    const backoffMs = Math.min(FIRST_BACKOFF_MS << Math.min(pending.failures >> 1, 10), MAX_BACKOFF_MS);
     pending.failures += 1;
-    pending.dueAt = now + backoffMs * (0.5 + random.float() / 2);
+    const delayMs = backoffMs(BACKOFF, Math.ceil(pending.failures / 2));
+    pending.dueAt = now + delayMs * (0.5 + random.float() / 2);
     this.#earliest = Math.min(this.#earliest, pending.dueAt);
     // Move the fetch to the end of the queue, so that unreachable members cannot starve the other fetches.
     this.#fetches.delete(pending.digest);

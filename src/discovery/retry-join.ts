@@ -1,3 +1,4 @@
+import { backoffMs } from '../base/backoff.ts';
 import { formatDuration } from '../base/duration.ts';
 import { messageOf } from '../base/errors.ts';
 import type { TraceLevel } from '../base/trace.ts';
@@ -54,7 +55,7 @@ async function keepTrying(
   while (!signal.aborted) {
     if (wanted()) {
       number += 1;
-      const pause = backoffMs(number, firstMs, capMs, random());
+      const pause = joinDelayMs(number, firstMs, capMs, random());
       if (await attempt(number, pause)) return;
       await sleep(pause);
     } else {
@@ -68,9 +69,8 @@ async function keepTrying(
  * Returns the delay after `attempt` failures. The delay doubles with each failure up to the cap, and jitter then scales
  * the delay to between 50% and 100%.
  */
-export function backoffMs(attempt: number, firstMs: number, capMs: number, chance: number): number {
-  const whole = Math.min(capMs, firstMs * 2 ** Math.min(attempt - 1, 30));
-  return Math.round(whole * (0.5 + chance / 2));
+export function joinDelayMs(attempt: number, firstMs: number, capMs: number, chance: number): number {
+  return Math.round(backoffMs({ firstMs, maxMs: capMs }, attempt) * (0.5 + chance / 2));
 }
 
 export interface RejoinOptions extends Schedule {

@@ -1,5 +1,6 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { statSync } from 'node:fs';
+import { backoffMs } from '../base/backoff.ts';
 import { messageOf } from '../base/errors.ts';
 import { Ring } from '../base/ring.ts';
 import type { TraceLevel } from '../base/trace.ts';
@@ -81,7 +82,7 @@ export class Syslog implements LogTap {
   #lost = 0;
   /** Lost lines that have not been reported yet. */
   #unreported = 0;
-  #backoffMs: number;
+  #failures = 0;
   #timer: Timer | undefined;
   #closed = false;
   #isDown = false;
@@ -90,7 +91,6 @@ export class Syslog implements LogTap {
   /** Starts `logger`. If syslog is unavailable, logs the problem and keeps retrying for as long as the agent runs. */
   constructor(options: SyslogOptions) {
     this.#options = options;
-    this.#backoffMs = options.firstPauseMs ?? INITIAL_BACKOFF_MS;
     this.#facility = Math.max(0, FACILITY_CODES.indexOf(options.facility));
     this.#start();
   }
@@ -208,15 +208,15 @@ export class Syslog implements LogTap {
   #died(afterMs: number, why: string): void {
     this.#child = undefined;
     if (this.#closed) return;
-    if (afterMs >= HEALTHY_MS) this.#backoffMs = INITIAL_BACKOFF_MS;
-    const backoffMs = this.#backoffMs;
-    this.#backoffMs = Math.min(backoffMs * 2, MAX_BACKOFF_MS);
-    this.#timer = startTimer(() => this.#start(), backoffMs).unref();
+    if (afterMs >= HEALTHY_MS) this.#failures = 0;
+    const firstMs = this.#options.firstPauseMs ?? INITIAL_BACKOFF_MS;
+    const delayMs = backoffMs({ firstMs, maxMs: MAX_BACKOFF_MS }, ++this.#failures);
+    this.#timer = startTimer(() => this.#start(), delayMs).unref();
     if (this.#isDown) return;
     this.#isDown = true;
     const reason = why === '' ? '' : ` (${oneLine(why)})`;
     this.#options.onError(
-      `syslog: 'logger' is not running${reason}; up to ${QUEUE_LINES} lines are kept, next try in ${backoffMs / 1000}s`,
+      `syslog: 'logger' is not running${reason}; up to ${QUEUE_LINES} lines are kept, next try in ${delayMs / 1000}s`,
     );
   }
 }

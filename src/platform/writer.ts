@@ -1,10 +1,10 @@
 import type { HealthProblem } from '../api/health.ts';
+import { type Backoff, backoffMs } from '../base/backoff.ts';
 import { messageOf } from '../base/errors.ts';
 import type { Millis } from '../base/machine.ts';
 import { type Cancel, type Clock, within } from './clock.ts';
 
-const MIN_RETRY_MS: Millis = 250;
-const MAX_RETRY_MS: Millis = 4_000;
+const RETRY: Backoff = { firstMs: 250, maxMs: 4_000 };
 /** A write that takes longer than this is reported by `health`. */
 const MAX_HEALTHY_WRITE_MS: Millis = 5_000;
 /** How long a command waits for the disk before it replies that its change is not saved yet. */
@@ -41,6 +41,7 @@ export interface WriterParts {
   readonly report: WriteReport;
   readonly warn: (text: string) => void;
   readonly signal: AbortSignal;
+  readonly retry?: Backoff;
   /** Called when the writer gets work, and when all of its work is on disk. */
   readonly onPending: (isPending: boolean) => void;
 }
@@ -56,7 +57,7 @@ export class Writer {
   #next: Attempt | undefined;
   #current: (Attempt & { readonly beganAt: Millis }) | undefined;
   #failure: string | undefined;
-  #retryMs = MIN_RETRY_MS;
+  #failures = 0;
   #cancelRetry: Cancel | undefined;
 
   constructor(parts: WriterParts) {
@@ -123,7 +124,7 @@ export class Writer {
   }
 
   async #attempt(): Promise<void> {
-    const { clock, signal, onPending } = this.#parts;
+    const { clock, signal, onPending, retry = RETRY } = this.#parts;
     const [write, attempt] = [this.#waiting, this.#next];
     if (write === undefined || attempt === undefined) return;
     this.#cancelRetry?.();
@@ -143,7 +144,8 @@ export class Writer {
     attempt.settle(failure);
     if (this.#next !== undefined) void this.#attempt();
     else if (failure === undefined) onPending(false);
-    else if (!signal.aborted) this.#cancelRetry = clock.after(this.#retryMs, () => void this.flush());
+    else if (!signal.aborted)
+      this.#cancelRetry = clock.after(backoffMs(retry, this.#failures), () => void this.flush());
   }
 
   /** Logs only the beginning and the end of a series of failures. */
@@ -151,7 +153,7 @@ export class Writer {
     const { warn, path } = this.#parts;
     const wasFailing = this.#failure !== undefined;
     this.#failure = failure;
-    this.#retryMs = wasFailing ? Math.min(2 * this.#retryMs, MAX_RETRY_MS) : MIN_RETRY_MS;
+    this.#failures = wasFailing ? this.#failures + 1 : 1;
     if (failure === undefined && wasFailing) warn(`File '${path}' has no unsaved changes any more`);
     if (failure !== undefined && !wasFailing)
       warn(`The agent ${this.#describe(failure)}. It keeps retrying.`);

@@ -1,3 +1,4 @@
+import type { Backoff } from '../base/backoff.ts';
 import type { Millis } from '../base/machine.ts';
 
 /** Either a number of members, or a fraction of the members (0 to 1). */
@@ -49,21 +50,8 @@ export interface WaitConfig {
   readonly additionMs?: Millis | undefined;
 }
 
-export interface RetryConfig {
-  /** The delay before the first retry. The delay doubles with each failure. */
-  readonly firstMs: Millis;
-  readonly maxMs: Millis;
-}
-
-/** Caps the exponent of the backoff, which keeps the power of two finite. */
-const MAX_DOUBLINGS = 30;
-
-export function retryBackoff({ firstMs, maxMs }: RetryConfig, failures: number): Millis {
-  return Math.min(firstMs * 2 ** Math.min(failures - 1, MAX_DOUBLINGS), maxMs);
-}
-
 const SECOND = 1_000;
 const MINUTE = 60 * SECOND;
 
 /** The backoff of renderers, which is not configurable. */
-export const DEFAULT_RETRY: RetryConfig = { firstMs: SECOND, maxMs: 5 * MINUTE };
+export const DEFAULT_RETRY: Backoff = { firstMs: SECOND, maxMs: 5 * MINUTE };

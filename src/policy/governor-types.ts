@@ -1,8 +1,9 @@
 import type { ServiceCatalog } from '../api/services.ts';
 import type { SettingsSource } from '../api/settings.ts';
+import type { Backoff } from '../base/backoff.ts';
 import type { Millis } from '../base/machine.ts';
 import type { MemberInfo } from '../events/event.ts';
-import type { GuardConfig, RetryConfig, WaitConfig } from './config.ts';
+import type { GuardConfig, WaitConfig } from './config.ts';
 import type { ViewEntry } from './entries.ts';
 import type { Hold } from './guards.ts';
 import type { Span } from './presence.ts';
@@ -35,7 +36,7 @@ export interface GovernorOptions extends ActingRules {
   /** The name of the handler or renderer. This name and the node name together determine the splay delay. */
   readonly name: string;
   readonly filter: ViewFilter;
-  readonly retry: RetryConfig;
+  readonly retry: Backoff;
   /** Absent if the handler or renderer receives no cluster settings. */
   readonly settings?: SettingsUse | undefined;
 }

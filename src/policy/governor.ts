@@ -1,7 +1,7 @@
+import { backoffMs } from '../base/backoff.ts';
 import { Counters } from '../base/counters.ts';
 import type { Millis } from '../base/machine.ts';
 import { byName } from '../base/text.ts';
-import { retryBackoff } from './config.ts';
 import { Debounce } from './debounce.ts';
 import { placeOf, serviceOf, type ViewEntry, withoutServicesTag } from './entries.ts';
 import { FlapDamping } from './flaps.ts';
@@ -174,7 +174,7 @@ export class Governor {
     if (!ok) {
       this.#failures += 1;
       this.#counters.add('failed');
-      this.#retryAt = now + retryBackoff(retry, this.#failures);
+      this.#retryAt = now + backoffMs(retry, this.#failures);
       return;
     }
     this.#failures = 0;

@@ -1,3 +1,5 @@
+import { backoffMs } from '../base/backoff.ts';
+
 /** The retry limit and backoff. Times are in milliseconds. */
 export interface RetryRule {
   /** Total number of attempts; 0 means unlimited. */
@@ -8,18 +10,14 @@ export interface RetryRule {
   readonly jitter: number;
 }
 
-/** The backoff stops growing after this many failures. This limit keeps the power of two finite. */
-const MAX_DOUBLINGS = 30;
-
 /**
  * Returns the delay in milliseconds after `failures` consecutive failures (1 or more). The delay starts at `backoffMs`
  * and doubles up to `maxBackoffMs`. Jitter keeps the agents of a fleet from retrying at the same instant. `random` is
  * uniform in [0, 1).
  */
 export function backoffAfter(failures: number, rule: RetryRule, random: number): number {
-  const doublings = Math.min(Math.max(0, failures - 1), MAX_DOUBLINGS);
-  const pause = Math.min(rule.backoffMs * 2 ** doublings, Math.max(rule.backoffMs, rule.maxBackoffMs));
-  return pause * (1 + rule.jitter * (2 * random - 1));
+  const maxMs = Math.max(rule.backoffMs, rule.maxBackoffMs);
+  return backoffMs({ firstMs: rule.backoffMs, maxMs }, failures) * (1 + rule.jitter * (2 * random - 1));
 }
 
 /** True if another attempt is allowed after this many failures. */

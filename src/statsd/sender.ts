@@ -1,5 +1,6 @@
 import { createSocket } from 'node:dgram';
 import { connect, isIPv6 } from 'node:net';
+import { backoffMs } from '../base/backoff.ts';
 import { messageOf } from '../base/errors.ts';
 import { startTimer, type Timer } from '../system/timers.ts';
 import type { MetricsSink } from './hub.ts';
@@ -59,7 +60,7 @@ export class MetricsSender implements MetricsSink {
   #buffer = '';
   #timer: Timer | undefined;
   #retry: Timer | undefined;
-  #backoffMs: number;
+  #failures = 0;
   #dropped = 0;
   #isFailing = false;
   #isClosed = false;
@@ -67,7 +68,6 @@ export class MetricsSender implements MetricsSink {
   constructor(kind: keyof typeof CONNECT, options: SenderOptions) {
     this.#kind = kind;
     this.#options = options;
-    this.#backoffMs = options.firstPauseMs ?? INITIAL_BACKOFF_MS;
     void this.#open();
   }
 
@@ -122,7 +122,7 @@ export class MetricsSender implements MetricsSink {
   }
 
   #works(): void {
-    this.#backoffMs = this.#options.firstPauseMs ?? INITIAL_BACKOFF_MS;
+    this.#failures = 0;
     if (this.#isFailing) this.#options.onError(`metrics: ${this.#kind} is reachable again`);
     this.#isFailing = false;
     if (this.#timer === undefined) this.#flush();
@@ -132,8 +132,9 @@ export class MetricsSender implements MetricsSink {
     this.#connection = undefined;
     if (this.#isClosed) return;
     this.#reportError(why);
-    this.#retry = startTimer(() => void this.#open(), this.#backoffMs).unref();
-    this.#backoffMs = Math.min(this.#backoffMs * 2, MAX_BACKOFF_MS);
+    const firstMs = this.#options.firstPauseMs ?? INITIAL_BACKOFF_MS;
+    const delayMs = backoffMs({ firstMs, maxMs: MAX_BACKOFF_MS }, ++this.#failures);
+    this.#retry = startTimer(() => void this.#open(), delayMs).unref();
   }
 
   #reportError(why: string): void {

@@ -1,17 +1,14 @@
 import { type IneligibleReason, MAX_TRANSITION_MS } from '../../api/duties.ts';
 import type { Verdict } from '../../api/service.ts';
+import { type Backoff, backoffMs } from '../../base/backoff.ts';
 import type { Millis } from '../../base/machine.ts';
 
 export type DutyProgram = 'acquired' | 'lost' | 'verify' | 'rank';
 
 /** An owner hands the duty over if `acquired` fails this many times in a row. The same limit applies to `verify`. */
 const MAX_FAILURES = 3;
-/**
- * The initial backoff. A member that handed the duty over because its programs failed is ineligible for this long. The
- * backoff doubles with each further handover of this kind.
- */
-const FIRST_BACKOFF_MS: Millis = 15_000;
-const MAX_BACKOFF_MS: Millis = 300_000;
+/** How long a member is ineligible after each handover that its failing programs have caused. */
+const BACKOFF: Backoff = { firstMs: 15_000, maxMs: 300_000 };
 /** The backoff returns to its initial length if the member has not been in a backoff for this long. */
 const BACKOFF_RESET_MS: Millis = 600_000;
 /**
@@ -68,7 +65,7 @@ export class Supervision {
   #now: Millis = 0;
   #transitionSince: Millis | undefined;
   #handovers = 0;
-  #backoff = { until: Number.NEGATIVE_INFINITY, lengthMs: 0, cause: '' };
+  #backoff = { until: Number.NEGATIVE_INFINITY, count: 0, cause: '' };
   #unfitUntil = Number.NEGATIVE_INFINITY;
 
   constructor(checks: readonly string[], isHeld: boolean) {
@@ -153,10 +150,10 @@ export class Supervision {
   #backOff(now: Millis, program: DutyProgram): void {
     const { consecutiveFailures } = this.#programs[program];
     const isRepeated = now - this.#backoff.until < BACKOFF_RESET_MS;
-    const lengthMs = isRepeated ? Math.min(2 * this.#backoff.lengthMs, MAX_BACKOFF_MS) : FIRST_BACKOFF_MS;
+    const count = isRepeated ? this.#backoff.count + 1 : 1;
     // Omit the program's output, because this text goes into the history, which unprivileged users can read.
     const cause = `'${program}' failed ${consecutiveFailures} times`;
-    this.#backoff = { until: now + lengthMs, lengthMs, cause };
+    this.#backoff = { until: now + backoffMs(BACKOFF, count), count, cause };
     this.#handovers += 1;
   }
 

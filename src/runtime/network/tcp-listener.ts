@@ -1,15 +1,12 @@
 import { createServer, type Server, type Socket } from 'node:net';
+import { type Backoff, backoffMs } from '../../base/backoff.ts';
 import type { Counters } from '../../base/counters.ts';
 import { codeOf } from '../../system/errors.ts';
 import { startTimer, type Timer } from '../../system/timers.ts';
 import type { SocketFamily } from './udp-socket.ts';
 
-/**
- * The initial backoff after a failed accept. The backoff doubles up to a maximum, and a successful accept resets the
- * backoff (memberlist.md 2.5).
- */
-const ACCEPT_BACKOFF_MS = 5;
-const MAX_ACCEPT_BACKOFF_MS = 1_000;
+/** The backoff after a failed accept. A successful accept resets it (memberlist.md 2.5). */
+const ACCEPT_BACKOFF: Backoff = { firstMs: 5, maxMs: 1_000 };
 /** TCP keepalive stops firewalls from dropping idle connections. Four minutes is below the usual idle timeouts. */
 export const KEEP_ALIVE = { keepAlive: true, keepAliveInitialDelay: 240_000 } as const;
 /** The maximum number of connections that the kernel queues before they are accepted. */
@@ -35,7 +32,7 @@ export class TcpListener {
   readonly #options: ListenerOptions;
   #server: Server | undefined;
   #port = 0;
-  #backoffMs = ACCEPT_BACKOFF_MS;
+  #failures = 0;
   #timer: Timer | undefined;
   #closed = false;
 
@@ -72,7 +69,7 @@ export class TcpListener {
     server.maxConnections = maxConnections;
     server.on('drop', () => counters.add('drop:connection-limit'));
     server.on('connection', (socket: Socket) => {
-      this.#backoffMs = ACCEPT_BACKOFF_MS;
+      this.#failures = 0;
       onConnection(socket);
     });
     return new Promise((resolve, reject) => {
@@ -102,12 +99,12 @@ export class TcpListener {
   }
 
   #retry(): void {
+    const delayMs = backoffMs(ACCEPT_BACKOFF, ++this.#failures);
     this.#timer = startTimer(() => {
       this.#listen(this.#port).catch((error: unknown) => {
         this.#options.counters.add(`listen-error:${codeOf(error)}`);
         if (!this.#closed) this.#retry();
       });
-    }, this.#backoffMs);
-    this.#backoffMs = Math.min(2 * this.#backoffMs, MAX_ACCEPT_BACKOFF_MS);
+    }, delayMs);
   }
 }

@@ -54,7 +54,7 @@ export interface StreamEnd {
   /** Input that waits for the connection to open or for a partition to end. */
   readonly pending: StreamInput[];
   isRetrying: boolean;
-  retryMs: Millis;
+  failures: number;
   /** If true, data sent from this end never arrives. */
   isBlackholed: boolean;
   /** The bytes left until an injected reset cuts the connection. Both ends share this counter. */

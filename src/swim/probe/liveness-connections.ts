@@ -1,3 +1,4 @@
+import { type Backoff, backoffMs } from '../../base/backoff.ts';
 import type { Millis, StreamId } from '../../base/machine.ts';
 import type { SwimContext } from '../context.ts';
 import type { MemberFacts } from '../delegate.ts';
@@ -15,9 +16,7 @@ const OUTBOUND_CONNECTIONS = 2;
  * ordinary TCP ping or the peer does not support liveness connections.
  */
 const HELD_MS = 1_000;
-/** The reconnect backoff, which doubles up to its maximum. */
-const RETRY_MS = 1_000;
-const MAX_RETRY_MS = 600_000;
+const RECONNECT: Backoff = { firstMs: 1_000, maxMs: 600_000 };
 
 export interface LivenessParts {
   readonly open: (now: Millis, target: MemberFacts, ping: StreamPing) => StreamId;
@@ -28,7 +27,7 @@ export interface LivenessParts {
 
 interface Connection {
   stream: StreamId | undefined;
-  retryMs: Millis;
+  failures: number;
   retryAt: Millis;
 }
 
@@ -92,18 +91,17 @@ export class LivenessConnections {
 
   #open(now: Millis, target: MemberFacts): void {
     const { name } = target;
-    const line = this.#connections.get(name) ?? { stream: undefined, retryMs: RETRY_MS, retryAt: now };
+    const line = this.#connections.get(name) ?? { stream: undefined, failures: 0, retryAt: now };
     const ended = (at: Millis): void => {
       line.stream = undefined;
-      line.retryAt = at + line.retryMs;
-      line.retryMs = Math.min(2 * line.retryMs, MAX_RETRY_MS);
+      line.retryAt = at + backoffMs(RECONNECT, ++line.failures);
     };
     this.#connections.set(name, line);
     this.#context.counters.add('lifelines');
     line.stream = this.#parts.open(now, target, {
       answered: (since, stream) =>
         this.#hold(since, stream, name, (at) => {
-          if (at - since >= HELD_MS) line.retryMs = RETRY_MS;
+          if (at - since >= HELD_MS) line.failures = 0;
           ended(at);
         }),
       failed: ended,

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import {
   ANCHOR_INTERVAL_MS,
-  backoffMs,
   IDLE_CHECK_MS,
+  joinDelayMs,
   rejoinLoop,
 } from '../../../src/discovery/retry-join.ts';
 import type { ReachReport } from '../../../src/runtime/network/join-failures.ts';
@@ -90,10 +90,10 @@ describe('looking for members', () => {
     [6, 0, 15_000],
     [10_000, 1, 30_000],
   ])('attempt %i with chance %f pauses %i ms', (attempt, chance, ms) => {
-    expect(backoffMs(attempt, 1_000, 30_000, chance)).toBe(ms);
+    expect(joinDelayMs(attempt, 1_000, 30_000, chance)).toBe(ms);
   });
 
   it('anchors are looked for often enough to heal within a minute', () => {
-    expect(backoffMs(1, ANCHOR_INTERVAL_MS, ANCHOR_INTERVAL_MS, 1)).toBeLessThanOrEqual(30_000);
+    expect(joinDelayMs(1, ANCHOR_INTERVAL_MS, ANCHOR_INTERVAL_MS, 1)).toBeLessThanOrEqual(30_000);
   });
 });

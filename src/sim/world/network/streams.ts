@@ -1,3 +1,4 @@
+import { type Backoff, backoffMs } from '../../../base/backoff.ts';
 import type { Millis, StreamFailure, StreamId, StreamInput } from '../../../base/machine.ts';
 import { type Random, seededRandom } from '../../../base/random.ts';
 import type { FaultName } from '../faults.ts';
@@ -5,14 +6,9 @@ import type { Hosts, WorldContext } from '../hosts.ts';
 import type { Host, Site, StreamEnd } from '../sites.ts';
 import { exponential, type Network } from './network.ts';
 
-/**
- * The initial backoffs for retrying a connection and for retransmitting data. Both backoffs double with each
- * retry.
- */
-const CONNECT_RETRY_MS = 1_000;
-const SEND_RETRY_MS = 200;
-/** The maximum backoff. */
-const MAX_RETRY_MS = 30_000;
+/** TCP's backoffs for retrying a connection and for retransmitting data. */
+const CONNECT_RETRY: Backoff = { firstMs: 1_000, maxMs: 30_000 };
+const SEND_RETRY: Backoff = { firstMs: 200, maxMs: 30_000 };
 /**
  * An injected reset occurs within this many bytes of the start of a stream, so that the reset always interrupts a
  * push/pull.
@@ -38,7 +34,7 @@ export class Connections {
 
   open(from: Host, to: Site): StreamId {
     const near = newEnd(from);
-    this.#connect(near, to, CONNECT_RETRY_MS);
+    this.#connect(near, to, 1);
     return near.id;
   }
 
@@ -72,12 +68,12 @@ export class Connections {
   }
 
   /** Opens the connection, retrying until traffic can pass in both directions. */
-  #connect(near: StreamEnd, to: Site, retryMs: Millis): void {
+  #connect(near: StreamEnd, to: Site, attempt: number): void {
     const from = near.host;
     if (to.isPoweredOff || this.#isBlocked(from.site, to)) {
       this.#fault('stream-stall', from.site, to);
-      this.#later(retryMs, () => {
-        if (isOpen(near)) this.#connect(near, to, Math.min(2 * retryMs, MAX_RETRY_MS));
+      this.#later(backoffMs(CONNECT_RETRY, attempt), () => {
+        if (isOpen(near)) this.#connect(near, to, attempt + 1);
       });
       return;
     }
@@ -126,7 +122,7 @@ export class Connections {
         this.#retry(end, far);
         return;
       }
-      end.retryMs = SEND_RETRY_MS;
+      end.failures = 0;
       this.#transmit(end, far, end.pending.shift() as StreamInput);
     }
   }
@@ -134,11 +130,10 @@ export class Connections {
   #retry(end: StreamEnd, far: StreamEnd): void {
     this.#fault('stream-stall', end.host.site, far.host.site);
     end.isRetrying = true;
-    this.#later(end.retryMs, () => {
+    this.#later(backoffMs(SEND_RETRY, ++end.failures), () => {
       end.isRetrying = false;
       if (isOpen(far) || isOpen(end)) this.#flush(end);
     });
-    end.retryMs = Math.min(2 * end.retryMs, MAX_RETRY_MS);
   }
 
   #transmit(end: StreamEnd, far: StreamEnd, input: StreamInput): void {
@@ -220,7 +215,7 @@ function newEnd(host: Host): StreamEnd {
     clearAt: 0,
     pending: [],
     isRetrying: false,
-    retryMs: SEND_RETRY_MS,
+    failures: 0,
     isBlackholed: false,
     budget: undefined,
   };
