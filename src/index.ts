@@ -12,7 +12,6 @@ export type { Trace, TraceLevel, TraceRecord } from './base/trace.ts';
 export type { Coordinate } from './coordinates/coordinate.ts';
 export { distance } from './coordinates/coordinate.ts';
 export type { PublicSubscribeOptions as SubscribeOptions } from './events/bus.ts';
-export type { CoalesceOptions } from './events/coalesce.ts';
 export type {
   ClusterEvent,
   MemberEvent,
@@ -28,7 +27,7 @@ export { RpcClient } from './rpc/client/client.ts';
 export type { ClientQueryRecord } from './rpc/wire/records.ts';
 export type { ClusterQuery, JoinOptions } from './runtime/cluster.ts';
 export { Cluster } from './runtime/cluster.ts';
-export type { ClusterOptions, EventsOptions } from './runtime/cluster-options.ts';
+export type { ClusterOptions, CoalesceOptions, EventsOptions } from './runtime/cluster-options.ts';
 export type { QueryReplies } from './runtime/node.ts';
 export type { SnapshotOptions } from './runtime/snapshot/file.ts';
 export type { PreviousNode, SerfConfig } from './serf/config.ts';

@@ -20,10 +20,10 @@ import type { AgentConfig } from './config/config.ts';
 
 /** Event coalescing periods, the same as in every Serf agent (serf.md 15.3). */
 const COALESCE = {
-  memberPeriodMs: 3_000,
-  memberQuiescentMs: 1_000,
-  userPeriodMs: 3_000,
-  userQuiescentMs: 1_000,
+  coalescePeriodMs: 3_000,
+  quiescentPeriodMs: 1_000,
+  userCoalescePeriodMs: 3_000,
+  userQuiescentPeriodMs: 1_000,
 } as const;
 
 export interface StartState {
@@ -125,7 +125,6 @@ function clusterOptions(config: AgentConfig, state: StartState, wall: number): C
     tags: state.tags,
     keys: state.keys,
     label: config.label,
-    coalesce: { ...COALESCE, userHoldMs: config.values.event_hold },
     ...(config.snapshotPath === '' ? {} : { snapshot: snapshotOf(config) }),
     swim: {
       ...protocol.swim,
@@ -134,7 +133,7 @@ function clusterOptions(config: AgentConfig, state: StartState, wall: number): C
       // stopped.
       ...(state.tags.has(SERVICES_TAG) && { lastIncarnation: incarnationAt(wall) }),
     },
-    serf: protocol.serf,
+    serf: { ...COALESCE, userEventHoldMs: config.values.event_hold, ...protocol.serf },
   };
 }
 

@@ -22,16 +22,22 @@ interface Window {
   readonly newest: LamportTime;
 }
 
+export interface UserWindowConfig {
+  /** The maximum delay and the quiet period for coalescing user events. */
+  readonly userCoalescePeriodMs: number;
+  readonly userQuiescentPeriodMs: number;
+  /** How long a lone user event is held. A value that is not below the quiet period gives Serf's behaviour. */
+  readonly userEventHoldMs: number;
+}
+
 /**
- * Decides when coalescing user events are released. Each name has its own window, which ends `quiescentMs` after the
- * last event or `periodMs` after the first event, whichever is earlier. The first event of a burst is released after
- * `holdMs`, unless a second event has arrived by then. If `holdMs` is not shorter than `quiescentMs`, all names share
- * one window, as in Serf (serf.md 15.3).
+ * Decides when coalescing user events are released. Each name has its own window, which ends with the quiet period
+ * after the last event or the maximum delay after the first event, whichever is earlier. The first event of a burst is
+ * released after `userEventHoldMs`, unless a second event has arrived by then. If the hold is not shorter than the quiet
+ * period, all names share one window, as in Serf (serf.md 15.3).
  */
 export class UserEventWindows {
-  readonly #periodMs: number;
-  readonly #quiescentMs: number;
-  readonly #holdMs: number;
+  readonly #config: UserWindowConfig;
   readonly #isShared: boolean;
   readonly #held = new HeldUserEvents();
   /** The windows that hold events. The limit on held events also limits this table. */
@@ -40,16 +46,14 @@ export class UserEventWindows {
   readonly #idle = new Map<string, Window>();
   #deadline: Millis = NEVER;
 
-  constructor(periodMs: number, quiescentMs: number, holdMs: number) {
-    this.#periodMs = periodMs;
-    this.#quiescentMs = quiescentMs;
-    this.#holdMs = holdMs;
-    this.#isShared = holdMs >= quiescentMs;
+  constructor(config: UserWindowConfig) {
+    this.#config = config;
+    this.#isShared = config.userEventHoldMs >= config.userQuiescentPeriodMs;
   }
 
   /** False if either period is 0, in which case no events are held. */
   get enabled(): boolean {
-    return this.#periodMs > 0 && this.#quiescentMs > 0;
+    return this.#config.userCoalescePeriodMs > 0 && this.#config.userQuiescentPeriodMs > 0;
   }
 
   get full(): boolean {
@@ -68,9 +72,9 @@ export class UserEventWindows {
     const isBurst = last !== undefined && now < last.quietEnd;
     const open = isBurst && now < last.periodEnd ? last : undefined;
     const time = exactTimeOf(event);
-    const periodEnd = open?.periodEnd ?? now + this.#periodMs;
-    const quietEnd = now + this.#quiescentMs;
-    const releaseAt = Math.min(periodEnd, quietEnd, isBurst ? NEVER : now + this.#holdMs);
+    const periodEnd = open?.periodEnd ?? now + this.#config.userCoalescePeriodMs;
+    const quietEnd = now + this.#config.userQuiescentPeriodMs;
+    const releaseAt = Math.min(periodEnd, quietEnd, isBurst ? NEVER : now + this.#config.userEventHoldMs);
     // Gossip can reorder a burst. An older event must lose even if the newer event was released early, because
     // handlers would otherwise finish the burst with the older event.
     const isSuperseded = !this.#isShared && open !== undefined && time < open.newest;

@@ -1,6 +1,6 @@
 import type { Millis } from '../base/machine.ts';
 import { HeldMembers } from './coalesce-members.ts';
-import { UserEventWindows } from './coalesce-windows.ts';
+import { UserEventWindows, type UserWindowConfig } from './coalesce-windows.ts';
 import type { ClusterEvent, MemberEvent, UserEvent } from './event.ts';
 import { QuietWindow } from './window.ts';
 
@@ -10,22 +10,10 @@ import { QuietWindow } from './window.ts';
  */
 const MEMBER_LEAD_MS = 20;
 
-/** How long events are held for merging. Merging is off unless both durations are above 0 (serf.md 15.3). */
-export interface CoalesceOptions {
-  readonly memberPeriodMs: number;
-  readonly memberQuiescentMs: number;
-  readonly userPeriodMs: number;
-  readonly userQuiescentMs: number;
-  /**
-   * How long a lone user event is held. If this value is absent or not below `userQuiescentMs`, every user event waits
-   * for one window that all names share, as in Serf.
-   */
-  readonly userHoldMs?: number | undefined;
-}
-
-export interface CoalescerOptions extends CoalesceOptions {
-  /** Receives the released events, in order. */
-  readonly sink: (event: ClusterEvent) => void;
+export interface CoalesceConfig extends UserWindowConfig {
+  /** The maximum delay and the quiet period for coalescing member events. If either value is 0, coalescing is off. */
+  readonly coalescePeriodMs: number;
+  readonly quiescentPeriodMs: number;
 }
 
 /**
@@ -33,7 +21,7 @@ export interface CoalescerOptions extends CoalesceOptions {
  * transition. If a join and an update fall in one window, both are emitted, in order. Before a non-coalescing user
  * event is emitted, the held events with the same name are released. Events with different names may be reordered.
  * Queries are never held. The first membership change after a quiet period is held only briefly, so that handlers react
- * immediately. `userHoldMs` does the same for user events.
+ * immediately. `userEventHoldMs` does the same for user events.
  */
 export class Coalescer {
   readonly #sink: (event: ClusterEvent) => void;
@@ -41,11 +29,11 @@ export class Coalescer {
   readonly #members = new HeldMembers();
   readonly #users: UserEventWindows;
 
-  constructor(options: CoalescerOptions) {
-    this.#sink = options.sink;
-    this.#memberWindow = new QuietWindow(options.memberPeriodMs, options.memberQuiescentMs, MEMBER_LEAD_MS);
-    const { userPeriodMs, userQuiescentMs, userHoldMs = userQuiescentMs } = options;
-    this.#users = new UserEventWindows(userPeriodMs, userQuiescentMs, userHoldMs);
+  /** @param sink receives the released events, in order */
+  constructor(config: CoalesceConfig, sink: (event: ClusterEvent) => void) {
+    this.#sink = sink;
+    this.#memberWindow = new QuietWindow(config.coalescePeriodMs, config.quiescentPeriodMs, MEMBER_LEAD_MS);
+    this.#users = new UserEventWindows(config);
   }
 
   /** Releases the events whose window has ended by `now`, then holds or emits the new event. */

@@ -6,7 +6,6 @@ import type { Address } from '../base/machine.ts';
 import type { Metrics } from '../base/metrics.ts';
 import { RELEASE } from '../base/release.ts';
 import type { Trace } from '../base/trace.ts';
-import type { CoalesceOptions } from '../events/coalesce.ts';
 import { MAX_PROTOCOL, type ResumeState, SERF_DEFAULTS, type SerfConfig } from '../serf/config.ts';
 import type { Finding } from '../serf/findings.ts';
 import { resumedConfig } from '../serf/snapshot/resume.ts';
@@ -218,6 +217,20 @@ function labelBytes(label: string): Uint8Array {
   );
 }
 
+/** How long events are held for merging. Merging is off unless both durations are above 0 (serf.md 15.3). */
+export interface CoalesceOptions {
+  readonly memberPeriodMs: number;
+  readonly memberQuiescentMs: number;
+  readonly userPeriodMs: number;
+  readonly userQuiescentMs: number;
+  /**
+   * How long a lone user event is held. If this value is absent or not below `userQuiescentMs`, every user event waits
+   * for one window that all names share, as in Serf.
+   */
+  readonly userHoldMs?: number | undefined;
+}
+
+/** Translates the library's public names. The agent sets the fields of `SerfConfig` directly. */
 function coalesceConfig(coalesce: CoalesceOptions): Partial<SerfConfig> {
   return {
     coalescePeriodMs: coalesce.memberPeriodMs,

@@ -3,6 +3,7 @@ import { bytesOfText } from '../base/bytes.ts';
 import { CodedError } from '../base/errors.ts';
 import type { LamportTime } from '../base/lamport-time.ts';
 import type { Address, Millis } from '../base/machine.ts';
+import type { CoalesceConfig } from '../events/coalesce.ts';
 import type { MemberInfo } from '../events/event.ts';
 import type { SwimConfig } from '../swim/config.ts';
 import { isAllowed, MAX_NAME_LENGTH } from '../swim/members/admission.ts';
@@ -71,7 +72,7 @@ export interface ResumeState {
 }
 
 /** The configuration of the Serf layer (serf.md 19). Durations are in milliseconds, sizes in bytes. */
-export interface SerfConfig {
+export interface SerfConfig extends CoalesceConfig {
   /** The configuration of the gossip layer, including the node name and advertised address. */
   readonly swim: SwimConfig;
   readonly tags: ReadonlyMap<string, string>;
@@ -106,14 +107,6 @@ export interface SerfConfig {
   readonly queryResponseSizeLimit: number;
   readonly querySizeLimit: number;
   readonly userEventSizeLimit: number;
-  /** The maximum delay and the quiet period for coalescing member events. If either value is 0, coalescing is off. */
-  readonly coalescePeriodMs: number;
-  readonly quiescentPeriodMs: number;
-  /** The maximum delay and the quiet period for coalescing user events. */
-  readonly userCoalescePeriodMs: number;
-  readonly userQuiescentPeriodMs: number;
-  /** How long a lone user event is held. A value that is not below the quiet period gives Serf's behaviour. */
-  readonly userEventHoldMs: number;
   readonly enableNameConflictResolution: boolean;
   readonly disableCoordinates: boolean;
   readonly validateNodeNames: boolean;

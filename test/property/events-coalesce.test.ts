@@ -71,13 +71,15 @@ test('every member transition is emitted once, in order, and within the coalesce
         const isAlone = ended !== undefined && start - ended >= 1000;
         return Math.min(start + (isAlone ? 20 : 3000), quiet + 1000);
       };
-      const coalescer = new Coalescer({
-        memberPeriodMs: 3000,
-        memberQuiescentMs: 1000,
-        userPeriodMs: 0,
-        userQuiescentMs: 0,
-        sink: (event) => taken.push({ window, event }),
-      });
+      const coalescer = new Coalescer(
+        {
+          coalescePeriodMs: 3000,
+          quiescentPeriodMs: 1000,
+          userCoalescePeriodMs: 0,
+          userQuiescentPeriodMs: 0,
+        },
+        (event) => taken.push({ window, event }),
+      );
       for (const step of steps) {
         now += step.after;
         if (step.tick) coalescer.tick(now);
@@ -115,13 +117,15 @@ test('a flush never lists a member twice in one event, nor emits more events tha
   fc.assert(
     fc.property(history, (steps) => {
       const taken: ClusterEvent[] = [];
-      const coalescer = new Coalescer({
-        memberPeriodMs: 1e9,
-        memberQuiescentMs: 1e9,
-        userPeriodMs: 0,
-        userQuiescentMs: 0,
-        sink: (event) => taken.push(event),
-      });
+      const coalescer = new Coalescer(
+        {
+          coalescePeriodMs: 1e9,
+          quiescentPeriodMs: 1e9,
+          userCoalescePeriodMs: 0,
+          userQuiescentPeriodMs: 0,
+        },
+        (event) => taken.push(event),
+      );
       for (const { name, type } of steps) coalescer.accept(0, { type, members: [member(name)] });
       coalescer.flush(0);
       for (const event of taken) {
@@ -145,18 +149,20 @@ test('user events keep their order per name, those that do not coalesce are neve
     { maxLength: 50 },
   );
   fc.assert(
-    fc.property(events, fc.constantFrom(0, 100, 1000), (steps, userHoldMs) => {
+    fc.property(events, fc.constantFrom(0, 100, 1000), (steps, userEventHoldMs) => {
       const taken: UserEvent[] = [];
-      const coalescer = new Coalescer({
-        memberPeriodMs: 0,
-        memberQuiescentMs: 0,
-        userPeriodMs: 3000,
-        userQuiescentMs: 1000,
-        userHoldMs,
-        sink: (event) => {
+      const coalescer = new Coalescer(
+        {
+          coalescePeriodMs: 0,
+          quiescentPeriodMs: 0,
+          userCoalescePeriodMs: 3000,
+          userQuiescentPeriodMs: 1000,
+          userEventHoldMs,
+        },
+        (event) => {
           if (event.type === 'user') taken.push(event);
         },
-      });
+      );
       let now = 0;
       const given = steps.map((step, i) => user(step.name, i + 1, { coalesce: step.coalesce }));
       given.forEach((event, i) => {

@@ -34,14 +34,7 @@ export class EventPipeline {
     this.flapping = new FlappingMembers(context, (now, event) => this.#coalescer.accept(now, event));
     this.#watchers = watchers;
     this.#internal = internal;
-    this.#coalescer = new Coalescer({
-      memberPeriodMs: config.coalescePeriodMs,
-      memberQuiescentMs: config.quiescentPeriodMs,
-      userPeriodMs: config.userCoalescePeriodMs,
-      userQuiescentMs: config.userQuiescentPeriodMs,
-      userHoldMs: config.userEventHoldMs,
-      sink: (event) => effects.publish(event),
-    });
+    this.#coalescer = new Coalescer(config, (event) => effects.publish(event));
   }
 
   accept(now: Millis, event: ClusterEvent): void {

@@ -6,17 +6,19 @@ import { user } from './samples.ts';
 type Arrival = readonly [at: number, name: string, ltime: number, coalesce?: boolean];
 
 /** Feeds the arrivals to a coalescer, fires its timer on time, and returns each delivery as `TIME NAME LTIME`. */
-function deliveries(userHoldMs: number | undefined, arrivals: readonly Arrival[]): string[] {
+function deliveries(userEventHoldMs: number, arrivals: readonly Arrival[]): string[] {
   const out: string[] = [];
   let now = 0;
-  const coalescer = new Coalescer({
-    memberPeriodMs: 0,
-    memberQuiescentMs: 0,
-    userPeriodMs: 3000,
-    userQuiescentMs: 1000,
-    userHoldMs,
-    sink: (event) => void (event.type === 'user' && out.push(`${now} ${event.name} ${event.ltime}`)),
-  });
+  const coalescer = new Coalescer(
+    {
+      coalescePeriodMs: 0,
+      quiescentPeriodMs: 0,
+      userCoalescePeriodMs: 3000,
+      userQuiescentPeriodMs: 1000,
+      userEventHoldMs,
+    },
+    (event) => void (event.type === 'user' && out.push(`${now} ${event.name} ${event.ltime}`)),
+  );
   const runUntil = (end: number): void => {
     while (coalescer.nextDeadline() < end) {
       now = coalescer.nextDeadline();
@@ -106,7 +108,7 @@ test('with a hold of 0, the first event of a burst does not wait', () => {
   expect(deliveries(0, burst(0, 10, 20))).toEqual(['0 a 1', '1020 a 3']);
 });
 
-test.each([1000, undefined])('with a hold of %s, all names share one window, as in Serf', (hold) => {
+test.each([1000, Infinity])('with a hold of %s, all names share one window, as in Serf', (hold) => {
   expect(
     deliveries(hold, [
       [0, 'a', 2],

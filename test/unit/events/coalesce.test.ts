@@ -7,14 +7,17 @@ import { member, query, user } from './samples.ts';
 
 function setup(more: Partial<CoalescerOptions> = {}) {
   const out: ClusterEvent[] = [];
-  const coalescer = new Coalescer({
-    memberPeriodMs: 3000,
-    memberQuiescentMs: 1000,
-    userPeriodMs: 3000,
-    userQuiescentMs: 1000,
-    sink: (event) => out.push(event),
-    ...more,
-  });
+  const coalescer = new Coalescer(
+    {
+      coalescePeriodMs: 3000,
+      quiescentPeriodMs: 1000,
+      userCoalescePeriodMs: 3000,
+      userQuiescentPeriodMs: 1000,
+      userEventHoldMs: Infinity,
+      ...more,
+    },
+    (event) => out.push(event),
+  );
   const seen = (): string[] =>
     out
       .splice(0)
@@ -130,7 +133,7 @@ describe('member events', () => {
   });
 
   test('pass through at once when either period is 0', () => {
-    for (const off of [{ memberPeriodMs: 0 }, { memberQuiescentMs: 0 }]) {
+    for (const off of [{ coalescePeriodMs: 0 }, { quiescentPeriodMs: 0 }]) {
       const { coalescer, seen, change } = setup(off);
       change(0, 'member-join', 'a');
       expect(seen()).toEqual(['member-join a']);
@@ -197,7 +200,7 @@ describe('user events', () => {
   });
 
   test('pass at once when switched off', () => {
-    const { coalescer, seen } = setup({ userPeriodMs: 0 });
+    const { coalescer, seen } = setup({ userCoalescePeriodMs: 0 });
     coalescer.accept(0, user('deploy', 1));
     expect(seen()).toEqual(['deploy']);
   });
