@@ -113,9 +113,9 @@ export class Governor {
     const wasKept = new Set(this.#verdict.kept.map(({ name }) => name));
     this.#record(now, this.#decide(now, facts, selection));
     const { holds, kept } = this.#verdict;
-    const { members, leftOut, placeholders, warnings } = selection;
+    const { members, leftOut, inMaintenance, placeholders, warnings } = selection;
     const built = withEntries(
-      { ...NO_VIEW, members, leftOut, placeholders, warnings },
+      { ...NO_VIEW, members, leftOut, inMaintenance, placeholders, warnings },
       isBlocking(holds) ? [] : kept,
     );
     const context = contextOf(facts, selection, this.#options);

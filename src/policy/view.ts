@@ -22,6 +22,8 @@ export interface View {
   readonly generation: number;
   /** Members that pass the filter but are excluded anyway, each with the reason. */
   readonly leftOut: readonly LeftOut[];
+  /** The names of the entries that are left out because of maintenance. */
+  readonly inMaintenance?: ReadonlySet<string> | undefined;
   /**
    * One entry for each selected service whose instances are all out of service and therefore missing from `members`.
    */
@@ -176,6 +178,7 @@ export function select(
   const allFailing = new Set(fallbacks.map(({ service }) => service));
   const members: ViewEntry[] = [];
   const leftOut: LeftOut[] = [];
+  const inMaintenance = new Set<string>();
   const excused = new Set<string>();
   const placeholders = new Map<string, ViewEntry>();
   let failing = 0;
@@ -184,6 +187,7 @@ export function select(
       reported === 'failing' && allFailing.has(service) && mayFallBackTo(entry) ? undefined : reported;
     if (unfit === 'maintenance' || (unfit === 'failing' && filter.trustsChecks === true))
       excused.add(entry.name);
+    if (unfit === 'maintenance') inMaintenance.add(entry.name);
     if (unfit === 'failing') failing += 1;
     const why = outOfServiceText(unfit, entry) ?? refusal;
     if (why === undefined) members.push(entry);
@@ -194,6 +198,7 @@ export function select(
   return {
     members: members.sort(byName),
     leftOut,
+    inMaintenance,
     failing,
     mayBeEmpty: failingEntries.some(({ entry }) => entry.instance?.fallback === false),
     excused,
@@ -239,9 +244,6 @@ export function provided({ provides }: ViewFilter, { name }: ServiceInstance): b
   return provides === '*' || provides === name;
 }
 
-/** The start of the reason for which a view leaves out a member in maintenance. */
-export const IN_MAINTENANCE = 'in maintenance';
-
 type Unfit = ReturnType<typeof outOfService>;
 
 function unfitness(entry: ViewEntry): Unfit {
@@ -257,7 +259,7 @@ function mayFallBackTo({ instance, tags }: ViewEntry): boolean {
 
 function outOfServiceText(why: Unfit, { tags }: MemberInfo): string | undefined {
   const reason = tags.get(MAINT_TAG) ?? '';
-  if (why === 'maintenance') return reason === '' ? IN_MAINTENANCE : `${IN_MAINTENANCE}: ${reason}`;
+  if (why === 'maintenance') return reason === '' ? 'in maintenance' : `in maintenance: ${reason}`;
   return why === 'failing' ? 'its checks fail' : undefined;
 }
 

@@ -1,6 +1,5 @@
 import { countText } from '../policy/entries.ts';
 import type { Action } from '../policy/governor-types.ts';
-import { IN_MAINTENANCE } from '../policy/view.ts';
 import type { RenderContext } from './context.ts';
 import type { RendererSpec } from './spec.ts';
 import type { Rendered, RenderResult } from './transaction.ts';
@@ -59,7 +58,7 @@ export class RendererReporter {
     );
     // Maintenance is planned, and the host's own name is usually in /etc/hosts already.
     const isRoutine =
-      action.view.leftOut.every(({ why }) => why.startsWith(IN_MAINTENANCE)) &&
+      action.view.leftOut.every(({ name }) => action.view.inMaintenance?.has(name)) &&
       result.leftOut.every((one) => one.name === this.#self());
     this.#leftOut(isRoutine ? 'INFO' : 'WARN', [...action.view.leftOut, ...result.leftOut]);
   }
