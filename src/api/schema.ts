@@ -57,6 +57,27 @@ export const object = <F extends Fields>(fields: F): Schema<Shape<F>> =>
 export const request = <F extends RequestSchema['entries']>(fields: F) =>
   object(fields) as RequestSchema<Shape<F>>;
 
+/** Adds a condition. Like the next schemas, this is for stored data, and has no equivalent in the OpenAPI document. */
+export const where = <T>(value: Schema<T>, holds: (value: T) => boolean): Schema<T> =>
+  v.pipe(toValibot(value) as v.GenericSchema<T>, v.check(holds));
+export const date: Schema<string> = where(text, (value) => !Number.isNaN(Date.parse(value)));
+export const unknown: Schema = v.unknown();
+/** Gives `fallback` for a missing or invalid value. */
+export const or = <T, const F>(value: Schema<T>, fallback: F): Schema<T | F> =>
+  v.fallback(toValibot(value), () => fallback);
+/** A list whose invalid items are skipped. */
+export const validItems = <T>(item: Schema<T>): Schema<readonly T[]> =>
+  v.pipe(
+    v.array(toValibot(or(item, undefined))),
+    v.filterItems((one) => one !== undefined),
+  );
+
+/** Returns a type guard, for callers that keep the fields that the schema does not know. */
+export const guard =
+  <T>(schema: Schema<T>) =>
+  (value: unknown): value is T =>
+    v.is(toValibot(schema), value);
+
 /** Validates `value` and returns it without unknown fields. Returns undefined if `value` does not match the schema. */
 export function parse<T>(schema: Schema<T>, value: unknown): T | undefined {
   const result = v.safeParse(toValibot(schema), value);

@@ -1,6 +1,7 @@
 import type { CheckRecord } from '../api/checks.ts';
 import type { HealthProblem } from '../api/health.ts';
 import type { OperationHandlers } from '../api/operations.ts';
+import * as s from '../api/schema.ts';
 import { HEALTH_TAG, NEVER_PASSED_TAG, VERDICTS, type Verdict } from '../api/service.ts';
 import { messageOf } from '../base/errors.ts';
 import type { Feature } from '../feature/feature.ts';
@@ -171,13 +172,19 @@ export class AgentChecks implements Feature<unknown> {
   }
 }
 
+const SAVED_CHECKS = s.object({
+  at: s.number,
+  verdicts: s.optional(s.unknown),
+  passed: s.or(s.validItems(s.text), []),
+});
+
 /**
  * Parses the saved verdicts. Verdicts from before the host's last boot are ignored, because the services have restarted
  * since then. So are verdicts from the future, whose age is unknown.
  */
 function savedChecksIn(json: unknown, clock: Clock): SavedChecks | undefined {
-  const { at, verdicts, passed } = (json ?? {}) as Readonly<Record<string, unknown>>;
-  if (typeof at !== 'number') return undefined;
+  const { at, verdicts, passed = [] } = s.parse(SAVED_CHECKS, json) ?? {};
+  if (at === undefined) return undefined;
   const ageMs = clock.wall() - at;
   if (ageMs < -MAX_CLOCK_CORRECTION_MS || ageMs > clock.uptime()) return { verdicts: new Map(), passed: [] };
   const saved = new Map(
@@ -188,6 +195,5 @@ function savedChecksIn(json: unknown, clock: Clock): SavedChecks | undefined {
   );
   // Older releases do not save `passed`.
   const passing = [...saved].flatMap(([name, verdict]) => (verdict === 'failing' ? [] : [name]));
-  const earlier = Array.isArray(passed) ? passed.filter((name) => typeof name === 'string') : [];
-  return { verdicts: saved, passed: [...passing, ...earlier] };
+  return { verdicts: saved, passed: [...passing, ...passed] };
 }

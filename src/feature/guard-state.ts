@@ -1,9 +1,10 @@
+import * as s from '../api/schema.ts';
 import { oneLine } from '../log/log-rate-limit.ts';
 import { nodeOf } from '../policy/entries.ts';
 import type { GuardStateStore, SavedGuardState } from '../policy/governor-types.ts';
 import { type Span, spanOf } from '../policy/presence.ts';
 import type { StartupHost } from './host.ts';
-import { nameOnlyEntry, parseSavedHosts, savedHosts } from './saved-entries.ts';
+import { entriesOfHost, nameOnlyEntry, SAVED_HOST, savedHosts } from './saved-entries.ts';
 
 type Host = Pick<StartupHost<unknown>, 'clock' | 'log' | 'stores'>;
 
@@ -12,6 +13,16 @@ const REPORT = {
   subject: 'the state of guards',
   consequence: 'after a crash, guards would compare the cluster with an outdated member list',
 };
+
+const SAVED_STATE = s.object({
+  at: s.number,
+  applied: s.validItems(s.text),
+  seen: s.list(s.unknown),
+  live: s.or(s.list(s.unknown), undefined),
+  foreign: s.or(s.object({ target: s.text, lines: s.number }), undefined),
+  hosts: s.or(s.validItems(SAVED_HOST), []),
+  ephemeral: s.or(s.validItems(s.text), undefined),
+});
 
 /**
  * Stores guard state in `guards/KIND-NAME.json` in the state directory, and never waits for the disk. The times are
@@ -84,29 +95,18 @@ function parseSpan(found: unknown): readonly Span[] {
  * is treated as zero.
  */
 export function parseState(found: unknown, now: number): SavedGuardState | undefined {
-  const { at, applied, seen, live, foreign, hosts, ephemeral } = (found ?? {}) as Readonly<
-    Record<string, unknown>
-  >;
-  if (typeof at !== 'number' || !Array.isArray(applied) || !Array.isArray(seen)) return undefined;
-  const known = Array.isArray(hosts) ? parseSavedHosts(hosts) : [];
+  const saved = s.parse(SAVED_STATE, found);
+  if (saved === undefined) return undefined;
+  const { at, applied, seen, live, foreign, hosts, ephemeral } = saved;
+  const known = hosts.flatMap(entriesOfHost);
   const nodes = new Set(known.map(nodeOf));
-  const entries = [
-    ...known,
-    ...applied.filter((name) => typeof name === 'string' && !nodes.has(name)).map(nameOnlyEntry),
-  ];
+  const entries = [...known, ...applied.filter((name) => !nodes.has(name)).map(nameOnlyEntry)];
   return {
     agoMs: Math.max(0, now - at),
-    ...foreignOf(foreign),
-    ...(Array.isArray(ephemeral) && { ephemeral: ephemeral.filter((name) => typeof name === 'string') }),
+    ...(foreign && { foreign }),
+    ...(ephemeral && { ephemeral }),
     entries,
     alive: seen.flatMap(parseSpan),
-    live: Array.isArray(live)
-      ? live.flatMap(parseSpan)
-      : entries.map((entry) => spanOf({ entry, from: 0 }, 1, 0)),
+    live: live?.flatMap(parseSpan) ?? entries.map((entry) => spanOf({ entry, from: 0 }, 1, 0)),
   };
-}
-
-function foreignOf(found: unknown): Pick<SavedGuardState, 'foreign'> {
-  const { target, lines } = (found ?? {}) as Readonly<Record<string, unknown>>;
-  return typeof target === 'string' && typeof lines === 'number' ? { foreign: { target, lines } } : {};
 }

@@ -7,7 +7,7 @@ import { instanceEntry, nodeOf, type ViewEntry } from '../policy/entries.ts';
 
 /** The JSON form of the applied entries in the saved guard state. Service instances are grouped by member. */
 
-const SAVED_HOST = s.object({
+export const SAVED_HOST = s.object({
   /** Set if the member itself is the entry. 0.3.0 ignores such a host, because it has no instances. */
   name: s.optional(s.text),
   addr: s.text,
@@ -58,19 +58,14 @@ export function savedHosts(entries: readonly ViewEntry[]): readonly SavedHost[] 
   return [...hosts.values()];
 }
 
-/** Parses the result of `savedHosts`. Malformed hosts are skipped. */
-export function parseSavedHosts(found: readonly unknown[]): readonly ViewEntry[] {
-  return found.flatMap((value): readonly ViewEntry[] => {
-    const host = s.parse(SAVED_HOST, value);
-    if (host === undefined) return [];
-    const member = {
-      ...NO_VERSIONS,
-      addr: ipBytes(host.addr) ?? NO_BYTES,
-      port: host.port,
-      status: host.status,
-      tags: new Map(host.tags.map(([tag = '', text = '']) => [tag, text])),
-    };
-    if (host.name !== undefined) return [{ ...member, name: host.name }];
-    return host.instances.map((instance) => instanceEntry({ ...member, name: instance.node }, instance));
-  });
+export function entriesOfHost(host: SavedHost): readonly ViewEntry[] {
+  const member = {
+    ...NO_VERSIONS,
+    addr: ipBytes(host.addr) ?? NO_BYTES,
+    port: host.port,
+    status: host.status,
+    tags: new Map(host.tags.map(([tag = '', text = '']) => [tag, text])),
+  };
+  if (host.name !== undefined) return [{ ...member, name: host.name }];
+  return host.instances.map((instance) => instanceEntry({ ...member, name: instance.node }, instance));
 }

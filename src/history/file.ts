@@ -1,6 +1,13 @@
 import { join } from 'node:path';
 import { HISTORY_TYPES, type HistoryEntry } from '../api/history.ts';
+import * as s from '../api/schema.ts';
 import { carriedRecords, RecordFile, type RecordStore, type RecordStores } from '../system/record-file.ts';
+
+const TEXT = s.optional(s.text);
+const DETAILS = { node: TEXT, by: TEXT, name: TEXT, text: TEXT, address: TEXT };
+const isEntry = s.guard<HistoryEntry>(
+  s.object({ id: s.count, at: s.date, type: s.oneOf(HISTORY_TYPES), ...DETAILS }),
+);
 
 /** Stores the history in the state directory. If `directory` is empty, the history survives only `reeve restart`. */
 export function historyFile(
@@ -11,13 +18,4 @@ export function historyFile(
   const path = join(directory, 'history.jsonl');
   const options = { path, what: 'history', isRecord: isEntry, stores, warn };
   return directory === '' ? carriedRecords(options) : new RecordFile(options);
-}
-
-const isText = (value: unknown): boolean => value === undefined || typeof value === 'string';
-
-function isEntry(json: unknown): json is HistoryEntry {
-  if (typeof json !== 'object' || json === null) return false;
-  const { id, at, type, node, by, name, text, address } = json as Readonly<Record<string, unknown>>;
-  if (!Number.isSafeInteger(id) || typeof at !== 'string' || Number.isNaN(Date.parse(at))) return false;
-  return HISTORY_TYPES.some((known) => known === type) && [node, by, name, text, address].every(isText);
 }

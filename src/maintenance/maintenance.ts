@@ -4,6 +4,7 @@ import {
   sanitizeReason,
   unsavedMaintNotes,
 } from '../api/maintenance.ts';
+import * as s from '../api/schema.ts';
 import { MAINT_TAG } from '../api/service.ts';
 import { messageOf } from '../base/errors.ts';
 import { type Cancel, type Clock, dateOf } from '../platform/clock.ts';
@@ -57,6 +58,18 @@ interface Kept {
   /** Present only if a shutdown has started the maintenance: the checks that must pass after the boot. */
   readonly shutdownChecks?: readonly string[];
 }
+
+const isKept = s.guard<Kept>(
+  s.object({
+    reason: s.text,
+    by: s.text,
+    since: s.date,
+    until: s.optional(s.date),
+    forMs: s.optional(s.where(s.number, (ms) => ms > 0)),
+    job: s.optional(s.text),
+    shutdownChecks: s.optional(s.texts),
+  }),
+);
 
 /**
  * Manages this node's maintenance mode. Operators and jobs turn the mode on and off. The mode survives restarts and is
@@ -315,22 +328,6 @@ export class Maintenance {
 
 function keptForJob(reason: string, since: string): Kept {
   return { reason, by: BY_JOB, since, job: reason, isOnlyForJob: true };
-}
-
-function isKept(value: unknown): value is Kept {
-  const { reason, by, since, until, forMs, job, shutdownChecks } = (value ?? {}) as Readonly<
-    Record<string, unknown>
-  >;
-  const isTime = (text: unknown): boolean => typeof text === 'string' && !Number.isNaN(Date.parse(text));
-  return (
-    typeof reason === 'string' &&
-    typeof by === 'string' &&
-    isTime(since) &&
-    (forMs === undefined || (typeof forMs === 'number' && forMs > 0)) &&
-    (shutdownChecks === undefined || Array.isArray(shutdownChecks)) &&
-    (job === undefined || typeof job === 'string') &&
-    (until === undefined || isTime(until))
-  );
 }
 
 /** The expiry as a phrase for messages. */

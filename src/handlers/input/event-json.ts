@@ -1,3 +1,4 @@
+import * as s from '../../api/schema.ts';
 import type { ServiceInstance } from '../../api/services.ts';
 import { ipBytes } from '../../base/address.ts';
 import { NO_BYTES } from '../../base/bytes.ts';
@@ -17,42 +18,46 @@ import type { ProgramSelf } from '../../process/environment.ts';
 
 /** The JSON form of events and members, used by persistent handlers, state handlers and the run history. */
 
+const COUNT = s.or(s.where(s.count, Number.isSafeInteger), 0);
+const MESSAGE = s.object({
+  event: s.oneOf(['user', 'query']),
+  name: s.text,
+  ltime: COUNT,
+  payload: s.or(s.text, undefined),
+  payload_base64: s.or(s.text, ''),
+  stale: s.or(s.flag, false),
+  source: s.or(s.text, ''),
+});
+const MEMBER = s.object({
+  name: s.text,
+  addr: s.or(s.text, ''),
+  port: COUNT,
+  status: s.or(s.oneOf(MEMBER_STATUSES), 'alive'),
+  // `s.map` would drop tags with names such as `constructor`.
+  tags: s.or(
+    s.where(s.unknown, (tags) => typeof tags === 'object' && !Array.isArray(tags)),
+    {},
+  ),
+});
+const MEMBER_EVENT = s.object({ event: s.oneOf(MEMBER_EVENT_TYPES), members: s.list(MEMBER) });
+
 /** Parses an event. Returns undefined if `json` is not an event. Missing fields get the defaults of an ordinary node. */
 export function eventOfJson(json: unknown): ClusterEvent | undefined {
-  if (!isObject(json)) return undefined;
-  const type = json['event'];
-  const name = json['name'];
-  if (type === 'user' && typeof name === 'string') {
-    const event = {
-      type,
-      name,
-      ltime: count(json['ltime']),
-      payload: payloadOf(json),
-      coalesce: false,
-    } as const;
-    return json['stale'] === true ? { ...event, stale: true } : event;
-  }
-  if (type === 'query' && typeof name === 'string') {
-    const source = json['source'];
-    const common = { type, name, ltime: count(json['ltime']), payload: payloadOf(json) } as const;
-    return { ...common, id: 0, sourceNode: typeof source === 'string' ? source : '', timeoutMs: 0 };
-  }
-  const memberType = MEMBER_EVENT_TYPES.find((known) => known === type);
-  const members = json['members'];
-  if (memberType === undefined || !Array.isArray(members)) return undefined;
-  const read = members.map(memberOfJson).filter((member) => member !== undefined);
-  return read.length === members.length ? { type: memberType, members: read } : undefined;
+  const change = s.parse(MEMBER_EVENT, json);
+  if (change !== undefined) return { type: change.event, members: change.members.map(memberOfJson) };
+  const message = s.parse(MESSAGE, json);
+  if (message === undefined) return undefined;
+  const { event: type, name, ltime, payload: text, payload_base64: base64, stale, source } = message;
+  const payload = text === undefined ? Buffer.from(base64, 'base64') : Buffer.from(text);
+  if (type === 'user') return { type, name, ltime, payload, coalesce: false, ...(stale && { stale }) };
+  return { type, name, ltime, payload, id: 0, sourceNode: source, timeoutMs: 0 };
 }
 
-function memberOfJson(json: unknown): MemberInfo | undefined {
-  if (!isObject(json) || typeof json['name'] !== 'string') return undefined;
-  const { name, addr, port, status, tags } = json;
+function memberOfJson({ addr, tags, ...member }: s.Infer<typeof MEMBER>): MemberInfo {
   return {
-    name: String(name),
-    addr: (typeof addr === 'string' ? ipBytes(addr) : undefined) ?? NO_BYTES,
-    port: count(port),
-    status: MEMBER_STATUSES.find((known) => known === status) ?? 'alive',
-    tags: new Map(isObject(tags) ? Object.entries(tags).map(([tag, value]) => [tag, String(value)]) : []),
+    ...member,
+    addr: ipBytes(addr) ?? NO_BYTES,
+    tags: new Map(Object.entries(tags ?? {}).map(([tag, value]) => [tag, String(value)])),
     protocolMin: 1,
     protocolMax: 5,
     protocolCur: 2,
@@ -60,20 +65,6 @@ function memberOfJson(json: unknown): MemberInfo | undefined {
     delegateMax: 5,
     delegateCur: 5,
   };
-}
-
-function payloadOf(json: Readonly<Record<string, unknown>>): Uint8Array {
-  const { payload, payload_base64: base64 } = json;
-  if (typeof payload === 'string') return Buffer.from(payload);
-  return typeof base64 === 'string' ? Buffer.from(base64, 'base64') : NO_BYTES;
-}
-
-function count(value: unknown): number {
-  return typeof value === 'number' && Number.isSafeInteger(value) && value >= 0 ? value : 0;
-}
-
-function isObject(value: unknown): value is Readonly<Record<string, unknown>> {
-  return typeof value === 'object' && value !== null && !Array.isArray(value);
 }
 
 /** What a state handler reads from its standard input, as one JSON object and a newline. */
