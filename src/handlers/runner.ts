@@ -9,8 +9,8 @@ import type { ProgramRun } from '../process/outcome.ts';
 import { launchOf, runSupervised, type SupervisedWork } from '../process/program.ts';
 import type { ProgramRunner } from '../process/runner.ts';
 import { recordedRun } from '../process/runner.ts';
-import { ScriptProcess, type ScriptResult } from '../process/script.ts';
 import type { NamedProgram } from '../process/spec.ts';
+import { RunningProgram, type ScriptResult } from '../system/running-program.ts';
 import { DEFAULT_HANDLER_LIMITS, type HandlerContext, type HandlerLimits } from './context.ts';
 import { eventOfJson } from './input/event-json.ts';
 import { classicUnit, scriptFingerprint, scriptUnit } from './kinds/event-handlers.ts';
@@ -94,17 +94,12 @@ export class HandlerRunner implements ProgramRunner {
   ): Promise<ScriptResult> {
     const launch = launchOf(spec, about, this.#parts);
     const channels = await this.#parts.pool.acquire(NO_BYTES, launch);
-    const running = new ScriptProcess({
+    const running = new RunningProgram({
       channels,
-      launch,
       timeoutMs: spec.timeoutMs,
       termGraceMs: spec.stopGraceMs,
     });
-    const stop = (): void => running.stop(abortGraceMs);
-    until.addEventListener('abort', stop, { once: true });
-    if (until.aborted) stop();
-    const result = await running.done;
-    until.removeEventListener('abort', stop);
+    const result = await running.doneOrStopped(until, abortGraceMs);
     return result;
   }
 

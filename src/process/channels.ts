@@ -1,6 +1,5 @@
 import { type ChildProcess, type StdioOptions, spawn } from 'node:child_process';
 import { closeSync } from 'node:fs';
-import type { Readable, Writable } from 'node:stream';
 import { messageOf } from '../base/errors.ts';
 import {
   discard,
@@ -14,27 +13,9 @@ import {
   type Pipe,
   PipePool,
 } from '../system/pipes.ts';
-import { exitOf, type ProgramExit } from '../system/programs.ts';
+import { exitOf } from '../system/programs.ts';
+import type { Channels, StartedProgram } from '../system/running-program.ts';
 import { launchFailure, type SpawnSpec } from './spawn-spec.ts';
-
-export interface StartedProgram {
-  readonly exited: Promise<ProgramExit>;
-  /** The program's process group. Undefined if the program could not be started; `exited` gives the reason. */
-  readonly group: number | undefined;
-  /** The program's output streams: either stdout and stderr, or one stream that carries both. */
-  readonly outputs: readonly Readable[];
-  /** The names of the output pipes in `/proc/PID/fd`. Empty if the outputs are sockets. */
-  readonly pipes: readonly string[];
-  /** The program's standard input. Undefined unless the input stays open during the run. */
-  readonly input: Writable | undefined;
-}
-
-export interface Channels {
-  /** Starts a program in its own process group. Throws if the system cannot start the program. */
-  spawn(launch: SpawnSpec): StartedProgram;
-  /** Releases the channels. `drained` means that the outputs were read to EOF. */
-  release(drained: boolean): void;
-}
 
 /** Redirects stderr to stdout, then uses `exec` so that no extra shell process remains. */
 const JOINED_OUTPUT = 'exec "$@" 2>&1';
@@ -65,12 +46,12 @@ export class ChannelPool {
       while (taken.length < (launch.apart ? 3 : 2)) taken.push(await this.#pipes.take());
       for (const pipe of taken) if (launch.owner !== undefined) giveTo(pipe, launch.owner);
       const [inputPipe, ...outputPipes] = taken as [Pipe, ...Pipe[]];
-      return pipeChannels(this.#pipes, inputPipe, openInput(inputPipe, input), outputPipes);
+      return pipeChannels(launch, this.#pipes, inputPipe, openInput(inputPipe, input), outputPipes);
     } catch (error) {
       for (const pipe of taken) discard(pipe);
       if (!this.#hasLoggedFallback) this.#onFallback(messageOf(error));
       this.#hasLoggedFallback = true;
-      return socketChannels(input);
+      return socketChannels(launch, input);
     }
   }
 
@@ -86,16 +67,16 @@ export class ChannelPool {
 }
 
 function pipeChannels(
+  launch: SpawnSpec,
   pool: PipePool,
   inputPipe: Pipe,
   input: InputEnds,
   outputPipes: readonly Pipe[],
 ): Channels {
   // If a pipe was handed to another user with `chown`, the pipe cannot be reused.
-  let isReusable = true;
+  const isReusable = launch.owner === undefined;
   return {
-    spawn(launch) {
-      isReusable = launch.owner === undefined;
+    spawn() {
       const outputs: OutputEnds[] = [];
       try {
         for (const pipe of outputPipes) outputs.push(openOutput(pipe));
@@ -124,9 +105,9 @@ function pipeChannels(
   };
 }
 
-function socketChannels(input: Uint8Array | undefined): Channels {
+function socketChannels(launch: SpawnSpec, input: Uint8Array | undefined): Channels {
   return {
-    spawn(launch) {
+    spawn() {
       const { file, args, apart } = launch;
       const child = apart
         ? spawnDetached(launch, 'pipe')
@@ -154,8 +135,13 @@ function socketChannels(input: Uint8Array | undefined): Channels {
  * Spawns a new process for every run. Each run therefore resolves the paths of the working directory and the program
  * again, including any symlinks.
  */
-function spawnDetached({ file, args, directory, environment }: SpawnSpec, stdio: StdioOptions): ChildProcess {
-  return spawn(file, args, { stdio, cwd: directory, env: environment, detached: true });
+function spawnDetached(launch: SpawnSpec, stdio: StdioOptions): ChildProcess {
+  const { file, args, directory, environment } = launch;
+  try {
+    return spawn(file, args, { stdio, cwd: directory, env: environment, detached: true });
+  } catch (error) {
+    throw new Error(launchFailure(launch, error));
+  }
 }
 
 function watch(child: ChildProcess, launch: SpawnSpec): Pick<StartedProgram, 'group' | 'exited'> {

@@ -3,12 +3,12 @@ import { messageOf } from '../base/errors.ts';
 import type { TraceLevel } from '../base/trace.ts';
 import type { Environment } from '../system/programs.ts';
 import { exitText } from '../system/programs.ts';
+import { MAX_OUTPUT_BYTES, RunningProgram, type ScriptResult } from '../system/running-program.ts';
 import { diagnoseCommand } from '../system/scripts/script-diagnostics.ts';
 import type { ChannelPool } from './channels.ts';
 import type { ProgramSelf } from './environment.ts';
 import { type ProgramEnvironment, supervisedEnvironment } from './environment.ts';
 import { AGENT_STOPPING, type ProgramRun, plainOutcome, type RunOutcome, SUCCESS } from './outcome.ts';
-import { MAX_OUTPUT_BYTES, ScriptProcess, type ScriptResult } from './script.ts';
 import { type SpawnSpec, supervisedLaunch } from './spawn-spec.ts';
 import type { NamedProgram } from './spec.ts';
 
@@ -48,7 +48,7 @@ export async function runHandlerProgram(options: ProgramOptions): Promise<Progra
   try {
     const launch = options.launch();
     const channels = await parts.pool.acquire(input, launch);
-    const running = new ScriptProcess({ channels, launch, timeoutMs, termGraceMs, onSlow });
+    const running = new RunningProgram({ channels, timeoutMs, termGraceMs, onSlow });
     let stopReason: string | undefined;
     return {
       done: running.done.then((result) => report(options, result, stopReason)),

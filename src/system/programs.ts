@@ -1,24 +1,16 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { closeSync } from 'node:fs';
-import { messageOf } from '../base/errors.ts';
+import { asBuffer } from '../base/bytes.ts';
 import { codeOf } from './errors.ts';
-import { type GroupTermination, terminateGroup } from './groups.ts';
-import { leaveOutputs, OUTPUT_GRACE_MS, OutputTail } from './outputs.ts';
-import { openOutputPair, outputStream } from './pipes.ts';
-import { startProgramTimeout } from './program-timeout.ts';
+import { type OutputEnds, openOutputPair, outputStream } from './pipes.ts';
+import { type ProgramExit, RunningProgram, type StartedProgram } from './running-program.ts';
 import { diagnoseScript } from './scripts/script-diagnostics.ts';
 import { refuseForeignProgram } from './scripts/script-files.ts';
-import { yieldToEventLoop } from './time-slices.ts';
-import { within } from './timers.ts';
 
 /** Delay between TERM and KILL for a program that timed out. */
 const KILL_GRACE_MS = 2_000;
 
-export type ProgramExit =
-  | { readonly type: 'code'; readonly code: number }
-  | { readonly type: 'signal'; readonly signal: NodeJS.Signals }
-  /** The program never started, or its exit status is unknown. */
-  | { readonly type: 'error'; readonly message: string };
+export type { ProgramExit };
 
 export type Environment = Readonly<Record<string, string | undefined>>;
 
@@ -53,62 +45,48 @@ export interface ProgramEnd {
  * terminated.
  */
 export async function runProgram(options: ProgramOptions): Promise<ProgramEnd> {
-  const { argv, env, timeoutMs, signal, keepBytes, needsAll = false } = options;
-  const [program = '', ...args] = argv;
-  const stdout = new OutputTail(keepBytes);
-  const stderr = new OutputTail(keepBytes);
-  let why: ProgramEnd['why'] = 'finished';
-  let ending: GroupTermination | undefined;
-  const ended = (exit: ProgramExit): ProgramEnd => ({
-    exit,
-    why,
-    stdout: stdout.text(),
-    stderr: stderr.text(),
-  });
+  const { timeoutMs, signal, keepBytes, needsAll = false } = options;
   const pipes = options.realPipes === true ? await openOutputPair() : undefined;
-  const streams = pipes?.map(outputStream);
-  let child: ChildProcess;
+  let printedBytes = 0;
+  const isTooMuch = (): boolean => needsAll && printedBytes > keepBytes;
+  const running: RunningProgram = new RunningProgram({
+    channels: { spawn: () => start(options, pipes), release() {} },
+    timeoutMs: Math.max(1, timeoutMs),
+    termGraceMs: KILL_GRACE_MS,
+    keepBytes,
+    isCommand: true,
+    onOutput({ length }) {
+      printedBytes += length;
+      if (isTooMuch()) running.stop(KILL_GRACE_MS);
+    },
+  });
+  const { exit, why, output, errors } = await running.doneOrStopped(signal, KILL_GRACE_MS);
+  const [stdout, stderr] = [asBuffer(output).toString(), asBuffer(errors).toString()];
+  return { exit, why: isTooMuch() ? 'too-much' : why, stdout, stderr };
+}
+
+function start(
+  { argv, env, descriptors = [] }: ProgramOptions,
+  pipes?: readonly OutputEnds[],
+): StartedProgram {
+  const [program = '', ...args] = argv;
   try {
     refuseForeignProgram(argv);
     const writers = pipes?.map(({ writer }) => writer) ?? (['pipe', 'pipe'] as const);
-    const stdio = ['ignore', ...writers, ...(options.descriptors ?? [])] as const;
-    child = spawn(program, args, { env: { ...env }, stdio: [...stdio], detached: true });
+    const child = spawn(program, args, {
+      env: { ...env },
+      stdio: ['ignore', ...writers, ...descriptors],
+      detached: true,
+    });
+    const exited = exitOf(child, (error) => notStarted(program, env['PATH'], error));
+    const outputs = pipes?.map(outputStream) ?? [child.stdout, child.stderr].flatMap((one) => one ?? []);
+    return { exited, group: child.pid, outputs, pipes: [], input: undefined };
   } catch (error) {
-    for (const stream of streams ?? []) stream.destroy();
-    return ended({ type: 'error', message: messageOf(error) });
+    for (const { reader } of pipes ?? []) closeSync(reader);
+    throw error;
   } finally {
     for (const { writer } of pipes ?? []) closeSync(writer);
   }
-  const outputs = streams ?? [child.stdout, child.stderr];
-  const end = (reason: ProgramEnd['why']): void => {
-    if (ending !== undefined || child.pid === undefined) return;
-    why = reason;
-    ending = terminateGroup(child.pid, KILL_GRACE_MS);
-  };
-  const onAbort = (): void => end('stopped');
-  const cancelTimeout = startProgramTimeout(child.pid, timeoutMs, () => end('timeout'));
-  signal?.addEventListener('abort', onAbort, { once: true });
-  if (signal?.aborted === true) onAbort();
-  outputs[0]?.on('data', (chunk: Uint8Array) => {
-    stdout.push(chunk);
-    if (needsAll && stdout.total > keepBytes) end('too-much');
-  });
-  outputs[1]?.on('data', (chunk: Uint8Array) => stderr.push(chunk));
-  for (const output of outputs) output?.on('error', () => {});
-  const closed = Promise.all(
-    outputs.map((output) => output && new Promise((resolve) => output.once('close', resolve))),
-  );
-  const exit = await exitOf(child, (error) => notStarted(program, env['PATH'], error));
-  cancelTimeout();
-  signal?.removeEventListener('abort', onAbort);
-  // The children of a terminated program must not outlive that program.
-  ending?.shortenGrace(0);
-  await ending?.gone;
-  await within(OUTPUT_GRACE_MS, closed);
-  // After an event loop stall, Node.js runs expired timers before it reads pipes, so output may still be unread.
-  await yieldToEventLoop();
-  leaveOutputs(outputs);
-  return ended(exit);
 }
 
 export function exitOf(child: ChildProcess, whyNot: (error: Error) => string): Promise<ProgramExit> {

@@ -9,8 +9,8 @@ import { type ProgramRun, plainOutcome, type RunOutcome } from '../../process/ou
 import { lastLine, launchOf, outcomeOf, supervisedVariables } from '../../process/program.ts';
 import { backoffAfter } from '../../process/retry.ts';
 import { recordedRun } from '../../process/runner.ts';
-import { ScriptProcess } from '../../process/script.ts';
 import { exitText } from '../../system/programs.ts';
+import { RunningProgram } from '../../system/running-program.ts';
 import { selectEvent } from '../input/selection.ts';
 import { isSkipped, SKIPPED_AS_STALE, skippedText } from '../input/stale.ts';
 import type { SupervisedSpec } from '../supervised.ts';
@@ -35,7 +35,7 @@ export class PersistentUnit implements HandlerUnit {
   readonly #feed: Feed;
   readonly #backlog: BacklogNotice;
   readonly #ended: Promise<void>;
-  #process: ScriptProcess | undefined;
+  #process: RunningProgram | undefined;
   #cancelBackoff: () => void = () => {};
   #pumping = false;
   #finishing = false;
@@ -198,9 +198,8 @@ export class PersistentUnit implements HandlerUnit {
 
   async #begin(): Promise<ProgramRun> {
     const launch = launchOf(this.spec, PROCESS_VARIABLES, this.#parts);
-    const process = new ScriptProcess({
+    const process = new RunningProgram({
       channels: await this.#parts.pool.acquire(undefined, launch),
-      launch,
       timeoutMs: 0,
       termGraceMs: 0,
       onOutput: lineSplitter((line) => this.#receiveLine(line)),

@@ -2,7 +2,7 @@ import type { JobRequest } from '../../api/jobs.ts';
 import { NO_BYTES } from '../../base/bytes.ts';
 import { type RunOutcome, SUCCESS } from '../../process/outcome.ts';
 import { failureText } from '../../process/program.ts';
-import type { ScriptResult } from '../../process/script.ts';
+import type { ScriptResult } from '../../system/running-program.ts';
 import type { JobSpec } from '../config.ts';
 import type { ScriptEnd, ScriptOutput } from '../core/target/parts.ts';
 import { NO_REBOOT_EXIT_CODE } from '../core/target/steps.ts';

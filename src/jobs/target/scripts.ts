@@ -10,9 +10,9 @@ import { jobEnvironment } from '../../process/environment.ts';
 import type { RunHistory } from '../../process/history.ts';
 import { plainOutcome } from '../../process/outcome.ts';
 import { withSandboxAdvice } from '../../process/sandbox.ts';
-import { ScriptProcess } from '../../process/script.ts';
 import { type SpawnSpec, supervisedLaunch } from '../../process/spawn-spec.ts';
 import { seen } from '../../system/open-files.ts';
+import { RunningProgram } from '../../system/running-program.ts';
 import type { JobSpec } from '../config.ts';
 import type { RunningScript, ScriptEnd, StopCause } from '../core/target/parts.ts';
 import { identityOfProcess, readBootId } from './host-identity.ts';
@@ -165,7 +165,7 @@ export class JobScripts implements JobSystem {
 
   #startChild(spec: JobSpec, request: JobRequest, launch: SpawnSpec, input: Uint8Array) {
     const output = new JobOutput();
-    let script: ScriptProcess | undefined;
+    let script: RunningProgram | undefined;
     let isStopped = false;
     const stop = (_cause?: StopCause): void => {
       isStopped = true;
@@ -178,7 +178,7 @@ export class JobScripts implements JobSystem {
         termGraceMs: spec.stopGraceMs,
         marks: marksOf(launch.environment),
       };
-      script = new ScriptProcess({ channels, launch, ...limits, onOutput: (bytes) => output.push(bytes) });
+      script = new RunningProgram({ channels, ...limits, onOutput: (bytes) => output.push(bytes) });
       this.#rememberProcess(request.id, script.group);
       if (isStopped) stop();
       const result = await script.done;

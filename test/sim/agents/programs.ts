@@ -2,8 +2,8 @@ import { NO_BYTES } from '../../../src/base/bytes.ts';
 import type { Millis } from '../../../src/base/machine.ts';
 import { RunHistory } from '../../../src/process/history.ts';
 import type { ProgramRunner } from '../../../src/process/runner.ts';
-import type { ScriptResult } from '../../../src/process/script.ts';
 import type { ProgramSpec } from '../../../src/process/spec.ts';
+import type { ScriptResult } from '../../../src/system/running-program.ts';
 import type { Agent } from './agent.ts';
 
 export interface ScriptCall {

@@ -6,7 +6,7 @@ import type { Duty } from '../../../src/duties/core/duty.ts';
 import { DutyPrograms, type DutyRunner } from '../../../src/duties/programs.ts';
 import type { SupervisedSpec } from '../../../src/handlers/supervised.ts';
 import { plainOutcome } from '../../../src/process/outcome.ts';
-import type { ScriptResult } from '../../../src/process/script.ts';
+import type { ScriptResult } from '../../../src/system/running-program.ts';
 import { sleep } from '../../../src/system/timers.ts';
 import { clusterFacts } from '../../support/member.ts';
 import { FAKE_CLOCK, host, rule } from './samples.ts';

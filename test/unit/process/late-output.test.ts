@@ -1,8 +1,7 @@
 import { PassThrough } from 'node:stream';
 import { afterEach, expect, it, vi } from 'vitest';
-import { ScriptProcess } from '../../../src/process/script.ts';
-import type { SpawnSpec } from '../../../src/process/spawn-spec.ts';
 import { OUTPUT_GRACE_MS } from '../../../src/system/outputs.ts';
+import { RunningProgram } from '../../../src/system/running-program.ts';
 
 afterEach(() => void vi.useRealTimers());
 
@@ -10,12 +9,11 @@ it('keeps output that is read only after a stall has used up the grace period', 
   vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
   const output = new PassThrough();
   const exited = Promise.resolve({ type: 'code', code: 0 } as const);
-  const { done } = new ScriptProcess({
+  const { done } = new RunningProgram({
     channels: {
       spawn: () => ({ exited, group: undefined, outputs: [output], input: undefined }),
       release() {},
     },
-    launch: {} as SpawnSpec,
     timeoutMs: 0,
     termGraceMs: 0,
   });

@@ -6,9 +6,9 @@ import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { marksOf } from '../../../../src/jobs/target/marks.ts';
 import { ChannelPool } from '../../../../src/process/channels.ts';
 import { jobEnvironment } from '../../../../src/process/environment.ts';
-import { ScriptProcess } from '../../../../src/process/script.ts';
 import { openFiles, processIds } from '../../../../src/system/open-files.ts';
 import { statusOf } from '../../../../src/system/processes.ts';
+import { RunningProgram } from '../../../../src/system/running-program.ts';
 
 const VARIABLES = {
   PATH: process.env['PATH'] ?? '',
@@ -25,9 +25,8 @@ async function startJob(line: string, environment = VARIABLES) {
   const pool = new ChannelPool(() => undefined);
   const launch = { file: '/bin/sh', args: ['-c', line], environment, apart: false };
   const printed = new EventEmitter();
-  const script = new ScriptProcess({
+  const script = new RunningProgram({
     channels: await pool.acquire(new Uint8Array(), launch),
-    launch,
     timeoutMs: 0,
     termGraceMs: 0,
     marks: marksOf(environment),

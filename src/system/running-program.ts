@@ -1,14 +1,12 @@
 import type { Readable, Writable } from 'node:stream';
 import { NO_BYTES } from '../base/bytes.ts';
-import { type GroupTermination, terminateGroup } from '../system/groups.ts';
-import { detachOutputs, leaveOutputs, OUTPUT_GRACE_MS, OutputTail } from '../system/outputs.ts';
-import { terminateTree } from '../system/process-tree.ts';
-import { MAX_EXIT_DELAY_MS, startProgramTimeout } from '../system/program-timeout.ts';
-import type { ProgramExit } from '../system/programs.ts';
-import { yieldToEventLoop } from '../system/time-slices.ts';
-import { startTimer, type Timer, within } from '../system/timers.ts';
-import type { Channels, StartedProgram } from './channels.ts';
-import { launchFailure, type SpawnSpec } from './spawn-spec.ts';
+import { messageOf } from '../base/errors.ts';
+import { type GroupTermination, terminateGroup } from './groups.ts';
+import { detachOutputs, leaveOutputs, OUTPUT_GRACE_MS, OutputTail } from './outputs.ts';
+import { terminateTree } from './process-tree.ts';
+import { MAX_EXIT_DELAY_MS, startProgramTimeout } from './program-timeout.ts';
+import { yieldToEventLoop } from './time-slices.ts';
+import { startTimer, type Timer, within } from './timers.ts';
 
 /**
  * The number of bytes that are kept from the end of the output. A query response must fit in one packet (agent.md
@@ -16,6 +14,31 @@ import { launchFailure, type SpawnSpec } from './spawn-spec.ts';
  */
 export const MAX_OUTPUT_BYTES = 8192;
 const SLOW_MS = 1_000;
+
+export type ProgramExit =
+  | { readonly type: 'code'; readonly code: number }
+  | { readonly type: 'signal'; readonly signal: NodeJS.Signals }
+  /** The program never started, or its exit status is unknown. */
+  | { readonly type: 'error'; readonly message: string };
+
+export interface StartedProgram {
+  readonly exited: Promise<ProgramExit>;
+  /** The program's process group. Undefined if the program could not be started; `exited` gives the reason. */
+  readonly group: number | undefined;
+  /** The program's output streams: either stdout and stderr, or one stream that carries both. */
+  readonly outputs: readonly Readable[];
+  /** The names of the output pipes in `/proc/PID/fd`. Empty if the outputs are sockets. */
+  readonly pipes: readonly string[];
+  /** The program's standard input. Undefined unless the input stays open during the run. */
+  readonly input: Writable | undefined;
+}
+
+export interface Channels {
+  /** Starts a program in its own process group. Throws if the system cannot start the program. */
+  spawn(): StartedProgram;
+  /** Releases the channels. `drained` means that the outputs were read to EOF. */
+  release(drained: boolean): void;
+}
 
 export interface ScriptResult {
   readonly exit: ProgramExit;
@@ -35,10 +58,16 @@ export interface ScriptResult {
 
 export interface ScriptOptions {
   readonly channels: Channels;
-  readonly launch: SpawnSpec;
   /** Milliseconds; 0 means no timeout. */
   readonly timeoutMs: number;
   readonly termGraceMs: number;
+  /** How many bytes are kept from the end of each output stream. The default is `MAX_OUTPUT_BYTES`. */
+  readonly keepBytes?: number;
+  /**
+   * True for a command such as a service reload. If it is terminated, the grace period of its process group ends with its
+   * own exit, and a daemon that has left the group can keep writing to the output.
+   */
+  readonly isCommand?: boolean;
   /**
    * Entries of the environment, as `NAME=value`, that together identify the processes of this run. With marks, termination
    * also reaches other process groups and sessions, and a daemon can keep writing to the output after the agent exits.
@@ -56,7 +85,7 @@ export interface ScriptOptions {
  * receives a signal only if the script is still running when the timeout expires or the agent stops. Processes that
  * remain after a normal exit receive no signal.
  */
-export class ScriptProcess {
+export class RunningProgram {
   readonly done: Promise<ScriptResult>;
   readonly #options: ScriptOptions;
   readonly #startedAt = performance.now();
@@ -81,10 +110,10 @@ export class ScriptProcess {
       this.#settle = resolve;
     });
     try {
-      this.#program = options.channels.spawn(options.launch);
+      this.#program = options.channels.spawn();
       this.#watch(this.#program);
     } catch (error) {
-      this.#exit = { type: 'error', message: launchFailure(options.launch, error) };
+      this.#exit = { type: 'error', message: messageOf(error) };
       this.#finish();
     }
   }
@@ -107,6 +136,16 @@ export class ScriptProcess {
     this.#end('stopped', graceMs);
   }
 
+  /** Resolves as `done` does, and stops the script if `signal` aborts before the script exits. */
+  doneOrStopped(signal: AbortSignal | undefined, graceMs: number): Promise<ScriptResult> {
+    const stop = (): void => {
+      if (this.#exit === undefined || this.#ending !== undefined) this.stop(graceMs);
+    };
+    signal?.addEventListener('abort', stop, { once: true });
+    if (signal?.aborted === true) stop();
+    return this.done.finally(() => signal?.removeEventListener('abort', stop));
+  }
+
   #watch({ outputs, exited, input, group }: StartedProgram): void {
     const { onOutput, onSlow, timeoutMs, termGraceMs } = this.#options;
     this.#tails = outputs.map((output, i) => this.#follow(output, i === 0 ? onOutput : undefined));
@@ -115,6 +154,7 @@ export class ScriptProcess {
     void exited.then((exit) => {
       this.#exit ??= exit;
       this.#cancelTimeout?.();
+      if (this.#options.isCommand === true) this.#ending?.shortenGrace(0);
       input?.destroy();
       this.#finishIfOver();
     });
@@ -124,7 +164,7 @@ export class ScriptProcess {
   }
 
   #follow(output: Readable, onOutput?: (bytes: Uint8Array) => void): OutputTail {
-    const tail = new OutputTail(MAX_OUTPUT_BYTES);
+    const tail = new OutputTail(this.#options.keepBytes ?? MAX_OUTPUT_BYTES);
     this.#unclosed += 1;
     output.on('data', (bytes: Uint8Array) => {
       tail.push(bytes);
@@ -189,7 +229,7 @@ export class ScriptProcess {
     const outputHeld = this.#why === 'finished' && this.#unclosed > 0;
     const outputs = this.#program?.outputs ?? [];
     const leave = this.#options.marks === undefined ? leaveOutputs : detachOutputs;
-    if (outputHeld) leave(outputs);
+    if (outputHeld || this.#options.isCommand === true) leave(outputs);
     else for (const output of outputs) output.destroy();
     const [out, errors] = this.#tails;
     this.#options.channels.release(this.#isWhole && this.#unclosed === 0);
