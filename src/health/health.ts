@@ -4,7 +4,6 @@ import { incompatiblePeers } from '../discovery/incompatible-peers.ts';
 import { isAbsentEphemeral, isEphemeral } from '../events/ephemeral.ts';
 import { hasJoinAddresses } from '../feature/cluster-facts.ts';
 import type { FeatureHost } from '../feature/host.ts';
-import { describeNewerFile, newerStateFiles } from '../system/state-file.ts';
 import { bridgeProblems } from './bridge-address.ts';
 import type { HealthConfig } from './config.ts';
 import type { NetworkMonitor } from './network-monitor.ts';
@@ -40,7 +39,6 @@ export function healthOf(sources: HealthSources): HealthRecord {
       (a, b) => ORDER.indexOf(a.what) - ORDER.indexOf(b.what),
     ),
     ...snapshotProblems(sources),
-    ...stateProblems(),
     ...pendingRestartProblems(sources),
   ];
   const isCritical = problems.some(({ severity }) => severity === 'critical');
@@ -151,14 +149,6 @@ function pendingRestartProblems({ needsRestart }: HealthSources): readonly Healt
   if (keys.length === 0) return [];
   const text = `changed settings require a restart: ${keys.join(', ')}`;
   return [{ what: 'settings', severity: 'warning', text, next: "restart this agent: 'reeve restart'" }];
-}
-
-function stateProblems(): readonly HealthProblem[] {
-  return newerStateFiles().map((file) => ({
-    what: 'state',
-    severity: 'warning',
-    ...describeNewerFile(file),
-  }));
 }
 
 function snapshotProblems({ cluster }: HealthSources): readonly HealthProblem[] {

@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import { HISTORY_TYPES, type HistoryEntry } from '../api/history.ts';
 import * as s from '../api/schema.ts';
-import { carriedRecords, RecordFile, type RecordStore, type RecordStores } from '../system/record-file.ts';
+import { carriedRecords, RecordFile, type RecordStore, type RecordStores } from '../platform/record-file.ts';
 
 const TEXT = s.optional(s.text);
 const DETAILS = { node: TEXT, by: TEXT, name: TEXT, text: TEXT, address: TEXT };

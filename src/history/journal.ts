@@ -2,7 +2,7 @@ import type { HistoryEntry, HistoryType } from '../api/history.ts';
 import type { Millis } from '../base/machine.ts';
 import { keepNewest } from '../base/newest.ts';
 import { type BufferOptions, Subscription } from '../events/subscription.ts';
-import type { RecordStore } from '../system/record-file.ts';
+import type { RecordStore } from '../platform/record-file.ts';
 import { type History, type HistoryFilter, passes } from './reader.ts';
 
 export interface JournalLimits {

@@ -4,13 +4,7 @@ import { decodeBase64, encodeBase64 } from '../base/base64.ts';
 import { bytesOfText, textOfBytes } from '../base/bytes.ts';
 import { messageOf } from '../base/errors.ts';
 import { jsonIn } from '../base/text.ts';
-import {
-  describeNewerFile,
-  STATE_VERSION,
-  versionedLine,
-  versionOf,
-  withoutVersion,
-} from '../system/state-file.ts';
+import { STATE_VERSION, versionedLine, versionOf, withoutVersion } from '../system/state-file.ts';
 import type { Disk } from './disk.ts';
 import type { Unsaved, WriteReport, Writer } from './writer.ts';
 
@@ -50,8 +44,8 @@ interface PendingFile {
 export class StateFiles {
   readonly #parts: FilesParts;
   readonly #pending = new Map<string, PendingFile>();
-  /** The files that a newer release wrote, by name. */
-  readonly #newer = new Map<string, HealthProblem>();
+  /** The files that a newer release wrote, by path. */
+  readonly #newer = new Map<string, { problem: HealthProblem; isStillNewer: () => boolean }>();
 
   /** @param inherited the result of `restartState` in the previous process */
   constructor(parts: FilesParts, inherited: unknown) {
@@ -76,18 +70,24 @@ export class StateFiles {
   readJson<T>(name: string, parse: (json: unknown) => T | undefined): JsonFile<T> | undefined {
     const found = parseFile(() => this.read(name), parse);
     const version = newerVersionOf(found);
-    if (version !== undefined && !this.#newer.has(name)) {
-      const { text, next } = describeNewerFile({ path: this.pathOf(name), version });
-      this.#parts.warn(`The ${text}. To fix this, ${next}`);
-      this.#newer.set(name, { what: 'state', severity: 'warning', text, next });
-    }
+    if (version !== undefined)
+      this.reportNewer(this.pathOf(name), version, () => isNewer(this.#parts.disk, name));
     return found;
   }
 
-  /** Reports the files of newer releases that `readJson` has found and that are still there, by path. */
+  /** Warns once about a file that a newer release wrote. `health` reports the file while `isStillNewer` is true. */
+  reportNewer(path: string, version: number, isStillNewer: () => boolean): void {
+    if (this.#newer.has(path)) return;
+    const text = `state file '${path}' has format version ${version}, but this release supports only version ${STATE_VERSION}; the agent leaves the file untouched and does not keep this state across restarts`;
+    const next =
+      'install the newer release that wrote the file, or move the file away and restart the agent to discard the saved state';
+    this.#parts.warn(`The ${text}. To fix this, ${next}`);
+    this.#newer.set(path, { problem: { what: 'state', severity: 'warning', text, next }, isStillNewer });
+  }
+
   newerProblems(): Map<string, HealthProblem> {
-    for (const name of this.#newer.keys()) if (!isNewer(this.#parts.disk, name)) this.#newer.delete(name);
-    return new Map([...this.#newer].map(([name, problem]) => [this.pathOf(name), problem]));
+    for (const [path, { isStillNewer }] of this.#newer) if (!isStillNewer()) this.#newer.delete(path);
+    return new Map([...this.#newer].map(([path, { problem }]) => [path, problem]));
   }
 
   /** Returns the sorted names of the entries in a directory. Throws if the directory cannot be read. */

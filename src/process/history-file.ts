@@ -1,6 +1,6 @@
 import { RUN_RECORD } from '../api/handlers.ts';
 import * as s from '../api/schema.ts';
-import { carriedRecords, RecordFile, type RecordStores } from '../system/record-file.ts';
+import { carriedRecords, RecordFile, type RecordStores } from '../platform/record-file.ts';
 import type { RunStore } from './history.ts';
 
 const isRecord = s.guard(RUN_RECORD);

@@ -3,7 +3,7 @@ import { asBuffer } from '../base/bytes.ts';
 import { type ClusterEvent, describeEvent } from '../events/event.ts';
 import { eventJson } from '../events/json.ts';
 import { type Clock, dateOf, within } from '../platform/clock.ts';
-import type { RecordStore } from '../system/record-file.ts';
+import type { RecordStore } from '../platform/record-file.ts';
 import type { RunOutcome } from './outcome.ts';
 
 export const MAX_RUNS_PER_HANDLER = 50;

@@ -6,6 +6,8 @@ const SIMULATED = /^src\/(?:duties|jobs|settings|services|maintenance|checks|cat
 /** The scripts and probes, which the simulator replaces, and code that only commands run. */
 const REAL =
   /^src\/(?:checks\/probes\/|jobs\/(?:inspect\/|signing\/|target\/unit\/|target\/(?:scripts|system|host-identity)\.ts))/;
+/** Simulated agents keep their histories in memory. */
+const RECORD_FILE = 'src/platform/record-file.ts';
 const AMBIENT =
   /\b(?:performance\.now|Date\.now|new Date\(\)|Math\.random|setImmediate|process\.(?:hrtime|pid))/;
 const SYSTEM_MODULES = /^node:(?:fs|os|net|dgram|child_process)|\/system\/(?:timers|files)\.ts$/;
@@ -34,7 +36,9 @@ describe('the other features', () => {
 
 describe('simulated features', () => {
   it('do not bypass the platform', () => {
-    const sources = productSources().filter(({ path }) => SIMULATED.test(path) && !REAL.test(path));
+    const sources = productSources().filter(
+      ({ path }) => SIMULATED.test(path) && !REAL.test(path) && path !== RECORD_FILE,
+    );
     expect(sources.length).toBeGreaterThan(100);
     expect(sources.flatMap((source) => bypasses(source).map((use) => `${source.path}: ${use}`))).toEqual([]);
   });

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import type { HistoryEntry } from '../../../src/api/history.ts';
 import { type Fact, Journal } from '../../../src/history/journal.ts';
-import type { RecordStore } from '../../../src/system/record-file.ts';
+import type { RecordStore } from '../../../src/platform/record-file.ts';
 
 const START = Date.parse('2026-12-22T14:00:00Z');
 const DAY = 86_400_000;

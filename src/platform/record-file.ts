@@ -1,11 +1,20 @@
-import { fstatSync, statSync } from 'node:fs';
+import { existsSync, fstatSync, statSync } from 'node:fs';
 import type { FileHandle } from 'node:fs/promises';
 import { basename, dirname } from 'node:path';
 import { messageOf } from '../base/errors.ts';
-import { makePrivateDirectory, openToAppend, replaceFile } from './files.ts';
-import { LinesFile, MAX_STATE_FILE_BYTES, versionedLine } from './state-file.ts';
-import { mapSteps, runInSlices } from './time-slices.ts';
-import { repeat } from './timers.ts';
+import { jsonIn } from '../base/text.ts';
+import { makePrivateDirectory, openToAppend, readFile, replaceFile } from '../system/files.ts';
+import {
+  MAX_STATE_FILE_BYTES,
+  STATE_VERSION,
+  versionedLine,
+  versionOf,
+  withoutVersion,
+} from '../system/state-file.ts';
+import { mapSteps, runInSlices } from '../system/time-slices.ts';
+import { repeat } from '../system/timers.ts';
+import type { Stores } from './stores.ts';
+import type { Writer } from './writer.ts';
 
 /**
  * The file is compacted once it exceeds a threshold. The threshold is this many bytes plus twice the size that the file
@@ -32,17 +41,7 @@ export interface RecordStore<T> {
 }
 
 /** The part of `Stores` that a record file uses to retry and report its writes, and to survive `reeve restart`. */
-export interface RecordStores {
-  writer(path: string, report: Record<'what' | 'subject' | 'consequence', string>): RecordWriter;
-  carry(restartKey: string, current: () => unknown): unknown;
-}
-
-interface RecordWriter {
-  readonly isPending: boolean;
-  readonly failure: string | undefined;
-  write(write: (signal: AbortSignal) => Promise<void>): Promise<unknown>;
-  flush(): Promise<unknown>;
-}
+export type RecordStores = Pick<Stores, 'writer' | 'carry' | 'files'>;
 
 export interface RecordFileOptions<T> {
   readonly path: string;
@@ -83,8 +82,7 @@ interface Identity {
  */
 export class RecordFile<T extends { readonly id: number }> implements RecordStore<T> {
   readonly #options: RecordFileOptions<T>;
-  readonly #state: LinesFile;
-  readonly #writer: RecordWriter;
+  readonly #writer: Writer;
   readonly #closed = new AbortController();
   #file: FileHandle | undefined;
   #all: () => readonly T[] = () => [];
@@ -99,9 +97,8 @@ export class RecordFile<T extends { readonly id: number }> implements RecordStor
   #isFailing = false;
 
   constructor(options: RecordFileOptions<T>) {
-    const { path, what, stores, warn } = options;
+    const { path, what, stores } = options;
     this.#options = options;
-    this.#state = new LinesFile(path, warn);
     const consequence = 'new entries would be lost in a crash';
     this.#writer = stores.writer(path, { what: 'state', subject: `the ${what}`, consequence });
   }
@@ -139,24 +136,33 @@ export class RecordFile<T extends { readonly id: number }> implements RecordStor
   #read(): readonly T[] {
     const { path, what, isRecord, warn } = this.#options;
     this.#known = identityOf(path);
-    let found: ReturnType<LinesFile['read']>;
-    try {
-      found = this.#state.read();
-    } catch (error) {
-      warn(`The ${what} cannot be read, so it starts empty: ${messageOf(error)}`);
+    const { text, values } = this.#readLines((why) => {
+      warn(`The ${what} cannot be read, so it starts empty: ${why}`);
       this.#isStale = true;
-    }
-    if (found === undefined) {
-      this.#isNewer = this.#state.isNewer();
-      return [];
-    }
-    const { text, values } = found;
-    const records = values.filter(isRecord);
+    });
+    if (this.#isNewer) return [];
+    const records = values.map(withoutVersion).filter(isRecord);
     const lost = values.length - records.length;
     if (lost > 0) warn(`The ${what} '${path}' has ${lost} invalid lines, which are skipped`);
     // If the file's last line has no newline, the next line must not be appended directly to that line.
-    this.#isStale = lost > 0 || (text !== '' && !text.endsWith('\n'));
+    this.#isStale ||= lost > 0 || (text !== '' && !text.endsWith('\n'));
     return records;
+  }
+
+  /** Also checks the format version. If the file is unreadable, the result of the previous check stays. */
+  #readLines(onError?: (why: string) => void): { text: string; values: readonly unknown[] } {
+    const { path, stores } = this.#options;
+    try {
+      const text = readFile(path, MAX_STATE_FILE_BYTES)?.bytes.toString('utf8') ?? '';
+      const values = text.split('\n').flatMap((line) => (line === '' ? [] : [jsonIn(line)]));
+      const version = values.reduce<number>((highest, value) => Math.max(highest, versionOf(value)), 0);
+      this.#isNewer = version > STATE_VERSION;
+      if (this.#isNewer) stores.files.reportNewer(path, version, () => this.#isNewer && existsSync(path));
+      return { text, values };
+    } catch (error) {
+      onError?.(messageOf(error));
+      return { text: '', values: [] };
+    }
   }
 
   #poll(): void {
@@ -169,7 +175,7 @@ export class RecordFile<T extends { readonly id: number }> implements RecordStor
     if (now.ino === this.#known.ino && now.size === this.#known.size) return false;
     this.#known = now;
     // After a failure, the change is usually a partial line, and reading the whole file would be wasted.
-    if (!this.#isFailing) this.#isNewer = this.#state.isNewer();
+    if (!this.#isFailing) this.#readLines();
     this.#isStale = true;
     return true;
   }

@@ -1,8 +1,8 @@
 import { mkdirSync, readFileSync, renameSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { RecordFile } from '../../../src/platform/record-file.ts';
 import type { RestartState } from '../../../src/platform/stores.ts';
-import { RecordFile } from '../../../src/system/record-file.ts';
 import { folderOfTest } from '../../support/folder.ts';
 import { realStores } from '../../support/real-stores.ts';
 import { stallSync } from '../../support/stalled-sync.ts';
@@ -39,6 +39,18 @@ describe('a file of records', () => {
     await add(2);
     await file.close();
     expect(readFileSync(path, 'utf8')).toBe('{"id":1}\n{"version":1,"id":2}\n');
+  });
+
+  it('is reported if it becomes newer, and is used again after it has been moved away', async () => {
+    const path = newPath();
+    const { file, add, stores } = open(path);
+    writeFileSync(path, '{"version":3}');
+    await add(1);
+    expect(stores.problems()).toMatchObject([{ text: expect.stringContaining('has format version 3') }]);
+    rmSync(path);
+    expect(stores.problems()).toEqual([]);
+    await file.close();
+    expect(idsIn(path)).toEqual([1]);
   });
 
   it('with one newer line is neither appended to nor rewritten', async () => {
