@@ -36,14 +36,14 @@ interface Attempt {
 }
 
 export interface WriterParts {
-  readonly clock: Clock;
+  readonly clock: Pick<Clock, 'now' | 'after'>;
   readonly path: string;
   readonly report: WriteReport;
-  readonly warn: (text: string) => void;
+  readonly warn?: (text: string) => void;
   readonly signal: AbortSignal;
   readonly retry?: Backoff;
   /** Called when the writer gets work, and when all of its work is on disk. */
-  readonly onPending: (isPending: boolean) => void;
+  readonly onPending?: (isPending: boolean) => void;
 }
 
 /**
@@ -100,7 +100,7 @@ export class Writer {
    * write or a newer one has ended. Never rejects.
    */
   write(write: Write): Promise<Unsaved> {
-    if (!this.isPending) this.#parts.onPending(true);
+    if (!this.isPending) this.#parts.onPending?.(true);
     this.#waiting = write;
     return this.flush();
   }
@@ -143,7 +143,7 @@ export class Writer {
     if (!signal.aborted) this.#record(failure);
     attempt.settle(failure);
     if (this.#next !== undefined) void this.#attempt();
-    else if (failure === undefined) onPending(false);
+    else if (failure === undefined) onPending?.(false);
     else if (!signal.aborted)
       this.#cancelRetry = clock.after(backoffMs(retry, this.#failures), () => void this.flush());
   }
@@ -154,9 +154,9 @@ export class Writer {
     const wasFailing = this.#failure !== undefined;
     this.#failure = failure;
     this.#failures = wasFailing ? this.#failures + 1 : 1;
-    if (failure === undefined && wasFailing) warn(`File '${path}' has no unsaved changes any more`);
+    if (failure === undefined && wasFailing) warn?.(`File '${path}' has no unsaved changes any more`);
     if (failure !== undefined && !wasFailing)
-      warn(`The agent ${this.#describe(failure)}. It keeps retrying.`);
+      warn?.(`The agent ${this.#describe(failure)}. It keeps retrying.`);
   }
 
   #describe(reason: string): string {

@@ -4,6 +4,7 @@ import { messageOf } from '../../base/errors.ts';
 import type { Millis } from '../../base/machine.ts';
 import type { Trace, TraceLevel } from '../../base/trace.ts';
 import { type Cancel, type Clock, within } from '../../platform/clock.ts';
+import { Writer } from '../../platform/writer.ts';
 import {
   isDeliveryLine,
   isEventLine,
@@ -30,6 +31,8 @@ const RETRY_MS = 30_000;
 /** The maximum time that shutdown waits for a hung disk. */
 const MAX_CLOSE_MS = 1_000;
 
+const REPORT = { what: 'snapshot', subject: 'the snapshot', consequence: 'the node may not rejoin' };
+
 export interface SnapshotWriterParts {
   readonly store: LineStore;
   /** The file's current content, which the writer keeps up to date. */
@@ -47,19 +50,16 @@ export interface SnapshotWriterParts {
  */
 export class SnapshotWriter {
   readonly #parts: SnapshotWriterParts;
+  readonly #writer: Writer;
+  readonly #abandoned = new AbortController();
   #queue: string[] = [];
   /** True if some lines are neither in the file nor in the queue, so the file must be rewritten. */
   #isBehind = false;
   #needsSync = false;
-  /**
-   * True if the queue contains the Lamport time of an event or query. The queued lines are then written immediately,
-   * because a handler is about to run.
-   */
-  #isUrgent = false;
   #isClosed = false;
   #flushedAt: Millis = Number.NEGATIVE_INFINITY;
-  /** The earliest time at which the file may be rewritten again after a failure. */
-  #rewriteFrom: Millis = Number.NEGATIVE_INFINITY;
+  /** The earliest time at which the file may be compacted again after a failure. */
+  #compactFrom: Millis = Number.NEGATIVE_INFINITY;
   /**
    * The file's size after the last compaction. The writer tracks this size so that unusually long lines do not trigger
    * another compaction immediately.
@@ -69,10 +69,13 @@ export class SnapshotWriter {
   #hasUnsyncedEvent = false;
   /** Defined until the `fsync` for user events has finished. */
   #cancelSync: Cancel | undefined;
-  #work: Promise<void> | undefined;
 
   constructor(parts: SnapshotWriterParts) {
     this.#parts = parts;
+    const { signal } = this.#abandoned;
+    const retry = { firstMs: RETRY_MS, maxMs: RETRY_MS };
+    // This class logs the failures itself, in Serf's words.
+    this.#writer = new Writer({ clock: parts.clock, path: '', report: REPORT, signal, retry });
   }
 
   /** True while the file lacks lines and must be rewritten. */
@@ -83,86 +86,57 @@ export class SnapshotWriter {
   /** Queues one line. This method never fails or blocks. */
   record(line: string): void {
     if (this.#isClosed) return;
-    const { snapshot, counters, calendarSeconds } = this.#parts;
+    const { snapshot, counters, calendarSeconds, clock } = this.#parts;
     const whole = stamped(line, calendarSeconds());
     snapshot.apply(whole);
     if (isLeaveLine(line)) this.#needsSync = true;
-    if (isDeliveryLine(line)) this.#isUrgent = true;
-    if (!this.#isBehind) this.#queue.push(whole);
-    if (this.#queue.length > MAX_SNAPSHOT_QUEUE) {
+    if (this.#isBehind) return;
+    if (this.#queue.push(whole) > MAX_SNAPSHOT_QUEUE) {
       counters.add('snapshot-overflows');
-      this.#fallBehind();
+      this.rewrite();
+    } else if (isDeliveryLine(line) || isLeaveLine(line)) {
+      // A handler is about to run, or the process is about to exit.
+      void this.#write();
+    } else {
+      const waitMs = Math.max(0, this.#flushedAt + FLUSH_MS - clock.now());
+      this.#cancelWrite ??= clock.after(waitMs, () => void this.#write());
     }
-    this.#arm();
   }
 
   /** Schedules a rewrite because the file is incomplete. */
   rewrite(): void {
     this.#fallBehind();
-    this.#arm();
+    void this.#write();
   }
 
   /** Flushes, syncs and closes the file. Stops waiting if the disk hangs. Never rejects. */
   async close(): Promise<void> {
     if (this.#isClosed) return;
     this.#isClosed = true;
-    this.#cancelWrite?.();
     this.#cancelSync?.();
-    await within(this.#parts.clock, MAX_CLOSE_MS, this.#finish());
-    this.#parts.store.abandon?.();
-  }
-
-  async #finish(): Promise<void> {
-    await this.#work;
     this.#needsSync = true;
-    await this.#step();
-    await this.#parts.store
-      .close()
+    const { store, clock } = this.#parts;
+    const closed = this.#write()
+      .then(() => store.close())
       .catch((error: unknown) => this.#logError('Failed to close snapshot', error));
+    await within(clock, MAX_CLOSE_MS, closed);
+    this.#abandoned.abort();
+    store.abandon?.();
   }
 
-  /** Sets the timer for the next write. An urgent write starts immediately, unless the file must be rewritten. */
-  #arm(): void {
-    if (this.#work !== undefined || this.#isClosed) return;
-    if (this.#isUrgent && !this.#isBehind) {
-      this.#cancelWrite?.();
-      this.#run();
-      return;
-    }
-    if (this.#cancelWrite !== undefined && !this.#needsSync) return;
-    const waitMs = this.#dueAt() - this.#parts.clock.now();
-    if (waitMs === Number.POSITIVE_INFINITY) return;
+  #write(): Promise<unknown> {
     this.#cancelWrite?.();
-    this.#cancelWrite = this.#parts.clock.after(Math.max(0, waitMs), () => this.#run());
-  }
-
-  #dueAt(): Millis {
-    if (this.#isBehind) return this.#rewriteFrom;
-    if (this.#needsSync) return Number.NEGATIVE_INFINITY;
-    return this.#queue.length === 0 ? Number.POSITIVE_INFINITY : this.#flushedAt + FLUSH_MS;
-  }
-
-  #run(): void {
     this.#cancelWrite = undefined;
-    this.#isUrgent = false;
-    this.#work = this.#step().finally(() => {
-      this.#work = undefined;
-      this.#arm();
-    });
-  }
-
-  /** Performs one round of disk writes. Never rejects. */
-  async #step(): Promise<void> {
-    try {
+    return this.#writer.write(async () => {
+      const fail = (error: unknown): void => this.#fail('Failed to update snapshot', error);
+      if (!this.#isBehind) await this.#append().catch(fail);
       if (this.#isBehind) await this.#repair();
-      else await this.#append();
-      if (!this.#needsSync || this.#isBehind) return;
-      this.#needsSync = false;
-      await this.#parts.store.sync();
-    } catch (error) {
-      this.#logError('Failed to update snapshot', error);
-      this.#fallBehind();
-    }
+      if (this.#needsSync && !this.#isBehind && !this.#queue.some(isLeaveLine)) {
+        this.#needsSync = this.#isClosed;
+        await this.#parts.store.sync().catch(fail);
+      }
+      if (this.#isBehind) throw new Error('the snapshot is incomplete');
+    });
   }
 
   async #append(): Promise<void> {
@@ -178,11 +152,11 @@ export class SnapshotWriter {
       this.#parts.clock.now() - this.#flushedAt,
     );
     const isOver = needsCompaction(store.size, snapshot.aliveCount) && store.size > 2 * this.#compactBytes;
-    if (!isOver || this.#flushedAt < this.#rewriteFrom) return;
+    if (!isOver || this.#flushedAt < this.#compactFrom) return;
     try {
       await this.#compact();
     } catch (error) {
-      this.#rewriteFrom = this.#flushedAt + RETRY_MS;
+      this.#compactFrom = this.#flushedAt + RETRY_MS;
       this.#logError('Failed to compact snapshot', error);
     }
   }
@@ -210,13 +184,11 @@ export class SnapshotWriter {
     this.#log('INFO', 'Attempting compaction to recover from error...');
     // Resume queueing. New lines are appended after the rewrite.
     this.#isBehind = false;
-    this.#rewriteFrom = this.#parts.clock.now() + RETRY_MS;
     try {
       await this.#compact();
       this.#log('INFO', 'Finished compaction, successfully recovered from error state');
     } catch (error) {
-      this.#logError('Compaction failed, will reattempt after 30s', error);
-      this.#fallBehind();
+      this.#fail('Compaction failed, will reattempt after 30s', error);
     }
   }
 
@@ -232,6 +204,11 @@ export class SnapshotWriter {
     this.#queue.splice(0, included);
     this.#compactBytes = bytes.length;
     counters.add('snapshot-compactions');
+  }
+
+  #fail(message: string, error: unknown): void {
+    this.#logError(message, error);
+    this.#fallBehind();
   }
 
   #fallBehind(): void {

@@ -99,7 +99,9 @@ describe('writing a snapshot', () => {
       writer.record(alive(1));
       await pass(0);
       writer.record(alive(2));
-      for (const time of [1, 2, 3]) writer.record(`${clock}: ${time}`);
+      writer.record(`${clock}: 1`);
+      await Promise.resolve();
+      for (const time of [2, 3]) writer.record(`${clock}: ${time}`);
       expect(state.calls).toEqual(['append', 'append']);
       await pass(0);
       expect(written()).toEqual([alive(1), alive(2), `${clock}: 1`, `${clock}: 2`, `${clock}: 3`]);
@@ -111,9 +113,9 @@ describe('writing a snapshot', () => {
     const { state, writer } = start();
     for (const time of [1, 2, 3]) writer.record(`event-clock: ${time}`);
     await pass(500);
-    expect(state.calls).toEqual(['append', 'append', 'sync']);
+    expect(state.calls).toEqual(['append', 'sync']);
     await pass(10_000);
-    expect(state.calls).toHaveLength(3);
+    expect(state.calls).toHaveLength(2);
   });
 
   it('makes a leave durable at once', async () => {
