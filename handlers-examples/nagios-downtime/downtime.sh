@@ -13,7 +13,7 @@ while IFS="$tab" read -r name _ rest; do
   esac
   until=$(printf '%s\n' "$rest" |
     sed -En "s/(^|.*[,$tab])maint=.*, until ([0-9]{4}-[0-9]{2}-[0-9]{2} [0-9]{2}:[0-9]{2}) UTC\).*/\2/p")
-  end=$([ -z "$until" ] || date -d "$until UTC" +%s) || end=
+  end=$([ -z "$until" ] || date -d "$until +0000" +%s) || end=
   known=$(cat "downtime/$name.end" 2>/dev/null) || known=
   if [ "$end" = "$known" ]; then continue; fi
   now=$(date +%s)

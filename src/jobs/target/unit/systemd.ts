@@ -1,4 +1,5 @@
 import { readFileSync } from 'node:fs';
+import { messageOf } from '../../../base/errors.ts';
 import { seen } from '../../../system/open-files.ts';
 import { type Environment, exitText, runProgram } from '../../../system/programs.ts';
 import { systemctl } from '../../../system/systemctl.ts';
@@ -40,6 +41,7 @@ export function ownUmask(): string {
 /**
  * With `Type=forking`, the unit is starting while the script runs, so systemd enforces the timeout on the whole control
  * group. Afterwards, the unit stays active without a time limit for as long as a daemon of the script runs.
+ * Every property must exist in systemd 239, the oldest supported version.
  */
 function propertiesOf(path: string, { timeoutMs, stopGraceMs }: UnitFacts): readonly string[] {
   const [uid = 0, gid = 0, groups = []] = [process.getuid?.(), process.getgid?.(), process.getgroups?.()];
@@ -51,7 +53,6 @@ function propertiesOf(path: string, { timeoutMs, stopGraceMs }: UnitFacts): read
     // The directory no longer exists when a daemon of the script exits.
     `WorkingDirectory=-${path}`,
     "ExecStopPost=-/bin/sh -c 'test -L status || test ! -e end.sh || . ./end.sh'",
-    'OOMPolicy=continue',
     'IgnoreSIGPIPE=no',
     'StandardOutput=null',
     'StandardError=null',
@@ -69,21 +70,32 @@ function processesOf(group: string | undefined): readonly number[] {
   return (read('/sys/fs/cgroup') ?? read('/sys/fs/cgroup/systemd'))?.match(/\d+/g)?.map(Number) ?? [];
 }
 
+async function runWrapper(unit: string, description: string, properties: readonly string[]): Promise<void> {
+  const { exit, stderr } = await runProgram({
+    argv: [
+      ...['systemd-run', '--quiet', '--collect', '--no-block', '--no-ask-password'],
+      ...[`--unit=${unit}`, `--description=${description}`],
+      ...properties.map((property) => `--property=${property}`),
+      ...['--', '/bin/sh', './run.sh'],
+    ],
+    env: { PATH: process.env['PATH'] },
+    timeoutMs: MAX_REQUEST_MS,
+    keepBytes: MAX_ERROR_BYTES,
+  });
+  const failure = exitText(exit);
+  if (failure !== undefined) throw new Error(stderr.trim() || failure);
+}
+
 export const SYSTEMD: UnitManager = {
   async start({ unit, path }, facts, description) {
-    const { exit, stderr } = await runProgram({
-      argv: [
-        ...['systemd-run', '--quiet', '--collect', '--no-block', '--no-ask-password'],
-        ...[`--unit=${unit}`, `--description=${description}`],
-        ...propertiesOf(path, facts).map((property) => `--property=${property}`),
-        ...['--', '/bin/sh', './run.sh'],
-      ],
-      env: { PATH: process.env['PATH'] },
-      timeoutMs: MAX_REQUEST_MS,
-      keepBytes: MAX_ERROR_BYTES,
-    });
-    const failure = exitText(exit);
-    if (failure !== undefined) throw new Error(stderr.trim() || failure);
+    const properties = propertiesOf(path, facts);
+    try {
+      await runWrapper(unit, description, [...properties, 'OOMPolicy=continue']);
+    } catch (error) {
+      // Before version 243, systemd refuses this property, and never stops a unit because of the OOM killer.
+      if (!messageOf(error).includes('OOMPolicy')) throw error;
+      await runWrapper(unit, description, properties);
+    }
   },
 
   async stop(unit) {

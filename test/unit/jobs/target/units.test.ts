@@ -62,7 +62,9 @@ describe.runIf(process.platform === 'linux')('a script in a unit', () => {
     const { run } = setUp();
     const odd = `$HOME \${V0} %n 'a' "b" \\ ń\n`;
     expect((await run(['/usr/bin/env'], { "a.b'\\": odd, EMPTY: '' })).text).toBe(`a.b'\\=${odd}\nEMPTY=\n`);
-    expect((await run(['sh', '-c', 'printf "[%s]" "$@"; cat', 'sh', odd, ''])).text).toBe(`[${odd}][]in`);
+    expect((await run(['sh', '-c', 'printf "[%s]" "$@"; cat', 'sh', odd, '', '-Sa b'])).text).toBe(
+      `[${odd}][][-Sa b]in`,
+    );
   });
 
   it.each([
@@ -93,9 +95,17 @@ describe.runIf(process.platform === 'linux')('a script in a unit', () => {
     expect(names.filter((name) => /output|launch|input/.test(name))).toHaveLength(3);
   });
 
+  it('loses no byte of many small writes at the end of a file', async () => {
+    const line = 'head -c 1040000 /dev/zero; for i in $(seq 5000); do echo $i; done';
+    const { text } = await setUp().run(['sh', '-c', line]);
+    expect(text.slice(text.lastIndexOf('\0') + 1)).toBe(
+      Array.from({ length: 5_000 }, (_, i) => `${i + 1}\n`).join(''),
+    );
+  });
+
   it('continues if its output cannot be stored, and reports the loss', async () => {
     const { run } = setUp();
-    const line = 'cd units/*; mkdir output.1000000000 output.1000000001; head -c 2000000 /dev/zero';
+    const line = 'cd units/*; mkdir output.1000000001; head -c 2000000 /dev/zero';
     expect(await run(['sh', '-c', line])).toMatchObject({
       exitCode: 0,
       text: expect.stringContaining('[reeve: some output is missing'),
