@@ -5,6 +5,9 @@ FROM debian:bookworm-slim
 
 COPY release/reeve /usr/local/bin/reeve
 COPY packaging/container-entry /usr/local/bin/container-entry
+# Node.js 25 and later need libatomic.
+RUN if ldd /usr/local/bin/reeve | grep -q 'libatomic.*not found'; then \
+      apt-get update && apt-get install -y --no-install-recommends libatomic1 && rm -rf /var/lib/apt/lists/*; fi
 RUN ln -s reeve /usr/local/bin/agent \
  && groupadd --system --gid 747 reeve \
  && useradd --system --uid 747 --gid reeve --home-dir /var/lib/reeve --no-create-home reeve \

@@ -23,6 +23,7 @@ export interface Release {
   /** Unix time in seconds. No file in the package is newer than this time. */
   readonly date: number;
   readonly arch: string;
+  readonly needsLibatomic: boolean;
   /** The text of every licence that applies to the package. */
   readonly licences: string;
   /** An executable that runs on this machine, used to generate shell completions. */
@@ -69,6 +70,7 @@ export async function writeDebianPackage(
   add('lib/systemd/system/reeve-drain.service', drain.replace('exec reeve ', 'exec /usr/bin/reeve '));
   // Restrict access to the configuration file, because it may contain encryption keys.
   add('etc/reeve/reeve.json', readFileSync(join(debian, 'reeve.json')), 0o600);
+  add('etc/needrestart/conf.d/reeve.conf', readFileSync(join(ROOT, 'packaging/needrestart.conf')));
 
   const completion = (shell: string): string =>
     execFileSync(release.program, ['completion', shell], { encoding: 'utf8' });
@@ -103,7 +105,7 @@ export async function writeDebianPackage(
   for (const script of ['postinst', 'prerm', 'postrm']) {
     add(`DEBIAN/${script}`, readFileSync(join(debian, script)), 0o755);
   }
-  add('DEBIAN/conffiles', '/etc/reeve/reeve.json\n');
+  add('DEBIAN/conffiles', '/etc/needrestart/conf.d/reeve.conf\n/etc/reeve/reeve.json\n');
   const architecture = ARCHITECTURES[release.arch];
   if (architecture === undefined) throw new Error(`Debian has no name for the processor ${release.arch}.`);
   const files = readdirSync(root, { recursive: true, withFileTypes: true })
@@ -117,7 +119,7 @@ export async function writeDebianPackage(
     Maintainer: MAINTAINER,
     'Installed-Size': Math.ceil(bytes / 1_024),
     // The system requirements of Node.js.
-    Depends: 'libc6 (>= 2.28), libstdc++6 (>= 9), libgcc-s1, passwd',
+    Depends: `libc6 (>= 2.28), libstdc++6 (>= 9), libgcc-s1, passwd${release.needsLibatomic ? ', libatomic1' : ''}`,
     // The address recipe runs `ip`. The recipe also runs Perl, which is an essential package.
     Recommends: 'systemd, iproute2',
     Section: 'admin',

@@ -7,7 +7,7 @@ import { parseArgs } from 'node:util';
 import { buildIfStale, main, ROOT } from '../lib/project.mjs';
 import { billOfMaterials, licencesOf } from './contents.ts';
 import { writeDebianPackage } from './debian.ts';
-import { embeddedNodeText } from './node-support.ts';
+import { embeddedNodeText, needsLibatomic } from './node-support.ts';
 import { progress } from './progress.ts';
 import { rpmName, writeRpm } from './rpm.ts';
 import { runtimeOf, singleProgram } from './single.ts';
@@ -56,7 +56,14 @@ await main(async () => {
     write('reeve.cdx.json', billOfMaterials(runtime, date));
     const root = join(work, 'debian');
     const name = `reeve_${version}_${runtime.arch === 'x64' ? 'amd64' : runtime.arch}.deb`;
-    const release = { version, date, arch: runtime.arch, licences, program };
+    const release = {
+      version,
+      date,
+      arch: runtime.arch,
+      needsLibatomic: needsLibatomic(runtime.version),
+      licences,
+      program,
+    };
     const compression = values.quick ? 0 : 9;
     step(`Building the Debian package${slow}`);
     await writeDebianPackage(program, release, root, join(out, name), compression);

@@ -9,13 +9,18 @@ const END_OF_LIFE: Readonly<Record<number, string>> = {
   26: '2029-04-30',
 };
 
+const majorOf = (version: string): number => Number.parseInt(version.slice(1), 10);
+
+/** The builds from nodejs.org link libatomic since version 25, and minimal systems lack that library. */
+export const needsLibatomic = (version: string): boolean => majorOf(version) >= 25;
+
 /** Describes the Node.js that a release embeds, with a warning if that version gets no security updates. */
 export function embeddedNodeText(
   { path, version, arch }: { readonly path: string; readonly version: string; readonly arch: string },
   now: Date,
 ): string {
   const embeds = `Embedding Node.js ${version} (${arch}) from ${path}`;
-  const major = Number.parseInt(version.slice(1), 10);
+  const major = majorOf(version);
   const end = END_OF_LIFE[major];
   if (end === undefined) return `${embeds}; its end-of-life date is unknown\n`;
   if (now.toISOString().slice(0, 10) <= end) return `${embeds}, supported until ${end}\n`;

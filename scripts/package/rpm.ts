@@ -15,14 +15,18 @@ const MOVED = {
 } as const;
 const DEBIAN_ONLY = ['DEBIAN', 'lib', 'usr/share/lintian', 'usr/share/doc/reeve/changelog.gz'];
 
+const SKIP_AT_UPGRADE = '[ "$1" = 0 ] || exit 0\n';
+/** Debian disables the unit at a purge, which RPM does not have. */
+const DISABLE = 'systemctl --quiet --no-reload disable reeve.service || true\n';
+
 /**
  * Each row has four columns: an RPM scriptlet, the Debian maintainer script that the scriptlet runs, the argument for
- * that script, and a shell line that skips the script during an upgrade.
+ * that script, and the shell lines that precede it.
  */
 const SCRIPTS = [
   ['%post', 'postinst', 'configure', ''],
-  ['%preun', 'prerm', 'remove', '[ "$1" = 0 ] || exit 0\n'],
-  ['%postun', 'postrm', 'remove', '[ "$1" = 0 ] || exit 0\n'],
+  ['%preun', 'prerm', 'remove', SKIP_AT_UPGRADE + DISABLE],
+  ['%postun', 'postrm', 'remove', SKIP_AT_UPGRADE],
 ] as const;
 
 /** Returns the RPM file name for a release, or undefined if `rpmbuild` is not installed. */
@@ -61,9 +65,9 @@ export function writeRpm(
       return path.startsWith('/etc/') ? `%config(noreplace) ${path}` : path;
     })
     .sort();
-  const scripts = SCRIPTS.map(([when, script, word, condition]) => {
+  const scripts = SCRIPTS.map(([when, script, word, preamble]) => {
     const text = readFileSync(join(ROOT, 'packaging/debian', script), 'utf8');
-    return `${when}\n${condition}set -- ${word}\n${text.replaceAll('%', '%%')}`;
+    return `${when}\n${preamble}set -- ${word}\n${text.replaceAll('%', '%%')}`;
   });
   const spec = `Name: reeve
 Version: ${release.version}
@@ -71,7 +75,7 @@ Release: 1
 Summary: ${summary}
 License: MIT
 AutoReqProv: no
-Requires: glibc >= 2.28, libstdc++.so.6()(64bit), libgcc_s.so.1()(64bit)
+Requires: glibc >= 2.28, libstdc++.so.6()(64bit), libgcc_s.so.1()(64bit)${release.needsLibatomic ? ', libatomic.so.1()(64bit)' : ''}
 Recommends: iproute, iputils, libndp
 Requires(post): /usr/sbin/useradd, /usr/sbin/groupadd
 %description

@@ -114,6 +114,16 @@ describe.runIf(canRunLab('the Debian package on a clean system'))('the Debian pa
     succeed('rm /etc/reeve/mine.json');
   });
 
+  it('does not restart the agent if policy-rc.d forbids it', () => {
+    const starts = (): string => succeed('journalctl --sync; journalctl -u reeve | grep -ci restart');
+    const before = starts();
+    const said =
+      succeed(`printf '#!/bin/sh\\nexit 101\\n' >/usr/sbin/policy-rc.d; chmod +x /usr/sbin/policy-rc.d
+      /var/lib/dpkg/info/reeve.postinst configure && rm /usr/sbin/policy-rc.d`);
+    expect(said).toMatch(/^reeve: policy-rc.d forbids a restart.*\n$/);
+    expect(starts()).toBe(before);
+  });
+
   it("uses the service's configuration if no other is given", () => {
     expect(succeed('reeve config check')).toMatch(/^The service reads \/etc\/reeve:\nok: /);
     expect(succeed('reeve config show -changed')).toContain('127.0.0.1:7470');

@@ -25,7 +25,9 @@ chroot . reeve version | head -n 1
 chroot . id -gn reeve
 chroot . reeve config check /etc/reeve | head -n 1
 echo '{"node_name":"mine"}' >etc/reeve/reeve.json
+chroot . systemctl --quiet enable reeve
 on_root --upgrade --force $RPM
+chroot . systemctl is-enabled reeve
 cat etc/reeve/reeve.json
 on_root --erase reeve
 find usr etc -name '*reeve*'`;
@@ -34,7 +36,7 @@ const folder = mkdtempSync(join(tmpdir(), 'reeve-rpm-'));
 afterAll(() => rmSync(folder, { recursive: true, force: true }));
 
 it.skipIf(LACK !== undefined)(
-  'the RPM installs, keeps a changed configuration on upgrade, and uninstalls',
+  'the RPM installs, keeps a changed configuration on upgrade, and disables the unit on removal',
   () => {
     const release = makeRelease(folder);
     const [rpm = ''] = readdirSync(release).filter((name) => name.endsWith('.rpm'));
@@ -44,6 +46,7 @@ it.skipIf(LACK !== undefined)(
       expect.stringMatching(/^reeve v\d/),
       'reeve',
       expect.stringMatching(/^ok: an agent would start/),
+      'enabled',
       '{"node_name":"mine"}',
       'etc/reeve',
       'etc/reeve/reeve.json.rpmsave',

@@ -3,7 +3,7 @@ import { dirname, join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { ROOT } from '../../scripts/lib/project.mjs';
 import { manualFiles } from '../../scripts/package/manual.ts';
-import { embeddedNodeText } from '../../scripts/package/node-support.ts';
+import { embeddedNodeText, needsLibatomic } from '../../scripts/package/node-support.ts';
 
 describe('the packages', () => {
   it('include every page of the manual that the program names', () => {
@@ -29,6 +29,10 @@ describe('the packages', () => {
           .map((target) => `${path}: ${target}`),
       );
     expect(dead).toEqual([]);
+  });
+
+  it('depend on libatomic from Node.js 25', () => {
+    expect(['v24.11.0', 'v25.0.0', 'v26.1.0'].map(needsLibatomic)).toEqual([false, true, true]);
   });
 
   it.each([
