@@ -1,5 +1,6 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { Host } from '../support/lab/host.ts';
+import { SYSTEMS } from '../support/lab/image.ts';
 import { installBuild } from '../support/lab/install.ts';
 import { canRunLab, type Lab, MAX_LAB_START_MS, startLab } from '../support/lab/lab.ts';
 
@@ -9,6 +10,10 @@ const ESCAPING =
 /** Opens a session as `su -` does through pam_systemd, which the lab's hosts lack, and detaches a process in it. */
 const LOGIN = `sh -c 'mkdir -p /run/systemd/sessions; echo LEADER=$$ >/run/systemd/sessions/c9
   exec systemd-run -q --scope --unit=session-c9 sh -c "env -i setsid -f sleep 906; sleep 907"' &`;
+const REPLACE_LIBC = 'for f in /usr/lib/*/libc.so.6; do cp $f $f.new; mv $f.new $f; done';
+const SYSTEMD_RUN_239 = `#!/bin/sh
+case "$*" in *OOMPolicy*) echo Unknown assignment: OOMPolicy=continue >&2; exit 1 ;; esac
+exec /usr/bin/systemd-run "$@"`;
 const JOBS = {
   show: {
     run: 'printf "[%s]" "$@" "$TOKEN" "$(id -un)" "$PWD" "$(umask)" "$(cat /dev/stdin)" >/dev/stdout',
@@ -21,10 +26,15 @@ const JOBS = {
   slow: { run: `${ESCAPING} ${LOGIN} trap '' TERM; sleep 904`, timeout: '2s', stop_grace: '1s' },
   endless: { run: `${ESCAPING} trap 'echo bye; exit' TERM; echo before; wait` },
   daemon: { run: 'while echo tick; do date +%N >/srv/tick; sleep 0.1; done & exit 1', timeout: '1s' },
+  long: { run: 'seq 500000' },
+  upgrade: { run: `${REPLACE_LIBC}; needrestart -l; env --version` },
+  touch: { run: 'touch /srv/file' },
   sandboxed: { run: 'touch /srv/file', sandbox: true },
 };
 
-describe.runIf(canRunLab('the test of jobs in units'))('a job of the systemd service', () => {
+const onEachSystem = describe.runIf(canRunLab('the test of jobs in units')).each(SYSTEMS);
+
+onEachSystem('a job of the systemd service on $name', ({ image, isRecent }) => {
   let lab: Lab<'web'>;
   let web: Host;
   const start = (job: string): string => web.succeed(`reeve job run -detach ${job} 2>/dev/null`).trim();
@@ -38,7 +48,7 @@ describe.runIf(canRunLab('the test of jobs in units'))('a job of the systemd ser
   const units = (): string => web.succeed('systemctl list-units --all --plain --no-legend "reeve-job-*"');
 
   beforeAll(async () => {
-    lab = await startLab(['web']);
+    lab = await startLab(['web'], { image: image() });
     ({ web } = lab.hosts);
     installBuild(web);
     const config = Buffer.from(JSON.stringify({ jobs: JOBS })).toString('base64');
@@ -48,11 +58,11 @@ describe.runIf(canRunLab('the test of jobs in units'))('a job of the systemd ser
 
   it('gets its arguments, environment, user, directory and input, which systemd never sees', () => {
     const id = web
-      .succeed(`echo in | reeve job run -detach show '$HOME' '%n' '' $'a\\nb' 2>/dev/null`)
+      .succeed(`echo in | reeve job run -detach show '$HOME' '%n' '' -Sx $'a\\nb' 2>/dev/null`)
       .trim();
     expect(resultOf(id)).toMatchObject({ state: 'succeeded' });
     expect(web.succeed(`reeve job logs ${id} web`)).toBe(
-      `[$HOME][%n][][a\nb][${SECRET}][admin][/home/admin][0022][in]`,
+      `[$HOME][%n][][-Sx][a\nb][${SECRET}][admin][/home/admin][0022][in]`,
     );
     expect(web.succeed('journalctl -o verbose')).not.toContain('s3cret');
     expect(web.succeed('ls /var/lib/reeve/job-units') + units()).toBe('');
@@ -60,6 +70,19 @@ describe.runIf(canRunLab('the test of jobs in units'))('a job of the systemd ser
 
   it('stays in the sandbox on request', () => {
     expect(web.run('reeve job run sandboxed').text).toContain('Read-only file system');
+  });
+
+  it('keeps the start and the end of a long output', () => {
+    const id = start('long');
+    web.succeed(`reeve job status -follow ${id} >/dev/null; reeve job logs ${id} web >/srv/log
+      cmp <(head -n 9000 /srv/log; tail -n 100000 /srv/log) <(seq 9000; seq 400001 500000)`);
+  });
+
+  it('gets a unit from a systemd that lacks OOMPolicy', () => {
+    const path = '/usr/local/bin/systemd-run';
+    web.succeed(`echo '${SYSTEMD_RUN_239}' >${path}; chmod +x ${path}`);
+    expect(resultOf(start('touch'))).toMatchObject({ state: 'succeeded' });
+    web.succeed(`rm ${path} /srv/file`);
   });
 
   it('outlives the agent, and the next agent collects its output and exit code', async () => {
@@ -88,7 +111,10 @@ describe.runIf(canRunLab('the test of jobs in units'))('a job of the systemd ser
     await web.until('the end of the unit', () => units() === '');
     expect(sleepers()).toBe('');
     web.succeed('systemctl start reeve');
-    expect(resultOf(id)).toMatchObject({ state: 'timed-out', reason: 'terminated after its timeout of 2s' });
+    expect(resultOf(id)).toMatchObject({
+      state: 'timed-out',
+      reason: 'terminated after its timeout of 2s',
+    });
   });
 
   it('loses every process when the run is cancelled', async () => {
@@ -105,6 +131,17 @@ describe.runIf(canRunLab('the test of jobs in units'))('a job of the systemd ser
     web.succeed('systemctl restart reeve; sleep 1; rm /srv/tick');
     return web.until('the daemon', () => web.run('test -e /srv/tick').code === 0);
   });
+
+  if (isRecent) {
+    it('survives needrestart after an upgrade of the C library, as does the agent', () => {
+      const invocation = (): string => web.succeed('systemctl show -P InvocationID reeve');
+      const before = invocation();
+      const id = start('upgrade');
+      expect(resultOf(id)).toMatchObject({ state: 'succeeded' });
+      expect(web.succeed(`reeve job logs ${id} web`)).toMatch(/deferred:.* reeve\.service.*uu_env/s);
+      expect(invocation()).toBe(before);
+    });
+  }
 
   it('has an unknown result after a power cut', async () => {
     const id = start('gated');

@@ -2,6 +2,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { Host } from '../support/lab/host.ts';
+import { SYSTEMS } from '../support/lab/image.ts';
 import { copyDebianPackage } from '../support/lab/install.ts';
 import { canRunLab, type Lab, MAX_LAB_START_MS, startLab } from '../support/lab/lab.ts';
 
@@ -58,14 +59,16 @@ function commandsOf(heading: string, count: number): string[] {
 const captures = (text: string, pattern: RegExp): string[] =>
   [...text.matchAll(pattern)].map((match) => match.slice(1).join(' ')).sort();
 
-describe.runIf(canRunLab("the README's cluster"))("the README's cluster", { timeout: MAX_TEST_MS }, () => {
+const onEachSystem = describe.runIf(canRunLab("the README's cluster")).each(SYSTEMS);
+
+onEachSystem("the README's cluster on $name", { timeout: MAX_TEST_MS }, ({ image, isRecent }) => {
   let lab: Lab<'lb' | 'web1' | 'web2'>;
   let lb: Host;
   let webs: Host[];
   let all: Host[];
 
   beforeAll(async () => {
-    lab = await startLab(['lb', 'web1', 'web2']);
+    lab = await startLab(['lb', 'web1', 'web2'], { image: image() });
     lb = lab.hosts.lb;
     webs = [lab.hosts.web1, lab.hosts.web2];
     all = [lb, ...webs];
@@ -152,6 +155,16 @@ describe.runIf(canRunLab("the README's cluster"))("the README's cluster", { time
     const dig = /^dig .*/m.exec(block)?.[0] ?? '';
     await shows(lb, dig, /\sSRV\s+\d+ \d+ 9000 (\w+)\./g, ['lb', 'web1', 'web2']);
   });
+
+  if (isRecent) {
+    it('stays in the cluster when needrestart runs after an upgrade of the package', () => {
+      const invocation = (): string => lb.succeed('systemctl show -P InvocationID reeve');
+      const before = invocation();
+      const text = lb.admin.succeed('sudo apt install -y --reinstall ./release/reeve_*.deb');
+      expect(text).toMatch(/Restart complete.*deferred:.* reeve\.service/s);
+      expect(invocation()).toBe(before);
+    });
+  }
 
   it('recovers after every host has rebooted', async () => {
     await Promise.all(all.map((host) => host.reboot()));

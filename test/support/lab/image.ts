@@ -19,12 +19,12 @@ export function labImage(): string {
 }
 
 /** Debian 13 with two defaults of Ubuntu Server: the Rust coreutils and needrestart. `machine.sh` turns both on. */
-export function recentLabImage(): string {
+function recentLabImage(): string {
   return debianTree([...PACKAGES, 'needrestart', 'rust-coreutils'], 13);
 }
 
 /** The images, for tests that run on every system. */
 export const SYSTEMS = [
-  { name: 'Debian 12', image: labImage },
-  { name: 'Debian 13', image: recentLabImage },
+  { name: 'Debian 12', image: labImage, isRecent: false },
+  { name: 'Debian 13', image: recentLabImage, isRecent: true },
 ];

@@ -18,6 +18,7 @@ export function installBuild(host: Host): void {
   for (const unit of ['reeve.service', 'reeve-backoff.service', 'reeve-drain.service']) {
     host.copy(join(ROOT, 'packaging', unit), '/etc/systemd/system');
   }
+  host.copy(join(ROOT, 'packaging/needrestart.conf'), '/etc/needrestart/conf.d');
   host.succeed(
     `ln -s ${NPM_PACKAGE}/dist/bin/agent.js /usr/bin/reeve; mkdir /etc/reeve; systemctl daemon-reload`,
   );

@@ -30,6 +30,13 @@ install_disk() {
   chroot "$root" useradd --create-home --shell /bin/bash admin
   mkdir -p "$root/etc/sudoers.d"
   echo 'admin ALL=(ALL) NOPASSWD: ALL' >"$root/etc/sudoers.d/admin"
+  # If the image has the Rust coreutils and needrestart, use them as Ubuntu Server does.
+  if [ -x "$root/usr/bin/coreutils" ]; then
+    chroot "$root" sh -ec 'ln -s /usr/lib/cargo/bin/coreutils/* /usr/local/bin'
+  fi
+  if [ -d "$root/etc/needrestart" ]; then
+    echo '$nrconf{restart} = "a";' >"$root/etc/needrestart/conf.d/automatic.conf"
+  fi
 }
 
 # Runs in the host's new network namespace. PID 1 is the gateway.
