@@ -5,7 +5,7 @@ import type { OperationHandlers } from '../api/operations.ts';
 import { CodedError } from '../base/errors.ts';
 import type { QueryEvent } from '../events/event.ts';
 import { clusterFacts } from '../feature/cluster-facts.ts';
-import type { Feature } from '../feature/feature.ts';
+import type { Feature, NextConfig } from '../feature/feature.ts';
 import type { FeatureHost, StartupHost } from '../feature/host.ts';
 import { oneLine } from '../log/log-rate-limit.ts';
 import { repeat, sleep, within } from '../platform/clock.ts';
@@ -102,6 +102,12 @@ export class DutyManager implements Feature<DutiesConfig> {
     this.#restart = new DutyRestart({ ...parts, leases: this.#leases, programsOf });
     this.#announcer = new DutyAnnouncer({ ...parts, tags, save: store.save });
     this.#announcer.announce();
+    const dropped = [...(store.initial?.held.keys() ?? [])].filter((name) => !this.#specs.has(name));
+    for (const name of dropped)
+      logError(
+        `Duty '${name}' is no longer configured, but the previous process did not release it, so its work may still be running on this node. Stop that work manually`,
+      );
+    if (dropped.length > 0) void store.save();
   }
 
   start(running: Running): void {
@@ -200,8 +206,8 @@ export class DutyManager implements Feature<DutiesConfig> {
     return this.#duties.leases.counters.values;
   }
 
-  prepareRestart(): Promise<void> {
-    return this.#restart.prepare();
+  prepareRestart(next: NextConfig): Promise<void> {
+    return this.#restart.prepare(next);
   }
 
   releaseForServiceRestart(): Promise<void> {
@@ -210,6 +216,8 @@ export class DutyManager implements Feature<DutiesConfig> {
 
   cancelRestart(): void {
     this.#restart.cancel();
+    // Offer the duties again that only the new configuration drops.
+    this.reload(this.#host.config());
   }
 
   /**

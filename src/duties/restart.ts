@@ -1,4 +1,6 @@
+import { CodedError } from '../base/errors.ts';
 import type { Millis } from '../base/machine.ts';
+import type { NextConfig } from '../feature/feature.ts';
 import { type Clock, sleep, within } from '../platform/clock.ts';
 import type { Duties } from './core/duties.ts';
 import { MAX_LEASE_MS } from './core/paxos-lease/messages.ts';
@@ -33,17 +35,19 @@ export class DutyRestart {
   }
 
   /**
-   * Waits for the handovers in progress, extends the leases, and runs `verify`. A handover that begins later is left to
-   * the next process.
+   * Releases the duties that the next process drops, because only this process knows their programs. Then waits for the
+   * handovers in progress, extends the leases, and runs `verify`. A handover that begins later is left to the next process.
    *
-   * @throws CodedError `ERR_DUTY` if the voters do not extend a lease
+   * @throws CodedError `ERR_DUTY` if the voters do not extend a lease, or if a dropped duty is not released in time
    */
-  async prepare(): Promise<void> {
+  async prepare({ dutyNames }: NextConfig): Promise<void> {
     const { clock, duties, leases, programsOf, evaluate, logError } = this.#parts;
     this.#preparation = new AbortController();
     const { signal } = this.#preparation;
     const until = clock.now() + MAX_HANDOVER_WAIT_MS;
     const mustWait = (): boolean => this.#busyDuty() !== undefined && clock.now() < until && !signal.aborted;
+    for (const duty of duties.all)
+      if (dutyNames?.includes(duty.rule.name) === false) duty.retire('it is no longer configured');
     evaluate();
     do {
       while (mustWait()) await sleep(clock, HANDOVER_POLL_MS, signal);
@@ -53,6 +57,12 @@ export class DutyRestart {
       await within(clock, MAX_VERIFY_MS, Promise.all(leased.map((duty) => programsOf(duty)?.verifyNow())));
     } while (mustWait());
     if (signal.aborted) return;
+    const dropped = duties.all.find(({ isRetired, phase }) => isRetired && phase === 'releasing');
+    if (dropped !== undefined)
+      throw new CodedError(
+        'ERR_DUTY',
+        `duty '${dropped.rule.name}' is no longer configured, and its 'lost' notification has not finished after ${MAX_HANDOVER_WAIT_MS / 1_000}s, so a restart could leave its work running. Run 'reeve reload', and restart when the script has finished`,
+      );
     const name = this.#busyDuty();
     if (name !== undefined)
       logError(

@@ -2,6 +2,11 @@ import type { HealthProblem } from '../api/health.ts';
 import type { OperationHandlers } from '../api/operations.ts';
 import type { ClusterEvent, QueryEvent } from '../events/event.ts';
 
+/** What the new process of a restart reports about its configuration. Releases up to 0.3.0 report nothing. */
+export interface NextConfig {
+  readonly dutyNames?: readonly string[];
+}
+
 /** The hooks through which the agent drives a feature. `src/agent/features.ts` lists the features. */
 export interface Feature<C = unknown> {
   /** Handlers for the feature's API operations, which `src/api/operations.ts` declares. */
@@ -34,7 +39,7 @@ export interface Feature<C = unknown> {
    * running. During a restart, `stop` is called but `release` is not. The next process then receives the state of the
    * stores.
    */
-  prepareRestart?(): Promise<unknown>;
+  prepareRestart?(next: NextConfig): Promise<unknown>;
   /**
    * Replaces `prepareRestart` if the systemd unit restarts, which takes longer and may fail. Called when the restart can
    * no longer be cancelled.

@@ -1,6 +1,7 @@
 import type { RestartRecord } from '../../api/restart.ts';
 import { hostPort } from '../../base/address.ts';
 import type { Address } from '../../base/machine.ts';
+import type { NextConfig } from '../../feature/feature.ts';
 import type { RestartState } from '../../platform/stores.ts';
 import type { ResumeState } from '../../serf/config.ts';
 import type { AgentConfig } from '../config/config.ts';
@@ -12,7 +13,7 @@ import type { AgentConfig } from '../config/config.ts';
 
 export type FromSuccessor =
   /** The new process has accepted the configuration, and has not opened anything yet. */
-  | { readonly type: 'validated'; readonly identity: string }
+  | { readonly type: 'validated'; readonly identity: string; readonly next?: NextConfig }
   /** The new process is about to bind the gossip port. */
   | { readonly type: 'binding' }
   | ({ readonly type: 'running' } & RestartRecord)

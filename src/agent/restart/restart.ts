@@ -1,7 +1,7 @@
 import { RELOAD_DURING_RESTART } from '../../api/reload.ts';
 import type { RestartRecord } from '../../api/restart.ts';
 import { CodedError, messageOf } from '../../base/errors.ts';
-import type { Feature } from '../../feature/feature.ts';
+import type { Feature, NextConfig } from '../../feature/feature.ts';
 import type { FeatureHost } from '../../feature/host.ts';
 import { oneLine } from '../../log/log-rate-limit.ts';
 import { within } from '../../platform/clock.ts';
@@ -173,7 +173,7 @@ export class Restart implements Feature {
     const disk = { prepareRestart: () => this.#refuseStalledDisk() };
     for (const feature of [...features, disk]) {
       cancelled.throwIfAborted();
-      await Promise.race([waiting.lost, feature.prepareRestart?.()]);
+      await Promise.race([waiting.lost, feature.prepareRestart?.(waiting.next)]);
       // A process reads its configuration once, so a reload needs a new process.
       for (; this.#isSuccessorStale; respawns += 1) {
         if (respawns === MAX_RESPAWNS)
@@ -200,9 +200,11 @@ export class Restart implements Feature {
 
   /** Waits until the new process has accepted the configuration. */
   async #validate(successor: Successor): Promise<WaitingSuccessor> {
-    const { identity } = await this.#inTime(expect(successor, 'validated')).catch((error: unknown) => {
-      throw refusal(`the new process cannot start: ${messageOf(error)}`);
-    });
+    const { identity, next = {} } = await this.#inTime(expect(successor, 'validated')).catch(
+      (error: unknown) => {
+        throw refusal(`the new process cannot start: ${messageOf(error)}`);
+      },
+    );
     refuseNewIdentity(this.#started, identity);
     // The new process sends nothing while it waits for `start`. Until `start` is sent, this promise therefore settles
     // only if the connection to the new process is lost.
@@ -211,7 +213,7 @@ export class Restart implements Feature {
       throw refusal(`the connection to the new process was lost: ${messageOf(error)}`);
     });
     lost.catch(() => undefined);
-    return { successor, binding, lost };
+    return { successor, binding, lost, next };
   }
 
   async #inTime<T>(step: Promise<T>): Promise<T> {
@@ -249,6 +251,7 @@ interface Heir {
 /** A new process that has accepted the configuration and waits for the old agent's state. */
 interface WaitingSuccessor extends Heir {
   readonly successor: Successor;
+  readonly next: NextConfig;
   /** Rejects if the new process exits while it waits. */
   readonly lost: Promise<unknown>;
 }

@@ -31,7 +31,8 @@ export async function takeOver(predecessor: Partner, config: AgentConfig): Promi
 
 /** Reports that the configuration is valid, and waits until the old agent has stopped. */
 export async function awaitHandover(predecessor: Partner, config: AgentConfig): Promise<Takeover> {
-  send(predecessor, { type: 'validated', identity: identityOf(config) });
+  const next = { dutyNames: config.duties.map(({ rule }) => rule.name) };
+  send(predecessor, { type: 'validated', identity: identityOf(config), next });
   const message = (await predecessor.receive()) as FromPredecessor;
   if (message.type !== 'start')
     throw new CodedError('ERR_RESTART', `the previous process sent '${message.type}' instead of its state`);

@@ -76,6 +76,49 @@ describe.each(MODES)('a restart during a handover with %s', (_name, mode) => {
   });
 });
 
+describe.each(MODES)('a configuration that drops a duty with %s', (_name, mode) => {
+  it('makes a restart run lost before the successor acquires', async () => {
+    const { cluster, a } = await started(mode);
+    cluster.scriptMs = () => 3_000;
+    a.config['duties'] = {};
+    await restart(cluster, a);
+    await cluster.run(15_000);
+    expect([cluster.events, cluster.maxWorking]).toEqual([[`${A} handover`, `${B} acquired`], 1]);
+    expect(cluster.errors).toEqual([]);
+  });
+
+  it('cancels a restart that would interrupt lost, and the agent offers the duty again', async () => {
+    const { cluster, a } = await started(mode, { b: null, c: null });
+    const { agent } = a;
+    cluster.scriptMs = (_host, event) => (event === 'acquired' ? 20 : 40_000);
+    a.config['duties'] = {};
+    a.restart();
+    await cluster.run(60_000);
+    expect([cluster.events, agent?.isAwake]).toEqual([[`${A} handover`, `${A} acquired`], true]);
+  });
+
+  it('is logged once if the owner has crashed', async () => {
+    const { cluster, a } = await started(mode);
+    a.config['duties'] = {};
+    for (let crashes = 0; crashes < 2; crashes += 1) {
+      a.crash(1_000);
+      await cluster.run(10_000);
+    }
+    expect(cluster.errors).toEqual([expect.stringContaining('the previous process did not release it')]);
+  });
+});
+
+it.each([
+  ['the voters', { voters: undefined }],
+  ['the lease', { voters: undefined, lease: undefined }],
+])('a restart that drops %s keeps the owner', async (_what, dropped) => {
+  const { cluster, a } = await started(VOTERS);
+  a.config['duties'] = { vip: { ...(a.config['duties'] as { vip: object }).vip, ...dropped } };
+  await restart(cluster, a);
+  await cluster.run(40_000);
+  expect([cluster.working, cluster.maxWorking]).toEqual([[A], 1]);
+});
+
 describe.each(MODES)('a script that hangs, with %s,', (_name, mode) => {
   const cases: readonly [string, string, (cluster: DutyCluster, a: Host, b: Host) => unknown, string][] = [
     ['lost after maintenance', 'handover', (_cluster, a) => a.call('maint-set', DRAIN), A],
