@@ -10,8 +10,8 @@ export const VERSION_ARGS = ['-v', '--version'];
  * Returns what the words after a command's name ask for, or undefined if they ask to run the command. A word is a
  * value if it follows `--` or a flag that needs a value, or if the command forwards it to another program.
  *
- * @throws CodedError `ERR_USAGE` if the word may be meant as an argument. Exit code 0 would then report work that was
- * not done, and running the command would surprise a user who asked for help.
+ * @throws CodedError `ERR_USAGE` if the word may be meant as an argument or as "verbose". Exit code 0 would then
+ * report work that was not done, and running the command would surprise a user who asked for help.
  */
 export function requestedInfo(command: Command, words: readonly string[]): 'help' | 'version' | undefined {
   const split = (part: readonly string[]) =>
@@ -30,9 +30,22 @@ export function requestedInfo(command: Command, words: readonly string[]): 'help
         `Nothing was done, because ${word} could be a flag or an argument. To pass ${word} as an argument, write -- before the arguments.`,
       );
     }
+    if (isVersion && !asksOnlyForVersion(command, words)) throw misplacedVersion(word);
     request = isVersion ? 'version' : (request ?? 'help');
   }
   return request;
+}
+
+export function misplacedVersion(word: string): Error {
+  return usageError(
+    `Nothing was done, because ${word} prints the version and cannot be combined with this command. Remove ${word}, or use the command 'version'.`,
+  );
+}
+
+/** A lone `-v` counts only for Serf's read-only commands, which are those that ignore stray arguments. */
+function asksOnlyForVersion({ stray }: Command, words: readonly string[]): boolean {
+  const allowed = [...HELP_ARGS, ...(stray === 'ignored' ? VERSION_ARGS : ['--version'])];
+  return words.every((word) => allowed.includes(word));
 }
 
 function maxArguments({ command }: Command): number {

@@ -4,7 +4,7 @@ import { hideTokens } from '../base/token-text.ts';
 import { parseFlags, splitLine, yargsArgs } from './argv.ts';
 import { type Command, type CommandContext, EXIT, usageError } from './command.ts';
 import { loadCommand, nameOf } from './commands/index.ts';
-import { HELP_ARGS, requestedInfo, VERSION_ARGS } from './info-flags.ts';
+import { HELP_ARGS, misplacedVersion, requestedInfo, VERSION_ARGS } from './info-flags.ts';
 import type { Output } from './output.ts';
 
 /** Finds the command, parses its flags, runs the command and reports errors. */
@@ -43,7 +43,10 @@ async function dispatch(argv: readonly string[], context: CommandContext): Promi
   const command = await loadCommand(name);
   if (command !== undefined) return runCommand(name, command, isHelp ? ['--help'] : rest, context);
   const [next = isHelp ? '--help' : '-'] = rest;
-  if (VERSION_ARGS.includes(next)) return dispatch(['version'], context);
+  if (VERSION_ARGS.includes(next)) {
+    if (rest.some((word) => !word.startsWith('-'))) throw misplacedVersion(next);
+    return dispatch(['version'], context);
+  }
   const { helpText, unknownCommand } = await import('./program.ts');
   if (HELP_ARGS.includes(next)) {
     context.out.line(helpText(name, context));

@@ -73,3 +73,22 @@ describe('a value that looks like a flag', () => {
     expect(await run(line.split(' '))).toMatchObject({ code: 0, stdout: expect.stringMatching(/^Usage:/) });
   });
 });
+
+it.each([
+  'tags -set x=1 -v',
+  'tags --version -set x=1',
+  '-v tags -set x=1',
+  'job -v run deploy',
+  'keys -rotate -v',
+  'members -status alive -v',
+  'leave -v',
+  'restart -v',
+  'health -v',
+  'config check -v',
+  'run -v',
+])('does not report success for work that it skips: %s', async (line) => {
+  const connect = vi.fn();
+  const stderr = expect.stringContaining('Nothing was done');
+  expect(await run(line.split(' '), { connect })).toMatchObject({ code: 1, stderr });
+  expect(connect).not.toHaveBeenCalled();
+});
