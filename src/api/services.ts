@@ -81,6 +81,8 @@ export const SERVICE_INSTANCE = s.object({
   node: s.text,
   /** The IP address of the service, which by default is the member's address. */
   address: s.text,
+  /** Present, and true, only if the service's definition sets `address` to the member's address. */
+  pinned_address: s.optional(s.flag),
   /** The port is 0 if the instance comes from a `role` tag and the member has no valid `port` tag. */
   port: s.count,
   tags: s.texts,

@@ -92,6 +92,7 @@ const COMPARED_FIELDS = [
   'status',
   'name',
   'address',
+  'pinned_address',
   'port',
   'weight',
   'source',

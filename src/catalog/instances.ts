@@ -61,6 +61,7 @@ export function buildInstances(member: MemberInfo, statement: Statement): readon
       name,
       node,
       address: address || memberAddress,
+      ...(address === memberAddress && { pinned_address: true }),
       port,
       tags,
       weight,

@@ -6,19 +6,23 @@ import { invalid, unsupported, unsupportedParameter } from './refusal.ts';
 const DEFAULT_WAIT_MS = 5 * 60_000;
 const MAX_WAIT_MS = 10 * 60_000;
 
-/** Every endpoint accepts these parameters. The last three have no effect, because each agent answers from its own view. */
-const COMMON = ['dc', 'index', 'wait', 'token', 'pretty', 'stale', 'cached', 'consistent'];
-/** Clients send these values to select what reeve returns anyway. */
-const DEFAULTS = [
-  'filter=',
-  'ns=',
-  'ns=default',
-  'partition=',
-  'partition=default',
-  'peer=',
-  'segment=',
-  'segment=_all',
+/**
+ * These parameters change Consul's answer, so ignoring them would return the wrong data. Any other parameter that an
+ * endpoint does not use is ignored, as in Consul. `seperator` is Consul's old spelling.
+ */
+const UNSUPPORTED = [
+  'filter',
+  'ns',
+  'partition',
+  'peer',
+  'sameness-group',
+  'sg',
+  'segment',
+  'wan',
+  'seperator',
 ];
+/** Clients send these values to select what reeve returns anyway. */
+const DEFAULTS = ['ns=default', 'partition=default', 'segment=_all'];
 
 export interface Query {
   readonly endpoint: Endpoint;
@@ -43,14 +47,11 @@ export function parseQuery(url: string): Query {
   );
   if (endpoint === undefined) throw unsupported('GET', path);
   for (const [name, value] of parameters) {
-    if (
-      !COMMON.includes(name) &&
-      !endpoint.parameters.includes(name) &&
-      !DEFAULTS.includes(`${name}=${value}`)
-    )
+    if (UNSUPPORTED.includes(name) && value !== '' && !DEFAULTS.includes(`${name}=${value}`))
       throw unsupportedParameter(name, endpoint.path, endpoint.parameters);
   }
-  const selection = selectionOf(decoded(path.slice(endpoint.path.length + 1)), parameters);
+  const used = [...parameters].filter(([name]) => name === 'pretty' || endpoint.parameters.includes(name));
+  const selection = selectionOf(decoded(path.slice(endpoint.path.length + 1)), new URLSearchParams(used));
   if (endpoint.subject !== undefined && selection.name === '' && !selection.recurse && !selection.keys)
     throw invalid(`Missing ${endpoint.subject}`);
   const index = parameters.get('index') || '0';

@@ -51,10 +51,10 @@ export function nodeRecord(node: CatalogNode, datacenter: string): object {
   return { ...nodeFields(node, datacenter), Meta: node.meta, ...RAFT_INDEXES };
 }
 
-/** A service as `/v1/agent/services` lists it. The address is empty unless the service has its own. */
+/** A service as `/v1/agent/services` lists it. The address is empty unless the definition sets it. */
 export function localServiceRecord({ node, instance }: Entry) {
   const { id, name, tags, address, port, weight } = instance;
-  const hasOwnAddress = address !== node.address;
+  const hasOwnAddress = address !== node.address || instance.pinned_address === true;
   return {
     ID: id,
     Service: name,

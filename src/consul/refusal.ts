@@ -51,9 +51,8 @@ export function unsupported(method: string, path: string): RefusalError {
 }
 
 export function unsupportedParameter(name: string, path: string, supported: readonly string[]): RefusalError {
-  const advice = ['acquire', 'release', 'cas'].includes(name)
-    ? NO_LOCKS
-    : supported.length === 0
+  const advice =
+    supported.length === 0
       ? 'Remove the parameter'
       : `Remove the parameter, and select with these instead: ${supported.join(', ')}`;
   return new RefusalError(

@@ -50,8 +50,8 @@ export async function refusalOf(request: IncomingMessage, rules: AccessRules): P
     return { reason: 'other-site', status: 403, error: 'cross-origin requests are not allowed' };
   }
   // The `Host` check prevents DNS rebinding. The check is unnecessary if a token is required, because an
-  // attacker's site does not have the token.
-  if (rules.token === '' && !isOwnName(headers.host, rules.hosts)) {
+  // attacker's site does not have the token. A request without the header, which HTTP/1.0 allows, is not from a browser.
+  if (rules.token === '' && headers.host && !isOwnName(headers.host, rules.hosts)) {
     const error = `the name in the Host header is not allowed: use the IP address of the agent, or add the name to http_hosts`;
     return { reason: 'host', status: 421, error };
   }
@@ -92,7 +92,7 @@ function isFromOtherSite(headers: IncomingMessage['headers']): boolean {
  * attacker points their own domain at this server to bypass the same-origin policy. IP addresses are safe because the
  * attack needs a domain name.
  */
-function isOwnName(host = '', names: readonly string[]): boolean {
+function isOwnName(host: string, names: readonly string[]): boolean {
   const [, name = ''] = /^(\[[^\]]*\]|[^:]*)(?::\d*)?$/.exec(host.toLowerCase()) ?? [];
   const address = name.startsWith('[') ? name.slice(1, -1) : name;
   return isIP(address) !== 0 || name === 'localhost' || names.some((own) => own.toLowerCase() === name);

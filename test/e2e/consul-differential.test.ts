@@ -53,7 +53,7 @@ const COMMON = [
   'pretty',
 ];
 const BLOCKING = ['index=1&wait=10ms', 'index=x', 'index=1&wait=x'];
-const OTHER = ['token=any', 'filter=', 'filter=Node.Node==n1', 'unknown=1'];
+const OTHER = ['token=any', 'filter=', 'filter=Node.Node==n1', 'unknown=1', 'recurse'];
 
 const REQUESTS = [
   ...withEach('catalog/services', ...NODE_FILTERS, '?stale', '?cached', '?consistent', '?dc=other'),

@@ -6,7 +6,7 @@ import { isDeepStrictEqual } from 'node:util';
  */
 export const DIFFERENCES: Readonly<Record<string, readonly RegExp[]>> = {
   'Unsupported requests': [/ (status\/peers|session\/\w+|unknown|kv\/unknown) \.status: (200|404) => 501$/],
-  'Unsupported parameters': [/(\?filter=\S+|\?unknown=1|state\/other) \.status: 200 => 400$/],
+  'Unsupported parameters': [/(\?filter=\S+|state\/other) \.status: 200 => 400$/],
   'Lenient parameters': [
     /\?dc=DC1 \.status: 500 => 200$/,
     /\?stale&consistent \.status: 400 => 200$/,

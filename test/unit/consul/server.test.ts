@@ -1,8 +1,12 @@
+import { connect } from 'node:net';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import type { ServiceCatalog } from '../../../src/api/services.ts';
+import { InstanceIndex } from '../../../src/catalog/instance-index.ts';
 import { buildInstances, NO_SERVICES } from '../../../src/catalog/instances.ts';
 import { Answers } from '../../../src/consul/answers.ts';
+import { localServiceRecord } from '../../../src/consul/records.ts';
 import { consulApi } from '../../../src/consul/server.ts';
+import { nodeOf } from '../../../src/consul/snapshot.ts';
 import { Watchers } from '../../../src/consul/watchers.ts';
 import { ephemeralTags } from '../../../src/events/ephemeral.ts';
 import type { MemberInfo } from '../../../src/events/event.ts';
@@ -92,6 +96,7 @@ async function serve(
   }
   return {
     state,
+    port: listener.port,
     get,
     nodes: async (path: string) => JSON.parse((await get(path)).text).map(({ Node }) => Node.Node ?? Node),
     problems: () => answers.problems().map(({ text }) => text),
@@ -200,6 +205,33 @@ it('never returns failing instances as passing, even if all of them fail', async
   expect(new Set(await nodes('health/state/critical'))).toEqual(new Set(['n2', 'n4']));
 });
 
+it.each([
+  'catalog/service/web?recurse',
+  'health/service/web?recurse&unknown=1&filter=',
+  'health/checks/web?tag=other',
+  'catalog/services?near=_ip&passing=maybe',
+])('ignores the parameters of %s, as Consul does', async (path) => {
+  const { get } = await serve(['web']);
+  const { text } = await get(path.replace(/\?.*/, ''));
+  expect(await get(path)).toMatchObject({ status: 200, text });
+});
+
+it("returns a service's address as it is defined, even if it is the member's", () => {
+  const host = member('n1', { addr: Uint8Array.of(10, 0, 0, 1) });
+  const index = new InstanceIndex();
+  for (const address of ['', '10.0.0.1', '', '10.0.0.2']) {
+    const definitions = [{ id: 'web', name: 'web', address, port: 80, tags: [], weight: 1 }];
+    index.set('n1', buildInstances(host, { definitions, health: '' }));
+    expect(localServiceRecord({ node: nodeOf(host), instance: index.named('web')[0] }).Address).toBe(address);
+  }
+});
+
+it('answers HTTP/1.0 without a Host header', async () => {
+  const socket = connect((await serve(['web'])).port, '127.0.0.1');
+  socket.write('GET /v1/catalog/services HTTP/1.0\r\n\r\n');
+  expect((await socket.toArray()).join('')).toMatch(/^HTTP\S+ 200 .*"web"/s);
+});
+
 it('sorts by round-trip time', async () => {
   const { nodes } = await serve(['web', 'web', 'web']);
   expect(await nodes('health/service/web?near=_agent')).toEqual(['n1', 'n2', 'n3']);
@@ -212,6 +244,8 @@ it.each([
   ['GET', 'session/list', 501, /no sessions/],
   ['GET', 'health/service/web?filter=a==b', 400, /'filter'.*tag, passing/],
   ['GET', 'catalog/services?ns=team', 400, /'ns'/],
+  ['GET', 'agent/members?wan=1', 400, /'wan'/],
+  ['GET', 'catalog/service/?recurse', 400, /Missing service name/],
   ['GET', 'kv/%zz', 400, /Invalid path/],
   ['GET', 'catalog/nodes?dc=dc2', 500, /only 'dc1'/],
 ])('refuses %s %s and names the alternative', async (method, path, status, text) => {
