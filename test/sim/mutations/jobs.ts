@@ -36,7 +36,7 @@ export const JOB_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a rolling run skips a busy target',
     jobInvariant: 'busy-target-stops-run',
-    file: `${COORDINATOR}/target-session.ts`,
+    file: `${COORDINATOR}/session-steps.ts`,
     from: 'isGuarded(run) && isConflict(reply.record)',
     to: 'false',
   },
@@ -50,8 +50,8 @@ export const JOB_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a resume repeats the job on a host that has lost its state directory',
     jobInvariant: 'at-most-once',
-    file: `${COORDINATOR}/target-session.ts`,
-    from: 'mayHaveForgotten(this.#context, this, reply.state)',
+    file: `${COORDINATOR}/session-steps.ts`,
+    from: 'mayHaveForgotten(target, reply)',
     to: 'false',
   },
   {
@@ -78,7 +78,7 @@ export const JOB_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a job whose start is in doubt counts as not started',
     jobInvariant: 'true-results',
-    file: `${COORDINATOR}/target-session.ts`,
+    file: `${COORDINATOR}/session-steps.ts`,
     from: 'reply instanceof CodedError && isUndelivered(reply)',
     to: 'reply instanceof CodedError',
   },
@@ -179,8 +179,8 @@ export const JOB_MUTATIONS: readonly Mutation[] = [
     name: 'the coordinator of a job does not poll, and waits indefinitely for a lost report',
     jobInvariant: 'run-ends',
     file: `${COORDINATOR}/target-session.ts`,
-    from: 'now + this.#context.pollIntervalMs() : now',
-    to: 'Infinity : now',
+    from: 'now + this.#context.pollIntervalMs()',
+    to: 'Infinity',
   },
   {
     name: 'a planned restart does not wait for a running job',

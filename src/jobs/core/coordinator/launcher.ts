@@ -39,7 +39,7 @@ export class Launcher {
   }
 
   get isBusy(): boolean {
-    return this.#reserved.some(({ phase }) => phase === 'reserved');
+    return this.#reserved.some(({ known }) => known.phase === 'reserved');
   }
 
   launch(reserved: readonly TargetSession[]): void {
@@ -52,7 +52,7 @@ export class Launcher {
       steps -= 1;
       if (steps > 0 || this.#reserved !== reserved) return;
       this.#reserved = [];
-      for (const session of reserved) if (session.phase === 'reserved') session.start(peers);
+      for (const session of reserved) if (session.known.phase === 'reserved') session.start(peers);
     };
     this.#reserved = reserved;
     if (needsLedger) this.witnesses.write(context.states(), stepDone);
@@ -74,7 +74,7 @@ export class Launcher {
     const { parts, run } = this.#context;
     for (const session of this.#reserved) {
       const obstacle = obstacleOf(parts.member(session.node), run.plan.request.job);
-      if (obstacle !== undefined && session.phase === 'reserved') session.skip(obstacle);
+      if (obstacle !== undefined && session.known.phase === 'reserved') session.skip(obstacle);
     }
   }
 

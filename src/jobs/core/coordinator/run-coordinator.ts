@@ -154,7 +154,8 @@ export class RunCoordinator {
     // Any target may have been started since the last save. If the run has a ledger, `#recover` reads which ones were.
     for (const known of targets) {
       const session = this.#sessions.get(known.node) as TargetSession;
-      session.record = knownRecord(known, undefined, run.plan.request.round, run.witnesses.length === 0);
+      const record = knownRecord(known, undefined, run.plan.request.round, run.witnesses.length === 0);
+      session.known = { ...session.known, record };
     }
     this.#invalidate(this.#saved.term);
     this.#recover(now);
@@ -198,7 +199,7 @@ export class RunCoordinator {
   /** Returns the current state in the form in which it is displayed. */
   view(): SavedRun {
     const reason = this.isRunning ? this.#waitReason : undefined;
-    const targets = [...this.#sessions.values()].map(({ record }) => record);
+    const targets = [...this.#sessions.values()].map(({ known }) => known.record);
     return { ...this.#saved, targets, ...(reason !== undefined && { reason }) };
   }
 
@@ -214,7 +215,7 @@ export class RunCoordinator {
   /** Returns a target's complete output in base64, if the target has sent the output along with the result. */
   outputOf(node: string): string | undefined {
     const session = this.#sessions.get(node);
-    return session?.phase === 'done' ? this.#outputs.get(node) : undefined;
+    return session?.known.phase === 'done' ? this.#outputs.get(node) : undefined;
   }
 
   #setCancel(cancel: 'stop' | 'kill'): void {
@@ -239,7 +240,7 @@ export class RunCoordinator {
   #recover(now: Millis): void {
     const recover = (ledger?: Ledger): void => {
       for (const [at, session] of [...this.#sessions.values()].entries())
-        session.recover(recoveredRecord(this.#saved, session.record, at, ledger));
+        session.recover(recoveredRecord(this.#saved, session.known.record, at, ledger));
       this.#isScheduling = true;
     };
     if (this.#saved.run.witnesses.length === 0) recover();
@@ -270,8 +271,8 @@ export class RunCoordinator {
     if (stop !== undefined) {
       this.#scheduler.skipWaiting(stop.reason);
       for (const session of this.#isStopping ? [] : this.#sessions.values()) {
-        if (session.phase === 'reserved') session.skip({ state: 'not-started', reason: stop.reason });
-        else if (session.phase === 'following') session.wake();
+        if (session.known.phase === 'reserved') session.skip({ state: 'not-started', reason: stop.reason });
+        else if (session.known.phase === 'following') session.wake();
       }
       this.#isStopping = true;
       this.#setWaitReason(stop.reason);
@@ -325,8 +326,8 @@ export class RunCoordinator {
   /** Ends the run. A run in which every target has succeeded ends as `succeeded`, whatever `outcome` is. */
   #end(now: Millis, outcome: RunState, reason: string | undefined): void {
     const sessions = [...this.#sessions.values()];
-    for (const session of sessions) if (session.phase === 'reserved') session.requeue();
-    const hasSucceeded = sessions.every(({ record }) => record.state === 'succeeded');
+    for (const session of sessions) if (session.known.phase === 'reserved') session.requeue();
+    const hasSucceeded = sessions.every(({ known }) => known.record.state === 'succeeded');
     this.#saved = endedRun(this.#saved, hasSucceeded ? 'succeeded' : outcome, reason, this.#parts.date());
     this.#isChanged = true;
     this.#requests.clear();

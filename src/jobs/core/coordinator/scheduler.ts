@@ -69,9 +69,9 @@ export class Scheduler {
 
   /** Must be called after every change of a session. */
   update(session: TargetSession): void {
-    const { phase, record, lostUntil } = session;
+    const { phase, record, lostUntil, earlier, startTerm } = session.known;
     const isLost = lostUntil !== undefined;
-    const isExcused = isLost && this.#isForced && session.isInherited;
+    const isExcused = isLost && this.#isForced && startTerm === undefined;
     const isOpen = phase !== 'waiting' && phase !== 'done';
     const isFinal = phase === 'done' && isFailure(record.state);
     if (phase === 'waiting' && !this.#waiting.has(session)) this.#isSorted = false;
@@ -81,8 +81,8 @@ export class Scheduler {
     toggle(this.#lost, session, isLost && !isExcused && lostUntil !== Number.NEGATIVE_INFINITY);
     toggle(this.#failed, session, isFinal || (isLost && !isExcused));
     toggle(this.#finallyFailed, session, isFinal);
-    toggle(this.#retrying, session, session.earlier !== undefined && phase !== 'done' && !isLost);
-    toggle(this.#outOfService, session.node, isOpen || (record.drained ?? session.earlier?.drained) === true);
+    toggle(this.#retrying, session, earlier !== undefined && phase !== 'done' && !isLost);
+    toggle(this.#outOfService, session.node, isOpen || (record.drained ?? earlier?.drained) === true);
     const { round } = this.#plan.request;
     if (record.state === 'succeeded' && (record.round ?? 1) >= round) this.#hasCanarySucceeded = true;
   }
@@ -180,7 +180,7 @@ export class Scheduler {
    */
   #blockedByLost(): Decision {
     const problem = `the window is full of targets that do not answer and may be running the job (${namesOf(this.#lost)})`;
-    if ([...this.#lost].some(({ lostUntil }) => Number.isFinite(lostUntil)))
+    if ([...this.#lost].some(({ known }) => Number.isFinite(known.lostUntil)))
       return { reserved: [], reason: problem };
     const fix = `when they are back, run 'reeve job resume ${this.#plan.request.id}', or add -force to continue without them`;
     return { reserved: [], reason: `${problem}; ${fix}`, isOver: true };

@@ -1,21 +1,12 @@
-import { isFailure, type JobPlan, type TargetRecord } from '../../../api/jobs.ts';
+import type { JobPlan, TargetRecord } from '../../../api/jobs.ts';
 import { listed } from '../../../base/format.ts';
 import type { MemberState, Run } from '../messages.ts';
-import type { SessionContext } from './context.ts';
 import type { ClusterParts } from './parts.ts';
 
 /**
  * Each target announces a random ID of its store of runs. A run records these IDs when it begins. If a target has no
  * record of a run, the ID shows whether the target never received the run, or may have lost the record.
  */
-
-/** What the coordinator knows about a target. */
-interface KnownTarget {
-  readonly node: string;
-  readonly record: TargetRecord;
-  readonly hasStarted: boolean;
-  readonly isInherited: boolean;
-}
 
 type Cluster = Pick<ClusterParts, 'member'>;
 
@@ -31,18 +22,6 @@ export function hasSameStore(run: Run, node: string, { storeId }: MemberState): 
 /** True if a target has another store than at the start of the run, and has not accepted the job since. */
 export const isReset = (run: Run, node: string, state: MemberState): boolean =>
   state.record?.round === undefined && hasSameStore(run, node, state) === false;
-
-/** True if the job may have run on a target, although the target's state does not say so. */
-export function mayHaveForgotten(
-  { run, isRestored }: SessionContext,
-  { node, record, hasStarted, isInherited }: KnownTarget,
-  state: MemberState,
-): boolean {
-  if (isReset(run, node, state)) return record.state !== 'waiting' || isRestored();
-  if (state.record !== undefined) return false;
-  const isUnproven = isInherited && hasSameStore(run, node, state) === undefined;
-  return hasStarted || record.startedAt !== undefined || (isUnproven && isFailure(record.state));
-}
 
 /**
  * Returns the result of a target that has lost its record of the run.
