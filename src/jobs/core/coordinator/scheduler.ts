@@ -141,10 +141,11 @@ export class Scheduler {
     // A failure counts until its retry has succeeded. Otherwise a broken release would reach one more host in each round.
     const isRetryOnly =
       this.#failed.size + this.#retrying.size > (rollout.maxFailures ?? Number.POSITIVE_INFINITY);
-    const eligible = isRetryOnly ? this.#retrying : this.#waiting;
+    const waiting = this.#sortedWaiting();
+    const eligible = isRetryOnly ? this.#retrying : waiting;
     const reserved: TargetSession[] = [];
     const blocked: string[] = [];
-    for (const session of this.#sortedWaiting()) {
+    for (const session of waiting) {
       if (this.active.size + this.#lost.size >= window || blocked.length >= MAX_LOOKAHEAD) break;
       if (!eligible.has(session)) continue;
       const member = this.#parts.member(session.node);

@@ -206,3 +206,11 @@ it.each([
   rig.host('web1').change({ state: 'refused', reason: "job 'deploy' is still running in run 1; wait" });
   expect(statesOf(rig.start())).toEqual(['refused', next]);
 });
+
+it("starts the coordinator's own host if all other targets are skipped", () => {
+  const rig = new Rig(['web1', 'web2', 'a'], {}, { reboot: true });
+  rig.setStatus('web1', 'failed');
+  rig.setStatus('web2', 'failed');
+  rig.start();
+  expect(rig.running).toEqual(['a']);
+});
