@@ -111,12 +111,20 @@ export const JOB_PLAN = s.object({
 });
 export type JobPlan = s.Infer<typeof JOB_PLAN>;
 
+/**
+ * The refusals that a coordinator or a client acts on: the host is `busy` with another run, or has executed a `later-run`.
+ * A member rejects a record with a value that it does not know, so a further cause needs a new field.
+ */
+export const REFUSAL_CAUSE = s.oneOf(['busy', 'later-run']);
+
 /** The state of one target in one run. */
 export const TARGET_RECORD = s.object({
   node: s.text,
   state: s.oneOf(TARGET_STATES),
   /** Why the target has this result, or what the target is waiting for. */
   reason: s.optional(s.text),
+  /** Classifies `reason` if the target has refused the job or its retry. */
+  cause: s.optional(REFUSAL_CAUSE),
   /** The round in which the target accepted the job. Absent if the target has not accepted the job. */
   round: s.optional(s.count),
   exitCode: s.optional(s.count),
@@ -134,6 +142,13 @@ export const TARGET_RECORD = s.object({
   cutBytes: s.optional(s.count),
 });
 export type TargetRecord = s.Infer<typeof TARGET_RECORD>;
+
+/** Returns the cause of a refusal. Releases up to 0.3.0 send, store and relay only the text, so that is the fallback. */
+export function refusalCause({ state, cause, reason = '' }: TargetRecord): TargetRecord['cause'] {
+  if (cause !== undefined || !isResult(state)) return cause;
+  if (/job '[^']+' is still running in run |jobs are already running on the host/.test(reason)) return 'busy';
+  return reason.includes('job resume -overwrite') ? 'later-run' : undefined;
+}
 
 /**
  * A run has `succeeded` only if every target has succeeded. `interrupted` means that the run is unfinished and that no

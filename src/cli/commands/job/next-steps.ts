@@ -1,4 +1,4 @@
-import { isFailure, isResult, type RunStatus } from '../../../api/jobs.ts';
+import { isFailure, isResult, type RunStatus, refusalCause, type TargetRecord } from '../../../api/jobs.ts';
 import { listed } from '../../../base/format.ts';
 import { plural, shellWord } from '../../../base/text.ts';
 import { fill, printable } from '../../style.ts';
@@ -25,9 +25,7 @@ export function jobCommand(
   return printable([program, 'job', action, ...words].map(shellWord).join(' '));
 }
 
-function hasLaterRun({ reason }: RunStatus['targets'][number]): boolean {
-  return reason?.includes('job resume -overwrite') === true;
-}
+const hasLaterRun = (target: TargetRecord): boolean => refusalCause(target) === 'later-run';
 
 /** Returns one line per suggestion. A run that has succeeded needs no suggestions. */
 export function nextSteps(status: RunStatus, program: string, flags: Flags): string[] {

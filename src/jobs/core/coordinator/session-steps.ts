@@ -1,10 +1,10 @@
-import { isFailure, isResult, type TargetRecord, type TargetState } from '../../../api/jobs.ts';
+import { isFailure, isResult, refusalCause, type TargetRecord, type TargetState } from '../../../api/jobs.ts';
 import { isUnsupported } from '../../../base/direct.ts';
 import { CodedError } from '../../../base/errors.ts';
 import type { Millis } from '../../../base/machine.ts';
 import { isUndelivered } from '../link.ts';
 import { isBefore, isGuarded, type MemberState, type Run, type Term } from '../messages.ts';
-import { isConflict } from '../target/admission.ts';
+import { notRepeated, type Skip } from '../target/earlier-round.ts';
 import type { MemberView } from './parts.ts';
 import { hasForgottenSuccess } from './resume.ts';
 import { isUntouched, recordFrom } from './saved-run.ts';
@@ -66,13 +66,11 @@ export interface Step extends Partial<Known> {
   readonly stopReason?: string;
 }
 
-export type Skip = Pick<TargetRecord, 'state' | 'reason'>;
-
 export const queued = (node: string): Step => ({ phase: 'waiting', record: { node, state: 'waiting' } });
 
-export function skipped({ earlier, record: { node } }: Known, { state, reason }: Skip): Step {
-  if (earlier !== undefined)
-    return { phase: 'done', record: { ...earlier, reason: `the job was not repeated: ${reason ?? state}` } };
+export function skipped({ earlier, record: { node } }: Known, why: Skip): Step {
+  const { state, reason } = why;
+  if (earlier !== undefined) return { phase: 'done', record: notRepeated(earlier, why) };
   return { phase: 'done', record: { node, state, ...(reason !== undefined && { reason }) } };
 }
 
@@ -81,7 +79,7 @@ export function afterStart(target: Situation, term: Term, reply: MemberState | C
   if (reply instanceof CodedError && isUndelivered(reply)) return undelivered(target, reply);
   if (reply instanceof CodedError || reply.record === undefined || isBefore(term, reply.term ?? term))
     return { phase: 'in-doubt', lostStarts: lostStarts + 1, reportedState: 'starting', next: 'now' };
-  const stopsRun = isGuarded(run) && isConflict(reply.record);
+  const stopsRun = isGuarded(run) && refusalCause(reply.record) === 'busy';
   const stopReason = `the run stopped because ${record.node} is busy: ${reply.record.reason}`;
   return { ...followed(target, reply), ...(stopsRun && { stopReason }) };
 }
@@ -162,7 +160,7 @@ function silent(target: Situation, error: CodedError): Step {
   const lostUntil = until <= now ? Number.NEGATIVE_INFINITY : until;
   if (lostUntil === target.lostUntil) return { next };
   // Without `round`, a later coordinator assumes that the job may still be running (see `isDoubt`).
-  const { round: _round, ...last } = target.record;
+  const { round: _round, cause: _cause, ...last } = target.record;
   const reason = `the member does not answer, so the job may have run or may still be running. ${error.message}`;
   return { phase, record: { ...last, state: 'unknown', reason }, lostUntil, next };
 }

@@ -3,9 +3,10 @@ import type { DeadlineSlot } from '../../../base/deadlines.ts';
 import { CodedError } from '../../../base/errors.ts';
 import type { Millis } from '../../../base/machine.ts';
 import { type DrainPeers, isBefore, type MemberState } from '../messages.ts';
+import type { Skip } from '../target/earlier-round.ts';
 import type { SessionContext } from './context.ts';
 import { obstacleOf } from './parts.ts';
-import type { Known, Situation, Skip, Step } from './session-steps.ts';
+import type { Known, Situation, Step } from './session-steps.ts';
 import { afterFence, afterPoll, afterReport, afterStart, queued, skipped } from './session-steps.ts';
 
 /** The coordinator's exchange with one target. A session has at most one open request. */

@@ -1,6 +1,5 @@
 import {
   isFailure,
-  isResult,
   isSameWork,
   JOB_NAME,
   type JobRequest,
@@ -8,7 +7,6 @@ import {
   MAX_JOB_ARGUMENTS,
   MAX_JOB_INPUT_BYTES,
   MAX_JOB_TARGETS,
-  type TargetRecord,
 } from '../../../api/jobs.ts';
 import { bytesOfText, NO_BYTES } from '../../../base/bytes.ts';
 import { sha256Hex } from '../../../wire/digest.ts';
@@ -75,7 +73,7 @@ export interface Occupant {
   readonly orphanPid?: number;
 }
 
-/** Returns the reason why the job cannot start while the other runs are active. */
+/** Returns the reason why the job cannot start while the other runs are active. Release 0.3.0 matches this text. */
 export function conflictOf(job: string, rules: JobRules, others: readonly Occupant[]): string | undefined {
   const takesHost = ({ drain, reboot }: JobRules): boolean => drain || reboot;
   const other = others.find((one) => one.job === job || (takesHost(rules) && takesHost(one.rules)));
@@ -91,7 +89,3 @@ export function conflictOf(job: string, rules: JobRules, others: readonly Occupa
       : `the script survived a crash of the agent, so wait for process ${other.orphanPid} or terminate it`;
   return `job '${other.job}' is still running in run ${other.id}${rule}; ${fix}`;
 }
-
-/** Recognizes a refusal from `conflictOf`. The text is part of the protocol, because older releases send nothing else. */
-export const isConflict = ({ state, reason = '' }: TargetRecord): boolean =>
-  isResult(state) && /job '[^']+' is still running in run |jobs are already running on the host/.test(reason);

@@ -23,9 +23,13 @@ export function unrepeatedFailure({ attempt, refusal }: StoredRun): Attempt['ear
   if (latest?.state !== 'refused' && latest?.state !== 'not-started') return undefined;
   const failure = lastFailure(attempt);
   if (failure === undefined) return undefined;
-  const record: TargetRecord = {
-    ...failure.record,
-    reason: `the job was not repeated: ${latest.reason ?? latest.state}`,
-  };
-  return { ...failure, record };
+  return { ...failure, record: notRepeated(failure.record, latest) };
+}
+
+/** Why a round has not started the job. */
+export type Skip = Pick<TargetRecord, 'state' | 'reason' | 'cause'>;
+
+export function notRepeated(failure: TargetRecord, { state, reason, cause }: Skip): TargetRecord {
+  const { cause: _cause, ...record } = failure;
+  return { ...record, reason: `the job was not repeated: ${reason ?? state}`, ...(cause && { cause }) };
 }

@@ -115,22 +115,27 @@ class StartRequest {
     const obstacle = rules && this.#obstacle(now, rules, signer);
     if (rules === undefined) this.#refuse(`the host does not declare the job '${job}'`);
     else if (obstacle !== undefined) this.#refuse(obstacle);
+    else this.#admit(now, rules, signer);
+  }
+
+  /** Accepts the run unless another run is in its way. */
+  #admit(now: Millis, rules: JobRules, signer: string | undefined): void {
+    const conflict = conflictOf(this.#message.run.plan.request.job, rules, this.#context.occupants());
+    const overwrite = overwriteProblem(this.#laterRuns(), this.#message, rules.drain);
+    if (conflict !== undefined) this.#refuse(conflict, 'busy');
+    else if (overwrite !== undefined) this.#refuse(overwrite, 'later-run');
     else this.#accept(now, rules, signer);
   }
 
   #obstacle(now: Millis, rules: JobRules, signer: string | undefined): string | undefined {
-    const { parts, closedReason, occupants } = this.#context;
-    const { run, peers } = this.#message;
+    const { parts, closedReason } = this.#context;
+    const { peers } = this.#message;
     if (rules.signed && signer === undefined) return 'the job requires a signature';
     if (rules.drain && peers === undefined)
       return 'the job is configured to drain the host, but the coordinator had not yet learned of that setting; start a new run';
     if (rules.reboot && parts.bootId() === undefined)
       return 'the host has no boot ID, so the agent could not detect the reboot';
-    return (
-      closedReason(now) ??
-      conflictOf(run.plan.request.job, rules, occupants()) ??
-      overwriteProblem(this.#laterRuns(), this.#message, rules.drain)
-    );
+    return closedReason(now);
   }
 
   #laterRuns(): string[] {
@@ -212,9 +217,9 @@ class StartRequest {
   }
 
   /** Refuses a valid request for a reason that may go away. A request with a later term can try again. */
-  #refuse(reason: string): void {
+  #refuse(reason: string, cause?: TargetRecord['cause']): void {
     const { parts, table } = this.#context;
-    const refusal = { state: 'refused', reason } as const;
+    const refusal = { state: 'refused', reason, ...(cause && { cause }) } as const;
     table.record({ ...this.#decided(), refusal }, inputFiles(this.#stored, this.#input), (now) => {
       parts.onChange(this.#message.run.plan, { node: parts.self, ...refusal });
       this.#answerState(now);

@@ -1,4 +1,4 @@
-import { RESULTS, RUN_SUMMARY, TARGET_RECORD } from '../../../api/jobs.ts';
+import { REFUSAL_CAUSE, RESULTS, RUN_SUMMARY, TARGET_RECORD } from '../../../api/jobs.ts';
 import * as s from '../../../api/schema.ts';
 import { CANCEL, DRAIN_PEERS, LEDGER, RUN, TERM } from '../messages.ts';
 
@@ -28,7 +28,11 @@ const BASELINE = s.object({
 });
 export type Baseline = s.Infer<typeof BASELINE>;
 
-const OUTCOME = s.object({ state: s.oneOf(RESULTS), reason: s.optional(s.text) });
+const OUTCOME = s.object({
+  state: s.oneOf(RESULTS),
+  reason: s.optional(s.text),
+  cause: s.optional(REFUSAL_CAUSE),
+});
 export type Outcome = s.Infer<typeof OUTCOME>;
 
 const POSITION = {

@@ -377,6 +377,7 @@ describe('crashes and disk errors', () => {
     expect(host.state().record?.state).toBe('unknown');
     expect(host.start({ epoch: 2, round: 2 }).record).toMatchObject({
       state: 'unknown',
+      cause: 'busy',
       reason: expect.stringMatching(/not repeated.*process 4711/),
     });
     expect(host.start({ id: SECOND_ID }).record).toMatchObject(refused(/process 4711/));

@@ -33,6 +33,7 @@ describe('a rolling run', () => {
     execute(host, LATER);
     expect(roll(host, { earlier: [EARLIER] })).toMatchObject({
       state: 'refused',
+      cause: 'later-run',
       reason: expect.stringContaining(LATER),
     });
     expect(roll(host, { epoch: 2, earlier: [EARLIER, LATER] })?.state).toBe('refused');
