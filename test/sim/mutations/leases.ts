@@ -139,8 +139,8 @@ const BUGS: readonly Mutation[] = [
     name: 'the owner releases the lease before its program has finished',
     leaseVariant: 'duty',
     file: `${LEASED}/leased-duty.ts`,
-    from: "if (duty.phase === 'releasing') return lease.endsAt;",
-    to: "if (duty.phase === 'releasing') lease.release(now);",
+    from: 'return lease.endsAt;',
+    to: 'return void lease.release(now);',
   },
   {
     name: 'a resumed owner saves the claim of its previous process',

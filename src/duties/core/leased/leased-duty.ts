@@ -1,16 +1,27 @@
 import type { Millis } from '../../../base/machine.ts';
 import type { Duty, ViewConfidence } from '../duty.ts';
-import { HANDOVER, LOST } from '../loss.ts';
+import { HANDOVER } from '../loss.ts';
 import type { ClusterState } from '../ownership.ts';
 import { type LeaseReply, MAX_LEASE_MS } from '../paxos-lease/messages.ts';
 import { Campaign } from './campaign.ts';
-import { type Candidates, candidatesOf, missingVoters } from './candidates.ts';
+import { candidatesOf } from './candidates.ts';
 import { Heartbeats } from './heartbeats.ts';
 import { Holders } from './holders.ts';
 import { type LeaseTransport, OwnLease, type SavedLease } from './own-lease.ts';
 import type { Signal } from './signals.ts';
 import { type LeaseStatus, leaseStatusOf } from './status.ts';
+import {
+  dueStep,
+  evaluateRule,
+  evaluateView,
+  grantsRequest,
+  type LeaseState,
+  STEPS,
+  type Step,
+} from './steps.ts';
 import { CLAIM_CONTEST_MS, type Situation, Tenure } from './tenure.ts';
+
+type View = Pick<Situation, 'cluster' | 'candidates'>;
 
 const NEVER: Millis = Number.POSITIVE_INFINITY;
 /**
@@ -30,10 +41,12 @@ export class LeasedDuty {
   readonly #duty: Duty;
   readonly #lease: OwnLease;
   readonly #holders = new Holders();
+  /** The leases of the other members. */
+  readonly holders: Pick<Holders, 'reports'> = this.#holders;
   readonly #heartbeats: Heartbeats;
   readonly #tenure: Tenure;
   readonly #campaign: Campaign;
-  #view: { readonly cluster: ClusterState; readonly candidates: Candidates } | undefined;
+  #view: View | undefined;
   #deadline = NEVER;
   #isInformed = false;
   /** The lease from before the agent restarted. The first evaluation resumes the lease and clears this field. */
@@ -55,11 +68,6 @@ export class LeasedDuty {
 
   get nextDeadline(): Millis {
     return this.#deadline;
-  }
-
-  /** The leases of the other members. */
-  get holders(): Pick<Holders, 'reports'> {
-    return this.#holders;
   }
 
   /** True if the lease decides who owns the duty. */
@@ -88,6 +96,10 @@ export class LeasedDuty {
     const { phase } = this.#duty;
     if (phase === 'free') return !this.isQuiet || this.#campaign.isRequesting;
     return phase === 'claiming';
+  }
+
+  get #state(): LeaseState {
+    return { duty: this.#duty, basis: this.#lease.basis, isInEffect: this.isInEffect };
   }
 
   /** True if the duty's work may be running under a lease that this node still renews. */
@@ -144,23 +156,17 @@ export class LeasedDuty {
     this.#holders.prune(now, (name) => known.has(name) && !withoutLease.includes(name));
     this.#resume(cluster);
     this.#updateConfidence(now, confidence);
-    const isUnleased = lease.basis === undefined;
-    if (duty.phase === 'owning' ? isUnleased || !this.isInEffect : isUnleased && !this.isInEffect) {
-      const holder = duty.phase === 'free' ? this.#holders.live(now)[duty.rule.count - 1] : undefined;
-      const missing = isUnleased ? missingVoters(duty.rule, cluster) : undefined;
-      const objection = holder === undefined ? missing : `${holder.name} holds the lease`;
-      duty.evaluate(cluster, { ...confidence, objection });
-    } else if (duty.phase !== 'free' && !candidates.isFit) {
-      duty.giveUp(duty.whyIneligible(self), candidates.isInMaintenance ? HANDOVER : LOST);
-    } else if (duty.phase === 'owning' && !candidates.hasQuorum && confidence.settledAt !== undefined) {
-      duty.giveUp(`${self} sees too few members: no quorum`);
-    }
+    const isSettled = confidence.settledAt !== undefined;
+    const verdict = evaluateView(this.#state, this.#situation(now, this.#view), isSettled);
+    if (verdict.type === 'follow-gossip')
+      duty.evaluate(cluster, { ...confidence, objection: verdict.objection });
+    if (verdict.type === 'give-up') duty.giveUp(verdict.why, verdict.loss);
     this.tick(now);
   }
 
   tick(now: Millis): void {
-    const situation = this.#situation(now);
-    if (situation === undefined) return;
+    if (this.#view === undefined) return;
+    const situation = this.#situation(now, this.#view);
     const { proposer, terms } = this.#lease;
     // After this agent has stalled, the owner's heartbeats may still be unread in the socket buffer.
     if (now - this.#deadline > terms.leaseMs / 4 && proposer === undefined)
@@ -168,12 +174,13 @@ export class LeasedDuty {
     if (now >= (this.#extendedAt ?? NEVER) + MAX_LEASE_MS) this.cancelRestart(now);
     proposer?.tick(now);
     this.#lease.timeLostRun(now, this.#duty.pendingTransition === 'lost');
-    const deadlines = [
-      this.#decide(situation),
-      this.#heartbeats.tick(now, this.#duty, this.#lease),
-      situation.holders.map((one) => one.until),
-    ];
-    const future = deadlines.flat().filter((at) => at > now);
+    let stepAt = NEVER;
+    for (const step of STEPS)
+      if (step === dueStep(this.#state, this.#isInformed)) stepAt = this.#perform(step, situation) ?? stepAt;
+    const heartbeatAt = this.#heartbeats.tick(now, this.#duty, this.#lease);
+    const future = [stepAt, heartbeatAt, ...situation.holders.map((one) => one.until)].filter(
+      (at) => at > now,
+    );
     this.#deadline = Math.min(...future, proposer?.nextDeadline() ?? NEVER);
   }
 
@@ -181,9 +188,7 @@ export class LeasedDuty {
     const duty = this.#duty;
     if (this.#view === undefined) return;
     if (kind === 'request') {
-      const isPreferred =
-        duty.rule.sticky || this.#view.candidates.order.slice(0, duty.rule.count).includes(from);
-      if (duty.phase === 'owning' && epoch === duty.epoch && isPreferred)
+      if (grantsRequest(this.#state, this.#view.candidates, from, epoch))
         duty.giveUp(`${from} takes it over`, { ...HANDOVER, successor: from });
     } else {
       const before = this.#holders.of(from);
@@ -209,12 +214,11 @@ export class LeasedDuty {
 
   /** Takes over the duty manually. If the takeover is not possible, returns the reason. */
   take(cluster: ClusterState, confidence: ViewConfidence): string | undefined {
-    const situation = this.#situation(cluster.now);
     const { phase, rule } = this.#duty;
-    if (situation === undefined || !this.isInEffect) return this.#duty.take(cluster, confidence);
+    if (this.#view === undefined || !this.isInEffect) return this.#duty.take(cluster, confidence);
     if (phase === 'owning' || phase === 'claiming') return undefined;
     if (!rule.sticky) return `'${rule.name}' is not sticky, so member names and weights determine its owner`;
-    const refusal = this.#campaign.request(situation);
+    const refusal = this.#campaign.request(this.#situation(cluster.now, this.#view));
     this.tick(cluster.now);
     return refusal;
   }
@@ -250,19 +254,12 @@ export class LeasedDuty {
     else this.#lease.release(now);
   }
 
-  /**
-   * Applies the duty's current configuration to the lease. If a reload removed the lease, the owner still maintains the
-   * lease for the `grace` period. Other candidates rely on the lease until gossip reports the removal.
-   */
   #applyRule(now: Millis): void {
-    const [lease, { rule, phase }] = [this.#lease, this.#duty];
-    const isWeaker = rule.leaseMs === 0 || (rule.voters.length === 0 && lease.basis === 'votes');
-    const isRemoval = isWeaker && lease.basis !== undefined;
-    this.#weakenedAt = isRemoval ? (this.#weakenedAt ?? now) : undefined;
-    if (this.#weakenedAt !== undefined && now - this.#weakenedAt < rule.graceMs) return;
-    if (isWeaker && phase === 'free') lease.release(now);
-    lease.configure(now, rule);
-    if (!isRemoval || rule.leaseMs > 0 || phase !== 'owning') return;
+    const { type, weakenedAt } = evaluateRule(this.#state, now, this.#weakenedAt);
+    this.#weakenedAt = weakenedAt;
+    if (type === 'release') this.#lease.release(now);
+    if (type !== 'wait') this.#lease.configure(now, this.#duty.rule);
+    if (type !== 'new-epoch') return;
     // Start a new epoch, because other members expect the old epoch to end when the lease ends. Also run `acquired`
     // again, because the program may have set up its work to stop automatically when the lease expires.
     this.#duty.enter('owning', this.#duty.epoch + 1);
@@ -291,9 +288,7 @@ export class LeasedDuty {
     if (this.#extendedAt === undefined) this.#lease.endExtension(now);
   }
 
-  #situation(now: Millis): Situation | undefined {
-    if (this.#view === undefined) return undefined;
-    const { cluster, candidates } = this.#view;
+  #situation(now: Millis, { cluster, candidates }: View): Situation {
     return {
       now,
       wall: cluster.wall + (now - cluster.now),
@@ -307,32 +302,32 @@ export class LeasedDuty {
     };
   }
 
-  /** Advances the duty through as many phases as possible. Returns the time when this method must be called again. */
-  #decide(situation: Situation): Millis {
-    const [duty, lease, { now, candidates }] = [this.#duty, this.#lease, situation];
-    let next = NEVER;
-    if (duty.phase === 'free' && lease.basis === undefined) {
-      next = this.#campaign.run(situation, this.isInEffect);
-      // After a handover, the claim needs no waiting time, because no other member is about to claim the duty.
-      if (lease.basis !== undefined)
-        this.#tenure.beginClaim(now, this.#campaign.isHandover ? 0 : CLAIM_CONTEST_MS);
-    } else if (
-      duty.phase === 'claiming' &&
-      lease.basis === undefined &&
-      this.isInEffect &&
-      this.#isInformed
-    ) {
-      // This claim has no lease yet, because it was made before the agent restarted or before the lease took effect.
-      lease.resume(now, situation.wall, duty.epoch, { claim: 0 });
-      this.#tenure.beginClaim(now, lease.terms.leaseMs / 2);
+  /** Returns the time of the next tick, if the step needs one. */
+  #perform(step: Step, situation: Situation): Millis | undefined {
+    const [duty, lease, { now, wall, candidates }] = [this.#duty, this.#lease, situation];
+    switch (step) {
+      case 'lease-claim':
+        lease.resume(now, wall, duty.epoch, { claim: 0 });
+        this.#tenure.beginClaim(now, lease.terms.leaseMs / 2);
+        return undefined;
+      case 'campaign': {
+        const next = this.#campaign.run(situation, this.isInEffect);
+        // After a handover, the claim needs no waiting time, because no other member is about to claim the duty.
+        if (lease.basis !== undefined)
+          this.#tenure.beginClaim(now, this.#campaign.isHandover ? 0 : CLAIM_CONTEST_MS);
+        return next;
+      }
+      case 'claim':
+        return this.#tenure.claim(situation);
+      case 'own':
+        if (this.isInEffect) this.#tenure.adopt(situation);
+        return lease.basis === undefined ? undefined : this.#tenure.own(situation);
+      case 'await-lost':
+        return lease.endsAt;
+      case 'release':
+        lease.release(now);
+        this.#campaign.succession.recordRelease(now, candidates.self, duty.loss.successor);
+        return this.#campaign.run(situation, this.isInEffect);
     }
-    if (duty.phase === 'claiming' && lease.basis !== undefined) next = this.#tenure.claim(situation);
-    if (duty.phase === 'owning' && this.isInEffect) this.#tenure.adopt(situation);
-    if (duty.phase === 'owning' && lease.basis !== undefined) next = this.#tenure.own(situation);
-    if (duty.phase === 'releasing') return lease.endsAt;
-    if (duty.phase !== 'free' || lease.basis === undefined) return next;
-    lease.release(now);
-    this.#campaign.succession.recordRelease(now, candidates.self, duty.loss.successor);
-    return this.#campaign.run(situation, this.isInEffect);
   }
 }
