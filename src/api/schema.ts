@@ -60,7 +60,6 @@ export const request = <F extends RequestSchema['entries']>(fields: F) =>
 /** Adds a condition. Like the next schemas, this is for stored data, and has no equivalent in the OpenAPI document. */
 export const where = <T>(value: Schema<T>, holds: (value: T) => boolean): Schema<T> =>
   v.pipe(toValibot(value) as v.GenericSchema<T>, v.check(holds));
-export const date: Schema<string> = where(text, (value) => !Number.isNaN(Date.parse(value)));
 export const unknown: Schema = v.unknown();
 /** Gives `fallback` for a missing or invalid value. */
 export const or = <T, const F>(value: Schema<T>, fallback: F): Schema<T | F> =>

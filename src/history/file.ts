@@ -6,7 +6,7 @@ import { carriedRecords, RecordFile, type RecordStore, type RecordStores } from 
 const TEXT = s.optional(s.text);
 const DETAILS = { node: TEXT, by: TEXT, name: TEXT, text: TEXT, address: TEXT };
 const isEntry = s.guard<HistoryEntry>(
-  s.object({ id: s.count, at: s.date, type: s.oneOf(HISTORY_TYPES), ...DETAILS }),
+  s.object({ id: s.count, at: s.time, type: s.oneOf(HISTORY_TYPES), ...DETAILS }),
 );
 
 /** Stores the history in the state directory. If `directory` is empty, the history survives only `reeve restart`. */

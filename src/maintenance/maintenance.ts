@@ -63,8 +63,8 @@ const isKept = s.guard<Kept>(
   s.object({
     reason: s.text,
     by: s.text,
-    since: s.date,
-    until: s.optional(s.date),
+    since: s.time,
+    until: s.optional(s.time),
     forMs: s.optional(s.where(s.number, (ms) => ms > 0)),
     job: s.optional(s.text),
     shutdownChecks: s.optional(s.texts),
