@@ -1,17 +1,35 @@
 import { isIP } from 'node:net';
 import * as s from '../api/schema.ts';
+import { encodeBase64 } from '../base/base64.ts';
 import { CodedError } from '../base/errors.ts';
+import { lamportTime } from '../base/lamport-time.ts';
 import type { StartupHost } from '../feature/host.ts';
 import { within } from '../platform/clock.ts';
 import type { Store } from '../platform/stores.ts';
 import type { PeerStore, PreviousNode, SavedRoster } from '../serf/config.ts';
-import { ROSTER, type RosterJson, readRoster, rosterJson } from './roster-json.ts';
 
 export const PEERS_FILE = 'peers.json';
 
 /** How long `reeve leave` waits for the disk. */
 const MAX_FORGET_MS = 30_000;
 const MAX_PORT = 65_535;
+
+/** The remembered members in `peers.json`. The ages count back from `at`, which is in Unix milliseconds. */
+const ROSTER = s.object({
+  at: s.number,
+  members: s.list(
+    s.object({
+      name: s.text,
+      address: s.object({ ip: s.text, port: s.count }),
+      meta: s.text,
+      vsn: s.text,
+      absentMs: s.optional(s.number),
+    }),
+  ),
+  departures: s.list(
+    s.object({ node: s.text, ltime: s.text, isGone: s.flag, willReturn: s.flag, ageSeconds: s.count }),
+  ),
+});
 
 const SAVED = s.object({
   peers: s.list(
@@ -132,4 +150,44 @@ export class PeerFile implements PeerStore {
       `the agent has left, but cannot save that: ${reason}. The agent may rejoin at its next start. Delete '${this.#host.stores.files.pathOf(PEERS_FILE)}' and the snapshot before you start the agent again.`,
     );
   }
+}
+
+export type RosterJson = s.Infer<typeof ROSTER>;
+
+export function rosterJson({ members, departures }: SavedRoster, at: number): RosterJson {
+  return {
+    at,
+    members: members.map(({ meta, vsn, absentMs, ...node }) => ({
+      ...node,
+      meta: encodeBase64(meta),
+      vsn: encodeBase64(vsn),
+      ...(absentMs !== undefined && { absentMs: Math.round(absentMs) }),
+    })),
+    departures: departures.map((one) => ({
+      ...one,
+      ltime: String(one.ltime),
+      willReturn: one.willReturn === true,
+    })),
+  };
+}
+
+export function readRoster({ at, members, departures }: RosterJson, now: number): SavedRoster {
+  const downMs = Math.max(0, now - at);
+  return {
+    members: members
+      .filter(({ address }) => isIP(address.ip) !== 0 && address.port <= 0xffff)
+      .map(({ meta, vsn, absentMs, ...node }) => ({
+        ...node,
+        meta: Buffer.from(meta, 'base64'),
+        vsn: Buffer.from(vsn, 'base64'),
+        absentMs: absentMs === undefined ? undefined : absentMs + downMs,
+      })),
+    departures: departures
+      .filter(({ ltime }) => /^\d{1,19}$/.test(ltime))
+      .map((one) => ({
+        ...one,
+        ltime: lamportTime(BigInt(one.ltime)),
+        ageSeconds: one.ageSeconds + Math.floor(downMs / 1000),
+      })),
+  };
 }

@@ -1,11 +1,14 @@
 import { startMdns } from '../discovery/mdns/mdns.ts';
 import { membersWithAbsent } from '../events/absence.ts';
+import type { HttpBackend } from '../http/backend.ts';
+import type { Listening } from '../http/keep-listening.ts';
+import { oneLine } from '../log/log-rate-limit.ts';
 import type { Announcer } from '../log/output.ts';
+import type { HttpConfig } from './config/config.ts';
 import type { Features } from './features.ts';
 import type { Lifecycle } from './lifecycle.ts';
-import type { ProcessHost } from './process-host.ts';
+import type { AgentContext, ProcessHost } from './process-host.ts';
 import { agentBackend } from './rpc-backend.ts';
-import { startHttp } from './start-http.ts';
 import { startRpc } from './start-rpc.ts';
 
 /** Starts multicast DNS, the RPC and HTTP servers, the DNS server, the Consul API and the renderers. */
@@ -54,4 +57,48 @@ export async function startServers(
   await features.consul.start();
   await features.renderers.start(config.renderers);
   return { backend, mdns, server };
+}
+
+/** Runs the HTTP server, if one is configured, until the agent stops. Startup does not wait for the server. */
+export function startHttp(context: AgentContext, backend: HttpBackend): Omit<Listening, 'error'> {
+  const { http } = context.config();
+  let listening: Listening | undefined;
+  const loaded =
+    http &&
+    load(context, http, backend).then((started) => {
+      listening = started;
+    });
+  return {
+    get counters() {
+      return listening?.counters ?? new Map();
+    },
+    async close() {
+      await loaded;
+      await listening?.close();
+    },
+  };
+}
+
+async function load(context: AgentContext, http: HttpConfig, backend: HttpBackend): Promise<Listening> {
+  const { log, config, metrics, processHost } = context;
+  const { accessRules, Histograms, keepListening, listenHttp } = await import('../http/server.ts');
+  const measured = new Histograms();
+  if (metrics !== undefined) metrics.listener = measured;
+  const { host, port } = http;
+  const options = {
+    backend,
+    host,
+    port,
+    measured,
+    page: processHost.page ?? (() => new Map()),
+    access: accessRules(http, config()),
+    onError: (text) => log.write('WARN', 'agent', `HTTP: ${oneLine(text)}`),
+  } satisfies Parameters<typeof listenHttp>[0];
+  return keepListening({
+    label: 'HTTP',
+    host,
+    port,
+    listen: () => listenHttp(options),
+    log: (level, text) => log.write(level, 'agent', text),
+  });
 }

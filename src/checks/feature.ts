@@ -11,7 +11,6 @@ import type { Clock } from '../platform/clock.ts';
 import type { Store } from '../platform/stores.ts';
 import type { RunHistory } from '../process/history.ts';
 import { Checks, type Probe } from './checks.ts';
-import { checkProblems } from './problems.ts';
 import type { CheckSpec } from './spec.ts';
 
 /** The wall clock may be set back this far between two processes without invalidating the saved verdicts. */
@@ -196,4 +195,19 @@ function savedChecksIn(json: unknown, clock: Clock): SavedChecks | undefined {
   // Older releases do not save `passed`.
   const passing = [...saved].flatMap(([name, verdict]) => (verdict === 'failing' ? [] : [name]));
   return { verdicts: saved, passed: [...passing, ...passed] };
+}
+
+/**
+ * Returns a problem for each failing check, without the check's output. A check that affects only services is omitted
+ * here, because such a check is reported together with those services.
+ */
+export function checkProblems(checks: readonly CheckRecord[]): readonly HealthProblem[] {
+  return checks
+    .filter(({ verdict, tag }) => verdict === 'failing' && tag !== '')
+    .map(({ name, last }) => ({
+      what: 'check',
+      severity: 'warning',
+      text: `check '${name}' fails: ${last?.text}`,
+      next: `'reeve checks ${name}' shows the output of the check`,
+    }));
 }

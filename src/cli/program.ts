@@ -5,7 +5,6 @@ import { PARSER_CONFIGURATION } from './argv.ts';
 import type { Command, CommandContext } from './command.ts';
 import { commandsBelow, GROUPS } from './commands/index.ts';
 import type { Flag, FlagTable } from './flags.ts';
-import { overview } from './overview.ts';
 import { palette } from './style.ts';
 
 /**
@@ -16,6 +15,26 @@ import { palette } from './style.ts';
 
 /** Maximum width of help text. The limit also applies on wide terminals, because long lines are hard to read. */
 const MAX_WIDTH = 100;
+
+/** The top-level commands by task, with the everyday ones first. */
+const SECTIONS = {
+  'See what is happening': ['status', 'members', 'services', 'health', 'why', 'history'],
+  'Operate the cluster': ['job', 'maint', 'setting', 'duty', 'run-if-owner', 'event', 'query'],
+  'Add and remove hosts': ['init', 'token', 'join', 'leave', 'force-leave'],
+  'Configure this host': ['recipe', 'config', 'reload', 'restart', 'tags', 'run'],
+  'Manage encryption': ['keys', 'keygen'],
+  Troubleshoot: ['checks', 'handlers', 'render', 'monitor', 'info', 'reachability', 'rtt'],
+  'Other commands': ['sim', 'completion', 'version'],
+};
+
+const EXAMPLES = [
+  ['init', 'Start a cluster on the first host'],
+  ['join TOKEN', 'Add this host to that cluster'],
+  ['status', 'Show the cluster and its problems'],
+  ['job --help', "Show a command's help"],
+] as const;
+
+const NAME_WIDTH = 14;
 
 /** Replaces the messages of yargs with Go's messages, which scripts expect. */
 const YARGS_MESSAGES = {
@@ -177,4 +196,21 @@ export function completions(
     ...args,
   ]);
   return lines.split('\n').filter((line) => line !== '');
+}
+
+/** The help of the whole program. yargs cannot group commands. */
+function overview(program: string): string {
+  const summaries = new Map(commandsBelow(''));
+  const row = (words: string, text = ''): string => `  ${program} ${words.padEnd(NAME_WIDTH)}${text}`;
+  return [
+    [`Usage: ${program} <command>`],
+    ...Object.entries(SECTIONS).map(([title, names]) => [
+      `${title}:`,
+      ...names.map((name) => row(name, summaries.get(name))),
+    ]),
+    ['Examples:', ...EXAMPLES.map(([words, text]) => row(words, text))],
+    ['Packages install the manual that messages refer to in /usr/share/doc/reeve/docs.'],
+  ]
+    .map((lines) => lines.join('\n'))
+    .join('\n\n');
 }

@@ -1,10 +1,12 @@
 import type { JoinInfo } from '../api/join-info.ts';
+import type { MemberKeyring } from '../api/keyrings.ts';
 import { hostPort, ipText } from '../base/address.ts';
 import { encodeBase64 } from '../base/base64.ts';
+import { membersWithAbsent } from '../events/absence.ts';
 import { isEphemeral } from '../events/ephemeral.ts';
 import type { Feature } from '../feature/feature.ts';
 import type { FeatureHost } from '../feature/host.ts';
-import { listKeyrings } from './keyrings.ts';
+import type { Cluster } from '../runtime/cluster.ts';
 
 /** More addresses would keep a token usable for longer, but each adds ten characters. */
 const MAX_ADDRESSES = 4;
@@ -33,4 +35,18 @@ export function joinInfoFeature({ clock, cluster, config }: FeatureHost<{ readon
   };
   const keyrings = async () => ({ members: await listKeyrings(cluster) });
   return { operations: { 'join-info': joinInfo, keyrings } } satisfies Feature;
+}
+
+/** Asks every member for its keys. The result also has the silent members, and the absent members that are expected back. */
+async function listKeyrings(
+  cluster: Pick<Cluster, 'keys' | 'members' | 'expectedBack'>,
+): Promise<MemberKeyring[]> {
+  const { listings } = await cluster.keys({ action: 'list', detailed: true });
+  return membersWithAbsent(cluster).flatMap(({ name, status, expectedBack }): MemberKeyring[] => {
+    const listing = listings?.get(name);
+    if (listing === undefined) return expectedBack === false ? [] : [{ name, isAbsent: status !== 'alive' }];
+    const { result, message, keys, storage } = listing;
+    if (!result || message !== '') return [{ name, isAbsent: false, error: message }];
+    return [{ name, isAbsent: false, keys, ...(storage ? { hasFile: storage === 'file' } : {}) }];
+  });
 }

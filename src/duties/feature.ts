@@ -2,7 +2,8 @@ import type { CheckRecord } from '../api/checks.ts';
 import { DUTY_QUERY, type DutyList, type DutyPhase, type OwnerReport } from '../api/duties.ts';
 import type { HealthProblem } from '../api/health.ts';
 import type { OperationHandlers } from '../api/operations.ts';
-import { CodedError } from '../base/errors.ts';
+import { textOfBytes } from '../base/bytes.ts';
+import { CodedError, messageOf } from '../base/errors.ts';
 import type { QueryEvent } from '../events/event.ts';
 import { clusterFacts } from '../feature/cluster-facts.ts';
 import type { Feature, NextConfig } from '../feature/feature.ts';
@@ -10,7 +11,6 @@ import type { FeatureHost, StartupHost } from '../feature/host.ts';
 import { oneLine } from '../log/log-rate-limit.ts';
 import { repeat, sleep, within } from '../platform/clock.ts';
 import { DutyAnnouncer } from './announcer.ts';
-import { answerMove, recordChange } from './changes.ts';
 import type { DutySpec } from './config.ts';
 import { Duties, POLL_INTERVAL_MS } from './core/duties.ts';
 import type { Duty } from './core/duty.ts';
@@ -321,5 +321,46 @@ export class DutyManager implements Feature<DutiesConfig> {
     const entry: DutyEntry = { programs, phase: 'free' };
     this.#entries.set(duty, entry);
     return entry;
+  }
+}
+
+interface Outputs {
+  readonly log: (text: string) => void;
+  readonly history: { duty(name: string, text: string): void };
+}
+
+/** Handles a request from another member that asks this node to take over a duty. */
+function answerMove(
+  { payload, sourceNode }: QueryEvent,
+  take: (name: string) => void,
+  { log }: Pick<Outputs, 'log'>,
+): { readonly error: string } {
+  const name = textOfBytes(payload ?? new Uint8Array());
+  let error = '';
+  try {
+    take(name);
+  } catch (thrown) {
+    error = messageOf(thrown);
+  }
+  const outcome = error === '' ? 'claimed' : `refused because ${error}`;
+  log(`${sourceNode} requested moving duty '${name}' to this node: ${outcome}`);
+  return { error };
+}
+
+/** Writes a log line and a history entry when this node has acquired or lost a duty. */
+function recordChange(
+  { rule: { name }, phase, epoch, why }: Duty,
+  entry: { phase: DutyPhase },
+  { log, history }: Outputs,
+): void {
+  const before = entry.phase;
+  if (before === phase) return;
+  entry.phase = phase;
+  if (phase === 'owning') {
+    log(`Duty '${name}' acquired with epoch ${epoch}: ${why}`);
+    history.duty(name, `acquired: ${why}`);
+  } else if (before === 'owning') {
+    log(`Duty '${name}' released: ${why}`);
+    history.duty(name, `lost: ${why}`);
   }
 }

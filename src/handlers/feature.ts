@@ -1,7 +1,8 @@
 import { join } from 'node:path';
+import { ALL_FAILING_STEP, type HandlerRecord, SETTLING_STEP, shownHandler } from '../api/handlers.ts';
+import type { HealthProblem } from '../api/health.ts';
 import { watchCatalog } from '../feature/catalog-changes.ts';
-import type { ClusterFactsConfig } from '../feature/cluster-facts.ts';
-import { steadyFacts } from '../feature/cluster-facts.ts';
+import { type ClusterFactsConfig, steadyFacts } from '../feature/cluster-facts.ts';
 import type { Feature } from '../feature/feature.ts';
 import { GuardStateFile } from '../feature/guard-state.ts';
 import type { FeatureHost } from '../feature/host.ts';
@@ -11,9 +12,7 @@ import { carriedRuns, runFile } from '../process/history-file.ts';
 import { sandboxHints } from '../process/sandbox.ts';
 import type { Renderers } from '../render/feature.ts';
 import { withoutRefusalPrefix } from '../serf/queries/answer.ts';
-import type { JobNames } from './operations.ts';
-import { HandlerOperations } from './operations.ts';
-import { handlerProblems } from './problems.ts';
+import { HandlerOperations, type JobNames } from './operations.ts';
 import { HandlerRestart } from './restart.ts';
 import { HandlerRunner } from './runner.ts';
 import type { HandlerSpec } from './spec.ts';
@@ -116,5 +115,27 @@ export function startHandlers(
       onHold: (kind, name, text) => history.held(kind, name, text),
       memory: new GuardStateFile(host, 'handler'),
     },
+  });
+}
+
+/** Reports each handler that is blocked by a guard, and each handler whose last run failed. */
+export function handlerProblems(handlers: readonly HandlerRecord[]): readonly HealthProblem[] {
+  return handlers.flatMap(({ name, kind, holds, last, warnings = [] }): HealthProblem[] => {
+    const common = { what: 'handler', severity: 'warning' } as const;
+    // Scripts and modules from `event_handlers` have no name, so the command is shown instead.
+    const isNamed = kind !== 'script' && kind !== 'module';
+    const who = `handler '${isNamed ? name : shownHandler(name)}'`;
+    const [hold] = holds;
+    if (hold !== undefined) {
+      const next = hold.startsWith('settle:')
+        ? SETTLING_STEP
+        : "see 'reeve handlers', then approve the held change";
+      return [{ ...common, text: `${who} is held: ${hold}`, next }];
+    }
+    if (last?.state !== 'failed') {
+      return warnings.map((text) => ({ ...common, text: `${who}: ${text}`, next: ALL_FAILING_STEP }));
+    }
+    const next = isNamed ? `see 'reeve handlers log ${name}'` : "see 'reeve handlers'";
+    return [{ ...common, text: `the last run of ${who} failed`, next }];
   });
 }

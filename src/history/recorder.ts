@@ -1,16 +1,17 @@
 import { uptime } from 'node:os';
+import { join } from 'node:path';
 import { type RunRecord, shownHandler } from '../api/handlers.ts';
-import type { HistoryEntry } from '../api/history.ts';
+import { HISTORY_TYPES, type HistoryEntry } from '../api/history.ts';
+import * as s from '../api/schema.ts';
 import { HEALTH_TAG, NEVER_PASSED_TAG, type Verdict } from '../api/service.ts';
 import { SERVICES_TAG, type ServiceCatalog } from '../api/services.ts';
 import { hostPort, ipText } from '../base/address.ts';
 import type { ClusterEvent, MemberInfo } from '../events/event.ts';
-import type { RecordStores } from '../platform/record-file.ts';
+import { carriedRecords, RecordFile, type RecordStore, type RecordStores } from '../platform/record-file.ts';
 import type { Finding } from '../serf/findings.ts';
 import type { Unanswered } from '../swim/findings.ts';
 import { clock } from '../system/local-time.ts';
 import { describeEntry } from './describe.ts';
-import { historyFile } from './file.ts';
 import { type JobChange, JobCounters, jobFact } from './jobs.ts';
 import { type Fact, Journal } from './journal.ts';
 import { HistoryRateLimiter } from './rate-limit.ts';
@@ -20,6 +21,12 @@ import { serviceHealthChanges } from './service-changes.ts';
 const RETURN_MS = 60_000;
 /** An ongoing name conflict is recorded again after this time. */
 const CONFLICT_REPEAT_MS = 5 * 60_000;
+
+const TEXT = s.optional(s.text);
+const DETAILS = { node: TEXT, by: TEXT, name: TEXT, text: TEXT, address: TEXT };
+const isEntry = s.guard<HistoryEntry>(
+  s.object({ id: s.count, at: s.time, type: s.oneOf(HISTORY_TYPES), ...DETAILS }),
+);
 
 export interface HistoryParts {
   readonly nodeName: string;
@@ -313,4 +320,15 @@ function safeExit(exit: string | undefined): string | undefined {
   return /^(?:exit status \d+|signal: [\w ]+|ended [\w. ]+|replaced|created|unchanged|confirmed|in-place)/.exec(
     exit ?? '',
   )?.[0];
+}
+
+/** Stores the history in the state directory. If `directory` is empty, the history survives only `reeve restart`. */
+function historyFile(
+  directory: string,
+  stores: RecordStores,
+  warn: (text: string) => void,
+): RecordStore<HistoryEntry> {
+  const path = join(directory, 'history.jsonl');
+  const options = { path, what: 'history', isRecord: isEntry, stores, warn };
+  return directory === '' ? carriedRecords(options) : new RecordFile(options);
 }

@@ -1,17 +1,25 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
+import { extname } from 'node:path';
 import createRouter, { type Handler, type HTTPVersion, type Instance } from 'find-my-way';
 import type { Histogram } from 'prom-client';
 import type { HealthRecord } from '../api/health.ts';
 import { OPERATION_LIST } from '../api/operations.ts';
 import { CodedError } from '../base/errors.ts';
 import { type AccessRules, isReader } from './access.ts';
-import { type Asset, assetsOf } from './assets.ts';
 import type { HttpBackend } from './backend.ts';
 import { eventList, filterOf, type Search, streamEvents } from './events.ts';
 import { metricsText } from './metrics/page.ts';
 import { openApiDocument } from './openapi.ts';
 import { send, sendJson, sendRefusal, sendText } from './reply.ts';
 import { targetsOf } from './targets.ts';
+
+const TYPES: Readonly<Record<string, string>> = {
+  '.css': 'text/css; charset=utf-8',
+  '.html': 'text/html; charset=utf-8',
+  '.js': 'text/javascript; charset=utf-8',
+  '.svg': 'image/svg+xml',
+  '.woff2': 'font/woff2',
+};
 
 export type Routes = Instance<HTTPVersion.V1>;
 
@@ -133,4 +141,26 @@ export function refusalOfError(
 
 function unknownPage(_request: IncomingMessage, response: ServerResponse): void {
   sendRefusal(response, { status: 404, error: 'no such endpoint: see /v1/openapi.json for the list' });
+}
+
+interface Asset {
+  readonly type: string;
+  readonly bytes: Uint8Array;
+  /** The gzip-compressed content. Undefined if compression does not reduce the file's size. */
+  readonly gzip: Uint8Array | undefined;
+  /** True if the file name changes whenever the content does. */
+  readonly isNamedByContent: boolean;
+}
+
+/** The web UI's files by URL path. Request paths are never used to access the disk. */
+function assetsOf(files: ReadonlyMap<string, Uint8Array>): ReadonlyMap<string, Asset> {
+  const assets = new Map<string, Asset>();
+  for (const [name, bytes] of files) {
+    const type = TYPES[extname(name)];
+    if (type === undefined) continue;
+    const isNamedByContent = name.startsWith('assets/');
+    const path = name === 'index.html' ? '/' : `/${name}`;
+    assets.set(path, { type, bytes, gzip: files.get(`${name}.gz`), isNamedByContent });
+  }
+  return assets;
 }

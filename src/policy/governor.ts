@@ -1,6 +1,7 @@
 import { backoffMs } from '../base/backoff.ts';
 import { Counters } from '../base/counters.ts';
 import type { Millis } from '../base/machine.ts';
+import { seededRandom } from '../base/random.ts';
 import { byName } from '../base/text.ts';
 import { Debounce } from './debounce.ts';
 import { placeOf, serviceOf, type ViewEntry, withoutServicesTag } from './entries.ts';
@@ -18,7 +19,6 @@ import { Keeper, NOTHING_KEPT, type Verdict } from './keeper.ts';
 import { Missing } from './missing.ts';
 import { SettingsInput } from './settings-input.ts';
 import { Settle } from './settle.ts';
-import { splayOf } from './splay.ts';
 import { changeBetween, fingerprint, isUnchanged, type Selection, select, type View } from './view.ts';
 
 /**
@@ -316,4 +316,14 @@ function contextOf(
   const me = facts.members.find(({ name }) => name === self);
   const own = me && fingerprint({ ...(filter.provides ? withoutServicesTag(me) : me), status: 'alive' });
   return [own, ...placeholders.map(serviceOf).sort()].join(' ');
+}
+
+/**
+ * Returns how long this node delays the handler or renderer `name`. The delay is a fixed fraction of `splayMs`. Delays
+ * are spread evenly across nodes, so that the nodes do not all reload in the same second.
+ */
+export function splayOf(node: string, name: string, splayMs: Millis): Millis {
+  if (splayMs <= 0) return 0;
+  // NUL is a safe separator because names never contain it.
+  return Math.floor(seededRandom(0, `${node}\0${name}`).float() * splayMs);
 }

@@ -1,6 +1,9 @@
+import { hostPort } from '../base/address.ts';
 import { unreachable } from '../base/assert.ts';
 import { messageOf, WireError } from '../base/errors.ts';
+import type { LamportTime } from '../base/lamport-time.ts';
 import type { Address, Millis, OperationId } from '../base/machine.ts';
+import { shuffle } from '../base/random.ts';
 import type { Packer } from '../swim/broadcasts/packer.ts';
 import type { Broadcast } from '../swim/broadcasts/queue.ts';
 import type { MemberFacts, StateSource, SwimDelegate, SwimNotice, SwimOutcome } from '../swim/delegate.ts';
@@ -10,7 +13,6 @@ import type { Coordinates } from './coordinates/coordinates.ts';
 import type { FlappingMembers } from './events/flapping.ts';
 import type { SerfQueues } from './events/queues.ts';
 import type { EventRepair } from './events/repair.ts';
-import { spreadEventClock } from './events/spread-clock.ts';
 import type { UserEvents } from './events/user-events.ts';
 import type { Joins } from './join/joins.ts';
 import { admissionError } from './members/admission.ts';
@@ -34,6 +36,9 @@ import type { OutgoingQueries } from './queries/ask.ts';
 import type { NameConflict } from './queries/conflict.ts';
 import { forwardRelayed } from './queries/relay.ts';
 import type { Recorder } from './snapshot/recorder.ts';
+
+/** Further members receive the clock with the next event or with their periodic push/pulls. */
+const MAX_CLOCK_SYNCS = 32;
 
 export interface DelegateParts {
   readonly statuses: MemberStatuses;
@@ -323,4 +328,28 @@ export class SerfDelegate implements SwimDelegate {
     });
     return message;
   }
+}
+
+/**
+ * Sends this node's event clock to the live members, if the first peer after a graceful stop has an earlier time. Serf
+ * and reeve 0.3.0 reset their clocks at a leave. After all members have rebooted, this node would therefore mistake
+ * their new events for events that it has handled.
+ */
+function spreadEventClock(now: Millis, context: SerfContext, peerTime: LamportTime): void {
+  const { config, swim, self, operations, random, isStaying } = context;
+  if (!isStaying || peerTime >= config.eventMinTime) return;
+  const others = [...swim.members.values()].filter(
+    ({ facts, status }) => status === 'alive' && facts.name !== self,
+  );
+  // The peer itself has just received the clock.
+  if (others.length <= 1) return;
+  shuffle(others, random);
+  const targets = others
+    .slice(0, MAX_CLOCK_SYNCS)
+    .map(({ facts: { name, address } }) => ({ name, address, label: `${name}/${hostPort(address)}` }));
+  swim.join(
+    now,
+    operations.begin(() => {}),
+    targets,
+  );
 }

@@ -1,5 +1,4 @@
 import type { Millis } from '../base/machine.ts';
-import { Pressure } from './pressure.ts';
 
 /** A timer that is less late than this says nothing about the host's load. */
 const MIN_LATE_MS = 25;
@@ -9,6 +8,9 @@ const LATE_WEIGHT = 10;
 const REFUTATION_MS = 2_000;
 const JOIN_MS = 1_000;
 const THRESHOLD = 0.5;
+
+/** The highest level. Every pressure therefore ends within this time after its cause has ended. */
+const MAX_LEVEL_MS = 10_000;
 
 /**
  * Lifeguard's local health score. A score of 0 means healthy. Each sign that this node is slow raises the score by one.
@@ -80,5 +82,19 @@ export class Awareness {
   /** How badly this node is starved, from 0 (not at all) to 1. */
   starvation(now: Millis): number {
     return Math.max(0, this.#lateness.level(now) - THRESHOLD) / (1 - THRESHOLD);
+  }
+}
+
+/** A leaky bucket. Each sign raises the level by some milliseconds, and the level falls in real time. */
+class Pressure {
+  #emptyAt: Millis = Number.NEGATIVE_INFINITY;
+
+  add(now: Millis, ms: Millis): void {
+    this.#emptyAt = Math.min(Math.max(this.#emptyAt, now) + ms, now + MAX_LEVEL_MS);
+  }
+
+  /** The level, from 0 (empty) to 1 (full). */
+  level(now: Millis): number {
+    return Math.max(0, this.#emptyAt - now) / MAX_LEVEL_MS;
   }
 }

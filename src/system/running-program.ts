@@ -4,9 +4,9 @@ import { messageOf } from '../base/errors.ts';
 import { type GroupTermination, terminateGroup } from './groups.ts';
 import { detachOutputs, leaveOutputs, OUTPUT_GRACE_MS, OutputTail } from './outputs.ts';
 import { terminateTree } from './process-tree.ts';
-import { MAX_EXIT_DELAY_MS, startProgramTimeout } from './program-timeout.ts';
+import { statusOf } from './processes.ts';
 import { yieldToEventLoop } from './time-slices.ts';
-import { startTimer, type Timer, within } from './timers.ts';
+import { startTimeout, startTimer, type Timer, within } from './timers.ts';
 
 /**
  * The number of bytes that are kept from the end of the output. A query response must fit in one packet (agent.md
@@ -14,6 +14,9 @@ import { startTimer, type Timer, within } from './timers.ts';
  */
 export const MAX_OUTPUT_BYTES = 8192;
 const SLOW_MS = 1_000;
+
+/** How long Node.js may take to report the exit of a process. */
+const MAX_EXIT_DELAY_MS = 1_000;
 
 export type ProgramExit =
   | { readonly type: 'code'; readonly code: number }
@@ -244,4 +247,19 @@ export class RunningProgram {
       tookMs: performance.now() - this.#startedAt,
     });
   }
+}
+
+/**
+ * Calls `action` after `ms`, unless the returned function is called first. Call that function when the exit of the child
+ * process is reported. If the process has exited while the agent was stalled, `action` waits for that report.
+ */
+export function startProgramTimeout(pid: number | undefined, ms: number, action: () => void): () => void {
+  const expire = (): void => {
+    // The wait is limited, because a process also looks like a zombie if only its main thread has exited.
+    if (pid !== undefined && statusOf(pid)?.isZombie === true)
+      cancel = startTimeout(action, MAX_EXIT_DELAY_MS, true);
+    else action();
+  };
+  let cancel = startTimeout(expire, ms, true);
+  return () => cancel();
 }

@@ -3,12 +3,10 @@ import { capital } from '../base/format.ts';
 import { shellWord } from '../base/text.ts';
 import { recent } from '../history/reader.ts';
 import { clock } from '../system/local-time.ts';
-import { explainAbsent } from './absent.ts';
 import { explainLiving } from './alive.ts';
-import { hostOf, type WhyContext, type WhyFacts } from './facts.ts';
+import { askThere, hostOf, type KnownMember, type WhyContext, type WhyFacts } from './facts.ts';
 import { explainFailed } from './failed.ts';
 import { explainLeaving, explainLeft, explainUnknown } from './left.ts';
-import { explainOtherKey } from './other-key.ts';
 
 /** Name conflicts older than this are ignored, because the second node may have been renamed since. */
 const CONFLICT_MS = 10 * 60_000;
@@ -98,6 +96,63 @@ function withConflict(facts: WhyContext): Explanation {
     next: [
       `On ${rival}: give the agent a unique name (-node=NAME or node_name) and restart the agent`,
       ...found.next,
+    ],
+  };
+}
+
+/** Explains a stopped member, or a member that has not returned since this agent started. */
+function explainAbsent(
+  { node, memberHistory, now, port }: WhyContext,
+  { status, address }: KnownMember,
+): Explanation {
+  const last = memberHistory.findLast(({ type }) => ['join', 'leave', 'failed'].includes(type));
+  const when = last?.type === 'leave' && last.proof === undefined ? ` at ${clock(last.at, now)}` : '';
+  const isStopped = status === 'left';
+  return {
+    verdict: isStopped
+      ? `${node} stopped${when} and is expected back.`
+      : `${node} has not returned since this agent started, and is expected back.`,
+    sentences: [
+      isStopped
+        ? `${node} left gracefully because of a signal, a reboot or a shutdown. It rejoins when its agent starts.`
+        : `${node} was a member in an earlier run of this agent. No member has reported a leave, so ${node} counts as failed.`,
+    ],
+    next: [
+      port === 'accepts'
+        ? askThere(address)
+        : `Check that ${hostOf(address)} is running, and start its agent`,
+      `If ${node} will not return: reeve force-leave ${shellWord(node)}`,
+    ],
+  };
+}
+
+/** Explains an absent member whose agent runs with another gossip key. Returns undefined if nothing suggests that. */
+function explainOtherKey({ node, member, members, port, keys }: WhyContext): Explanation | undefined {
+  if (keys === undefined || (member?.status !== 'failed' && member?.status !== 'left')) return undefined;
+  const { address } = member;
+  const isTaken = members.some((one) => one.status === 'alive' && one.address === address);
+  if (isTaken || port === 'refused' || port === 'silent') return undefined;
+  const rejoin = `If ${node} missed a key rotation: run reeve token here, and then on ${hostOf(address)}: reeve join -force TOKEN`;
+  if (keys.undecryptable.includes(address)) {
+    return {
+      verdict: `${node} is running, but probably has a different encryption key.`,
+      sentences: [`This node receives traffic from ${address} that none of its keys can decrypt.`],
+      next: [
+        rejoin,
+        `If this node missed the rotation: run reeve token on ${node}, and reeve join -force TOKEN here`,
+        `If ${node} must stay out: reeve force-leave -prune ${shellWord(node)}`,
+      ],
+    };
+  }
+  // Until the old key is removed, only the member that lacks the new key receives traffic that it cannot decrypt.
+  if (keys.installed < 2 || port !== 'accepts' || member.status !== 'failed') return undefined;
+  return {
+    verdict: `${node} has failed: its port accepts connections, but the agent may lack the current encryption key.`,
+    sentences: [`This node has ${keys.installed} keys, so a key rotation is unfinished.`],
+    next: [
+      askThere(address),
+      rejoin,
+      'Otherwise, check whether the agent is hung, or a firewall drops UDP to the gossip port',
     ],
   };
 }

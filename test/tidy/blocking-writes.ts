@@ -10,7 +10,6 @@ export const MAY_BLOCK: Readonly<Record<string, string>> = {
   'bin/': 'writes the code cache at installation, or once when the process exits',
   'src/cli/': 'runs in client commands',
   'src/recipes/': 'runs in client commands',
-  'src/jobs/signing/key-copy.ts': 'runs in client commands',
   'src/jobs/signing/sign.ts': 'runs in client commands',
   'src/log/output.ts': 'writes to a pipe, or to a file while the process exits',
   'src/system/pipes.ts': 'writes to non-blocking pipes',

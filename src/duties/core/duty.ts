@@ -16,7 +16,6 @@ import {
 } from './ownership.ts';
 import { type ElectionView, RankElection } from './rank-election.ts';
 import { quorumCount } from './recent-members.ts';
-import { Rivals } from './rivals.ts';
 import { Supervision } from './supervision.ts';
 
 export type DutyTransition = 'acquired' | 'lost';
@@ -361,5 +360,28 @@ export class Duty {
     this.#phase = phase;
     this.#epoch = epoch;
     this.#why = why;
+  }
+}
+
+/**
+ * Tracks the rivals of an owner. A rival is a member that may be running the duty at the same time as this owner, for
+ * example on the other side of a partition. A rival can undo this owner's work. For example, clients may have learned
+ * the rival's MAC address for a virtual IP.
+ */
+class Rivals {
+  #names: readonly string[] = [];
+
+  clear(): void {
+    this.#names = [];
+  }
+
+  /** Returns true if a rival has released the duty since the last call. */
+  update({ name: duty, count }: DutyRule, { self, members }: ClusterState): boolean {
+    const others = members.filter(({ name, status }) => name !== self && status !== 'left');
+    // Include failed members. After a partition, a rival may release the duty before this node sees the rival as alive.
+    const holders = others.filter((member) => ownedBy(member).has(duty)).map(({ name }) => name);
+    const hasReleased = others.some(({ name }) => this.#names.includes(name) && !holders.includes(name));
+    this.#names = holders.length >= count ? holders : [];
+    return hasReleased;
   }
 }

@@ -1,5 +1,6 @@
 import { readdirSync } from 'node:fs';
 import type { CheckRecord } from '../../api/checks.ts';
+import type { DutyList, DutyRecord } from '../../api/duties.ts';
 import type { HealthRecord } from '../../api/health.ts';
 import {
   type PublicHandlerStatus,
@@ -8,15 +9,14 @@ import {
   redactRenderers,
 } from '../../api/public-status.ts';
 import { outOfService, VERDICTS } from '../../api/service.ts';
+import type { InstanceStatus, ServiceList } from '../../api/services.ts';
+import { MAX_SETTINGS, MAX_SETTINGS_BYTES, type SettingList } from '../../api/settings.ts';
 import { VERSION } from '../../base/release.ts';
 import { isEphemeral } from '../../events/ephemeral.ts';
 import { VIEW_STATUSES } from '../../events/event.ts';
 import type { HttpBackend, NodeMetrics } from '../backend.ts';
-import { dutyMetrics } from './duties.ts';
 import { counter, gauge, type MetricFamily, type Value } from './family.ts';
 import { jobMetrics } from './jobs.ts';
-import { dnsMetrics, serviceMetrics } from './services.ts';
-import { settingMetrics } from './settings.ts';
 
 /** The metrics that `/metrics` computes for each scrape. These metrics follow Prometheus conventions. */
 
@@ -27,6 +27,15 @@ import { settingMetrics } from './settings.ts';
 const MAX_NAMED_MEMBERS = 100;
 
 const MS_PER_SECOND = 1_000;
+
+/**
+ * The maximum number of services that get their own metric label. A limit is needed because any member can define
+ * services with new names.
+ */
+export const MAX_NAMED_SERVICES = 100;
+
+const UNHEALTHY_STATUSES: readonly InstanceStatus[] = ['failing', 'maintenance', 'failed'];
+const DNS_RESPONSES = 'dns-responses:';
 
 /** All metrics except histograms. The set of names is fixed, but a metric may have no samples. */
 export async function metricsOf(backend: HttpBackend): Promise<readonly MetricFamily[]> {
@@ -291,4 +300,93 @@ function optional(read: () => number): readonly Value[] {
 
 function openFiles(): number {
   return readdirSync('/proc/self/fd').length;
+}
+
+function dutyMetrics({ duties }: DutyList): readonly MetricFamily[] {
+  const perDuty = (name: string, help: string, of: (duty: DutyRecord) => number | boolean | undefined) =>
+    gauge(
+      name,
+      help,
+      ['duty'],
+      duties.flatMap((duty): Value[] => (of(duty) === undefined ? [] : [[Number(of(duty)), duty.name]])),
+    );
+  return [
+    perDuty('reeve_duty_owners', 'Members that own the duty.', ({ acting }) => acting?.length),
+    perDuty(
+      'reeve_duty_owned',
+      '1 if this node owns the duty.',
+      ({ here }) => here && here.phase === 'owning',
+    ),
+    perDuty(
+      'reeve_duty_vacant',
+      '1 if the duty has had no owner for longer than its normal failover time.',
+      ({ state }) => state === 'vacant',
+    ),
+    perDuty('reeve_duty_failing', "1 if the duty's script is failing on any member.", ({ problems = [] }) =>
+      problems.some(({ what }) => what === 'duty-script'),
+    ),
+    perDuty(
+      'reeve_duty_lease_in_effect',
+      "1 if the duty's lease is in effect.",
+      ({ lease }) => lease?.in_effect,
+    ),
+  ];
+}
+
+/** Keys and values are not used as labels, because any member can create settings. */
+function settingMetrics({ settings, bytes }: SettingList): readonly MetricFamily[] {
+  return [
+    gauge(
+      'reeve_settings',
+      `Cluster settings that this node has. The limit is ${MAX_SETTINGS}.`,
+      [],
+      [[settings.length]],
+    ),
+    gauge(
+      'reeve_settings_bytes',
+      `Total size of the keys and values of the cluster settings. The limit is ${MAX_SETTINGS_BYTES}.`,
+      [],
+      [[bytes]],
+    ),
+  ];
+}
+
+export function serviceMetrics({ services }: ServiceList): readonly MetricFamily[] {
+  // Report the least healthy services, so that the limit does not hide an outage from the alerts.
+  const named = [...services]
+    .sort((a, b) => a.healthy / a.total - b.healthy / b.total)
+    .slice(0, MAX_NAMED_SERVICES);
+  return [
+    gauge('reeve_services', 'Services that have at least one instance.', [], [[services.length]]),
+    gauge(
+      'reeve_service_instances',
+      `Instances of each service, by state. At most ${MAX_NAMED_SERVICES} services are reported, the least healthy first.`,
+      ['service', 'state'],
+      named.flatMap(({ name, healthy, instances }): Value[] => [
+        [healthy, name, 'healthy'],
+        ...UNHEALTHY_STATUSES.map(
+          (state): Value => [instances.filter(({ status }) => status === state).length, name, state],
+        ),
+      ]),
+    ),
+  ];
+}
+
+export function dnsMetrics(counters: ReadonlyMap<string, number>): readonly MetricFamily[] {
+  return [
+    counter(
+      'reeve_dns_responses_total',
+      'Responses of the DNS server, by response code.',
+      ['rcode'],
+      [...counters].flatMap(([name, count]): Value[] =>
+        name.startsWith(DNS_RESPONSES) ? [[count, name.slice(DNS_RESPONSES.length)]] : [],
+      ),
+    ),
+    counter(
+      'reeve_dns_truncated_total',
+      'Responses of the DNS server that had the TC bit.',
+      [],
+      [[counters.get('dns-truncated') ?? 0]],
+    ),
+  ];
 }

@@ -11,8 +11,7 @@ import {
   membersIn,
   type ViewEntry,
 } from '../../policy/entries.ts';
-import type { FieldRule } from './grammar.ts';
-import { settingValues, withoutKeyCount } from './setting-values.ts';
+import { type FieldRule, settingProblem } from './grammar.ts';
 
 /**
  * The values that templates can use. These objects have no prototype, so a template cannot reach anything except these
@@ -158,4 +157,31 @@ function tagValues(tags: ReadonlyMap<string, string>): Readonly<Record<string, s
 
 function bare<T extends object>(values: T): T {
   return Object.assign(Object.create(null) as object, values) as T;
+}
+
+/**
+ * Builds the template variable `settings`. Any member can change a setting, so a value is validated when the template
+ * reads the value. An invalid value fails the render, which leaves the file unchanged.
+ */
+function settingValues(
+  settings: SettingValues,
+  rules: readonly FieldRule[],
+): Readonly<Record<string, string>> {
+  const values = Object.create(null) as Record<string, string>;
+  for (const [key, value] of [...settings].sort(([a], [b]) => compareText(a, b))) {
+    Object.defineProperty(values, key, {
+      enumerable: true,
+      get() {
+        const problem = settingProblem(rules, key, value);
+        if (problem === undefined) return value;
+        throw new CodedError('ERR_TEMPLATE', problem);
+      },
+    });
+  }
+  return withoutKeyCount(values);
+}
+
+/** Makes `size` a key like any other. Liquid answers with the number of keys unless the object has that property. */
+function withoutKeyCount<T extends object>(values: T): T {
+  return Object.hasOwn(values, 'size') ? values : Object.defineProperty(values, 'size', { value: undefined });
 }

@@ -1,10 +1,12 @@
 import { createSocket, type RemoteInfo, type Socket } from 'node:dgram';
+import { promises } from 'node:fs';
 import { isIPv4 } from 'node:net';
+import { ipBytes } from '../../base/address.ts';
 import type { Counters } from '../../base/counters.ts';
 import type { Address, DatagramFailure } from '../../base/machine.ts';
+import { tableAddress } from '../../system/clients/socket-owner.ts';
 import { codeOf } from '../../system/errors.ts';
 import { startTimer, type Timer } from '../../system/timers.ts';
-import { droppedDatagrams } from './overflow.ts';
 import { datagramFailure } from './transport.ts';
 
 /**
@@ -164,4 +166,15 @@ function enlarge(set: (bytes: number) => void): void {
       // The system rejected this size, so try a smaller size.
     }
   }
+}
+
+/**
+ * Returns the number of datagrams that the kernel has dropped for the UDP socket at this address (proc(5)). The usual
+ * cause is a full socket buffer. Returns 0 if the system does not report the number.
+ */
+async function droppedDatagrams({ ip, port }: Address): Promise<number> {
+  const bytes = ipBytes(ip) ?? new Uint8Array(4);
+  const table = bytes.length === 4 ? '/proc/net/udp' : '/proc/net/udp6';
+  const rows = await promises.readFile(table, 'latin1').catch(() => '');
+  return Number(new RegExp(`: ${tableAddress(bytes, port)} .* (\\d+) *$`, 'm').exec(rows)?.[1] ?? 0);
 }

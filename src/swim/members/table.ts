@@ -1,5 +1,6 @@
-import { mayBeIpText } from '../../base/address.ts';
-import type { Millis } from '../../base/machine.ts';
+import { hostPort, mayBeIpText } from '../../base/address.ts';
+import type { WireError } from '../../base/errors.ts';
+import type { Address, Millis } from '../../base/machine.ts';
 import { NamedRows, widened } from '../../base/named-rows.ts';
 import { keepNewest } from '../../base/newest.ts';
 import type { QueueUsage } from '../../base/queue-usage.ts';
@@ -7,9 +8,12 @@ import type { Random } from '../../base/random.ts';
 import type { SwimConfig } from '../config.ts';
 import type { MemberFacts, SwimMember, SwimStatus } from '../delegate.ts';
 import { isLater, laterOf } from './incarnation.ts';
-import { KeyMismatches } from './key-mismatches.ts';
 import { type Columns, LAST_LIVE_STATUS, type MemberRecord, Row, STATUSES } from './row.ts';
 import { Visibility, type VisibilityRecord } from './visibility.ts';
+
+const MAX_ADDRESSES = 256;
+/** Covers several reconnect attempts, which may be the only traffic between two nodes with different keys. */
+const MAX_AGE_MS = 300_000;
 
 export type { MemberRecord };
 
@@ -294,4 +298,22 @@ function takeAny(items: Uint32Array, left: number, random: Random): number {
   items[at] = items[left - 1] as number;
   items[left - 1] = taken;
   return taken;
+}
+
+/** The gossip addresses whose latest traffic no installed key could decrypt. Used only to explain failures. */
+class KeyMismatches {
+  readonly #seenAt = new Map<string, Millis>();
+
+  dropped(now: Millis, from: Address, { code }: WireError): void {
+    if (code === 'cipher-key') keepNewest(this.#seenAt, hostPort(from), now, MAX_ADDRESSES);
+  }
+
+  decrypted(from: Address): void {
+    if (this.#seenAt.size > 0) this.#seenAt.delete(hostPort(from));
+  }
+
+  /** Returns the addresses as `IP:PORT`. */
+  recent(now: Millis): string[] {
+    return [...this.#seenAt].filter(([, at]) => now - at <= MAX_AGE_MS).map(([address]) => address);
+  }
 }

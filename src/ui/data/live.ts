@@ -1,17 +1,19 @@
 import { batch } from '@preact/signals';
-import type { HealthRecord, MemberListRecord } from '../../api/health.ts';
+import type { ClusterHealth, HealthRecord, MemberListRecord } from '../../api/health.ts';
 import type { EventList, HistoryEntry } from '../../api/history.ts';
 import type { JobList } from '../../api/jobs.ts';
 import type { PublicHandlerStatus, PublicRendererStatus } from '../../api/public-status.ts';
+import type { ServiceList } from '../../api/services.ts';
 import type { SettingList } from '../../api/settings.ts';
 import { LANE_TYPES } from '../model/lanes.ts';
 import { withEntries } from '../model/members.ts';
 import { DeniedError, read } from './api.ts';
-import { loadProblems } from './problems.ts';
-import { loadServices } from './services.ts';
 import {
   ahead,
   answer,
+  areProblemsStale,
+  areServicesStale,
+  clusterHealth,
   handlers,
   health,
   jobs,
@@ -20,6 +22,7 @@ import {
   past,
   recent,
   renderers,
+  services,
   settings,
   view,
 } from './state.ts';
@@ -46,6 +49,18 @@ const MIN_RETRY_MS = 1000;
 const MAX_RETRY_MS = 10_000;
 
 let settling = false;
+
+let isLoading = false;
+
+/**
+ * The pause between requests for the service catalog grows with the size of the catalog. Otherwise, in a busy cluster,
+ * the agent would send megabytes several times per second. The pause is 4 seconds for 20,000 instances.
+ */
+const PAUSE_MS_PER_INSTANCE = 0.2;
+const MAX_PAUSE_MS = 10_000;
+
+let ready: Promise<void> = Promise.resolve();
+let queued: Promise<void> | undefined;
 
 /** Keeps the state in sync with the agent while the page is open. */
 export async function keepUp(): Promise<never> {
@@ -176,4 +191,41 @@ async function loadRest(): Promise<void> {
     handlers.value = runs.handlers;
     settings.value = values;
   });
+}
+
+/** Loads the problems of all members. A hidden page does not ask, because the agent contacts every member. Never rejects. */
+async function loadProblems(): Promise<void> {
+  if (isLoading || document.hidden) return;
+  isLoading = true;
+  try {
+    clusterHealth.value = await read<ClusterHealth>('v1/cluster-health');
+    areProblemsStale.value = false;
+  } catch {
+    areProblemsStale.value = true;
+  } finally {
+    isLoading = false;
+  }
+}
+
+/** Reloads the services. Only one request runs at a time, and all calls made in the meantime share the next request. */
+function loadServices(): Promise<void> {
+  if (queued !== undefined) return queued;
+  queued = ready.then(fetchServices);
+  ready = queued.then(pause);
+  return queued;
+}
+
+async function fetchServices(): Promise<void> {
+  queued = undefined;
+  const list = await read<ServiceList>('v1/services').catch(() => undefined);
+  batch(() => {
+    areServicesStale.value = list === undefined;
+    if (list !== undefined) services.value = list.services;
+  });
+}
+
+function pause(): Promise<void> {
+  const instances = services.value.reduce((sum, { total }) => sum + total, 0);
+  const ms = Math.min(MAX_PAUSE_MS, instances * PAUSE_MS_PER_INSTANCE);
+  return new Promise((resolve) => setTimeout(resolve, ms));
 }

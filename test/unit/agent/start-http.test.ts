@@ -1,6 +1,6 @@
 import { type AddressInfo, createServer } from 'node:net';
 import { expect, it, vi } from 'vitest';
-import { startHttp } from '../../../src/agent/start-http.ts';
+import { startHttp } from '../../../src/agent/start-servers.ts';
 import { FakeBackend } from '../http/harness.ts';
 import { until } from '../rpc/harness.ts';
 

@@ -4,7 +4,7 @@ import { seededRandom } from '../../../src/base/random.ts';
 import { type FetchSettled, MAX_CONCURRENT_FETCHES } from '../../../src/catalog/fetcher.ts';
 import { ServiceReplica } from '../../../src/catalog/replica.ts';
 import type { MemberInfo, MemberStatus } from '../../../src/events/event.ts';
-import { catalogProblems } from '../../../src/services/catalog/problems.ts';
+import { catalogProblems } from '../../../src/services/catalog/feature.ts';
 import { digestOf } from '../../../src/wire/digest.ts';
 import { member } from '../../support/member.ts';
 import { definition, statementOf } from '../../support/services.ts';

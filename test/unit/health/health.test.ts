@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import type { CheckRecord } from '../../../src/api/checks.ts';
 import type { MaintRecord } from '../../../src/api/maintenance.ts';
-import { checkProblems } from '../../../src/checks/problems.ts';
-import { handlerProblems } from '../../../src/handlers/problems.ts';
+import { checkProblems } from '../../../src/checks/feature.ts';
+import { handlerProblems } from '../../../src/handlers/feature.ts';
 import { type HealthSources, healthOf } from '../../../src/health/health.ts';
 import { maintenanceProblems } from '../../../src/maintenance/feature.ts';
 import { rendererProblems } from '../../../src/render/problems.ts';

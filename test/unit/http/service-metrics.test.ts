@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import type { ServiceInstance } from '../../../src/api/services.ts';
-import { dnsMetrics, MAX_NAMED_SERVICES, serviceMetrics } from '../../../src/http/metrics/services.ts';
+import { dnsMetrics, MAX_NAMED_SERVICES, serviceMetrics } from '../../../src/http/metrics/definitions.ts';
 
 it('limits the number of service labels, and keeps the services that are down', () => {
   const services = Array.from({ length: 500 }, (_, at) => {

@@ -3,7 +3,7 @@ import { RecentMembers } from '../../../src/duties/core/recent-members.ts';
 import type { FlapConfig } from '../../../src/policy/config.ts';
 import { Debounce } from '../../../src/policy/debounce.ts';
 import { FlapDamping } from '../../../src/policy/flaps.ts';
-import { splayOf } from '../../../src/policy/splay.ts';
+import { splayOf } from '../../../src/policy/governor.ts';
 import { facts } from './samples.ts';
 
 describe('debounce', () => {

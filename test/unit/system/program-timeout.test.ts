@@ -2,7 +2,7 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { describe, expect, it, vi } from 'vitest';
 import { statusOf } from '../../../src/system/processes.ts';
-import { startProgramTimeout } from '../../../src/system/program-timeout.ts';
+import { startProgramTimeout } from '../../../src/system/running-program.ts';
 
 describe('the timeout of a program', () => {
   it('does not expire if the program has exited while the event loop was blocked', async () => {

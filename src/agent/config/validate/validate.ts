@@ -1,5 +1,7 @@
+import { resolve } from 'node:path';
 import { CodedError } from '../../../base/errors.ts';
 import type { Address } from '../../../base/machine.ts';
+import { holdsToken, TOKEN_AS_ADDRESS } from '../../../base/token-text.ts';
 import { checkSpecs, checkTheirTags, reservedTagNotes, tagsOfChecks } from '../../../checks/config.ts';
 import type { Diagnostic } from '../../../config/read/diagnostic.ts';
 import type { MergedConfig, Refusal } from '../../../config/read/merge.ts';
@@ -12,20 +14,21 @@ import { supervisedSpecs } from '../../../handlers/config.ts';
 import { parseHandlerSpec } from '../../../handlers/spec.ts';
 import { checkJobChecks, jobSpecs, withJobsTag } from '../../../jobs/config.ts';
 import type { SpecSources } from '../../../process/config.ts';
+import type { NamedProgram } from '../../../process/spec.ts';
 import { rendererSpecSteps } from '../../../render/config.ts';
+import { cloudAutoJoinError, isCloudAutoJoin } from '../../../runtime/network/resolve.ts';
+import { FIRST_PROTOCOL_WITH_TAGS } from '../../../serf/members/tags.ts';
 import { serviceSpecs, withServicesTag } from '../../../services/config.ts';
 import { assignCheck } from '../../../services/local/spec.ts';
 import { PROFILES, type ProfileName } from '../../../swim/config.ts';
-import { mapSteps, runInSlices } from '../../../system/time-slices.ts';
+import { foreignWriters } from '../../../system/scripts/script-files.ts';
+import { mapSteps, runInSlices, type Steps } from '../../../system/time-slices.ts';
 import type { AgentConfig, CheckedConfig } from '../config.ts';
 import type { ConfigHost } from '../host.ts';
 import { CONFIG_KEYS, CONFIG_TABLE, type ConfigKey, type ConfigValues } from '../table/table.ts';
 import { parseCidr } from './address.ts';
-import { ephemeralNotes } from './ephemeral.ts';
 import { httpConfig } from './http.ts';
 import { checkInterface, checkMdns } from './interface.ts';
-import { checkJoinEntries } from './join-entries.ts';
-import { programNotes } from './programs.ts';
 import {
   advertisedAddress,
   badNumber,
@@ -254,3 +257,68 @@ class Checks {
     this.#diagnostics.push({ code: error.code, text: error.message, place, source });
   }
 }
+
+/** Warns about settings that do not suit an ephemeral host. */
+function ephemeralNotes({ values, nodeName, duties }: AgentConfig): readonly string[] {
+  if (!values.ephemeral) return [];
+  if (values.protocol < FIRST_PROTOCOL_WITH_TAGS)
+    return [
+      `Warning: 'ephemeral' has no effect, because protocol ${values.protocol} cannot gossip its tag. Remove 'protocol'`,
+    ];
+  return duties
+    .filter(({ rule }) => rule.voters.includes(nodeName))
+    .map(
+      ({ rule }) =>
+        `Warning: this host is ephemeral, but is a voter of the duty '${rule.name}'. Its vote is lost when the host is terminated, and without a majority of its voters the duty has no owner. List only permanent hosts in 'voters'`,
+    );
+}
+
+/** Rejects a join token that is given as an address, and warns about an entry of the form `provider=…`. */
+function checkJoinEntries(
+  key: 'start_join' | 'retry_join' | 'anchors',
+  values: ConfigValues,
+  notes: string[],
+): void {
+  // The agent logs its join addresses.
+  if (values[key].some((text) => text.startsWith('reeve1-') && holdsToken(text))) {
+    throw new CodedError('ERR_JOIN_SOURCE', `${key}: ${TOKEN_AS_ADDRESS}`);
+  }
+  const entry = values[key].find(isCloudAutoJoin);
+  if (entry !== undefined) notes.push(`Warning: ${key}: ${cloudAutoJoinError(entry)}`);
+}
+
+/** Yields warnings about configured programs that other users can modify. Applies only if the agent runs as root. */
+function* programNotes(
+  config: Pick<AgentConfig, 'handlers' | 'supervised' | 'checks' | 'duties' | 'jobs' | 'renderers'>,
+): Steps<readonly string[]> {
+  const { handlers, supervised, checks, duties, jobs, renderers } = config;
+  const programs: readonly Program[] = [
+    ...handlers.map(({ kind, command }) => ({
+      what: `event handler '${command}'`,
+      command: kind === 'module' ? [resolve(command)] : ['sh', '-c', command],
+    })),
+    ...supervised.map(({ name, command, directory, user }) => ({
+      what: `handler '${name}'`,
+      command,
+      directory,
+      user,
+    })),
+    ...checks.flatMap(({ program }) => (program ? [{ ...program, what: `check '${program.name}'` }] : [])),
+    ...duties.flatMap(({ rule, program, additionalProgram, verify, rank }) =>
+      [program, additionalProgram, verify?.program, rank].flatMap((one) =>
+        one ? [{ ...one, what: `duty '${rule.name}'` }] : [],
+      ),
+    ),
+    ...jobs.map((job) => ({ ...job, what: `job '${job.name}'` })),
+    ...renderers.flatMap(({ name, commands }) =>
+      Object.values(commands).map((command) => ({ what: `renderer '${name}'`, command: command ?? [] })),
+    ),
+  ];
+  const notes = yield* mapSteps(programs, ({ what, command, directory, user }) =>
+    foreignWriters(command, directory, user?.uid).map((text) => `Warning: ${what}: ${text}`),
+  );
+  return notes.flat();
+}
+
+type Program = Pick<NamedProgram, 'command'> &
+  Partial<Pick<NamedProgram, 'directory' | 'user'>> & { readonly what: string };

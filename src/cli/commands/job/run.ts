@@ -1,19 +1,22 @@
-import type { JobPlan, JobTargets } from '../../../api/jobs.ts';
+import type { JobCandidate, JobPlan, JobTargets } from '../../../api/jobs.ts';
 import { asBuffer } from '../../../base/bytes.ts';
+import { span } from '../../../base/format.ts';
+import { plural } from '../../../base/text.ts';
 import { defineCommand, EXIT, usageError } from '../../command.ts';
 import { type FlagTable, outputFormat } from '../../flags.ts';
 import { goJson, type Json } from '../../format.ts';
+import { titledTable } from '../../layout.ts';
 import { operatorName } from '../../operator.ts';
-import { palette } from '../../style.ts';
-import { absentLines } from './absent.ts';
+import { type Palette, palette, printable } from '../../style.ts';
 import { withLink } from './agent-link.ts';
 import { checkJobArguments, refuseMisplacedOptions } from './arguments.ts';
-import { dryRunText } from './dry-run.ts';
 import { DETACH_FLAG, launch, REPORT_FLAGS } from './follow.ts';
+import { jobCommand } from './next-steps.ts';
 import { sha256 } from './outputs.ts';
 import { DEFAULT_ROLLOUT, ROLLOUT_FLAGS, readRollout } from './rollout.ts';
 import { SIGNING_FLAGS, signIfNeeded, validityOf } from './signature.ts';
 import { readInput } from './stdin.ts';
+import { planText } from './text.ts';
 
 /** If reading the input takes longer than this time, the targets are selected again. */
 const MAX_SELECTION_AGE_MS = 1_000;
@@ -115,3 +118,52 @@ export const command = defineCommand({
     });
   },
 });
+
+/** Names the members that a run omits although they are expected back, each with the command that catches it up. */
+function absentLines(
+  absent: JobTargets['absent'],
+  { job, args }: JobPlan['request'],
+  hasInput: boolean,
+  program: string,
+  flags: Parameters<typeof jobCommand>[1],
+): string[] {
+  const words = [...(args.some((word) => word.startsWith('-')) ? ['--'] : []), job, ...args];
+  return (absent ?? []).flatMap(({ node, stopped }) => [
+    `Warning: ${printable(node)} ${stopped ? 'is stopped' : 'has not returned since this agent started'}, so this run omits it. When it is back, run${hasInput ? ' with the same input' : ''}:`,
+    `  ${jobCommand(program, flags, 'run', `-node=${node}`, ...words)}`,
+  ]);
+}
+
+/** Formats the plan that `job run -dry-run` prints. The targets are in the order of execution. */
+function dryRunText(
+  plan: JobPlan,
+  targets: readonly JobCandidate[],
+  inputBytes: number,
+  paint: Palette,
+): string {
+  const { batch, maxFailures, minHealthy, drainTimeoutMs } = plan.rollout;
+  const canary = batch > 0 ? targets.find(({ obstacle }) => obstacle === undefined) : undefined;
+  const rows = targets.map((target) => {
+    const { node, obstacle, signed, drain, reboot } = target;
+    const steps = [signed && 'verify the signature', drain && 'drain', 'run', reboot && 'reboot'];
+    const checks = [(drain || reboot) && 'wait for passing checks', drain && 'return to service'];
+    const expected =
+      [...steps, ...checks].filter(Boolean).join(', ') + (target === canary ? ' (canary)' : '');
+    return [
+      printable(node),
+      obstacle ? paint.yellow(`${obstacle.state}: ${printable(obstacle.reason)}`) : expected,
+    ];
+  });
+  const drainLines = [
+    `Healthy instances to keep per service: ${minHealthy ?? '1 if the service has more than one instance'}`,
+    `Drain timeout: ${span(drainTimeoutMs)}`,
+  ];
+  return [
+    `Dry run: ${planText(plan)}`,
+    `Failures allowed: ${maxFailures ?? 'unlimited'}`,
+    ...(targets.some(({ drain }) => drain) ? drainLines : []),
+    `Standard input: ${inputBytes === 0 ? 'none' : plural(inputBytes, 'byte')}`,
+    '',
+    titledTable(['NODE', 'PLAN'], rows, paint),
+  ].join('\n');
+}

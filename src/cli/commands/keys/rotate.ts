@@ -2,12 +2,11 @@ import { randomBytes } from 'node:crypto';
 import type { MemberKeyring } from '../../../api/keyrings.ts';
 import { messageOf } from '../../../base/errors.ts';
 import type { KeyRequest } from '../../../base/requests.ts';
-import { plural } from '../../../base/text.ts';
+import { plural, shellWord } from '../../../base/text.ts';
 import { type AgentClient, type CommandContext, explained, failure } from '../../command.ts';
 import { ifSupported } from '../../if-supported.ts';
 import { joinCommand, MIGRATION, tokenOf } from '../../join-token.ts';
 import { printable } from '../../style.ts';
-import { cannotSave, NO_FILE, obstacleOf } from './obstacles.ts';
 
 /** The key size for AES-256. */
 const KEY_BYTES = 32;
@@ -16,6 +15,10 @@ const MAX_OLD_KEYS = 15;
 /** Part of the warning that reeve 0.3.0 sends if it installs a key without a keyring file. */
 const MEMORY_WARNING = 'in memory only';
 const WRITE_ERROR = 'Failed to write keyring file';
+
+/** The reasons why a key rotation would lock a member out, each with its fix. */
+const NO_FILE =
+  "has no keyring file, and would lose the new key at a restart. Move its key to a 'keyring_file', and restart its agent.";
 
 /**
  * `keys -rotate`. Each step starts only after a listing shows the result of the previous step. The members can therefore
@@ -172,4 +175,16 @@ function isSameKeyring(a: readonly string[], b: readonly string[]): boolean {
 
 function rows(reasons: Iterable<readonly [name: string, reason: string]>): string {
   return [...reasons].map(([name, reason]) => `  ${printable(`${name} ${reason}`)}`).join('\n');
+}
+
+function cannotSave(reason: string): string {
+  return `cannot save its keyring, and would lose the new key at a restart. Fix this error on that host: ${reason}`;
+}
+
+function obstacleOf({ name, keys, error, isAbsent, hasFile }: MemberKeyring): string | undefined {
+  if (isAbsent)
+    return `is absent and expected back. Start its agent, or run 'reeve force-leave ${shellWord(name)}' if it will not return.`;
+  if (error !== undefined) return `cannot list its keys. Fix this error on that host: ${error}`;
+  if (keys === undefined) return `did not answer. Check it with 'reeve why ${shellWord(name)}'.`;
+  return hasFile === false ? NO_FILE : undefined;
 }

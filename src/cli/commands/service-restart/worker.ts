@@ -1,7 +1,7 @@
-import { existsSync, readFileSync, rmSync, statSync } from 'node:fs';
+import { existsSync, readFileSync, renameSync, rmSync, statSync } from 'node:fs';
 import { Relay } from '../../../agent/restart/relay.ts';
 import { messageOf } from '../../../base/errors.ts';
-import { dropInsOnDisk, observeDropIns, pendingDropIns } from '../../../system/drop-ins.ts';
+import { type DropIns, dropInsOnDisk, observeDropIns, pendingDropIns } from '../../../system/drop-ins.ts';
 import { replaceFile } from '../../../system/files.ts';
 import { lockFile } from '../../../system/lock.ts';
 import { seen } from '../../../system/open-files.ts';
@@ -11,12 +11,13 @@ import { SERVICE_UNIT, systemctl, unitProperties } from '../../../system/systemc
 import { type CommandContext, EXIT, failure, withAgent } from '../../command.ts';
 import { awaitServiceStart } from '../reload/service.ts';
 import { makeRelayDirectory } from './launch.ts';
-import { restoreFiles, rollBack } from './roll-back.ts';
 import { explainFailure, startUnit } from './start-unit.ts';
-import { type Task, type TaskResult, taskPath } from './task.ts';
+import { type EarlierFile, type Task, type TaskResult, taskPath } from './task.ts';
 
 /** How long to wait for another operator's restart, which may be waiting for a job. */
 const MAX_TURN_MS = 3_600_000;
+
+const DROP_IN_MODE = 0o644;
 
 /** Performs `reeve restart -service` in the transient unit. The result goes to a file and to the journal. */
 export async function runWorker(id: string, context: CommandContext): Promise<number> {
@@ -118,4 +119,44 @@ async function stopAgent(
     // An agent that has stopped must be replaced, even if its reply is lost.
     if (!relay.hasState) throw error;
   });
+}
+
+/** @returns a sentence for each file */
+async function restoreFiles(files: readonly EarlierFile[]): Promise<string[]> {
+  const done: string[] = [];
+  for (const { path, base64, mode } of files) {
+    if (base64 === undefined) rmSync(path, { force: true });
+    else await replaceFile(path, Buffer.from(base64, 'base64'), mode);
+    done.push(`${path} was ${base64 === undefined ? 'removed' : 'restored'}.`);
+  }
+  return done;
+}
+
+/**
+ * Puts back the drop-ins that the service last ran with. A rejected drop-in is kept as FILE.failed, which systemd ignores.
+ * @param tried the drop-ins that the unit did not start with
+ * @param undo the files that the caller has changed, which are restored without a copy
+ * @returns a sentence for each file
+ */
+async function rollBack(inEffect: DropIns, tried: DropIns, undo: readonly EarlierFile[]): Promise<string[]> {
+  const done = await restoreFiles(undo);
+  const isUndone = (path: string): boolean => undo.some((file) => file.path === path);
+  for (const path of pendingDropIns(inEffect, tried)) {
+    if (isUndone(path) || !existsSync(path)) continue;
+    renameSync(path, `${path}.failed`);
+    done.push(`${path} was moved to ${path}.failed.`);
+  }
+  // A drop-in that the operator has deleted comes back only if no other change explains the failure.
+  const isExplained = done.length > 0;
+  for (const [path, text] of Object.entries(inEffect)) {
+    if (text === null || isUndone(path) || existsSync(path) || (isExplained && !(path in tried))) continue;
+    try {
+      await replaceFile(path, Buffer.from(text), DROP_IN_MODE);
+      done.push(`The previous ${path} was restored.`);
+    } catch {
+      // The operator may have removed the whole directory. The service must be started in any case.
+      done.push(`The previous ${path} could not be restored.`);
+    }
+  }
+  return done;
 }

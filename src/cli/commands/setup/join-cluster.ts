@@ -1,12 +1,17 @@
+import { createReadStream } from 'node:fs';
 import { resolve } from 'node:path';
 import { parseDuration } from '../../../base/duration.ts';
 import { messageOf } from '../../../base/errors.ts';
-import { type CommandContext, readTags, usageError } from '../../command.ts';
+import { holdsToken } from '../../../base/token-text.ts';
+import { systemText } from '../../../system/errors.ts';
+import { type CommandContext, failure, readTags, usageError } from '../../command.ts';
+import { decodeToken, type JoinToken } from '../../join-token.ts';
 import { Admission } from './admission.ts';
 import { findMember } from './find-member.ts';
 import type { SetupFlags } from './flags.ts';
-import { readToken, splitArguments } from './read-token.ts';
 import { setUp } from './set-up.ts';
+
+const MAX_INPUT_BYTES = 65_536;
 
 type JoinFlags = SetupFlags & { readonly ephemeral: boolean; readonly force: boolean } & Readonly<
     Record<'timeout' | 'token-file', string>
@@ -47,4 +52,51 @@ function readTimeout(text: string): number {
   } catch (error) {
     throw usageError(`-timeout takes a duration such as 5m: ${messageOf(error)}`);
   }
+}
+
+/** Separates the word that gives the token from the join addresses. With a token file, there is no such word. */
+function splitArguments(args: readonly string[], file: string): { source: string; entries: string[] } {
+  // The whole printed command may have been pasted behind `join`.
+  const words = args.slice(args.lastIndexOf('join') + 1);
+  const isToken = (word: string): boolean =>
+    word === '-' || (holdsToken(word) && !/^(?:exec|file):/.test(word));
+  const [source = ''] = file === '' ? words.splice(Math.max(0, words.findIndex(isToken)), 1) : [];
+  if (words.some(isToken)) {
+    throw usageError(
+      file === ''
+        ? 'Give one token, without spaces or line breaks in it.'
+        : 'Give either a token or -token-file, but not both.',
+    );
+  }
+  // The agent has another working directory.
+  const entries = words.map((word) => word.trim().replace(/(?<=^file:).+/, (path) => resolve(path.trim())));
+  return { source, entries: entries.filter((entry) => entry !== '') };
+}
+
+/** Reads the token from `word`, from standard input if the word is `-`, or from `file`. */
+export async function readToken(word: string, file: string, context: CommandContext): Promise<JoinToken> {
+  return decodeToken(await tokenText(word, file, context));
+}
+
+async function tokenText(word: string, file: string, context: CommandContext): Promise<string> {
+  if (holdsToken(file) && !file.includes('/'))
+    throw usageError('-token-file takes the path of a file, not the token.');
+  const source = file || word;
+  if (file === '' && source !== '-') return source;
+  const input = source === '-' ? context.stdin() : createReadStream(source);
+  const isTyped = 'isTTY' in input && input.isTTY === true;
+  if (isTyped) context.out.error('Paste the token, and press Enter:');
+  let text = '';
+  try {
+    for await (const chunk of input) {
+      text += String(chunk);
+      if (isTyped || text.length > MAX_INPUT_BYTES) break;
+    }
+  } catch (error) {
+    throw failure(`Cannot read the token from ${source}: ${systemText(error)}`, error);
+  }
+  if (text.trim() === '')
+    throw failure(`There is no join token in ${source === '-' ? 'standard input' : source}.`);
+  // A token is ASCII, so removing the zero bytes decodes a file that was saved as UTF-16.
+  return text.replaceAll('\0', '');
 }

@@ -3,7 +3,6 @@ import { Grants, USABLE_LEASE_SHARE } from './grants.ts';
 import { type LeaseReply, type LeaseRequest, MAX_LEASE_MS, MAX_LEASE_NUMBER } from './messages.ts';
 import { Promises, resumableEpoch, ticketOf } from './promises.ts';
 import type { LeaseTicket, OpenRequest, ProposerOptions, Stage } from './proposer-types.ts';
-import { Releases } from './releases.ts';
 import { VoterReports } from './voter-reports.ts';
 
 const RENEWALS_PER_LEASE = 8;
@@ -19,6 +18,8 @@ const MAX_OPEN_REQUESTS = 64;
  * voters with slow disks could never catch up with a proposer that keeps starting again.
  */
 const MAX_WRITE_WAIT_MS: Millis = 30_000;
+
+const RELEASE_COPIES = 3;
 
 /**
  * The proposer of PaxosLease for one duty. This member holds the lease while `now < heldUntil`. After `acquire`, the
@@ -365,5 +366,30 @@ export class Proposer {
 
   #newClaim(): number {
     return 1 + this.#options.random.below(MAX_LEASE_NUMBER);
+  }
+}
+
+/** Sends the latest release several times, because a release gets no reply. */
+class Releases {
+  #pending:
+    | { readonly send: () => void; readonly intervalMs: Millis; sendAt: Millis; copiesLeft: number }
+    | undefined;
+
+  get nextDeadline(): Millis {
+    return this.#pending?.sendAt ?? Infinity;
+  }
+
+  begin(now: Millis, intervalMs: Millis, send: () => void): void {
+    this.#pending = { send, intervalMs, sendAt: now, copiesLeft: RELEASE_COPIES };
+    this.tick(now);
+  }
+
+  tick(now: Millis): void {
+    const pending = this.#pending;
+    if (pending === undefined || now < pending.sendAt) return;
+    pending.send();
+    pending.sendAt = now + pending.intervalMs;
+    pending.copiesLeft -= 1;
+    if (pending.copiesLeft === 0) this.#pending = undefined;
   }
 }

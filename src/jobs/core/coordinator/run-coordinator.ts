@@ -12,7 +12,6 @@ import {
   type Term,
 } from '../messages.ts';
 import type { SessionContext } from './context.ts';
-import { KeptOutputs } from './kept-outputs.ts';
 import { type LaunchContext, Launcher } from './launcher.ts';
 import { sendCopies, storedStop, withStoredPeers } from './member-copies.ts';
 import type { CoordinatorParts } from './parts.ts';
@@ -36,6 +35,9 @@ const SAVE_INTERVAL_MS = 2_000;
  * first.
  */
 const WRAP_UP_DELAY_MS = 250;
+
+/** The maximum total size of the short outputs that a coordinator keeps in memory. Other output is read from the target. */
+const MAX_KEPT_OUTPUT_BYTES = 1 << 20;
 
 /**
  * Coordinates one run on one member (docs/protocol/jobs.md). Which method to call first depends on where the `SavedRun`
@@ -370,5 +372,20 @@ export class RunCoordinator {
   #setWaitReason(reason: string | undefined): void {
     this.#isChanged ||= reason !== this.#waitReason;
     this.#waitReason = reason;
+  }
+}
+
+/** The outputs that targets have sent along with their results, in base64. */
+class KeptOutputs {
+  readonly #outputs = new Map<string, string>();
+  #bytes = 0;
+
+  keep(node: string, output: string): void {
+    this.#bytes += output.length - (this.#outputs.get(node)?.length ?? 0);
+    if (this.#bytes <= MAX_KEPT_OUTPUT_BYTES) this.#outputs.set(node, output);
+  }
+
+  get(node: string): string | undefined {
+    return this.#outputs.get(node);
   }
 }

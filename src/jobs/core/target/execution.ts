@@ -6,9 +6,8 @@ import type { Settled } from '../link.ts';
 import { EMPTY_INPUT_DIGEST, requestProblem } from './admission.ts';
 import { AttemptWriter, REVISION_STEP } from './attempt-writer.ts';
 import { storedBoot } from './boot.ts';
-import { CurrentWork } from './current-work.ts';
 import type { ExecutionContext } from './execution-context.ts';
-import type { DrainWait, RunningScript, ScriptEnd, ScriptOutput, StopCause } from './parts.ts';
+import type { Cancel, DrainWait, RunningScript, ScriptEnd, ScriptOutput, StopCause } from './parts.ts';
 import {
   afterAdoptedScript,
   afterAgentStart,
@@ -320,5 +319,26 @@ export class Execution {
     }
     this.#context.onChange(now, this.request.id, record.state !== before?.record.state);
     this.perform(now);
+  }
+}
+
+/** The work of a run's current state. Callbacks of abandoned work are ignored. */
+class CurrentWork {
+  /** Increases whenever the work is abandoned. */
+  generation = 0;
+  cancelWait: Cancel | undefined;
+
+  abandon(): void {
+    this.generation += 1;
+    this.cancelWait?.();
+    this.cancelWait = undefined;
+  }
+
+  /** Returns a callback that is ignored if the work has been abandoned in the meantime. */
+  guard<T>(settled: Settled<T>): Settled<T> {
+    const { generation } = this;
+    return (now, outcome) => {
+      if (generation === this.generation) settled(now, outcome);
+    };
   }
 }

@@ -1,4 +1,10 @@
-import { isResult, type RunSummary, type TargetRecord } from '../../../api/jobs.ts';
+import {
+  isResult,
+  type RunState,
+  type RunSummary,
+  type TargetRecord,
+  type TargetState,
+} from '../../../api/jobs.ts';
 import { encodeBase64 } from '../../../base/base64.ts';
 import { CodedError } from '../../../base/errors.ts';
 import type { Millis } from '../../../base/machine.ts';
@@ -10,11 +16,14 @@ import { Execution } from './execution.ts';
 import type { ExecutionContext } from './execution-context.ts';
 import type { ScriptOutput, TargetParts } from './parts.ts';
 import { abortRun, type Reply, type RequestContext, storeRun, wasAborted } from './requests.ts';
+import { knownRuns, type RunMemory } from './run-order.ts';
 import { RunTable } from './run-table.ts';
 import { startRun } from './start.ts';
 import type { StoreContent, StoredRun } from './stored.ts';
-import { summaryOf } from './summary.ts';
-import { Surveys } from './surveys.ts';
+
+/** How long a member remembers a survey. By then, the run's witnesses have stored the run, or the run was refused. */
+const MAX_SURVEY_AGE_MS = 60_000;
+const MAX_SURVEYS = 32;
 
 /** The topics that a target answers. */
 export const TARGET_TOPICS = [
@@ -325,5 +334,56 @@ export class JobTarget {
         else answer({ output, cutBytes });
       });
     }
+  }
+}
+
+/**
+ * Summarizes a run for `job list` on a member that does not coordinate the run. Until the coordinator has sent the
+ * final summary, the member knows only its own state and, if it is a witness, the ledger.
+ */
+function summaryOf(stored: StoredRun, own: TargetRecord | undefined): RunSummary | undefined {
+  const { id, run, term, ledger, summary } = stored;
+  if (summary !== undefined || run === undefined) return summary;
+  const { job, targets } = run.plan.request;
+  const known = targets.flatMap((node, index) =>
+    node === own?.node ? own.state : (ledger?.states[index] ?? []),
+  );
+  const counts: Record<string, number> = {};
+  for (const state of known) counts[state] = (counts[state] ?? 0) + 1;
+  return {
+    id,
+    job,
+    state: known.length === targets.length ? stateOfRun(known) : 'running',
+    by: run.plan.by,
+    coordinator: term.coordinator,
+    startedAt: run.startedAt,
+    total: targets.length,
+    counts,
+  };
+}
+
+function stateOfRun(states: readonly TargetState[]): RunState {
+  if (!states.every(isResult)) return 'running';
+  return states.every((state) => state === 'succeeded') ? 'succeeded' : 'failed';
+}
+
+/** Answers `job-survey`. Of two runs that begin at the same time, the second one to ask learns of the first one. */
+class Surveys {
+  #recent: (JobMessage<'job-survey'> & { readonly coordinator: string; readonly at: Millis })[] = [];
+
+  answer(
+    now: Millis,
+    from: string,
+    message: JobMessage<'job-survey'>,
+    memory: RunMemory,
+  ): JobReply<'job-survey'> {
+    const known = knownRuns(memory, message.job);
+    const recent = this.#recent.filter(({ at }) => now - at < MAX_SURVEY_AGE_MS);
+    this.#recent = [...recent, { ...message, coordinator: from, at: now }].slice(-MAX_SURVEYS);
+    const starting = recent.filter(({ job }) => job === message.job);
+    return {
+      ...known,
+      open: [...known.open, ...starting.map(({ id, coordinator }) => ({ id, coordinator }))],
+    };
   }
 }

@@ -1,9 +1,10 @@
 import { mapRpcOperations } from '../../../api/operations.ts';
 import { NO_BYTES } from '../../../base/bytes.ts';
 import { messageOf } from '../../../base/errors.ts';
+import type { KeyReport, KeyRequest } from '../../../base/requests.ts';
 import type { Coordinate } from '../../../coordinates/coordinate.ts';
 import { type CommandName, RPC_ERRORS, RPC_VERSION, type WireStruct } from '../../protocol.ts';
-import { wireFloat, wireTextMap } from '../../wire/codec.ts';
+import { wireFloat, wireInteger, wireText, wireTextMap } from '../../wire/codec.ts';
 import {
   boolField,
   bytesField,
@@ -15,7 +16,6 @@ import {
 } from '../../wire/fields.ts';
 import { readRequest } from '../../wire/requests.ts';
 import { type Command, plain, refusal } from './command.ts';
-import { keyCommand } from './keys.ts';
 import { members, membersFiltered } from './members.ts';
 import { monitor, query, stream } from './streams.ts';
 
@@ -158,3 +158,28 @@ export const COMMAND_TABLE = {
     },
   })),
 } as const satisfies Record<CommandName, Command>;
+
+/** Builds one of the four key commands. Clients read the reply body even after an error. */
+function keyCommand(action: KeyRequest['action']): Command {
+  return {
+    emptyBody: { Keys: null, Messages: new Map(), NumErr: 0, NumNodes: 0, NumResp: 0 },
+    async run({ backend }, body) {
+      const key = action === 'list' ? '' : textField(body, 'Key');
+      const force = boolField(body, 'Force');
+      const report = await backend.keys({ action, key, force });
+      return { error: report.error ?? '', body: reportBody(report, action) };
+    },
+  };
+}
+
+/** Only `list` returns keys. The other actions send nil, as Go does. */
+function reportBody(report: KeyReport, action: KeyRequest['action']): WireStruct {
+  const keys = new Map([...report.keys].map(([key, nodes]) => [wireText(key), wireInteger(nodes)]));
+  return {
+    Keys: action === 'list' ? keys : null,
+    Messages: wireTextMap(report.messages),
+    NumErr: report.numErr,
+    NumNodes: report.numNodes,
+    NumResp: report.numResp,
+  };
+}

@@ -2,7 +2,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import type { CommandContext } from '../../../../src/cli/command.ts';
-import { readToken } from '../../../../src/cli/commands/setup/read-token.ts';
+import { readToken } from '../../../../src/cli/commands/setup/join-cluster.ts';
 import { encodeToken } from '../../../../src/cli/join-token.ts';
 import { folderOfTest } from '../../../support/folder.ts';
 

@@ -1,7 +1,7 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { readsMaintenance } from '../../../../src/render/template/reads-maintenance.ts';
+import { readsMaintenance } from '../../../../src/render/prepare.ts';
 
 const RECIPES = join(import.meta.dirname, '../../../../handlers-examples');
 
