@@ -1,7 +1,7 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
+import { configSchema } from '../src/agent/config/files/schema.ts';
 import { CONFIG_TABLE } from '../src/agent/config/table/table.ts';
-import { configSchema } from '../src/config/schema.ts';
 import { withReference } from './lib/cli-reference.ts';
 import { configReference } from './lib/config-reference.ts';
 import { writeSite } from './site/site.ts';

@@ -9,8 +9,6 @@ export { CodedError } from './base/errors.ts';
 export type { Address } from './base/machine.ts';
 export type { KeyReport, KeyRequest, QueryReply } from './base/requests.ts';
 export type { Trace, TraceLevel, TraceRecord } from './base/trace.ts';
-export type { Coordinate } from './coordinates/coordinate.ts';
-export { distance } from './coordinates/coordinate.ts';
 export type { PublicSubscribeOptions as SubscribeOptions } from './events/bus.ts';
 export type {
   ClusterEvent,
@@ -21,15 +19,17 @@ export type {
   QueryEvent,
   UserEvent,
 } from './events/event.ts';
-export type { ClientQuery } from './rpc/client/bodies.ts';
-export type { ConnectOptions } from './rpc/client/client.ts';
-export { RpcClient } from './rpc/client/client.ts';
-export type { ClientQueryRecord } from './rpc/wire/records.ts';
 export type { ClusterQuery, JoinOptions } from './runtime/cluster.ts';
 export { Cluster } from './runtime/cluster.ts';
 export type { ClusterOptions, CoalesceOptions, EventsOptions } from './runtime/cluster-options.ts';
 export type { QueryReplies } from './runtime/node.ts';
 export type { SnapshotOptions } from './runtime/snapshot/file.ts';
 export type { PreviousNode, SerfConfig } from './serf/config.ts';
+export type { Coordinate } from './serf/coordinates/vivaldi/coordinate.ts';
+export { distance } from './serf/coordinates/vivaldi/coordinate.ts';
 export type { QueryTally } from './serf/effects.ts';
+export type { ClientQuery } from './servers/rpc/client/bodies.ts';
+export type { ConnectOptions } from './servers/rpc/client/client.ts';
+export { RpcClient } from './servers/rpc/client/client.ts';
+export type { ClientQueryRecord } from './servers/rpc/wire/records.ts';
 export type { ProfileName, SwimConfig } from './swim/config.ts';

@@ -9,7 +9,7 @@ import { constants, gzipSync } from 'node:zlib';
 import { build } from 'esbuild';
 import { ROOT } from './project.mjs';
 
-const HTML = 'src/ui/index.html';
+const HTML = 'src/servers/ui/index.html';
 
 /** Font files are compressed already. */
 const COMPRESSED = /\.woff2$/;
@@ -17,9 +17,9 @@ const COMPRESSED = /\.woff2$/;
 /** Writes the web UI under `outdir`, and returns esbuild's metadata about its inputs. */
 export async function bundlePage(outdir) {
   const html = readFileSync(join(ROOT, HTML), 'utf8');
-  const sources = [...new Set([...html.matchAll(/"(src\/ui\/[^"]+)"/g)].map(([, path]) => path))];
+  const sources = [...new Set([...html.matchAll(/"(src\/servers\/ui\/[^"]+)"/g)].map(([, path]) => path))];
   if (sources.length === 0)
-    throw new Error(`${HTML} names no file below src/ui, so the web UI would be empty`);
+    throw new Error(`${HTML} names no file below src/servers/ui, so the web UI would be empty`);
   const page = join(outdir, 'page');
   const built = await build({
     absWorkingDir: ROOT,
@@ -46,7 +46,7 @@ export async function bundlePage(outdir) {
       return source === undefined ? [] : [[source, relative(page, join(ROOT, path))]];
     }),
   );
-  const linked = html.replace(/"(src\/ui\/[^"]+)"/g, (_, path) => {
+  const linked = html.replace(/"(src\/servers\/ui\/[^"]+)"/g, (_, path) => {
     const name = names.get(path);
     if (name === undefined) throw new Error(`${HTML} names ${path}, which was not built`);
     return `"${name}"`;

@@ -64,17 +64,17 @@ function loadLate(text) {
 const PARTS = {
   everyday: [
     'bin/agent.ts',
-    'src/rpc/client/client.ts',
-    'src/rpc/socket-path.ts',
+    'src/servers/rpc/client/client.ts',
+    'src/servers/rpc/socket-path.ts',
     ...['event', 'info', 'join', 'leave', 'members/members', 'query/query', 'tags', 'version'].map(
       (name) => `src/cli/commands/${name}.ts`,
     ),
   ],
   run: ['src/cli/commands/run.ts', 'src/agent/agent.ts'],
-  http: ['src/http/server.ts'],
-  dns: ['src/dns/server/server.ts'],
-  yaml: ['src/config/read/yaml.ts'],
-  templates: ['src/render/template/template.ts'],
+  http: ['src/servers/http/server.ts'],
+  dns: ['src/features/dns/server/server.ts'],
+  yaml: ['src/agent/config/read/yaml.ts'],
+  templates: ['src/features/render/template/template.ts'],
   expressions: [EXPRESSIONS],
   other: [],
 };

@@ -1,14 +1,14 @@
 import { CodedError, messageOf } from '../base/errors.ts';
-import { configPaths, type GivenFlag } from '../config/read/flags.ts';
-import { joinAddresses, startDiscovery } from '../discovery/discovery.ts';
-import { AgentLog } from '../log/logging.ts';
-import { type Announcer, announcer, bannerLines, jsonAnnouncer } from '../log/output.ts';
-import { Syslog } from '../log/syslog.ts';
+import { joinAddresses, startDiscovery } from '../features/discovery/discovery.ts';
 import { SYSTEM_CLOCK } from '../runtime/platform.ts';
-import type { MetricsHub } from '../statsd/hub.ts';
-import { startMetrics } from '../statsd/start.ts';
+import { AgentLog } from '../system/log/logging.ts';
+import { type Announcer, announcer, bannerLines, jsonAnnouncer } from '../system/log/output.ts';
+import { Syslog } from '../system/log/syslog.ts';
+import type { MetricsHub } from '../system/statsd/hub.ts';
+import { startMetrics } from '../system/statsd/start.ts';
 import type { AgentConfig } from './config/config.ts';
 import { loadConfig } from './config/load.ts';
+import { configPaths, type GivenFlag } from './config/read/flags.ts';
 import { ConfigDrift } from './config-drift.ts';
 import { currentProcess, type ProcessHost } from './process-host.ts';
 import { reload } from './reload.ts';
@@ -51,7 +51,9 @@ export async function runAgent(
     const checked = await load();
     const { logLevel: level, logFormat: format } = checked.config;
     const json =
-      format === 'json' ? (await import('../log/json-lines.ts')).jsonLines(processHost.now) : undefined;
+      format === 'json'
+        ? (await import('../system/log/json-lines.ts')).jsonLines(processHost.now)
+        : undefined;
     if (json !== undefined) ui = jsonAnnouncer(processHost.out, processHost.err, json);
     for (const note of checked.notes) ui.heading(note);
     const log = new AgentLog({

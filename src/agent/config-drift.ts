@@ -1,11 +1,11 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { HealthProblem } from '../api/health.ts';
 import { listed } from '../base/format.ts';
-import { overriddenChanges } from '../config/read/overrides.ts';
-import { changedAt, stampsOf } from '../config/read/stamps.ts';
-import type { Clock } from '../platform/clock.ts';
-import { throttled } from '../platform/throttle.ts';
+import type { Clock } from '../system/platform/clock.ts';
+import { throttled } from '../system/platform/throttle.ts';
 import type { LoadedConfig } from './config/load.ts';
+import { overriddenChanges } from './config/read/overrides.ts';
+import { changedAt, stampsOf } from './config/read/stamps.ts';
 import { CONFIG_TABLE } from './config/table/table.ts';
 import { type Candidate, planReload } from './reload.ts';
 import { refuseConflicts } from './start-node.ts';

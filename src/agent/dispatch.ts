@@ -2,10 +2,10 @@ import { bytesOfText } from '../base/bytes.ts';
 import { messageOf } from '../base/errors.ts';
 import type { TraceLevel } from '../base/trace.ts';
 import { type ClusterEvent, describeEvent, type QueryEvent } from '../events/event.ts';
-import type { Feature } from '../feature/feature.ts';
-import type { FeatureHost } from '../feature/host.ts';
-import { oneLine } from '../log/log-rate-limit.ts';
+import type { Feature } from '../features/feature.ts';
+import type { FeatureHost } from '../features/host/host.ts';
 import { withoutRefusalPrefix } from '../serf/queries/answer.ts';
+import { oneLine } from '../system/log/log-rate-limit.ts';
 
 /**
  * Capacity of the buffer between the node and the handler queues. The buffer stays nearly empty, because dispatching

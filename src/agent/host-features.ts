@@ -1,17 +1,17 @@
 import type { OwnerReport } from '../api/duties.ts';
 import type { HealthProblem } from '../api/health.ts';
-import { consulFeature } from '../consul/feature.ts';
-import { dnsFeature } from '../dns/feature.ts';
-import { viewHost } from '../dns/view-host.ts';
-import type { Feature } from '../feature/feature.ts';
-import type { FeatureHost } from '../feature/host.ts';
+import { consulFeature } from '../features/consul/feature.ts';
+import { dnsFeature } from '../features/dns/feature.ts';
+import { viewHost } from '../features/dns/view-host.ts';
+import type { Feature } from '../features/feature.ts';
+import { healthFeature } from '../features/health/feature.ts';
+import type { FeatureHost } from '../features/host/host.ts';
+import { JobScripts } from '../features/jobs/target/scripts.ts';
+import type { JobSystem } from '../features/jobs/target/system.ts';
+import { Renderers } from '../features/render/feature.ts';
+import { whyFeature } from '../features/why/feature.ts';
 import { handlersFeature, startHandlers } from '../handlers/feature.ts';
-import { healthFeature } from '../health/feature.ts';
-import { JobScripts } from '../jobs/target/scripts.ts';
-import type { JobSystem } from '../jobs/target/system.ts';
-import { Renderers } from '../render/feature.ts';
-import { unitMounts } from '../system/unit-mounts.ts';
-import { whyFeature } from '../why/feature.ts';
+import { unitMounts } from '../system/systemd/unit-mounts.ts';
 import type { AgentConfig } from './config/config.ts';
 import { WritableFiles } from './writable-files.ts';
 

@@ -1,9 +1,9 @@
-import type { FeatureHost } from '../feature/host.ts';
-import { isJournal } from '../log/journal.ts';
-import { type LineWriter, processWriters } from '../log/output.ts';
+import type { FeatureHost } from '../features/host/host.ts';
 import { collectWhenQuiet } from '../system/idle-gc.ts';
-import type { Environment } from '../system/programs.ts';
-import { ServiceManager } from '../system/service-manager.ts';
+import { isJournal } from '../system/log/journal.ts';
+import { type LineWriter, processWriters } from '../system/log/output.ts';
+import type { Environment } from '../system/programs/programs.ts';
+import { ServiceManager } from '../system/systemd/service-manager.ts';
 import { sleep } from '../system/timers.ts';
 import type { AgentConfig } from './config/config.ts';
 import { type ConfigHost, systemHost } from './config/host.ts';

@@ -1,7 +1,7 @@
 import type { HealthProblem } from '../api/health.ts';
 import type { ReloadRecord } from '../api/reload.ts';
 import { CodedError } from '../base/errors.ts';
-import type { Feature } from '../feature/feature.ts';
+import type { Feature } from '../features/feature.ts';
 
 export type ReloadOutcome = ReloadRecord | CodedError;
 

@@ -1,9 +1,9 @@
 import { isDeepStrictEqual } from 'node:util';
 import { RELOAD_DURING_RESTART } from '../api/reload.ts';
 import { CodedError, messageOf } from '../base/errors.ts';
-import { oneLine } from '../log/log-rate-limit.ts';
-import type { AgentLog } from '../log/logging.ts';
-import type { Announcer } from '../log/output.ts';
+import { oneLine } from '../system/log/log-rate-limit.ts';
+import type { AgentLog } from '../system/log/logging.ts';
+import type { Announcer } from '../system/log/output.ts';
 import { runInSlices, type Steps, yieldToEventLoop } from '../system/time-slices.ts';
 import { within } from '../system/timers.ts';
 import type { AgentConfig, CheckedConfig } from './config/config.ts';

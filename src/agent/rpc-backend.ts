@@ -7,11 +7,11 @@ import { holdsToken, TOKEN_AS_ADDRESS } from '../base/token-text.ts';
 import type { TraceLevel } from '../base/trace.ts';
 import { membersWithAbsent } from '../events/absence.ts';
 import type { MemberInfo } from '../events/event.ts';
-import type { FeatureHost } from '../feature/host.ts';
+import type { FeatureHost } from '../features/host/host.ts';
 import type { HandlerSpec } from '../handlers/spec.ts';
-import { oneLine } from '../log/log-rate-limit.ts';
-import type { RpcBackend } from '../rpc/backend.ts';
-import { joinAdvice } from '../rpc/client/join-advice.ts';
+import type { RpcBackend } from '../servers/rpc/backend.ts';
+import { joinAdvice } from '../servers/rpc/client/join-advice.ts';
+import { oneLine } from '../system/log/log-rate-limit.ts';
 import type { AgentConfig } from './config/config.ts';
 import type { Features } from './features.ts';
 

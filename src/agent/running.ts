@@ -1,11 +1,11 @@
 import { RELOAD_DURING_RESTART } from '../api/reload.ts';
-import type { Mdns } from '../discovery/mdns/mdns.ts';
 import { ephemeralTags } from '../events/ephemeral.ts';
-import { EPHEMERAL_TAG_OWNER } from '../feature/agent-tags.ts';
-import { within } from '../platform/clock.ts';
-import type { RpcBackend } from '../rpc/backend.ts';
-import type { RpcServer } from '../rpc/server/server.ts';
+import type { Mdns } from '../features/discovery/mdns/mdns.ts';
+import { EPHEMERAL_TAG_OWNER } from '../features/host/agent-tags.ts';
 import type { Cluster } from '../runtime/cluster.ts';
+import type { RpcBackend } from '../servers/rpc/backend.ts';
+import type { RpcServer } from '../servers/rpc/server/server.ts';
+import { within } from '../system/platform/clock.ts';
 import type { AgentConfig } from './config/config.ts';
 import { type Features, startFeatures } from './features.ts';
 import { beginLifecycle, cleanUp, type Lifecycle } from './lifecycle.ts';

@@ -1,11 +1,11 @@
 import * as s from '../api/schema.ts';
 import { decodeBase64, encodeBase64 } from '../base/base64.ts';
 import type { Millis } from '../base/machine.ts';
-import { readKeyringFile, writeKeyringFile } from '../config/keyring-file.ts';
-import { readTagsFile, writeTagsFile } from '../config/tags-file.ts';
-import type { Stores } from '../platform/stores.ts';
-import type { Unsaved, WriteReport } from '../platform/writer.ts';
+import type { Stores } from '../system/platform/stores.ts';
+import type { Unsaved, WriteReport } from '../system/platform/writer.ts';
 import { within } from '../system/timers.ts';
+import { readKeyringFile, writeKeyringFile } from './config/files/keyring-file.ts';
+import { readTagsFile, writeTagsFile } from './config/files/tags-file.ts';
 
 /** Keeps Serf's tags file and keyring file up to date. Neither is in the state directory, and each has Serf's format. */
 

@@ -1,11 +1,16 @@
 import { resolve } from 'node:path';
 import type { HealthProblem } from '../api/health.ts';
 import { hostPort } from '../base/address.ts';
-import type { Feature } from '../feature/feature.ts';
-import type { RpcAddress } from '../rpc/protocol.ts';
-import { type DropIns, describePendingDropIn, observeDropIns, pendingDropIns } from '../system/drop-ins.ts';
-import type { Environment } from '../system/programs.ts';
-import { isInService, readServiceRecord, writeServiceRecord } from '../system/service-record.ts';
+import type { Feature } from '../features/feature.ts';
+import type { RpcAddress } from '../servers/rpc/protocol.ts';
+import type { Environment } from '../system/programs/programs.ts';
+import {
+  type DropIns,
+  describePendingDropIn,
+  observeDropIns,
+  pendingDropIns,
+} from '../system/systemd/drop-ins.ts';
+import { isInService, readServiceRecord, writeServiceRecord } from '../system/systemd/service-record.ts';
 
 /** Writes the service record of an agent under systemd, and reports the drop-ins that are not in effect. */
 export class ServiceUnit implements Feature {

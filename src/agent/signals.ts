@@ -1,6 +1,6 @@
 import { messageOf } from '../base/errors.ts';
-import type { Announcer } from '../log/output.ts';
-import { GO_SIGNAL_NAMES } from '../system/programs.ts';
+import type { Announcer } from '../system/log/output.ts';
+import { GO_SIGNAL_NAMES } from '../system/programs/programs.ts';
 
 /** Signal handling and agent shutdown (agent.md 10.2). */
 

@@ -1,10 +1,8 @@
 import { SERVICES_TAG } from '../api/services.ts';
 import { CodedError, messageOf } from '../base/errors.ts';
-import { readKeyringFile } from '../config/keyring-file.ts';
-import { readTagsFile } from '../config/tags-file.ts';
-import { virtualIpsOf } from '../duties/virtual-ips.ts';
 import { ephemeralTags } from '../events/ephemeral.ts';
-import { requireStateDirectory } from '../jobs/config.ts';
+import { virtualIpsOf } from '../features/duties/virtual-ips.ts';
+import { requireStateDirectory } from '../features/jobs/config.ts';
 import { Cluster } from '../runtime/cluster.ts';
 import { type ClusterOptions, serfConfigOf } from '../runtime/cluster-options.ts';
 import type { Platform } from '../runtime/platform.ts';
@@ -13,8 +11,10 @@ import { type PeerStore, serfConfigErrors } from '../serf/config.ts';
 import { encodeTags } from '../serf/members/tags.ts';
 import { incarnationAt } from '../swim/members/incarnation.ts';
 import { codeOf } from '../system/errors.ts';
-import { ownerOfPort } from '../system/processes.ts';
+import { ownerOfPort } from '../system/programs/processes.ts';
 import type { AgentConfig } from './config/config.ts';
+import { readKeyringFile } from './config/files/keyring-file.ts';
+import { readTagsFile } from './config/files/tags-file.ts';
 
 /** Starts a node from a validated configuration, reporting failures with Serf's messages (agent.md 9.3). */
 

@@ -2,17 +2,17 @@ import { hostPort } from '../base/address.ts';
 import { CodedError, messageOf } from '../base/errors.ts';
 import { readPort, splitHostPort } from '../base/host-port.ts';
 import type { TraceLevel } from '../base/trace.ts';
-import type { RpcBackend } from '../rpc/backend.ts';
-import type { RpcAddress } from '../rpc/protocol.ts';
-import { RpcServer } from '../rpc/server/server.ts';
+import type { RpcBackend } from '../servers/rpc/backend.ts';
+import type { RpcAddress } from '../servers/rpc/protocol.ts';
+import { RpcServer } from '../servers/rpc/server/server.ts';
 import {
   DEFAULT_RPC_ADDRESS,
   defaultSocketPath,
   prepareSocketDirectory,
   shareSocket,
-} from '../rpc/socket-path.ts';
-import { makePrivateDirectory } from '../system/files.ts';
-import { ownerOfPort, userOfPort } from '../system/processes.ts';
+} from '../servers/rpc/socket-path.ts';
+import { makePrivateDirectory } from '../system/files/files.ts';
+import { ownerOfPort, userOfPort } from '../system/programs/processes.ts';
 import { sleep } from '../system/timers.ts';
 import { NO_PORT } from './config/validate/address.ts';
 import type { AgentContext } from './process-host.ts';

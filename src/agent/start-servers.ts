@@ -1,9 +1,9 @@
-import { startMdns } from '../discovery/mdns/mdns.ts';
 import { membersWithAbsent } from '../events/absence.ts';
-import type { HttpBackend } from '../http/backend.ts';
-import type { Listening } from '../http/keep-listening.ts';
-import { oneLine } from '../log/log-rate-limit.ts';
-import type { Announcer } from '../log/output.ts';
+import { startMdns } from '../features/discovery/mdns/mdns.ts';
+import type { HttpBackend } from '../servers/http/backend.ts';
+import type { Listening } from '../servers/http/keep-listening.ts';
+import { oneLine } from '../system/log/log-rate-limit.ts';
+import type { Announcer } from '../system/log/output.ts';
 import type { HttpConfig } from './config/config.ts';
 import type { Features } from './features.ts';
 import type { Lifecycle } from './lifecycle.ts';
@@ -81,7 +81,7 @@ export function startHttp(context: AgentContext, backend: HttpBackend): Omit<Lis
 
 async function load(context: AgentContext, http: HttpConfig, backend: HttpBackend): Promise<Listening> {
   const { log, config, metrics, processHost } = context;
-  const { accessRules, Histograms, keepListening, listenHttp } = await import('../http/server.ts');
+  const { accessRules, Histograms, keepListening, listenHttp } = await import('../servers/http/server.ts');
   const measured = new Histograms();
   if (metrics !== undefined) metrics.listener = measured;
   const { host, port } = http;

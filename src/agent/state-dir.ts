@@ -1,12 +1,12 @@
 import { join } from 'node:path';
 import { CodedError } from '../base/errors.ts';
-import { fileErrorText } from '../config/read/file.ts';
 import { codeOf } from '../system/errors.ts';
-import { makePrivateDirectory } from '../system/files.ts';
-import { holderOf, type Lock, lockFile } from '../system/lock.ts';
-import { commandOf } from '../system/processes.ts';
-import { refuseUntrustedPath } from '../system/safe-path.ts';
+import { makePrivateDirectory } from '../system/files/files.ts';
+import { holderOf, type Lock, lockFile } from '../system/files/lock.ts';
+import { refuseUntrustedPath } from '../system/files/safe-path.ts';
+import { commandOf } from '../system/programs/processes.ts';
 import { repeat } from '../system/timers.ts';
+import { fileErrorText } from './config/read/file.ts';
 
 const LOCK_NAME = 'agent.lock';
 const PROBE_NAME = 'restart.lock';

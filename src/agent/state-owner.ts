@@ -1,7 +1,7 @@
 import * as s from '../api/schema.ts';
-import type { Disk } from '../platform/disk.ts';
-import { jsonBytes, parseFile, writeUnlessNewer } from '../platform/files.ts';
-import type { Write, WriteReport } from '../platform/writer.ts';
+import type { Disk } from '../system/platform/disk.ts';
+import { jsonBytes, parseFile, writeUnlessNewer } from '../system/platform/files.ts';
+import type { Write, WriteReport } from '../system/platform/writer.ts';
 import { PEERS_FILE } from './peer-file.ts';
 
 /** The file that names the node to which a state directory belongs. */

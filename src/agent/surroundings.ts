@@ -1,7 +1,7 @@
-import type { FeatureHost } from '../feature/host.ts';
-import { type HistoryParts, HistoryRecorder } from '../history/recorder.ts';
+import type { FeatureHost } from '../features/host/host.ts';
+import { ClusterSettings } from '../features/settings/feature.ts';
+import { type HistoryParts, HistoryRecorder } from '../runtime/history/recorder.ts';
 import { systemPlatform } from '../runtime/platform.ts';
-import { ClusterSettings } from '../settings/feature.ts';
 import { createHostFeatures } from './host-features.ts';
 import { holdPort } from './restart/hold-port.ts';
 import { startServers } from './start-servers.ts';

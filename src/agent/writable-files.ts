@@ -1,9 +1,9 @@
 import type { HealthProblem } from '../api/health.ts';
 import { messageOf } from '../base/errors.ts';
 import type { Millis } from '../base/machine.ts';
-import type { Feature } from '../feature/feature.ts';
-import { type Clock, sleep } from '../platform/clock.ts';
-import type { UnitMounts } from '../system/unit-mounts.ts';
+import type { Feature } from '../features/feature.ts';
+import { type Clock, sleep } from '../system/platform/clock.ts';
+import type { UnitMounts } from '../system/systemd/unit-mounts.ts';
 
 const POLL_MS: Millis = 1_000;
 /** A file must be unchanged for this long first, because mounting a version that was just replaced hides the new one. */

@@ -1,7 +1,7 @@
 import type { Readable } from 'node:stream';
 import { CodedError, messageOf } from '../base/errors.ts';
-import type { RpcClient } from '../rpc/client/client.ts';
-import type { Environment } from '../system/programs.ts';
+import type { RpcClient } from '../servers/rpc/client/client.ts';
+import type { Environment } from '../system/programs/programs.ts';
 import type { Shell } from './commands/completion/scripts.ts';
 import type { FlagTable, FlagValues, GivenFlag, Offer, RPC_FLAGS } from './flags.ts';
 import type { Output } from './output.ts';

@@ -1,8 +1,8 @@
 import type { Socket } from 'node:net';
 import { CodedError, messageOf } from '../base/errors.ts';
 import { MAX_PORT, splitHostPort } from '../base/host-port.ts';
-import type { RpcAddress } from '../rpc/protocol.ts';
-import type { Environment } from '../system/programs.ts';
+import type { RpcAddress } from '../servers/rpc/protocol.ts';
+import type { Environment } from '../system/programs/programs.ts';
 import { type AgentClient, failure } from './command.ts';
 import { hasServiceUnit } from './commands/systemd-unit.ts';
 
@@ -29,7 +29,7 @@ export async function connectToAgent(address: string, authKey: string, caller: C
   const named = firstText(address, env['REEVE_RPC_ADDR'], env['SERF_RPC_ADDR']);
   const key = firstText(authKey, env['REEVE_RPC_AUTH'], env['SERF_RPC_AUTH']);
   const targets = named === '' ? await defaultTargets(caller) : [parseRpcAddress(named)];
-  const { RpcClient: client } = await import('../rpc/client/client.ts');
+  const { RpcClient: client } = await import('../servers/rpc/client/client.ts');
   let last: unknown;
   for (const target of targets) {
     try {
@@ -50,7 +50,7 @@ export async function connectToAgent(address: string, authKey: string, caller: C
 }
 
 async function defaultTargets({ env, uid }: Caller): Promise<RpcAddress[]> {
-  const { DEFAULT_RPC_ADDRESS, socketCandidates } = await import('../rpc/socket-path.ts');
+  const { DEFAULT_RPC_ADDRESS, socketCandidates } = await import('../servers/rpc/socket-path.ts');
   const sockets = socketCandidates(env, uid).map((path) => ({ path }));
   return [...sockets, parseRpcAddress(DEFAULT_RPC_ADDRESS)];
 }
@@ -77,7 +77,7 @@ async function refuseUntrustedListener(socket: Socket, { uid }: Caller): Promise
  * agent.
  */
 async function closedAgent(env: Environment): Promise<CodedError | undefined> {
-  const { closedToThisUser } = await import('../rpc/socket-path.ts');
+  const { closedToThisUser } = await import('../servers/rpc/socket-path.ts');
   const group = closedToThisUser();
   if (group === undefined) return undefined;
   const user = firstText(env['USER'], env['LOGNAME'], '$USER');
@@ -105,7 +105,7 @@ function nextStep(address: string, env: Environment): string {
 async function refusalStep(error: unknown): Promise<string> {
   // Import lazily. A static import would build the API's schemas at the start of every command, including commands that
   // need no agent.
-  const { RPC_ERRORS } = await import('../rpc/protocol.ts');
+  const { RPC_ERRORS } = await import('../servers/rpc/protocol.ts');
   return messageOf(error) === RPC_ERRORS.invalidToken
     ? "; compare your key with rpc_auth in the agent's configuration"
     : '';

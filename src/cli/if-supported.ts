@@ -1,5 +1,5 @@
 import { messageOf } from '../base/errors.ts';
-import { RPC_ERRORS } from '../rpc/protocol.ts';
+import { RPC_ERRORS } from '../servers/rpc/protocol.ts';
 
 /**
  * Resolves to undefined if the agent does not support the request, because the agent is Serf or an older release of

@@ -1,7 +1,7 @@
 import type { Random } from '../base/random.ts';
-import type { Clock } from '../platform/clock.ts';
-import type { LoopContext } from '../policy/loop.ts';
-import type { ProgramSelf } from '../process/environment.ts';
+import type { LoopContext } from '../features/policy/loop.ts';
+import type { Clock } from '../system/platform/clock.ts';
+import type { ProgramSelf } from '../system/scripts/environment.ts';
 
 /** The agent services that handlers depend on. */
 export interface HandlerContext extends LoopContext {

@@ -1,7 +1,7 @@
 import { Ring } from '../base/ring.ts';
 import type { ClusterEvent, MemberInfo } from '../events/event.ts';
 import { eventJson } from '../events/json.ts';
-import { type Clock, sleep, within } from '../platform/clock.ts';
+import { type Clock, sleep, within } from '../system/platform/clock.ts';
 import { eventOfJson } from './input/event-json.ts';
 import { EventUnit } from './kinds/event-unit.ts';
 import type { HandlerUnit } from './unit.ts';

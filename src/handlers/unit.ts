@@ -1,8 +1,8 @@
 import type { HandlerStatus } from '../api/handlers.ts';
 import { type ClusterEvent, describeEvent } from '../events/event.ts';
-import type { RunHistory } from '../process/history.ts';
-import type { RunOutcome } from '../process/outcome.ts';
-import type { ProgramParts, runSupervised } from '../process/program.ts';
+import type { RunHistory } from '../system/scripts/history.ts';
+import type { RunOutcome } from '../system/scripts/outcome.ts';
+import type { ProgramParts, runSupervised } from '../system/scripts/program.ts';
 import type { HandlerContext, HandlerLimits } from './context.ts';
 import type { HandlerKind, SupervisedSpec } from './supervised.ts';
 

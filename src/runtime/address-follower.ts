@@ -1,10 +1,10 @@
 import { ipBytes, ipText } from '../base/address.ts';
 import { NO_BYTES } from '../base/bytes.ts';
 import type { Millis } from '../base/machine.ts';
-import { repeat } from '../platform/clock.ts';
 import type { Serf } from '../serf/serf.ts';
 import { isAllowed } from '../swim/members/admission.ts';
 import { incarnationAt } from '../swim/members/incarnation.ts';
+import { repeat } from '../system/platform/clock.ts';
 import { type ClusterOptions, isAutomatic } from './cluster-options.ts';
 import { AddressChoice } from './network/address-choice.ts';
 import {

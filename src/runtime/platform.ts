@@ -4,12 +4,18 @@ import { uptime } from 'node:os';
 import { dirname, join } from 'node:path';
 import type { Address } from '../base/machine.ts';
 import type { Random } from '../base/random.ts';
-import type { Clock } from '../platform/clock.ts';
-import type { Disk } from '../platform/disk.ts';
 import { codeOf, systemText } from '../system/errors.ts';
-import { makePrivateDirectory, readFile, removeFile, replaceFile, syncDirectory } from '../system/files.ts';
-import { locate, refuseUntrustedPath } from '../system/safe-path.ts';
-import { MAX_STATE_FILE_BYTES } from '../system/state-file.ts';
+import {
+  makePrivateDirectory,
+  readFile,
+  removeFile,
+  replaceFile,
+  syncDirectory,
+} from '../system/files/files.ts';
+import { locate, refuseUntrustedPath } from '../system/files/safe-path.ts';
+import { MAX_STATE_FILE_BYTES } from '../system/files/state-file.ts';
+import type { Clock } from '../system/platform/clock.ts';
+import type { Disk } from '../system/platform/disk.ts';
 import { startTimeout } from '../system/timers.ts';
 import { NetTransport } from './network/net-transport.ts';
 import type { Transport } from './network/transport.ts';

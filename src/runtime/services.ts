@@ -1,9 +1,9 @@
 import { bytesOfText } from '../base/bytes.ts';
 import type { CodedError } from '../base/errors.ts';
-import { FETCH_TIMEOUT_MS, SERVICES_TOPIC, ServiceReplica } from '../catalog/replica.ts';
-import { Driver } from '../platform/driver.ts';
 import type { Serf } from '../serf/serf.ts';
 import type { DirectChannel } from '../system/direct-channel.ts';
+import { Driver } from '../system/platform/driver.ts';
+import { FETCH_TIMEOUT_MS, SERVICES_TOPIC, ServiceReplica } from './catalog/replica.ts';
 import type { Platform } from './platform.ts';
 
 export interface NodeServicesHost {

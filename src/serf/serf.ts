@@ -12,7 +12,6 @@ import type {
   StreamInput,
 } from '../base/machine.ts';
 import type { KeyRequest, QueryParams } from '../base/requests.ts';
-import type { Coordinate } from '../coordinates/coordinate.ts';
 import type { MemberInfo } from '../events/event.ts';
 import type { JoinTarget, SwimMember } from '../swim/delegate.ts';
 import type { Direct } from '../swim/direct/direct.ts';
@@ -20,6 +19,7 @@ import { agentText } from '../swim/members/versions.ts';
 import { Swim } from '../swim/swim.ts';
 import { MAX_PROTOCOL, MIN_PROTOCOL, SWIM_PROTOCOL, serfConfigErrors } from './config.ts';
 import { SerfContext, type SerfOptions, type SerfState } from './context.ts';
+import type { Coordinate } from './coordinates/vivaldi/coordinate.ts';
 import type { Departure } from './members/departures.ts';
 import { sortedInfos } from './members/infos.ts';
 import { infoOf, memberInfo } from './members/table.ts';

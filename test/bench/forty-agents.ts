@@ -1,4 +1,4 @@
-import type { RpcClient } from '../../src/rpc/client/client.ts';
+import type { RpcClient } from '../../src/servers/rpc/client/client.ts';
 import { type Agent, connect, median, sleep, startAgent, statuses, stopAll, until, usage } from './fleet.ts';
 
 /**

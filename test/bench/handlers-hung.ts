@@ -1,4 +1,4 @@
-import type { RpcClient } from '../../src/rpc/client/client.ts';
+import type { RpcClient } from '../../src/servers/rpc/client/client.ts';
 import { type Agent, connect, usage } from './fleet.ts';
 import { agentOf, configFile, line, ratio, verify } from './handlers-tools.ts';
 

@@ -1,5 +1,5 @@
 import { writeFileSync } from 'node:fs';
-import type { RpcClient } from '../../src/rpc/client/client.ts';
+import type { RpcClient } from '../../src/servers/rpc/client/client.ts';
 import { type Agent, connect, median, sleep, statuses, stopAll, treeCpuSeconds, until } from './fleet.ts';
 import { memory } from './handlers-hung.ts';
 import {

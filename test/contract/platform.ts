@@ -1,12 +1,12 @@
 import { describe, expect, it, onTestFinished } from 'vitest';
 import * as s from '../../src/api/schema.ts';
 import { bytesOfText, textOfBytes } from '../../src/base/bytes.ts';
-import { sleep } from '../../src/platform/clock.ts';
-import { Driver } from '../../src/platform/driver.ts';
-import { Stores } from '../../src/platform/stores.ts';
-import { TEXT, Topics } from '../../src/platform/topics.ts';
 import { Cluster } from '../../src/runtime/cluster.ts';
 import type { Platform } from '../../src/runtime/platform.ts';
+import { sleep } from '../../src/system/platform/clock.ts';
+import { Driver } from '../../src/system/platform/driver.ts';
+import { Stores } from '../../src/system/platform/stores.ts';
+import { TEXT, Topics } from '../../src/system/platform/topics.ts';
 
 /** Provides hosts of one kind, and lets their time pass. */
 export interface PlatformLab {

@@ -2,7 +2,7 @@ import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { afterEach, expect, it, onTestFinished } from 'vitest';
-import { RpcClient } from '../../src/rpc/client/client.ts';
+import { RpcClient } from '../../src/servers/rpc/client/client.ts';
 import { type Daemon, startReeve, stopAll, waitFor } from '../interop/helpers.ts';
 import { BadDisk, skipsBadDisk } from '../support/bad-disk.ts';
 import { folderOfTest } from '../support/folder.ts';

@@ -2,7 +2,7 @@ import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { existsSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
-import { RpcClient } from '../../src/rpc/client/client.ts';
+import { RpcClient } from '../../src/servers/rpc/client/client.ts';
 import { waitFor } from '../interop/helpers.ts';
 import { folderOfTest } from '../support/folder.ts';
 import { type HostNetwork, NO_NAMESPACES, namespaceNetwork } from '../support/host/network.ts';

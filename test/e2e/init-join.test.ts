@@ -4,7 +4,7 @@ import { type AddressInfo, createServer } from 'node:net';
 import { join } from 'node:path';
 import { beforeAll, expect, it, onTestFinished } from 'vitest';
 import { decodeToken, encodeToken } from '../../src/cli/join-token.ts';
-import { RpcClient } from '../../src/rpc/client/client.ts';
+import { RpcClient } from '../../src/servers/rpc/client/client.ts';
 import { folderOfTest } from '../support/folder.ts';
 import { until } from '../support/until.ts';
 

@@ -3,7 +3,7 @@ import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, describe, expect, it } from 'vitest';
-import { findProgram } from '../../src/recipes/checker.ts';
+import { findProgram } from '../../src/cli/recipes/checker.ts';
 import { reeveCli, startReeve, stopAll, waitFor } from '../interop/helpers.ts';
 
 /** The recipes `nagios` and `nagios-downtime` with a Nagios that runs: of whom it tells, and who has downtime. */

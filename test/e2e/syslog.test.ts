@@ -2,7 +2,7 @@ import { spawn, spawnSync } from 'node:child_process';
 import { existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { Syslog } from '../../src/log/syslog.ts';
+import { Syslog } from '../../src/system/log/syslog.ts';
 import { folderOfFile } from '../support/folder.ts';
 import { until } from '../support/until.ts';
 

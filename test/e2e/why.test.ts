@@ -6,7 +6,7 @@ import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import type { HistoryPage } from '../../src/api/history.ts';
 import { type HostNetwork, NO_NAMESPACES, namespaceNetwork } from '../support/host/network.ts';
 
-/** What `reeve why` says of real faults on real hosts. Many more, in virtual time: test/unit/why. */
+/** What `reeve why` says of real faults on real hosts. Many more, in virtual time: test/unit/features/why. */
 
 const ROOT = join(import.meta.dirname, '../..');
 const AGENT = join(ROOT, 'dist/bin/agent.js');

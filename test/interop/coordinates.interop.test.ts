@@ -2,8 +2,12 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { type Coordinate, distance, isFiniteCoordinate } from '../../src/coordinates/coordinate.ts';
-import { RpcClient } from '../../src/rpc/client/client.ts';
+import {
+  type Coordinate,
+  distance,
+  isFiniteCoordinate,
+} from '../../src/serf/coordinates/vivaldi/coordinate.ts';
+import { RpcClient } from '../../src/servers/rpc/client/client.ts';
 import { describeWithSerf } from '../support/interop.ts';
 import {
   type Daemon,

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { RpcClient } from '../../src/rpc/client/client.ts';
+import { RpcClient } from '../../src/servers/rpc/client/client.ts';
 import { type Daemon, stopAll, waitFor } from './helpers.ts';
 import {
   ANTI_ENTROPY_MS,

@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { plainQuery } from '../../src/base/requests.ts';
-import { RpcClient } from '../../src/rpc/client/client.ts';
-import { PING_QUERY } from '../../src/rpc/protocol.ts';
+import { RpcClient } from '../../src/servers/rpc/client/client.ts';
+import { PING_QUERY } from '../../src/servers/rpc/protocol.ts';
 import { stopAll } from './helpers.ts';
 import { type Cluster, describeMixed, startCluster, succeed } from './mixed.ts';
 

@@ -1,6 +1,6 @@
 import { createConnection, type Socket } from 'node:net';
 import { Packr } from 'msgpackr/pack';
-import { AGENT_LIMITS, FrameReader } from '../../src/rpc/wire/framing.ts';
+import { AGENT_LIMITS, FrameReader } from '../../src/servers/rpc/wire/framing.ts';
 import { until } from '../support/until.ts';
 
 /** A client of the RPC port that knows no rules: it sends the bytes it is told and keeps every value that comes back. */

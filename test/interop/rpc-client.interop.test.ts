@@ -4,9 +4,9 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import type { MemberEvent, MemberEventType } from '../../src/events/event.ts';
 import type { Subscription } from '../../src/events/subscription.ts';
-import { RpcClient } from '../../src/rpc/client/client.ts';
-import type { StreamedEvent } from '../../src/rpc/protocol.ts';
-import type { ClientQueryRecord } from '../../src/rpc/wire/records.ts';
+import { RpcClient } from '../../src/servers/rpc/client/client.ts';
+import type { StreamedEvent } from '../../src/servers/rpc/protocol.ts';
+import type { ClientQueryRecord } from '../../src/servers/rpc/wire/records.ts';
 import { describeWithSerf } from '../support/interop.ts';
 import { type Daemon, startSerf, stopAll, waitFor } from './helpers.ts';
 

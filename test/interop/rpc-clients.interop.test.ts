@@ -2,10 +2,10 @@ import { once } from 'node:events';
 import { createRequire } from 'node:module';
 import type { Socket } from 'node:net';
 import { afterAll, afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { RpcServer } from '../../src/rpc/server/server.ts';
-import { STREAM_CAPACITY } from '../../src/rpc/server/streams/event.ts';
+import { RpcServer } from '../../src/servers/rpc/server/server.ts';
+import { STREAM_CAPACITY } from '../../src/servers/rpc/server/streams/event.ts';
 import { describeWithSerf } from '../support/interop.ts';
-import { FakeBackend, member } from '../unit/rpc/fake-backend.ts';
+import { FakeBackend, member } from '../unit/servers/rpc/fake-backend.ts';
 import { spawnCli, stopAll, waitFor } from './helpers.ts';
 
 /** Other people's clients against our server, records of our own among theirs included. */

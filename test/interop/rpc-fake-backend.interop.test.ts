@@ -1,9 +1,9 @@
 import { once } from 'node:events';
 import { afterAll, afterEach, beforeEach, expect, it } from 'vitest';
 import type { QueryReply } from '../../src/base/requests.ts';
-import { RpcServer } from '../../src/rpc/server/server.ts';
+import { RpcServer } from '../../src/servers/rpc/server/server.ts';
 import { describeWithSerf } from '../support/interop.ts';
-import { FakeBackend, member, NO_REPORT } from '../unit/rpc/fake-backend.ts';
+import { FakeBackend, member, NO_REPORT } from '../unit/servers/rpc/fake-backend.ts';
 import { serfCli, spawnCli, stopAll, waitFor } from './helpers.ts';
 
 const HOST = '127.83.1.1';

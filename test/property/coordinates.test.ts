@@ -3,10 +3,14 @@ import { describe, expect, it } from 'vitest';
 import { Counters } from '../../src/base/counters.ts';
 import { WireError } from '../../src/base/errors.ts';
 import { seededRandom } from '../../src/base/random.ts';
-import { CoordinateClient } from '../../src/coordinates/client.ts';
-import { COORDINATE_DEFAULTS } from '../../src/coordinates/config.ts';
-import { type Coordinate, distance, isFiniteCoordinate } from '../../src/coordinates/coordinate.ts';
 import { decodePingPayload, encodePingPayload } from '../../src/serf/coordinates/ping-payload.ts';
+import { CoordinateClient } from '../../src/serf/coordinates/vivaldi/client.ts';
+import { COORDINATE_DEFAULTS } from '../../src/serf/coordinates/vivaldi/config.ts';
+import {
+  type Coordinate,
+  distance,
+  isFiniteCoordinate,
+} from '../../src/serf/coordinates/vivaldi/coordinate.ts';
 
 const anyDouble = fc.double();
 const anyCoordinate: fc.Arbitrary<Coordinate> = fc.record({

@@ -8,9 +8,9 @@ import {
   ownedBy,
   votersDigestOf,
 } from '../../src/api/duties.ts';
-import { ownershipOf } from '../../src/duties/core/ownership.ts';
-import { byRendezvous } from '../../src/duties/core/rendezvous.ts';
-import { host, rule } from '../unit/duties/samples.ts';
+import { ownershipOf } from '../../src/features/duties/core/ownership.ts';
+import { byRendezvous } from '../../src/features/duties/core/rendezvous.ts';
+import { host, rule } from '../unit/features/duties/samples.ts';
 
 const name = fc.stringMatching(/^[a-z0-9][a-z0-9.-]{0,12}$/);
 const candidates = fc.uniqueArray(fc.record({ name, weight: fc.integer({ min: 1, max: 1_000 }) }), {

@@ -2,8 +2,14 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { textOfBytes } from '../../src/base/bytes.ts';
 import { WireError } from '../../src/base/errors.ts';
-import { agentsIn, createZone, pollQuery, responsesTo } from '../../src/discovery/mdns/zone.ts';
-import { type DnsMessage, type DnsRecord, DnsType, decodeDns, encodeDns } from '../../src/dns/core/codec.ts';
+import { agentsIn, createZone, pollQuery, responsesTo } from '../../src/features/discovery/mdns/zone.ts';
+import {
+  type DnsMessage,
+  type DnsRecord,
+  DnsType,
+  decodeDns,
+  encodeDns,
+} from '../../src/features/dns/core/codec.ts';
 
 const RUNS = 2_000;
 

@@ -1,17 +1,17 @@
 import fc, { type Arbitrary, assert, asyncProperty, constantFrom, property } from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { WireError } from '../../src/base/errors.ts';
-import { COMMANDS, type WireValue } from '../../src/rpc/protocol.ts';
+import { COMMANDS, type WireValue } from '../../src/servers/rpc/protocol.ts';
 import {
   encodeFrame,
   encodeUserRecord,
   wireInteger,
   wirePayload,
   wireText,
-} from '../../src/rpc/wire/codec.ts';
-import { FrameReader } from '../../src/rpc/wire/framing.ts';
-import { member } from '../unit/rpc/fake-backend.ts';
-import { ok, rig, until } from '../unit/rpc/harness.ts';
+} from '../../src/servers/rpc/wire/codec.ts';
+import { FrameReader } from '../../src/servers/rpc/wire/framing.ts';
+import { member } from '../unit/servers/rpc/fake-backend.ts';
+import { ok, rig, until } from '../unit/servers/rpc/harness.ts';
 
 const LIMITS = { depth: 8, bytes: 4096, items: 500 };
 

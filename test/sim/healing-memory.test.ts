@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { hostPort, ipText } from '../../src/base/address.ts';
 import { seededRandom } from '../../src/base/random.ts';
-import { ANCHOR_INTERVAL_MS, rejoinLoop } from '../../src/discovery/retry-join.ts';
+import { ANCHOR_INTERVAL_MS, rejoinLoop } from '../../src/features/discovery/retry-join.ts';
 import { SNAPSHOT_FAILED_SECONDS, Snapshot, stamped } from '../../src/serf/snapshot/snapshot.ts';
 import { World } from '../../src/sim/world/world.ts';
 import { addSerf, type SerfNode, type SerfOverrides, serfCluster } from '../support/machines/serf-node.ts';

@@ -1,6 +1,6 @@
+import { readConfig } from '../../src/agent/config/read/decode.ts';
+import type { ConfigLayer } from '../../src/agent/config/read/merge.ts';
 import { CONFIG_TABLE } from '../../src/agent/config/table/table.ts';
-import { readConfig } from '../../src/config/read/decode.ts';
-import type { ConfigLayer } from '../../src/config/read/merge.ts';
 
 /** The layer a configuration file states; throws what an agent would say of a wrong one. */
 export function decodeConfig(path: string, text: string): ConfigLayer {

@@ -2,12 +2,12 @@ import type { ServiceInstance } from '../../src/api/services.ts';
 import { ipText } from '../../src/base/address.ts';
 import { Counters } from '../../src/base/counters.ts';
 import { seededRandom } from '../../src/base/random.ts';
-import { DnsType, encodeName, Flag } from '../../src/dns/core/codec.ts';
-import { Reader } from '../../src/dns/core/reader.ts';
-import { Responder } from '../../src/dns/core/responder.ts';
-import { Rcode } from '../../src/dns/core/response.ts';
-import type { ClusterView } from '../../src/dns/core/view.ts';
-import type { ZoneConfig } from '../../src/dns/core/zone-config.ts';
+import { DnsType, encodeName, Flag } from '../../src/features/dns/core/codec.ts';
+import { Reader } from '../../src/features/dns/core/reader.ts';
+import { Responder } from '../../src/features/dns/core/responder.ts';
+import { Rcode } from '../../src/features/dns/core/response.ts';
+import type { ClusterView } from '../../src/features/dns/core/view.ts';
+import type { ZoneConfig } from '../../src/features/dns/core/zone-config.ts';
 
 /** Builds DNS queries and cluster views, and formats responses in the style of `dig`. */
 

@@ -1,4 +1,4 @@
-import type { GivenFlag } from '../../src/config/read/flags.ts';
+import type { GivenFlag } from '../../src/agent/config/read/flags.ts';
 
 /** Words such as `-node=a` and `--replay` as the command line hands them to the agent. */
 export function givenFlags(words: readonly string[]): readonly GivenFlag[] {

@@ -1,6 +1,6 @@
 import type { MemberInfo } from '../../src/events/event.ts';
-import type { ClusterFacts } from '../../src/policy/governor-types.ts';
-import { type Ping, ReachabilitySweep } from '../../src/policy/reachability.ts';
+import type { ClusterFacts } from '../../src/features/policy/governor-types.ts';
+import { type Ping, ReachabilitySweep } from '../../src/features/policy/reachability.ts';
 
 /** An alive member of 127.0.0.1 with everything else as Serf has it; `more` says what differs. */
 export function member(name: string, more: Partial<MemberInfo> = {}): MemberInfo {

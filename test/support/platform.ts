@@ -1,7 +1,7 @@
 import type { Millis } from '../../src/base/machine.ts';
-import { type RestartState, Stores } from '../../src/platform/stores.ts';
 import { SYSTEM_CLOCK, systemPlatform } from '../../src/runtime/platform.ts';
 import { World } from '../../src/sim/world/world.ts';
+import { type RestartState, Stores } from '../../src/system/platform/stores.ts';
 import { SimMachine } from '../sim/platform/machine.ts';
 import { runFor, runToEnd } from '../sim/platform/run.ts';
 

@@ -1,6 +1,6 @@
 import { onTestFinished } from 'vitest';
-import { type RestartState, Stores } from '../../src/platform/stores.ts';
 import { SYSTEM_CLOCK } from '../../src/runtime/platform.ts';
+import { type RestartState, Stores } from '../../src/system/platform/stores.ts';
 
 /** `Stores` on the real clock, for the writers of real files. Their retries stop when the test ends. */
 export function realStores(warn: (text: string) => void = () => undefined, inherited?: RestartState): Stores {

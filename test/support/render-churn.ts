@@ -3,7 +3,7 @@ import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, wri
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { RpcClient } from '../../src/rpc/client/client.ts';
+import { RpcClient } from '../../src/servers/rpc/client/client.ts';
 import { until } from './until.ts';
 
 /** An agent that rewrites a hosts file again and again, is killed at random moments, and is started again. */

@@ -4,8 +4,8 @@ import {
   type ServiceDefinition,
   type ServiceHealth,
 } from '../../src/api/services.ts';
-import { encodeDocument } from '../../src/catalog/document.ts';
-import { tagValue } from '../../src/catalog/tag.ts';
+import { encodeDocument } from '../../src/runtime/catalog/document.ts';
+import { tagValue } from '../../src/runtime/catalog/tag.ts';
 
 /** A valid service definition whose name is its ID; `more` gives the fields that differ. */
 export function definition(id: string, more: Partial<ServiceDefinition> = {}): ServiceDefinition {

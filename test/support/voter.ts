@@ -1,5 +1,5 @@
-import type { LeaseReply, LeaseRequest } from '../../src/duties/core/paxos-lease/messages.ts';
-import { Voter, type VoterState } from '../../src/duties/core/paxos-lease/voter.ts';
+import type { LeaseReply, LeaseRequest } from '../../src/features/duties/core/paxos-lease/messages.ts';
+import { Voter, type VoterState } from '../../src/features/duties/core/paxos-lease/voter.ts';
 
 /** A voter whose writes end during `ask`, unless `disk.isSlow` is set. They then end in `endWrite`. */
 export function steppedVoter(state: VoterState | 'lost' = { votes: [], evictedEpoch: 0 }) {

@@ -9,12 +9,12 @@ const BLOCKING =
 export const MAY_BLOCK: Readonly<Record<string, string>> = {
   'bin/': 'writes the code cache at installation, or once when the process exits',
   'src/cli/': 'runs in client commands',
-  'src/recipes/': 'runs in client commands',
-  'src/jobs/signing/sign.ts': 'runs in client commands',
-  'src/log/output.ts': 'writes to a pipe, or to a file while the process exits',
-  'src/system/pipes.ts': 'writes to non-blocking pipes',
+  'src/cli/recipes/': 'runs in client commands',
+  'src/features/jobs/signing/sign.ts': 'runs in client commands',
+  'src/system/log/output.ts': 'writes to a pipe, or to a file while the process exits',
+  'src/system/programs/pipes.ts': 'writes to non-blocking pipes',
   'src/system/process-name.ts': 'writes to /proc',
-  'src/rpc/socket-path.ts': 'sets the permissions of the RPC socket once, when it is opened',
+  'src/servers/rpc/socket-path.ts': 'sets the permissions of the RPC socket once, when it is opened',
   'src/system/clients/socket-file.ts': 'sets the permissions of a socket once, when it is opened',
 };
 
@@ -25,7 +25,7 @@ export function blockingWrites(sources: readonly Source[]): string[] {
     walk(source.ast, (node) => {
       if (ts.isIdentifier(node) && BLOCKING.test(node.text))
         found.push(
-          `${placeOf(source, node)}: ${node.text} blocks the event loop; use a store or src/system/files.ts`,
+          `${placeOf(source, node)}: ${node.text} blocks the event loop; use a store or src/system/files/files.ts`,
         );
     });
   }

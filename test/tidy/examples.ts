@@ -1,8 +1,8 @@
+import { readConfig } from '../../src/agent/config/read/decode.ts';
+import { syntaxOf } from '../../src/agent/config/read/syntax.ts';
 import { CONFIG_TABLE } from '../../src/agent/config/table/table.ts';
 import { parseFlags, splitLine, yargsArgs } from '../../src/cli/argv.ts';
 import { loadCommand, nameOf } from '../../src/cli/commands/index.ts';
-import { readConfig } from '../../src/config/read/decode.ts';
-import { syntaxOf } from '../../src/config/read/syntax.ts';
 import type { Text } from './citations.ts';
 
 /** A piece of a page that somebody may copy. */

@@ -58,28 +58,33 @@ describe('the rule of the import graph', () => {
     ['a type in place', 'src/swim/a.ts', "type X = import('../serf/x.ts').X;", 'swim may not import serf'],
     ['a re-export', 'src/base/a.ts', "export { x } from '../wire/x.ts';", 'base may not import wire'],
     ['a lazy import', 'src/base/a.ts', "await import('../wire/x.ts');", 'base may not import wire'],
-    ['a sideways import', 'src/jobs/a.ts', "import '../handlers/x.ts';", 'jobs may not import handlers'],
+    [
+      'a sideways import',
+      'src/features/jobs/a.ts',
+      "import '../../handlers/x.ts';",
+      'jobs may not import handlers',
+    ],
     [
       'a feature that imports the agent',
-      'src/checks/feature.ts',
-      "import '../agent/a.ts';",
+      'src/features/checks/feature.ts',
+      "import '../../agent/a.ts';",
       'checks may not import agent',
     ],
     [
       'configuration code that imports a feature',
-      'src/config/a.ts',
-      "import '../checks/config.ts';",
+      'src/agent/config/files/a.ts',
+      "import '../../../features/checks/config.ts';",
       'config may not import checks',
     ],
     [
       'a host that imports a feature',
-      'src/feature/a.ts',
+      'src/features/host/a.ts',
       "import '../checks/feature.ts';",
       'feature may not import checks',
     ],
     [
       'pure rules that import their feature',
-      'src/duties/core/a.ts',
+      'src/features/duties/core/a.ts',
       "import '../notifier.ts';",
       'may not import duties',
     ],
@@ -93,8 +98,8 @@ describe('the rule of the import graph', () => {
     [
       'a command that meets the server',
       'src/cli/a.ts',
-      "import '../rpc/server/server.ts';",
-      'not src/rpc/server/server.ts',
+      "import '../servers/rpc/server/server.ts';",
+      'not src/servers/rpc/server/server.ts',
     ],
     [
       'a command that loads the simulator at once',
@@ -119,8 +124,8 @@ describe('the rule of the import graph', () => {
 
   it.each([
     ['a downward import', 'src/serf/a.ts', "import { x } from '../swim/x.ts';"],
-    ['an import within a layer', 'src/rpc/commands/a.ts', "import { x } from '../x.ts';"],
-    ['a package', 'src/rpc/a.ts', "import { pack } from 'msgpackr/pack';"],
+    ['an import within a layer', 'src/servers/rpc/commands/a.ts', "import { x } from '../x.ts';"],
+    ['a package', 'src/servers/rpc/a.ts', "import { pack } from 'msgpackr/pack';"],
     ['the run command', 'src/cli/commands/run.ts', "const { x } = await import('../../agent/agent.ts');"],
     ['a lazy simulator', 'src/cli/commands/sim/sim.ts', "await import('../../sim/world.ts');"],
     ['the bus and its subscription', 'src/events/bus.ts', "import { x } from './subscription.ts';"],

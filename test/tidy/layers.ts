@@ -10,7 +10,7 @@ const BELOW_FEATURES = [
   ...PROTOCOL,
   'policy',
   'catalog',
-  'process',
+  'scripts',
   'runtime',
   'history',
   'log',
@@ -56,12 +56,12 @@ export const ALLOWED = {
   config: ['base', 'system', 'wire'],
   log: COMMON,
   statsd: COMMON,
-  process: COMMON,
+  scripts: COMMON,
   history: [...COMMON, 'swim', 'serf'],
   runtime: [...COMMON, ...PROTOCOL, 'catalog'],
-  feature: [...BELOW_FEATURES.filter((layer) => layer !== 'feature'), 'config'],
+  feature: BELOW_FEATURES,
   ...FEATURES,
-  recipes: [...COMMON, 'process', 'policy', 'handlers', 'render', 'duties'],
+  recipes: [...COMMON, 'scripts', 'policy', 'handlers', 'render', 'duties'],
   http: [...COMMON, 'history'],
   rpc: [...COMMON, 'history', 'wire', 'coordinates'],
   agent: [...BELOW_FEATURES, ...Object.keys(FEATURES), 'config', 'http', 'rpc'],
@@ -83,13 +83,13 @@ const LOCAL_COMMAND =
 const LAZY_FOR_CLI: readonly string[] = ['sim', 'recipes'];
 
 /** The CLI signs job requests itself, so that the agent never has access to an operator's key. */
-const JOB_SIGNING = /^src\/jobs\/signing\/(?:sign|renewal)\.ts$/;
+const JOB_SIGNING = /^src\/features\/jobs\/signing\/(?:sign|renewal)\.ts$/;
 
 /** The CLI explains a service from the instances that an agent lists. */
-const SERVICE_EXPLANATION = 'src/why/services.ts';
+const SERVICE_EXPLANATION = 'src/features/why/services.ts';
 
 /** The server's side of `rpc`, which `cli` may not use. */
-const RPC_SERVER_SIDE = /^src\/rpc\/server\//;
+const RPC_SERVER_SIDE = /^src\/servers\/rpc\/server\//;
 
 /** The files of `events` that return async iterators; nothing pure may import them. */
 export const ASYNC_EVENTS: readonly string[] = ['src/events/bus.ts', 'src/events/subscription.ts'];
@@ -108,10 +108,28 @@ export const PURE: readonly string[] = [
   'settings/core',
 ];
 
+/** The layers inside another layer's folder. The others are folders in `src`, `src/features` or `src/servers`. */
+const NESTED: Readonly<Record<string, string>> = {
+  'serf/coordinates/vivaldi': 'coordinates',
+  'system/platform': 'platform',
+  'system/scripts': 'scripts',
+  'system/log': 'log',
+  'system/statsd': 'statsd',
+  'runtime/catalog': 'catalog',
+  'runtime/history': 'history',
+  'features/feature.ts': 'feature',
+  'features/host': 'feature',
+  'agent/config/files': 'config',
+  'agent/config/read': 'config',
+  'cli/recipes': 'recipes',
+  'index.ts': 'index',
+};
+
 /** The layer of a path, or undefined when it lies in none that the table knows. */
 export function layerOf(path: string): Layer | undefined {
-  const [top, second, third] = path.split('/');
-  const names = top === 'bin' ? [top] : [`${second}/${third}`, second === 'index.ts' ? 'index' : second];
+  const nested = Object.entries(NESTED).find(([folder]) => `${path}/`.startsWith(`src/${folder}/`));
+  const [first, second] = path.replace(/^src\/(?:features\/|servers\/)?/, '').split('/');
+  const names = [nested?.[1], `${first}/${second}`, first];
   return names.find((name): name is Layer => name !== undefined && Object.hasOwn(ALLOWED, name));
 }
 
@@ -156,9 +174,15 @@ export function circles(sources: readonly Source[]): string[] {
   return cyclesIn(new Map(sources.map((source) => [source.path, importsOf(source)])));
 }
 
-/** Like `circles`, for the folders directly in `src`. The folders can form a cycle even if their files do not. */
+/** Like `circles`, for the folders directly in `src`, and for the layers. They can form a cycle even if their files do not. */
 export function folderCycles(sources: readonly Source[]): string[] {
-  const folderOf = (path: string): string => path.split('/', 2).join('/');
+  return [
+    ...cyclesBetween(sources, (path) => path.split('/', 2).join('/')),
+    ...cyclesBetween(sources, (path) => layerOf(path) ?? ''),
+  ];
+}
+
+function cyclesBetween(sources: readonly Source[], folderOf: (path: string) => string): string[] {
   const imports = new Map<string, string[]>();
   for (const source of sources) {
     const folder = folderOf(source.path);

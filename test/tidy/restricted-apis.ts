@@ -18,7 +18,7 @@ const HOMES: readonly Home[] = [
     names: ['setTimeout', 'setInterval', 'AbortSignal.timeout'],
     modules: ['node:timers', 'node:timers/promises'],
     why: 'is over after a millisecond where a duration is above 24.8 days',
-    except: 'src/ui/',
+    except: 'src/servers/ui/',
   },
 ];
 

@@ -2,10 +2,10 @@ import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import { Counters } from '../../src/base/counters.ts';
 import { seededRandom } from '../../src/base/random.ts';
-import { CoordinateClient } from '../../src/coordinates/client.ts';
-import { COORDINATE_DEFAULTS } from '../../src/coordinates/config.ts';
-import { type Coordinate, distance, isCompatible } from '../../src/coordinates/coordinate.ts';
 import { decodePingPayload, encodePingPayload } from '../../src/serf/coordinates/ping-payload.ts';
+import { CoordinateClient } from '../../src/serf/coordinates/vivaldi/client.ts';
+import { COORDINATE_DEFAULTS } from '../../src/serf/coordinates/vivaldi/config.ts';
+import { type Coordinate, distance, isCompatible } from '../../src/serf/coordinates/vivaldi/coordinate.ts';
 import { hex, loadVectors, unhex } from './load.ts';
 
 interface GoCoordinate {

@@ -3,10 +3,10 @@ import { createServer } from 'node:net';
 import { describe, expect, it } from 'vitest';
 import { seededRandom } from '../../src/base/random.ts';
 import type { ClusterEvent } from '../../src/events/event.ts';
-import { RpcClient } from '../../src/rpc/client/client.ts';
-import { COMMANDS, type CommandName, isCommand } from '../../src/rpc/protocol.ts';
-import { type Fields, structField } from '../../src/rpc/wire/fields.ts';
-import { AGENT_LIMITS, FrameReader } from '../../src/rpc/wire/framing.ts';
+import { RpcClient } from '../../src/servers/rpc/client/client.ts';
+import { COMMANDS, type CommandName, isCommand } from '../../src/servers/rpc/protocol.ts';
+import { type Fields, structField } from '../../src/servers/rpc/wire/fields.ts';
+import { AGENT_LIMITS, FrameReader } from '../../src/servers/rpc/wire/framing.ts';
 import {
   coordinateOf,
   joinReport,
@@ -15,9 +15,9 @@ import {
   queryRecord,
   statGroups,
   streamedEvent,
-} from '../../src/rpc/wire/records.ts';
-import { FakeBackend } from '../unit/rpc/fake-backend.ts';
-import { plain, rig, until } from '../unit/rpc/harness.ts';
+} from '../../src/servers/rpc/wire/records.ts';
+import { FakeBackend } from '../unit/servers/rpc/fake-backend.ts';
+import { plain, rig, until } from '../unit/servers/rpc/harness.ts';
 
 interface Session {
   readonly name: string;

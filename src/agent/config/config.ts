@@ -1,18 +1,18 @@
 import type { Address } from '../../base/machine.ts';
 import type { TraceLevel } from '../../base/trace.ts';
-import type { CheckConfig } from '../../checks/config.ts';
-import type { MergedConfig } from '../../config/read/merge.ts';
-import type { DnsConfig } from '../../dns/config.ts';
-import type { DutySpec } from '../../duties/config.ts';
+import type { CheckConfig } from '../../features/checks/config.ts';
+import type { DnsConfig } from '../../features/dns/config.ts';
+import type { DutySpec } from '../../features/duties/config.ts';
+import type { JobSpec } from '../../features/jobs/config.ts';
+import type { RendererSpec } from '../../features/render/spec.ts';
+import type { ServiceSpec } from '../../features/services/local/spec.ts';
 import type { HandlerSpec } from '../../handlers/spec.ts';
 import type { SupervisedSpec } from '../../handlers/supervised.ts';
-import type { JobSpec } from '../../jobs/config.ts';
-import type { RendererSpec } from '../../render/spec.ts';
-import type { OthersMay } from '../../rpc/protocol.ts';
 import type { Route } from '../../runtime/network/route.ts';
-import type { ServiceSpec } from '../../services/local/spec.ts';
-import type { MetricsTarget } from '../../statsd/sender.ts';
+import type { OthersMay } from '../../servers/rpc/protocol.ts';
 import type { Cidr, ProfileName } from '../../swim/config.ts';
+import type { MetricsTarget } from '../../system/statsd/sender.ts';
+import type { MergedConfig } from './read/merge.ts';
 import type { ConfigValues } from './table/table.ts';
 
 /** A validated configuration, with its values parsed into the types that the agent uses. */

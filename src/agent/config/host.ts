@@ -1,9 +1,9 @@
 import { execFileSync } from 'node:child_process';
 import { existsSync, readFileSync } from 'node:fs';
 import { hostname } from 'node:os';
-import type { ProgramUser } from '../../process/spec.ts';
 import { addressesOf } from '../../runtime/network/interfaces.ts';
 import { resolveHost } from '../../runtime/network/resolve.ts';
+import type { ProgramUser } from '../../system/scripts/spec.ts';
 import type { Lookup } from './validate/address.ts';
 
 export interface ConfigHost {

@@ -2,8 +2,8 @@ import { join } from 'node:path';
 import * as s from '../../api/schema.ts';
 import { messageOf } from '../../base/errors.ts';
 import type { Route } from '../../runtime/network/route.ts';
-import { decodeText } from '../../system/decode-text.ts';
-import { readFile } from '../../system/files.ts';
+import { decodeText } from '../../system/files/decode-text.ts';
+import { readFile } from '../../system/files/files.ts';
 
 /** The route has its own file in the configuration directory, because an earlier release refuses an unknown key. */
 export const ROUTE_FILE = 'route';

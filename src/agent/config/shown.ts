@@ -6,8 +6,8 @@ import {
   NAMES_A_SECRET,
 } from '../../base/config-spec.ts';
 import { formatDuration } from '../../base/duration.ts';
-import { maskedUrl } from '../../checks/config-http.ts';
-import type { ConfigValue } from '../../config/read/merge.ts';
+import { maskedUrl } from '../../features/checks/config-http.ts';
+import type { ConfigValue } from './read/merge.ts';
 import { type ConfigKey, specOf } from './table/table.ts';
 
 /** Formats configuration values as they would appear in a file, with secrets masked. */

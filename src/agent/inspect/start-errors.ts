@@ -1,7 +1,7 @@
 import { statSync } from 'node:fs';
 import { CodedError } from '../../base/errors.ts';
-import { checkSocketPath } from '../../rpc/server/listener.ts';
 import { refuseNoSnapshot } from '../../runtime/snapshot/disk.ts';
+import { checkSocketPath } from '../../servers/rpc/server/listener.ts';
 import type { AgentConfig } from '../config/config.ts';
 import type { ConfigKey } from '../config/table/table.ts';
 import { nodeConfigErrors, readStartState, type StartState } from '../start-node.ts';

@@ -1,7 +1,7 @@
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { realpathSync } from 'node:fs';
 import { delimiter, resolve } from 'node:path';
-import type { Environment } from '../../system/programs.ts';
+import type { Environment } from '../../system/programs/programs.ts';
 
 /** This environment variable is set in a process that was started by `reeve restart`. */
 export const RESTART_VARIABLE = 'REEVE_RESTARTED';

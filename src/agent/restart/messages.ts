@@ -1,9 +1,9 @@
 import type { RestartRecord } from '../../api/restart.ts';
 import { hostPort } from '../../base/address.ts';
 import type { Address } from '../../base/machine.ts';
-import type { NextConfig } from '../../feature/feature.ts';
-import type { RestartState } from '../../platform/stores.ts';
+import type { NextConfig } from '../../features/feature.ts';
 import type { ResumeState } from '../../serf/config.ts';
+import type { RestartState } from '../../system/platform/stores.ts';
 import type { AgentConfig } from '../config/config.ts';
 
 /**

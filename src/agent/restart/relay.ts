@@ -3,7 +3,7 @@ import { chmod, chown, rm } from 'node:fs/promises';
 import { createServer, type Server } from 'node:net';
 import { CodedError, messageOf } from '../../base/errors.ts';
 import { VERSION } from '../../base/release.ts';
-import { RELAY_SOCKETS } from '../../system/service-restart.ts';
+import { RELAY_SOCKETS } from '../../system/systemd/service-restart.ts';
 import { holdPort } from './hold-port.ts';
 import type { FromPredecessor, FromSuccessor, Handover, RelayGreeting } from './messages.ts';
 import { type SocketPartner, socketPartner } from './socket-partner.ts';

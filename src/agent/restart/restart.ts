@@ -1,10 +1,10 @@
 import { RELOAD_DURING_RESTART } from '../../api/reload.ts';
 import type { RestartRecord } from '../../api/restart.ts';
 import { CodedError, messageOf } from '../../base/errors.ts';
-import type { Feature, NextConfig } from '../../feature/feature.ts';
-import type { FeatureHost } from '../../feature/host.ts';
-import { oneLine } from '../../log/log-rate-limit.ts';
-import { within } from '../../platform/clock.ts';
+import type { Feature, NextConfig } from '../../features/feature.ts';
+import type { FeatureHost } from '../../features/host/host.ts';
+import { oneLine } from '../../system/log/log-rate-limit.ts';
+import { within } from '../../system/platform/clock.ts';
 import type { AgentConfig } from '../config/config.ts';
 import {
   type FromPredecessor,

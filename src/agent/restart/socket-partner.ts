@@ -1,8 +1,8 @@
 import { connect, type Socket } from 'node:net';
 import { createInterface } from 'node:readline';
 import { CodedError } from '../../base/errors.ts';
-import { isInService } from '../../system/service-record.ts';
-import { RELAY_SOCKETS } from '../../system/service-restart.ts';
+import { isInService } from '../../system/systemd/service-record.ts';
+import { RELAY_SOCKETS } from '../../system/systemd/service-restart.ts';
 
 /** The connection between the old and the new process of a restart. */
 export interface Partner {

@@ -1,6 +1,6 @@
 import { CodedError, messageOf } from '../../base/errors.ts';
 import { VERSION } from '../../base/release.ts';
-import { type Clock, within } from '../../platform/clock.ts';
+import { type Clock, within } from '../../system/platform/clock.ts';
 import type { AgentConfig } from '../config/config.ts';
 import { type FromPredecessor, type FromSuccessor, type Handover, identityOf } from './messages.ts';
 import type { Partner } from './processes.ts';

@@ -1,7 +1,7 @@
 import type { ChildProcess } from 'node:child_process';
 import { constants } from 'node:os';
 import { messageOf } from '../../base/errors.ts';
-import { exitOf, exitText, type ProgramExit } from '../../system/programs.ts';
+import { exitOf, exitText, type ProgramExit } from '../../system/programs/programs.ts';
 import { within } from '../../system/timers.ts';
 
 /**

@@ -1,4 +1,4 @@
-import type { StatGroups } from '../../rpc/protocol.ts';
+import type { StatGroups } from '../../servers/rpc/protocol.ts';
 import { defineCommand, EXIT, explained, withAgent } from '../command.ts';
 import { FORMAT_FLAGS, outputFormat, RPC_FLAGS } from '../flags.ts';
 import { goJson, sortedByBytes } from '../format.ts';

@@ -1,6 +1,6 @@
 import { messageOf } from '../../base/errors.ts';
 import { holdsToken } from '../../base/token-text.ts';
-import { joinAdvice } from '../../rpc/client/join-advice.ts';
+import { joinAdvice } from '../../servers/rpc/client/join-advice.ts';
 import { parseFlags, splitLine, yargsArgs } from '../argv.ts';
 import { defineCommand, EXIT, explained, failure, usageError, withAgent } from '../command.ts';
 import { RPC_FLAGS } from '../flags.ts';

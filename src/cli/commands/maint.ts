@@ -13,9 +13,9 @@ import { messageOf } from '../../base/errors.ts';
 import { nearest } from '../../base/suggest.ts';
 import { jsonIn } from '../../base/text.ts';
 import type { MemberInfo } from '../../events/event.ts';
-import { RPC_ERRORS } from '../../rpc/protocol.ts';
+import { RPC_ERRORS } from '../../servers/rpc/protocol.ts';
 import { clock } from '../../system/local-time.ts';
-import { readServiceRecord } from '../../system/service-record.ts';
+import { readServiceRecord } from '../../system/systemd/service-record.ts';
 import {
   type AgentClient,
   type CommandContext,

@@ -1,5 +1,5 @@
 import { JOB_ID_VARIABLE } from '../../api/jobs.ts';
-import { ancestorVariable } from '../../system/processes.ts';
+import { ancestorVariable } from '../../system/programs/processes.ts';
 import { startTimer } from '../../system/timers.ts';
 import { type CommandContext, defineCommand, EXIT, explained, usageError, withAgent } from '../command.ts';
 import { RPC_FLAGS } from '../flags.ts';

@@ -1,4 +1,4 @@
-import { type Coordinate, distance, isCompatible } from '../../coordinates/coordinate.ts';
+import { type Coordinate, distance, isCompatible } from '../../serf/coordinates/vivaldi/coordinate.ts';
 import {
   type AgentClient,
   defineCommand,

@@ -1,9 +1,9 @@
+import { FILE_FLAGS } from '../../agent/config/read/flags.ts';
 import { CONFIG_KEYS, groupOf, specOf } from '../../agent/config/table/table.ts';
 import { currentProcess } from '../../agent/process-host.ts';
 import { AgentProcesses } from '../../agent/restart/processes.ts';
 import type { KeySpec } from '../../base/config-spec.ts';
 import { TRACE_LEVELS } from '../../base/trace.ts';
-import { FILE_FLAGS } from '../../config/read/flags.ts';
 import { prepareExit } from '../../system/stalled-exit.ts';
 import { defineCommand } from '../command.ts';
 import { isSingleExecutable } from '../embedded-assets.ts';

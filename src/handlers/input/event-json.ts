@@ -11,10 +11,16 @@ import {
 } from '../../events/event.ts';
 import type { MemberJson } from '../../events/json.ts';
 import { memberJson } from '../../events/json.ts';
-import { byService, countText, instancesIn, membersIn, type ViewEntry } from '../../policy/entries.ts';
-import type { Action } from '../../policy/governor-types.ts';
-import { changeBetween, inputEntries } from '../../policy/view.ts';
-import type { ProgramSelf } from '../../process/environment.ts';
+import {
+  byService,
+  countText,
+  instancesIn,
+  membersIn,
+  type ViewEntry,
+} from '../../features/policy/entries.ts';
+import type { Action } from '../../features/policy/governor-types.ts';
+import { changeBetween, inputEntries } from '../../features/policy/view.ts';
+import type { ProgramSelf } from '../../system/scripts/environment.ts';
 
 /** The JSON form of events and members, used by persistent handlers, state handlers and the run history. */
 

@@ -3,9 +3,9 @@ import { resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { CodedError, messageOf } from '../../base/errors.ts';
 import { type ClusterEvent, describeEvent } from '../../events/event.ts';
-import type { ProgramSelf } from '../../process/environment.ts';
-import { type ProgramRun, plainOutcome, type RunOutcome } from '../../process/outcome.ts';
-import { refuseForeignProgram } from '../../system/scripts/script-files.ts';
+import { refuseForeignProgram } from '../../system/programs/script-files.ts';
+import type { ProgramSelf } from '../../system/scripts/environment.ts';
+import { type ProgramRun, plainOutcome, type RunOutcome } from '../../system/scripts/outcome.ts';
 import type { HandlerContext, HandlerLimits } from '../context.ts';
 
 /** The `context` argument of a module handler's `handle(event, context)` function. */

@@ -3,8 +3,13 @@ import { type FileHandle, open, rename } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
 import { CodedError } from '../../base/errors.ts';
 import { codeOf, systemText } from '../../system/errors.ts';
-import { needsWritingInPlace, overwriteFile, removeIfThere, requireOwnContent } from '../../system/files.ts';
-import { isPlanted, locate, type PinnedPath } from '../../system/safe-path.ts';
+import {
+  needsWritingInPlace,
+  overwriteFile,
+  removeIfThere,
+  requireOwnContent,
+} from '../../system/files/files.ts';
+import { isPlanted, locate, type PinnedPath } from '../../system/files/safe-path.ts';
 
 /** A new file is world-readable, because member names and addresses are not secret. Existing files keep their mode. */
 const NEW_FILE_MODE = 0o644;

@@ -2,7 +2,6 @@ import { Counters } from '../../base/counters.ts';
 import { CodedError, messageOf } from '../../base/errors.ts';
 import type { Metrics } from '../../base/metrics.ts';
 import type { Trace } from '../../base/trace.ts';
-import type { Clock } from '../../platform/clock.ts';
 import type { PreviousNode } from '../../serf/config.ts';
 import { LineReader } from '../../serf/snapshot/line-reader.ts';
 import {
@@ -13,6 +12,7 @@ import {
   Snapshot,
   snapshotLine,
 } from '../../serf/snapshot/snapshot.ts';
+import type { Clock } from '../../system/platform/clock.ts';
 import { SnapshotDisk, type SnapshotStore } from './disk.ts';
 import { SnapshotWriter } from './writer.ts';
 

@@ -3,8 +3,6 @@ import type { Counters } from '../../base/counters.ts';
 import { messageOf } from '../../base/errors.ts';
 import type { Millis } from '../../base/machine.ts';
 import type { Trace, TraceLevel } from '../../base/trace.ts';
-import { type Cancel, type Clock, within } from '../../platform/clock.ts';
-import { Writer } from '../../platform/writer.ts';
 import {
   isDeliveryLine,
   isEventLine,
@@ -14,6 +12,8 @@ import {
   type Snapshot,
   stamped,
 } from '../../serf/snapshot/snapshot.ts';
+import { type Cancel, type Clock, within } from '../../system/platform/clock.ts';
+import { Writer } from '../../system/platform/writer.ts';
 import type { LineStore } from './disk.ts';
 
 /**

@@ -1,12 +1,12 @@
 import { CodedError, messageOf, WireError } from '../../base/errors.ts';
 import type { Millis } from '../../base/machine.ts';
-import { CoordinateClient } from '../../coordinates/client.ts';
-import { COORDINATE_DEFAULTS } from '../../coordinates/config.ts';
-import { type Coordinate, distance } from '../../coordinates/coordinate.ts';
 import type { ClusterEvent } from '../../events/event.ts';
 import type { SerfContext } from '../context.ts';
 import type { SerfMemberView } from '../members/table.ts';
 import { decodePingPayload, encodePingPayload } from './ping-payload.ts';
+import { CoordinateClient } from './vivaldi/client.ts';
+import { COORDINATE_DEFAULTS } from './vivaldi/config.ts';
+import { type Coordinate, distance } from './vivaldi/coordinate.ts';
 
 /** The members' network coordinates, which are exchanged in acks (serf.md 17). */
 export class Coordinates {

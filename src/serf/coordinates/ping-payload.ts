@@ -1,6 +1,6 @@
 import { WireError } from '../../base/errors.ts';
-import type { Coordinate } from '../../coordinates/coordinate.ts';
 import { arrayOf, decode, encode, f64, struct } from '../../wire/msgpack.ts';
+import type { Coordinate } from './vivaldi/coordinate.ts';
 
 /** The format version in the first byte of an ack's payload. No other version exists (serf.md 17.2). */
 const PING_VERSION = 1;

@@ -1,6 +1,6 @@
 import { chmodSync, chownSync, closeSync, constants, fstatSync, openSync } from 'node:fs';
 import { CodedError } from '../../base/errors.ts';
-import { HAS_DESCRIPTOR_NAMES, O_PATH } from '../safe-path.ts';
+import { HAS_DESCRIPTOR_NAMES, O_PATH } from '../files/safe-path.ts';
 
 /**
  * Changes the mode and group of a unix socket. Uses a descriptor, because an attacker could replace the socket with a

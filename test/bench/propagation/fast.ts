@@ -2,7 +2,7 @@ import { spawnSync } from 'node:child_process';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { ascending, quantile } from '../../../src/base/math.ts';
-import type { RpcClient } from '../../../src/rpc/client/client.ts';
+import type { RpcClient } from '../../../src/servers/rpc/client/client.ts';
 import {
   type Agent,
   connect,

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { parseArgs } from 'node:util';
 import { ascending, quantile } from '../../../src/base/math.ts';
-import type { RpcClient } from '../../../src/rpc/client/client.ts';
+import type { RpcClient } from '../../../src/servers/rpc/client/client.ts';
 import { type Agent, connect, formCluster, sleep, stopAll } from '../fleet.ts';
 
 /**

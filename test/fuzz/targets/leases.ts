@@ -5,8 +5,8 @@ import {
   encodeLeaseReply,
   encodeLeaseRequest,
   type LeaseRequest,
-} from '../../../src/duties/core/paxos-lease/messages.ts';
-import { Proposer } from '../../../src/duties/core/paxos-lease/proposer.ts';
+} from '../../../src/features/duties/core/paxos-lease/messages.ts';
+import { Proposer } from '../../../src/features/duties/core/paxos-lease/proposer.ts';
 import { steppedVoter } from '../../support/voter.ts';
 import { hold, type Target } from '../target.ts';
 

@@ -2,11 +2,17 @@ import type { Socket } from 'node:net';
 import { Duplex } from 'node:stream';
 import { isDeepStrictEqual } from 'node:util';
 import { WireError } from '../../../src/base/errors.ts';
-import { Session } from '../../../src/rpc/server/session.ts';
-import { UnprivilegedThrottle } from '../../../src/rpc/server/throttle.ts';
-import { fieldsOf, integerField, textField, textMapField, textsField } from '../../../src/rpc/wire/fields.ts';
-import { CLIENT_LIMITS, FrameReader } from '../../../src/rpc/wire/framing.ts';
-import { FakeBackend } from '../../unit/rpc/fake-backend.ts';
+import { Session } from '../../../src/servers/rpc/server/session.ts';
+import { UnprivilegedThrottle } from '../../../src/servers/rpc/server/throttle.ts';
+import {
+  fieldsOf,
+  integerField,
+  textField,
+  textMapField,
+  textsField,
+} from '../../../src/servers/rpc/wire/fields.ts';
+import { CLIENT_LIMITS, FrameReader } from '../../../src/servers/rpc/wire/framing.ts';
+import { FakeBackend } from '../../unit/servers/rpc/fake-backend.ts';
 import { loadVectors, unhex } from '../../vectors/load.ts';
 import { hold, refusable, type Target } from '../target.ts';
 

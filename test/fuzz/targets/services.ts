@@ -1,8 +1,8 @@
 import { definitionProblem, MAX_SERVICES, SERVICES_TAG } from '../../../src/api/services.ts';
 import { bytesOfText, textOfBytes } from '../../../src/base/bytes.ts';
-import { decodeDocument, encodeDocument } from '../../../src/catalog/document.ts';
-import { buildInstances } from '../../../src/catalog/instances.ts';
-import { announcementOf } from '../../../src/catalog/tag.ts';
+import { decodeDocument, encodeDocument } from '../../../src/runtime/catalog/document.ts';
+import { buildInstances } from '../../../src/runtime/catalog/instances.ts';
+import { announcementOf } from '../../../src/runtime/catalog/tag.ts';
 import { member } from '../../support/member.ts';
 import { definition } from '../../support/services.ts';
 import { hold, refusable, type Target } from '../target.ts';

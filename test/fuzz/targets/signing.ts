@@ -1,7 +1,7 @@
 import { bytesOfText, textOfBytes } from '../../../src/base/bytes.ts';
-import { parseAllowedSigners, restrictionOf } from '../../../src/jobs/signing/allowed-signers.ts';
-import { NAMESPACE } from '../../../src/jobs/signing/message.ts';
-import { isValidSignature, parseSignatures } from '../../../src/jobs/signing/sshsig.ts';
+import { parseAllowedSigners, restrictionOf } from '../../../src/features/jobs/signing/allowed-signers.ts';
+import { NAMESPACE } from '../../../src/features/jobs/signing/message.ts';
+import { isValidSignature, parseSignatures } from '../../../src/features/jobs/signing/sshsig.ts';
 import { hold, refusable, type Target } from '../target.ts';
 
 /** A key, and the signature of `MESSAGE` that `ssh-keygen -Y sign` made with that key. */

@@ -1,8 +1,8 @@
 import { createWriteStream, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
-import type { RpcClient } from '../../../src/rpc/client/client.ts';
-import type { StreamedEvent } from '../../../src/rpc/protocol.ts';
+import type { RpcClient } from '../../../src/servers/rpc/client/client.ts';
+import type { StreamedEvent } from '../../../src/servers/rpc/protocol.ts';
 import { type Agent, connect, sleep, startAgent, until } from '../../bench/fleet.ts';
 
 /** The hosts of a cluster whose agents come and go, and what is true of each at any time. */

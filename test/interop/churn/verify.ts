@@ -1,5 +1,5 @@
 import type { MemberInfo } from '../../../src/events/event.ts';
-import type { StreamedEvent } from '../../../src/rpc/protocol.ts';
+import type { StreamedEvent } from '../../../src/servers/rpc/protocol.ts';
 import { Processor } from './cpu-wait.ts';
 import { type Host, isRunning, type Session, type Site } from './site.ts';
 

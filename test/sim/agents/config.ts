@@ -1,9 +1,9 @@
 import type { AgentConfig } from '../../../src/agent/config/config.ts';
 import { systemHost } from '../../../src/agent/config/host.ts';
+import { readConfig } from '../../../src/agent/config/read/decode.ts';
+import { mergeLayers } from '../../../src/agent/config/read/merge.ts';
 import { CONFIG_TABLE } from '../../../src/agent/config/table/table.ts';
 import { checkConfig } from '../../../src/agent/config/validate/validate.ts';
-import { readConfig } from '../../../src/config/read/decode.ts';
-import { mergeLayers } from '../../../src/config/read/merge.ts';
 
 const MAX_CACHED_CONFIGS = 2_000;
 const cache = new Map<string, AgentConfig>();

@@ -1,7 +1,7 @@
 import { offersOf } from '../../../src/api/duties.ts';
 import { outOfService } from '../../../src/api/service.ts';
-import type { FeatureHost } from '../../../src/feature/host.ts';
-import type { SavedRun } from '../../../src/jobs/core/messages.ts';
+import type { FeatureHost } from '../../../src/features/host/host.ts';
+import type { SavedRun } from '../../../src/features/jobs/core/messages.ts';
 import type { Agent } from './agent.ts';
 import { DUTY } from './duties/work.ts';
 import type { Host } from './host.ts';

@@ -1,13 +1,13 @@
 import type { AgentConfig } from '../../../src/agent/config/config.ts';
 import type { HostFeatureSources } from '../../../src/agent/host-features.ts';
 import { CodedError } from '../../../src/base/errors.ts';
-import type { FeatureHost } from '../../../src/feature/host.ts';
+import type { FeatureHost } from '../../../src/features/host/host.ts';
+import { Renderers } from '../../../src/features/render/feature.ts';
+import { compose } from '../../../src/features/render/file/compose.ts';
+import type { RenderFiles } from '../../../src/features/render/files.ts';
+import { compileTemplate } from '../../../src/features/render/template/template.ts';
+import type { RenderResult, Transaction } from '../../../src/features/render/transaction.ts';
 import { handlersFeature, startHandlers } from '../../../src/handlers/feature.ts';
-import { Renderers } from '../../../src/render/feature.ts';
-import { compose } from '../../../src/render/file/compose.ts';
-import type { RenderFiles } from '../../../src/render/files.ts';
-import { compileTemplate } from '../../../src/render/template/template.ts';
-import type { RenderResult, Transaction } from '../../../src/render/transaction.ts';
 import type { Agent } from './agent.ts';
 import { fakeRunner, startScript } from './programs.ts';
 

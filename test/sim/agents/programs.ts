@@ -1,9 +1,9 @@
 import { NO_BYTES } from '../../../src/base/bytes.ts';
 import type { Millis } from '../../../src/base/machine.ts';
-import { RunHistory } from '../../../src/process/history.ts';
-import type { ProgramRunner } from '../../../src/process/runner.ts';
-import type { ProgramSpec } from '../../../src/process/spec.ts';
-import type { ScriptResult } from '../../../src/system/running-program.ts';
+import type { ScriptResult } from '../../../src/system/programs/running-program.ts';
+import { RunHistory } from '../../../src/system/scripts/history.ts';
+import type { ProgramRunner } from '../../../src/system/scripts/runner.ts';
+import type { ProgramSpec } from '../../../src/system/scripts/spec.ts';
 import type { Agent } from './agent.ts';
 
 export interface ScriptCall {

@@ -1,6 +1,6 @@
 import { agentBackend } from '../../../src/agent/rpc-backend.ts';
 import { type Surroundings, SYSTEM_SURROUNDINGS } from '../../../src/agent/surroundings.ts';
-import { HistoryRecorder } from '../../../src/history/recorder.ts';
+import { HistoryRecorder } from '../../../src/runtime/history/recorder.ts';
 import type { Agent } from './agent.ts';
 import { shippedHandlers } from './handlers.ts';
 import { fakeRunner } from './programs.ts';

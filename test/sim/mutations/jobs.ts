@@ -1,7 +1,7 @@
 import type { Mutation } from './mutation.ts';
 
-const COORDINATOR = 'src/jobs/core/coordinator';
-const TARGET = 'src/jobs/core/target';
+const COORDINATOR = 'src/features/jobs/core/coordinator';
+const TARGET = 'src/features/jobs/core/target';
 
 /** Bugs in jobs. Each invariant of the job simulation must find at least one of them. */
 export const JOB_MUTATIONS: readonly Mutation[] = [
@@ -29,7 +29,7 @@ export const JOB_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a run begins although an active run shares a target',
     jobInvariant: 'no-overlap',
-    file: 'src/jobs/coordinator/overlap.ts',
+    file: 'src/features/jobs/coordinator/overlap.ts',
     from: 'if (shared.length === 0) return;',
     to: 'if (shared.length >= 0) return;',
   },
@@ -92,7 +92,7 @@ export const JOB_MUTATIONS: readonly Mutation[] = [
   {
     name: 'the failed write of a job cancellation is neither retried nor handed over, so the run continues after a restart',
     jobInvariant: 'cancelled-run-starts-nothing',
-    file: 'src/platform/files.ts',
+    file: 'src/system/platform/files.ts',
     from: 'await writeUnlessNewer(disk, name, bytes, signal);',
     to: "await writeUnlessNewer(disk, name, bytes, signal).catch((error) => { if (!Buffer.from(bytes ?? '').includes('\"cancel\"')) throw error; });",
     // The copies on other members would hide the bug.
@@ -171,7 +171,7 @@ export const JOB_MUTATIONS: readonly Mutation[] = [
   {
     name: "a job ends an operator's maintenance",
     jobInvariant: 'operator-maintenance',
-    file: 'src/maintenance/maintenance.ts',
+    file: 'src/features/maintenance/maintenance.ts',
     from: 'if (this.#kept.isOnlyForJob !== true) {',
     to: 'if (false) {',
   },

@@ -1,10 +1,10 @@
 import type { Mutation } from './mutation.ts';
 
-const VOTER = 'src/duties/core/paxos-lease/voter.ts';
-const PROPOSER = 'src/duties/core/paxos-lease/proposer.ts';
-const PROMISES = 'src/duties/core/paxos-lease/promises.ts';
-const GRANTS = 'src/duties/core/paxos-lease/grants.ts';
-const LEASED = 'src/duties/core/leased';
+const VOTER = 'src/features/duties/core/paxos-lease/voter.ts';
+const PROPOSER = 'src/features/duties/core/paxos-lease/proposer.ts';
+const PROMISES = 'src/features/duties/core/paxos-lease/promises.ts';
+const GRANTS = 'src/features/duties/core/paxos-lease/grants.ts';
+const LEASED = 'src/features/duties/core/leased';
 
 const BUGS: readonly Mutation[] = [
   {
@@ -159,14 +159,14 @@ const BUGS: readonly Mutation[] = [
   {
     name: 'a restart does not extend the lease',
     leaseVariant: 'planned',
-    file: 'src/duties/restart.ts',
+    file: 'src/features/duties/restart.ts',
     from: 'await leases.extend();',
     to: '',
   },
   {
     name: 'a duty that is given up before acquired has begun stays in the phase releasing',
     leaseVariant: 'combined',
-    file: 'src/duties/core/duty.ts',
+    file: 'src/features/duties/core/duty.ts',
     from: "if (this.#notified === 'lost') this.#become",
     to: "if (this.#phase === 'claiming' && this.#notified === 'lost') this.#become",
   },

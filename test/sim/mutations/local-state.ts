@@ -12,14 +12,14 @@ export const LOCAL_STATE_MUTATIONS: readonly Mutation[] = [
   {
     name: 'services: a reply does not wait for the disk',
     scenarios: 'local-state',
-    file: 'src/services/local/store.ts',
+    file: 'src/features/services/local/store.ts',
     from: 'this.#change = change;',
     to: '',
   },
   {
     name: 'maintenance: the end of maintenance is not saved',
     scenarios: 'local-state',
-    file: 'src/maintenance/maintenance.ts',
+    file: 'src/features/maintenance/maintenance.ts',
     from: 'this.#parts.tags.keep(new Map());\n    void this.#store.save();',
     to: 'this.#parts.tags.keep(new Map());',
   },

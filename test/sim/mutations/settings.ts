@@ -1,8 +1,8 @@
 import type { Mutation } from './mutation.ts';
 
-const COPY = 'src/settings/core/copy.ts';
-const REPLICA = 'src/settings/core/replica.ts';
-const NODE = 'src/settings/core/settings-node.ts';
+const COPY = 'src/features/settings/core/copy.ts';
+const REPLICA = 'src/features/settings/core/replica.ts';
+const NODE = 'src/features/settings/core/settings-node.ts';
 
 const BUGS: readonly Mutation[] = [
   {
@@ -73,13 +73,13 @@ const BUGS: readonly Mutation[] = [
   },
   {
     name: 'a member that does not answer counts as confirmed',
-    file: 'src/settings/core/confirmation.ts',
+    file: 'src/features/settings/core/confirmation.ts',
     from: "[member, 'unconfirmed']",
     to: "[member, 'confirmed']",
   },
   {
     name: 'a member that has not saved a write counts as confirmed',
-    file: 'src/settings/core/confirmation.ts',
+    file: 'src/features/settings/core/confirmation.ts',
     from: 'result.savedSeq ?? Infinity',
     to: 'Infinity',
   },

@@ -1,6 +1,6 @@
 import type { Millis } from '../../../src/base/machine.ts';
 import type { Random } from '../../../src/base/random.ts';
-import type { Disk } from '../../../src/platform/disk.ts';
+import type { Disk } from '../../../src/system/platform/disk.ts';
 
 /** Runs `action` in the process that uses the disk, after `ms` of virtual time. A process that has died never runs it. */
 export type Later = (ms: Millis, action: () => void) => void;

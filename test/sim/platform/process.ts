@@ -1,11 +1,11 @@
 import { Deadlines } from '../../../src/base/deadlines.ts';
 import type { Address, Millis } from '../../../src/base/machine.ts';
 import type { Random } from '../../../src/base/random.ts';
-import type { Cancel, Clock } from '../../../src/platform/clock.ts';
-import type { Disk } from '../../../src/platform/disk.ts';
 import type { Transport } from '../../../src/runtime/network/transport.ts';
 import type { Platform } from '../../../src/runtime/platform.ts';
 import type { Scheduler } from '../../../src/runtime/pump.ts';
+import type { Cancel, Clock } from '../../../src/system/platform/clock.ts';
+import type { Disk } from '../../../src/system/platform/disk.ts';
 import type { SimMachine } from './machine.ts';
 import { SimSnapshot } from './snapshot.ts';
 import { WorldTransport } from './transport.ts';

@@ -1,8 +1,12 @@
 import { Counters } from '../../../src/base/counters.ts';
 import { type Random, seededRandom } from '../../../src/base/random.ts';
-import { CoordinateClient } from '../../../src/coordinates/client.ts';
-import { COORDINATE_DEFAULTS, type CoordinateConfig } from '../../../src/coordinates/config.ts';
-import { type Coordinate, distance, originCoordinate } from '../../../src/coordinates/coordinate.ts';
+import { CoordinateClient } from '../../../src/serf/coordinates/vivaldi/client.ts';
+import { COORDINATE_DEFAULTS, type CoordinateConfig } from '../../../src/serf/coordinates/vivaldi/config.ts';
+import {
+  type Coordinate,
+  distance,
+  originCoordinate,
+} from '../../../src/serf/coordinates/vivaldi/coordinate.ts';
 
 /** The networks on which Serf measures its coordinates, and what it demands there. Times are milliseconds. */
 

@@ -11,7 +11,7 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { RpcClient } from '../../../src/rpc/client/client.ts';
+import { RpcClient } from '../../../src/servers/rpc/client/client.ts';
 import { type HostNetwork, loopbackNetwork, NO_NAMESPACES, namespaceNetwork } from '../host/network.ts';
 
 /** A small site: web servers, a load balancer before them, a client, and an agent on each host but the client's. */

@@ -1,9 +1,9 @@
 import type { Explanation } from '../../../src/api/history.ts';
 import { hostPort, ipText } from '../../../src/base/address.ts';
-import { HistoryRecorder } from '../../../src/history/recorder.ts';
+import type { WhyFacts } from '../../../src/features/why/facts.ts';
+import { explain } from '../../../src/features/why/why.ts';
+import { HistoryRecorder } from '../../../src/runtime/history/recorder.ts';
 import { World } from '../../../src/sim/world/world.ts';
-import type { WhyFacts } from '../../../src/why/facts.ts';
-import { explain } from '../../../src/why/why.ts';
 import { addSerf, type SerfNode, type SerfOverrides } from './serf-node.ts';
 
 /** When virtual time begins, in local time: texts for people hold it. */

@@ -1,5 +1,5 @@
 import type { ClusterHealth, HealthProblem } from '../../../src/api/health.ts';
-import { clusterHealthOf } from '../../../src/health/cluster-health.ts';
+import { clusterHealthOf } from '../../../src/features/health/cluster-health.ts';
 import type { FakeCluster } from './fake-cluster.ts';
 
 const FAILING_HANDLER: HealthProblem = {

@@ -1,6 +1,6 @@
 import type { MemberRecord } from '../../../src/api/health.ts';
 import type { InstanceStatus, ServiceInstance, ServiceRecord } from '../../../src/api/services.ts';
-import { serviceStatusOf } from '../../../src/ui/model/service-status.ts';
+import { serviceStatusOf } from '../../../src/servers/ui/model/service-status.ts';
 
 /** The services that the members of each role define, with their ports. Other roles count as a service themselves. */
 const PORTS: Readonly<Record<string, Readonly<Record<string, number>>>> = {

@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { findProgram } from '../../../src/recipes/checker.ts';
+import { findProgram } from '../../../src/cli/recipes/checker.ts';
 import { waitFor } from '../../interop/helpers.ts';
 
 /** The reason why Redis cannot be tested on this machine, if any. To test another version, put it first in PATH. */

@@ -4,9 +4,9 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, it, vi } from 'vitest';
 import { systemHost } from '../../../src/agent/config/host.ts';
 import { loadConfig } from '../../../src/agent/config/load.ts';
+import { flagsForPaths } from '../../../src/agent/config/read/flags.ts';
+import { stampsOf } from '../../../src/agent/config/read/stamps.ts';
 import { ConfigDrift } from '../../../src/agent/config-drift.ts';
-import { flagsForPaths } from '../../../src/config/read/flags.ts';
-import { stampsOf } from '../../../src/config/read/stamps.ts';
 import { folderOfTest } from '../../support/folder.ts';
 
 async function loaded() {

@@ -1,4 +1,4 @@
-import type { Announcer, LineWriter } from '../../../src/log/output.ts';
+import type { Announcer, LineWriter } from '../../../src/system/log/output.ts';
 
 /** A writer that keeps its lines; `full` makes it refuse them, as a stalled reader does. */
 export function memoryWriter(): LineWriter & { readonly lines: string[]; full: boolean } {

@@ -1,12 +1,12 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { AgentChecks } from '../../../src/checks/feature.ts';
-import { openDutyStore } from '../../../src/duties/state.ts';
-import { GuardStateFile } from '../../../src/feature/guard-state.ts';
-import { HistoryRecorder } from '../../../src/history/recorder.ts';
-import { runFile } from '../../../src/process/history-file.ts';
+import { AgentChecks } from '../../../src/features/checks/feature.ts';
+import { openDutyStore } from '../../../src/features/duties/state.ts';
+import { GuardStateFile } from '../../../src/features/host/guard-state.ts';
+import { HistoryRecorder } from '../../../src/runtime/history/recorder.ts';
 import { SYSTEM_CLOCK } from '../../../src/runtime/platform.ts';
+import { runFile } from '../../../src/system/scripts/history-file.ts';
 import { testStores } from '../../support/platform.ts';
 import { realStores } from '../../support/real-stores.ts';
 import { frozenState, RELEASES, recordsIn } from '../../support/releases.ts';

@@ -4,7 +4,7 @@ import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { invokedPath } from '../../../src/agent/restart/launch.ts';
 import { Restart, type RestartParts } from '../../../src/agent/restart/restart.ts';
 import { signalDeduplicator } from '../../../src/agent/signals.ts';
-import type { Feature } from '../../../src/feature/feature.ts';
+import type { Feature } from '../../../src/features/feature.ts';
 import { SYSTEM_CLOCK } from '../../../src/runtime/platform.ts';
 import { folderOfTest } from '../../support/folder.ts';
 

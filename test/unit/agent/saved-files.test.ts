@@ -1,9 +1,9 @@
 import { existsSync, mkdirSync, rmSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { describe, expect, it } from 'vitest';
+import { readKeyringFile } from '../../../src/agent/config/files/keyring-file.ts';
+import { readTagsFile } from '../../../src/agent/config/files/tags-file.ts';
 import { KEYRING_FILE, savedFile, TAGS_FILE } from '../../../src/agent/saved-files.ts';
-import { readKeyringFile } from '../../../src/config/keyring-file.ts';
-import { readTagsFile } from '../../../src/config/tags-file.ts';
 import { folderOfTest } from '../../support/folder.ts';
 import { realStores } from '../../support/real-stores.ts';
 import { stallSync } from '../../support/stalled-sync.ts';

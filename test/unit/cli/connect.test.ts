@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, describe, expect, it } from 'vitest';
 import { connectToAgent, parseRpcAddress } from '../../../src/cli/connect.ts';
-import { networkNamespace } from '../../../src/rpc/socket-path.ts';
+import { networkNamespace } from '../../../src/servers/rpc/socket-path.ts';
 
 describe('the RPC address', () => {
   it.each([

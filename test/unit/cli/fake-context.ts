@@ -8,7 +8,7 @@ import { terminalText } from '../../../src/cli/output.ts';
 import type { Screen } from '../../../src/cli/screen.ts';
 import { shownText } from '../../../src/cli/style.ts';
 import { Subscription } from '../../../src/events/subscription.ts';
-import { CLIENT_STREAM_CAPACITY } from '../../../src/rpc/client/client.ts';
+import { CLIENT_STREAM_CAPACITY } from '../../../src/servers/rpc/client/client.ts';
 
 /** A command line run in memory against a client made of the given answers. */
 export interface Outcome {

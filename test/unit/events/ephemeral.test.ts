@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { hasQuorum } from '../../../src/duties/core/ownership.ts';
-import { parseRecentlySeen, RecentMembers } from '../../../src/duties/core/recent-members.ts';
 import { ephemeralTags, mayRemoveEphemeral } from '../../../src/events/ephemeral.ts';
+import { hasQuorum } from '../../../src/features/duties/core/ownership.ts';
+import { parseRecentlySeen, RecentMembers } from '../../../src/features/duties/core/recent-members.ts';
 import { clusterFacts, member, ownAddress } from '../../support/member.ts';
 
 /** A name that starts with `e` is ephemeral, and `-` marks a failed member. */

@@ -2,8 +2,8 @@ import { describe, expect, it } from 'vitest';
 import type { LamportTime } from '../../../src/base/lamport-time.ts';
 import { HeldUserEvents } from '../../../src/events/coalesce-users.ts';
 import { eventTime, exactTimeOf, type UserEvent } from '../../../src/events/event.ts';
-import { encodeUserRecord } from '../../../src/rpc/wire/codec.ts';
-import { streamedEvent } from '../../../src/rpc/wire/records.ts';
+import { encodeUserRecord } from '../../../src/servers/rpc/wire/codec.ts';
+import { streamedEvent } from '../../../src/servers/rpc/wire/records.ts';
 
 const HUGE = 2n ** 60n + 1n;
 

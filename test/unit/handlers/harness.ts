@@ -3,16 +3,16 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { onTestFinished } from 'vitest';
 import type { MemberInfo } from '../../../src/events/event.ts';
+import { viewFilter } from '../../../src/features/policy/view.ts';
 import type { HandlerContext, HandlerLimits } from '../../../src/handlers/context.ts';
 import { HandlerRunner } from '../../../src/handlers/runner.ts';
 import { parseHandlerSpec } from '../../../src/handlers/spec.ts';
 import type { SupervisedSpec } from '../../../src/handlers/supervised.ts';
-import { viewFilter } from '../../../src/policy/view.ts';
-import type { RunHistory } from '../../../src/process/history.ts';
 import { SYSTEM_CLOCK } from '../../../src/runtime/platform.ts';
 import { systemRandom } from '../../../src/runtime/system.ts';
+import type { RunHistory } from '../../../src/system/scripts/history.ts';
 import { clusterFacts } from '../../support/member.ts';
-import { DEFAULT_GUARDS } from '../policy/samples.ts';
+import { DEFAULT_GUARDS } from '../features/policy/samples.ts';
 
 /** A context that remembers what handlers did. */
 class FakeContext implements HandlerContext {

@@ -1,7 +1,7 @@
 import { existsSync, writeFileSync } from 'node:fs';
 import { userInfo } from 'node:os';
 import { describe, expect, test } from 'vitest';
-import { viewFilter } from '../../../src/policy/view.ts';
+import { viewFilter } from '../../../src/features/policy/view.ts';
 import { holdTimers } from '../../support/held-timers.ts';
 import { until } from '../../support/until.ts';
 import { member, query, user } from '../events/samples.ts';

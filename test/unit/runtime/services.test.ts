@@ -1,6 +1,6 @@
 import { expect, it, onTestFinished } from 'vitest';
 import { SERVICES_TAG } from '../../../src/api/services.ts';
-import { encodeDocument } from '../../../src/catalog/document.ts';
+import { encodeDocument } from '../../../src/runtime/catalog/document.ts';
 import { Cluster } from '../../../src/runtime/cluster.ts';
 import type { ClusterOptions } from '../../../src/runtime/cluster-options.ts';
 

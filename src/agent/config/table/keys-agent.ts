@@ -1,6 +1,6 @@
 import { type KeySpec, LIST, SWITCH, TEXT } from '../../../base/config-spec.ts';
 import { TRACE_LEVELS } from '../../../base/trace.ts';
-import { OTHERS_MAY } from '../../../rpc/protocol.ts';
+import { OTHERS_MAY } from '../../../servers/rpc/protocol.ts';
 
 /** Configuration keys for event handlers, RPC, logs and the agent's files. */
 

@@ -1,7 +1,7 @@
 import { CodedError, messageOf } from '../../../base/errors.ts';
 import { readPort, splitHostPort } from '../../../base/host-port.ts';
-import { readSecretFile } from '../../../config/secrets.ts';
 import type { HttpConfig } from '../config.ts';
+import { readSecretFile } from '../files/secrets.ts';
 import type { ConfigValues } from '../table/table.ts';
 import { NO_PORT } from './address.ts';
 

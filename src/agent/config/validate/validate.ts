@@ -2,29 +2,34 @@ import { resolve } from 'node:path';
 import { CodedError } from '../../../base/errors.ts';
 import type { Address } from '../../../base/machine.ts';
 import { holdsToken, TOKEN_AS_ADDRESS } from '../../../base/token-text.ts';
-import { checkSpecs, checkTheirTags, reservedTagNotes, tagsOfChecks } from '../../../checks/config.ts';
-import type { Diagnostic } from '../../../config/read/diagnostic.ts';
-import type { MergedConfig, Refusal } from '../../../config/read/merge.ts';
-import { sharedSecretNotes } from '../../../config/secrets.ts';
-import { dnsConfig } from '../../../dns/config.ts';
-import { checkDutyChecks, checkDutyTagSize, dutySpecs } from '../../../duties/config.ts';
-import { virtualIpsOf } from '../../../duties/virtual-ips.ts';
 import { ephemeralTags } from '../../../events/ephemeral.ts';
+import {
+  checkSpecs,
+  checkTheirTags,
+  reservedTagNotes,
+  tagsOfChecks,
+} from '../../../features/checks/config.ts';
+import { dnsConfig } from '../../../features/dns/config.ts';
+import { checkDutyChecks, checkDutyTagSize, dutySpecs } from '../../../features/duties/config.ts';
+import { virtualIpsOf } from '../../../features/duties/virtual-ips.ts';
+import { checkJobChecks, jobSpecs, withJobsTag } from '../../../features/jobs/config.ts';
+import { rendererSpecSteps } from '../../../features/render/config.ts';
+import { serviceSpecs, withServicesTag } from '../../../features/services/config.ts';
+import { assignCheck } from '../../../features/services/local/spec.ts';
 import { supervisedSpecs } from '../../../handlers/config.ts';
 import { parseHandlerSpec } from '../../../handlers/spec.ts';
-import { checkJobChecks, jobSpecs, withJobsTag } from '../../../jobs/config.ts';
-import type { SpecSources } from '../../../process/config.ts';
-import type { NamedProgram } from '../../../process/spec.ts';
-import { rendererSpecSteps } from '../../../render/config.ts';
 import { cloudAutoJoinError, isCloudAutoJoin } from '../../../runtime/network/resolve.ts';
 import { FIRST_PROTOCOL_WITH_TAGS } from '../../../serf/members/tags.ts';
-import { serviceSpecs, withServicesTag } from '../../../services/config.ts';
-import { assignCheck } from '../../../services/local/spec.ts';
 import { PROFILES, type ProfileName } from '../../../swim/config.ts';
-import { foreignWriters } from '../../../system/scripts/script-files.ts';
+import { foreignWriters } from '../../../system/programs/script-files.ts';
+import type { SpecSources } from '../../../system/scripts/config.ts';
+import type { NamedProgram } from '../../../system/scripts/spec.ts';
 import { mapSteps, runInSlices, type Steps } from '../../../system/time-slices.ts';
 import type { AgentConfig, CheckedConfig } from '../config.ts';
+import { sharedSecretNotes } from '../files/secrets.ts';
 import type { ConfigHost } from '../host.ts';
+import type { Diagnostic } from '../read/diagnostic.ts';
+import type { MergedConfig, Refusal } from '../read/merge.ts';
 import { CONFIG_KEYS, CONFIG_TABLE, type ConfigKey, type ConfigValues } from '../table/table.ts';
 import { parseCidr } from './address.ts';
 import { httpConfig } from './http.ts';

@@ -1,9 +1,9 @@
+import type { MergedConfig } from '../../../agent/config/read/merge.ts';
 import type { ConfigValues } from '../../../agent/config/table/table.ts';
 import { type Inspection, UNIT_STATE_DIR_NOTE } from '../../../agent/inspect/inspect.ts';
 import { plural } from '../../../base/text.ts';
-import type { MergedConfig } from '../../../config/read/merge.ts';
-import { describePendingDropIn, observeDropIns, pendingDropIns } from '../../../system/drop-ins.ts';
-import { readServiceRecord } from '../../../system/service-record.ts';
+import { describePendingDropIn, observeDropIns, pendingDropIns } from '../../../system/systemd/drop-ins.ts';
+import { readServiceRecord } from '../../../system/systemd/service-record.ts';
 import { type CommandContext, defineCommand, EXIT } from '../../command.ts';
 import { wantsColours } from '../../screen.ts';
 import { palette } from '../../style.ts';

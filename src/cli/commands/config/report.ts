@@ -1,9 +1,9 @@
 import { dirname, resolve } from 'node:path';
 import { systemHost } from '../../../agent/config/host.ts';
+import { type Diagnostic, excerpt, positionText } from '../../../agent/config/read/diagnostic.ts';
+import type { SourceFile } from '../../../agent/config/read/file.ts';
+import { configPaths, flagsForPaths } from '../../../agent/config/read/flags.ts';
 import { type Inspection, inspectSources } from '../../../agent/inspect/inspect.ts';
-import { type Diagnostic, excerpt, positionText } from '../../../config/read/diagnostic.ts';
-import type { SourceFile } from '../../../config/read/file.ts';
-import { configPaths, flagsForPaths } from '../../../config/read/flags.ts';
 import type { CommandContext } from '../../command.ts';
 import type { FlagTable, GivenFlag } from '../../flags.ts';
 import { wantsColours } from '../../screen.ts';

@@ -1,5 +1,5 @@
+import { configSchema } from '../../../agent/config/files/schema.ts';
 import { CONFIG_TABLE } from '../../../agent/config/table/table.ts';
-import { configSchema } from '../../../config/schema.ts';
 import { defineCommand, EXIT } from '../../command.ts';
 
 export const command = defineCommand({

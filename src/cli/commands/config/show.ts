@@ -1,7 +1,7 @@
+import type { Origin } from '../../../agent/config/read/merge.ts';
 import { type ShownValue, shownValue } from '../../../agent/config/shown.ts';
 import { CONFIG_KEYS, type ConfigKey } from '../../../agent/config/table/table.ts';
 import type { Inspection } from '../../../agent/inspect/inspect.ts';
-import type { Origin } from '../../../config/read/merge.ts';
 import { defineCommand, EXIT } from '../../command.ts';
 import type { FlagTable } from '../../flags.ts';
 import { tableLines } from '../../layout.ts';

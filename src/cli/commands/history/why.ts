@@ -2,7 +2,7 @@ import type { Explanation, WhyAnswer } from '../../../api/history.ts';
 import { capital, listed } from '../../../base/format.ts';
 import { plural } from '../../../base/text.ts';
 import { isStopped } from '../../../events/absence.ts';
-import { explainNamedService } from '../../../why/services.ts';
+import { explainNamedService } from '../../../features/why/services.ts';
 import {
   type AgentClient,
   type CommandContext,

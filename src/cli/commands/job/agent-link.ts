@@ -1,5 +1,5 @@
 import { CodedError, messageOf } from '../../../base/errors.ts';
-import { RPC_ERRORS } from '../../../rpc/protocol.ts';
+import { RPC_ERRORS } from '../../../servers/rpc/protocol.ts';
 import { sleep } from '../../../system/timers.ts';
 import { type AgentClient, type CommandContext, explained, failure } from '../../command.ts';
 import type { FlagValues, RPC_FLAGS } from '../../flags.ts';

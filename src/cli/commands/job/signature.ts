@@ -66,7 +66,7 @@ export async function signIfNeeded(
 }
 
 async function sign(request: JobRequest, { key }: SigningFlags, { env }: CommandContext): Promise<string> {
-  const { signRequest } = await import('../../../jobs/signing/sign.ts');
+  const { signRequest } = await import('../../../features/jobs/signing/sign.ts');
   return signRequest(request, { key: key || undefined, env });
 }
 
@@ -81,7 +81,7 @@ export async function signAgain(
   flags: SigningFlags & { readonly approve: string },
   context: CommandContext,
 ): Promise<string> {
-  const { approvalCode, isSignedBySameKey } = await import('../../../jobs/signing/renewal.ts');
+  const { approvalCode, isSignedBySameKey } = await import('../../../features/jobs/signing/renewal.ts');
   const signature = await sign(request, flags, context);
   const code = approvalCode(stored.request);
   if (flags.approve === code || isSignedBySameKey(stored, signature)) return signature;

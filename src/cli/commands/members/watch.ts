@@ -1,6 +1,6 @@
 import { messageOf } from '../../../base/errors.ts';
 import type { MemberInfo, MemberStatus } from '../../../events/event.ts';
-import type { MemberFilter } from '../../../rpc/protocol.ts';
+import type { MemberFilter } from '../../../servers/rpc/protocol.ts';
 import { sleep } from '../../../system/timers.ts';
 import { type AgentClient, type CommandContext, EXIT, failure } from '../../command.ts';
 import type { FlagValues, OutputFormat, RPC_FLAGS } from '../../flags.ts';

@@ -1,6 +1,6 @@
 import { TRACE_LEVELS } from '../../../base/trace.ts';
 import type { Subscription } from '../../../events/subscription.ts';
-import type { StreamedEvent } from '../../../rpc/protocol.ts';
+import type { StreamedEvent } from '../../../servers/rpc/protocol.ts';
 import { type CommandContext, defineCommand, EXIT, explained, usageError, withAgent } from '../../command.ts';
 import { FORMAT_FLAGS, type OutputFormat, outputFormat, RPC_FLAGS } from '../../flags.ts';
 import { compactJson } from '../../format.ts';

@@ -3,7 +3,7 @@ import { bytesOfText, textOfBytes } from '../../../base/bytes.ts';
 import type { LamportTime } from '../../../base/lamport-time.ts';
 import type { MemberInfo } from '../../../events/event.ts';
 import { type EventTime, exactTimeOf } from '../../../events/event.ts';
-import type { StreamedEvent } from '../../../rpc/protocol.ts';
+import type { StreamedEvent } from '../../../servers/rpc/protocol.ts';
 import { type Json, payloadJson } from '../../format.ts';
 import { memberJson } from '../members/table.ts';
 

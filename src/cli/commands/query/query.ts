@@ -2,7 +2,7 @@ import { bytesOfText } from '../../../base/bytes.ts';
 import { parseDuration } from '../../../base/duration.ts';
 import type { QueryUntil } from '../../../base/requests.ts';
 import { plural } from '../../../base/text.ts';
-import { PING_QUERY } from '../../../rpc/protocol.ts';
+import { PING_QUERY } from '../../../servers/rpc/protocol.ts';
 import {
   type CommandContext,
   defineCommand,

@@ -1,5 +1,5 @@
 import { plainQuery, type QueryParams } from '../../../base/requests.ts';
-import { PING_QUERY } from '../../../rpc/protocol.ts';
+import { PING_QUERY } from '../../../servers/rpc/protocol.ts';
 import {
   type AgentClient,
   type CommandContext,

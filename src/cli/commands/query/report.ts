@@ -1,7 +1,7 @@
 import { unreachable } from '../../../base/assert.ts';
 import { textOfBytes } from '../../../base/bytes.ts';
 import { plural } from '../../../base/text.ts';
-import type { ClientQueryRecord } from '../../../rpc/wire/records.ts';
+import type { ClientQueryRecord } from '../../../servers/rpc/wire/records.ts';
 import type { CommandContext } from '../../command.ts';
 import { compactJson, goJson, payloadJson } from '../../format.ts';
 import { nameText, palette } from '../../style.ts';

@@ -1,9 +1,9 @@
-import type { InstallPlan, PlannedFile } from '../../../recipes/install.ts';
-import type { Choice } from '../../../recipes/options.ts';
-import { notesOf } from '../../../recipes/options.ts';
-import { unifiedDiff } from '../../../render/diff.ts';
+import { unifiedDiff } from '../../../features/render/diff.ts';
 import { goJson, type Json } from '../../format.ts';
 import { GAP, tableLines } from '../../layout.ts';
+import type { InstallPlan, PlannedFile } from '../../recipes/install.ts';
+import type { Choice } from '../../recipes/options.ts';
+import { notesOf } from '../../recipes/options.ts';
 import type { NextStep } from './agents.ts';
 
 const STATE_LABELS = {

@@ -2,14 +2,6 @@ import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
 import { systemHost } from '../../../agent/config/host.ts';
-import { findProgram } from '../../../recipes/checker.ts';
-import { dropInOf } from '../../../recipes/drop-in.ts';
-import { findRecipe, isFolder } from '../../../recipes/find.ts';
-import { type InstallPlan, install, planInstall, refuseEdited } from '../../../recipes/install.ts';
-import { type Choice, requiredPrograms } from '../../../recipes/options.ts';
-import type { Recipe } from '../../../recipes/recipe.ts';
-import { type Installed, readRecord } from '../../../recipes/record.ts';
-import { tryOut } from '../../../recipes/test-recipe.ts';
 import {
   type CommandContext,
   defineCommand,
@@ -21,6 +13,14 @@ import {
 } from '../../command.ts';
 import { recipeDirectory } from '../../entry.ts';
 import { type FlagValues, outputFormat } from '../../flags.ts';
+import { findProgram } from '../../recipes/checker.ts';
+import { dropInOf } from '../../recipes/drop-in.ts';
+import { findRecipe, isFolder } from '../../recipes/find.ts';
+import { type InstallPlan, install, planInstall, refuseEdited } from '../../recipes/install.ts';
+import { type Choice, requiredPrograms } from '../../recipes/options.ts';
+import type { Recipe } from '../../recipes/recipe.ts';
+import { type Installed, readRecord } from '../../recipes/record.ts';
+import { tryOut } from '../../recipes/test-recipe.ts';
 import { type AddReport, addRecord, addText, doneText, nextLines, planText } from './add-text.ts';
 import { isServiceConfigDir, nextStep } from './agents.ts';
 import { applyStep } from './apply.ts';

@@ -9,11 +9,11 @@ import {
   statSync,
 } from 'node:fs';
 import { resolve } from 'node:path';
-import type { DropIn } from '../../../recipes/drop-in.ts';
-import { APPLY_DROP_INS, pendingDropIns } from '../../../system/drop-ins.ts';
 import { codeOf } from '../../../system/errors.ts';
-import { startedAt } from '../../../system/processes.ts';
-import { readServiceRecord } from '../../../system/service-record.ts';
+import { startedAt } from '../../../system/programs/processes.ts';
+import { APPLY_DROP_INS, pendingDropIns } from '../../../system/systemd/drop-ins.ts';
+import { readServiceRecord } from '../../../system/systemd/service-record.ts';
+import type { DropIn } from '../../recipes/drop-in.ts';
 import { hasServiceUnit } from '../systemd-unit.ts';
 import { DEFAULT_CONFIG_DIR } from './flags.ts';
 

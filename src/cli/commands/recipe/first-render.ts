@@ -1,5 +1,5 @@
 import type { RendererRecord } from '../../../api/renderers.ts';
-import { isUnitStopped, reloadedUnits } from '../../../system/reloaded-units.ts';
+import { isUnitStopped, reloadedUnits } from '../../../system/systemd/reloaded-units.ts';
 import { sleep, within } from '../../../system/timers.ts';
 import { type CommandContext, failure, withAgent } from '../../command.ts';
 import type { FlagValues, RPC_FLAGS } from '../../flags.ts';

@@ -1,21 +1,21 @@
 import { existsSync } from 'node:fs';
 import { systemHost } from '../../../agent/config/host.ts';
+import { readConfig } from '../../../agent/config/read/decode.ts';
+import { filesOf } from '../../../agent/config/read/file.ts';
+import { flagsForPaths } from '../../../agent/config/read/flags.ts';
 import { CONFIG_TABLE } from '../../../agent/config/table/table.ts';
 import { inspectSources } from '../../../agent/inspect/inspect.ts';
 import type { Block } from '../../../base/config-spec.ts';
 import { CodedError } from '../../../base/errors.ts';
-import { readConfig } from '../../../config/read/decode.ts';
-import { filesOf } from '../../../config/read/file.ts';
-import { flagsForPaths } from '../../../config/read/flags.ts';
-import { dutySpecs } from '../../../duties/config.ts';
+import { dutySpecs } from '../../../features/duties/config.ts';
+import { rendererSpecs } from '../../../features/render/config.ts';
 import { supervisedSpecs } from '../../../handlers/config.ts';
-import type { InstallPlan } from '../../../recipes/install.ts';
-import type { JsonObject } from '../../../recipes/recipe.ts';
-import type { RendererLoader } from '../../../recipes/run-fixture.ts';
-import type { HandlerLoader } from '../../../recipes/run-handler.ts';
-import type { Loader } from '../../../recipes/test-recipe.ts';
-import { rendererSpecs } from '../../../render/config.ts';
-import type { Environment } from '../../../system/programs.ts';
+import type { Environment } from '../../../system/programs/programs.ts';
+import type { InstallPlan } from '../../recipes/install.ts';
+import type { JsonObject } from '../../recipes/recipe.ts';
+import type { RendererLoader } from '../../recipes/run-fixture.ts';
+import type { HandlerLoader } from '../../recipes/run-handler.ts';
+import type { Loader } from '../../recipes/test-recipe.ts';
 
 /** Loads a recipe's configuration in the same way as an agent does. */
 

@@ -1,7 +1,13 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
-import type { JsonObject } from '../../../recipes/recipe.ts';
-import { installedIn, readRecord } from '../../../recipes/record.ts';
+import type { RendererSpec } from '../../../features/render/spec.ts';
+import { decodeText } from '../../../system/files/decode-text.ts';
+import { systemctl } from '../../../system/systemd/systemctl.ts';
+import { type CommandContext, defineCommand, EXIT, failure, usageError } from '../../command.ts';
+import { outputFormat } from '../../flags.ts';
+import { goJson } from '../../format.ts';
+import type { JsonObject } from '../../recipes/recipe.ts';
+import { installedIn, readRecord } from '../../recipes/record.ts';
 import {
   cleanBlock,
   planRemoval,
@@ -9,13 +15,7 @@ import {
   remove,
   type TargetState,
   targetState,
-} from '../../../recipes/remove.ts';
-import type { RendererSpec } from '../../../render/spec.ts';
-import { decodeText } from '../../../system/decode-text.ts';
-import { systemctl } from '../../../system/systemctl.ts';
-import { type CommandContext, defineCommand, EXIT, failure, usageError } from '../../command.ts';
-import { outputFormat } from '../../flags.ts';
-import { goJson } from '../../format.ts';
+} from '../../recipes/remove.ts';
 import { hasServiceUnit } from '../systemd-unit.ts';
 import { type NextStep, nextStep } from './agents.ts';
 import { applyStep } from './apply.ts';

@@ -1,7 +1,7 @@
-import { agentArguments } from '../../../system/processes.ts';
-import { exitText, runProgram } from '../../../system/programs.ts';
-import { readServiceRecord } from '../../../system/service-record.ts';
-import { unitProperties } from '../../../system/systemctl.ts';
+import { agentArguments } from '../../../system/programs/processes.ts';
+import { exitText, runProgram } from '../../../system/programs/programs.ts';
+import { readServiceRecord } from '../../../system/systemd/service-record.ts';
+import { unitProperties } from '../../../system/systemd/systemctl.ts';
 import { sleep } from '../../../system/timers.ts';
 import { type CommandContext, failure } from '../../command.ts';
 import { ownCommand } from '../../own-command.ts';

@@ -1,10 +1,10 @@
 import { systemHost } from '../../../agent/config/host.ts';
 import { loadConfig } from '../../../agent/config/load.ts';
+import { flagsForPaths } from '../../../agent/config/read/flags.ts';
 import type { PreviewRecord } from '../../../api/renderers.ts';
 import type { SettingValues } from '../../../api/settings.ts';
 import { CodedError } from '../../../base/errors.ts';
-import { flagsForPaths } from '../../../config/read/flags.ts';
-import type { Environment } from '../../../system/programs.ts';
+import type { Environment } from '../../../system/programs/programs.ts';
 
 /** A dry run without an agent: configuration and members come from files. */
 
@@ -26,11 +26,11 @@ export interface OfflineRequest {
 export async function previewOffline(request: OfflineRequest): Promise<PreviewRecord> {
   const [{ prepareRenderer }, { preview }, { withSiblings }, listed, { inputEntries, select }] =
     await Promise.all([
-      import('../../../render/prepare.ts'),
-      import('../../../render/preview.ts'),
-      import('../../../render/file/siblings.ts'),
-      import('../../../render/template/listed-members.ts'),
-      import('../../../policy/view.ts'),
+      import('../../../features/render/prepare.ts'),
+      import('../../../features/render/preview.ts'),
+      import('../../../features/render/file/siblings.ts'),
+      import('../../../features/render/template/listed-members.ts'),
+      import('../../../features/policy/view.ts'),
     ]);
   const { config } = await loadConfig(flagsForPaths(request.sources), request.env, systemHost);
   const spec = config.renderers.find(({ name }) => name === request.name);

@@ -1,10 +1,10 @@
 import { randomBytes } from 'node:crypto';
 import { chmodSync, mkdirSync, readFileSync, rmSync } from 'node:fs';
-import { replaceFile } from '../../../system/files.ts';
-import { seen } from '../../../system/open-files.ts';
-import { exitText, runProgram } from '../../../system/programs.ts';
-import { isInService } from '../../../system/service-record.ts';
-import { RELAY_DIRECTORY } from '../../../system/service-restart.ts';
+import { replaceFile } from '../../../system/files/files.ts';
+import { seen } from '../../../system/programs/open-files.ts';
+import { exitText, runProgram } from '../../../system/programs/programs.ts';
+import { isInService } from '../../../system/systemd/service-record.ts';
+import { RELAY_DIRECTORY } from '../../../system/systemd/service-restart.ts';
 import { startTimer } from '../../../system/timers.ts';
 import { type CommandContext, failure } from '../../command.ts';
 import { ownCommand } from '../../own-command.ts';

@@ -1,6 +1,6 @@
 import type { Relay } from '../../../agent/restart/relay.ts';
-import { runProgram } from '../../../system/programs.ts';
-import { SERVICE_UNIT, systemctl, unitProperties } from '../../../system/systemctl.ts';
+import { runProgram } from '../../../system/programs/programs.ts';
+import { SERVICE_UNIT, systemctl, unitProperties } from '../../../system/systemd/systemctl.ts';
 import { sleep } from '../../../system/timers.ts';
 
 const MAX_START_MS = 90_000;

@@ -1,4 +1,4 @@
-import { RELAY_DIRECTORY } from '../../../system/service-restart.ts';
+import { RELAY_DIRECTORY } from '../../../system/systemd/service-restart.ts';
 
 /** What `reeve restart -service` and its worker exchange. */
 

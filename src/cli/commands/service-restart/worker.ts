@@ -1,13 +1,18 @@
 import { existsSync, readFileSync, renameSync, rmSync, statSync } from 'node:fs';
 import { Relay } from '../../../agent/restart/relay.ts';
 import { messageOf } from '../../../base/errors.ts';
-import { type DropIns, dropInsOnDisk, observeDropIns, pendingDropIns } from '../../../system/drop-ins.ts';
-import { replaceFile } from '../../../system/files.ts';
-import { lockFile } from '../../../system/lock.ts';
-import { seen } from '../../../system/open-files.ts';
-import { readServiceRecord, type ServiceRecord } from '../../../system/service-record.ts';
-import { RELAY_DIRECTORY } from '../../../system/service-restart.ts';
-import { SERVICE_UNIT, systemctl, unitProperties } from '../../../system/systemctl.ts';
+import { replaceFile } from '../../../system/files/files.ts';
+import { lockFile } from '../../../system/files/lock.ts';
+import { seen } from '../../../system/programs/open-files.ts';
+import {
+  type DropIns,
+  dropInsOnDisk,
+  observeDropIns,
+  pendingDropIns,
+} from '../../../system/systemd/drop-ins.ts';
+import { readServiceRecord, type ServiceRecord } from '../../../system/systemd/service-record.ts';
+import { RELAY_DIRECTORY } from '../../../system/systemd/service-restart.ts';
+import { SERVICE_UNIT, systemctl, unitProperties } from '../../../system/systemd/systemctl.ts';
 import { type CommandContext, EXIT, failure, withAgent } from '../../command.ts';
 import { awaitServiceStart } from '../reload/service.ts';
 import { makeRelayDirectory } from './launch.ts';

@@ -1,6 +1,6 @@
 import { MAX_SETTINGS_BYTES } from '../../../api/settings.ts';
 import { messageOf } from '../../../base/errors.ts';
-import { decodeText } from '../../../system/decode-text.ts';
+import { decodeText } from '../../../system/files/decode-text.ts';
 import { type CommandContext, failure } from '../../command.ts';
 
 /** UTF-16 with CR LF takes up to four bytes for one byte of the value. The agent checks the exact limit. */

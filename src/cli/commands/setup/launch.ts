@@ -1,8 +1,8 @@
 import { spawnSync } from 'node:child_process';
 import { readFileSync, statSync } from 'node:fs';
 import { resolve } from 'node:path';
-import { isSameFile } from '../../../system/files.ts';
-import type { Environment } from '../../../system/programs.ts';
+import { isSameFile } from '../../../system/files/files.ts';
+import type { Environment } from '../../../system/programs/programs.ts';
 import { splitLine } from '../../argv.ts';
 import type { GivenFlag } from '../../flags.ts';
 import { agentsAmong, isServiceConfigDir, type ProcessEntry, processesHere } from '../recipe/agents.ts';

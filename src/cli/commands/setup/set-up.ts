@@ -1,14 +1,14 @@
 import { accessSync, chownSync, constants, mkdirSync } from 'node:fs';
 import { join, resolve } from 'node:path';
+import { writeKeyringFile } from '../../../agent/config/files/keyring-file.ts';
 import { systemHost } from '../../../agent/config/host.ts';
 import { ROUTE_FILE } from '../../../agent/config/route-file.ts';
 import { messageOf } from '../../../base/errors.ts';
-import { writeKeyringFile } from '../../../config/keyring-file.ts';
 import { ephemeralTags } from '../../../events/ephemeral.ts';
 import { codeOf, systemText } from '../../../system/errors.ts';
-import { replaceFile } from '../../../system/files.ts';
-import { type Lock, lockFile } from '../../../system/lock.ts';
-import { SERVICE_UNIT, systemctl } from '../../../system/systemctl.ts';
+import { replaceFile } from '../../../system/files/files.ts';
+import { type Lock, lockFile } from '../../../system/files/lock.ts';
+import { SERVICE_UNIT, systemctl } from '../../../system/systemd/systemctl.ts';
 import { type AgentClient, type CommandContext, failure } from '../../command.ts';
 import { nextStep } from '../recipe/agents.ts';
 import { DEFAULT_CONFIG_DIR } from '../recipe/flags.ts';

@@ -1,11 +1,11 @@
 import { systemHost } from '../../../agent/config/host.ts';
 import { loadConfig } from '../../../agent/config/load.ts';
+import { flagsForPaths } from '../../../agent/config/read/flags.ts';
+import { parseWholeJson } from '../../../agent/config/read/json.ts';
 import { protocolOptions, readStartState } from '../../../agent/start-node.ts';
 import { messageOf } from '../../../base/errors.ts';
-import { flagsForPaths } from '../../../config/read/flags.ts';
-import { parseWholeJson } from '../../../config/read/json.ts';
-import type { Environment } from '../../../system/programs.ts';
-import { readText } from '../../../system/read-text.ts';
+import { readText } from '../../../system/files/read-text.ts';
+import type { Environment } from '../../../system/programs/programs.ts';
 import { failure } from '../../command.ts';
 
 /** Reads the simulator's input files: a scenario and an agent configuration. */

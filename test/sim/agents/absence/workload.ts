@@ -1,5 +1,5 @@
 import type { Millis } from '../../../../src/base/machine.ts';
-import { repeat } from '../../../../src/platform/clock.ts';
+import { repeat } from '../../../../src/system/platform/clock.ts';
 import type { Agent } from '../agent.ts';
 import type { Host } from '../host.ts';
 import type { Stage } from '../stage.ts';

@@ -1,6 +1,6 @@
 import type { Millis } from '../../../../src/base/machine.ts';
-import { CLAIM_CONTEST_MS } from '../../../../src/duties/core/leased/tenure.ts';
-import { MAX_LEASE_MS } from '../../../../src/duties/core/paxos-lease/messages.ts';
+import { CLAIM_CONTEST_MS } from '../../../../src/features/duties/core/leased/tenure.ts';
+import { MAX_LEASE_MS } from '../../../../src/features/duties/core/paxos-lease/messages.ts';
 import type { FaultName } from '../faults.ts';
 import type { Host } from '../host.ts';
 import { pick, type Stage, upTo } from '../stage.ts';

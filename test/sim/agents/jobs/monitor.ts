@@ -1,8 +1,8 @@
 import { isFailure, isResult, type RunStatus, type TargetState } from '../../../../src/api/jobs.ts';
 import { assert } from '../../../../src/base/assert.ts';
 import type { Millis } from '../../../../src/base/machine.ts';
-import { isUntouched } from '../../../../src/jobs/core/coordinator/saved-run.ts';
-import { isBefore, isSupersededBy, type SavedRun } from '../../../../src/jobs/core/messages.ts';
+import { isUntouched } from '../../../../src/features/jobs/core/coordinator/saved-run.ts';
+import { isBefore, isSupersededBy, type SavedRun } from '../../../../src/features/jobs/core/messages.ts';
 import { sha256Hex } from '../../../../src/wire/digest.ts';
 import type { Stage } from '../stage.ts';
 import {

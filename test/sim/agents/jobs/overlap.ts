@@ -1,6 +1,6 @@
 import type { JobPlan } from '../../../../src/api/jobs.ts';
 import type { Millis } from '../../../../src/base/machine.ts';
-import type { SavedRun } from '../../../../src/jobs/core/messages.ts';
+import type { SavedRun } from '../../../../src/features/jobs/core/messages.ts';
 import { type Report, type RunHistory, termKey, type Work } from './history.ts';
 import type { JobHost } from './job-host.ts';
 import type { Monitor } from './monitor.ts';

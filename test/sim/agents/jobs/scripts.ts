@@ -1,10 +1,10 @@
 import type { JobRequest } from '../../../../src/api/jobs.ts';
 import { bytesOfText, textOfBytes } from '../../../../src/base/bytes.ts';
 import type { Millis } from '../../../../src/base/machine.ts';
-import type { JobSpec } from '../../../../src/jobs/config.ts';
-import { MAX_INLINE_OUTPUT_BYTES } from '../../../../src/jobs/core/messages.ts';
-import type { ScriptEnd } from '../../../../src/jobs/core/target/parts.ts';
-import type { JobSystem } from '../../../../src/jobs/target/system.ts';
+import type { JobSpec } from '../../../../src/features/jobs/config.ts';
+import { MAX_INLINE_OUTPUT_BYTES } from '../../../../src/features/jobs/core/messages.ts';
+import type { ScriptEnd } from '../../../../src/features/jobs/core/target/parts.ts';
+import type { JobSystem } from '../../../../src/features/jobs/target/system.ts';
 import type { Agent } from '../agent.ts';
 import { pick, upTo } from '../stage.ts';
 import type { JobHost } from './job-host.ts';

@@ -1,5 +1,5 @@
 import { shuffle } from '../../../../src/base/random.ts';
-import { loadCoordinator } from '../../../../src/jobs/coordinator/feature.ts';
+import { loadCoordinator } from '../../../../src/features/jobs/coordinator/feature.ts';
 import type { FaultName } from '../faults.ts';
 import type { Host } from '../host.ts';
 import { pick, type Stage } from '../stage.ts';

@@ -1,8 +1,8 @@
 import { MAX_SETTINGS_BYTES, type SettingChange } from '../../../../src/api/settings.ts';
 import type { Millis } from '../../../../src/base/machine.ts';
-import { Copy, type Entry, totalSize } from '../../../../src/settings/core/copy.ts';
-import { savedCopyOf } from '../../../../src/settings/core/messages.ts';
-import type { CopyChange } from '../../../../src/settings/core/replica.ts';
+import { Copy, type Entry, totalSize } from '../../../../src/features/settings/core/copy.ts';
+import { savedCopyOf } from '../../../../src/features/settings/core/messages.ts';
+import type { CopyChange } from '../../../../src/features/settings/core/replica.ts';
 import type { Host } from '../host.ts';
 import type { Stage } from '../stage.ts';
 

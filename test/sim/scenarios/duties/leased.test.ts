@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import { bytesOfText } from '../../../../src/base/bytes.ts';
-import { SIGNAL_TOPIC } from '../../../../src/duties/core/leased/signals.ts';
-import { LEASE_REQUEST_TOPIC } from '../../../../src/duties/core/paxos-lease/messages.ts';
-import { RAW } from '../../../../src/platform/topics.ts';
+import { SIGNAL_TOPIC } from '../../../../src/features/duties/core/leased/signals.ts';
+import { LEASE_REQUEST_TOPIC } from '../../../../src/features/duties/core/paxos-lease/messages.ts';
+import { RAW } from '../../../../src/system/platform/topics.ts';
 import type { Host } from '../../agents/host.ts';
 import { DutyCluster, FOREVER_MS } from './cluster.ts';
 import { A, B, C, HEARTBEATS, LEASES, started, VOTERS } from './started.ts';

@@ -1,4 +1,4 @@
-import { byRendezvous } from '../../../../src/duties/core/rendezvous.ts';
+import { byRendezvous } from '../../../../src/features/duties/core/rendezvous.ts';
 import { DutyCluster, type DutyConfig } from './cluster.ts';
 
 /** The names of three hosts, in the order in which they become owners. */

@@ -1,6 +1,6 @@
 import type { Millis } from '../../../../src/base/machine.ts';
 import { EPHEMERAL_TAG } from '../../../../src/events/ephemeral.ts';
-import { healthOf } from '../../../../src/health/health.ts';
+import { healthOf } from '../../../../src/features/health/health.ts';
 import { Serf } from '../../../../src/serf/serf.ts';
 import { PROFILES, type ProfileName } from '../../../../src/swim/config.ts';
 import { recording, serfConfig } from '../../../support/machines/serf-node.ts';

@@ -1,6 +1,6 @@
 import type { Millis } from '../../../../src/base/machine.ts';
 import { type Random, shuffle } from '../../../../src/base/random.ts';
-import { MAX_LEASE_MS } from '../../../../src/duties/core/paxos-lease/messages.ts';
+import { MAX_LEASE_MS } from '../../../../src/features/duties/core/paxos-lease/messages.ts';
 import {
   blockInbound,
   blockOutbound,

@@ -1,8 +1,8 @@
 import type { Millis } from '../../../../src/base/machine.ts';
 import type { Random } from '../../../../src/base/random.ts';
-import { decodeLeaseReply } from '../../../../src/duties/core/paxos-lease/messages.ts';
-import type { VoterState } from '../../../../src/duties/core/paxos-lease/voter.ts';
-import { VoterService } from '../../../../src/duties/core/paxos-lease/voter-service.ts';
+import { decodeLeaseReply } from '../../../../src/features/duties/core/paxos-lease/messages.ts';
+import type { VoterState } from '../../../../src/features/duties/core/paxos-lease/voter.ts';
+import { VoterService } from '../../../../src/features/duties/core/paxos-lease/voter-service.ts';
 import type { World } from '../../../../src/sim/world/world.ts';
 import type { BareNode } from './bare-node.ts';
 import type { ProposerCandidate } from './proposer-candidate.ts';

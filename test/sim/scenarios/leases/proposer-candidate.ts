@@ -5,9 +5,9 @@ import {
   LEASE_REPLY_TOPIC,
   LEASE_REQUEST_TOPIC,
   MAX_LEASE_MS,
-} from '../../../../src/duties/core/paxos-lease/messages.ts';
-import { Proposer } from '../../../../src/duties/core/paxos-lease/proposer.ts';
-import type { LeaseTicket } from '../../../../src/duties/core/paxos-lease/proposer-types.ts';
+} from '../../../../src/features/duties/core/paxos-lease/messages.ts';
+import { Proposer } from '../../../../src/features/duties/core/paxos-lease/proposer.ts';
+import type { LeaseTicket } from '../../../../src/features/duties/core/paxos-lease/proposer-types.ts';
 import type { Exit, Host } from './host.ts';
 
 /**

@@ -1,5 +1,5 @@
 import type { Millis } from '../../../../src/base/machine.ts';
-import { SYNC_INTERVAL_MS } from '../../../../src/settings/core/settings-node.ts';
+import { SYNC_INTERVAL_MS } from '../../../../src/features/settings/core/settings-node.ts';
 import type { Host } from '../../agents/host.ts';
 import { copyOf, SettingsWorkload } from '../../agents/settings/workload.ts';
 import { pick, Stage, type StageOptions } from '../../agents/stage.ts';

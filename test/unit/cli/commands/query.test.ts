@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { queryTargets, reportsFailure } from '../../../../src/cli/commands/query/outcome.ts';
-import type { ClientQueryRecord } from '../../../../src/rpc/wire/records.ts';
+import type { ClientQueryRecord } from '../../../../src/servers/rpc/wire/records.ts';
 import { ack, type FakeWorld, member, response, run, streamOf } from '../fake-context.ts';
 
 const MEMBERS = [

@@ -2,7 +2,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeEach, describe, expect, it } from 'vitest';
 import type { PreviewRecord, RendererRecord, RenderRunRecord } from '../../../../src/api/renderers.ts';
-import { readMembers } from '../../../../src/render/template/listed-members.ts';
+import { readMembers } from '../../../../src/features/render/template/listed-members.ts';
 import { folderOfTest } from '../../../support/folder.ts';
 import { run } from '../fake-context.ts';
 

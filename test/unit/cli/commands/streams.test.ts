@@ -1,7 +1,7 @@
 import { describe, expect, it, vi } from 'vitest';
 import { CodedError } from '../../../../src/base/errors.ts';
 import { untilAborted } from '../../../../src/cli/until-aborted.ts';
-import type { StreamedEvent } from '../../../../src/rpc/protocol.ts';
+import type { StreamedEvent } from '../../../../src/servers/rpc/protocol.ts';
 import { ack, member, response, run, silentStream, streamOf } from '../fake-context.ts';
 
 const HUNG_UP = new CodedError('ERR_RPC_CLOSED', 'client closed');

@@ -1,9 +1,13 @@
 import { describe, expect, it } from 'vitest';
 import type { Metrics } from '../../../../src/base/metrics.ts';
-import { COORDINATE_DEFAULTS } from '../../../../src/coordinates/config.ts';
-import { type Coordinate, distance, originCoordinate } from '../../../../src/coordinates/coordinate.ts';
 import { Coordinates } from '../../../../src/serf/coordinates/coordinates.ts';
 import { decodePingPayload, encodePingPayload } from '../../../../src/serf/coordinates/ping-payload.ts';
+import { COORDINATE_DEFAULTS } from '../../../../src/serf/coordinates/vivaldi/config.ts';
+import {
+  type Coordinate,
+  distance,
+  originCoordinate,
+} from '../../../../src/serf/coordinates/vivaldi/coordinate.ts';
 import { memberInfo, SerfMembers } from '../../../../src/serf/members/table.ts';
 import { World } from '../../../../src/sim/world/world.ts';
 import { addSerf, type SerfNode, serfCluster } from '../../../support/machines/serf-node.ts';

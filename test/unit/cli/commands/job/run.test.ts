@@ -6,14 +6,14 @@ import { until } from '../../../../support/until.ts';
 import { type FakeWorld, run } from '../../fake-context.ts';
 import { FakeAgent, ID, PLAN, statusOf } from './fake-agent.ts';
 
-vi.mock('../../../../../src/jobs/signing/sign.ts', () => ({
+vi.mock('../../../../../src/features/jobs/signing/sign.ts', () => ({
   signRequest: async (request: { job: string }, { key = 'ssh-agent' }) => {
     if (request.job === 'keyless') throw new Error('no key was given');
     return `${key} ${JSON.stringify(request)}`;
   },
 }));
 
-vi.mock('../../../../../src/jobs/signing/renewal.ts', () => ({
+vi.mock('../../../../../src/features/jobs/signing/renewal.ts', () => ({
   approvalCode: () => 'code',
   isSignedBySameKey: () => true,
 }));

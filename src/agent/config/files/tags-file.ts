@@ -1,0 +1,67 @@
+import { CodedError, messageOf } from '../../../base/errors.ts';
+import { decodeText } from '../../../system/files/decode-text.ts';
+import { readFile, replaceFile } from '../../../system/files/files.ts';
+import { fileErrorText } from '../read/file.ts';
+import { type JsonNode, parseWholeJson } from '../read/json.ts';
+
+/**
+ * Reads a tags file; undefined if the file does not exist yet (agent.md 9.4).
+ *
+ * @throws CodedError `ERR_TAGS_FILE` with Serf's text
+ */
+export function readTagsFile(
+  path: string,
+  warn: (text: string) => void = () => undefined,
+): ReadonlyMap<string, string> | undefined {
+  let text: string;
+  let problem: string | undefined;
+  try {
+    const found = readFile(path);
+    if (found === undefined) return undefined;
+    text = decodeText(found.bytes, (error) => {
+      problem = fileErrorText(path, error);
+    });
+  } catch (error) {
+    throw failure('read', fileErrorText(path, error), error);
+  }
+  try {
+    const tags = tagsOf(parseWholeJson(text));
+    if (problem !== undefined) warn(problem);
+    return tags;
+  } catch (error) {
+    throw failure('decode', problem ?? messageOf(error), error);
+  }
+}
+
+/**
+ * Writes the tags as Serf does: as JSON with sorted keys, two-space indentation and no final newline.
+ * @throws CodedError `ERR_TAGS_FILE` with Serf's text
+ */
+export async function writeTagsFile(
+  path: string,
+  tags: ReadonlyMap<string, string>,
+  signal?: AbortSignal,
+): Promise<void> {
+  const sorted = [...tags].sort(([a], [b]) => (a < b ? -1 : a > b ? 1 : 0));
+  try {
+    await replaceFile(path, JSON.stringify(Object.fromEntries(sorted), null, 2), undefined, signal);
+  } catch (error) {
+    throw failure('write', fileErrorText(path, error), error);
+  }
+}
+
+function failure(what: string, why: string, cause: unknown): CodedError {
+  return new CodedError('ERR_TAGS_FILE', `Failed to ${what} tags file: ${why}`, { cause });
+}
+
+function tagsOf(root: JsonNode): ReadonlyMap<string, string> {
+  if (root.kind === 'null') return new Map();
+  if (root.kind !== 'object') throw new Error('not an object of strings');
+  return new Map(
+    root.entries.map(({ key, value }) => {
+      if (value.kind === 'null') return [key, ''];
+      if (value.kind !== 'string') throw new Error(`tag '${key}' is not a string`);
+      return [key, value.value];
+    }),
+  );
+}

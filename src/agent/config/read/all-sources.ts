@@ -1,0 +1,95 @@
+import { readdirSync } from 'node:fs';
+import type { KeyTable, ValuesOf } from '../../../base/config-spec.ts';
+import type { Environment } from '../../../system/programs/programs.ts';
+import { yieldToEventLoop } from '../../../system/time-slices.ts';
+import type { ReadConfig } from './decode.ts';
+import { readSources, refused, type SourceFile } from './file.ts';
+import { configPaths, type GivenFlag, layerFromEnvironment, layerFromFlags } from './flags.ts';
+import { type ConfigLayer, type MergedConfig, mergeLayers, type Refusal } from './merge.ts';
+import { ownerNotes } from './permissions.ts';
+import { hasConfigExtension } from './syntax.ts';
+
+/** The number of file names in one warning. */
+const MAX_NAMES = 5;
+
+/** Formats that are probably meant for the agent, and a supported file that an editor has saved as `.txt`. */
+const OTHER_FORMAT = /\.(?:hcl|toml|json5|hjson|(?:jsonc?|ya?ml)\.txt)$/i;
+/** These extensions are also common for the files of other programs, such as templates. */
+const GENERIC_FORMAT = /\.(?:conf|config|cfg|ini|properties|xml)$/i;
+const AGENT_NAME = /^(?:reeve|serf|consul|agent|config)\b/i;
+
+export interface ReadSources<V> {
+  /** The files in the order in which they were read. A directory is replaced by its files. */
+  readonly files: readonly SourceFile[];
+  /** Merges some or all of `files` with the defaults, the environment and the flags. */
+  merge(files: readonly SourceFile[]): MergedSources<V>;
+  /** Warnings about the permissions of the files, and about files that were not read. */
+  readonly notes: readonly string[];
+}
+
+interface MergedSources<V> {
+  readonly merged: MergedConfig<V>;
+  /** Why sources were rejected. The valid values of a rejected source are still merged. */
+  readonly refusals: readonly Refusal[];
+}
+
+/** Reads all sources (files, environment, flags), continuing after errors. */
+export async function readAllSources<T extends KeyTable>(
+  table: T,
+  flags: readonly GivenFlag[],
+  env: Environment,
+): Promise<ReadSources<ValuesOf<T>>> {
+  const fromFlags = attempt('the command line', () => layerFromFlags(table, flags));
+  const fromEnvironment = attempt('the environment', () => layerFromEnvironment(table, env));
+  const paths = configPaths(flags);
+  const files = await readSources(table, paths);
+  await yieldToEventLoop();
+  const merge = (chosen: readonly SourceFile[]): MergedSources<ValuesOf<T>> => {
+    const fromFiles = chosen.map(({ read }) => read);
+    const layers = [...fromFiles, fromEnvironment, fromFlags].map((read) =>
+      'error' in read ? (read.partial ?? []) : read.layer,
+    );
+    // Flag errors come first, because Serf reports them before it opens any file.
+    const refusals = [fromFlags, ...fromFiles, fromEnvironment].filter((read) => 'error' in read);
+    return { merged: mergeLayers(table, layers), refusals };
+  };
+  return { files, merge, notes: [...ownerNotes(paths), ...ignoredFileNotes(paths)] };
+}
+
+function attempt(source: string, read: () => ConfigLayer): ReadConfig {
+  try {
+    return { layer: read() };
+  } catch (error) {
+    return refused(error, source);
+  }
+}
+
+/** Returns a warning for each directory in `paths` with files that look like configuration, but are not read. */
+function ignoredFileNotes(paths: readonly string[]): readonly string[] {
+  return paths.flatMap((path) => {
+    const names = visibleFilesIn(path);
+    const hasNoConfig = !names.some(hasConfigExtension);
+    const ignored = names.filter(
+      (name) =>
+        OTHER_FORMAT.test(name) || (GENERIC_FORMAT.test(name) && (hasNoConfig || AGENT_NAME.test(name))),
+    );
+    if (ignored.length === 0) return [];
+    const more = ignored.length > MAX_NAMES ? ` and ${ignored.length - MAX_NAMES} more` : '';
+    const shown = ignored.slice(0, MAX_NAMES).map((name) => JSON.stringify(name));
+    return [
+      `Warning: ignoring ${shown.join(', ')}${more} in '${path}', because only .json, .jsonc, .yaml and .yml files are read; convert the configuration to JSON or YAML`,
+    ];
+  });
+}
+
+function visibleFilesIn(path: string): readonly string[] {
+  try {
+    return readdirSync(path, { withFileTypes: true })
+      .filter((entry) => !entry.isDirectory() && !entry.name.startsWith('.'))
+      .map(({ name }) => name)
+      .sort();
+  } catch {
+    // The path is a file, or reading the sources has already reported the error.
+    return [];
+  }
+}

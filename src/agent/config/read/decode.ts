@@ -1,0 +1,232 @@
+import type { KeySpec, KeyTable } from '../../../base/config-spec.ts';
+import { CodedError } from '../../../base/errors.ts';
+import { nearest } from '../../../base/suggest.ts';
+import { mapSteps, runAtOnce, type Steps } from '../../../system/time-slices.ts';
+import {
+  type Diagnostic,
+  excerpt,
+  inOrder,
+  placeFinder,
+  positionText,
+  type SourcePosition,
+} from './diagnostic.ts';
+import { type JsonEntry, JsonError, type JsonNode } from './json.ts';
+import type { ConfigLayer, ConfigValue, LayerEntry, Refusal } from './merge.ts';
+import { JSON_SYNTAX, type Syntax } from './syntax.ts';
+import {
+  type DecodeError,
+  decodeBlocks,
+  decodeValue,
+  entriesOf,
+  goKind,
+  isAbsent,
+  MAX_ERRORS,
+  valueTypeOf,
+} from './value.ts';
+
+/** Hints that describe the most common cause of each syntax error. */
+const HINTS: readonly (readonly [end: string, hint: string])[] = [
+  ['after object key:value pair', 'is a comma missing before this character?'],
+  ['after array element', 'is a comma missing before this character?'],
+  ['looking for beginning of object key string', 'is there an extra comma, or a key without quotes?'],
+  ['looking for beginning of value', 'strings need double quotes'],
+  ['unexpected EOF', 'a bracket or brace is not closed'],
+  ['invalid or unfinished string', 'a string must end with a double quote on the same line'],
+];
+
+/**
+ * The hint for a line with a no-break space. Text copied from a web page may contain no-break spaces, which look like
+ * ordinary spaces in the error's excerpt.
+ */
+const NO_BREAK_SPACE_HINT =
+  'the line contains a no-break space (U+00A0); replace the character with a normal space';
+
+/** The key that tells text editors where to find the file's JSON Schema. The agent ignores this key. */
+const SCHEMA_KEY = '$schema';
+
+export type ReadConfig = { readonly layer: ConfigLayer } | Refusal;
+
+/**
+ * Decodes a configuration file into a layer (the keys that one source sets). Keys are case-insensitive, `null` counts
+ * as absent, and types are strict. An error (`ERR_CONFIG_DECODE`) has Serf's message and the position in the file. For
+ * an unknown key, the error also suggests the most similar known key.
+ */
+export function readConfig(
+  table: KeyTable,
+  path: string,
+  text: string,
+  syntax: Syntax = JSON_SYNTAX,
+): ReadConfig {
+  return runAtOnce(readConfigSteps(table, path, text, syntax));
+}
+
+export function* readConfigSteps(
+  table: KeyTable,
+  path: string,
+  text: string,
+  syntax: Syntax,
+): Steps<ReadConfig> {
+  const file = new FileReader(table, path, text, syntax);
+  const root = yield* file.root();
+  if ('error' in root) return root;
+  const entries = new Map<string, { readonly value: ConfigValue; readonly at: number }>();
+  for (const found of file.entries(root.entries)) {
+    yield;
+    const key = found.key.toLowerCase();
+    const spec = Object.hasOwn(table, key) ? table[key] : undefined;
+    if (spec === undefined) {
+      if (found.key !== SCHEMA_KEY) file.unknown(found);
+      continue;
+    }
+    const value = yield* file.value(key, spec, found.value);
+    // If a key appears twice in one file, the later value wins, as in Go.
+    if (value !== undefined) entries.set(key, { value, at: found.at });
+  }
+  const layer = yield* mapSteps(entries, ([key, { value, at }]) => ({ key, value, origin: file.origin(at) }));
+  const refusal = file.refusal();
+  return refusal === undefined ? { layer } : { ...refusal, partial: layer };
+}
+
+/** One line of the error message that Serf prints for an invalid file. */
+interface Line {
+  readonly key: string;
+  readonly text: string;
+}
+
+/** Reads one file and collects its errors, so that a single run reports every error in the file. */
+class FileReader {
+  readonly #keys: readonly string[];
+  readonly #path: string;
+  readonly #text: string;
+  readonly #syntax: Syntax;
+  readonly #position: (offset: number) => SourcePosition;
+  readonly #lines: Line[] = [];
+  /**
+   * The first invalid duration in the file. Serf reports only the first invalid duration, and only if the file has no
+   * other errors.
+   */
+  #badDuration: string | undefined;
+  readonly #unknown: { readonly name: string; readonly hint: string }[] = [];
+  readonly #diagnostics: Diagnostic[] = [];
+
+  constructor(table: KeyTable, path: string, text: string, syntax: Syntax) {
+    this.#keys = Object.keys(table);
+    this.#path = path;
+    this.#text = text;
+    this.#syntax = syntax;
+    this.#position = placeFinder(path, text);
+  }
+
+  /** The entries of the file's top-level object. */
+  *root(): Steps<{ readonly entries: readonly JsonEntry[] } | Refusal> {
+    let root: JsonNode;
+    try {
+      root = yield* this.#syntax.parse(this.#text);
+    } catch (error) {
+      if (!(error instanceof JsonError)) throw error;
+      return this.#refused(error.reason, this.#position(error.offset), { code: 'ERR_JSON', cause: error });
+    }
+    if (root.kind === 'object') return { entries: root.entries };
+    if (root.kind === 'null') return { entries: [] };
+    return this.#refused(`'' expected a map, got '${goKind(root)}'`, this.#position(root.at), {
+      code: 'ERR_CONFIG_DECODE',
+      text: `a configuration must be one object: ${this.#syntax.object}`,
+    });
+  }
+
+  /** Flattens nested objects into entries with dotted names, such as `mdns.interface`. */
+  entries(entries: readonly JsonEntry[]): readonly JsonEntry[] {
+    const groups = new Set(this.#keys.filter((key) => key.includes('.')).map((key) => key.split('.')[0]));
+    return entries.flatMap((entry) => {
+      const group = entry.key.toLowerCase();
+      if (!groups.has(group)) return [entry];
+      if (entry.value.kind === 'null') return [];
+      const errors: DecodeError[] = [];
+      const inner = entriesOf(group, 'an object', entry.value, errors) ?? [];
+      this.#addErrors(group, errors);
+      return inner.map((member) => ({ ...member, key: `${group}.${member.key}` }));
+    });
+  }
+
+  /** Decodes the value of `key`. Returns undefined if the value is absent or invalid. */
+  *value(key: string, keySpec: KeySpec, node: JsonNode): Steps<ConfigValue | undefined> {
+    const spec = valueTypeOf(keySpec);
+    if (isAbsent(spec, node)) return undefined;
+    const errors: DecodeError[] = [];
+    const value =
+      spec.type === 'blocks'
+        ? yield* decodeBlocks(key, spec.blocks, node, errors)
+        : decodeValue(key, spec, node, errors);
+    // For an error in a block, omit the Go-style message. That message exists to match Serf, and Serf has no blocks.
+    this.#addErrors(key, spec.type === 'blocks' ? errors.map(({ go: _, ...plain }) => plain) : errors);
+    return errors.length === 0 ? value : undefined;
+  }
+
+  origin(at: number): LayerEntry['origin'] {
+    const place = this.#position(at);
+    return { source: 'file', at: `${this.#path}:${place.line}`, place };
+  }
+
+  unknown(entry: JsonEntry): void {
+    if (!this.#hasCapacity()) return;
+    const guess = nearest(entry.key.toLowerCase(), this.#keys);
+    const hint = guess === undefined ? undefined : `did you mean '${guess}'?`;
+    const place = this.#position(entry.at);
+    const text = `unknown key '${entry.key}'`;
+    this.#unknown.push({
+      name: entry.key,
+      hint: `\n    ${this.#path}:${place.line}: ${text}${hint === undefined ? '' : `, ${hint}`}`,
+    });
+    this.#diagnostics.push({ code: 'ERR_CONFIG_DECODE', text, hint, place });
+  }
+
+  /** The collected errors, formatted as Serf prints them. */
+  refusal(): Refusal | undefined {
+    const lines = [...this.#lines];
+    if (this.#unknown.length > 0) {
+      const names = this.#unknown.map(({ name }) => name).sort();
+      const hints = this.#unknown.map(({ hint }) => hint);
+      lines.push({ key: '', text: `'' has invalid keys: ${names.join(', ')}${hints.join('')}` });
+    }
+    if (lines.length === 0) {
+      const error = this.#badDuration === undefined ? undefined : this.#error(this.#badDuration);
+      return error && { error, faults: inOrder(this.#diagnostics) };
+    }
+    lines.sort((a, b) => (a.key < b.key ? -1 : a.key > b.key ? 1 : 0));
+    const text = `${lines.length} error(s) decoding:\n\n${lines.map((line) => `* ${line.text}`).join('\n')}`;
+    return { error: this.#error(text), faults: inOrder(this.#diagnostics) };
+  }
+
+  #addErrors(key: string, errors: readonly DecodeError[]): void {
+    for (const { code, text, go, hint, at } of errors) {
+      if (!this.#hasCapacity()) return;
+      const place = this.#position(at);
+      const where = `${this.#path}:${place.line}`;
+      this.#diagnostics.push({ code, text, hint, place });
+      if (code === 'ERR_DURATION' && go !== undefined) this.#badDuration ??= `${go} ('${key}' at ${where})`;
+      else this.#lines.push({ key, text: `${go ?? text} (${where})` });
+    }
+  }
+
+  #hasCapacity(): boolean {
+    return this.#diagnostics.length < MAX_ERRORS;
+  }
+
+  #refused(
+    reason: string,
+    place: SourcePosition,
+    { code, text, cause }: { readonly code: string; readonly text?: string; readonly cause?: unknown },
+  ): Refusal {
+    const shown = ['', ...excerpt(this.#text, place).map((line) => `    ${line}`)];
+    const message = [`${reason} (${positionText(place)})`, ...shown].join('\n');
+    const line = this.#text.split('\n', place.line).at(-1) ?? '';
+    const hint = line.includes('\u00a0')
+      ? NO_BREAK_SPACE_HINT
+      : HINTS.find(([end]) => reason.endsWith(end))?.[1];
+    return { error: this.#error(message, cause), faults: [{ code, text: text ?? reason, hint, place }] };
+  }
+
+  #error(text: string, cause?: unknown): CodedError {
+    return new CodedError('ERR_CONFIG_DECODE', `Error decoding '${this.#path}': ${text}`, { cause });
+  }
+}

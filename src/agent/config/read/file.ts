@@ -1,0 +1,123 @@
+import { existsSync, readdirSync, statSync } from 'node:fs';
+import { join } from 'node:path';
+import type { KeyTable } from '../../../base/config-spec.ts';
+import { CodedError } from '../../../base/errors.ts';
+import { systemText } from '../../../system/errors.ts';
+import { EncodingError, type Tolerate } from '../../../system/files/decode-text.ts';
+import { isSidecarFile, readTextAsync } from '../../../system/files/read-text.ts';
+import { runInSlices, yieldToEventLoop } from '../../../system/time-slices.ts';
+import { type ReadConfig, readConfigSteps } from './decode.ts';
+import type { Refusal } from './merge.ts';
+import { refuseOtherWriters } from './permissions.ts';
+import { hasConfigExtension, hasUpperCaseExtension, isYaml, JSON_SYNTAX, syntaxOf } from './syntax.ts';
+
+/** Maximum size of a configuration file. A file above this size was probably passed by accident. */
+const MAX_FILE_BYTES = 1 << 20;
+
+export interface SourceFile {
+  readonly path: string;
+  /** The content of the file; empty if it could not be read. */
+  readonly text: string;
+  readonly read: ReadConfig;
+  /** A problem that does not prevent the use of the file. */
+  readonly warning?: string;
+  /** True if the file is skipped when it is invalid: it was found in a directory, and its extension is not lower case. */
+  readonly isOptional?: true;
+}
+
+/**
+ * Reads configuration files in the given order (agent.md 9.1). For a directory, reads the files that have a supported
+ * extension, sorted by name. Subdirectories, pipes and devices in the directory are skipped. An explicitly named file
+ * is read regardless of its extension. If a file cannot be read or decoded, that file's entry contains the error.
+ */
+export async function readSources(table: KeyTable, paths: readonly string[]): Promise<readonly SourceFile[]> {
+  const sources: SourceFile[] = [];
+  for (const path of paths) {
+    try {
+      for (const file of filesOf(path)) {
+        await yieldToEventLoop();
+        const isOptional = file !== path && hasUpperCaseExtension(file);
+        sources.push({ ...(await readSource(table, file)), ...(isOptional && { isOptional }) });
+      }
+    } catch (error) {
+      sources.push({ path, text: '', read: refused(error) });
+    }
+  }
+  return sources;
+}
+
+async function readSource(table: KeyTable, path: string): Promise<SourceFile> {
+  try {
+    let encoding: EncodingError | undefined;
+    const text = await readConfigText(path, (error) => {
+      encoding = error;
+    });
+    const read = await decodeFile(table, path, text);
+    if (encoding === undefined) return { path, text, read };
+    // The encoding is the likely cause of a syntax error.
+    if ('error' in read && read.faults[0]?.code === 'ERR_JSON') throw unreadable(path, encoding);
+    return { path, text, read, warning: `Warning: ${fileErrorText(path, encoding)}` };
+  } catch (error) {
+    return { path, text: '', read: refused(error) };
+  }
+}
+
+async function decodeFile(table: KeyTable, path: string, text: string): Promise<ReadConfig> {
+  const read = await runInSlices(readConfigSteps(table, path, text, await syntaxOf(path)));
+  if (!('error' in read) || !isYaml(path) || !hasUpperCaseExtension(path)) return read;
+  // Older releases read a file such as `NODE.YML` as JSON, whose comments are not valid YAML.
+  const asJson = await runInSlices(readConfigSteps(table, path, text, JSON_SYNTAX));
+  return 'error' in asJson ? read : asJson;
+}
+
+/** Wraps an error as a `Refusal`. If the rejected value did not come from a file, `source` names the value's origin. */
+export function refused(error: unknown, source?: string): Refusal {
+  if (!(error instanceof CodedError)) throw error;
+  return { error, faults: [{ code: error.code, text: error.message, source }] };
+}
+
+/** Returns the configuration files in `path` if it is a directory, and otherwise `path` itself. */
+export function filesOf(path: string): readonly string[] {
+  try {
+    if (!statSync(path).isDirectory()) return [path];
+    refuseOtherWriters(path);
+    return readdirSync(path)
+      .filter((name) => hasConfigExtension(name) && !isSidecarFile(name))
+      .map((name) => Buffer.from(name))
+      .sort(Buffer.compare)
+      .map((name) => join(path, name.toString()))
+      .filter((file) => (hasUpperCaseExtension(file) && !existsSync(file)) || statSync(file).isFile());
+  } catch (error) {
+    throw unreadable(path, error);
+  }
+}
+
+async function readConfigText(path: string, tolerate: Tolerate): Promise<string> {
+  try {
+    refuseOtherWriters(path);
+    const text = await readTextAsync(path, MAX_FILE_BYTES, tolerate);
+    if (text !== '' || !statSync(path).isFIFO()) return text;
+    // Reject an empty pipe. If the pipe were treated as an empty file, a reload would drop the whole configuration.
+    const why =
+      'the pipe is empty: the program that writes to the pipe failed, or the pipe has already been read; use a regular file';
+    throw new CodedError('ERR_CONFIG_READ', `Error reading '${path}': ${why}`);
+  } catch (error) {
+    throw unreadable(path, error);
+  }
+}
+
+function unreadable(path: string, error: unknown): CodedError {
+  if (error instanceof EncodingError) {
+    return new CodedError(error.code, `Error reading '${path}': ${error.message}`, { cause: error });
+  }
+  if (error instanceof CodedError) return error;
+  return new CodedError('ERR_CONFIG_READ', `Error reading '${path}': ${fileErrorText(path, error)}`, {
+    cause: error,
+  });
+}
+
+/** A file error as Go prints it: `open P: no such file or directory`. */
+export function fileErrorText(path: string, error: unknown, action = 'open'): string {
+  if (error instanceof EncodingError) return `${path}: ${error.message}`;
+  return `${action} ${path}: ${systemText(error)}`;
+}

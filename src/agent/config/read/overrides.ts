@@ -1,0 +1,58 @@
+import { isDeepStrictEqual } from 'node:util';
+import type { KeyTable } from '../../../base/config-spec.ts';
+import { type ConfigLayer, entriesByKey, type Origin } from './merge.ts';
+
+/**
+ * Returns a note for each value that a later file overrides with a different value. Tags, handlers and other named
+ * entries are compared by name. The notes omit the values, because the values may be secrets.
+ */
+export function overrideNotes(table: KeyTable, files: readonly ConfigLayer[]): readonly string[] {
+  const notes: string[] = [];
+  for (const [key, entries] of entriesByKey(table, files)) {
+    if (table[key]?.merge === 'append') continue;
+    const current = new Map<string, { readonly value: unknown; readonly origin: Origin }>();
+    for (const { value: stated, origin } of entries) {
+      for (const [name, value] of namedValues(key, stated)) {
+        const earlier = current.get(name);
+        if (earlier !== undefined && !isDeepStrictEqual(earlier.value, value)) {
+          notes.push(`${origin.at}: '${name}' overrides the value from ${earlier.origin.at}`);
+        }
+        current.set(name, { value, origin });
+      }
+    }
+  }
+  return notes;
+}
+
+/** The layer of each file, by path, lowest precedence first. */
+export type FileLayers = ReadonlyMap<string, ConfigLayer>;
+
+/** Returns a warning for each value that was added or edited since `before`, but that a later file overrides. */
+export function overriddenChanges(table: KeyTable, before: FileLayers, after: FileLayers): readonly string[] {
+  const effective = lastValues(table, [...after.values()]);
+  return [...after].flatMap(([path, layer]) => {
+    const earlier = lastValues(table, [before.get(path) ?? []]);
+    return [...lastValues(table, [layer])].flatMap(([name, { value, origin }]) => {
+      const winner = effective.get(name);
+      if (winner === undefined || isDeepStrictEqual(winner.value, value)) return [];
+      if (isDeepStrictEqual(earlier.get(name)?.value, value)) return [];
+      return `Warning: the change to '${name}' in ${origin.at} has no effect, because ${winner.origin.at} overrides it. Change or remove it there.`;
+    });
+  });
+}
+
+function lastValues(table: KeyTable, layers: readonly ConfigLayer[]) {
+  const values = new Map<string, { readonly value: unknown; readonly origin: Origin }>();
+  for (const [key, entries] of entriesByKey(table, layers)) {
+    if (table[key]?.merge === 'append') continue;
+    for (const { value: stated, origin } of entries)
+      for (const [name, value] of namedValues(key, stated)) values.set(name, { value, origin });
+  }
+  return values;
+}
+
+function namedValues(key: string, stated: unknown): readonly (readonly [string, unknown])[] {
+  return stated instanceof Map
+    ? [...stated].map(([name, value]) => [`${key}.${name}`, value])
+    : [[key, stated]];
+}

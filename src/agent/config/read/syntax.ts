@@ -1,0 +1,35 @@
+import type { Steps } from '../../../system/time-slices.ts';
+import { type JsonNode, parseJsonSteps } from './json.ts';
+
+export interface Syntax {
+  /** Throws JsonError on a syntax error. */
+  readonly parse: (text: string) => Steps<JsonNode>;
+  /**
+   * The term for an object in this file format. It appears in the error message if the top-level value is not an
+   * object.
+   */
+  readonly object: string;
+}
+
+export const JSON_SYNTAX: Syntax = { parse: parseJsonSteps, object: 'the file must start with {' };
+
+const YAML_OBJECT = "write each line like 'bind: 10.0.0.5', with a space after the colon";
+
+export function hasConfigExtension(name: string): boolean {
+  return /\.(?:jsonc?|ya?ml)$/i.test(name);
+}
+
+export function hasUpperCaseExtension(name: string): boolean {
+  return /\.[a-z]*[A-Z][A-Za-z]*$/.test(name);
+}
+
+export function isYaml(path: string): boolean {
+  return /\.ya?ml$/i.test(path);
+}
+
+/** Selects the format by file name. Anything that is not YAML is JSON, as in Serf. */
+export async function syntaxOf(path: string): Promise<Syntax> {
+  if (!isYaml(path)) return JSON_SYNTAX;
+  const { parseYaml } = await import('./yaml.ts');
+  return { parse: parseYaml, object: YAML_OBJECT };
+}

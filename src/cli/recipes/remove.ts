@@ -1,0 +1,112 @@
+import { existsSync, unlinkSync } from 'node:fs';
+import { join } from 'node:path';
+import { CodedError } from '../../base/errors.ts';
+import { splitAtBlock } from '../../features/render/file/block.ts';
+import { recover } from '../../features/render/file/in-place.ts';
+import { withLock } from '../../features/render/file/lock.ts';
+import { stage } from '../../features/render/file/stage.ts';
+import { swapIn } from '../../features/render/file/swap.ts';
+import { readTarget, withTarget } from '../../features/render/file/target.ts';
+import type { ManagedBlock } from '../../features/render/spec.ts';
+import { readState, removeIfThere } from '../../system/files/files.ts';
+import { locate, type PinnedPath } from '../../system/files/safe-path.ts';
+import { writeError } from './install.ts';
+import { editedFiles, type Installed, recordPath } from './record.ts';
+
+/** Removes a recipe from a configuration directory. */
+
+export interface RemovalPlan {
+  /** The files in the order in which they are removed. The configuration file is removed first. */
+  readonly files: readonly string[];
+  readonly edited: readonly string[];
+}
+
+/** Determines which files would be removed. Changes nothing. */
+export function planRemoval(directory: string, installed: Installed): RemovalPlan {
+  const there = [...installed.files.keys()].filter((path) => existsSync(path));
+  const isConfiguration = (path: string): boolean => path === join(directory, `${installed.name}.json`);
+  const files = [...there.filter(isConfiguration), ...there.filter((path) => !isConfiguration(path))];
+  return { files: [...files, recordPath(directory, installed.name)], edited: editedFiles(installed) };
+}
+
+/**
+ * Refuses to remove files that were edited.
+ *
+ * @throws CodedError `ERR_RECIPE_EDITED`
+ */
+export function refuseEditedRemoval({ edited }: RemovalPlan): void {
+  const [one, ...more] = edited;
+  if (one === undefined) return;
+  const were = more.length === 0 ? 'was edited since it was' : 'were edited since they were';
+  throw new CodedError(
+    'ERR_RECIPE_EDITED',
+    `nothing was removed: ${edited.join(', ')} ${were} written. Back up any changes that you want to keep, then use -force`,
+  );
+}
+
+/**
+ * Removes the files.
+ *
+ * @throws CodedError `ERR_RECIPE_WRITE`
+ */
+export function remove({ files }: RemovalPlan): void {
+  for (const path of files) {
+    try {
+      unlinkSync(path);
+    } catch (error) {
+      throw writeError(path, error, []);
+    }
+  }
+}
+
+/** What remains in a target file after its renderer has been removed. */
+export type TargetState = 'no-file' | 'no-block' | 'block' | 'damaged' | 'whole-file';
+
+/**
+ * The state of a target file. `damaged` means that the markers are invalid or that the file cannot be read.
+ */
+export function targetState(target: string, block: ManagedBlock | undefined): TargetState {
+  if (target === '' || !existsSync(target)) return 'no-file';
+  if (block === undefined) return 'whole-file';
+  let place: PinnedPath | undefined;
+  try {
+    place = locate(target);
+    const split = splitAtBlock(target, readState(place)?.bytes.toString('latin1') ?? '', block);
+    return split.inside === undefined ? 'no-block' : 'block';
+  } catch {
+    return 'damaged';
+  } finally {
+    place?.close();
+  }
+}
+
+/**
+ * Removes a managed block and its markers, with the same safeguards as a render. The rest of the file is unchanged.
+ * @returns false if the file had no block
+ * @throws CodedError `ERR_RENDER_BLOCK`, `ERR_RENDER_TARGET`, `ERR_RENDER_LOCK`
+ */
+export async function cleanBlock(
+  target: string,
+  block: ManagedBlock,
+  path: string | undefined,
+): Promise<boolean> {
+  // The program that used the target file may have been uninstalled, and the program's directories may be gone too.
+  if (!existsSync(target)) return false;
+  return await withTarget(target, undefined, (opened) =>
+    withLock(opened, async () => {
+      await recover(opened);
+      const known = readTarget(opened);
+      if (known === undefined) return false;
+      const split = splitAtBlock(target, known.bytes.toString('latin1'), block);
+      if (split.inside === undefined) return false;
+      const bytes = Buffer.from(split.before + split.after, 'latin1');
+      try {
+        const staged = await stage(opened, bytes, known, known.stats.mode, path);
+        await swapIn(opened, bytes, known, staged);
+      } finally {
+        await removeIfThere(opened.staged);
+      }
+      return true;
+    }),
+  );
+}

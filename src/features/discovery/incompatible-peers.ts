@@ -1,0 +1,71 @@
+import type { HealthProblem } from '../../api/health.ts';
+import { hostPort, ipText } from '../../base/address.ts';
+import { listed } from '../../base/format.ts';
+import type { Cluster } from '../../runtime/cluster.ts';
+
+/**
+ * Reports agents that respond to this node but cannot join this node's cluster, because the configuration differs between those
+ * agents and this node.
+ */
+
+const ONE_KEY =
+  'all members need the same key: copy the key from the peer to this host, and restart this agent';
+
+const REJOIN =
+  "run 'reeve token' on a member with the current key, and 'reeve join -force TOKEN' on the host with the old key";
+
+type Source = Pick<Cluster, 'members' | 'joinFailures' | 'keyEvidence' | 'expectedBack' | 'remembered'>;
+
+/** Each row has a fragment of a join error from `swim/exchange/joins.ts`, a description of the peer, and the fix. */
+const DIFFERENCES: readonly (readonly [words: string, what: string, next: string])[] = [
+  [
+    'have different encrypt keys',
+    'responds, but has a different encryption key',
+    `${ONE_KEY}; after a missed key rotation, ${REJOIN}`,
+  ],
+  [
+    'the peer has an encrypt key and this node has none',
+    'responds, but uses encryption, and this node has no key',
+    ONE_KEY,
+  ],
+  [
+    'this node has an encrypt key and the peer has none',
+    'responds, but has no encryption key, and this node has a key',
+    "give the peer this node's key; to enable encryption in a running cluster, see docs/encryption.md",
+  ],
+  [
+    'cluster label may differ',
+    'responds, but not as a member of this cluster',
+    "check that both agents have the same 'label', and that the join address uses the peer's gossip port",
+  ],
+];
+
+/** Returns one health problem for each kind of mismatched configuration. */
+export function incompatiblePeers(cluster: Source): readonly HealthProblem[] {
+  const alive = cluster.members().filter(({ status }) => status === 'alive').length;
+  const missed = missedRotation(cluster, alive);
+  if (missed !== undefined) return [missed];
+  if (alive > 1) return [];
+  const failures = cluster.joinFailures();
+  return DIFFERENCES.flatMap(([words, what, next]): HealthProblem[] => {
+    const [first, ...more] = failures.filter(({ text }) => text.includes(words));
+    if (first === undefined) return [];
+    const others = more.length === 0 ? '' : ` (and ${more.length} more with the same problem)`;
+    const text = `this node is alone: ${first.target.address.ip} ${what}${others}`;
+    return [{ what: 'alone', severity: 'warning', text, next }];
+  });
+}
+
+/** Hosts that missed the same rotation still reach each other, so this applies to every node without a majority. */
+function missedRotation(cluster: Source, alive: number): HealthProblem | undefined {
+  const { undecryptable } = cluster.keyEvidence();
+  if (undecryptable.length === 0) return undefined;
+  const absent = new Map(cluster.remembered().map(({ name, address }) => [name, hostPort(address)]));
+  for (const { name, addr, port } of cluster.expectedBack())
+    absent.set(name, hostPort({ ip: ipText(addr) ?? '', port }));
+  for (const { name, status } of cluster.members()) if (status === 'alive') absent.delete(name);
+  const names = [...absent].filter(([, address]) => undecryptable.includes(address)).map(([name]) => name);
+  if (names.length === 0 || absent.size < alive) return undefined;
+  const text = `this node cannot decrypt the traffic of ${listed(names.sort())}: the probable cause is a different encryption key after a missed key rotation`;
+  return { what: 'alone', severity: 'warning', text, next: REJOIN };
+}

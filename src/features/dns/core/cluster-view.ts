@@ -1,0 +1,71 @@
+import type { OwnerReport } from '../../../api/duties.ts';
+import type { ServiceCatalog, ServiceInstance } from '../../../api/services.ts';
+import { ipText } from '../../../base/address.ts';
+import type { MemberInfo } from '../../../events/event.ts';
+import { claimsOf, ownersOf } from './duty-owners.ts';
+import { type Isolation, isLive } from './isolation.ts';
+import { lazy } from './lazy.ts';
+import { lowerCase } from './names.ts';
+import { type ClusterView, listedInstances } from './view.ts';
+
+export interface ViewSources {
+  readonly self: string;
+  readonly members: readonly MemberInfo[];
+  readonly catalog: Pick<ServiceCatalog, 'instances' | 'instancesOf' | 'names'>;
+  readonly isolation: Pick<Isolation, 'retained' | 'isAmbiguous'>;
+  readonly ownerReports: (duty: string) => readonly OwnerReport[];
+  readonly distanceTo: (node: string) => number;
+}
+
+/**
+ * Builds the view of the cluster that is used to answer DNS queries. Failed members are omitted unless this agent is
+ * isolated.
+ */
+export function clusterView({
+  self,
+  members,
+  catalog,
+  isolation,
+  ownerReports,
+  distanceTo,
+}: ViewSources): ClusterView {
+  const { retained, isAmbiguous } = isolation;
+  const listed = members.filter((member) => isLive(member) || retained.has(member.name));
+  const duties = lazy(() => claimsOf(listed));
+  const retainedInstances = lazy(() => {
+    const byService = new Map<string, ServiceInstance[]>();
+    for (const member of listed.filter(({ name }) => retained.has(name))) {
+      for (const instance of catalog.instancesOf({ ...member, status: 'alive' })) {
+        const others = byService.get(lowerCase(instance.name));
+        if (others === undefined) byService.set(lowerCase(instance.name), [instance]);
+        else others.push(instance);
+      }
+    }
+    return byService;
+  });
+  return {
+    self,
+    nodes: lazy(() => listed.map(({ name, addr, tags }) => ({ name, ip: ipText(addr) ?? '', tags }))),
+    // The catalog lacks a service whose hosts are all ephemeral and have failed.
+    services: () =>
+      retained.size === 0
+        ? catalog.names()
+        : [...new Set([...catalog.names(), ...retainedInstances().keys()])].sort(),
+    duties: () => [...duties().keys()],
+    instancesOf(service) {
+      const current = catalog.instances(service);
+      if (retained.size === 0 || (isAmbiguous && current.some(({ healthy }) => healthy))) return current;
+      return [...current, ...(retainedInstances().get(lowerCase(service)) ?? [])];
+    },
+    ownersOf(duty) {
+      const claims = duties().get(duty);
+      return claims === undefined ? [] : ownersOf(claims, ownerReports(duty));
+    },
+    distanceTo,
+  };
+}
+
+/** Returns the services for which DNS lists failing instances because no instance is healthy. */
+export function failingServices(view: ClusterView): readonly string[] {
+  return view.services().filter((name) => listedInstances(view.instancesOf(name))[0]?.healthy === false);
+}

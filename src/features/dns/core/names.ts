@@ -1,0 +1,94 @@
+import { ipBytes, ipText } from '../../../base/address.ts';
+import { MAX_LABEL_BYTES } from './reader.ts';
+
+/** Converts IP addresses and the names of nodes, services, tags and duties to DNS names. */
+
+const UPPER_CASE = /[A-Z]/;
+
+/** Converts only ASCII letters to lower case, because DNS treats all other characters as case-sensitive (RFC 4343). */
+export function lowerCase(name: string): string {
+  return UPPER_CASE.test(name) ? name.replace(/[A-Z]+/g, (letters) => letters.toLowerCase()) : name;
+}
+
+/**
+ * Converts any text to a name that resolver libraries accept, such as `db-1.eu` for `DB #1.eu`. The result is empty if
+ * the text has no usable character.
+ */
+export function hostNameOf(text: string): string {
+  return lowerCase(text)
+    .split('.')
+    .map((label) => label.replace(/[^a-z0-9_-]+/g, '-').replace(/^-+/, ''))
+    .map((label) => label.slice(0, MAX_LABEL_BYTES).replace(/-+$/, ''))
+    .filter((label) => label !== '')
+    .join('.');
+}
+
+/**
+ * Finds items by DNS name. Each item is indexed by its own name. The item is also indexed by the result of
+ * `hostNameOf`, unless another item has that name.
+ */
+export class NameIndex<T> {
+  readonly #exact = new Map<string, T[]>();
+  readonly #converted = new Map<string, T[]>();
+  readonly #ancestors = new Set<string>();
+
+  constructor(entries: Iterable<readonly [name: string, item: T]>) {
+    for (const [text, item] of entries) {
+      const [name, converted] = [lowerCase(text), hostNameOf(text)];
+      this.#add(this.#exact, name, item);
+      if (converted !== name) this.#add(this.#converted, converted, item);
+    }
+  }
+
+  /**
+   * Returns undefined if the name does not exist. Returns an empty list for an empty non-terminal, which is a name that
+   * exists only because there are names below it (RFC 8020).
+   */
+  find(name: string): readonly T[] | undefined {
+    return this.#exact.get(name) ?? this.#converted.get(name) ?? (this.hasDescendants(name) ? [] : undefined);
+  }
+
+  hasDescendants(name: string): boolean {
+    return this.#ancestors.has(name);
+  }
+
+  #add(items: Map<string, T[]>, name: string, item: T): void {
+    const known = items.get(name);
+    if (known !== undefined) {
+      known.push(item);
+      return;
+    }
+    items.set(name, [item]);
+    for (let dot = name.indexOf('.'); dot >= 0; dot = name.indexOf('.', dot + 1))
+      this.#ancestors.add(name.slice(dot + 1));
+  }
+}
+
+/** An IP address as 8 or 32 hexadecimal digits, as in `HEX.addr.DOMAIN`. */
+export function hexOfIp(ip: string): string {
+  return Buffer.from(ipBytes(ip) ?? []).toString('hex');
+}
+
+export function ipOfHex(hex: string): string | undefined {
+  return /^(?:[0-9a-f]{8}|[0-9a-f]{32})$/.test(hex) ? ipText(Buffer.from(hex, 'hex')) : undefined;
+}
+
+export const REVERSE_ZONES = ['in-addr.arpa', 'ip6.arpa'] as const;
+
+/** The name under which the PTR record of an IP address is found. */
+export function reverseNameOf(ip: string): string {
+  const [digits, zone] = ip.includes(':') ? [[...hexOfIp(ip)], 'ip6.arpa'] : [ip.split('.'), 'in-addr.arpa'];
+  return `${digits.reverse().join('.')}.${zone}`;
+}
+
+/** The reverse zones of private, loopback, link-local and documentation addresses (RFC 6303, 7793). */
+const LOCAL_REVERSE_ZONES = [
+  /\.(?:10|127|168\.192|254\.169|(?:1[6-9]|2\d|3[01])\.172)\.in-addr\.arpa$/,
+  /\.(?:(?:6[4-9]|[7-9]\d|1[01]\d|12[0-7])\.100|2\.0\.192|100\.51\.198|113\.0\.203)\.in-addr\.arpa$/,
+  /\.(?:[cd]\.f|[89ab]\.e\.f|8\.b\.d\.0\.1\.0\.0\.2|(?:0\.){30}0)\.ip6\.arpa$/,
+];
+
+/** True if this reverse name cannot exist in the public DNS. A local server may answer NXDOMAIN for such a name. */
+export function isLocalReverseName(name: string): boolean {
+  return LOCAL_REVERSE_ZONES.some((zone) => zone.test(name));
+}

@@ -1,0 +1,162 @@
+import type { OwnerReport } from '../../../api/duties.ts';
+import type { HealthProblem } from '../../../api/health.ts';
+import type { ServiceCatalog } from '../../../api/services.ts';
+import { listed } from '../../../base/format.ts';
+import type { Millis } from '../../../base/machine.ts';
+import { isEphemeral } from '../../../events/ephemeral.ts';
+import type { Cluster } from '../../../runtime/cluster.ts';
+import { distance } from '../../../serf/coordinates/vivaldi/coordinate.ts';
+import type { Clock } from '../../../system/platform/clock.ts';
+import { clusterView, failingServices } from '../core/cluster-view.ts';
+import { Isolation } from '../core/isolation.ts';
+import { lazy } from '../core/lazy.ts';
+import type { ClusterView } from '../core/view.ts';
+
+/**
+ * After joining, the server waits at most this long for missing service definitions. The server then answers with the
+ * definitions that have arrived.
+ */
+const MAX_CATALOG_WAIT_MS: Millis = 5_000;
+
+export interface ViewHost {
+  readonly cluster: Pick<Cluster, 'members' | 'localMember' | 'peerHealth' | 'coordinate'>;
+  readonly services: ServiceCatalog;
+  readonly clock: Clock;
+  readonly hasCoordinates: boolean;
+  /** This agent counts as isolated after it has received nothing for this long. */
+  readonly maxSilenceMs: Millis;
+  /** True once this agent has received the member list of a cluster, or if this agent has no cluster to join. */
+  readonly hasJoined: () => boolean;
+  /** True if the host of a failed member refused connections to the agent's port. */
+  readonly hasExited: (node: string) => boolean;
+  /** What the latest view has retained. A view that starts during an isolation, after a reload or a restart, continues it. */
+  readonly latest: { retained: ReadonlySet<string> };
+  readonly ownerReports: (duty: string) => readonly OwnerReport[];
+}
+
+/**
+ * Maintains the view from which DNS and the Consul API answer. Updates the view when the members or the service catalog
+ * change.
+ */
+export class LiveView {
+  readonly #host: ViewHost;
+  readonly #onChange: () => void;
+  readonly #isolation: Isolation;
+  #version: number;
+  #joinedAt: Millis | undefined;
+  #isReady = false;
+  #state: { readonly view: ClusterView; readonly failing: () => readonly string[] };
+
+  constructor(host: ViewHost, onChange: () => void) {
+    this.#host = host;
+    this.#onChange = onChange;
+    this.#isolation = new Isolation(host.latest.retained);
+    this.#version = host.services.version;
+    this.#state = this.#build();
+  }
+
+  get current(): ClusterView {
+    return this.#state.view;
+  }
+
+  /**
+   * False until the view is complete for the first time. An incomplete view would cause NXDOMAIN answers for names that
+   * exist.
+   */
+  get isReady(): boolean {
+    return this.#isReady;
+  }
+
+  /** Updates the view if the catalog has changed. This method is cheap enough to call before each query. */
+  refresh(): void {
+    const hasBecomeReady = !this.#isReady && this.#checkReady();
+    if (hasBecomeReady || this.#version !== this.#host.services.version) this.#rebuild();
+  }
+
+  /**
+   * Updates the view like `refresh`, and also detects when this agent is no longer isolated. The catalog does not
+   * report that change.
+   */
+  poll(): void {
+    this.refresh();
+    if (this.#isolation.retained.size > 0 && this.#updateIsolation()) this.#rebuild();
+  }
+
+  problems(): readonly HealthProblem[] {
+    this.refresh();
+    if (!this.#isReady)
+      return [
+        warning(
+          'DNS answers SERVFAIL, because this node has not yet received the members and services of its cluster',
+          "check the join addresses with 'reeve config show'",
+        ),
+      ];
+    const failing = this.#state.failing();
+    const problems: HealthProblem[] = [];
+    if (failing.length > 0) {
+      const text = `DNS returns failing instances of ${listed(failing)}, because no instance passes its checks`;
+      problems.push(
+        warning(text, "run 'reeve services' to find the instances, and 'reeve checks' on their hosts"),
+      );
+    }
+    const { retained } = this.#isolation;
+    if (this.#host.cluster.members().some((member) => retained.has(member.name) && !isEphemeral(member))) {
+      const text =
+        'DNS still lists failed members, because they failed while this node could not reach any member';
+      problems.push(
+        warning(text, "check this node's network; if a member is really down, run 'reeve force-leave NAME'"),
+      );
+    }
+    return problems;
+  }
+
+  #checkReady(): boolean {
+    const { hasJoined, services, clock } = this.#host;
+    if (this.#joinedAt === undefined && !hasJoined()) return false;
+    this.#joinedAt ??= clock.now();
+    this.#isReady = services.pending().length === 0 || clock.now() - this.#joinedAt >= MAX_CATALOG_WAIT_MS;
+    return this.#isReady;
+  }
+
+  #updateIsolation(members = this.#host.cluster.members()): boolean {
+    const { cluster, clock, maxSilenceMs, hasExited, latest } = this.#host;
+    const now = clock.now();
+    const isSilent = now - (cluster.peerHealth().heardAt ?? -Infinity) > maxSilenceMs;
+    const hasChanged = this.#isolation.update(now, { members, isSilent, maxSilenceMs, hasExited });
+    latest.retained = this.#isolation.retained;
+    return hasChanged;
+  }
+
+  #rebuild(): void {
+    this.#version = this.#host.services.version;
+    this.#state = this.#build();
+    this.#onChange();
+  }
+
+  #build() {
+    const { cluster, services: catalog, ownerReports } = this.#host;
+    const members = cluster.members();
+    this.#updateIsolation(members);
+    const self = cluster.localMember().name;
+    const distanceTo = (node: string): number => distanceBetween(this.#host, self, node);
+    const view = clusterView({
+      self,
+      members,
+      catalog,
+      isolation: this.#isolation,
+      ownerReports,
+      distanceTo,
+    });
+    return { view, failing: lazy(() => failingServices(view)) };
+  }
+}
+
+/** Estimates the round-trip time between two members. Returns `Infinity` if it is unknown. */
+export function distanceBetween({ cluster, hasCoordinates }: ViewHost, from: string, to: string): number {
+  const [a, b] = hasCoordinates ? [cluster.coordinate(from), cluster.coordinate(to)] : [];
+  return a === undefined || b === undefined ? Infinity : distance(a, b);
+}
+
+function warning(text: string, next: string): HealthProblem {
+  return { what: 'dns', severity: 'warning', text, next };
+}

@@ -1,0 +1,42 @@
+import type { Journal } from '../../runtime/history/journal.ts';
+import { EXCHANGES } from '../../swim/exchange/push-pull.ts';
+import { type ClusterFactsConfig, hasNoJoinTargets, maxSilenceMs } from '../host/cluster-facts.ts';
+import type { FeatureHost } from '../host/host.ts';
+import type { ViewHost } from './server/live-view.ts';
+
+type ViewConfig = ClusterFactsConfig & { readonly values: { readonly disable_coordinates: boolean } };
+
+/** Provides the facts that tell DNS and the Consul API whether this agent has joined, and whether it is isolated. */
+export function viewHost(host: FeatureHost<ViewConfig>, ownerReports: ViewHost['ownerReports']): ViewHost {
+  const { cluster, services, config, history } = host;
+  // The node keeps its startup configuration even if a reload changes the profile or disables coordinates.
+  const started = config();
+  const hasExchanged = (): boolean => (cluster.counters().get(EXCHANGES) ?? 0) > 0;
+  // After `reeve restart`, the new process has the member list of the previous process.
+  const hadJoined: boolean =
+    host.stores.carry('dns', () => (hadJoined || hasExchanged() ? 'ready' : undefined)) === 'ready';
+  const carried = host.stores.carry('retained', () =>
+    latest.retained.size > 0 ? [...latest.retained] : undefined,
+  );
+  const latest: ViewHost['latest'] = { retained: new Set(Array.isArray(carried) ? carried.map(String) : []) };
+  return {
+    latest,
+    cluster,
+    services,
+    ownerReports,
+    clock: host.clock,
+    hasCoordinates: !started.values.disable_coordinates,
+    maxSilenceMs: maxSilenceMs(started),
+    hasJoined: () => hadJoined || hasExchanged() || hasNoJoinTargets(cluster, config()),
+    hasExited: (node) => hasExited(history.journal, node),
+  };
+}
+
+/** True if the member's host refused a connection, either during a fast failure check or during the last probe. */
+function hasExited(journal: Journal, node: string): boolean {
+  if (journal.statusOf(node)?.proof === 'process-gone') return true;
+  return (
+    journal.entries({ node: (name) => name === node }).findLast(({ type }) => type === 'suspect')?.tcp ===
+    'refused'
+  );
+}

@@ -1,0 +1,8 @@
+import type { Address } from '../../base/machine.ts';
+import type { ClusterFactsConfig } from '../host/cluster-facts.ts';
+
+export type HealthConfig = ClusterFactsConfig & {
+  readonly bind: Address;
+  readonly advertise: Address | undefined;
+  readonly values: { readonly disable_coordinates: boolean };
+};

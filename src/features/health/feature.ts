@@ -1,0 +1,30 @@
+import { within } from '../../system/platform/clock.ts';
+import type { Feature } from '../feature.ts';
+import type { FeatureHost } from '../host/host.ts';
+import type { HealthConfig } from './config.ts';
+import { type HealthSources, healthOf } from './health.ts';
+import { MemberRecords } from './member-records.ts';
+import { NetworkMonitor } from './network-monitor.ts';
+import { HealthSurvey } from './survey.ts';
+
+/** How long a report waits for the checks on request. A later result appears in the next report. */
+const MAX_REFRESH_MS = 500;
+
+export function healthFeature(
+  host: FeatureHost<HealthConfig>,
+  featureProblems: HealthSources['featureProblems'],
+  refreshProblems: () => Promise<unknown>,
+) {
+  const network = new NetworkMonitor(host);
+  const members = new MemberRecords({ ...host, network });
+  const survey: HealthSurvey = new HealthSurvey(host, async () => (await operations.health()).problems);
+  const operations = {
+    health: async () => {
+      await within(host.clock, MAX_REFRESH_MS, refreshProblems());
+      return healthOf({ ...host, network, featureProblems });
+    },
+    'cluster-health': () => survey.report(),
+    'member-list': () => members.list(),
+  } satisfies Feature['operations'];
+  return { operations, network, members, featureProblems };
+}

@@ -1,0 +1,205 @@
+import type { HealthProblem, HealthRecord } from '../../api/health.ts';
+import { hostPort, ipText } from '../../base/address.ts';
+import { listed } from '../../base/format.ts';
+import { isAbsentEphemeral, isEphemeral } from '../../events/ephemeral.ts';
+import { PROFILES } from '../../swim/config.ts';
+import { incompatiblePeers } from '../discovery/incompatible-peers.ts';
+import { hasJoinAddresses } from '../host/cluster-facts.ts';
+import type { FeatureHost } from '../host/host.ts';
+import { bridgeProblems } from './bridge-address.ts';
+import type { HealthConfig } from './config.ts';
+import type { NetworkMonitor } from './network-monitor.ts';
+
+/** A member is probed about once per probe interval, at random. These limits, in intervals, make a false report unlikely. */
+const MAX_INTERVALS_UNTIL_FIRST_PING = 6;
+const MAX_INTERVALS_BETWEEN_PINGS = 15;
+
+export interface HealthSources
+  extends Pick<FeatureHost<HealthConfig>, 'clock' | 'cluster' | 'config' | 'needsRestart'> {
+  readonly network: Pick<NetworkMonitor, 'problems'>;
+  readonly featureProblems: () => readonly HealthProblem[];
+}
+
+const NETWORK_STEPS = {
+  address: "check the interface with 'ip address', and read the network manager's log",
+  peers: "check the routes with 'ip route', and that firewalls allow UDP and TCP on the gossip port",
+} as const;
+
+/** The display order of these kinds of problem. Kinds that are not listed come first. */
+const ORDER: readonly string[] = ['maint', 'check', 'score', 'renderer', 'handler'];
+
+/** Computes the agent's health. Messages omit commands and their output, which may contain secrets. */
+export function healthOf(sources: HealthSources): HealthRecord {
+  const { cluster } = sources;
+  const score = Number(cluster.stats().get('health_score') ?? 0);
+  const unlisted = visibilityProblems(sources);
+  const problems = [
+    ...lifeProblems(sources),
+    ...networkProblems(sources),
+    ...bridgeProblems(sources),
+    // Acks go to the advertised address, so a wrong address also looks like blocked UDP.
+    ...(unlisted.length > 0 ? unlisted : blockedDatagrams(sources)),
+    ...flappingLinks(sources),
+    ...[...sources.featureProblems(), ...slowness(score, sources)].sort(
+      (a, b) => ORDER.indexOf(a.what) - ORDER.indexOf(b.what),
+    ),
+    ...snapshotProblems(sources),
+    ...pendingRestartProblems(sources),
+  ];
+  const isCritical = problems.some(({ severity }) => severity === 'critical');
+  return {
+    node: cluster.localMember().name,
+    status: isCritical ? 'critical' : problems.length > 0 ? 'warning' : 'ok',
+    live: cluster.state !== 'shutdown',
+    // Readiness does not require peers: in a two-node cluster, the survivor must keep serving.
+    ready: cluster.state === 'alive' && !sources.network.problems().has('address'),
+    score,
+    problems,
+  };
+}
+
+function lifeProblems({ cluster }: HealthSources): readonly HealthProblem[] {
+  if (cluster.state === 'alive') return [];
+  const text =
+    cluster.state === 'leaving' ? 'this node is leaving the cluster' : 'this node has left the cluster';
+  return [{ what: 'state', severity: 'critical', text, next: 'restart the agent to rejoin the cluster' }];
+}
+
+function networkProblems({ cluster, config, network }: HealthSources): readonly HealthProblem[] {
+  const incompatible = incompatiblePeers(cluster);
+  const found = [...network.problems()].map(([what, text]): HealthProblem => {
+    // If the peers respond but are incompatible, the silence is not the firewall's fault.
+    const next = (what === 'peers' ? incompatible[0]?.next : undefined) ?? NETWORK_STEPS[what];
+    return { what, severity: 'critical', text, next };
+  });
+  if (incompatible.length > 0) return [...found, ...incompatible];
+  // The member count alone does not prove that this node has reached a peer. The count includes `failed` members that
+  // were loaded from the snapshot.
+  const hasNoPeerContact = cluster.members().length <= 1 || cluster.peerHealth().heardAt === undefined;
+  if (found.length > 0 || !hasNoPeerContact) return found;
+  const awaited = new Set(cluster.remembered().map(({ name }) => name));
+  for (const peer of cluster.remembered()) if (peer.isEphemeral) awaited.delete(peer.name);
+  if (awaited.size === 0 && !hasJoinAddresses(config())) return [];
+  const text = 'this node has found no other member yet';
+  const names = [...awaited].sort();
+  const firewalls = 'that firewalls allow UDP and TCP on the gossip port';
+  const problem = { what: 'alone', severity: 'warning' } as const;
+  if (names.length === 0) return [{ ...problem, text, next: `check the join addresses, and ${firewalls}` }];
+  const next = `check that those agents run, and ${firewalls}; if they have moved, run 'reeve join ADDRESS'; for each member that is gone permanently, run 'reeve force-leave ${names.length === 1 ? names[0] : 'NAME'}'`;
+  return [{ ...problem, text: `${text}, and is looking for ${listed(names)}`, next }];
+}
+
+/**
+ * Reports members that answer over TCP but not over UDP. These members appear healthy, but are declared failed if TCP
+ * is briefly interrupted.
+ */
+function blockedDatagrams({ cluster }: HealthSources): readonly HealthProblem[] {
+  const { detours } = cluster.peerHealth();
+  const found = cluster
+    .members()
+    .filter(({ name, status }) => status === 'alive' && detours.get(name) === 'tcp')
+    .map(({ name }) => name);
+  if (found.length === 0) return [];
+  const text = `only TCP works between this node and ${listed(found)}; UDP is blocked`;
+  const next =
+    'allow UDP on the gossip port in both directions, in the firewalls of this host and of those members';
+  return [{ what: 'udp', severity: 'warning', text, next }];
+}
+
+/** Reports flapping members, which may be listed as alive but are left out of rendered files. */
+function flappingLinks({ cluster }: HealthSources): readonly HealthProblem[] {
+  const flapping = new Set(cluster.peerHealth().flapping);
+  for (const { name } of cluster.members().filter(isAbsentEphemeral)) flapping.delete(name);
+  if (flapping.size === 0) return [];
+  const text = `the link to ${listed([...flapping])} is flapping: handlers and renderers treat a flapping member as failed until its link is stable`;
+  const next =
+    "check the network of each flapping member; after fixing the network, run 'reeve join' on that member to clear the flapping state";
+  return [{ what: 'flapping', severity: 'warning', text, next }];
+}
+
+/** Reports a high health score, which can be caused by unreachable members or by an overloaded local host. */
+function slowness(score: number, { cluster }: HealthSources): readonly HealthProblem[] {
+  if (score === 0) return [];
+  const { suspects } = cluster.peerHealth();
+  const silent = cluster.members().filter(({ name, status }) => status === 'failed' || suspects.has(name));
+  const missing = silent.filter((member) => !isEphemeral(member)).map(({ name }) => name);
+  // Missing ephemeral hosts raise the score while they are still probed, or if few members are left to lower it again.
+  const peers = cluster.members().filter(({ status }) => status === 'alive').length - 1;
+  const isExplained = suspects.size > 0 || silent.length >= Math.max(1, peers);
+  if (isExplained && missing.length === 0) return [];
+  const load = "check this host's load with 'top' or 'vmstat 1'";
+  const [text, next] =
+    missing.length === 0
+      ? ['this node is overloaded, or its network is unreliable', load]
+      : [
+          `${listed(missing)} did not respond, or this node is too slow to process responses`,
+          `run 'reeve why'; if those members are healthy, ${load}`,
+        ];
+  return [
+    {
+      what: 'score',
+      severity: 'warning',
+      text: `${text}: the health score of this node is ${score} (0 is healthy)`,
+      next,
+    },
+  ];
+}
+
+/**
+ * Reports configuration keys that have been changed but take effect only after a restart. The health report includes these
+ * keys because `systemctl reload` cannot display which keys need a restart.
+ */
+function pendingRestartProblems({ needsRestart }: HealthSources): readonly HealthProblem[] {
+  const keys = needsRestart();
+  if (keys.length === 0) return [];
+  const text = `changed settings require a restart: ${keys.join(', ')}`;
+  return [{ what: 'settings', severity: 'warning', text, next: "restart this agent: 'reeve restart'" }];
+}
+
+function snapshotProblems({ cluster }: HealthSources): readonly HealthProblem[] {
+  if (cluster.counters().get('snapshot-behind') !== 1) return [];
+  const text = 'the snapshot cannot be written, so the agent may not rejoin the cluster after a restart';
+  return [
+    {
+      what: 'snapshot',
+      severity: 'warning',
+      text,
+      next: "read the agent's log, and check the snapshot directory's free space with 'df'",
+    },
+  ];
+}
+
+/** Reports why the other members do not list this node as alive, although this node reaches them. */
+function visibilityProblems({
+  clock,
+  cluster,
+  config,
+}: Pick<FeatureHost<HealthConfig>, 'clock' | 'cluster' | 'config'>): readonly HealthProblem[] {
+  const { visibility, detours, live } = cluster.peerHealth();
+  if (visibility?.joinedAt === undefined || live <= 1) return [];
+  const { joinedAt, udpAt = -Infinity, tcpAt = -Infinity, listedAt, isUnlisted } = visibility;
+  const { addr, port } = cluster.localMember();
+  const own = hostPort({ ip: ipText(addr) ?? '', port });
+  const problem = (what: string, text: string, next: string): readonly HealthProblem[] => [
+    { what, severity: 'critical', text: `the other members do not list this node as alive: ${text}`, next },
+  ];
+  if (listedAt !== undefined) {
+    const next = `wait: the name becomes free 30 s ('dead_node_reclaim_time') after that address has failed; if an agent still runs there, rename one of the two`;
+    return problem('unlisted', `its name is still reserved for ${hostPort(listedAt)}`, next);
+  }
+  if (isUnlisted)
+    return problem(
+      'unlisted',
+      `they ignore its address ${own}`,
+      "check 'cidrs_allowed' on the other members",
+    );
+  const reachedAt = Math.max(udpAt, tcpAt);
+  const limit = Number.isFinite(reachedAt) ? MAX_INTERVALS_BETWEEN_PINGS : MAX_INTERVALS_UNTIL_FIRST_PING;
+  const intervals =
+    (clock.now() - Math.max(joinedAt, reachedAt)) / PROFILES[config().profile].probeIntervalMs;
+  // If no outbound connection works either, the node is isolated, which is a problem of its own.
+  if (intervals <= limit || ![...detours.values()].includes('tcp')) return [];
+  const next =
+    "set 'interface' or 'advertise' to a network that they can reach and restart the service, or open the gossip port for TCP and UDP on this host";
+  return problem('advertise', `they cannot reach its advertised address ${own}`, next);
+}

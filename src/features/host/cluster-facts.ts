@@ -1,0 +1,77 @@
+import type { MemberInfo } from '../../events/event.ts';
+import type { Cluster } from '../../runtime/cluster.ts';
+import type { ProfileName } from '../../swim/config.ts';
+import { PROFILES } from '../../swim/config.ts';
+import { EXCHANGES } from '../../swim/exchange/push-pull.ts';
+import type { ClusterFacts } from '../policy/governor-types.ts';
+import type { FeatureHost } from './host.ts';
+
+/**
+ * A node counts as isolated if it receives no message for this many probe intervals. In each interval, a node normally
+ * probes one member and receives about one probe. The suspicion timeout is longer than this period of silence, so the
+ * node detects its isolation before it declares any member failed.
+ */
+const SILENT_INTERVALS = 3;
+
+export interface ClusterFactsConfig {
+  readonly profile: ProfileName;
+  readonly values: {
+    readonly start_join: readonly string[];
+    readonly retry_join: readonly string[];
+    readonly anchors: readonly string[];
+    readonly discover: string;
+  };
+}
+
+/** How long a node may receive nothing from any member before the node counts as isolated. */
+export function maxSilenceMs({ profile }: Pick<ClusterFactsConfig, 'profile'>): number {
+  return SILENT_INTERVALS * PROFILES[profile].probeIntervalMs;
+}
+
+/** Returns the cluster data for `state` handlers and renderers. Flapping members count as failed, as in events. */
+export function steadyFacts(
+  host: Parameters<typeof clusterFacts>[0] & Pick<FeatureHost, 'services' | 'clusterSettings'>,
+): ClusterFacts {
+  const facts = { ...clusterFacts(host), services: host.services, settings: host.clusterSettings };
+  const { flapping } = host.cluster.peerHealth();
+  const steady = (member: MemberInfo): MemberInfo =>
+    flapping.has(member.name) ? { ...member, status: 'failed' } : member;
+  return flapping.size === 0 ? facts : { ...facts, members: facts.members.map(steady) };
+}
+
+export function clusterFacts({
+  clock,
+  cluster,
+  config,
+  reachability,
+}: Pick<FeatureHost<ClusterFactsConfig>, 'clock' | 'cluster' | 'config' | 'reachability'>): ClusterFacts {
+  const members = cluster.members();
+  const { heardAt, suspects } = cluster.peerHealth();
+  return {
+    members,
+    suspects,
+    silent:
+      hasOthers(members) && clock.now() - (heardAt ?? Number.NEGATIVE_INFINITY) > maxSilenceMs(config()),
+    exchanges: cluster.counters().get(EXCHANGES) ?? 0,
+    nobodyToJoin: hasNoJoinTargets(cluster, config()),
+    reachability,
+    departureOf: (name) => cluster.departureOf(name),
+  };
+}
+
+/**
+ * True if this node has no address to join. The node is then a single-node cluster and need not wait for other members.
+ */
+export function hasNoJoinTargets(cluster: Cluster, config: ClusterFactsConfig): boolean {
+  return !hasJoinAddresses(config) && cluster.remembered().length === 0;
+}
+
+export function hasJoinAddresses(config: ClusterFactsConfig): boolean {
+  const { start_join, retry_join, anchors, discover } = config.values;
+  const configured = start_join.length + retry_join.length + anchors.length;
+  return configured > 0 || discover !== '';
+}
+
+function hasOthers(members: readonly MemberInfo[]): boolean {
+  return members.filter(({ status }) => status === 'alive').length > 1;
+}

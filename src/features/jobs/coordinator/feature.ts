@@ -1,0 +1,138 @@
+import type { DeclaredJob, JobList, RunSummary } from '../../../api/jobs.ts';
+import { messageOf } from '../../../base/errors.ts';
+import { oneLine } from '../../../system/log/log-rate-limit.ts';
+import type { Feature } from '../../feature.ts';
+import type { FeatureHost } from '../../host/host.ts';
+import { JOB_MESSAGES } from '../core/messages.ts';
+import type { DrainService } from '../drain/service.ts';
+import { type CoordinatorHost, RUNS_DIRECTORY } from './host.ts';
+import { RunList } from './run-list.ts';
+import type { CoordinatorService } from './service.ts';
+
+let serviceModule: Promise<typeof import('./service.ts')> | undefined;
+
+/** Loads the coordinator's code, which most agents never need. */
+export function loadCoordinator(): Promise<typeof import('./service.ts')> {
+  serviceModule ??= import('./service.ts');
+  return serviceModule;
+}
+
+export interface CoordinatorSources {
+  readonly drain: Pick<DrainService, 'survey' | 'unlistedServices'>;
+  /** The jobs that this member declares, and the runs in which it is a target. */
+  readonly target: { declared(): readonly DeclaredJob[]; runs(): readonly RunSummary[] };
+}
+
+/** Coordinates runs of jobs, and finds the runs of other coordinators. The code is loaded when it is first needed. */
+export function coordinatorFeature(agent: FeatureHost<unknown>, { drain, target }: CoordinatorSources) {
+  const requests = agent.topics.requests(JOB_MESSAGES, 'ERR_JOB_MESSAGE');
+  const host = coordinatorHost(agent, requests, drain);
+  let service: CoordinatorService | undefined;
+  let loading: Promise<CoordinatorService> | undefined;
+  let isStopped = false;
+  const load = (): Promise<CoordinatorService> => {
+    loading ??= loadCoordinator().then(({ CoordinatorService }) => {
+      service = new CoordinatorService(host);
+      if (isStopped) service.own.stop();
+      else service.own.restore();
+      return service;
+    });
+    return loading;
+  };
+  const stop = (): void => {
+    isStopped = true;
+    service?.own.stop();
+  };
+  if (mayHaveRuns(host))
+    load().catch((error: unknown) =>
+      host.warn(`Cannot continue the saved runs of jobs: ${messageOf(error)}`),
+    );
+
+  // If the service has never been loaded, this member has no runs.
+  requests.serve('job-report', async (from, message) => {
+    (await loading)?.answerReport(from, message);
+    return {};
+  });
+  requests.serve('job-cancel', async (_from, message) => {
+    (await loading)?.answerCancel(message);
+    return {};
+  });
+  requests.serve(
+    'job-status',
+    async (_from, message) => (await loading)?.answerStatus(message) ?? { isUnchanged: false },
+  );
+  requests.serve('job-input', async (_from, message) => (await loading)?.answerInput(message) ?? {});
+
+  const runList = new RunList(host, async (id) => (await load()).publicStatus(id));
+  const feature = {
+    operations: {
+      jobs: async (): Promise<JobList> => ({
+        node: host.self,
+        jobs: target.declared(),
+        runs: await runList.current((await loading)?.own.summaries() ?? [], target.runs()),
+      }),
+      job: async ({ id }) => (await load()).publicStatus(id),
+      'job-targets': async (filters) => (await load()).targets(filters),
+      'job-start': async (request) => (await load()).start(request),
+      'job-resume': async (request) => (await load()).resume(request),
+      'job-status': async (request) => (await load()).status(request),
+      'job-cancel': async (request) => (await load()).cancel(request),
+      'job-output': async (request) => (await load()).output(request),
+    },
+    // The coordinator must stop before the node leaves the cluster. Otherwise the coordinator would treat its own host
+    // as a target that has left.
+    release: async () => stop(),
+    stop,
+  } satisfies Feature<unknown>;
+  return { ...feature, runs: (): readonly RunSummary[] => service?.own.summaries() ?? [] };
+}
+
+function mayHaveRuns({ files }: CoordinatorHost): boolean {
+  try {
+    return files !== undefined && files.list(RUNS_DIRECTORY).length > 0;
+  } catch {
+    // The store logs the error.
+    return true;
+  }
+}
+
+function coordinatorHost(
+  agent: FeatureHost<unknown>,
+  requests: CoordinatorHost['requests'],
+  drain: CoordinatorSources['drain'],
+): CoordinatorHost {
+  const { cluster, services, history, log, clock, random, stores } = agent;
+  return {
+    self: agent.nodeName,
+    files: stores.hasDirectory ? stores.files : undefined,
+    clock,
+    random,
+    requests,
+    services,
+    survey: (signal, inherited) => drain.survey(signal, inherited),
+    unlistedServices: (members, job) => drain.unlistedServices(members, job),
+    members: () => cluster.members(),
+    expectedBack: () => cluster.expectedBack(),
+    warn: (text) => log.write('WARN', 'agent', oneLine(text)),
+    record: ({ id, job, by, state, reason }, change) => {
+      if (typeof change === 'object') {
+        history.job({ id, job, node: change.node, state: change.state, reason: change.reason });
+        return;
+      }
+      const isBeginning = change === 'started' || change === 'resumed';
+      const entry = {
+        id,
+        job,
+        state: change === 'ended' ? state : change,
+        ...(isBeginning ? { by } : state !== 'cancelled' && { reason }),
+      };
+      history.job(entry);
+      const detail = 'reason' in entry && entry.reason !== undefined ? `: ${entry.reason}` : '';
+      log.write(
+        isBeginning || state === 'succeeded' ? 'INFO' : 'WARN',
+        'agent',
+        oneLine(`Run ${id} of job '${job}' ${entry.state}${detail}`),
+      );
+    },
+  };
+}

@@ -1,0 +1,30 @@
+import type { RunStatus, TargetRecord } from '../../../api/jobs.ts';
+import type { ServiceCatalog } from '../../../api/services.ts';
+import type { Random } from '../../../base/random.ts';
+import type { MemberInfo } from '../../../events/event.ts';
+import type { Clock } from '../../../system/platform/clock.ts';
+import type { StateFiles } from '../../../system/platform/files.ts';
+import type { Requests } from '../../../system/platform/topics.ts';
+import type { JOB_MESSAGES } from '../core/messages.ts';
+import type { DrainService } from '../drain/service.ts';
+
+/** The directory below `state_dir` for the runs that this member coordinates. */
+export const RUNS_DIRECTORY = 'coordinated-runs';
+
+/** What the coordinating side of jobs needs from the agent. */
+export interface CoordinatorHost {
+  readonly self: string;
+  /** Undefined if the agent has no state directory. */
+  readonly files: StateFiles | undefined;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly requests: Pick<Requests<typeof JOB_MESSAGES>, 'ask'>;
+  readonly services: ServiceCatalog;
+  readonly survey: DrainService['survey'];
+  readonly unlistedServices: DrainService['unlistedServices'];
+  members(): readonly MemberInfo[];
+  expectedBack?(): readonly MemberInfo[];
+  warn(text: string): void;
+  /** Records a new state of a run, or the result of one of the run's targets, in the history and in the log. */
+  record(run: RunStatus, change: 'started' | 'resumed' | 'superseded' | 'ended' | TargetRecord): void;
+}

@@ -1,0 +1,307 @@
+import {
+  JOB_PLAN,
+  type JobOutput,
+  type JobPlan,
+  type JobTargets,
+  RUN_ID,
+  type RunStatus,
+} from '../../../api/jobs.ts';
+import type { RequestOf } from '../../../api/operations.ts';
+import { parse } from '../../../api/schema.ts';
+import { CodedError } from '../../../base/errors.ts';
+import { keepNewest } from '../../../base/newest.ts';
+import { jsonIn } from '../../../base/text.ts';
+import { dateOf, sleep } from '../../../system/platform/clock.ts';
+import { chooseWitnesses } from '../core/coordinator/order.ts';
+import { type ResumeRequest, resumedRun } from '../core/coordinator/resume.ts';
+import { newRun, type SavedRun, statusOf } from '../core/coordinator/saved-run.ts';
+import { olderTargetNotes, storeIdsOf } from '../core/coordinator/store-ids.ts';
+import { isGuarded, isSupersededBy, type JobMessage, type JobReply, type Run } from '../core/messages.ts';
+import { requestProblem } from '../core/target/admission.ts';
+import type { CoordinatorHost } from './host.ts';
+import { type Located, Locator } from './locator.ts';
+import { OverlapGuard } from './overlap.ts';
+import { OwnRuns } from './own-runs.ts';
+import { Peers } from './peers.ts';
+import { confirmReturned, seemReturned, withReturned } from './returned-hosts.ts';
+import { newRunId, selectAbsent, selectTargets } from './selection.ts';
+import { sharedServicesOf } from './shared-services.ts';
+
+/** The longest time for which `job-status` waits for a change. */
+const MAX_STATUS_WAIT_MS = 60_000;
+/** How often a waiting `job-status` request polls the coordinator, if the coordinator is another member. */
+const REMOTE_POLL_MS = 250;
+/** How long `-service` and `-min-healthy` wait for service definitions that are still being fetched. */
+const MAX_CATALOG_WAIT_MS = 3_000;
+const CATALOG_POLL_MS = 50;
+/** HTTP clients share one lookup of a run for this time, so that they cannot make the agent flood the cluster. */
+const SHARED_LOOKUP_MS = 1_000;
+const MAX_SHARED_LOOKUPS = 8;
+const MAX_OPERATOR_CHARS = 256;
+
+/** Implements the operations that start, inspect, resume and cancel runs. */
+export class CoordinatorService {
+  readonly own: OwnRuns;
+  readonly #host: CoordinatorHost;
+  readonly #peers: Peers;
+  readonly #locator: Locator;
+  readonly #overlap: OverlapGuard;
+  /** The runs that this member is about to take over. */
+  readonly #resuming = new Set<string>();
+  readonly #lookups = new Map<string, { until: number; readonly located: Promise<Located> }>();
+
+  constructor(host: CoordinatorHost) {
+    this.#host = host;
+    this.#peers = new Peers(host);
+    this.own = new OwnRuns(host, this.#peers, (run) => void this.#locator.follow(run));
+    this.#locator = new Locator(host, this.#peers, this.own);
+    this.#overlap = new OverlapGuard(host, this.#peers, this.own);
+  }
+
+  async targets(filters: RequestOf<'job-targets'>): Promise<JobTargets> {
+    const { services } = this.#host;
+    if (filters.services.length > 0) await this.#awaitCatalog();
+    const source = { ...this.#peers.clusterFor(filters.job), members: this.#peers.members, services };
+    const absent = selectAbsent(filters, this.#host.expectedBack?.() ?? [], source);
+    const now = dateOf(this.#host.clock);
+    return {
+      id: newRunId(now, this.#host.random),
+      now: now.toISOString(),
+      targets: selectTargets(
+        filters,
+        source,
+        absent.map(({ node }) => node),
+      ),
+      ...(absent.length > 0 && { absent }),
+    };
+  }
+
+  async start(request: RequestOf<'job-start'>): Promise<RunStatus> {
+    const input = Buffer.from(request.input, 'base64');
+    const plan = readPlan(request.plan, input);
+    const shared = await this.#sharedServices(plan);
+    const { id, job } = plan.request;
+    const cluster = this.#peers.clusterFor(job);
+    const saved = newRun(
+      plan,
+      this.#host.self,
+      chooseWitnesses(plan, cluster),
+      dateOf(this.#host.clock).toISOString(),
+    );
+    const begin = async (earlier?: string[]): Promise<RunStatus> => {
+      const known = this.own.find(id);
+      // A client that has lost the reply may repeat its request.
+      if (known !== undefined && JSON.stringify(known.run.plan) === JSON.stringify(plan))
+        return this.#statusOf(known);
+      if (known !== undefined) throw invalidPlan(`run ${id} already exists`);
+      const run = {
+        ...saved.run,
+        ...shared,
+        storeIds: storeIdsOf(plan, cluster),
+        ...(earlier && { earlier }),
+      };
+      return statusOf(await this.own.begin({ ...saved, run, notes: olderTargetNotes(plan, cluster) }, input));
+    };
+    if (!isGuarded(saved.run) || this.own.find(id) !== undefined) return begin();
+    this.own.requireCapacity();
+    return this.#overlap.admit(plan, begin);
+  }
+
+  async resume({ plan: text, force, overwrite }: RequestOf<'job-resume'>): Promise<RunStatus> {
+    const plan = readPlan(text, undefined);
+    const { id } = plan.request;
+    const live = this.own.live(id);
+    if (live?.coordinator.isRunning !== true) {
+      this.own.requireCapacity();
+      return this.#takeOver(await this.#locator.locate(id, false), { plan, force }, overwrite);
+    }
+    const status = live.status();
+    if (JSON.stringify(status.plan) === JSON.stringify(plan) && !force && !overwrite) return status;
+    throw new CodedError(
+      'ERR_JOB_RESUME',
+      `Run ${id} is still running on this agent, so its options cannot change; wait for the run to end or cancel it, and then resume it`,
+    );
+  }
+
+  async status({ id, version, waitMs }: RequestOf<'job-status'>): Promise<RunStatus> {
+    const giveUpAt = this.#host.clock.now() + Math.min(waitMs, MAX_STATUS_WAIT_MS);
+    for (;;) {
+      await this.own.live(id)?.changed(version, giveUpAt - this.#host.clock.now());
+      const { saved } = await this.#locate(id, version !== 0);
+      if (saved.state !== 'running' || saved.version !== version || this.#host.clock.now() >= giveUpAt)
+        return this.#statusOf(saved);
+      await sleep(this.#host.clock, REMOTE_POLL_MS);
+    }
+  }
+
+  /** Returns the status of a run to an unprivileged client. Finds only the runs that this member knows. */
+  async publicStatus(id: string): Promise<RunStatus> {
+    const status = await this.#sharedLookup(id);
+    return withReturned(status, seemReturned(status, this.#peers));
+  }
+
+  async #sharedLookup(id: string): Promise<RunStatus> {
+    const live = this.own.live(id);
+    if (live?.coordinator.isRunning === true) return live.status();
+    let lookup = this.#lookups.get(id);
+    if (lookup === undefined || lookup.until < this.#host.clock.now()) {
+      const located = this.#locator.locate(id, true).finally(() => {
+        started.until = this.#host.clock.now() + SHARED_LOOKUP_MS;
+      });
+      const started = { until: Number.POSITIVE_INFINITY, located };
+      keepNewest(this.#lookups, id, started, MAX_SHARED_LOOKUPS);
+      lookup = started;
+    }
+    return statusOf((await lookup.located).saved);
+  }
+
+  /** Cancels a run. If the run has no coordinator, this member takes the run over in order to cancel it. */
+  async cancel({ id, kill }: RequestOf<'job-cancel'>): Promise<RunStatus> {
+    const located = await this.#locator.locate(id, false);
+    const { state, term, run } = located.saved;
+    if (state === 'interrupted')
+      return this.#takeOver(located, { plan: run.plan, force: true, cancel: kill ? 'kill' : 'stop' });
+    if (state !== 'running') return this.#statusOf(located.saved);
+    const outcome = await this.#peers.ask(term.coordinator, 'job-cancel', { id, kill });
+    if (!(outcome instanceof CodedError)) return this.#statusOf((await this.#locate(id, true)).saved);
+    throw new CodedError(
+      outcome.code,
+      `Run ${id} may not have been cancelled; try again. ${outcome.message}`,
+    );
+  }
+
+  async output({ id, node }: RequestOf<'job-output'>): Promise<JobOutput> {
+    const kept = this.own.live(id)?.coordinator.outputOf(node);
+    if (kept !== undefined) return { node, output: kept, cutBytes: 0 };
+    const reply = await this.#peers.ask(node, 'job-output', { id });
+    if (!(reply instanceof CodedError) && reply.output !== undefined)
+      return { node, ...reply, output: reply.output };
+    throw new CodedError(
+      'ERR_JOB_OUTPUT',
+      reply instanceof CodedError
+        ? `The output is stored on ${node}, which cannot send it now. ${reply.message}`
+        : `${node} has no output for run ${id}; the job has not run there, or the host has deleted the output to make room for newer runs`,
+    );
+  }
+
+  /** Handles a report from a target, or the notice that another member has resumed a run that this member coordinated. */
+  answerReport(from: string, { id, state }: JobMessage<'job-report'>): void {
+    const live = this.own.live(id);
+    live?.drive((now, coordinator) => coordinator.report(now, from, state));
+    const { term } = state;
+    const own =
+      term?.coordinator === from && live?.coordinator.isRunning !== true ? this.own.find(id) : undefined;
+    if (own !== undefined && term !== undefined && isSupersededBy(own.term, term))
+      void this.#locator.follow({ ...own, term });
+  }
+
+  answerCancel({ id, kill }: JobMessage<'job-cancel'>): void {
+    const live = this.own.live(id);
+    if (live !== undefined) live.drive((now, coordinator) => coordinator.cancel(now, kill));
+    else if (this.own.find(id)?.state === 'running')
+      throw new CodedError('ERR_SHUTDOWN', 'the coordinator is stopping');
+  }
+
+  async answerStatus(message: JobMessage<'job-status'>): Promise<JobReply<'job-status'>> {
+    const startingOn = this.#overlap.startingOn(message.id);
+    return { ...(await this.#locator.answerStatus(message)), ...(startingOn && { startingOn }) };
+  }
+
+  answerInput({ id }: JobMessage<'job-input'>): JobReply<'job-input'> {
+    const saved = this.own.find(id);
+    const input = saved && this.own.input(saved);
+    return input === undefined ? {} : { input: input.toString('base64') };
+  }
+
+  async #awaitCatalog(): Promise<void> {
+    const { clock, services } = this.#host;
+    const giveUpAt = clock.now() + MAX_CATALOG_WAIT_MS;
+    while (services.pending().length > 0 && clock.now() < giveUpAt) await sleep(clock, CATALOG_POLL_MS);
+  }
+
+  async #sharedServices(plan: JobPlan): Promise<Pick<Run, 'sharedServices'>> {
+    const { member } = this.#peers.clusterFor(plan.request.job);
+    if (!plan.request.targets.some((node) => member(node)?.job?.drain)) return {};
+    await this.#awaitCatalog();
+    return { sharedServices: await sharedServicesOf(plan, { ...this.#host, members: this.#peers.members }) };
+  }
+
+  async #statusOf(saved: SavedRun): Promise<RunStatus> {
+    const status = statusOf(await this.own.withSaveNote(saved));
+    return withReturned(status, await confirmReturned(status, this.#peers));
+  }
+
+  /**
+   * Tries the quick lookup first if the client is following the run. The full lookup is still needed if this member has
+   * restarted and no longer knows the run.
+   */
+  async #locate(id: string, isFollowing: boolean): Promise<Located> {
+    const found = isFollowing ? await this.#locator.locate(id, true).catch(() => undefined) : undefined;
+    return found ?? this.#locator.locate(id, false);
+  }
+
+  async #takeOver(located: Located, request: ResumeRequest, overwrites = false): Promise<RunStatus> {
+    const { saved: last } = located;
+    const { id } = last.run.plan.request;
+    if (last.state === 'succeeded') return statusOf(last);
+    const isTaken = (): boolean => this.own.live(id)?.coordinator.isRunning === true;
+    if (this.#resuming.has(id) || isTaken())
+      throw new CodedError(
+        'ERR_JOB_RESUME',
+        `Another client has just resumed run ${id}; see 'reeve job status ${id}'`,
+      );
+    this.#resuming.add(id);
+    try {
+      if (request.cancel !== undefined || !(overwrites || isGuarded({ ...last.run, plan: request.plan })))
+        return await this.#beginTerm(located, request);
+      return await this.#overlap.admit(last.run.plan, (others) =>
+        this.#beginTerm(located, request, overwrites ? others : undefined),
+      );
+    } finally {
+      this.#resuming.delete(id);
+    }
+  }
+
+  async #beginTerm(located: Located, request: ResumeRequest, overwrite?: string[]): Promise<RunStatus> {
+    const { saved: last, isFromCoordinator } = located;
+    const { id, job } = last.run.plan.request;
+    const cluster = this.#peers.clusterFor(job);
+    const found = located.findings ?? (await this.#locator.inspect(last));
+    const shared = found.run.sharedServices ? {} : await this.#sharedServices(found.run.plan);
+    const findings = { ...found, run: { ...found.run, ...shared } };
+    const own = this.own.find(id);
+    const known = { previous: isFromCoordinator ? last : own, ownTerm: own?.term };
+    const resumed = resumedRun(findings, { ...request, ...known }, cluster);
+    if (resumed instanceof CodedError) throw resumed;
+    const saved = {
+      ...resumed,
+      notes: olderTargetNotes(resumed.run.plan, cluster),
+      ...(overwrite && { overwrite }),
+    };
+    const input = await this.#locator.input(findings);
+    if (input !== undefined || request.cancel !== undefined)
+      return statusOf(await this.own.begin(saved, input, findings.term.coordinator));
+    throw new CodedError(
+      'ERR_JOB_RESUME',
+      `Run ${id} cannot be resumed, because no reachable member has its input; try again when ${findings.term.coordinator} is back, or start a new run`,
+    );
+  }
+}
+
+/** Parses a plan from a client. Throws `ERR_JOB_PLAN`. */
+function readPlan(text: string, input: Uint8Array | undefined): JobPlan {
+  const plan = parse(JOB_PLAN, jsonIn(text));
+  if (plan === undefined) throw invalidPlan('the plan does not have the expected fields');
+  const { id, targets } = plan.request;
+  if (!RUN_ID.test(id)) throw invalidPlan(`'${id}' is not a run ID`);
+  if (targets.length === 0) throw invalidPlan('the run has no targets');
+  if (new Set(targets).size < targets.length) throw invalidPlan('a target is listed twice');
+  if (plan.by.length > MAX_OPERATOR_CHARS)
+    throw invalidPlan(`the user name has more than ${MAX_OPERATOR_CHARS} characters`);
+  const problem = requestProblem(plan.request, input);
+  if (problem !== undefined) throw invalidPlan(problem);
+  return plan;
+}
+
+const invalidPlan = (problem: string): CodedError =>
+  new CodedError('ERR_JOB_PLAN', `Nothing was started, because ${problem}`);

@@ -1,0 +1,68 @@
+import type { JobCandidate } from '../../../../api/jobs.ts';
+import type { ServiceInstance } from '../../../../api/services.ts';
+import type { MemberStatus } from '../../../../events/event.ts';
+import type { SendRequest, Settled } from '../link.ts';
+import type { DrainPeers } from '../messages.ts';
+import type { JobFlags } from '../tag.ts';
+import type { SavedRun } from './saved-run.ts';
+
+/** The facts about one member that the coordinator takes from the member list. */
+export interface MemberView {
+  readonly status: MemberStatus;
+  /** False for a Serf agent. */
+  readonly isReeve: boolean;
+  /** The flags of the run's job on this member. Undefined if the member does not declare the job. */
+  readonly job: JobFlags | undefined;
+  /** The ID of the member's store of runs. Undefined on an older release. */
+  readonly storeId?: string | undefined;
+}
+
+/** The view of the cluster that is needed to read the state of a run. */
+export interface ClusterParts {
+  /** The name of this member. */
+  readonly self: string;
+  readonly send: SendRequest;
+  /** Returns undefined for an unknown member. */
+  member(name: string): MemberView | undefined;
+}
+
+/** The part of the service catalog that `-min-healthy` needs. */
+export interface CatalogParts {
+  /**
+   * Returns the names of a member's services, or undefined while the member's service definitions have not been
+   * fetched.
+   */
+  servicesOf(member: string): readonly string[] | undefined;
+  instances(service: string): readonly Pick<ServiceInstance, 'node' | 'healthy' | 'status'>[];
+}
+
+/** The I/O of a `RunCoordinator`. No method may call back into the coordinator synchronously. */
+export interface CoordinatorParts extends ClusterParts, CatalogParts {
+  /** Returns the wall-clock time in ISO 8601 format. The time is only displayed. */
+  date(): string;
+  /** Finds the members that must confirm a drain, in addition to those that an earlier coordinator process has found. */
+  survey(
+    inherited: DrainPeers | undefined,
+    settled: Settled<{ readonly peers: DrainPeers; readonly notes: readonly string[] }>,
+  ): void;
+  /** Replaces the run's file. `settled` receives the outcome of the first attempt; a failed write is retried. */
+  save(run: SavedRun, settled?: Settled<undefined>): void;
+  /** Reports that `status()` has changed. */
+  changed(): void;
+}
+
+/**
+ * Returns the reason why the member cannot run the job, judging by the member's status and tags. Returns undefined if
+ * there is no such reason.
+ */
+export function obstacleOf(member: MemberView | undefined, job: string): JobCandidate['obstacle'] {
+  if (member === undefined)
+    return { state: 'unreachable', reason: 'the host is not a member of the cluster' };
+  if (member.status === 'failed') return { state: 'unreachable', reason: 'the member has failed' };
+  if (member.status !== 'alive') return { state: 'unreachable', reason: 'the member has left the cluster' };
+  if (member.job !== undefined) return undefined;
+  const reason = member.isReeve
+    ? `the member does not declare the job '${job}', or runs an older release of reeve that cannot run jobs`
+    : 'the member is a Serf agent, which cannot run jobs';
+  return { state: 'refused', reason };
+}

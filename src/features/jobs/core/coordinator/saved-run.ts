@@ -1,0 +1,89 @@
+import type {
+  JobPlan,
+  RunState,
+  RunStatus,
+  RunSummary,
+  TargetRecord,
+  TargetState,
+} from '../../../../api/jobs.ts';
+import { sha256Hex } from '../../../../wire/digest.ts';
+import type { Run, SavedRun } from '../messages.ts';
+
+export type { SavedRun };
+
+/** Returns the initial state of a run that this member coordinates. */
+export function newRun(
+  plan: JobPlan,
+  self: string,
+  witnesses: readonly string[],
+  startedAt: string,
+): SavedRun {
+  return {
+    run: { plan, startedAt, witnesses },
+    term: { epoch: 1, coordinator: self },
+    state: 'running',
+    version: 1,
+    targets: plan.request.targets.map((node) => ({ node, state: 'waiting' })),
+    notes: [],
+  };
+}
+
+export function endedRun(
+  saved: SavedRun,
+  state: RunState,
+  reason: string | undefined,
+  endedAt: string,
+): SavedRun {
+  return {
+    ...saved,
+    state,
+    ...(state !== 'succeeded' && reason && { reason }),
+    endedAt,
+    version: saved.version + 1,
+  };
+}
+
+export function summaryOf({ run, term, state, reason, endedAt, targets }: SavedRun): RunSummary {
+  const counts: Record<string, number> = {};
+  for (const target of targets) counts[target.state] = (counts[target.state] ?? 0) + 1;
+  return {
+    id: run.plan.request.id,
+    job: run.plan.request.job,
+    state,
+    ...(reason !== undefined && { reason }),
+    by: run.plan.by,
+    coordinator: term.coordinator,
+    startedAt: run.startedAt,
+    ...(endedAt !== undefined && { endedAt }),
+    total: targets.length,
+    counts,
+  };
+}
+
+export function statusOf(saved: SavedRun): RunStatus {
+  const { run, version, targets, notes } = saved;
+  return { ...summaryOf(saved), plan: run.plan, version, targets, notes };
+}
+
+export const isInputOf = (run: Run, input: Uint8Array): boolean =>
+  sha256Hex(input) === run.plan.request.inputDigest;
+
+/** True for the states in which the job has certainly not run on the target. */
+export const isUntouched = (state: TargetState): boolean =>
+  state === 'waiting' || state === 'refused' || state === 'unreachable' || state === 'not-started';
+
+const MAX_TEXT_CHARS = 400;
+
+/**
+ * Sanitizes a record from another member. The node name is replaced with the sender's name, and long strings are
+ * truncated.
+ */
+export function recordFrom(node: string, record: TargetRecord): TargetRecord {
+  const limited = { ...record, node };
+  for (const key of ['reason', 'signer', 'outputDigest'] as const) {
+    const text = record[key];
+    if (text !== undefined && text.length > MAX_TEXT_CHARS)
+      limited[key] = `${text.slice(0, MAX_TEXT_CHARS)}…`;
+  }
+  return limited;
+}

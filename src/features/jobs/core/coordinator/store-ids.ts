@@ -1,0 +1,49 @@
+import type { JobPlan, TargetRecord } from '../../../../api/jobs.ts';
+import { listed } from '../../../../base/format.ts';
+import type { MemberState, Run } from '../messages.ts';
+import type { ClusterParts } from './parts.ts';
+
+/**
+ * Each target announces a random ID of its store of runs. A run records these IDs when it begins. If a target has no
+ * record of a run, the ID shows whether the target never received the run, or may have lost the record.
+ */
+
+type Cluster = Pick<ClusterParts, 'member'>;
+
+export const storeIdsOf = ({ request }: JobPlan, cluster: Cluster): string[] =>
+  request.targets.map((name) => cluster.member(name)?.storeId ?? '');
+
+/** Returns whether a target still has the store with which the run began, or undefined if either ID is unknown. */
+export function hasSameStore(run: Run, node: string, { storeId }: MemberState): boolean | undefined {
+  const original = run.storeIds?.[run.plan.request.targets.indexOf(node)];
+  return original && storeId ? original === storeId : undefined;
+}
+
+/** True if a target has another store than at the start of the run, and has not accepted the job since. */
+export const isReset = (run: Run, node: string, state: MemberState): boolean =>
+  state.record?.round === undefined && hasSameStore(run, node, state) === false;
+
+/**
+ * Returns the result of a target that has lost its record of the run.
+ *
+ * @param isRetry true if the target cannot have received a request in the current round
+ */
+export function forgottenRecord(known: TargetRecord, round: number, isRetry: boolean): TargetRecord {
+  const { node, state } = known;
+  if (state === 'succeeded' || state === 'failed' || state === 'timed-out') return known;
+  const reason =
+    'the job may have run, but the member has no record of the run; its state_dir may have been reset';
+  return { node, state: 'unknown', reason, round: isRetry ? (known.round ?? round - 1) : round };
+}
+
+/** Returns a warning if some targets declare the job but announce no store ID, which identifies an older release. */
+export function olderTargetNotes({ request }: JobPlan, cluster: Cluster): string[] {
+  const older = request.targets.filter((name) => {
+    const member = cluster.member(name);
+    return member?.job !== undefined && member.storeId === undefined;
+  });
+  if (older.length === 0) return [];
+  return [
+    `Warning: An older release of reeve runs on ${listed(older)}. These protections are missing there: runs can overlap, and an earlier run can overwrite a later run; the job does not get its own systemd unit, so it does not survive a crash of the agent; and a drain does not wait for duties to be handed over. Upgrade reeve on those hosts.`,
+  ];
+}

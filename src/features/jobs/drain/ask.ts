@@ -1,0 +1,55 @@
+import { isUnsupported } from '../../../base/direct.ts';
+import { messageOf } from '../../../base/errors.ts';
+import type { DrainMessage, DrainReply, DrainTopic } from './messages.ts';
+
+/** The direct channel allows 48 outgoing requests, so this limit leaves most of that capacity to other features. */
+const MAX_CONCURRENT_REQUESTS = 16;
+
+/** Sends one request. Rejects with an error of the direct channel, or with the signal's reason. */
+export type SendDrainRequest = <T extends DrainTopic>(
+  member: string,
+  topic: T,
+  message: DrainMessage<T>,
+  signal: AbortSignal,
+  timeoutMs?: number,
+) => Promise<DrainReply<T>>;
+
+/** A `legacy` member is a Serf agent, an agent of an older release, or a program that uses the library. */
+export type Answer<T extends DrainTopic> =
+  | { readonly kind: 'reply'; readonly reply: DrainReply<T> }
+  | { readonly kind: 'legacy' }
+  | { readonly kind: 'silent'; readonly reason: string };
+
+export interface Question<T extends DrainTopic> {
+  readonly topic: T;
+  readonly message: DrainMessage<T>;
+  /** Aborts the requests. `onAnswer` is not called for a member whose request was aborted or never sent. */
+  readonly signal: AbortSignal;
+  readonly onAnswer: (member: string, answer: Answer<T>) => void;
+}
+
+/** Sends the same request to each member once. Never rejects. */
+export async function askEach<T extends DrainTopic>(
+  send: SendDrainRequest,
+  members: readonly string[],
+  { topic, message, signal, onAnswer }: Question<T>,
+): Promise<void> {
+  const queue = members.values();
+  const work = async (): Promise<void> => {
+    // Each worker has its own signal, because Node.js warns if one signal has more than ten listeners.
+    const ownSignal = AbortSignal.any([signal]);
+    for (const member of queue) {
+      if (signal.aborted) return;
+      const answer = await send(member, topic, message, ownSignal).then(
+        (reply): Answer<T> => ({ kind: 'reply', reply }),
+        failedAnswer,
+      );
+      if (!signal.aborted) onAnswer(member, answer);
+    }
+  };
+  await Promise.all(Array.from({ length: Math.min(members.length, MAX_CONCURRENT_REQUESTS) }, work));
+}
+
+function failedAnswer(error: unknown): Answer<never> {
+  return isUnsupported(error) ? { kind: 'legacy' } : { kind: 'silent', reason: messageOf(error) };
+}

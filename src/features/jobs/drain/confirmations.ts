@@ -1,0 +1,103 @@
+import { plural } from '../../../base/text.ts';
+import { type Clock, sleep } from '../../../system/platform/clock.ts';
+import { type Answer, askEach, type SendDrainRequest } from './ask.ts';
+import type { WaitOptions } from './service.ts';
+import { startPollTimeout } from './timeout.ts';
+
+/**
+ * The pause between two polls is this fraction of the time since the first poll, but stays between `MIN_PAUSE_MS` and
+ * `MAX_PAUSE_MS`. A fast balancer is therefore noticed quickly, and a blocked balancer receives few requests.
+ */
+const PAUSE_SHARE = 0.2;
+const MIN_PAUSE_MS = 100;
+const MAX_PAUSE_MS = 2_000;
+
+/** A message lists at most this many unconfirmed members with their reasons. */
+const MAX_REASONS = 3;
+/** The maximum length of a reason that another member reports. */
+const MAX_REASON_CHARS = 400;
+
+const NO_ANSWER = 'the member has not answered';
+
+export interface ConfirmationParts {
+  readonly clock: Clock;
+  readonly send: SendDrainRequest;
+  /** Returns this host's maintenance tag. Throws if the wait must fail because the maintenance state has changed. */
+  readonly maintenanceTag: () => string;
+  /** Returns the members that are still worth waiting for. Any other member no longer has to confirm. */
+  readonly awaited: () => readonly string[];
+}
+
+export interface Confirmations {
+  /**
+   * Names the members that did not confirm the maintenance state in time, with their reasons. Undefined if every member
+   * has confirmed.
+   */
+  readonly missing: string | undefined;
+  /** Names the members that confirmed although their load balancer is not running. */
+  readonly warning: string | undefined;
+  /** True if one of the members cannot confirm a drain, for example because it is a Serf agent. */
+  readonly hasLegacy: boolean;
+  readonly dnsTtlMs: number;
+}
+
+/** Polls the members until each member has applied this host's maintenance state, or until the timeout. */
+export async function collectConfirmations(
+  { clock, send, maintenanceTag, awaited }: ConfirmationParts,
+  members: readonly string[],
+  { timeoutMs, signal, onWaiting }: WaitOptions,
+): Promise<Confirmations> {
+  const obstacles = new Map(members.map((member) => [member, NO_ANSWER]));
+  const warnings = new Map<string, string>();
+  let hasLegacy = false;
+  let dnsTtlMs = 0;
+  const onAnswer = (member: string, answer: Answer<'drain-confirm'>): void => {
+    if (answer.kind === 'legacy') hasLegacy = true;
+    if (answer.kind === 'reply') dnsTtlMs = Math.max(dnsTtlMs, answer.reply.dnsTtlMs);
+    if (answer.kind === 'reply' && answer.reply.warning !== undefined)
+      warnings.set(member, answer.reply.warning.slice(0, MAX_REASON_CHARS));
+    const obstacle = obstacleIn(answer);
+    if (obstacle === undefined) obstacles.delete(member);
+    else obstacles.set(member, obstacle.slice(0, MAX_REASON_CHARS));
+  };
+  const expired = new AbortController();
+  const cancelTimeout = startPollTimeout(clock, timeoutMs, () => expired.abort());
+  const ended = AbortSignal.any([signal, expired.signal]);
+  const beganAt = clock.now();
+  let reported = '';
+  try {
+    while (!ended.aborted) {
+      const names = new Set(awaited());
+      for (const member of obstacles.keys()) if (!names.has(member)) obstacles.delete(member);
+      const message = { maint: maintenanceTag() };
+      await askEach(send, [...obstacles.keys()], {
+        topic: 'drain-confirm',
+        message,
+        signal: ended,
+        onAnswer,
+      });
+      if (obstacles.size === 0 || ended.aborted) break;
+      const text = `waiting for ${describe(obstacles)}`;
+      if (text !== reported) onWaiting?.(text);
+      reported = text;
+      const pauseMs = PAUSE_SHARE * (clock.now() - beganAt);
+      await sleep(clock, Math.min(MAX_PAUSE_MS, Math.max(MIN_PAUSE_MS, pauseMs)), ended);
+    }
+  } finally {
+    cancelTimeout();
+  }
+  signal.throwIfAborted();
+  const warning = warnings.size === 0 ? undefined : `on ${describe(warnings)}`;
+  return { missing: obstacles.size === 0 ? undefined : describe(obstacles), warning, hasLegacy, dnsTtlMs };
+}
+
+function obstacleIn(answer: Answer<'drain-confirm'>): string | undefined {
+  if (answer.kind === 'silent') return `${NO_ANSWER} (${answer.reason})`;
+  return answer.kind === 'reply' ? answer.reply.obstacle : undefined;
+}
+
+function describe(obstacles: ReadonlyMap<string, string>): string {
+  const shown = [...obstacles].slice(0, MAX_REASONS).map(([member, reason]) => `${member}: ${reason}`);
+  const more = obstacles.size - shown.length;
+  return [...shown, ...(more > 0 ? [`and ${plural(more, 'other member')}`] : [])].join('; ');
+}

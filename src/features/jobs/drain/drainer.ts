@@ -1,0 +1,251 @@
+import { formatDuration } from '../../../base/duration.ts';
+import { CodedError } from '../../../base/errors.ts';
+import type { Millis } from '../../../base/machine.ts';
+import { isEphemeral } from '../../../events/ephemeral.ts';
+import type { MemberInfo } from '../../../events/event.ts';
+import { type Clock, sleep } from '../../../system/platform/clock.ts';
+import type { Unsaved } from '../../../system/platform/writer.ts';
+import { isInMaintenance } from '../../policy/balancer.ts';
+import { awaitSave } from '../await-save.ts';
+import { LEGACY_DRAIN_WAIT_MS } from '../core/drain-wait.ts';
+import type { DrainPeers } from '../core/messages.ts';
+import type { CheckSelection } from '../core/target/parts.ts';
+import type { Baseline } from '../core/target/stored.ts';
+import type { CheckState } from './answers.ts';
+import { askEach, type SendDrainRequest } from './ask.ts';
+import { type Confirmations, collectConfirmations } from './confirmations.ts';
+import { pollUntilClear } from './poll.ts';
+import type { DrainOptions, DrainService, DrainSurvey, WaitOptions } from './service.ts';
+import { Survey } from './survey.ts';
+
+/** How often `awaitChecks` reads the results of the checks. */
+const CHECKS_POLL_MS = 50;
+const DUTIES_POLL_MS = 200;
+/**
+ * How long a drain waits before it concludes that no other candidate can take a duty. In a rolling run, the successor may
+ * have left maintenance mode only a moment ago.
+ */
+export const SUCCESSOR_GOSSIP_MS = 2_000;
+/** How long a drain waits for a balancer that this host does not know. It may have just joined; otherwise it was removed. */
+const JOIN_GOSSIP_MS = 5_000;
+
+const NO_CHECKS = 'the host has no health checks, so its services were not verified';
+const NO_WANTED_CHECKS =
+  'the job waits for none of the checks of the host, so its services were not verified';
+const KEPT_BY_OPERATOR =
+  'the host stays in maintenance mode, because an operator has started the maintenance';
+
+export interface DrainerParts {
+  readonly clock: Clock;
+  readonly self: string;
+  readonly send: SendDrainRequest;
+  readonly members: () => readonly MemberInfo[];
+  /** Includes the members that this host has not seen since its restart. */
+  readonly expectedBack: () => readonly MemberInfo[];
+  /** Returns this host's maintenance tag, or an empty string if the host is in service. */
+  readonly maintenanceTag: () => string;
+  readonly maintenance: {
+    readonly isKeptByJob: boolean;
+    readonly jobReason: string | undefined;
+    beginForJob(reason: string): Promise<Unsaved>;
+    endForJob(): Promise<Unsaved>;
+  };
+  readonly checks: {
+    /**
+     * Probes the checks frequently until `until` aborts. The returned function describes each wanted check that has not
+     * passed since `recheck` was called.
+     */
+    recheck(until: AbortSignal, isWanted: (check: string) => boolean): () => readonly string[];
+    checkStates(): readonly CheckState[];
+  };
+  readonly duties: {
+    held(): readonly string[];
+    /** Describes each duty that this host has not released, and each duty in `held` that a successor has yet to acquire. */
+    handovers(held: ReadonlySet<string>, isSettled: boolean): Promise<readonly string[]>;
+  };
+}
+
+/** Drains this host for a job, and finds the balancers of the cluster for a coordinator. */
+export class Drainer implements DrainService {
+  readonly #parts: DrainerParts;
+  readonly #surveys = new WeakMap<AbortSignal, Survey>();
+
+  constructor(parts: DrainerParts) {
+    this.#parts = parts;
+  }
+
+  get isDrained(): boolean {
+    return this.#parts.maintenance.isKeptByJob;
+  }
+
+  survey(signal: AbortSignal, inherited?: DrainPeers): Promise<DrainSurvey> {
+    const survey = this.#surveys.get(signal) ?? new Survey(this.#parts.send, signal);
+    this.#surveys.set(signal, survey);
+    return survey.update(this.#parts.members(), this.#parts.expectedBack(), inherited);
+  }
+
+  async unlistedServices(
+    members: readonly string[],
+    job: string,
+  ): Promise<ReadonlyMap<string, readonly string[]>> {
+    const found = new Map<string, readonly string[]>();
+    await askEach(this.#parts.send, members, {
+      topic: 'drain-unlisted',
+      message: { job },
+      signal: AbortSignal.any([]),
+      onAnswer: (member, answer) => answer.kind === 'reply' && found.set(member, answer.reply.services),
+    });
+    return found;
+  }
+
+  baseline(services: readonly string[]): Baseline {
+    const { checks, duties } = this.#parts;
+    const selected = new Set(services.map((name) => name.toLowerCase()));
+    const isOfOthers = ({ services: own }: CheckState): boolean =>
+      selected.size > 0 && own.length > 0 && !own.some((name) => selected.has(name));
+    const excused = checks.checkStates().filter((check) => check.isFailing && isOfOthers(check));
+    return { duties: duties.held(), excusedChecks: excused.map(({ name }) => name) };
+  }
+
+  isDrainedFor(runId: string, job: string): boolean {
+    return this.#parts.maintenance.jobReason === reasonOf(runId, job);
+  }
+
+  async enter(runId: string, job: string): Promise<void> {
+    const { clock, maintenance } = this.#parts;
+    const unsaved = await awaitSave(clock, maintenance.beginForJob(reasonOf(runId, job)));
+    if (unsaved === undefined) return;
+    throw new CodedError(
+      'ERR_JOB_STORE',
+      `the host cannot save its maintenance mode (${unsaved}), so a crash or a reboot would return it to service during the job; repair the state directory, and resume the run`,
+    );
+  }
+
+  async leave(): Promise<void> {
+    const { clock, maintenance } = this.#parts;
+    await awaitSave(clock, maintenance.endForJob());
+  }
+
+  async awaitDrained(peers: DrainPeers, options: DrainOptions): Promise<void> {
+    const { timeoutMs, extraWaitMs, signal, onWaiting } = options;
+    const { clock } = this.#parts;
+    const beganAt = clock.now();
+    const duties = [...(options.duties ?? []), ...this.#parts.duties.held()];
+    const { missing, hasLegacy, dnsTtlMs } = await this.#confirm(
+      peers,
+      () => this.#requireMaintenance(),
+      options,
+    );
+    if (missing !== undefined) {
+      throw new CodedError(
+        'ERR_DRAIN',
+        `the drain was not confirmed within ${formatDuration(timeoutMs)} by ${missing}`,
+      );
+    }
+    await this.#awaitHandovers(beganAt, { ...options, duties });
+    const legacyMs = peers.legacy || hasLegacy ? LEGACY_DRAIN_WAIT_MS - (clock.now() - beganAt) : 0;
+    const waits = [
+      [legacyMs, 'members that cannot confirm a drain'],
+      [Math.max(peers.dnsTtlMs, dnsTtlMs), 'cached DNS answers to expire'],
+      [extraWaitMs, 'open connections to finish'],
+    ] as const;
+    for (const [ms, cause] of waits.filter(([ms]) => ms > 0)) {
+      onWaiting?.(`waiting ${formatDuration(Math.ceil(ms / 100) * 100)} for ${cause}`);
+      await sleep(clock, ms, signal);
+      signal.throwIfAborted();
+      this.#requireMaintenance();
+    }
+    this.#requireMaintenance();
+  }
+
+  async awaitReturned(peers: DrainPeers, options: WaitOptions): Promise<string | undefined> {
+    // If an operator keeps this host in maintenance mode, the balancers have nothing to apply.
+    if (this.#parts.maintenanceTag() !== '') return KEPT_BY_OPERATOR;
+    const { missing, warning } = await this.#confirm(peers, this.#parts.maintenanceTag, options);
+    if (missing === undefined) return warning;
+    throw new CodedError(
+      'ERR_DRAIN',
+      `the return to service was not confirmed within ${formatDuration(options.timeoutMs)} by ${missing}`,
+    );
+  }
+
+  async awaitChecks({
+    listed,
+    excused = [],
+    ...options
+  }: WaitOptions & CheckSelection): Promise<string | undefined> {
+    const { clock, checks } = this.#parts;
+    const isWanted = (name: string): boolean => listed?.includes(name) ?? !excused.includes(name);
+    const states = checks.checkStates();
+    if (!states.some(({ name }) => isWanted(name))) return states.length === 0 ? NO_CHECKS : NO_WANTED_CHECKS;
+    const ended = new AbortController();
+    const unpassed = checks.recheck(ended.signal, isWanted);
+    const problems = await pollUntilClear(clock, unpassed, CHECKS_POLL_MS, options).finally(() =>
+      ended.abort(),
+    );
+    if (problems === undefined) return undefined;
+    throw new CodedError(
+      'ERR_JOB_CHECKS',
+      `the checks did not pass within ${formatDuration(options.timeoutMs)}: ${problems}`,
+    );
+  }
+
+  /** Shares the timeout with the wait for the balancers, which began at `beganAt`. */
+  async #awaitHandovers(beganAt: Millis, options: DrainOptions): Promise<void> {
+    const { clock, duties } = this.#parts;
+    const { timeoutMs } = options;
+    const held = new Set(options.duties);
+    const read = async (): Promise<readonly string[]> => {
+      this.#requireMaintenance();
+      for (const name of duties.held()) held.add(name);
+      const isSettled = clock.now() - beganAt >= Math.min(SUCCESSOR_GOSSIP_MS, timeoutMs / 2);
+      return (await duties.handovers(held, isSettled)).map((obstacle) => `waiting for ${obstacle}`);
+    };
+    const leftMs = Math.max(0, beganAt + timeoutMs - clock.now());
+    const problems = await pollUntilClear(clock, read, DUTIES_POLL_MS, { ...options, timeoutMs: leftMs });
+    if (problems === undefined) return;
+    throw new CodedError(
+      'ERR_DRAIN',
+      `the duties were not handed over within ${formatDuration(timeoutMs)} (${problems}), so the job was not started; see 'reeve duty list', or raise -drain-timeout`,
+    );
+  }
+
+  #confirm(peers: DrainPeers, maintenanceTag: () => string, options: WaitOptions): Promise<Confirmations> {
+    const { clock, self, send, members, expectedBack } = this.#parts;
+    const settledAt = clock.now() + Math.min(JOIN_GOSSIP_MS, options.timeoutMs / 2);
+    const awaited = (): string[] => {
+      const known = new Map(members().map((member) => [member.name, member]));
+      const mustConfirm = (name: string): boolean => {
+        const member = known.get(name);
+        if (member !== undefined) return !isExcused(member);
+        // Saved tags are no excuse: a balancer that this host has not seen since its restart may be in service again.
+        return clock.now() < settledAt || expectedBack().some((absent) => absent.name === name);
+      };
+      return [...peers.balancers.filter(mustConfirm), self];
+    };
+    return collectConfirmations(
+      { clock, send, maintenanceTag, awaited },
+      [...peers.balancers, self],
+      options,
+    );
+  }
+
+  /** Returns this host's maintenance tag. Throws `ERR_DRAIN` if the host is no longer in maintenance mode. */
+  #requireMaintenance(): string {
+    const tag = this.#parts.maintenanceTag();
+    if (tag !== '') return tag;
+    throw new CodedError('ERR_DRAIN', 'an operator turned maintenance mode off during the drain');
+  }
+}
+
+/** The run ID comes first, because the maintenance tag has room only for the start of the reason. */
+const reasonOf = (runId: string, job: string): string => `run ${runId} of job ${job}`;
+
+/**
+ * True if a balancer no longer has to confirm the drain, because the balancer went down in maintenance mode, for
+ * example during a rolling reboot. A balancer that failed or left outside maintenance mode must still confirm, because
+ * its proxy may keep running without the agent. An ephemeral host is taken to be terminated.
+ */
+export function isExcused(member: MemberInfo): boolean {
+  return member.status !== 'alive' && (isInMaintenance(member) || isEphemeral(member));
+}

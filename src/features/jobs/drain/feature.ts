@@ -1,0 +1,121 @@
+import { MAX_MAINT_WAIT_MS } from '../../../api/maintenance.ts';
+import { MAINT_TAG } from '../../../api/service.ts';
+import { CodedError } from '../../../base/errors.ts';
+import type { MemberInfo } from '../../../events/event.ts';
+import { oneLine } from '../../../system/log/log-rate-limit.ts';
+import { within } from '../../../system/platform/clock.ts';
+import type { Feature } from '../../feature.ts';
+import type { FeatureHost } from '../../host/host.ts';
+import { type Balancer, mayList } from '../../policy/balancer.ts';
+import { viewFilter } from '../../policy/view.ts';
+import type { JobSpec } from '../config.ts';
+import { confirmReply, type LocalBalancers, surveyReply, unlistedReply } from './answers.ts';
+import { Drainer, type DrainerParts } from './drainer.ts';
+import { awaitMaintenance } from './maint-wait.ts';
+import { DRAIN_MESSAGES } from './messages.ts';
+import type { DrainService } from './service.ts';
+import { drainForShutdown, returnAfterBoot, type ShutdownParts } from './shutdown.ts';
+
+/** How long a reply waits for the state of the balancers' units. */
+const MAX_UNIT_CHECK_MS = 500;
+/** A member waits for nothing else before it replies, so a short timeout is sufficient. */
+const REQUEST_TIMEOUT_MS = 5_000;
+
+interface DrainConfig {
+  readonly values: { readonly drain_on_shutdown: boolean };
+  readonly dns: { readonly ttlSeconds: number } | undefined;
+  readonly consul: object | undefined;
+  readonly jobs: readonly Pick<JobSpec, 'name' | 'checks'>[];
+}
+
+interface CheckedBalancer extends Balancer {
+  /** Checks that the program that uses the output is running, and describes the problem if it is not. */
+  warning?(): Promise<string | undefined>;
+}
+
+export interface DrainSources extends Pick<DrainerParts, 'checks' | 'duties'> {
+  readonly maintenance: DrainerParts['maintenance'] & ShutdownParts['maintenance'];
+  /** Returns the renderers and state handlers on this member whose results depend on maintenance mode. */
+  readonly balancers: () => readonly CheckedBalancer[];
+}
+
+/** Answers the drain requests of other members, and drains this host for a job, an operator or a shutdown. */
+export function drainFeature(
+  host: FeatureHost<DrainConfig>,
+  { balancers, maintenance, checks, duties }: DrainSources,
+) {
+  const { cluster, clock, topics, config, tags } = host;
+  const local = (): LocalBalancers => {
+    const { dns, consul } = config();
+    // The Consul API counts as a DNS server whose answers are not cached.
+    const dnsTtlMs = dns === undefined ? consul && 0 : dns.ttlSeconds * 1_000;
+    return { balancers: balancers(), dnsTtlMs };
+  };
+  const lists = (node: string): boolean => {
+    const member = cluster.members().find(({ name }) => name === node);
+    if (member === undefined) return false;
+    const { balancers, dnsTtlMs } = local();
+    const selects = (filter: Balancer['filter']) => mayList(filter, member, host.nodeName, host.services);
+    if (dnsTtlMs !== undefined && selects(viewFilter({ provides: '*' }))) return true;
+    return balancers.some((balancer) => balancer.lists?.(node) ?? selects(balancer.filter));
+  };
+  const requests = topics.requests(DRAIN_MESSAGES, 'ERR_JOB_MESSAGE');
+  requests.serve('drain-survey', (from) => ({ ...surveyReply(local()), listsSender: lists(from) }));
+  requests.serve('drain-confirm', async (from, { maint }) => {
+    const target = cluster.members().find(({ name }) => name === from);
+    const reply = confirmReply(local(), target, maint);
+    if (reply.obstacle !== undefined || target === undefined) return reply;
+    const warning = await firstWarning(host, balancers(), target);
+    return warning === undefined ? reply : { ...reply, warning };
+  });
+  requests.serve('drain-unlisted', (_from, { job }) =>
+    unlistedReply(checks.checkStates(), config().jobs.find(({ name }) => name === job)?.checks),
+  );
+  const stopped = new AbortController();
+  const parts: DrainerParts & ShutdownParts = {
+    signal: stopped.signal,
+    maintenance,
+    checks,
+    duties,
+    clock,
+    self: host.nodeName,
+    send: (member, topic, message, signal, timeoutMs = REQUEST_TIMEOUT_MS) =>
+      requests.ask(member, topic, message as never, { timeoutMs, signal }),
+    members: () => cluster.members(),
+    expectedBack: () => cluster.expectedBack(),
+    maintenanceTag: () => tags.current.get(MAINT_TAG) ?? '',
+  };
+  const feature = {
+    operations: {
+      'maint-wait': async ({ timeoutMs }) => {
+        const options = {
+          timeoutMs: Math.min(timeoutMs || MAX_MAINT_WAIT_MS, MAX_MAINT_WAIT_MS),
+          signal: stopped.signal,
+        };
+        return { notes: await awaitMaintenance(parts, options) };
+      },
+      'maint-shutdown': async () => {
+        const result = config().values.drain_on_shutdown
+          ? await drainForShutdown(parts)
+          : { isComplete: true, text: "This host is not drained, because 'drain_on_shutdown' is false." };
+        host.log.write(result.isComplete ? 'INFO' : 'WARN', 'agent', oneLine(`Shutdown: ${result.text}`));
+        return result;
+      },
+    },
+    stop: () => stopped.abort(new CodedError('ERR_DRAIN', 'the agent stopped during the drain')),
+  } satisfies Feature<DrainConfig>;
+  const service: DrainService = new Drainer(parts);
+  return { ...feature, service, start: () => void returnAfterBoot(parts) };
+}
+
+/** A stopped program sends no requests and reads the current file when it starts, so it does not block the drain. */
+async function firstWarning(
+  host: FeatureHost<DrainConfig>,
+  balancers: readonly CheckedBalancer[],
+  target: MemberInfo,
+): Promise<string | undefined> {
+  const checked = balancers
+    .filter(({ filter }) => mayList(filter, target, host.nodeName, host.services))
+    .map((balancer) => balancer.warning?.());
+  return (await within(host.clock, MAX_UNIT_CHECK_MS, Promise.all(checked)))?.find(Boolean);
+}

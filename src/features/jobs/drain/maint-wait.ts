@@ -1,0 +1,62 @@
+import { formatDuration } from '../../../base/duration.ts';
+import { CodedError } from '../../../base/errors.ts';
+import { listed } from '../../../base/format.ts';
+import type { Millis } from '../../../base/machine.ts';
+import { isAbsentEphemeral } from '../../../events/ephemeral.ts';
+import { sleep } from '../../../system/platform/clock.ts';
+import { collectConfirmations } from './confirmations.ts';
+import { type DrainerParts, isExcused } from './drainer.ts';
+import type { WaitOptions } from './service.ts';
+import { stoppedMembers } from './survey.ts';
+
+/** A proxy's reload command may return shortly before the old process stops accepting connections. */
+const RELOAD_MS: Millis = 1_000;
+
+/**
+ * Waits until every alive member has applied this host's maintenance mode, for `reeve maint on -wait`. Resolves with notes
+ * for the operator. Rejects with `ERR_DRAIN`.
+ */
+export async function awaitMaintenance(
+  parts: Pick<DrainerParts, 'clock' | 'send' | 'members' | 'expectedBack' | 'maintenanceTag'>,
+  options: WaitOptions,
+): Promise<string[]> {
+  const { clock, send, members } = parts;
+  const { timeoutMs, signal } = options;
+  const endsAt = clock.now() + timeoutMs;
+  const maintenanceTag = (): string => {
+    const tag = parts.maintenanceTag();
+    if (tag !== '') return tag;
+    throw new CodedError('ERR_DRAIN', 'maintenance mode has ended, so this host is in service');
+  };
+  const named = (wanted: string) =>
+    members().flatMap((member) =>
+      member.status === wanted && !isAbsentEphemeral(member) ? [member.name] : [],
+    );
+  const awaited = () => members().flatMap((member) => (isExcused(member) ? [] : [member.name]));
+  const failed = named('failed').sort();
+  const stopped = stoppedMembers(members(), parts.expectedBack());
+  const { missing, warning, hasLegacy, dnsTtlMs } = await collectConfirmations(
+    { clock, send, maintenanceTag, awaited },
+    named('alive'),
+    options,
+  );
+  if (missing !== undefined) {
+    throw new CodedError(
+      'ERR_DRAIN',
+      `the drain was not confirmed within ${formatDuration(timeoutMs)} by ${missing}. This host stays in maintenance mode, but may still receive requests; fix the cause and repeat the command, or run 'reeve maint off'`,
+    );
+  }
+  const leftMs = Math.max(0, endsAt - clock.now());
+  await sleep(clock, Math.min(leftMs, Math.max(RELOAD_MS, dnsTtlMs)), signal);
+  signal.throwIfAborted();
+  maintenanceTag();
+  return [
+    warning !== undefined && warning,
+    dnsTtlMs > leftMs && `cached DNS answers may list this host for up to ${formatDuration(dnsTtlMs)}`,
+    hasLegacy &&
+      'Serf agents, older releases of reeve and programs that use the library cannot confirm a drain, so a load balancer on such a member may still list this host',
+    failed.length > 0 && `a load balancer on a failed member may still list this host: ${listed(failed)}`,
+    stopped.length > 0 &&
+      `a load balancer whose agent is stopped may still list this host: ${listed(stopped)}`,
+  ].filter((note) => note !== false);
+}

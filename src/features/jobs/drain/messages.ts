@@ -1,0 +1,28 @@
+import * as s from '../../../api/schema.ts';
+
+/** The requests of a drain on the direct channel (docs/protocol/jobs.md 9). Every member answers them at once. */
+export const DRAIN_MESSAGES = {
+  /** A coordinator, or a host that shuts down, asks whether the member must confirm drains. Release 0.3.0 omits `listsSender`. */
+  'drain-survey': {
+    request: s.object({}),
+    reply: s.object({ isBalancer: s.flag, listsSender: s.optional(s.flag), dnsTtlMs: s.duration }),
+  },
+  /**
+   * A target asks whether the member has applied the target's maintenance state. `maint` is the value of the target's
+   * maintenance tag, and is empty if the target has left maintenance mode. A reply without an `obstacle` is a
+   * confirmation, which may have a `warning` for the operator.
+   */
+  'drain-confirm': {
+    request: s.object({ maint: s.text }),
+    reply: s.object({ obstacle: s.optional(s.text), warning: s.optional(s.text), dnsTtlMs: s.duration }),
+  },
+  /**
+   * A coordinator asks the owner of a duty which of its services have a check that the job's `checks` key omits. The reply
+   * is empty if the job has no such key.
+   */
+  'drain-unlisted': { request: s.object({ job: s.text }), reply: s.object({ services: s.texts }) },
+} as const;
+
+export type DrainTopic = keyof typeof DRAIN_MESSAGES;
+export type DrainMessage<T extends DrainTopic> = s.Infer<(typeof DRAIN_MESSAGES)[T]['request']>;
+export type DrainReply<T extends DrainTopic> = s.Infer<(typeof DRAIN_MESSAGES)[T]['reply']>;

@@ -1,0 +1,134 @@
+import type { ShutdownResult } from '../../../api/maintenance.ts';
+import { messageOf } from '../../../base/errors.ts';
+import { listed } from '../../../base/format.ts';
+import type { Millis } from '../../../base/machine.ts';
+import { sleep, within } from '../../../system/platform/clock.ts';
+import { askEach, type SendDrainRequest } from './ask.ts';
+import { collectConfirmations } from './confirmations.ts';
+import { type DrainerParts, SUCCESSOR_GOSSIP_MS } from './drainer.ts';
+import { pollUntilClear } from './poll.ts';
+
+/** Drains this host before it shuts down, and returns it to service after the boot. */
+
+/** reeve-drain.service allows 20 s, which includes the start of the command. */
+const MAX_DRAIN_MS: Millis = 18_000;
+/** A member that does not answer the survey in this time counts as unable to confirm. */
+const MAX_ANSWER_MS: Millis = 2_000;
+const MAX_SURVEY_MS: Millis = 8_000;
+/** The default of a job's `drain_wait`. */
+const OPEN_CONNECTIONS_MS: Millis = 5_000;
+/** After this time, a check that still fails affects only what it always affects, and no longer the whole host. */
+const MAX_CHECKS_WAIT_MS: Millis = 60_000;
+const POLL_MS: Millis = 100;
+
+export interface ShutdownParts extends Omit<DrainerParts, 'maintenance'> {
+  readonly maintenance: {
+    readonly shutdownChecks: readonly string[] | undefined;
+    beginForShutdown(checks: readonly string[]): void;
+    endForShutdown(why: string): void;
+  };
+  /** Aborts when the agent stops. */
+  readonly signal: AbortSignal;
+}
+
+/** Resolves within `MAX_DRAIN_MS`. */
+export async function drainForShutdown(parts: ShutdownParts): Promise<ShutdownResult> {
+  const { clock, checks, duties, maintenance, maintenanceTag } = parts;
+  if (maintenanceTag() !== '' && maintenance.shutdownChecks === undefined)
+    return { isComplete: true, text: 'This host is already in maintenance mode.' };
+  const endsAt = clock.now() + MAX_DRAIN_MS;
+  const leftMs = (): Millis => Math.max(0, endsAt - clock.now());
+  // The survey comes first, because no balancer lists the host for long once the maintenance has begun.
+  const { balancers, skipped } = await findBalancers(parts);
+  const held = new Set(duties.held());
+  maintenance.beginForShutdown(
+    checks.checkStates().flatMap(({ name, isFailing }) => (isFailing ? [] : [name])),
+  );
+  const results = await Promise.all([
+    awaitRemoval(parts, balancers, leftMs),
+    awaitHandovers(parts, held, leftMs()),
+  ]);
+  const missing = results.filter((text) => text !== undefined).join('; ');
+  const outcome =
+    missing !== ''
+      ? `The drain is incomplete, so requests may be lost. It was still waiting for ${missing}.`
+      : balancers.length === 0
+        ? 'No load balancer reports that it lists this host.'
+        : 'This host is drained.';
+  const note = skipped.length === 0 ? '' : ` These members cannot confirm a drain: ${listed(skipped)}.`;
+  return { isComplete: missing === '', text: outcome + note };
+}
+
+/** Ends the maintenance of a shutdown when the checks that passed before it pass again. Never rejects. */
+export async function returnAfterBoot({ clock, checks, maintenance, signal }: ShutdownParts): Promise<void> {
+  const wanted = maintenance.shutdownChecks;
+  if (wanted === undefined) return;
+  const ended = new AbortController();
+  const unpassed = checks.recheck(ended.signal, (name) => wanted.includes(name));
+  const options = { timeoutMs: MAX_CHECKS_WAIT_MS, signal };
+  const problems = await pollUntilClear(clock, unpassed, POLL_MS, options).catch(messageOf);
+  ended.abort();
+  // Another list belongs to a later shutdown.
+  if (signal.aborted || maintenance.shutdownChecks !== wanted) return;
+  maintenance.endForShutdown(
+    problems === undefined
+      ? 'the checks pass after the boot'
+      : "the checks did not pass in time after the boot; see 'reeve checks'",
+  );
+}
+
+/** Finds the other members that list this host. systemd refuses the reloads of this host's own renderers during a shutdown. */
+async function findBalancers({ clock, self, send, members, signal }: ShutdownParts) {
+  const others = members().flatMap(({ name, status }) => (status === 'alive' && name !== self ? [name] : []));
+  const skipped = new Set(others);
+  const balancers: string[] = [];
+  const ended = new AbortController();
+  const sendBriefly: SendDrainRequest = (member, topic, message, until) =>
+    send(member, topic, message, until, MAX_ANSWER_MS);
+  const asked = askEach(sendBriefly, others, {
+    topic: 'drain-survey',
+    message: {},
+    signal: AbortSignal.any([signal, ended.signal]),
+    onAnswer(member, answer) {
+      if (answer.kind !== 'reply') return;
+      skipped.delete(member);
+      if (answer.reply.listsSender ?? answer.reply.isBalancer) balancers.push(member);
+    },
+  });
+  await within(clock, MAX_SURVEY_MS, asked);
+  ended.abort();
+  signal.throwIfAborted();
+  return { balancers, skipped: [...skipped].sort() };
+}
+
+/** Resolves with the balancers that have not confirmed, if there are any. */
+async function awaitRemoval(
+  parts: ShutdownParts,
+  balancers: readonly string[],
+  leftMs: () => Millis,
+): Promise<string | undefined> {
+  if (balancers.length === 0) return undefined;
+  const { clock, members, signal } = parts;
+  const awaited = () => members().flatMap(({ name, status }) => (status === 'alive' ? [name] : []));
+  const options = { timeoutMs: leftMs(), signal };
+  const { missing, dnsTtlMs } = await collectConfirmations({ ...parts, awaited }, balancers, options);
+  await sleep(clock, Math.min(leftMs(), dnsTtlMs + OPEN_CONNECTIONS_MS), signal);
+  return missing;
+}
+
+/** Resolves with what the handovers still wait for, if anything. */
+async function awaitHandovers(
+  { clock, duties, signal }: ShutdownParts,
+  held: ReadonlySet<string>,
+  timeoutMs: Millis,
+): Promise<string | undefined> {
+  const settledAt = clock.now() + SUCCESSOR_GOSSIP_MS;
+  let obstacles: readonly string[] = ['the duties to move'];
+  const read = async () => {
+    obstacles = await duties.handovers(held, clock.now() >= settledAt);
+    return obstacles;
+  };
+  // A poll that waits for another member's answer would overrun the timeout.
+  await within(clock, timeoutMs, pollUntilClear(clock, read, POLL_MS, { timeoutMs, signal }));
+  return obstacles.join('; ') || undefined;
+}

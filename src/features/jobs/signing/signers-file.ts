@@ -1,0 +1,40 @@
+import { asBuffer } from '../../../base/bytes.ts';
+import { CodedError, messageOf } from '../../../base/errors.ts';
+import { systemText } from '../../../system/errors.ts';
+import { decodeKeepingLineEnds } from '../../../system/files/decode-text.ts';
+import { readFile } from '../../../system/files/files.ts';
+import { writableByOthers } from '../../../system/files/safe-path.ts';
+import { type AllowedSigners, parseAllowedSigners } from './allowed-signers.ts';
+
+const MAX_SIGNERS_FILE_BYTES = 1 << 20;
+
+/**
+ * Reads a job's `signers` file. A user who can change the file can run the job, so only root and the agent's user may
+ * have write access.
+ * @throws CodedError `ERR_SIGNERS_FILE`
+ */
+export function readSignersFile(path: string): AllowedSigners {
+  try {
+    const file = readFile(path, MAX_SIGNERS_FILE_BYTES);
+    if (file === undefined) throw new Error('the file does not exist');
+    const writer = writableByOthers(path);
+    if (writer !== undefined) throw new Error(`${writer.who} can change '${writer.path}'; ${writer.remedy}`);
+    return parseAllowedSigners(textOf(file.bytes));
+  } catch (error) {
+    const reason = error instanceof CodedError ? messageOf(error) : systemText(error);
+    throw new CodedError('ERR_SIGNERS_FILE', `cannot use the signers file '${path}': ${reason}`, {
+      cause: error,
+    });
+  }
+}
+
+/** OpenSSH reads bytes, so a name or a comment in a legacy encoding does not invalidate the file. */
+function textOf(bytes: Uint8Array): string {
+  try {
+    return decodeKeepingLineEnds(bytes);
+  } catch {
+    return asBuffer(bytes)
+      .toString('utf8')
+      .replace(/^\ufeff+/gm, '');
+  }
+}

@@ -1,0 +1,142 @@
+import type { HealthProblem } from '../../../api/health.ts';
+import {
+  type DeclaredJob,
+  isFailure,
+  JOBS_TAG,
+  type JobPlan,
+  type RunSummary,
+  type TargetRecord,
+} from '../../../api/jobs.ts';
+import { oneLine } from '../../../system/log/log-rate-limit.ts';
+import { within } from '../../../system/platform/clock.ts';
+import type { Feature } from '../../feature.ts';
+import type { FeatureHost, StartupHost } from '../../host/host.ts';
+import { declaredJob, type JobSpec, requireStateDirectory, tagsOfJobs } from '../config.ts';
+import { JOB_MESSAGES } from '../core/messages.ts';
+import { withStoreId } from '../core/tag.ts';
+import { TARGET_TOPICS } from '../core/target/job-target.ts';
+import { EMPTY_STORE, type StoreContent } from '../core/target/stored.ts';
+import type { DrainService } from '../drain/service.ts';
+import { type DriverParts, TargetDriver } from './driver.ts';
+import { TargetRunStore } from './store.ts';
+import type { JobSystem } from './system.ts';
+
+const TAG_OWNER = "by this node's jobs: see 'reeve job list'";
+/** How long a stopping agent waits for its scripts to exit. */
+const MAX_STOP_MS = 5_000;
+const NO_STATE_DIR = 'the agent has no state directory, so it cannot store runs';
+
+export interface TargetConfig {
+  readonly jobs: readonly JobSpec[];
+}
+
+/** Sets the tag that lists this member's jobs. Call this function before the node starts. */
+export function announceJobs({ tags, config, stores, random }: StartupHost<TargetConfig>): void {
+  const withoutId = tagsOfJobs(config().jobs);
+  const tag = withoutId.get(JOBS_TAG);
+  const storeId = tag && new TargetRunStore(stores.files).ensureId(random);
+  // If the other tags leave no room for the ID, coordinators treat this member like an older release.
+  const preferred = tag && storeId ? new Map([[JOBS_TAG, withStoreId(tag, storeId)]]) : withoutId;
+  tags.keep(TAG_OWNER, withoutId, { isUrgent: true, preferred });
+}
+
+/** Runs jobs on this host at the request of coordinators. Call `start` when all features have started. */
+export function targetFeature(host: FeatureHost<TargetConfig>, system: JobSystem, drain: DrainService) {
+  const { clock, config, log, stores, tags } = host;
+  const store = new TargetRunStore(stores.files);
+  const content = stores.hasDirectory ? store.load() : { ...EMPTY_STORE, problem: NO_STATE_DIR };
+  const driver = connect(host, { store, content, system, drain });
+  const { target } = driver;
+  const prepare = (): void => {
+    if (config().jobs.length === 0) return;
+    if (content.problem === undefined) store.prepare();
+    system.prepare();
+  };
+  let stopBy: number | undefined;
+  const stop = async (): Promise<void> => {
+    stopBy ??= clock.now() + MAX_STOP_MS;
+    system.beginShutdown();
+    const stopped = new Promise<void>((resolve) => driver.call((now) => target.stop(now, resolve)));
+    await within(clock, stopBy - clock.now(), stopped);
+  };
+  const feature = {
+    operations: {},
+    async prepareReload({ jobs }) {
+      // A reload cannot change the state directory, so the check uses the directory with which the agent started.
+      if (!stores.hasDirectory) requireStateDirectory(jobs, '');
+      tags.checkKept(TAG_OWNER, tagsOfJobs(jobs));
+    },
+    reload() {
+      announceJobs(host);
+      prepare();
+    },
+    problems: () => (config().jobs.length === 0 ? [] : storeProblems(content)),
+    prepareRestart() {
+      for (const { id, job } of target.runningScripts())
+        log.write('INFO', 'agent', `The restart waits for job '${job}' in run ${id}`);
+      return new Promise((resolve) => driver.call((now) => target.prepareRestart(now, () => resolve({}))));
+    },
+    cancelRestart: () => driver.call((now) => target.cancelRestart(now)),
+    release: stop,
+    async stop() {
+      store.stopWaiting();
+      await stop();
+      driver.close();
+      system.close();
+    },
+  } satisfies Feature<TargetConfig>;
+  return {
+    ...feature,
+    /** Continues the runs that the previous agent process left unfinished. */
+    start(): void {
+      for (const { text, next } of feature.problems()) log.write('ERR', 'agent', `Jobs: ${text}; ${next}`);
+      prepare();
+      driver.call((now) => target.recover(now));
+      if (content.problem === undefined) system.sweep?.();
+    },
+    declared: (): DeclaredJob[] => config().jobs.map(declaredJob),
+    runs: (): RunSummary[] => target.runs(),
+    /** True while the script of this run is running as a child of the agent. */
+    isRunning: (id: string): boolean => target.runningScripts().some((run) => run.id === id),
+  };
+}
+
+function connect(
+  host: FeatureHost<TargetConfig>,
+  sources: Pick<DriverParts, 'store' | 'content' | 'system' | 'drain'>,
+) {
+  const requests = host.topics.requests(JOB_MESSAGES, 'ERR_JOB_MESSAGE');
+  const driver = new TargetDriver({
+    ...sources,
+    self: host.nodeName,
+    jobs: () => host.config().jobs,
+    requests,
+    clock: host.clock,
+    onChange: (plan, record) => recordChange(host, plan, record),
+  });
+  for (const topic of TARGET_TOPICS)
+    requests.serve(topic, (from, message) => driver.answer(from, topic, message));
+  return driver;
+}
+
+function recordChange(
+  { log, history }: FeatureHost<TargetConfig>,
+  { request, by }: JobPlan,
+  record: TargetRecord,
+): void {
+  const { id, job } = request;
+  const { node, state, signer, reason } = record;
+  history.job({ id, job, node, state, by, signer, reason });
+  const level = isFailure(state) || state === 'refused' ? 'WARN' : 'INFO';
+  log.write(
+    level,
+    'agent',
+    oneLine(`Job '${job}' in run ${id}: ${state}${reason === undefined ? '' : `: ${reason}`}`),
+  );
+}
+
+function storeProblems({ problem }: StoreContent): HealthProblem[] {
+  const next =
+    'restore the file or install the release that wrote it, then restart the agent; if you move the file away instead, do not resume earlier runs';
+  return problem === undefined ? [] : [{ what: 'job', severity: 'warning', text: problem, next }];
+}

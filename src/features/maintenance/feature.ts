@@ -1,0 +1,92 @@
+import type { HealthProblem } from '../../api/health.ts';
+import {
+  MAINT_QUERY,
+  MAINT_REQUEST,
+  type MaintAnswer,
+  type MaintRecord,
+  type MaintRequest,
+} from '../../api/maintenance.ts';
+import { parse, type Schema } from '../../api/schema.ts';
+import { textOfBytes } from '../../base/bytes.ts';
+import { messageOf } from '../../base/errors.ts';
+import { jsonIn } from '../../base/text.ts';
+import type { QueryEvent } from '../../events/event.ts';
+import { oneLine } from '../../system/log/log-rate-limit.ts';
+import type { Feature } from '../feature.ts';
+import type { StartupHost } from '../host/host.ts';
+import { Maintenance } from './maintenance.ts';
+
+export interface MaintenanceConfig {
+  readonly values: { readonly remote_maint: boolean };
+}
+
+const TAG_OWNER = "by this node's maintenance mode: see 'reeve maint'";
+
+/**
+ * Creates the maintenance feature. Call this before the node starts, so that the node's first announcement includes the
+ * maintenance tag.
+ */
+export function maintenanceFeature(host: StartupHost<MaintenanceConfig>) {
+  const { nodeName, clock, stores, log, history, tags } = host;
+  const maintenance = new Maintenance({
+    node: nodeName,
+    clock,
+    stores,
+    tags: {
+      get current() {
+        return tags.current;
+      },
+      keep: (kept) => tags.keep(TAG_OWNER, kept),
+      flush: () => tags.flush(),
+    },
+    notify(text, by) {
+      log.write('INFO', 'agent', oneLine(`Maintenance ${text}`));
+      history.maint(text, by);
+    },
+    warn: (text) => log.write('WARN', 'agent', oneLine(text)),
+  });
+  const feature = {
+    operations: { maint: () => maintenance.record, 'maint-set': (request) => maintenance.set(request) },
+    queries: {
+      [MAINT_QUERY]: (query) =>
+        answerMaintQuery(host, query, MAINT_REQUEST, (request, diskWaitMs) =>
+          maintenance.set(request, diskWaitMs),
+        ),
+    },
+    problems: () => maintenanceProblems(maintenance.record),
+    stop: () => maintenance.close(),
+  } satisfies Feature<MaintenanceConfig>;
+  return { ...feature, mode: maintenance };
+}
+
+export function maintenanceProblems({ on, by, reason }: MaintRecord): readonly HealthProblem[] {
+  const text = `this node is in maintenance mode, started by ${by}${reason ? `: ${reason}` : ''}`;
+  return on
+    ? [{ what: 'maint', severity: 'warning', text, next: "'reeve maint off' turns maintenance mode off" }]
+    : [];
+}
+
+/** Handles another member's maintenance request, if `remote_maint` allows it. Never rejects. */
+export async function answerMaintQuery<R extends MaintRequest>(
+  { config, log }: StartupHost<MaintenanceConfig>,
+  { payload, sourceNode, timeoutMs }: QueryEvent,
+  schema: Schema<R>,
+  set: (request: R, diskWaitMs: number) => MaintRecord | Promise<MaintRecord>,
+): Promise<MaintAnswer> {
+  const execute = async (): Promise<MaintAnswer> => {
+    if (!config().values.remote_maint) {
+      return {
+        error:
+          'remote maintenance is disabled on that member; set "remote_maint": true in the configuration of the member and reload its agent, or run the command on the member',
+      };
+    }
+    const request = parse(schema, jsonIn(textOfBytes(payload ?? new Uint8Array())));
+    if (request === undefined) return { error: 'that member cannot parse the request' };
+    // The query has already spent an unknown part of its timeout on the way here, and the answer must travel back.
+    return { record: await set({ ...request, by: `${request.by} at ${sourceNode}` }, timeoutMs / 3) };
+  };
+  const answer = await execute().catch((error: unknown): MaintAnswer => ({ error: messageOf(error) }));
+  const outcome = 'error' in answer ? `refused: ${answer.error}` : 'done';
+  log.write('INFO', 'agent', oneLine(`Maintenance change requested by ${sourceNode}: ${outcome}`));
+  return answer;
+}

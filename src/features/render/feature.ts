@@ -1,0 +1,295 @@
+import { join } from 'node:path';
+import type { HealthProblem } from '../../api/health.ts';
+import type { OperationHandlers } from '../../api/operations.ts';
+import type { PreviewRecord, RendererRecord, RenderRunRecord } from '../../api/renderers.ts';
+import { bytesOfText } from '../../base/bytes.ts';
+import { CodedError, messageOf } from '../../base/errors.ts';
+import { oneLine } from '../../system/log/log-rate-limit.ts';
+import { repeat } from '../../system/platform/clock.ts';
+import { commandEnvironment } from '../../system/programs/command-environment.ts';
+import type { RunHistory } from '../../system/scripts/history.ts';
+import type { Feature } from '../feature.ts';
+import type { ClusterFactsConfig } from '../host/cluster-facts.ts';
+import { steadyFacts } from '../host/cluster-facts.ts';
+import { GuardStateFile } from '../host/guard-state.ts';
+import type { FeatureHost } from '../host/host.ts';
+import { type Balancer, mayList } from '../policy/balancer.ts';
+import type { AttemptRecorder } from './attempt-record.ts';
+import type { RenderContext } from './context.ts';
+import { OwnWrites } from './file/siblings.ts';
+import { type RenderFiles, systemFiles } from './files.ts';
+import { oldRedisRecipeProblems } from './old-redis-recipe.ts';
+import type { PreparedRenderer } from './prepare.ts';
+import { otherWriterProblems, rendererProblems, stalledDiskProblem } from './problems.ts';
+import { summaryOf } from './report.ts';
+import { RendererRunner } from './runner.ts';
+import type { RendererSpec } from './spec.ts';
+import { StoppedUnits } from './stopped-units.ts';
+
+/**
+ * How long a running `check`, `reload` or `verify` command may continue when the agent stops. The first limit applies
+ * to a graceful stop, and the second to an immediate stop.
+ */
+const STOP_WAIT_MS = 5_000;
+const ABORT_WAIT_MS = 500;
+
+/** The delay before the agent tries again to read a template that could not be read. */
+const TEMPLATE_RETRY_MS = 15_000;
+
+type RenderConfig = ClusterFactsConfig & {
+  readonly renderers: readonly RendererSpec[];
+  readonly values: { readonly state_dir: string };
+};
+
+/** The agent's renderers, in the order of the configuration. */
+export class Renderers implements Feature<RenderConfig> {
+  readonly operations = {
+    renderers: () => this.reports(),
+    'render-preview': ({ name }) => this.#started.then(() => this.#preview(name)),
+    render: ({ name }) => this.#started.then(() => this.#run(name)),
+  } satisfies Partial<OperationHandlers>;
+  readonly #context: RenderContext;
+  readonly #files: RenderFiles;
+  readonly #units: StoppedUnits;
+  #runners: readonly RendererRunner[] = [];
+  /** Renderers without a valid template, with the reason. */
+  readonly #waiting = new Map<string, { readonly spec: RendererSpec; reason: string }>();
+  #onStarted: () => void = () => undefined;
+  /** The RPC server starts before the renderers, so a request may have to wait until their templates have been read. */
+  readonly #started = new Promise<void>((resolve) => {
+    this.#onStarted = resolve;
+  });
+  readonly #ended = new AbortController();
+  /** The templates that `prepareReload` has read. The next call of `reload` uses these templates. */
+  #prepared: readonly PreparedRenderer[] = [];
+
+  /** @param history stores the attempts */
+  constructor(host: FeatureHost<RenderConfig>, history: RunHistory, files = systemFiles()) {
+    this.#files = files;
+    this.#context = renderContext(host, history);
+    this.#units = new StoppedUnits(this.#context, (unit) => files.isUnitStopped(unit, this.#ended.signal));
+  }
+
+  /**
+   * Starts the renderers. If a template is missing or invalid, its renderer waits until the template is fixed. The
+   * other renderers are not blocked.
+   */
+  async start(specs: readonly RendererSpec[]): Promise<void> {
+    for (const spec of specs) this.#waiting.set(spec.name, { spec, reason: '' });
+    await this.#startWaiting();
+    this.#onStarted();
+    if (this.#waiting.size > 0) {
+      repeat(this.#context.clock, TEMPLATE_RETRY_MS, () => void this.#startWaiting(), this.#ended.signal);
+    }
+  }
+
+  async #startWaiting(): Promise<void> {
+    for (const [name, waiting] of this.#waiting) {
+      try {
+        const runner = new RendererRunner(await this.#prepare(waiting.spec), this.#context, this.#files);
+        // A reload or shutdown may have happened in the meantime.
+        if (this.#waiting.get(name) !== waiting || this.#ended.signal.aborted) continue;
+        this.#waiting.delete(name);
+        this.#runners = [...this.#runners, runner];
+        await runner.start();
+      } catch (error) {
+        const reason = messageOf(error);
+        if (reason === waiting.reason) continue;
+        waiting.reason = reason;
+        this.#context.log('ERR', `${reason}; the target file is not written until the template is fixed`);
+      }
+    }
+  }
+
+  async #prepare(spec: RendererSpec): Promise<PreparedRenderer> {
+    const prepared = await this.#files.prepare(spec);
+    if (prepared.warning !== undefined) this.#context.log('WARN', prepared.warning);
+    return prepared;
+  }
+
+  onMembersChanged(): void {
+    for (const runner of this.#runners) runner.wake();
+  }
+
+  /** Notifies the renderers of a change to the members or their services, without waiting for the coalesced event. */
+  wakeEarly(): void {
+    for (const runner of this.#runners) runner.wakeEarly();
+  }
+
+  async prepareReload(config: RenderConfig): Promise<void> {
+    this.#prepared = await Promise.all(config.renderers.map((spec) => this.#prepare(spec)));
+  }
+
+  /**
+   * Applies the reloaded configuration. Each renderer that is still configured renders its file again. Each removed
+   * renderer stops, and that renderer's file stays in place.
+   */
+  async reload(): Promise<void> {
+    this.#waiting.clear();
+    const known = new Map(this.#runners.map((runner) => [runner.spec.name, runner]));
+    const fresh: RendererRunner[] = [];
+    this.#runners = this.#prepared.map((one) => {
+      const runner = known.get(one.spec.name);
+      // If the target path changed, discard the renderer's state, because that state describes the old file.
+      if (runner !== undefined && runner.spec.target === one.spec.target) {
+        known.delete(one.spec.name);
+        runner.replace(one);
+        return runner;
+      }
+      const made = new RendererRunner(one, this.#context, this.#files);
+      fresh.push(made);
+      return made;
+    });
+    await Promise.all([...known.values()].map((runner) => runner.stop(STOP_WAIT_MS)));
+    for (const runner of fresh) await runner.start();
+  }
+
+  /** Returns the renderers whose files depend on maintenance mode. These renderers must confirm a drain. */
+  balancers(): readonly (Balancer & { warning(): Promise<string | undefined> })[] {
+    return this.#context.specs().flatMap((spec) => {
+      const runner = this.#runners.find((one) => one.spec.name === spec.name);
+      const balancer = runner === undefined ? this.#unstartedBalancer(spec) : runner.asBalancer();
+      const warning = () => this.#units.refresh().then(() => this.#units.problems(spec)[0]?.text);
+      return balancer === undefined ? [] : { ...balancer, warning };
+    });
+  }
+
+  /**
+   * Returns the balancer for a renderer that is not running. Such a renderer cannot remove a member from the file that
+   * an earlier agent process wrote. Without a valid template, it is unknown whether the file depends on maintenance mode.
+   */
+  #unstartedBalancer({ name, policy: { filter } }: RendererSpec): Balancer {
+    const { self, facts } = this.#context;
+    const reason = this.#waiting.get(name)?.reason
+      ? 'has a missing or invalid template'
+      : 'has not started yet';
+    return {
+      label: `renderer '${name}'`,
+      filter,
+      unapplied: (member) => (mayList(filter, member, self().name, facts().services) ? reason : undefined),
+    };
+  }
+
+  summaries(): ReadonlyMap<string, string> {
+    return new Map(this.reports().map((report) => [report.name, summaryOf(report)]));
+  }
+
+  reports(): readonly RendererRecord[] {
+    return this.#runners.map((runner) => runner.report());
+  }
+
+  /**
+   * The renderer called `name`.
+   *
+   * @throws CodedError `ERR_RENDERER_UNKNOWN`
+   */
+  find(name: string): RendererRunner {
+    const found = this.#runners.find((runner) => runner.spec.name === name);
+    if (found !== undefined) return found;
+    const waiting = this.#waiting.get(name);
+    if (waiting !== undefined) throw new CodedError('ERR_TEMPLATE', waiting.reason);
+    const known = this.#runners.map((runner) => runner.spec.name).join(', ');
+    const hint = known === '' ? 'this agent has none' : `this agent has ${known}`;
+    throw new CodedError('ERR_RENDERER_UNKNOWN', `No renderer '${name}'; ${hint}`);
+  }
+
+  has(name: string): boolean {
+    return this.#runners.some((runner) => runner.spec.name === name);
+  }
+
+  async #preview(name: string): Promise<PreviewRecord> {
+    const runner = this.find(name);
+    const found = await runner.preview();
+    return { ...found, holds: runner.report().holds };
+  }
+
+  /** Renders now, unless a guard blocks the render. */
+  async #run(name: string): Promise<RenderRunRecord> {
+    this.#context.log('INFO', `Rendering by request: ${name}`);
+    const runner = this.find(name);
+    const attempt = await runner.renderNow();
+    const { holds } = runner.report();
+    return attempt === undefined ? { holds } : { attempt, holds };
+  }
+
+  /**
+   * Allows one render that a guard is blocking. Returns false if no guard is blocking the renderer, and undefined if
+   * the name is unknown.
+   */
+  approve(name: string): boolean | undefined {
+    return this.#runners.find((runner) => runner.spec.name === name)?.approve();
+  }
+
+  refreshProblems(): Promise<void> {
+    return this.#units.refresh();
+  }
+
+  problems(): readonly HealthProblem[] {
+    return [
+      ...this.#runners.flatMap(({ spec }) => this.#units.problems(spec)),
+      ...rendererProblems(this.reports()),
+      ...this.#runners.filter((runner) => runner.isDiskStalled).map(({ spec }) => stalledDiskProblem(spec)),
+      ...this.#runners.flatMap(({ spec, waitReason }) => otherWriterProblems(spec, waitReason)),
+      ...oldRedisRecipeProblems(this.#runners.map(({ spec }) => spec)),
+    ];
+  }
+
+  /** The counters, summed over all renderers. */
+  counters(): ReadonlyMap<string, number> {
+    const sums = new Map<string, number>();
+    for (const runner of this.#runners) {
+      for (const [name, count] of runner.counters) {
+        sums.set(`render:${name}`, (sums.get(`render:${name}`) ?? 0) + count);
+      }
+    }
+    return sums;
+  }
+
+  /** Stops all renderers. A running command gets time to finish. That time is short unless the stop is graceful. */
+  async stop(graceful = false): Promise<void> {
+    this.#ended.abort();
+    const graceMs = graceful ? STOP_WAIT_MS : ABORT_WAIT_MS;
+    await Promise.all(this.#runners.map((runner) => runner.stop(graceMs)));
+  }
+}
+
+function renderContext(host: FeatureHost<RenderConfig>, history: RunHistory): RenderContext {
+  const { env, now, log, metrics, cluster, config, history: recorder } = host;
+  return {
+    clock: host.clock,
+    self: () => cluster.localMember(),
+    facts: () => ({ ...steadyFacts(host), expectedBack: host.cluster.expectedBack() }),
+    isStaying: () => cluster.state === 'alive',
+    log: (level, text) => log.write(level, 'agent', oneLine(text)),
+    date: now,
+    spare: (name) => {
+      const directory = config().values.state_dir;
+      return directory === '' ? undefined : join(directory, 'render', name);
+    },
+    specs: () => config().renderers,
+    ownWrites: new OwnWrites(),
+    env: commandEnvironment(env),
+    recorder: attemptRecorder(history),
+    metrics,
+    onHold: (kind, name, text) => recorder.held(kind, name, text),
+    memory: new GuardStateFile(host, 'renderer'),
+  };
+}
+
+/** Stores renderer attempts in the handlers' run history, so that operators have one place to check. */
+export function attemptRecorder(history: RunHistory): AttemptRecorder {
+  return {
+    begin({ name, reason, attempt, at, about }) {
+      const start = { handler: name, kind: 'renderer', cause: reason, attempt, at, about } as const;
+      const { id, saved } = history.begin(start);
+      return {
+        saved,
+        end({ ok, interrupted, text, step, stdout, stderr }) {
+          const output = bytesOfText(stdout);
+          const errors = bytesOfText(stderr);
+          history.end(name, id, { ok, interrupted, exit: text, step, output, errors }, 'renderer');
+        },
+      };
+    },
+  };
+}

@@ -1,0 +1,195 @@
+import type { LeftOut } from '../../../api/renderers.ts';
+import type { SettingValues } from '../../../api/settings.ts';
+import { asBuffer, bytesOfText, textOfBytes } from '../../../base/bytes.ts';
+import { CodedError } from '../../../base/errors.ts';
+import type { MemberInfo } from '../../../events/event.ts';
+import { runAtOnce, type Steps } from '../../../system/time-slices.ts';
+import type { ViewEntry } from '../../policy/entries.ts';
+import type { RendererSpec } from '../spec.ts';
+import { BadValueError } from '../template/bad-value.ts';
+import { fieldOf } from '../template/grammar.ts';
+import type { Template } from '../template/template.ts';
+import { templateValues } from '../template/values.ts';
+import {
+  type BlockSpec,
+  foreignWords,
+  joinBlock,
+  linesOutside,
+  markerInside,
+  splitAtBlock,
+} from './block.ts';
+import { withoutOddMembers } from './odd-members.ts';
+
+export interface ComposeInput {
+  readonly spec: Pick<
+    RendererSpec,
+    'target' | 'block' | 'unique' | 'domain' | 'vars' | 'settingRules' | 'policy'
+  >;
+  readonly template: Template;
+  readonly self: MemberInfo;
+  readonly members: readonly ViewEntry[];
+  readonly settings?: SettingValues | undefined;
+  /** The current content; undefined if the file does not exist. */
+  readonly present: Uint8Array | undefined;
+  /** True if an operator has approved replacing existing content with an empty result. */
+  readonly emptyApproved?: boolean;
+}
+
+export interface Composed {
+  readonly bytes: Buffer;
+  /**
+   * The members that were left out of the file. Either the member's name is already in use, or the member's values make
+   * the render fail.
+   */
+  readonly leftOut: readonly LeftOut[];
+  readonly foreignLines: number;
+}
+
+/**
+ * The new content of the target.
+ *
+ * @throws CodedError `ERR_TEMPLATE`, `ERR_RENDER_BLOCK`, or `ERR_RENDER_EMPTY` if an empty result would erase content
+ */
+export function compose(input: ComposeInput): Composed {
+  return runAtOnce(composeInSteps(input));
+}
+
+export function* composeInSteps(input: ComposeInput): Steps<Composed> {
+  const { spec, template, self, present, settings } = input;
+  const { block, vars, settingRules } = spec;
+  const hasInstances = spec.policy.filter.provides !== undefined;
+  const render = (members: readonly ViewEntry[]): Steps<string> =>
+    template.renderInSteps(templateValues({ self, members, vars, hasInstances, settings, settingRules }));
+  if (block === undefined) {
+    const listed = unique(input.members, spec.unique, NO_WORDS, spec.domain);
+    const { text, leftOut } = yield* withoutOddMembers(listed.members, render);
+    yield;
+    refuseNothing(input, text, present === undefined ? '' : textOfBytes(present));
+    return { bytes: asBuffer(bytesOfText(text)), leftOut: [...listed.leftOut, ...leftOut], foreignLines: 0 };
+  }
+  const split = splitAtBlock(spec.target, latin1(present), block);
+  const taken = block.unique === undefined ? NO_WORDS : foreignWords(split, block.comment);
+  const listed = unique(input.members, block.unique ?? spec.unique, taken, block.domain ?? spec.domain);
+  const { text, leftOut } = yield* withoutOddMembers(listed.members, (members) =>
+    blockContent(block, render(members)),
+  );
+  yield;
+  refuseNothing(input, text, split.inside ?? '');
+  return {
+    bytes: Buffer.from(joinBlock(split, text, block), 'latin1'),
+    leftOut: [...listed.leftOut, ...leftOut],
+    foreignLines: linesOutside(split, block.siblings),
+  };
+}
+
+/**
+ * Converts the rendered text to the content of a block. Each character of the result represents one byte.
+ * @throws BadValueError `ERR_RENDER_BLOCK` if a line of the text equals a marker
+ */
+function* blockContent(block: BlockSpec, render: Steps<string>): Steps<string> {
+  const inside = latin1(bytesOfText(yield* render));
+  const marker = markerInside(inside, block);
+  if (marker === undefined) return inside;
+  const problem = 'produces a line that equals a block marker';
+  const error = new CodedError('ERR_RENDER_BLOCK', `the template ${problem}: ${marker}`);
+  throw new BadValueError(error, `it ${problem}`);
+}
+
+/** The maximum length of a DNS name as text. This length corresponds to 255 bytes on the wire (RFC 1035, 2.3.4). */
+const MAX_DNS_NAME_LENGTH = 253;
+
+const NO_WORDS: readonly string[] = [];
+
+/**
+ * Excludes members whose name is already taken. The name is the value of `field`. A name is taken if another
+ * member uses that name, or if `foreign` (the words outside the block) contains the name. The comparison
+ * ignores case and the domain. If members spell one name differently, the lowercase spelling without the
+ * domain wins. If no member uses that spelling, the first spelling wins.
+ */
+function unique(
+  members: readonly MemberInfo[],
+  field: string | undefined,
+  foreign: Iterable<string>,
+  domain = '',
+): { members: readonly MemberInfo[]; leftOut: LeftOut[] } {
+  if (field === undefined) return { members, leftOut: [] };
+  const suffix = domain === '' ? '' : `.${domain.toLowerCase()}`;
+  const bare = (word: string): string =>
+    word.endsWith(suffix) ? word.slice(0, word.length - suffix.length) : word;
+  const spellings = new Map<string, string>();
+  for (const member of members) {
+    const value = fieldOf(member, field) ?? '';
+    const word = bare(value.toLowerCase());
+    if (value === word || !spellings.has(word)) spellings.set(word, value);
+  }
+  const taken = new Set<string>();
+  for (const word of foreign) if (spellings.has(bare(word))) taken.add(bare(word));
+  const leftOut: LeftOut[] = [];
+  const listed = members.filter((member) => {
+    const value = fieldOf(member, field) ?? '';
+    const word = bare(value.toLowerCase());
+    const other = spellings.get(word);
+    if (suffix !== '' && word.length + suffix.length > MAX_DNS_NAME_LENGTH) {
+      leftOut.push({
+        name: member.name,
+        why: `with the domain, its ${field} is longer than ${MAX_DNS_NAME_LENGTH} characters`,
+      });
+    } else if (taken.has(word)) {
+      leftOut.push({
+        name: member.name,
+        why: `a line outside the block already has ${JSON.stringify(word)}`,
+      });
+    } else if (other !== value) {
+      leftOut.push({
+        name: member.name,
+        why: `another member has the same ${field}: ${JSON.stringify(other)}`,
+      });
+    } else return true;
+    return false;
+  });
+  return { members: listed, leftOut };
+}
+
+/**
+ * True if the file or its managed block has content that an empty view would erase. Also true if the block is damaged.
+ */
+export function holdsContent(
+  spec: Pick<RendererSpec, 'target' | 'block'>,
+  present: Uint8Array | undefined,
+): boolean {
+  const text = latin1(present);
+  if (spec.block === undefined) return text.trim() !== '';
+  try {
+    return (splitAtBlock(spec.target, text, spec.block).inside ?? '').trim() !== '';
+  } catch {
+    return true;
+  }
+}
+
+/** Returns the number of lines outside the block. If the block is damaged, all lines of the file are counted. */
+export function foreignLines(
+  { target, block }: Pick<RendererSpec, 'target' | 'block'>,
+  present: Uint8Array | undefined,
+): number {
+  const text = latin1(present);
+  if (block === undefined) return 0;
+  try {
+    return linesOutside(splitAtBlock(target, text, block), block.siblings);
+  } catch {
+    return linesOutside({ before: text, inside: '', after: '' }, block.siblings);
+  }
+}
+
+function refuseNothing({ spec, emptyApproved }: ComposeInput, next: string, before: string): void {
+  if (next.trim() !== '' || before.trim() === '') return;
+  if (emptyApproved === true || spec.policy.guards.allowEmpty) return;
+  throw new CodedError(
+    'ERR_RENDER_EMPTY',
+    `${spec.target}: the result is empty and would erase the existing content; set guards.allow_empty to allow an empty result`,
+  );
+}
+
+/** Decodes each byte as one character. */
+function latin1(bytes: Uint8Array | undefined): string {
+  return bytes === undefined ? '' : asBuffer(bytes).toString('latin1');
+}

@@ -1,0 +1,71 @@
+import type { Millis } from '../../../base/machine.ts';
+import { plural } from '../../../base/text.ts';
+
+/** Determines how long to wait before writing a file that other programs also write. */
+
+/**
+ * Another program's write counts as complete once the file has been unchanged for this long. This wait applies if the
+ * file has lost no lines.
+ */
+const QUIET_MS: Millis = 3_000;
+
+/**
+ * A longer wait that applies if the file was truncated in place and has lost lines. Such a file may still be
+ * incomplete.
+ */
+const CUT_QUIET_MS: Millis = 30_000;
+
+/**
+ * The maximum wait. After this time, the file is written even if it keeps changing. reeve also waits for this full time
+ * if the file stays open for writing, or if all lines outside the block are missing.
+ */
+const MAX_WAIT_MS: Millis = 5 * 60_000;
+
+export interface FileSample {
+  /** A value that changes whenever the file does. */
+  readonly identity: string;
+  /** The time since the file last changed. */
+  readonly ageMs: Millis;
+  /** The number of lines outside the block. */
+  readonly lines: number;
+  /** True if another program has the file open for writing; undefined if that cannot be determined. */
+  readonly isOpen: boolean | undefined;
+  /** True if the file was replaced by a new file rather than changed in place. */
+  readonly isNew: boolean;
+}
+
+/** Decides when a file that another program has changed may be written again. */
+export class QuietPeriod {
+  /** The number of lines that were outside the block when the last render finished. */
+  readonly #known: number;
+  #beganAt: Millis | undefined;
+  #identity: string | undefined;
+  #changedAt: Millis = 0;
+
+  constructor(known: number) {
+    this.#known = known;
+  }
+
+  /** Returns undefined if the file may be written, or else the reason to wait. */
+  observe(now: Millis, { identity, ageMs, lines, isOpen, isNew }: FileSample): string | undefined {
+    if (identity !== this.#identity) this.#changedAt = now - ageMs;
+    this.#identity = identity;
+    this.#beganAt ??= this.#changedAt;
+    const gone = this.#known - lines;
+    const isGone = lines === 0 && gone > 0;
+    // If a program replaces the file by renaming a new file, the program has already finished writing that new file.
+    const isCut = gone > 0 && !(isNew && isOpen === false);
+    const quietMs = isCut ? CUT_QUIET_MS : QUIET_MS;
+    if (now - this.#beganAt >= MAX_WAIT_MS) return undefined;
+    if (isOpen !== true && !isGone && now - this.#changedAt >= quietMs) {
+      this.#beganAt = undefined;
+      return undefined;
+    }
+    if (isOpen === true) return 'another program has the file open for writing';
+    if (isGone)
+      return 'everything outside the block is gone, so another program may be about to write the file again';
+    if (isCut)
+      return `the file has lost ${plural(gone, 'line')} outside the block, so another program may still be writing the file`;
+    return 'another program is writing the file';
+  }
+}

@@ -1,0 +1,67 @@
+import { rename } from 'node:fs/promises';
+import { CodedError, messageOf } from '../../../base/errors.ts';
+import { codeOf } from '../../../system/errors.ts';
+import {
+  type FileState,
+  needsWritingInPlace,
+  removeIfThere,
+  syncDirectory,
+} from '../../../system/files/files.ts';
+import { isBackupLinked, unshareBackup } from './backup.ts';
+import { writeInPlace } from './in-place.ts';
+import type { Staged } from './stage.ts';
+import { type Target, targetError } from './target.ts';
+
+/** How the new version of the target file was installed. */
+export type SwapKind = 'created' | 'replaced' | 'in-place';
+
+/**
+ * Installs the new version by renaming the staged file, or by overwriting the target if renaming is impossible.
+ *
+ * @param staged undefined to always overwrite an existing file in place
+ */
+export async function swapIn(
+  target: Target,
+  bytes: Buffer,
+  known: FileState | undefined,
+  staged: Staged | undefined,
+): Promise<SwapKind> {
+  const ownLinks = isBackupLinked(target, known) ? 2 : 1;
+  const mayRename = known === undefined || (staged?.sameAttributes === true && known.stats.nlink <= ownLinks);
+  if (mayRename) {
+    try {
+      await rename(target.staged, target.file);
+      await syncDirectory(target.place);
+      return known === undefined ? 'created' : 'replaced';
+    } catch (error) {
+      if (known === undefined || !needsWritingInPlace(error)) throw targetError(target.path, error);
+    }
+  }
+  await removeIfThere(target.staged);
+  await unshareBackup(target, known);
+  await overwriteWith(target, known?.bytes ?? Buffer.alloc(0), bytes);
+  return 'in-place';
+}
+
+async function overwriteWith(target: Target, before: Buffer, after: Buffer): Promise<void> {
+  try {
+    await writeInPlace(target, before, after);
+  } catch (error) {
+    throw new CodedError(
+      'ERR_RENDER_TARGET',
+      `${target.path}: the file can be neither replaced by renaming nor written in place: ${whyNotWritten(error)}`,
+      { cause: error },
+    );
+  }
+}
+
+/**
+ * Describes a write error, with a hint for systemd sandboxes. A sandbox makes a single file writable by mounting that
+ * file. If an editor replaces the file, the mount is lost until the agent has restored it.
+ */
+export function whyNotWritten(error: unknown): string {
+  const text = messageOf(error);
+  return codeOf(error) === 'EROFS'
+    ? `${text}; the systemd sandbox cannot write a file that was created or replaced after the unit started until the file is mounted again; if this error persists, check that ReadWritePaths lists the file, and run reeve restart -service`
+    : text;
+}

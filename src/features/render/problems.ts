@@ -1,0 +1,54 @@
+import { ALL_FAILING_STEP, SETTLING_STEP } from '../../api/handlers.ts';
+import type { HealthProblem } from '../../api/health.ts';
+import { keptText, type RendererRecord } from '../../api/renderers.ts';
+import type { RendererSpec } from './spec.ts';
+
+/** Reports each renderer that is blocked by a guard, and each renderer whose last attempt failed. */
+export function rendererProblems(renderers: readonly RendererRecord[]): readonly HealthProblem[] {
+  return renderers.flatMap(({ name, holds, attempts, kept = [], warnings = [] }): HealthProblem[] => {
+    const [hold] = holds;
+    const common = { what: 'renderer', severity: 'warning' } as const;
+    const problems: HealthProblem[] = warnings.map((text) => ({
+      ...common,
+      text: `renderer '${name}': ${text}`,
+      next: ALL_FAILING_STEP,
+    }));
+    if (hold?.partial === true) {
+      const next = `new members are still added; if these hosts no longer serve, 'reeve handlers approve ${name}' removes them now`;
+      problems.unshift({
+        ...common,
+        text: `renderer '${name}' is held and ${keptText(kept)}: ${hold.text}`,
+        next,
+      });
+    } else if (hold !== undefined) {
+      const next =
+        hold.guard === 'settle'
+          ? SETTLING_STEP
+          : `'reeve render ${name} -dry-run -diff' shows the pending change; 'reeve handlers approve ${name}' applies the change`;
+      return [{ ...common, text: `the file of renderer '${name}' is held: ${hold.text}`, next }];
+    }
+    if (attempts.at(-1)?.outcome !== 'failed') return problems;
+    const next = `see 'reeve handlers log ${name}'`;
+    return [{ ...common, text: `renderer '${name}' could not bring its file up to date`, next }, ...problems];
+  });
+}
+
+export function stalledDiskProblem({ name, target }: Pick<RendererSpec, 'name' | 'target'>): HealthProblem {
+  return {
+    what: 'renderer',
+    severity: 'warning',
+    text: `renderer '${name}' is waiting for a slow disk, so its file may be out of date`,
+    next: `check the load and the health of the disk that holds ${target}`,
+  };
+}
+
+/** Reports a file that is out of date while its renderer waits for another program to finish writing it. */
+export function otherWriterProblems(
+  { name, target }: Pick<RendererSpec, 'name' | 'target'>,
+  reason: string | undefined,
+): readonly HealthProblem[] {
+  if (reason === undefined) return [];
+  const text = `renderer '${name}' is waiting to update ${target}: ${reason}`;
+  const next = 'the file is updated when the other program has finished, or after five minutes';
+  return [{ what: 'renderer', severity: 'warning', text, next }];
+}

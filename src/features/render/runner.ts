@@ -1,0 +1,274 @@
+import type { LeftOut, Preview, RenderAttempt, RendererRecord } from '../../api/renderers.ts';
+import type { Millis } from '../../base/machine.ts';
+import { plural } from '../../base/text.ts';
+import { inRenderSlot } from '../../system/files/disk-slots.ts';
+import { sleep, within } from '../../system/platform/clock.ts';
+import { type Balancer, filtersMaintenance } from '../policy/balancer.ts';
+import type { Action, GovernorOptions, SavedGuardState } from '../policy/governor-types.ts';
+import { type Governed, GovernorLoop } from '../policy/loop.ts';
+import { inputEntries } from '../policy/view.ts';
+import { AttemptRecord } from './attempt-record.ts';
+import type { RenderContext } from './context.ts';
+import { withSiblings } from './file/siblings.ts';
+import type { TargetWatch } from './file/watch.ts';
+import { type RenderFiles, systemFiles } from './files.ts';
+import type { PreparedRenderer } from './prepare.ts';
+import { preview } from './preview.ts';
+import { attemptOf, reportOf } from './report.ts';
+import { RendererReporter } from './reporter.ts';
+import type { RendererSpec } from './spec.ts';
+import type { Rendered } from './transaction.ts';
+
+/** The number of render attempts kept for reports. Older attempts are only in the log. */
+const MAX_ATTEMPTS_KEPT = 16;
+
+/**
+ * How long a stop waits for a render after its commands were told to terminate. A command is killed within this time,
+ * so only a stalled disk reaches the limit. The render then ends when the disk recovers, and holds its lock until then.
+ */
+const MAX_ABORT_MS = 3_000;
+/** The same wait if the render is only waiting for the disk. It is short, because it delays a restart. */
+const MAX_ABORT_WRITE_MS = 250;
+
+/** A step of a render that waits longer than this for the disk is reported by `health`. */
+const MAX_HEALTHY_WRITE_MS = 10_000;
+
+/** Keeps one file in sync with the cluster. The renderer's governor decides when to render. */
+export class RendererRunner implements Governed {
+  readonly kind = 'renderer';
+  readonly #context: RenderContext;
+  readonly #files: RenderFiles;
+  readonly #loop: GovernorLoop;
+  readonly #attempts: RenderAttempt[] = [];
+  /** Terminates running commands. */
+  readonly #abortController = new AbortController();
+  #prepared: PreparedRenderer;
+  #running: Promise<void> | undefined;
+  /** The members that are in the view but were left out of the file by the last render. */
+  #leftOut: readonly LeftOut[] = [];
+  readonly #reporter: RendererReporter;
+  readonly #watch: TargetWatch;
+  /** The target's path, and the number of lines that were outside the block when the last render finished. */
+  #foreign: SavedGuardState['foreign'];
+  #overwritten: Rendered['overwritten'];
+  /** The end time of the most recent render that ran the `reload` command. */
+  #reloadedAt: Millis = Number.NEGATIVE_INFINITY;
+  #writingSince: Millis | undefined;
+
+  constructor(prepared: PreparedRenderer, context: RenderContext, files = systemFiles()) {
+    this.#files = files;
+    this.#prepared = prepared;
+    this.#context = context;
+    this.#reporter = new RendererReporter(() => this.spec, context);
+    this.#watch = files.watch(context, () => this.#loop.resync());
+    const memory = context.memory?.restore(this.spec.name);
+    this.#foreign = memory?.foreign;
+    this.#loop = new GovernorLoop(this, context, memory);
+  }
+
+  get spec(): RendererSpec {
+    return this.#prepared.spec;
+  }
+
+  /** Starts the renderer. From then on, calls of `wake` and the renderer's own timer trigger renders. */
+  async start(): Promise<void> {
+    this.#loop.governor.foundContent(await this.#files.hasContent(this.spec));
+    this.wake();
+  }
+
+  /** Checks for changes, and renders the file if a render is due. Never throws. */
+  wake(): void {
+    this.#loop.wake();
+  }
+
+  /** See `GovernorLoop.wakeEarly`. */
+  wakeEarly(): void {
+    this.#loop.wakeEarly();
+  }
+
+  /** Applies a new configuration or template. Always renders, because operators use a reload to force a render. */
+  replace(prepared: PreparedRenderer): void {
+    this.#prepared = prepared;
+    this.#reporter.reconfigured();
+    this.#loop.reload();
+  }
+
+  /** Allows one render that a guard is blocking. Returns false if no render is blocked. */
+  approve(): boolean {
+    return this.#loop.approve();
+  }
+
+  /** Returns undefined if maintenance mode has no effect on the file. */
+  asBalancer(): Balancer | undefined {
+    const isBalancer =
+      this.#prepared.readsMaintenance === true || filtersMaintenance(this.spec.policy.filter);
+    return isBalancer ? this.#loop.asBalancer() : undefined;
+  }
+
+  report(): RendererRecord {
+    return reportOf({
+      spec: this.spec,
+      governor: this.#loop.governor,
+      attempts: this.#attempts,
+      leftOut: this.#leftOut,
+      now: this.#context.clock.now(),
+    });
+  }
+
+  get isDiskStalled(): boolean {
+    return (
+      this.#writingSince !== undefined &&
+      this.#context.clock.now() - this.#writingSince > MAX_HEALTHY_WRITE_MS
+    );
+  }
+
+  get waitReason(): string | undefined {
+    return this.#watch.waitReason;
+  }
+
+  get counters(): ReadonlyMap<string, number> {
+    return this.#loop.governor.counters;
+  }
+
+  /**
+   * Renders now with the template currently on disk, as a reload would. Returns undefined if a guard holds the render.
+   *
+   * @throws CodedError if the template is invalid
+   */
+  async renderNow(): Promise<RenderAttempt | undefined> {
+    const { spec } = this;
+    const prepared = await this.#files.prepare(spec);
+    // Discard the prepared template if a reload has replaced the spec in the meantime.
+    if (spec === this.spec) this.#prepared = prepared;
+    await this.#running;
+    this.#loop.reload(true);
+    if (this.#running === undefined) return undefined;
+    await this.#running;
+    return this.#attempts.at(-1);
+  }
+
+  /**
+   * Previews a render with the template currently on disk.
+   *
+   * @throws CodedError if the template or the file is invalid
+   */
+  async preview(): Promise<Preview> {
+    const { template } = await this.#files.prepare(this.spec);
+    // Refreshes the view. If the members have changed, the refresh also schedules a render.
+    this.wake();
+    const { view } = this.#loop.governor.status;
+    const spec = withSiblings(this.spec, this.#context.specs());
+    return await preview({
+      spec,
+      template,
+      self: this.#context.self(),
+      members: inputEntries(view),
+      // The template on disk and the template in use may read different settings.
+      settings: this.#context.facts().settings?.values,
+      leftOut: view.leftOut,
+    });
+  }
+
+  /**
+   * Prevents new renders. Running commands get `graceMs` to finish and are then terminated. Resolves when all commands
+   * have exited. A second call also waits for the commands.
+   */
+  async stop(graceMs: Millis): Promise<void> {
+    this.#loop.stop();
+    this.#watch.stop();
+    const { clock } = this.#context;
+    const cancel = clock.after(graceMs, () => this.#abortController.abort());
+    if (this.#running !== undefined) await within(clock, graceMs + MAX_ABORT_WRITE_MS, this.#running);
+    if (this.#running !== undefined && this.#writingSince === undefined)
+      await within(clock, MAX_ABORT_MS, this.#running);
+    cancel();
+  }
+
+  options(): GovernorOptions {
+    const { spec } = this;
+    const settings = { keys: this.#prepared.template.settingKeys(spec.vars), isRequired: true };
+    return { ...spec.policy, self: this.#context.self().name, name: spec.name, settings };
+  }
+
+  act(action: Action, done: (ok: boolean) => void): boolean {
+    this.#running = this.#render(action).then((ok) => {
+      this.#running = undefined;
+      done(ok);
+    });
+    return true;
+  }
+
+  notes(): Pick<SavedGuardState, 'foreign'> {
+    return this.#foreign === undefined ? {} : { foreign: this.#foreign };
+  }
+
+  async #render(action: Action): Promise<boolean> {
+    const { template } = this.#prepared;
+    const spec = withSiblings(this.spec, this.#context.specs());
+    const { clock, env, log, recorder } = this.#context;
+    const at = this.#context.date();
+    const note = new AttemptRecord(recorder, { name: spec.name, action, at });
+    const began = clock.now();
+    this.#watch.start(spec, this.#foreign?.target === spec.target ? this.#foreign.lines : 0);
+    log('DEBUG', `renderer '${spec.name}': ${action.reason}, ${action.view.members.length} members`);
+    const result = await this.#files.render({
+      spec,
+      template,
+      self: this.#context.self(),
+      members: inputEntries(action.view),
+      settings: action.view.settings,
+      // The guards release the last entries only if no guard may keep them, as for removed ephemeral hosts.
+      emptyApproved:
+        action.reason === 'approve' || (action.view.members.length === 0 && action.change.removed.length > 0),
+      others: this.#watch,
+      overwritten: this.#foreign?.target === spec.target ? this.#overwritten : undefined,
+      env,
+      clock,
+      spare: this.#context.spare(spec.name),
+      signal: this.#abortController.signal,
+      onDisk: (work) => this.#onDisk(work),
+      begins: () => this.#awaitReloadInterval().then(() => note.begin()),
+    });
+    if (result.commands.some(({ step }) => step === 'reload')) this.#reloadedAt = clock.now();
+    const attempt = attemptOf({ at, durationMs: clock.now() - began, action, result });
+    note.end(attempt);
+    this.#attempts.push(attempt);
+    if (this.#attempts.length > MAX_ATTEMPTS_KEPT) this.#attempts.shift();
+    if (!('error' in result)) {
+      this.#leftOut = result.leftOut;
+      this.#written(spec, result);
+    }
+    this.#reporter.attempt(action, result);
+    return !('error' in result);
+  }
+
+  #onDisk<T>(work: () => Promise<T>): Promise<T> {
+    this.#writingSince = this.#context.clock.now();
+    return inRenderSlot(work).finally(() => {
+      this.#writingSince = undefined;
+    });
+  }
+
+  async #awaitReloadInterval(): Promise<void> {
+    const leftMs = this.#reloadedAt + (this.spec.reloadIntervalMs ?? 0) - this.#context.clock.now();
+    if (leftMs > 0) await sleep(this.#context.clock, leftMs, this.#abortController.signal);
+  }
+
+  /**
+   * Records how many lines are outside the block after a render, and warns if some of those lines were lost.
+   * If the render wrote nothing, the old count is kept, because another program may still restore the lines.
+   */
+  #written({ name, target }: RendererSpec, { outcome, stats, foreignLines, overwritten }: Rendered): void {
+    const known = this.#foreign?.target === target ? this.#foreign.lines : 0;
+    this.#overwritten = overwritten;
+    if (outcome === 'unchanged' && foreignLines < known) return;
+    this.#foreign = { target, lines: foreignLines };
+    this.#watch.wasRight(stats, foreignLines);
+    if (foreignLines >= known) return;
+    const gone = `${known - foreignLines} of ${plural(known, 'line')} outside the block`;
+    this.#context.log(
+      'WARN',
+      `renderer '${name}': ${target} has lost ${gone}, and the lines have not been restored`,
+    );
+  }
+}

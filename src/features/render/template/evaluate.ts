@@ -1,0 +1,52 @@
+import type { Millis } from '../../../base/machine.ts';
+import { cpuMs } from '../../../system/cpu-time.ts';
+import type { Steps } from '../../../system/time-slices.ts';
+
+/** How many times generators are resumed before the clock is read again. Reading the clock is relatively slow. */
+const RESUMES_PER_STEP = 512;
+
+/**
+ * Runs a liquidjs generator in steps that can be paused. If the generator yields a value, the generator is
+ * resumed with that value. If the generator yields a nested generator, the outer generator is resumed with
+ * the nested generator's result.
+ * @param maxCpuMs the time limit. Only CPU time counts, so that pauses and a busy host do not make a template fail.
+ */
+export function* evaluate(root: Iterator<unknown>, maxCpuMs: Millis = Infinity): Steps<unknown> {
+  const stack = [root];
+  let value: unknown;
+  let isThrown = false;
+  let spentMs = 0;
+  for (;;) {
+    const began = cpuMs();
+    for (let count = 0; count < RESUMES_PER_STEP; count += 1) {
+      const current = stack.at(-1);
+      if (current === undefined && isThrown) throw value;
+      if (current === undefined) return value;
+      try {
+        const result = isThrown ? (current as Generator).throw(value) : current.next(value);
+        isThrown = false;
+        value = result.value;
+        if (result.done === true) stack.pop();
+        if (isGenerator(value)) {
+          stack.push(value);
+          value = undefined;
+        }
+      } catch (error) {
+        stack.pop();
+        isThrown = true;
+        value = error;
+      }
+    }
+    spentMs += cpuMs() - began;
+    if (spentMs > maxCpuMs) {
+      throw new Error(`template render limit exceeded: more than ${Math.round(maxCpuMs)} ms of CPU time`);
+    }
+    yield;
+  }
+}
+
+const GENERATOR: object = Object.getPrototypeOf(evaluate.prototype);
+
+function isGenerator(value: unknown): value is Generator {
+  return typeof value === 'object' && value !== null && Object.prototype.isPrototypeOf.call(GENERATOR, value);
+}

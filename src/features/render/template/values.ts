@@ -1,0 +1,187 @@
+import type { ServiceInstance } from '../../../api/services.ts';
+import type { SettingValues } from '../../../api/settings.ts';
+import { hostPort, ipText } from '../../../base/address.ts';
+import { CodedError } from '../../../base/errors.ts';
+import { byName, compareText } from '../../../base/text.ts';
+import type { MemberInfo } from '../../../events/event.ts';
+import {
+  byService,
+  type InstanceEntry,
+  isInstance,
+  membersIn,
+  type ViewEntry,
+} from '../../policy/entries.ts';
+import { type FieldRule, settingProblem } from './grammar.ts';
+
+/**
+ * The values that templates can use. These objects have no prototype, so a template cannot reach anything except these
+ * values.
+ */
+
+export interface MemberValues {
+  readonly name: string;
+  readonly status: string;
+  /** The IP address, such as `10.0.0.7` or `fd00::7`. Empty if the member announced no address. */
+  readonly addr: string;
+  /** The IP as written in URLs and before a port: `10.0.0.7`, `[fd00::7]`. */
+  readonly host: string;
+  /** The gossip port. */
+  readonly port: number;
+  /** The IP version, 4 or 6; 0 if the member has no address. */
+  readonly family: number;
+  /** True for the local node. */
+  readonly self: boolean;
+  readonly tags: Readonly<Record<string, string | null>>;
+}
+
+export interface InstanceValues
+  extends ServiceInstance,
+    Pick<MemberValues, 'addr' | 'host' | 'family' | 'self'> {
+  /** The member on which the instance runs. */
+  readonly member: MemberValues;
+}
+
+interface ServiceValues {
+  readonly name: string;
+  readonly instances: readonly InstanceValues[];
+}
+
+export interface TemplateValues {
+  readonly self: MemberValues;
+  readonly members: readonly MemberValues[];
+  readonly vars: Readonly<Record<string, string>>;
+  readonly settings?: Readonly<Record<string, string>>;
+  /** `instances` and `services` exist only if the renderer selects service instances. */
+  readonly instances?: readonly InstanceValues[];
+  readonly services?: readonly ServiceValues[];
+}
+
+export interface ValueSources {
+  readonly self: MemberInfo;
+  /** The members or instances, in the order in which the template lists them. */
+  readonly members: readonly ViewEntry[];
+  readonly hasInstances?: boolean;
+  readonly vars: ReadonlyMap<string, string>;
+  readonly settings?: SettingValues | undefined;
+  /** The rules in the renderer's `fields` that apply to settings. */
+  readonly settingRules?: readonly FieldRule[] | undefined;
+}
+
+/** Builds the values that the template receives for one render. Has no side effects. */
+export function templateValues(sources: ValueSources): TemplateValues {
+  const { self, members, vars, hasInstances, settings = new Map(), settingRules = [] } = sources;
+  return bare({
+    self: memberValues(self, self.name),
+    vars: withoutKeyCount(bare(Object.fromEntries(vars))),
+    settings: settingValues(settings, settingRules),
+    ...(hasInstances === true
+      ? serviceValues(members, self.name)
+      : { members: members.map((member) => memberValues(member, self.name)) }),
+  });
+}
+
+function serviceValues(entries: readonly ViewEntry[], self: string): Omit<TemplateValues, 'self' | 'vars'> {
+  const listed = entries.filter(isInstance).filter(({ isPlaceholder }) => isPlaceholder !== true);
+  const members = new Map(membersIn(listed).map((member) => [member.name, memberValues(member, self)]));
+  const valuesOf = ({ instance }: InstanceEntry): InstanceValues =>
+    strict('an instance', {
+      ...instance,
+      ...addressValues(instance.address),
+      self: instance.node === self,
+      member: members.get(instance.node) as MemberValues,
+    });
+  return {
+    members: [...members.values()].sort(byName),
+    instances: listed.map(valuesOf),
+    services: [...byService(entries)].map(([name, group]) =>
+      strict('a service', { name, instances: group.map(valuesOf) }),
+    ),
+  };
+}
+
+function addressValues(addr: string): Pick<MemberValues, 'addr' | 'host' | 'family'> {
+  const isV6 = addr.includes(':');
+  return { addr, host: isV6 ? `[${addr}]` : addr, family: addr === '' ? 0 : isV6 ? 6 : 4 };
+}
+
+function memberValues(member: MemberInfo, self: string): MemberValues {
+  const { addr, host, family } = addressValues(ipText(member.addr) ?? '');
+  const { name, status, port } = member;
+  return strict('a member', {
+    name,
+    status,
+    addr,
+    host,
+    port,
+    family,
+    self: name === self,
+    tags: tagValues(member.tags),
+  });
+}
+
+/**
+ * Throws if a template reads an unknown field. Otherwise `if` and `assign` would treat the field as nil, and a typo
+ * would empty the file.
+ */
+function strict<T extends object>(noun: string, fields: T): T {
+  return new Proxy(bare(fields), {
+    getOwnPropertyDescriptor(values, key) {
+      const found = Reflect.getOwnPropertyDescriptor(values, key);
+      if (found !== undefined || typeof key !== 'string') return found;
+      throw new CodedError(
+        'ERR_TEMPLATE',
+        `${noun} has no field '${key}'; the available fields are ${Object.keys(values).join(', ')}`,
+      );
+    },
+  });
+}
+
+/** `IP:PORT` with brackets where they are needed. */
+export function addressAndPort(addr: string, port: string | number): string {
+  return addr.startsWith('[') ? `${addr}:${port}` : `${hostPort({ ip: addr, port: 0 }).slice(0, -1)}${port}`;
+}
+
+/** A member's tags, sorted by name. A missing tag reads as null, so that one untagged member cannot fail the render. */
+function tagValues(tags: ReadonlyMap<string, string>): Readonly<Record<string, string | null>> {
+  const sorted = [...tags].sort(([a], [b]) => compareText(a, b));
+  const values: Record<string, string | null> = bare(Object.fromEntries(sorted));
+  return new Proxy(values, {
+    get: (target, key) => (typeof key === 'string' ? (target[key] ?? null) : undefined),
+    getOwnPropertyDescriptor: (target, key) =>
+      Reflect.getOwnPropertyDescriptor(target, key) ??
+      (typeof key === 'string'
+        ? { configurable: true, enumerable: false, writable: true, value: null }
+        : undefined),
+  });
+}
+
+function bare<T extends object>(values: T): T {
+  return Object.assign(Object.create(null) as object, values) as T;
+}
+
+/**
+ * Builds the template variable `settings`. Any member can change a setting, so a value is validated when the template
+ * reads the value. An invalid value fails the render, which leaves the file unchanged.
+ */
+function settingValues(
+  settings: SettingValues,
+  rules: readonly FieldRule[],
+): Readonly<Record<string, string>> {
+  const values = Object.create(null) as Record<string, string>;
+  for (const [key, value] of [...settings].sort(([a], [b]) => compareText(a, b))) {
+    Object.defineProperty(values, key, {
+      enumerable: true,
+      get() {
+        const problem = settingProblem(rules, key, value);
+        if (problem === undefined) return value;
+        throw new CodedError('ERR_TEMPLATE', problem);
+      },
+    });
+  }
+  return withoutKeyCount(values);
+}
+
+/** Makes `size` a key like any other. Liquid answers with the number of keys unless the object has that property. */
+function withoutKeyCount<T extends object>(values: T): T {
+  return Object.hasOwn(values, 'size') ? values : Object.defineProperty(values, 'size', { value: undefined });
+}

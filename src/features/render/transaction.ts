@@ -1,0 +1,351 @@
+import { type Stats, statSync } from 'node:fs';
+import type { CommandRecord, LeftOut } from '../../api/renderers.ts';
+import type { SettingValues } from '../../api/settings.ts';
+import { CodedError, messageOf } from '../../base/errors.ts';
+import type { MemberInfo } from '../../events/event.ts';
+import { inRenderSlot, type Slots } from '../../system/files/disk-slots.ts';
+import { type FileState, removeIfThere } from '../../system/files/files.ts';
+import { type Clock, sleep } from '../../system/platform/clock.ts';
+import { runInSlices } from '../../system/time-slices.ts';
+import type { ViewEntry } from '../policy/entries.ts';
+import { keepBackup, removeBackup } from './file/backup.ts';
+import { composeInSteps } from './file/compose.ts';
+import { isInterrupted, recover } from './file/in-place.ts';
+import { inTurn, withLock } from './file/lock.ts';
+import { asContinued, type Overwritten } from './file/overwrite-recovery.ts';
+import { rollBack } from './file/rollback.ts';
+import { type Staged, stage } from './file/stage.ts';
+import { type SwapKind, swapIn } from './file/swap.ts';
+import {
+  isChangedSince,
+  isOurs,
+  readTarget,
+  requireHelpers,
+  type Target,
+  withTarget,
+} from './file/target.ts';
+import { findRejected } from './rejected.ts';
+import type { RendererSpec, Step } from './spec.ts';
+import {
+  checkFailure,
+  described,
+  failureWithoutRollback,
+  isRejection,
+  rolledBack,
+  runStep,
+} from './step-command.ts';
+import type { Template } from './template/template.ts';
+
+/** How many times a render is tried if other programs keep changing the file concurrently. */
+const MAX_ROUNDS = 5;
+
+const NOTHING = new Uint8Array(0);
+
+/** Programs that write the same file without coordinating with reeve. */
+export interface OtherWriters {
+  /** Waits for the other writers to finish. Resolves with a reason if the file cannot be written yet. */
+  quiet(): Promise<string | undefined>;
+  /** Resolves with true if another program may have the file open and continue writing at its old offset. */
+  mayBeContinued(): Promise<boolean>;
+  /**
+   * Records a file version that this agent wrote, so that the agent's renderers do not mistake the write for a change
+   * by another program.
+   */
+  wrote(stats: Stats): void;
+}
+
+/** One render, which starts from the view and ends with a verified file. */
+export interface Transaction {
+  readonly spec: RendererSpec;
+  readonly clock: Clock;
+  readonly template: Template;
+  readonly self: MemberInfo;
+  readonly members: readonly ViewEntry[];
+  readonly settings?: SettingValues | undefined;
+  readonly emptyApproved?: boolean;
+  /** Other programs that write the lines outside the block. */
+  readonly others?: OtherWriters | undefined;
+  /**
+   * The file's content before and after the last render. Set only if another program may have had the file open during
+   * that render.
+   */
+  readonly overwritten?: Overwritten | undefined;
+  /** The base environment variables for commands. The values of this render are added to these variables. */
+  readonly env: Readonly<Record<string, string>>;
+  /** The directory for helper files if the target's directory is not writable. */
+  readonly spare?: string | undefined;
+  /** Terminates commands early. Completed writes are kept, and the agent resumes the render when it next starts. */
+  readonly signal?: AbortSignal | undefined;
+  /** Runs each step that writes to the disk. */
+  readonly onDisk?: Slots;
+  /** A callback that is awaited before the file is changed. Not called if the file is up to date. */
+  readonly begins?: (() => Promise<void>) | undefined;
+}
+
+export interface Rendered {
+  /**
+   * `confirmed` means that the file was already up to date, but an earlier render had not finished its reload. This
+   * render completed that reload.
+   */
+  readonly outcome: 'unchanged' | 'confirmed' | SwapKind;
+  readonly leftOut: readonly LeftOut[];
+  readonly foreignLines: number;
+  /** Pass this value to the next render as `Transaction.overwritten`. */
+  readonly overwritten: Overwritten | undefined;
+  /** The file after the render. */
+  readonly stats: Stats | undefined;
+  readonly commands: readonly CommandRecord[];
+  readonly notes: readonly string[];
+}
+
+/** The result of a render that failed. The file has the same content as before the render. */
+export interface FailedRender {
+  readonly error: CodedError;
+  readonly commands: readonly CommandRecord[];
+  readonly notes: readonly string[];
+}
+
+export type RenderResult = Rendered | FailedRender;
+
+/**
+ * Updates the target: compose, stage, check, swap, reload, verify. If reload or verify fails, the change is rolled
+ * back. If the file is already up to date, nothing is written or reloaded. Never rejects.
+ */
+export async function render(transaction: Transaction): Promise<RenderResult> {
+  const run = new Run(transaction);
+  try {
+    return await run.whole();
+  } catch (error) {
+    const known =
+      error instanceof CodedError
+        ? error
+        : new CodedError('ERR_RENDER', `${transaction.spec.target}: ${messageOf(error)}`, { cause: error });
+    return { error: known, commands: run.commands, notes: run.notes };
+  }
+}
+
+interface Swap {
+  readonly bytes: Buffer;
+  readonly known: FileState | undefined;
+  readonly staged: Staged;
+  /** True if a reload or verify command follows, so that a rollback may be needed. */
+  readonly hasMore: boolean;
+}
+
+class Run {
+  readonly commands: CommandRecord[] = [];
+  readonly notes: string[] = [];
+  readonly #transaction: Transaction;
+  readonly #onDisk: Slots;
+  #leftOut: readonly LeftOut[] = [];
+  /** Members that make the check fail; see `leaveOutRejected`. */
+  #rejected: readonly LeftOut[] = [];
+  #foreignLines = 0;
+  #overwritten: Overwritten | undefined;
+  /** True if another program may have the file open. The file must then be written in place. */
+  #isShared = false;
+  #stats: Stats | undefined;
+
+  constructor(transaction: Transaction) {
+    this.#transaction = transaction;
+    this.#onDisk = transaction.onDisk ?? inRenderSlot;
+    this.#overwritten = transaction.overwritten;
+  }
+
+  async whole(): Promise<Rendered> {
+    const { spec, spare } = this.#transaction;
+    return await withTarget(spec.target, spare, (target) => this.#opened(target));
+  }
+
+  async #opened(target: Target): Promise<Rendered> {
+    // Another renderer may be in the middle of an in-place write.
+    const known = await inTurn(target, () =>
+      isInterrupted(target) || isOurs(target.pending) ? undefined : readTarget(target),
+    );
+    this.#stats = known?.stats;
+    if (known?.bytes.equals(await this.#compose(this.#asMeant(known))) === true)
+      return this.#rendered('unchanged');
+    requireHelpers(target);
+    await this.#transaction.begins?.();
+    return await withLock(target, () => this.#locked(target));
+  }
+
+  async #locked(target: Target): Promise<Rendered> {
+    const found = await this.#onDisk(() => recover(target));
+    if (found !== 'none') this.notes.push(`an interrupted write was found: ${RECOVERY_MESSAGES[found]}`);
+    try {
+      for (let round = 0; round < MAX_ROUNDS; round += 1) {
+        const outcome = await this.#round(target);
+        if (outcome !== undefined) return this.#rendered(outcome);
+      }
+    } finally {
+      await this.#onDisk(() => removeIfThere(target.staged));
+    }
+    throw new CodedError('ERR_RENDER_TARGET', `${target.path}: other programs keep changing the file`);
+  }
+
+  /**
+   * Tries the render once. Returns undefined if the render must be retried, because another program changed the file or
+   * the check rejected some members.
+   */
+  async #round(target: Target): Promise<Rendered['outcome'] | undefined> {
+    const { spec, env, others } = this.#transaction;
+    const busy = spec.block === undefined ? undefined : await others?.quiet();
+    if (busy !== undefined) {
+      throw new CodedError('ERR_RENDER_FOREIGN', `${target.path}: ${busy}`);
+    }
+    const known = readTarget(target);
+    this.#stats = known?.stats;
+    const present = this.#asMeant(known);
+    const bytes = await this.#compose(present);
+    if (known?.bytes.equals(bytes) === true) {
+      if (!isOurs(target.pending)) return 'unchanged';
+      this.notes.push(
+        'an earlier run ended before the file was reloaded and verified; reloading and verifying now',
+      );
+      await this.#afterSwap(target, known, bytes);
+      return 'confirmed';
+    }
+    const staged = await this.#onDisk(() => stage(target, bytes, known, spec.mode, env['PATH']));
+    if (staged.warning !== undefined) this.notes.push(staged.warning);
+    if (!(await this.#check(target, known, present))) return undefined;
+    this.#isShared = spec.block !== undefined && (await others?.mayBeContinued()) === true;
+    const hasMore = spec.commands.reload !== undefined || spec.commands.verify !== undefined;
+    const kind = await this.#onDisk(() => this.#swap(target, { bytes, known, staged, hasMore }));
+    if (kind === undefined) return undefined;
+    const theirs =
+      known?.bytes.equals(this.#overwritten?.ours ?? NOTHING) === true ? this.#overwritten?.theirs : present;
+    this.#overwritten =
+      kind === 'in-place' && this.#isShared && theirs !== undefined ? { theirs, ours: bytes } : undefined;
+    this.#noteWrite(target);
+    if (hasMore) await this.#afterSwap(target, known, bytes);
+    return kind;
+  }
+
+  /** Installs the new version. Resolves with undefined if another program has changed the file since it was read. */
+  async #swap(target: Target, { bytes, known, staged, hasMore }: Swap): Promise<SwapKind | undefined> {
+    const isResumed = isOurs(target.pending);
+    if (hasMore) await keepBackup(target, known);
+    // Check last, because the backup can take seconds on a slow disk.
+    const isStopped = this.#transaction.signal?.aborted === true;
+    if (!isStopped && !isChangedSince(target, known))
+      return await swapIn(target, bytes, known, this.#staysSameFile() ? undefined : staged);
+    if (hasMore && !isResumed) await removeBackup(target);
+    if (!isStopped) return undefined;
+    throw new CodedError(
+      'ERR_RENDER_STOPPED',
+      'the file was not touched because the agent is stopping; it is rendered at the next start',
+    );
+  }
+
+  #noteWrite(target: Target): void {
+    this.#stats = statSync(target.file, { throwIfNoEntry: false });
+    if (this.#stats !== undefined) this.#transaction.others?.wrote(this.#stats);
+  }
+
+  #staysSameFile(): boolean {
+    return this.#transaction.spec.inPlace || this.#isShared;
+  }
+
+  /**
+   * Returns the file's content. If another program kept writing and overwrote the result of the last render, returns
+   * the content that the other program intended to write.
+   */
+  #asMeant(known: FileState | undefined): Buffer | undefined {
+    const { block } = this.#transaction.spec;
+    if (known === undefined || block === undefined || this.#overwritten === undefined) return known?.bytes;
+    return asContinued(known.bytes, this.#overwritten, block) ?? known.bytes;
+  }
+
+  async #compose(present: Uint8Array | undefined): Promise<Buffer> {
+    const members = this.#transaction.members.filter(
+      (member) => !this.#rejected.some(({ name }) => name === member.name),
+    );
+    const steps = composeInSteps({ ...this.#transaction, members, present });
+    const { bytes, leftOut, foreignLines } = await runInSlices(steps, this.#transaction.signal);
+    this.#leftOut = [...leftOut, ...this.#rejected];
+    this.#foreignLines = foreignLines;
+    return bytes;
+  }
+
+  /**
+   * Runs the check command on the staged file. Resolves with true if the check passes, or with false if the check
+   * failed only because of specific members. Those members are stored in `#rejected`.
+   */
+  async #check(target: Target, known: FileState | undefined, present: Buffer | undefined): Promise<boolean> {
+    const record = await this.#command('check', target);
+    if (record === undefined || record.ok) return true;
+    const { spec, members, env, signal } = this.#transaction;
+    if (spec.leaveOutRejected !== true || this.#rejected.length > 0 || !isRejection(record))
+      throw checkFailure(record);
+    const rejected = await findRejected(members, present?.toString() ?? '', async (subset) => {
+      const steps = composeInSteps({ ...this.#transaction, members: subset, present, emptyApproved: true });
+      const composed = await runInSlices(steps, signal).catch((error: unknown) => {
+        // Skip the check if the template rejects this subset, such as the inactive side of a blue/green switch.
+        if (!(error instanceof CodedError) || error.code !== 'ERR_TEMPLATE') throw error;
+      });
+      if (composed === undefined) return undefined;
+      await this.#onDisk(() => stage(target, composed.bytes, known, spec.mode, env['PATH']));
+      const trial = await this.#command('check', target);
+      if (trial === undefined) return undefined;
+      if (!trial.ok && !isRejection(trial)) throw checkFailure(trial);
+      this.commands.pop();
+      return trial.ok ? undefined : described(trial);
+    });
+    if (rejected === undefined) throw checkFailure(record);
+    this.commands.pop();
+    this.#rejected = rejected;
+    return false;
+  }
+
+  async #afterSwap(target: Target, known: FileState | undefined, written: Buffer): Promise<void> {
+    const { spec, clock, env, signal } = this.#transaction;
+    for (const step of ['reload', 'verify'] as const) {
+      const record = await this.#command(step, target);
+      if (record === undefined || record.ok) continue;
+      // If the agent is stopping, keep the `pending` marker, so that the restarted agent resumes the render.
+      if (signal?.aborted === true) {
+        throw new CodedError(
+          'ERR_RENDER_STOPPED',
+          `${step} was interrupted because the agent is stopping; the step runs again at the next start`,
+        );
+      }
+      const change = { spec, known, written, inPlace: this.#staysSameFile(), path: env['PATH'] };
+      const rollback = await this.#onDisk(() => rollBack(target, change));
+      // The marker stays, so that the next render does not take the failed version for a verified one.
+      if (rollback === 'nothing') throw failureWithoutRollback(record);
+      if (rollback === 'restored') this.#noteWrite(target);
+      const { reloadIntervalMs = 0 } = spec;
+      if (reloadIntervalMs > 0) await sleep(clock, reloadIntervalMs, signal);
+      const again = await this.#command('reload', target);
+      await this.#onDisk(() => removeBackup(target));
+      throw rolledBack(record, again);
+    }
+    await this.#onDisk(() => removeBackup(target));
+  }
+
+  async #command(step: Step, target: Target): Promise<CommandRecord | undefined> {
+    const record = await runStep(this.#transaction, step, target);
+    if (record !== undefined) this.commands.push(record);
+    return record;
+  }
+
+  #rendered(outcome: Rendered['outcome']): Rendered {
+    return {
+      outcome,
+      leftOut: this.#leftOut,
+      foreignLines: this.#foreignLines,
+      overwritten: this.#overwritten,
+      stats: this.#stats,
+      commands: this.commands,
+      notes: this.notes,
+    };
+  }
+}
+
+const RECOVERY_MESSAGES = {
+  completed: 'the write has now been completed',
+  undone: 'the file has its previous content',
+  whole: 'the write was already complete',
+  foreign: 'another program has changed the file since the interruption, so the journal was moved aside',
+} as const;

@@ -1,0 +1,79 @@
+import type { HealthProblem } from '../../../api/health.ts';
+import * as s from '../../../api/schema.ts';
+import { serviceRecords } from '../../../api/services.ts';
+import { bytesOfText, textOfBytes } from '../../../base/bytes.ts';
+import type { Millis } from '../../../base/machine.ts';
+import { decodeDocument, MAX_DOCUMENT_BYTES } from '../../../runtime/catalog/document.ts';
+import type { ServiceReplica } from '../../../runtime/catalog/replica.ts';
+import { MAX_STORED_BYTES } from '../../../runtime/catalog/statements.ts';
+import type { Stores } from '../../../system/platform/stores.ts';
+import type { Feature } from '../../feature.ts';
+import type { FeatureHost } from '../../host/host.ts';
+
+/** If fetching a member's service document takes longer than this, the delay is reported as a problem. */
+const OVERDUE_MS = 30_000;
+const MAX_NAMES = 3;
+
+/** Keeps the handover short. The next process fetches the documents that do not fit. */
+const MAX_CARRIED_BYTES = 4 * 1024 * 1024;
+
+/** Serves the service catalog through the API, and reports the members whose services are missing from the catalog. */
+export function catalogFeature({ clock, cluster, services, stores }: FeatureHost) {
+  carryDocuments(stores, cluster.serviceReplica);
+  return {
+    operations: {
+      services: ({ name }) => ({
+        node: cluster.localMember().name,
+        services: serviceRecords(services, name),
+      }),
+    },
+    problems: () => catalogProblems(clock.now(), cluster.serviceReplica),
+  } satisfies Feature;
+}
+
+/** Reports the members whose services are outdated or missing in this node's catalog. */
+export function catalogProblems(now: Millis, replica: ServiceReplica): readonly HealthProblem[] {
+  const { statements } = replica;
+  const problems: HealthProblem[] = [];
+  const add = (text: string, next: string): void =>
+    void problems.push({ what: 'catalog', severity: 'warning', text, next });
+  const overdue = replica.pendingSince(now - OVERDUE_MS);
+  if (overdue.length > 0) {
+    add(
+      `this agent cannot fetch the service definitions of ${listOf(overdue)}, so those services are outdated or missing here`,
+      statements.stored.bytes + MAX_DOCUMENT_BYTES > MAX_STORED_BYTES
+        ? `the catalog has reached its limit of ${MAX_STORED_BYTES >> 20} MiB: give the members fewer or shorter service tags`
+        : "check that this host can open TCP connections to the other members' gossip port",
+    );
+  }
+  const invalid = statements.invalid();
+  if (invalid.length > 0) {
+    add(
+      `this agent ignores the services of ${listOf(invalid.map(([name]) => name))}, because the definitions are invalid: ${invalid[0]?.[1]}`,
+      'upgrade this agent if the other members run a newer release of reeve',
+    );
+  }
+  return problems;
+}
+
+function listOf(names: readonly string[]): string {
+  const shown = [...names].sort().slice(0, MAX_NAMES).join(', ');
+  return names.length > MAX_NAMES ? `${shown} and ${names.length - MAX_NAMES} more` : shown;
+}
+
+/**
+ * Passes the members' service documents to the next process in `reeve restart`. Its catalog is then complete from the
+ * start, even if no member is reachable.
+ */
+function carryDocuments(stores: Pick<Stores, 'carry'>, replica: ServiceReplica): void {
+  const carried = stores.carry('service-documents', () => {
+    const texts: string[] = [];
+    let size = 0;
+    for (const { bytes, problem } of replica.statements.documents()) {
+      size += bytes.length;
+      if (problem === undefined && size <= MAX_CARRIED_BYTES) texts.push(textOfBytes(bytes));
+    }
+    return texts.length > 0 ? texts : undefined;
+  });
+  replica.restore((s.parse(s.texts, carried) ?? []).map((text) => decodeDocument(bytesOfText(text))));
+}

@@ -1,0 +1,50 @@
+import type { HealthProblem } from '../../api/health.ts';
+import { CodedError } from '../../base/errors.ts';
+import { soundText } from '../../base/text.ts';
+import { membersWithAbsent } from '../../events/absence.ts';
+import { Expressions } from '../../system/expressions.ts';
+import type { Feature } from '../feature.ts';
+import type { MemberRecords } from '../health/member-records.ts';
+import type { NetworkMonitor } from '../health/network-monitor.ts';
+import type { FeatureHost } from '../host/host.ts';
+import type { Renderers } from '../render/feature.ts';
+import type { WhyConfig } from './operations.ts';
+import { examineMember, explainMember } from './operations.ts';
+
+const MAX_MEMBER_HISTORY = 200;
+
+interface Sources {
+  readonly network: NetworkMonitor;
+  readonly members: MemberRecords;
+  readonly renderers: Renderers;
+  readonly featureProblems: () => readonly HealthProblem[];
+}
+
+/**
+ * Provides read access to the history. `FeatureHost` owns the recorder, because every feature writes to the recorder.
+ */
+export function whyFeature(host: FeatureHost<WhyConfig>, sources: Sources) {
+  const { journal } = host.history;
+  host.history.catalog = host.services;
+  return {
+    operations: {
+      history({ node = '', ...filter }) {
+        const entries = journal.entries({ ...filter, node: new Expressions().optional(node) });
+        return { warnings: sources.network.warnings(), first: journal.first, last: journal.last, entries };
+      },
+      async why({ name }) {
+        const status = membersWithAbsent(host.cluster).find((one) => one.name === name)?.status ?? null;
+        return { node: name, status, ...(await examineMember(host, sources, name)) };
+      },
+      member({ name }) {
+        const { members } = sources.members.list();
+        // If a member's name is not valid UTF-8, clients send the name in the form that the member list displays.
+        const member =
+          members.find((one) => one.name === name) ?? members.find((one) => soundText(one.name) === name);
+        if (member === undefined) throw new CodedError('ERR_MEMBER_UNKNOWN', `no member is called '${name}'`);
+        const history = journal.entries({ node: (one) => one === member.name, limit: MAX_MEMBER_HISTORY });
+        return { member, why: explainMember(host, sources, member.name), history };
+      },
+    },
+  } satisfies Feature;
+}

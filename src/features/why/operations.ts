@@ -1,0 +1,129 @@
+import type { HealthProblem } from '../../api/health.ts';
+import type { Explanation } from '../../api/history.ts';
+import { hostPort, ipText } from '../../base/address.ts';
+import { capital } from '../../base/format.ts';
+import { splitHostPort } from '../../base/host-port.ts';
+import { isStopped, membersWithAbsent } from '../../events/absence.ts';
+import type { MemberInfo } from '../../events/event.ts';
+import { distance } from '../../serf/coordinates/vivaldi/coordinate.ts';
+import { probePort } from '../../system/tcp-probe.ts';
+import { incompatiblePeers } from '../discovery/incompatible-peers.ts';
+import type { NetworkMonitor } from '../health/network-monitor.ts';
+import type { FeatureHost } from '../host/host.ts';
+import type { Renderers } from '../render/feature.ts';
+import { explainDuties } from './duties.ts';
+import type { WhyFacts } from './facts.ts';
+import { explainMemberServices, explainNamedService } from './services.ts';
+import { explain, lastConflictOf } from './why.ts';
+
+/** Timeout for probing the port of a member that has failed or left. The timeout is short because a user is waiting. */
+const ANSWER_MS = 500;
+
+export interface WhyConfig {
+  readonly values: { readonly disable_coordinates: boolean };
+}
+
+type Parts = {
+  readonly network: Pick<NetworkMonitor, 'problems'>;
+  readonly renderers: Pick<Renderers, 'reports'>;
+  readonly featureProblems: () => readonly HealthProblem[];
+};
+type Host = Pick<FeatureHost<WhyConfig>, 'cluster' | 'history' | 'services' | 'config' | 'now'>;
+
+type PortProbes = Pick<WhyFacts, 'port' | 'rivalPort'>;
+
+/**
+ * Like `explainMember`, but first probes the member's port if the member has failed or left. Also probes the port of
+ * any second node with the same name. The history alone may not show whether these nodes are running now.
+ */
+export async function examineMember(host: Host, parts: Parts, node: string): Promise<Explanation> {
+  const member = membersWithAbsent(host.cluster).find(({ name }) => name === node);
+  const isGone = member?.status === 'failed' || member?.status === 'left';
+  const ask = async (address: string | undefined): Promise<WhyFacts['port']> => {
+    if (address === undefined) return undefined;
+    const { host: ip, port } = splitHostPort(address);
+    return probePort({ ip, port: Number(port) }, ANSWER_MS);
+  };
+  const [port, rivalPort] = await Promise.all([
+    ask(isGone ? addressOf(member) : undefined),
+    ask(lastConflictOf(node, host.history.journal, host.now())?.address),
+  ]);
+  return explainMember(host, parts, node, { port, rivalPort });
+}
+
+function addressOf({ addr, port }: Pick<MemberInfo, 'addr' | 'port'>): string {
+  return hostPort({ ip: ipText(addr) ?? '', port });
+}
+
+/**
+ * Explains the status of a member, a service or an unknown name. Also reports incompatible peers. If a rendered file
+ * still lists a departed member because a guard blocks the update, reports that file too.
+ */
+export function explainMember(host: Host, parts: Parts, node: string, answers: PortProbes = {}): Explanation {
+  const incompatible = incompatiblePeers(host.cluster);
+  const held = parts.renderers.reports().filter(({ kept = [] }) => kept.includes(node));
+  const member = membersWithAbsent(host.cluster).find(({ name }) => name === node);
+  const isSelf = node === host.cluster.localMember().name;
+  const service = member === undefined ? explainNamedService(host.services.instances(node)) : undefined;
+  const updates = host.history.journal.entries({ types: ['update'], node: (name) => name === node });
+  const services =
+    member && explainMemberServices(host.services, { member, isSelf, updates, now: host.now() });
+  const hasImpairedServices = services?.isImpaired === true;
+  const found = service ?? explainStatus(host, parts.network, node, { ...answers, hasImpairedServices });
+  const duties = explainDuties({ node, member, isSelf }, parts.featureProblems());
+  return {
+    ...found,
+    sentences: [
+      ...incompatible.map(({ text }) => `${capital(text)}.`),
+      ...found.sentences,
+      ...(services?.sentences ?? []),
+      ...duties.sentences,
+      ...held.map(
+        ({ target, holds }) =>
+          `${target} on this node still lists ${node}, because a guard is blocking the removal: ${holds[0]?.text}.`,
+      ),
+    ],
+    next: [
+      ...incompatible.map(({ next }) => capital(next)),
+      ...held.map(
+        ({ name, target }) =>
+          `If ${node} is really gone, remove ${node} from ${target}: reeve handlers approve ${name}`,
+      ),
+      ...found.next,
+      ...(services?.next ?? []),
+      ...duties.next,
+    ],
+  };
+}
+
+function explainStatus(
+  { cluster, history, config, now }: Host,
+  network: Parts['network'],
+  node: string,
+  answers: PortProbes & Pick<WhyFacts, 'hasImpairedServices'>,
+): Explanation {
+  const hasCoordinates = !config().values.disable_coordinates;
+  const own = hasCoordinates ? cluster.coordinate() : undefined;
+  const roundTripMs = (name: string): number | undefined => {
+    const other = own === undefined ? undefined : cluster.coordinate(name);
+    return own === undefined || other === undefined ? undefined : distance(own, other) * 1_000;
+  };
+  const listed = new Set(cluster.members().map(({ name }) => name));
+  return explain({
+    node,
+    self: cluster.localMember().name,
+    now: now(),
+    members: membersWithAbsent(cluster).map((member) => ({
+      isAwaited: isStopped(member) || !listed.has(member.name),
+      name: member.name,
+      status: member.status,
+      tags: member.tags,
+      address: addressOf(member),
+      rttMs: roundTripMs(member.name),
+    })),
+    history: history.journal,
+    problems: [...network.problems().values()],
+    keys: cluster.keyEvidence(),
+    ...answers,
+  });
+}

@@ -1,8 +1,0 @@
-import type { Address } from '../base/machine.ts';
-import type { ClusterFactsConfig } from '../feature/cluster-facts.ts';
-
-export type HealthConfig = ClusterFactsConfig & {
-  readonly bind: Address;
-  readonly advertise: Address | undefined;
-  readonly values: { readonly disable_coordinates: boolean };
-};

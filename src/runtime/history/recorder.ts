@@ -1,0 +1,339 @@
+import { uptime } from 'node:os';
+import { join } from 'node:path';
+import { type RunRecord, shownHandler } from '../../api/handlers.ts';
+import { HISTORY_TYPES, type HistoryEntry } from '../../api/history.ts';
+import * as s from '../../api/schema.ts';
+import { HEALTH_TAG, NEVER_PASSED_TAG, type Verdict } from '../../api/service.ts';
+import { SERVICES_TAG, type ServiceCatalog } from '../../api/services.ts';
+import { hostPort, ipText } from '../../base/address.ts';
+import type { ClusterEvent, MemberInfo } from '../../events/event.ts';
+import type { Finding } from '../../serf/findings.ts';
+import type { Unanswered } from '../../swim/findings.ts';
+import { clock } from '../../system/local-time.ts';
+import {
+  carriedRecords,
+  RecordFile,
+  type RecordStore,
+  type RecordStores,
+} from '../../system/platform/record-file.ts';
+import { describeEntry } from './describe.ts';
+import { type JobChange, JobCounters, jobFact } from './jobs.ts';
+import { type Fact, Journal } from './journal.ts';
+import { HistoryRateLimiter } from './rate-limit.ts';
+import { serviceHealthChanges } from './service-changes.ts';
+
+/** If this node rediscovers a known member within this time after a restart, no join is recorded. */
+const RETURN_MS = 60_000;
+/** An ongoing name conflict is recorded again after this time. */
+const CONFLICT_REPEAT_MS = 5 * 60_000;
+
+const TEXT = s.optional(s.text);
+const DETAILS = { node: TEXT, by: TEXT, name: TEXT, text: TEXT, address: TEXT };
+const isEntry = s.guard<HistoryEntry>(
+  s.object({ id: s.count, at: s.time, type: s.oneOf(HISTORY_TYPES), ...DETAILS }),
+);
+
+export interface HistoryParts {
+  readonly nodeName: string;
+  readonly values: {
+    readonly state_dir: string;
+    readonly history_size: number;
+    readonly history_age: number;
+  };
+  readonly now: () => Date;
+  /** Without stores or without a state directory, the history is kept in memory only. */
+  readonly stores?: RecordStores;
+  readonly warn: (text: string) => void;
+}
+
+interface SettingChange {
+  readonly key: string;
+  readonly deleted: boolean;
+  readonly by: string;
+}
+
+/** Writes the history of one agent. Features call the recorder as events happen. Recording never throws or blocks. */
+export class HistoryRecorder {
+  readonly journal: Journal;
+  readonly jobCounters: JobCounters;
+  /** The catalog that supplies the service names for `update` entries. This field is set after the node has started. */
+  catalog: Pick<ServiceCatalog, 'instancesOf'> | undefined;
+  readonly #self: string;
+  readonly #now: () => Date;
+  readonly #startedAt: number;
+  readonly #startId: number;
+  readonly #rateLimiter = new HistoryRateLimiter();
+  readonly #held = new Set<string>();
+  #hasLeft = false;
+  readonly #conflicts = new Map<string, number>();
+
+  constructor({ nodeName, values, now, stores, warn }: HistoryParts) {
+    const { state_dir: directory, history_size: entries, history_age: ageMs } = values;
+    const file = stores && historyFile(directory, stores, warn);
+    this.journal = new Journal({ entries, ageMs }, file, now);
+    this.jobCounters = new JobCounters(nodeName);
+    this.#self = nodeName;
+    this.#now = now;
+    this.#startedAt = now().getTime();
+    const text = lastEnd(this.journal.entries(), now());
+    this.#add({ type: 'start', ...(text === undefined ? {} : { text }) });
+    this.#startId = this.journal.last;
+  }
+
+  async stop(): Promise<void> {
+    this.#rateLimiter.close();
+    this.#add({
+      type: 'stop',
+      text: this.#hasLeft ? 'after it left the cluster' : 'without leaving the cluster',
+    });
+    await this.journal.close();
+  }
+
+  readonly finding = (finding: Finding): void => {
+    switch (finding.type) {
+      case 'join':
+      case 'leave':
+      case 'failed':
+      case 'update':
+      case 'reap':
+        if (finding.member.name !== this.#self) this.#member(finding);
+        else if (finding.type === 'leave') this.#hasLeft = true;
+        else if (finding.type === 'update') this.#ownServices(finding.before, finding.member);
+        return;
+      case 'suspect':
+      case 'confirm': {
+        const { type, node, by, unanswered } = finding;
+        this.#add({ type, node, by, ...(unanswered && tried(unanswered)) });
+        return;
+      }
+      case 'refute':
+      case 'speaks':
+        this.#add(finding);
+        return;
+      case 'stalled':
+        this.#add({ type: 'stalled', tookMs: Math.round(finding.lateMs) });
+        return;
+      case 'accused':
+        // Rate-limit these entries. Any host that can send a datagram could flood this node with `suspect` messages
+        // about this node.
+        this.#limited(finding.type, true, () => ({ ...finding, node: this.#self }));
+        return;
+      case 'conflict':
+        this.#conflict(finding);
+        return;
+      case 'vote': {
+        const how = finding.isWon ? 'this node keeps its name' : 'this node loses its name and exits';
+        this.#add({
+          type: 'conflict',
+          node: this.#self,
+          text: `name conflict vote: ${how} ${finding.score}`,
+        });
+        return;
+      }
+    }
+  };
+
+  /** Records user events and queries. Membership changes arrive through `finding`. */
+  event(event: ClusterEvent): void {
+    if (event.type !== 'user' && event.type !== 'query') return;
+    const { type, name, payload } = event;
+    const size = payload?.length ?? 0;
+    if (type === 'user') this.#limited('event', true, () => ({ name, size }));
+    else this.#limited(type, true, () => ({ name, size, by: event.sourceNode }));
+  }
+
+  /** Records a finished handler or renderer run. Output is omitted, because other users can read the history. */
+  run({ handler, kind, state, exit, step, duration_ms, event }: RunRecord): void {
+    if (kind === 'check' || kind === 'job') return;
+    const ok = state === 'ok';
+    this.#limited(kind ?? 'handler', ok, () => {
+      const how = step === undefined ? safeExit(exit) : `${step} failed`;
+      return {
+        name: shownHandler(handler),
+        ok,
+        event,
+        ...(how !== undefined && { exit: state === 'interrupted' ? 'the agent exited during the run' : how }),
+        ...(duration_ms !== undefined && { duration_ms }),
+      };
+    });
+  }
+
+  /**
+   * Adds an entry when a guard blocks a handler or renderer. An empty `text` means that the guard has stopped blocking.
+   */
+  held(kind: 'handler' | 'renderer', name: string, text: string): void {
+    const key = `${kind} ${name}`;
+    if (text !== '') this.#held.add(key);
+    else if (!this.#held.delete(key)) return;
+    this.#add({
+      type: text === '' ? 'release' : 'hold',
+      name,
+      text: text === '' ? `${kind} resumed` : `${kind}: ${text}`,
+    });
+  }
+
+  /**
+   * Records that this node entered or left maintenance mode. For other members, such a change appears as a tag update.
+   */
+  maint(text: string, by?: string): void {
+    this.#add({ type: 'maint', node: this.#self, text, ...(by !== undefined && { by }) });
+  }
+
+  duty(name: string, text: string): void {
+    this.#add({ type: 'duty', node: this.#self, name, text });
+  }
+
+  /** Records a new state of a run or of one target. These entries are an audit trail, so no rate limit applies. */
+  job(change: JobChange): void {
+    const fact = jobFact(change);
+    this.jobCounters.add(fact);
+    this.#add(fact);
+  }
+
+  /** Records that this node applied a change to a cluster setting. The value is not recorded. */
+  setting({ key, deleted, by }: SettingChange): void {
+    this.#limited('setting', true, () => ({ name: key, by, ...(deleted && { deleted }) }));
+  }
+
+  /** Records a check's new verdict. `text` must not contain the check's output. */
+  check(name: string, verdict: Verdict, text: string): void {
+    this.#add({
+      type: 'check',
+      node: this.#self,
+      name,
+      ok: verdict !== 'failing',
+      text: `${verdict}: ${text}`,
+    });
+  }
+
+  network(isWell: boolean, text: string): void {
+    this.#add({ type: isWell ? 'network-ok' : 'network', text });
+  }
+
+  #member(finding: Extract<Finding, { readonly member: MemberInfo }>): void {
+    const { type, member } = finding;
+    const { name: node } = member;
+    const address = hostPort({ ip: ipText(member.addr) ?? '', port: member.port });
+    const tags = Object.fromEntries(member.tags);
+    switch (type) {
+      case 'join':
+        if (!this.#isFoundAgain(node, address)) this.#add({ type, node, address, tags });
+        return;
+      case 'update': {
+        const { before } = finding;
+        const names = new Set([...before.tags.keys(), ...member.tags.keys()]);
+        // This tag only qualifies the health tag, so a change of both is recorded as a change of health.
+        if (before.tags.get(HEALTH_TAG) !== member.tags.get(HEALTH_TAG)) names.delete(NEVER_PASSED_TAG);
+        const changed = [...names].filter((tag) => before.tags.get(tag) !== member.tags.get(tag)).sort();
+        const hasMoved = before.port !== member.port || before.addr.join() !== member.addr.join();
+        this.#add({
+          type,
+          node,
+          tags,
+          changed,
+          ...(hasMoved && { address }),
+          ...this.#serviceChanges(before, member),
+        });
+        return;
+      }
+      case 'reap':
+        this.#add({ type, node, text: finding.why });
+        return;
+      default: {
+        const { death } = finding;
+        const details = type === 'failed' ? death : death && { by: death.by };
+        const proof = finding.isLate === true ? 'told' : 'force-leave';
+        this.#add({ type, node, ...(death === undefined ? { proof } : details) });
+      }
+    }
+  }
+
+  /** Records a change to this node's services. Changes to this node's other tags have their own entry types. */
+  #ownServices(before: MemberInfo, member: MemberInfo): void {
+    if (before.tags.get(SERVICES_TAG) === member.tags.get(SERVICES_TAG)) return;
+    const tags = Object.fromEntries(member.tags);
+    this.#add({
+      type: 'update',
+      node: this.#self,
+      tags,
+      changed: [SERVICES_TAG],
+      ...this.#serviceChanges(before, member),
+    });
+  }
+
+  #serviceChanges(before: MemberInfo, member: MemberInfo): Pick<Fact, 'services'> {
+    if (before.tags.get(SERVICES_TAG) === member.tags.get(SERVICES_TAG)) return {};
+    const services = this.catalog && serviceHealthChanges(this.catalog, before, member);
+    return services === undefined ? {} : { services };
+  }
+
+  /** True for a member that was known before the last restart and has just been rediscovered. */
+  #isFoundAgain(node: string, address: string): boolean {
+    const known = this.journal.statusOf(node);
+    if (known?.type !== 'join' || known.address !== address) return false;
+    return known.id < this.#startId && Math.abs(this.#now().getTime() - this.#startedAt) < RETURN_MS;
+  }
+
+  #conflict({ node, address, rival }: Extract<Finding, { readonly type: 'conflict' }>): void {
+    const key = `${node} ${hostPort(rival)}`;
+    const now = this.#now().getTime();
+    if (Math.abs(now - (this.#conflicts.get(key) ?? 0)) < CONFLICT_REPEAT_MS) return;
+    if (this.#conflicts.size > 100) this.#conflicts.clear();
+    this.#conflicts.set(key, now);
+    const text = `both ${hostPort(address)} and ${hostPort(rival)} use this name`;
+    this.#add({ type: 'conflict', node, address: hostPort(rival), text });
+  }
+
+  /** Adds a rate-limited entry. Successes and failures have separate limits. */
+  #limited(type: Fact['type'], ok: boolean, details: () => Omit<Fact, 'type'>): void {
+    const more = (left: number): void =>
+      void this.#add({ type, ok, text: `${left} more entries of this type within 10 seconds` });
+    if (this.#rateLimiter.admits(`${type} ${ok}`, more)) this.#add({ type, ...details() });
+  }
+
+  #add(fact: Fact): void {
+    const text = fact.text ?? describeEntry(fact, this.#self);
+    this.journal.add(text === undefined ? fact : { ...fact, text });
+  }
+}
+
+/** Returns the history entry fields that describe which of this node's probes went unanswered. */
+function tried({
+  sent,
+  asked,
+  unreached,
+  tcp,
+}: Unanswered): Pick<Fact, 'asked' | 'unreached' | 'tcp' | 'unsent'> {
+  return { asked, unreached, ...(tcp !== undefined && { tcp }), ...(!sent && { unsent: true }) };
+}
+
+/**
+ * Describes how the agent last stopped, according to the history. Returns undefined if the agent has not run before.
+ */
+function lastEnd(entries: readonly HistoryEntry[], now: Date): string | undefined {
+  const last = entries.at(-1);
+  if (last === undefined) return undefined;
+  const end = entries.findLast(({ type }) => type === 'start' || type === 'stop');
+  if (end?.type === 'stop') return `the previous run stopped gracefully at ${clock(end.at, now)}`;
+  const bootedAt = new Date(now.getTime() - uptime() * 1_000);
+  const why = bootedAt.toISOString() > last.at ? `, and this host booted at ${clock(bootedAt, now)}` : '';
+  return `the previous run ended unexpectedly after ${clock(last.at, now)}${why}`;
+}
+
+/** Keeps only the known prefix of an exit description, because the rest may contain output of the program. */
+function safeExit(exit: string | undefined): string | undefined {
+  return /^(?:exit status \d+|signal: [\w ]+|ended [\w. ]+|replaced|created|unchanged|confirmed|in-place)/.exec(
+    exit ?? '',
+  )?.[0];
+}
+
+/** Stores the history in the state directory. If `directory` is empty, the history survives only `reeve restart`. */
+function historyFile(
+  directory: string,
+  stores: RecordStores,
+  warn: (text: string) => void,
+): RecordStore<HistoryEntry> {
+  const path = join(directory, 'history.jsonl');
+  const options = { path, what: 'history', isRecord: isEntry, stores, warn };
+  return directory === '' ? carriedRecords(options) : new RecordFile(options);
+}

@@ -1,0 +1,30 @@
+import type { KeyRequest, QueryParams } from '../../../base/requests.ts';
+import type { WireStruct } from '../protocol.ts';
+import { wireInteger, wireText, wireTextMap, wireTexts } from '../wire/codec.ts';
+
+const NANOSECONDS_PER_MS = 1e6;
+
+/** The parameters of a query. Only the name is required. */
+export type ClientQuery = Pick<QueryParams, 'name'> & Partial<QueryParams>;
+
+export function queryBody(query: ClientQuery): WireStruct {
+  return {
+    FilterNodes: wireTexts(query.filterNodes ?? []),
+    FilterTags: wireTextMap(query.filterTags ?? new Map()),
+    Name: wireText(query.name),
+    // Send an empty payload as nil. Newer agents distinguish empty from nil, and reject a ping whose payload is not
+    // nil.
+    Payload: query.payload?.length ? query.payload : null,
+    RelayFactor: query.relayFactor ?? 0,
+    RequestAck: query.requestAck ?? false,
+    Timeout: wireInteger(BigInt(Math.round((query.timeoutMs ?? 0) * NANOSECONDS_PER_MS))),
+    // `Until` is a reeve extension. Omit the field if it has its default value, `deadline`. Serf agents
+    // support only the `deadline` behaviour.
+    ...((query.until ?? 'deadline') === 'deadline' ? {} : { Until: query.until }),
+  };
+}
+
+/** Builds the body of a key request. `Force` is sent only if set, because Serf has no such field. */
+export function keyBody({ key = '', force = false }: KeyRequest): WireStruct {
+  return force ? { Force: true, Key: wireText(key) } : { Key: wireText(key) };
+}

@@ -1,0 +1,346 @@
+import type { Socket } from 'node:net';
+import { OPERATIONS, type ReplyOf, type RequestOf, type RpcOperationName } from '../../../api/operations.ts';
+import type { PreviewRecord, RendererRecord, RenderRunRecord } from '../../../api/renderers.ts';
+import { CodedError } from '../../../base/errors.ts';
+import type { KeyReport, KeyRequest } from '../../../base/requests.ts';
+import type { MemberInfo, WithAnyTime } from '../../../events/event.ts';
+import { Subscription } from '../../../events/subscription.ts';
+import type { Coordinate } from '../../../serf/coordinates/vivaldi/coordinate.ts';
+import {
+  COMMANDS,
+  type CommandName,
+  LONG_COMMANDS,
+  type MemberFilter,
+  RPC_VERSION,
+  type RpcAddress,
+  type StatGroups,
+  type StreamedEvent,
+  type WireStruct,
+} from '../protocol.ts';
+import { wireInteger, wireText, wireTextMap, wireTexts } from '../wire/codec.ts';
+import { type Fields, textField } from '../wire/fields.ts';
+import {
+  type ClientQueryRecord,
+  coordinateOf,
+  joinReport,
+  jsonField,
+  keyReport,
+  memberReport,
+  membersField,
+  queryRecord,
+  statGroups,
+  streamedEvent,
+} from '../wire/records.ts';
+import { requestBody } from '../wire/requests.ts';
+import { type ClientQuery, keyBody, queryBody } from './bodies.ts';
+import { type Answer, Connection, protocolError } from './connection.ts';
+import { dial } from './dial.ts';
+
+/** The timeout for connecting and for ordinary replies. */
+const DEFAULT_TIMEOUT_MS = 10_000;
+
+/** The timeout for commands that can be slow but still succeed, such as join, leave and key changes. */
+const DEFAULT_LONG_TIMEOUT_MS = 300_000;
+
+/** The number of records that are buffered for a slow reader. If the buffer is full, the oldest records are dropped. */
+export const CLIENT_STREAM_CAPACITY = 1024;
+
+type EventStream = { offer(item: WithAnyTime<StreamedEvent>): void } & Subscription<StreamedEvent>;
+
+export interface ConnectOptions {
+  readonly address: RpcAddress;
+  /** The RPC key. If the key is absent or empty, the client does not authenticate. */
+  readonly authKey?: string;
+  /**
+   * Verifies the agent. The client calls this hook after the handshake and before sending any key. The hook rejects if
+   * the agent is not trustworthy. Use the hook when connecting to a default address, because any user could be
+   * listening there.
+   */
+  readonly beforeKeys?: (socket: Socket) => Promise<void>;
+  readonly timeoutMs?: number;
+  /** The timeout for join, leave, force-leave, tags and keys. */
+  readonly longTimeoutMs?: number;
+  /** Aborting cancels the connection attempt, or closes the client if the client has already connected. */
+  readonly signal?: AbortSignal;
+}
+
+/**
+ * A connection to a reeve or Serf agent. Calls reject with a CodedError: `ERR_RPC_REMOTE` with the agent's message,
+ * `ERR_RPC_CLOSED` (`client closed`), `ERR_RPC_TIMEOUT`, or `ERR_RPC_PROTOCOL` if the reply cannot be decoded.
+ */
+export class RpcClient {
+  readonly #connection: Connection;
+  readonly #timeoutMs: number;
+  readonly #longTimeoutMs: number;
+  readonly #signal: AbortSignal | undefined;
+  /** Rejects if the agent must not receive a key. */
+  readonly #verifyPeerForKeys: () => Promise<void> | undefined;
+  readonly #abort = (): void => void this.close();
+
+  /**
+   * Connects and authenticates. Throws `ERR_RPC_CONNECT` with Go's wording if the connection fails, and `ERR_ARGUMENT`
+   * for an invalid address.
+   */
+  static async connect(options: ConnectOptions): Promise<RpcClient> {
+    if (typeof options?.address !== 'object' || options.address === null) {
+      throw new CodedError(
+        'ERR_ARGUMENT',
+        "address must be an object: { host: '127.0.0.1', port: 7373 }, or { path: '/var/lib/reeve/rpc.sock' }",
+      );
+    }
+    const socket = await dial(options.address, options.timeoutMs ?? DEFAULT_TIMEOUT_MS, options.signal);
+    const client = new RpcClient(new Connection(socket), options, () => options.beforeKeys?.(socket));
+    try {
+      await client.#call('handshake', { Version: RPC_VERSION });
+      if (options.authKey) {
+        await client.#verifyPeerForKeys();
+        await client.#call('auth', { AuthKey: wireText(options.authKey) });
+      }
+    } catch (error) {
+      await client.close();
+      throw options.signal?.aborted ? options.signal.reason : error;
+    }
+    return client;
+  }
+
+  private constructor(
+    connection: Connection,
+    options: ConnectOptions,
+    verifyPeerForKeys: () => Promise<void> | undefined,
+  ) {
+    this.#verifyPeerForKeys = verifyPeerForKeys;
+    this.#connection = connection;
+    this.#timeoutMs = options.timeoutMs ?? DEFAULT_TIMEOUT_MS;
+    this.#longTimeoutMs = options.longTimeoutMs ?? DEFAULT_LONG_TIMEOUT_MS;
+    this.#signal = options.signal;
+    this.#signal?.addEventListener('abort', this.#abort, { once: true });
+  }
+
+  /** Closes the connection. Streams end, and pending calls reject with `client closed`. */
+  async close(): Promise<void> {
+    this.#signal?.removeEventListener('abort', this.#abort);
+    await this.#connection.close();
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.close();
+  }
+
+  /** Broadcasts a user event. */
+  async event(name: string, payload: Uint8Array | null = null, coalesce = true): Promise<void> {
+    await this.#call('event', { Coalesce: coalesce, Name: wireText(name), Payload: payload });
+  }
+
+  /** Changes a failed member's status to `left`. With `prune`, removes the member from the member list. */
+  async forceLeave(node: string, prune = false): Promise<void> {
+    await this.#call('force-leave', { Node: wireText(node), Prune: prune });
+  }
+
+  /**
+   * Joins the addresses and returns how many addresses answered. Before returning, calls `onWarning` for each
+   * problem that may keep the agent out of the cluster, such as a name conflict. A Serf agent only logs these
+   * problems.
+   */
+  async join(
+    addresses: readonly string[],
+    replay = false,
+    onWarning?: (text: string) => void,
+  ): Promise<number> {
+    const body = { Existing: wireTexts(addresses), Replay: replay };
+    const asked = onWarning === undefined ? body : { ...body, Warn: true };
+    const { count, warnings } = await this.#ask('join', asked, joinReport);
+    for (const text of warnings) onWarning?.(text);
+    return count;
+  }
+
+  /** Resolves when the agent has left the cluster. The agent then shuts down. */
+  async leave(): Promise<void> {
+    await this.#call('leave');
+  }
+
+  async members(): Promise<readonly MemberInfo[]> {
+    return this.#ask('members', undefined, membersField);
+  }
+
+  /**
+   * Lists matching members. `onWarning` receives reasons why the list may be inaccurate. Serf agents send no warnings.
+   */
+  async membersFiltered(
+    filter: MemberFilter,
+    onWarning?: (text: string) => void,
+  ): Promise<readonly MemberInfo[]> {
+    const body = {
+      ...(filter.agents ? { Agents: true } : {}),
+      ...(filter.absent ? { Absent: true } : {}),
+      ...(filter.since ? { Since: true } : {}),
+      ...(onWarning === undefined ? {} : { Warn: true }),
+      Name: wireText(filter.name ?? ''),
+      Status: wireText(filter.status ?? ''),
+      Tags: wireTextMap(filter.tags ?? new Map()),
+    };
+    const { members, warnings } = await this.#ask('members-filtered', body, memberReport);
+    for (const text of warnings) onWarning?.(text);
+    return members;
+  }
+
+  /** Updates the agent's tags: deletes those in `remove`, then applies `set`. */
+  async updateTags(set: ReadonlyMap<string, string>, remove: readonly string[] = []): Promise<void> {
+    await this.#call('tags', { DeleteTags: wireTexts(remove), Tags: wireTextMap(set) });
+  }
+
+  async stats(): Promise<StatGroups> {
+    return this.#ask('stats', undefined, statGroups);
+  }
+
+  /** The state of every renderer of the agent. Serf agents answer `Unsupported command`. */
+  async renderers(): Promise<readonly RendererRecord[]> {
+    return this.call('renderers');
+  }
+
+  /** Reports what a renderer would change, without making the change. */
+  async previewRenderer(name: string): Promise<PreviewRecord> {
+    return this.call('render-preview', { name });
+  }
+
+  /** Runs a renderer immediately. Requires the unix socket or an RPC key. */
+  async runRenderer(name: string): Promise<RenderRunRecord> {
+    return this.call('render', { name });
+  }
+
+  /** Lists all services with their instances, or only the named service. */
+  async services(name = ''): Promise<ReplyOf<'services'>['services']> {
+    return (await this.call('services', { name })).services;
+  }
+
+  /** Calls one of reeve's own operations. Serf agents answer `Unsupported command`. */
+  async call<N extends RpcOperationName>(
+    name: N,
+    ...[request]: object extends RequestOf<N> ? [request?: RequestOf<N>] : [request: RequestOf<N>]
+  ): Promise<ReplyOf<N>> {
+    if (!Object.hasOwn(COMMANDS, name) || !Object.hasOwn(OPERATIONS, name)) {
+      throw new CodedError('ERR_ARGUMENT', `'${name}' is not one of reeve's own RPC commands`);
+    }
+    return this.ask(name, requestBody(OPERATIONS[name].request, request ?? {}));
+  }
+
+  /**
+   * Sends a raw command. Unlike `call`, this method uses the wire field names, and does not type-check the request or
+   * the reply.
+   */
+  async ask<T>(command: CommandName, body?: WireStruct): Promise<T> {
+    return this.#ask(command, body, jsonField<T>);
+  }
+
+  /** A node's network coordinate, or undefined if the agent does not know the node. */
+  async coordinate(node: string): Promise<Coordinate | undefined> {
+    return this.#ask('get-coordinate', { Node: wireText(node) }, coordinateOf);
+  }
+
+  /**
+   * Runs a key operation. If the operation fails on some nodes, the call still resolves, and the report has `error`
+   * set.
+   */
+  async keys(request: KeyRequest): Promise<KeyReport> {
+    if (request.action !== 'list') await this.#verifyPeerForKeys();
+    const answer =
+      request.action === 'list'
+        ? await this.#request('list-keys')
+        : await this.#request(`${request.action}-key`, keyBody(request));
+    if (answer.body.size === 0 && answer.error !== '') throw remoteError(answer.error);
+    return readAnswer(() => keyReport(answer.body, answer.error));
+  }
+
+  /** Answers a query that this client received on one of its event streams. */
+  async respond(id: number, payload: Uint8Array): Promise<void> {
+    await this.#call('respond', { ID: wireInteger(id), Payload: payload });
+  }
+
+  /** Subscribes to future events that match `filter` (agent.md 14.1). */
+  async stream(filter = '*'): Promise<EventStream> {
+    return this.#subscribe<StreamedEvent>('stream', { Type: filter }, (stream, fields) =>
+      stream.offer(streamedEvent(fields)),
+    );
+  }
+
+  /** Streams the agent's log at `level` and above, starting with the backlog. A client can have only one monitor. */
+  async monitor(level: string): Promise<Subscription<string>> {
+    return this.#subscribe('monitor', { LogLevel: level }, (stream, fields) =>
+      stream.offer(textField(fields, 'Log')),
+    );
+  }
+
+  /**
+   * Sends a query. Acks and responses arrive until the deadline. A reeve agent also ends the query according to
+   * `until`, and then lists the nodes that did not respond. The query is not cancelled if the caller stops reading the
+   * replies.
+   */
+  async query(query: ClientQuery): Promise<Subscription<ClientQueryRecord>> {
+    return this.#subscribe<ClientQueryRecord>('query', queryBody(query), (stream, fields, seq) => {
+      const record = queryRecord(fields);
+      if (record?.type === 'over') {
+        this.#connection.detach(seq);
+        if (record.silent !== undefined) stream.offer({ type: 'silent', names: record.silent });
+        stream.close();
+      } else if (record !== undefined) stream.offer(record);
+    });
+  }
+
+  async #subscribe<T>(
+    command: 'stream' | 'monitor' | 'query',
+    body: WireStruct,
+    read: (stream: Subscription<T>, fields: Fields, seq: bigint) => void,
+  ): Promise<Subscription<T>> {
+    const seq = this.#connection.nextSeq();
+    const stream = new Subscription<T>({ capacity: CLIENT_STREAM_CAPACITY }, async (byReader) => {
+      if (!byReader) return;
+      this.#connection.detach(seq);
+      if (command !== 'query') await this.#call('stop', { Stop: wireInteger(seq) });
+    });
+    this.#connection.attach(seq, {
+      record: (fields) => read(stream, fields, seq),
+      end: (failure) => stream.close(failure),
+    });
+    try {
+      successful(await this.#connection.request(command, seq, body, this.#timeoutMs));
+    } catch (error) {
+      this.#connection.detach(seq);
+      throw error;
+    }
+    return stream;
+  }
+
+  async #ask<T>(command: CommandName, body: WireStruct | undefined, read: (fields: Fields) => T): Promise<T> {
+    const fields = await this.#call(command, body);
+    return readAnswer(() => read(fields));
+  }
+
+  async #call(command: CommandName, body?: WireStruct): Promise<Fields> {
+    return successful(await this.#request(command, body));
+  }
+
+  #request(command: CommandName, body?: WireStruct): Promise<Answer> {
+    const usualMs = LONG_COMMANDS.has(command) ? this.#longTimeoutMs : this.#timeoutMs;
+    // The agent waits for work in progress before it restarts. The agent itself limits the length of that wait.
+    const timeoutMs =
+      command === 'restart' || command === 'restart-service' ? Number.POSITIVE_INFINITY : usualMs;
+    return this.#connection.request(command, this.#connection.nextSeq(), body, timeoutMs);
+  }
+}
+
+/** Decodes a reply. Throws `ERR_RPC_PROTOCOL` if the reply is invalid. */
+function readAnswer<T>(read: () => T): T {
+  try {
+    return read();
+  } catch (error) {
+    throw protocolError(error);
+  }
+}
+
+function successful(answer: Answer): Fields {
+  if (answer.error !== '') throw remoteError(answer.error);
+  return answer.body;
+}
+
+function remoteError(text: string): CodedError {
+  return new CodedError('ERR_RPC_REMOTE', text);
+}

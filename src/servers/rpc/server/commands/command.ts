@@ -1,0 +1,53 @@
+import { CodedError } from '../../../../base/errors.ts';
+import type { RpcBackend } from '../../backend.ts';
+import type { WireStruct, WireValue } from '../../protocol.ts';
+import type { Fields } from '../../wire/fields.ts';
+import type { StreamTable } from '../streams/table.ts';
+
+export interface CommandContext {
+  readonly backend: RpcBackend;
+  /** The request's sequence number. The request's stream records carry the same number. */
+  readonly seq: bigint;
+  readonly streams: StreamTable;
+  /** Completes the handshake. Returns false if the handshake was already completed. */
+  handshake(): boolean;
+  /** If `key` matches the agent's key, marks the connection as authenticated and returns true. */
+  authenticate(key: string): boolean;
+  /** True if the client may see the commands and output of handlers and renderers. */
+  maySeeAll(): Promise<boolean>;
+  log(level: 'INFO' | 'ERR', text: string): void;
+  /** Resolves when all earlier replies have been flushed, when the client has disconnected, or after a short timeout. */
+  flushed(): Promise<void>;
+}
+
+/** The reply to a command. An empty `error` means success. `body` is present only for commands whose reply has a body. */
+export interface Reply {
+  readonly error?: string;
+  readonly body?: WireValue;
+  /** Runs after the reply is written. Streams start here, so that their records cannot precede the reply. */
+  readonly afterReply?: () => void | Promise<void>;
+}
+
+/**
+ * One RPC command. If a WireError occurs while the request body is read, the server closes the connection. Any other
+ * error is sent to the client as the reply.
+ */
+export interface Command {
+  run(context: CommandContext, body: Fields): Reply | Promise<Reply>;
+  /** The body to send with an error, for commands whose reply always has a body. */
+  readonly emptyBody?: WireStruct;
+}
+
+export function plain(work: (context: CommandContext, body: Fields) => unknown): Command {
+  return {
+    run: async (context, body) => {
+      await work(context, body);
+      return {};
+    },
+  };
+}
+
+/** Creates an error whose text is one of the `RPC_ERRORS` messages, which clients recognise. */
+export function refusal(text: string): CodedError {
+  return new CodedError('ERR_RPC_REFUSED', text);
+}

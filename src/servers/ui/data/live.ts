@@ -1,0 +1,231 @@
+import { batch } from '@preact/signals';
+import type { ClusterHealth, HealthRecord, MemberListRecord } from '../../../api/health.ts';
+import type { EventList, HistoryEntry } from '../../../api/history.ts';
+import type { JobList } from '../../../api/jobs.ts';
+import type { PublicHandlerStatus, PublicRendererStatus } from '../../../api/public-status.ts';
+import type { ServiceList } from '../../../api/services.ts';
+import type { SettingList } from '../../../api/settings.ts';
+import { LANE_TYPES } from '../model/lanes.ts';
+import { withEntries } from '../model/members.ts';
+import { DeniedError, read } from './api.ts';
+import {
+  ahead,
+  answer,
+  areProblemsStale,
+  areServicesStale,
+  clusterHealth,
+  handlers,
+  health,
+  jobs,
+  link,
+  now,
+  past,
+  recent,
+  renderers,
+  services,
+  settings,
+  view,
+} from './state.ts';
+import { follow } from './stream.ts';
+
+/** The number of history entries kept for the lanes (per-member timelines) and for the activity list. */
+const MAX_PAST_ENTRIES = 20_000;
+const MAX_RECENT_ENTRIES = 400;
+
+/**
+ * The polling interval for coordinates, round-trip times and health. These values must be polled, because no history
+ * entry is created when the values change.
+ */
+const REFRESH_MS = 15_000;
+/**
+ * A new history entry triggers a refresh after this delay. Entries arrive in bursts, and the delay lets one refresh
+ * cover a whole burst.
+ */
+const SETTLE_MS = 400;
+/** The polling interval for the progress of runs, while the Jobs view shows a run that is in progress. */
+const PROGRESS_MS = 1000;
+const TICK_MS = 5000;
+const MIN_RETRY_MS = 1000;
+const MAX_RETRY_MS = 10_000;
+
+let settling = false;
+
+let isLoading = false;
+
+/**
+ * The pause between requests for the service catalog grows with the size of the catalog. Otherwise, in a busy cluster,
+ * the agent would send megabytes several times per second. The pause is 4 seconds for 20,000 instances.
+ */
+const PAUSE_MS_PER_INSTANCE = 0.2;
+const MAX_PAUSE_MS = 10_000;
+
+let ready: Promise<void> = Promise.resolve();
+let queued: Promise<void> | undefined;
+
+/** Keeps the state in sync with the agent while the page is open. */
+export async function keepUp(): Promise<never> {
+  setInterval(tick, TICK_MS);
+  setInterval(() => void refresh(), REFRESH_MS);
+  document.addEventListener('visibilitychange', () => void loadProblems());
+  void followProgress();
+  for (let wait = MIN_RETRY_MS; ; wait = Math.min(wait * 1.6, MAX_RETRY_MS)) {
+    try {
+      const last = await loadAll();
+      wait = MIN_RETRY_MS;
+      await follow(last, take);
+    } catch (error) {
+      lose(error);
+    }
+    // The page reloads after the user enters the token.
+    if (link.value.state === 'locked') await new Promise(() => {});
+    await new Promise((resolve) => setTimeout(resolve, wait));
+  }
+}
+
+async function followProgress(): Promise<never> {
+  for (;;) {
+    await new Promise((resolve) => setTimeout(resolve, PROGRESS_MS));
+    const isWatched = view.value === 'Jobs' && link.value.state === 'live' && !document.hidden;
+    if (isWatched && jobs.value?.runs.some(({ state }) => state === 'running')) await loadJobs().catch(lose);
+  }
+}
+
+async function loadJobs(): Promise<void> {
+  const list = await read<JobList>('v1/jobs');
+  batch(() => {
+    tick();
+    jobs.value = list;
+  });
+}
+
+function tick(): void {
+  now.value = Date.now() + ahead.value;
+}
+
+function lose(error: unknown): void {
+  const { since } = link.value;
+  if (!(error instanceof DeniedError)) link.value = { state: 'lost', since };
+  else link.value = { state: error.asksToken ? 'locked' : 'denied', since, why: error.message };
+}
+
+/** Loads all state from the agent, and returns the id of the last history entry. */
+async function loadAll(): Promise<number> {
+  const [lanes, newest] = await Promise.all([
+    read<EventList>(`v1/events?type=${LANE_TYPES.join()}&limit=${MAX_PAST_ENTRIES}`),
+    read<EventList>(`v1/events?limit=${MAX_RECENT_ENTRIES}`),
+    // Load the services first, so that the headline never reports a healthy cluster before the health of the services
+    // is known.
+    loadServices().then(loadMembers),
+    loadRest(),
+  ]);
+  batch(() => {
+    past.value = lanes.events;
+    recent.value = newest.events;
+  });
+  // Resume from the lower id, so that the live stream delivers any entries added between the two responses.
+  return Math.min(lanes.last, newest.last);
+}
+
+function take(entries: readonly HistoryEntry[]): void {
+  const lanes = entries.filter(({ type }) => LANE_TYPES.includes(type));
+  batch(() => {
+    tick();
+    recent.value = joined(recent.value, entries, MAX_RECENT_ENTRIES);
+    if (lanes.length === 0) return;
+    past.value = joined(past.value, lanes, MAX_PAST_ENTRIES);
+    if (answer.value !== undefined) {
+      answer.value = { ...answer.value, members: withEntries(answer.value.members, lanes) };
+    }
+  });
+  if (settling) return;
+  settling = true;
+  setTimeout(() => {
+    settling = false;
+    void refresh();
+  }, SETTLE_MS);
+}
+
+function joined(
+  before: readonly HistoryEntry[],
+  entries: readonly HistoryEntry[],
+  max: number,
+): readonly HistoryEntry[] {
+  const last = before.at(-1)?.id ?? 0;
+  return [...before, ...entries.filter(({ id }) => id > last)].slice(-max);
+}
+
+/**
+ * Reloads the polled data. The reload also detects that the agent is dead, even if the event stream still appears to be
+ * open.
+ */
+async function refresh(): Promise<void> {
+  if (link.value.state === 'starting' || link.value.state === 'locked') return;
+  await Promise.all([loadMembers(), loadRest(), loadServices()]).catch(lose);
+}
+
+async function loadMembers(): Promise<void> {
+  const next = await read<MemberListRecord>('v1/members');
+  ahead.value = Date.parse(next.now) - Date.now();
+  // Reapply streamed history entries that are newer than the fetched member list.
+  const newer = past.value.filter(({ at }) => at > next.now);
+  batch(() => {
+    tick();
+    answer.value = { ...next, members: withEntries(next.members, newer) };
+    link.value = { state: 'live', since: now.value };
+  });
+}
+
+async function loadRest(): Promise<void> {
+  // A silent member delays the problems, and must not delay the rest of the page.
+  void loadProblems();
+  const [well, files, runs, values] = await Promise.all([
+    read<HealthRecord>('v1/health'),
+    read<{ readonly renderers: readonly PublicRendererStatus[] }>('v1/renderers'),
+    read<{ readonly handlers: readonly PublicHandlerStatus[] }>('v1/handlers'),
+    read<SettingList>('v1/settings'),
+    loadJobs(),
+  ]);
+  batch(() => {
+    health.value = well;
+    renderers.value = files.renderers;
+    handlers.value = runs.handlers;
+    settings.value = values;
+  });
+}
+
+/** Loads the problems of all members. A hidden page does not ask, because the agent contacts every member. Never rejects. */
+async function loadProblems(): Promise<void> {
+  if (isLoading || document.hidden) return;
+  isLoading = true;
+  try {
+    clusterHealth.value = await read<ClusterHealth>('v1/cluster-health');
+    areProblemsStale.value = false;
+  } catch {
+    areProblemsStale.value = true;
+  } finally {
+    isLoading = false;
+  }
+}
+
+/** Reloads the services. Only one request runs at a time, and all calls made in the meantime share the next request. */
+function loadServices(): Promise<void> {
+  if (queued !== undefined) return queued;
+  queued = ready.then(fetchServices);
+  ready = queued.then(pause);
+  return queued;
+}
+
+async function fetchServices(): Promise<void> {
+  queued = undefined;
+  const list = await read<ServiceList>('v1/services').catch(() => undefined);
+  batch(() => {
+    areServicesStale.value = list === undefined;
+    if (list !== undefined) services.value = list.services;
+  });
+}
+
+function pause(): Promise<void> {
+  const instances = services.value.reduce((sum, { total }) => sum + total, 0);
+  const ms = Math.min(MAX_PAUSE_MS, instances * PAUSE_MS_PER_INSTANCE);
+  return new Promise((resolve) => setTimeout(resolve, ms));
+}

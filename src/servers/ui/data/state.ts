@@ -1,0 +1,116 @@
+import { computed, signal } from '@preact/signals';
+import type { ClusterHealth, HealthRecord, MemberListRecord, MemberRecord } from '../../../api/health.ts';
+import type { HistoryEntry } from '../../../api/history.ts';
+import type { JobList } from '../../../api/jobs.ts';
+import type { PublicHandlerStatus, PublicRendererStatus } from '../../../api/public-status.ts';
+import type { ServiceRecord } from '../../../api/services.ts';
+import type { SettingList } from '../../../api/settings.ts';
+import { type MemberHistories, memberHistoriesOf } from '../model/lanes.ts';
+import { inOrder } from '../model/members.ts';
+import { finder, findServices } from '../model/search.ts';
+import { isOut, serviceStatusOf } from '../model/service-status.ts';
+import { failingByMember, summariesOf } from '../model/services.ts';
+
+/**
+ * The connection to the agent. `since` is the time of the agent's last response. `locked` means that the agent requires
+ * a token.
+ */
+export interface Link {
+  readonly state: 'starting' | 'live' | 'lost' | 'locked' | 'denied';
+  readonly since: number;
+  /** The agent's reason for denying access. */
+  readonly why?: string;
+}
+
+/** Data from the agent. Only `live.ts`, `problems.ts` and `services.ts` write these signals. */
+export const link = signal<Link>({ state: 'starting', since: 0 });
+export const answer = signal<MemberListRecord | undefined>(undefined);
+export const services = signal<readonly ServiceRecord[]>([]);
+/** True if the last request for the services failed. */
+export const areServicesStale = signal(false);
+export const jobs = signal<JobList | undefined>(undefined);
+export const settings = signal<SettingList | undefined>(undefined);
+export const health = signal<HealthRecord | undefined>(undefined);
+export const clusterHealth = signal<ClusterHealth | undefined>(undefined);
+/** True if the last request for the problems of all members failed. */
+export const areProblemsStale = signal(false);
+export const renderers = signal<readonly PublicRendererStatus[] | undefined>(undefined);
+export const handlers = signal<readonly PublicHandlerStatus[] | undefined>(undefined);
+/** The history entries from which lanes (per-member timelines) are built, oldest first. */
+export const past = signal<readonly HistoryEntry[]>([]);
+/** The newest entries of all kinds, oldest first. */
+export const recent = signal<readonly HistoryEntry[]>([]);
+/** How many milliseconds the agent's clock is ahead of the browser's. */
+export const ahead = signal(0);
+/** The current time on the agent's clock, which is the reference for all other times. Updated every few seconds. */
+export const now = signal(Date.now());
+
+/** View options. The options are stored in the URL, so that they survive a reload. */
+export const query = signal('');
+export const status = signal('');
+export const hours = signal(6);
+export const selected = signal('');
+export const VIEWS = ['Members', 'Services', 'Jobs', 'Settings'] as const;
+export type View = (typeof VIEWS)[number];
+export const view = signal<View>('Members');
+/** The service whose instances are listed. */
+export const openService = signal('');
+/** The ID of the run whose targets are listed. */
+export const openRun = signal('');
+
+/** For each member, the names of its failing services. */
+export const failingServices = computed(() => {
+  const hosts = (answer.value?.members ?? []).filter((member) => serviceStatusOf(member) === 'failing');
+  return failingByMember(
+    services.value,
+    hosts.map(({ name }) => name),
+  );
+});
+export const members = computed<readonly MemberRecord[]>(() =>
+  inOrder(answer.value?.members ?? [], failingServices.value),
+);
+export const memberHistories = computed<MemberHistories>(() => memberHistoriesOf(past.value));
+
+const MIN_SPAN_MS = 5 * 60_000;
+
+/**
+ * The time range that the member timelines (lanes) show. This is the range that the user selected, limited to
+ * the period for which there is data.
+ */
+export const stretch = computed(() => {
+  const to = now.value;
+  const first = past.value[0] === undefined ? to : Date.parse(past.value[0].at);
+  return { from: Math.max(to - hours.value * 3_600_000, Math.min(first, to - MIN_SPAN_MS)), to };
+});
+
+/** Members that match the search, regardless of status. */
+export const found = computed(() => members.value.filter(finder(query.value)));
+
+/** Members that have the status `failed` now, or that failed within the displayed time range. */
+export const unstable = computed(() => {
+  const { from } = stretch.value;
+  const names = new Set<string>();
+  for (const [name, entries] of memberHistories.value.of) {
+    if (entries.some(({ type, at }) => type === 'failed' && Date.parse(at) >= from)) names.add(name);
+  }
+  for (const member of members.value) if (member.status === 'failed') names.add(member.name);
+  return names;
+});
+
+export const shown = computed(() => {
+  const wanted = status.value;
+  if (wanted === '') return found.value;
+  if (wanted === 'troubled') return found.value.filter(({ name }) => unstable.value.has(name));
+  if (wanted === 'service-failing') return found.value.filter(({ name }) => failingServices.value.has(name));
+  if (wanted === 'out') return found.value.filter(isOut);
+  return found.value.filter((member) => member.status === wanted);
+});
+
+export const shownServices = computed(() =>
+  summariesOf(findServices(query.value, services.value, members.value)),
+);
+
+/** True if the member list or the services may be out of date. */
+export const stale = computed(
+  () => link.value.state === 'lost' || areServicesStale.value || (answer.value?.warnings.length ?? 0) > 0,
+);

@@ -1,0 +1,197 @@
+import type { MemberRecord } from '../../../api/health.ts';
+import type { HistoryEntry } from '../../../api/history.ts';
+
+/**
+ * A member's state on its timeline. `away` means that the node was not a member at the time. `unseen` means that the
+ * agent that records the history was not running.
+ */
+export type LaneState = 'alive' | 'suspect' | 'leaving' | 'failed' | 'left' | 'away' | 'unseen';
+
+export interface Span {
+  readonly from: number;
+  readonly to: number;
+  readonly state: LaneState;
+}
+
+/** A point in time that gets its own marker. */
+export interface Mark {
+  readonly at: number;
+  readonly type: 'failed' | 'left' | 'joined' | 'returned' | 'updated';
+}
+
+/** A member's timeline: its states over a time range. */
+export interface Lane {
+  readonly spans: readonly Span[];
+  readonly marks: readonly Mark[];
+}
+
+export interface Stretch {
+  readonly from: number;
+  readonly to: number;
+}
+
+/** The entry types from which lanes are built. */
+export const LANE_TYPES: readonly HistoryEntry['type'][] = [
+  ...(['start', 'stop', 'network', 'network-ok'] as const),
+  ...(['join', 'leave', 'failed', 'update', 'reap', 'suspect', 'refute'] as const),
+];
+
+/** History entries grouped by member. Entries about this agent apply to the timeline (lane) of every member. */
+export interface MemberHistories {
+  readonly own: readonly HistoryEntry[];
+  readonly of: ReadonlyMap<string, readonly HistoryEntry[]>;
+}
+
+export function memberHistoriesOf(entries: readonly HistoryEntry[]): MemberHistories {
+  const own: HistoryEntry[] = [];
+  const of = new Map<string, HistoryEntry[]>();
+  for (const entry of entries) {
+    if (entry.type === 'start' || entry.type === 'stop') own.push(entry);
+    else if (entry.node !== undefined && LANE_TYPES.includes(entry.type)) {
+      const list = of.get(entry.node);
+      if (list === undefined) of.set(entry.node, [entry]);
+      else list.push(entry);
+    }
+  }
+  return { own, of };
+}
+
+export function laneOf(histories: MemberHistories, member: MemberRecord, stretch: Stretch): Lane {
+  const about = histories.of.get(member.name) ?? [];
+  const spans: Span[] = [];
+  const marks: Mark[] = [];
+  let state = member.self ? selfBefore(histories.own[0]) : stateBefore(about[0], member);
+  let since = stretch.from;
+  /**
+   * The state that the member had before this agent stopped. The state must be remembered, because the history has no
+   * `join` entry for a member that the agent rediscovers after a restart.
+   */
+  let before = state;
+  const enter = (next: LaneState, time: number): void => {
+    const at = Math.min(Math.max(time, since), stretch.to);
+    if (next === state) return;
+    if (at > since) spans.push({ from: since, to: at, state });
+    state = next;
+    since = at;
+  };
+  for (const entry of merged(histories.own, about)) {
+    const at = Date.parse(entry.at);
+    const mark = markOf(entry, state);
+    if (mark !== undefined && at >= stretch.from && at <= stretch.to) marks.push({ at, type: mark });
+    if (entry.type === 'stop') before = state;
+    enter(stateAfter(entry, state, member.self ? 'alive' : before), at);
+  }
+  // If the history and the member list disagree, use the member list, which is more recent.
+  if (statusIn(state) !== member.status) {
+    enter(member.status as LaneState, member.since === undefined ? stretch.from : Date.parse(member.since));
+  }
+  if (stretch.to > since) spans.push({ from: since, to: stretch.to, state });
+  return { spans: spans.filter(({ state: each }) => each !== 'away' && each !== 'unseen'), marks };
+}
+
+function statusIn(state: LaneState): string {
+  return state === 'suspect' ? 'alive' : state;
+}
+
+function selfBefore(first: HistoryEntry | undefined): LaneState {
+  return first?.type === 'start' ? 'unseen' : 'alive';
+}
+
+/** The member's state before its first entry. */
+function stateBefore(first: HistoryEntry | undefined, member: MemberRecord): LaneState {
+  if (first === undefined) return member.since === undefined ? (member.status as LaneState) : 'unseen';
+  if (first.type === 'join') return 'away';
+  if (first.type === 'reap') return 'failed';
+  return first.type === 'refute' ? 'suspect' : 'alive';
+}
+
+/** @param before the member's state before this agent stopped */
+function stateAfter({ type }: HistoryEntry, state: LaneState, before: LaneState): LaneState {
+  switch (type) {
+    case 'start':
+      return state === 'unseen' ? before : state;
+    case 'stop':
+      return 'unseen';
+    case 'join':
+      return 'alive';
+    case 'leave':
+      return 'left';
+    case 'failed':
+      return 'failed';
+    case 'reap':
+      return 'away';
+    case 'suspect':
+      return state === 'alive' ? 'suspect' : state;
+    case 'refute':
+      return state === 'suspect' ? 'alive' : state;
+    default:
+      return state;
+  }
+}
+
+function markOf({ type }: HistoryEntry, state: LaneState): Mark['type'] | undefined {
+  if (type === 'failed') return 'failed';
+  if (type === 'leave') return 'left';
+  if (type === 'update') return 'updated';
+  if (type !== 'join') return undefined;
+  if (state === 'failed' || state === 'left') return 'returned';
+  return state === 'away' ? 'joined' : undefined;
+}
+
+/** Merges two lists of history entries in order of id. */
+function* merged(a: readonly HistoryEntry[], b: readonly HistoryEntry[]): Generator<HistoryEntry> {
+  let i = 0;
+  let j = 0;
+  while (i < a.length || j < b.length) {
+    const [one, other] = [a[i], b[j]];
+    if (one !== undefined && (other === undefined || one.id < other.id)) {
+      i += 1;
+      yield one;
+    } else if (other !== undefined) {
+      j += 1;
+      yield other;
+    }
+  }
+}
+
+/**
+ * Returns the periods in which this node was isolated. During those periods, this node's view of other members was
+ * unreliable.
+ */
+export function cutOff(entries: readonly HistoryEntry[], stretch: Stretch): Stretch[] {
+  const found: Stretch[] = [];
+  let from: number | undefined;
+  const close = (to: number): void => {
+    if (from !== undefined && to > stretch.from) found.push({ from: Math.max(from, stretch.from), to });
+    from = undefined;
+  };
+  for (const { type, at } of entries) {
+    if (type === 'network') from ??= Date.parse(at);
+    else if (type === 'network-ok' || type === 'start') close(Date.parse(at));
+  }
+  close(stretch.to);
+  return found;
+}
+
+/** Divides a time range into `count` equal parts, and returns the number of failed members in each part. */
+export function failedOverTime(lanes: Iterable<Lane>, stretch: Stretch, count: number): number[] {
+  const steps = new Array<number>(count + 1).fill(0);
+  const scale = count / (stretch.to - stretch.from);
+  for (const { spans } of lanes) {
+    let done = -1;
+    for (const { from, to, state } of spans) {
+      if (state !== 'failed') continue;
+      const first = Math.max(done + 1, Math.floor((from - stretch.from) * scale));
+      const last = Math.min(count - 1, Math.ceil((to - stretch.from) * scale) - 1);
+      if (last < first) continue;
+      steps[first] = (steps[first] ?? 0) + 1;
+      steps[last + 1] = (steps[last + 1] ?? 0) - 1;
+      done = last;
+    }
+  }
+  let sum = 0;
+  return steps.slice(0, count).map((step) => {
+    sum += step;
+    return sum;
+  });
+}

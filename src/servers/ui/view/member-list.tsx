@@ -1,0 +1,205 @@
+import type { JSX, RefObject } from 'preact';
+import { useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks';
+import type { MemberRecord } from '../../../api/health.ts';
+import { MAINT_TAG } from '../../../api/service.ts';
+import { failingServices, members, now, selected, shown, stale } from '../data/state.ts';
+import { columnWidthsOf } from '../model/columns.ts';
+import { dutiesOf, dutyLabelsOf } from '../model/duties.ts';
+import { briefTimeOf, listOf, rttOf } from '../model/format.ts';
+import { statusLabelOf } from '../model/members.ts';
+import { isOut, SERVICE_STATUS_LABELS, serviceStatusOf } from '../model/service-status.ts';
+import { Cursor } from './cursor.tsx';
+import { Filters } from './filters.tsx';
+import { LaneView } from './lane.tsx';
+import { NoMatch } from './list-parts.tsx';
+import { StatusIcon } from './status-icon.tsx';
+import { CutOff, Timeline } from './timeline.tsx';
+import { useVisibleRows } from './visible-rows.ts';
+
+/** One row per member, with its recent states next to its name. */
+export function MemberList(): JSX.Element {
+  const rows = shown.value;
+  const { name, address } = useMemo(() => columnWidthsOf(rows), [rows]);
+  return (
+    <section
+      class="roll"
+      id="members"
+      aria-labelledby="members-title"
+      data-stale={stale.value}
+      style={{ '--name': `${name}rem`, '--address': `${address}rem` }}
+    >
+      <h2 class="hidden" id="members-title">
+        Members
+      </h2>
+      <Filters />
+      <Timeline />
+      <Cursor />
+      {rows.length === 0 ? <EmptyList /> : <Rows rows={rows} />}
+    </section>
+  );
+}
+
+function EmptyList(): JSX.Element {
+  if (members.value.length === 0) return <p class="nobody">Waiting for the member list from the agent.</p>;
+  return <NoMatch what="members" total={members.value.length} />;
+}
+
+/**
+ * If rows are at least this many pixels high, each background stripe covers one row. If rows are shorter, each stripe
+ * covers three rows.
+ */
+const HIGH = 36;
+
+/**
+ * Returns a function that focuses a row. A row outside the viewport gets the focus as soon as the row has
+ * been rendered.
+ */
+function useRowFocus(box: RefObject<HTMLElement | null>): (index: number) => void {
+  const wanted = useRef<number | undefined>(undefined);
+  const focusIfRendered = (): void => {
+    if (wanted.current === undefined) return;
+    const row = box.current?.querySelector<HTMLElement>(`[data-row="${wanted.current}"]`);
+    if (!row) return;
+    wanted.current = undefined;
+    row.focus({ preventScroll: true });
+  };
+  useLayoutEffect(focusIfRendered);
+  return (index) => {
+    wanted.current = index;
+    focusIfRendered();
+  };
+}
+
+/** Renders only the visible rows. One row is in the tab order, and the arrow keys move to the other rows. */
+function Rows({ rows }: { rows: readonly MemberRecord[] }): JSX.Element {
+  const box = useRef<HTMLDivElement>(null);
+  const [current, setCurrent] = useState(0);
+  const { first, last, height, reveal } = useVisibleRows(box, rows.length);
+  const focusRow = useRowFocus(box);
+  const tabbable = current >= first && current < last ? current : first;
+  const move = (event: KeyboardEvent): void => {
+    const page = Math.max(1, last - first - 12);
+    const steps: Readonly<Record<string, number>> = {
+      ArrowDown: 1,
+      ArrowUp: -1,
+      PageDown: page,
+      PageUp: -page,
+      Home: -rows.length,
+      End: rows.length,
+    };
+    const step = steps[event.key];
+    if (step === undefined) return;
+    event.preventDefault();
+    const next = Math.min(rows.length - 1, Math.max(0, tabbable + step));
+    setCurrent(next);
+    reveal(next);
+    focusRow(next);
+  };
+  return (
+    <div
+      class="rows"
+      ref={box}
+      style={{ '--row': `${height}px`, '--band': `${height * (height < HIGH ? 3 : 1)}px` }}
+    >
+      <CutOff />
+      <ul style={{ height: `${rows.length * height}px` }}>
+        {rows.slice(first, last).map((member, index) => (
+          <li
+            key={member.name}
+            style={{ transform: `translateY(${(first + index) * height}px)` }}
+            aria-setsize={rows.length}
+            aria-posinset={first + index + 1}
+          >
+            <Row member={member} index={first + index} tabbable={first + index === tabbable} move={move} />
+          </li>
+        ))}
+      </ul>
+      {members.value.length === 1 && <Alone />}
+    </div>
+  );
+}
+
+/** Shows how to add members to a single-node cluster. */
+function Alone(): JSX.Element {
+  return (
+    <p class="nobody">
+      To add another host, run there: <code>reeve run -join={members.value[0]?.address}</code>
+    </p>
+  );
+}
+
+/** Shows the maintenance reason. If the reason is truncated, a tooltip shows the full text. */
+function Reason({ text }: { text: string }): JSX.Element {
+  return (
+    <span class="quiet" title={text}>
+      {' '}
+      {text}
+    </span>
+  );
+}
+
+/** The verb is a separate element, so that it stays visible if the name of the service is truncated. */
+function failingLabelOf(services: readonly string[]): JSX.Element | string {
+  if (services.length > 1) return `${services.length} services fail`;
+  return (
+    <>
+      <span>{services[0]}</span> fails
+    </>
+  );
+}
+
+interface RowProps {
+  readonly member: MemberRecord;
+  readonly index: number;
+  readonly tabbable: boolean;
+  readonly move: (event: KeyboardEvent) => void;
+}
+
+function Row({ member, index, tabbable, move }: RowProps): JSX.Element {
+  const { name, status: state, since, self, rtt_ms: rtt, address, tags } = member;
+  const unfit = serviceStatusOf(member);
+  const failing = state === 'alive' && !isOut(member) ? failingServices.value.get(name) : undefined;
+  const problem = failing === undefined ? unfit && SERVICE_STATUS_LABELS[unfit] : failingLabelOf(failing);
+  const duties = dutiesOf(member);
+  return (
+    <button
+      type="button"
+      class={`row ${state} ${failing === undefined ? (unfit ?? '') : 'service-failing'}`}
+      data-row={index}
+      data-member={name}
+      tabIndex={tabbable ? 0 : -1}
+      aria-current={selected.value === name}
+      onKeyDown={move}
+      onClick={() => {
+        selected.value = selected.value === name ? '' : name;
+      }}
+    >
+      <StatusIcon shape={failing === undefined ? (unfit ?? state) : 'failing'} />
+      <span class="who">
+        <span class="name" title={name}>
+          {name}
+        </span>
+        {(duties.length > 0 || unfit === 'maintenance') && (
+          <span class="notes">
+            {dutyLabelsOf(duties).map((duty) => (
+              <span key={duty} class="chip duty" title={`Owns ${listOf(duties, duties.length)}`}>
+                <span class="hidden"> owns duty </span>
+                {duty}
+              </span>
+            ))}
+            {unfit === 'maintenance' && <Reason text={tags[MAINT_TAG] ?? ''} />}
+          </span>
+        )}
+      </span>
+      <span class="state" title={failing && `Failing: ${failing.join(', ')}`}>
+        {state === 'alive' ? <span class="hidden">alive</span> : statusLabelOf(member)}
+        {state !== 'alive' && since !== undefined && ` ${briefTimeOf(Date.parse(since), now.value)}`}
+        {state === 'alive' && (problem ?? (self ? 'this node' : rtt !== undefined && rttOf(rtt)))}
+      </span>
+      <span class="address" title={address}>
+        {address}
+      </span>
+      <LaneView member={member} />
+    </button>
+  );
+}

@@ -1,0 +1,53 @@
+import type { JSX } from 'preact';
+import type { ClusterProblem } from '../../../api/health.ts';
+import { clusterHealth } from '../data/state.ts';
+import { countOf, listOf, sentence } from '../model/format.ts';
+import { Prose } from './prose.tsx';
+import { StatusIcon } from './status-icon.tsx';
+
+/** A longer list of members is collapsed. */
+const MAX_NAMES = 3;
+
+/** Lists the problems of all members, and the members whose problems are unknown. */
+export function Problems(): JSX.Element | null {
+  const { problems = [], silent = [], not_asked = [] } = clusterHealth.value ?? {};
+  if (problems.length + silent.length + not_asked.length === 0) return null;
+  return (
+    // biome-ignore lint/a11y/noNoninteractiveTabindex: a keyboard must be able to scroll the list
+    <section class="reported" aria-labelledby="problems-title" tabIndex={0}>
+      <h2 id="problems-title">Problems of live members: {problems.length || 'none'}</h2>
+      <ul>
+        {problems.map((problem) => (
+          <Problem key={problem.what + problem.text + problem.next} {...problem} />
+        ))}
+      </ul>
+      {silent.length > 0 && <p class="quiet reason">No answer from {silent.join(', ')}.</p>}
+      {not_asked.length > 0 && (
+        <p class="quiet reason">
+          {countOf(not_asked.length, 'member')} not asked (Serf or an older reeve): {listOf(not_asked)}.
+        </p>
+      )}
+    </section>
+  );
+}
+
+function Problem({ severity, text, next, members = [] }: ClusterProblem): JSX.Element {
+  return (
+    <li class={severity}>
+      <StatusIcon shape="warning" />
+      <div>
+        {members.length > 0 && <b>{listOf(members, MAX_NAMES)}: </b>}
+        <Prose text={text} />
+        <span class="quiet reason">
+          <Prose text={sentence(next)} />
+        </span>
+        {members.length > MAX_NAMES && (
+          <details class="quiet reason">
+            <summary>All {countOf(members.length, 'member')}</summary>
+            {members.join(', ')}
+          </details>
+        )}
+      </div>
+    </li>
+  );
+}

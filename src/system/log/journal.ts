@@ -1,0 +1,29 @@
+import { fstatSync } from 'node:fs';
+import type { TraceLevel } from '../../base/trace.ts';
+
+/** If standard output is the systemd journal, each line starts with a priority prefix, which the journal strips. */
+
+const PRIORITIES = { TRACE: 7, DEBUG: 7, INFO: 6, WARN: 4, ERR: 3 } as const satisfies Readonly<
+  Record<TraceLevel, number>
+>;
+
+/** Adds the priority prefix, such as `<4>` for a warning. The journal treats every newline as the end of an entry. */
+export function journalLine(level: TraceLevel, line: string): string {
+  const priority = `<${PRIORITIES[level]}>`;
+  return `${priority}${line.replaceAll('\n', `\n${priority}`)}`;
+}
+
+/**
+ * True if standard output is the systemd journal. `JOURNAL_STREAM` is compared with the actual output file, because all
+ * descendants of a service inherit the variable.
+ * @param stream the value of `JOURNAL_STREAM`: the device and inode of the journal stream
+ */
+export function isJournal(stream: string | undefined, descriptor = 1): boolean {
+  if (stream === undefined) return false;
+  try {
+    const { dev, ino } = fstatSync(descriptor);
+    return stream === `${dev}:${ino}`;
+  } catch {
+    return false;
+  }
+}

@@ -1,0 +1,245 @@
+import { existsSync, fstatSync, statSync } from 'node:fs';
+import type { FileHandle } from 'node:fs/promises';
+import { basename, dirname } from 'node:path';
+import { messageOf } from '../../base/errors.ts';
+import { jsonIn } from '../../base/text.ts';
+import { makePrivateDirectory, openToAppend, readFile, replaceFile } from '../files/files.ts';
+import {
+  MAX_STATE_FILE_BYTES,
+  STATE_VERSION,
+  versionedLine,
+  versionOf,
+  withoutVersion,
+} from '../files/state-file.ts';
+import { mapSteps, runInSlices } from '../time-slices.ts';
+import { repeat } from '../timers.ts';
+import type { Stores } from './stores.ts';
+import type { Writer } from './writer.ts';
+
+/**
+ * The file is compacted once it exceeds a threshold. The threshold is this many bytes plus twice the size that the file
+ * had after the last rewrite.
+ */
+const MIN_SLACK_BYTES = 1 << 20;
+/** Maximum data queued for a slow disk. Further lines are dropped, and the file is rewritten when the disk recovers. */
+const MAX_PENDING_BYTES = 4 << 20;
+/** How often an idle file is checked for changes by other programs, such as logrotate. */
+const POLL_MS = 2_000;
+/** Only the agent's user may read the file, because records can contain the output of handlers. */
+const FILE_MODE = 0o600;
+
+export interface RecordStore<T> {
+  /**
+   * The stored records, oldest first. Never throws.
+   * @param all returns every record that is to be kept, whenever the file must be rewritten
+   */
+  load(all: () => readonly T[]): readonly T[];
+  /** Adds a record, or replaces the record that has the same id. Resolves at once while the disk is failing. */
+  save(record: T): Promise<unknown>;
+  /** Accepts no more records, and resolves after the last write. A stalled disk delays that indefinitely. */
+  close(): Promise<void>;
+}
+
+/** The part of `Stores` that a record file uses to retry and report its writes, and to survive `reeve restart`. */
+export type RecordStores = Pick<Stores, 'writer' | 'carry' | 'files'>;
+
+export interface RecordFileOptions<T> {
+  readonly path: string;
+  /** The phrase that names the file in messages, such as `record of handler runs`. */
+  readonly what: string;
+  readonly isRecord: (json: unknown) => json is T;
+  readonly stores: RecordStores;
+  /** Logs a warning, given as a full sentence. */
+  readonly warn: (text: string) => void;
+}
+
+/** Keeps the records of an agent without a state directory through `reeve restart`. */
+export function carriedRecords<T>(
+  options: Pick<RecordFileOptions<T>, 'path' | 'isRecord' | 'stores'>,
+): RecordStore<T> {
+  return { load: (all) => carry(options, all), save: async () => undefined, close: async () => undefined };
+}
+
+/** Passes `unsaved` to the next process of a restart, and returns the records that the previous process has passed. */
+function carry<T>(
+  { path, isRecord, stores }: Pick<RecordFileOptions<T>, 'path' | 'isRecord' | 'stores'>,
+  unsaved: () => readonly T[] | undefined,
+): readonly T[] {
+  const carried = stores.carry(`unsaved-${basename(path)}`, unsaved);
+  return Array.isArray(carried) ? carried.filter(isRecord) : [];
+}
+
+/** What identifies the file's content. A missing file has no inode. */
+interface Identity {
+  readonly ino?: number | undefined;
+  readonly size: number;
+}
+
+/**
+ * Stores records in a JSON Lines file. If two lines have the same id, the later line wins. A truncated or invalid line
+ * is skipped. After a failed write, or after another program has moved, replaced or truncated the file, the file is
+ * rewritten with all records.
+ */
+export class RecordFile<T extends { readonly id: number }> implements RecordStore<T> {
+  readonly #options: RecordFileOptions<T>;
+  readonly #writer: Writer;
+  readonly #closed = new AbortController();
+  #file: FileHandle | undefined;
+  #all: () => readonly T[] = () => [];
+  #pending = '';
+  /** The write that will take `#pending`. */
+  #queued: Promise<unknown> | undefined;
+  /** The file as this process has left it. */
+  #known: Identity = { size: 0 };
+  #keptBytes = 0;
+  #isStale = false;
+  #isNewer = false;
+  #isFailing = false;
+
+  constructor(options: RecordFileOptions<T>) {
+    const { path, what, stores } = options;
+    this.#options = options;
+    const consequence = 'new entries would be lost in a crash';
+    this.#writer = stores.writer(path, { what: 'state', subject: `the ${what}`, consequence });
+  }
+
+  load(all: () => readonly T[]): readonly T[] {
+    this.#all = all;
+    const isUnsaved = (): boolean => this.#writer.isPending || this.#isNewer;
+    const inherited = carry(this.#options, () => (isUnsaved() ? all() : undefined));
+    const records = new Map([...this.#read(), ...inherited].map((record) => [record.id, record]));
+    if (inherited.length > 0) {
+      this.#isStale = true;
+      void this.#queue();
+    }
+    repeat(() => this.#poll(), POLL_MS, this.#closed.signal);
+    return [...records.values()].sort((a, b) => a.id - b.id);
+  }
+
+  save(record: T): Promise<unknown> {
+    if (this.#closed.signal.aborted) return Promise.resolve();
+    const line = versionedLine(record);
+    if (this.#pending.length + line.length > MAX_PENDING_BYTES) this.#isStale = true;
+    else this.#pending += line;
+    // Each attempt after a failure rewrites the whole file, so the attempts are left to the writer's timer.
+    const queued = this.#isFailing ? undefined : this.#queue();
+    return queued === undefined || this.#writer.failure !== undefined ? Promise.resolve() : queued;
+  }
+
+  async close(): Promise<void> {
+    this.#closed.abort();
+    this.#poll();
+    await this.#writer.flush();
+    await this.#closeFile();
+  }
+
+  #read(): readonly T[] {
+    const { path, what, isRecord, warn } = this.#options;
+    this.#known = identityOf(path);
+    const { text, values } = this.#readLines((why) => {
+      warn(`The ${what} cannot be read, so it starts empty: ${why}`);
+      this.#isStale = true;
+    });
+    if (this.#isNewer) return [];
+    const records = values.map(withoutVersion).filter(isRecord);
+    const lost = values.length - records.length;
+    if (lost > 0) warn(`The ${what} '${path}' has ${lost} invalid lines, which are skipped`);
+    // If the file's last line has no newline, the next line must not be appended directly to that line.
+    this.#isStale ||= lost > 0 || (text !== '' && !text.endsWith('\n'));
+    return records;
+  }
+
+  /** Also checks the format version. If the file is unreadable, the result of the previous check stays. */
+  #readLines(onError?: (why: string) => void): { text: string; values: readonly unknown[] } {
+    const { path, stores } = this.#options;
+    try {
+      const text = readFile(path, MAX_STATE_FILE_BYTES)?.bytes.toString('utf8') ?? '';
+      const values = text.split('\n').flatMap((line) => (line === '' ? [] : [jsonIn(line)]));
+      const version = values.reduce<number>((highest, value) => Math.max(highest, versionOf(value)), 0);
+      this.#isNewer = version > STATE_VERSION;
+      if (this.#isNewer) stores.files.reportNewer(path, version, () => this.#isNewer && existsSync(path));
+      return { text, values };
+    } catch (error) {
+      onError?.(messageOf(error));
+      return { text: '', values: [] };
+    }
+  }
+
+  #poll(): void {
+    if (!this.#writer.isPending && this.#noticeChange()) void this.#queue();
+  }
+
+  /** Returns true, and arranges for a rewrite, if the file is not as this process has left it. */
+  #noticeChange(): boolean {
+    const now = identityOf(this.#options.path);
+    if (now.ino === this.#known.ino && now.size === this.#known.size) return false;
+    this.#known = now;
+    // After a failure, the change is usually a partial line, and reading the whole file would be wasted.
+    if (!this.#isFailing) this.#readLines();
+    this.#isStale = true;
+    return true;
+  }
+
+  #queue(): Promise<unknown> {
+    this.#queued ??= this.#writer.write((signal) => this.#write(signal));
+    return this.#queued;
+  }
+
+  async #write(signal: AbortSignal): Promise<void> {
+    // Batches all records from one turn of the event loop, such as the end of one run and the start of the next.
+    await new Promise((resolve) => setImmediate(resolve));
+    const bytes = Buffer.from(this.#pending);
+    this.#pending = '';
+    this.#queued = undefined;
+    this.#noticeChange();
+    if (this.#isNewer) return;
+    const limit = Math.min(MIN_SLACK_BYTES + 2 * this.#keptBytes, MAX_STATE_FILE_BYTES);
+    try {
+      if (this.#isStale || this.#known.size + bytes.length > limit) await this.#rewrite(signal);
+      else await this.#append(bytes);
+    } catch (error) {
+      this.#isStale = true;
+      this.#isFailing = true;
+      throw error;
+    }
+    this.#isFailing = false;
+    if (this.#pending !== '') void this.#queue();
+  }
+
+  async #append(bytes: Buffer): Promise<void> {
+    let { ino, size } = this.#known;
+    if (this.#file === undefined) {
+      this.#file = await openToAppend(this.#options.path);
+      ino ??= fstatSync(this.#file.fd).ino;
+    }
+    await this.#file.appendFile(bytes);
+    this.#known = { ino, size: size + bytes.length };
+  }
+
+  async #rewrite(signal: AbortSignal): Promise<void> {
+    const { path } = this.#options;
+    this.#isStale = false;
+    const lines = await runInSlices(mapSteps(this.#all(), versionedLine));
+    const bytes = Buffer.from(lines.join(''));
+    await this.#closeFile();
+    await makePrivateDirectory(dirname(path));
+    await replaceFile(path, bytes, FILE_MODE, signal);
+    this.#known = { ino: identityOf(path).ino, size: bytes.length };
+    this.#keptBytes = bytes.length;
+  }
+
+  async #closeFile(): Promise<void> {
+    const file = this.#file;
+    this.#file = undefined;
+    await file?.close().catch(() => undefined);
+  }
+}
+
+function identityOf(path: string): Identity {
+  try {
+    const { ino, size } = statSync(path, { throwIfNoEntry: false }) ?? { ino: undefined, size: 0 };
+    return { ino, size };
+  } catch {
+    return { size: 0 };
+  }
+}

@@ -1,0 +1,138 @@
+import { userInfo } from 'node:os';
+import type { ClusterEvent } from '../../events/event.ts';
+import { exactTimeOf } from '../../events/event.ts';
+import { seen } from '../programs/open-files.ts';
+import type { Environment } from '../programs/programs.ts';
+import type { EnvironmentRule, ProgramUser } from './spec.ts';
+
+/** Environment variables that may contain the agent's keys or tokens. Handlers never inherit these variables. */
+export const SECRET_VARIABLES: readonly string[] = [
+  'SERF_RPC_AUTH',
+  'REEVE_RPC_AUTH',
+  'SERF_ENCRYPT',
+  'REEVE_ENCRYPT',
+  'SERF_ENCRYPT_KEY',
+  'REEVE_ENCRYPT_KEY',
+];
+
+/** Set only for a stale user event. It is never inherited, because an inherited value would mark every event as stale. */
+const STALE_VARIABLE = 'REEVE_EVENT_STALE';
+
+/** The local node, as currently listed in the member table. */
+export interface ProgramSelf {
+  readonly name: string;
+  readonly tags: ReadonlyMap<string, string>;
+}
+
+export interface EnvironmentSource {
+  /** The agent's own environment. */
+  readonly inherited: Environment;
+  readonly self: ProgramSelf;
+}
+
+export type ProgramEnvironment = Readonly<Record<string, string>>;
+
+const SCRIPT_RULE: EnvironmentRule = { inherit: undefined, set: new Map() };
+
+/** Builds the environment of a Serf handler script (agent.md 14.3). */
+export function handlerEnvironment(event: ClusterEvent, source: EnvironmentSource): ProgramEnvironment {
+  return supervisedEnvironment(source, { rule: SCRIPT_RULE, user: undefined, about: eventVariables(event) });
+}
+
+export interface SupervisedVariables {
+  readonly rule: EnvironmentRule;
+  readonly user: ProgramUser | undefined;
+  /**
+   * Environment variables that describe what triggered the run. These variables override other variables of
+   * the same name.
+   */
+  readonly about: Iterable<readonly [name: string, value: string]>;
+}
+
+/**
+ * Builds the environment of a supervised handler from four sources. From lowest to highest precedence, the sources are:
+ * (1) the inherited variables, (2) the home directory and name of the handler's user, (3) the configured variables, (4)
+ * Serf's variables.
+ */
+export function supervisedEnvironment(
+  { inherited, self }: EnvironmentSource,
+  { rule, user, about }: SupervisedVariables,
+): ProgramEnvironment {
+  const variables: Record<string, string> = {};
+  for (const [name, value] of Object.entries(inherited)) {
+    if (value === undefined || name === STALE_VARIABLE || SECRET_VARIABLES.includes(name)) continue;
+    if (rule.inherit?.includes(name) ?? true) variables[name] = value;
+  }
+  if (user !== undefined) Object.assign(variables, { HOME: user.home, USER: user.name, LOGNAME: user.name });
+  for (const [name, value] of [...rule.set, ...selfVariables(self), ...about])
+    variables[name] = passable(value);
+  return variables;
+}
+
+/**
+ * Builds the environment of a job, which always has HOME, USER and LOGNAME. If no other source sets one of these
+ * variables, it describes the agent's user.
+ */
+export function jobEnvironment(
+  source: EnvironmentSource,
+  variables: SupervisedVariables,
+): ProgramEnvironment {
+  const environment = { ...supervisedEnvironment(source, variables) };
+  const missing = (['HOME', 'USER', 'LOGNAME'] as const).filter(
+    (name) => !environment[name] && !variables.rule.set.has(name),
+  );
+  if (missing.length === 0) return environment;
+  // A container may run with a user ID that has no account.
+  const account = seen(() => userInfo(), undefined);
+  const user = variables.user?.name ?? account?.username ?? String(process.getuid?.());
+  const home = (variables.user?.home ?? account?.homedir) || '/';
+  for (const name of missing) environment[name] = name === 'HOME' ? home : user;
+  return environment;
+}
+
+/** The variables that Serf sets to describe this node. */
+export function* selfVariables(self: ProgramSelf): Generator<readonly [string, string]> {
+  yield ['SERF_SELF_NAME', self.name];
+  yield ['SERF_SELF_ROLE', self.tags.get('role') ?? ''];
+  for (const [tag, value] of self.tags) yield [`SERF_TAG_${tagVariable(tag)}`, value];
+}
+
+/** The variables that describe an event. All but `REEVE_EVENT_STALE` are the same as in Serf. */
+export function* eventVariables(event: ClusterEvent): Generator<readonly [string, string]> {
+  yield ['SERF_EVENT', event.type];
+  switch (event.type) {
+    case 'user':
+      yield ['SERF_USER_EVENT', event.name];
+      yield ['SERF_USER_LTIME', String(exactTimeOf(event))];
+      if (event.stale) yield [STALE_VARIABLE, '1'];
+      return;
+    case 'query':
+      yield ['SERF_QUERY_NAME', event.name];
+      yield ['SERF_QUERY_LTIME', String(exactTimeOf(event))];
+      return;
+    default:
+  }
+}
+
+/**
+ * Converts a tag name for use in an environment variable name. Each code point is upper-cased separately, as in Go, and
+ * everything outside `A-Z0-9_` becomes `_`. A code point is not upper-cased if the result would be several code points.
+ * For example, `straße` becomes `STRA_E`, not `STRASSE`.
+ */
+function tagVariable(tag: string): string {
+  let out = '';
+  for (const point of tag) {
+    const upper = point.toUpperCase();
+    const one = [...upper].length === 1 ? upper : point;
+    out += /^[A-Z0-9_]$/.test(one) ? one : '_';
+  }
+  return out;
+}
+
+/**
+ * Makes a string valid as an environment value. Such a value cannot contain NUL, and a NUL in a peer's tag must not
+ * prevent the handler from running.
+ */
+function passable(value: string): string {
+  return value.replaceAll('\0', '\ufffd');
+}

@@ -1,0 +1,178 @@
+import type { RunCause, RunKind, RunRecord } from '../../api/handlers.ts';
+import { asBuffer } from '../../base/bytes.ts';
+import { type ClusterEvent, describeEvent } from '../../events/event.ts';
+import { eventJson } from '../../events/json.ts';
+import { type Clock, dateOf, within } from '../platform/clock.ts';
+import type { RecordStore } from '../platform/record-file.ts';
+import type { RunOutcome } from './outcome.ts';
+
+export const MAX_RUNS_PER_HANDLER = 50;
+/**
+ * The maximum number of handlers and renderers in the history. Beyond this limit, the handler or renderer that ran
+ * least recently is evicted.
+ */
+const MAX_HANDLERS = 256;
+/** How many trailing bytes of stdout and of stderr are stored with a run. */
+const TAIL_BYTES = 2_048;
+/** How long a run waits for its start record to reach the disk. */
+const SAVE_WAIT_MS = 250;
+/**
+ * Maximum size of an event whose content is recorded. A larger event is recorded without its content, so that
+ * event cannot be rerun from the history.
+ */
+const MAX_EVENT_BYTES = 16_384;
+
+export interface RunStart {
+  readonly handler: string;
+  readonly cause: RunCause;
+  readonly attempt: number;
+  readonly about: ClusterEvent | string;
+  readonly kind?: RunKind;
+  /** The start time; defaults to now. */
+  readonly at?: Date;
+}
+
+export interface RunEnd extends RunOutcome {
+  readonly step?: string | undefined;
+  /** True if the agent stopped before the work was done. The work resumes when the agent next starts. */
+  readonly interrupted?: boolean;
+}
+
+export type RunStore = RecordStore<RunRecord>;
+
+export interface RunHistoryOptions {
+  /** The store that persists the runs. Without a store, the runs are kept only in memory. */
+  readonly store?: RunStore;
+  readonly clock: Clock;
+  readonly onOver?: (record: RunRecord) => void;
+  /** Receives a run's output and may return an extra line that explains the output. */
+  readonly explain?: (printed: string) => string | undefined;
+}
+
+/** The run history, which keeps a limited number of runs for each handler. */
+export class RunHistory {
+  readonly #store: RunStore | undefined;
+  readonly #clock: Clock;
+  readonly #onOver: RunHistoryOptions['onOver'];
+  readonly #explain: RunHistoryOptions['explain'];
+  /** The runs of each handler, oldest first. The handlers are ordered by the time of their latest run. */
+  readonly #runs = new Map<string, RunRecord[]>();
+  /** Runs that were interrupted when the previous agent process stopped, oldest first. */
+  readonly interrupted: readonly RunRecord[];
+  #lastId = 0;
+
+  /** Immediately marks a run as interrupted if the previous agent process left that run unfinished. */
+  constructor({ store, clock, onOver, explain }: RunHistoryOptions) {
+    this.#explain = explain;
+    this.#store = store;
+    this.#clock = clock;
+    this.#onOver = onOver;
+    for (const record of store?.load(() => this.#all()) ?? []) this.#put(record);
+    this.interrupted = this.#all()
+      .filter(({ state }) => state === 'running')
+      .map((record) => ({ ...record, state: 'interrupted', exit: 'the agent exited during the run' }));
+    for (const record of this.interrupted) void this.#save(record);
+  }
+
+  of(handler: string, kind?: RunKind): readonly RunRecord[] {
+    return [...(this.#runs.get(keyOf(handler, kind)) ?? [])].reverse();
+  }
+
+  last(handler: string, kind?: RunKind): RunRecord | undefined {
+    return this.#runs.get(keyOf(handler, kind))?.at(-1);
+  }
+
+  /**
+   * Records the start of a run. `saved` resolves when the record is on disk or the wait times out. `saved` never
+   * rejects.
+   */
+  begin({ handler, cause, attempt, about, kind, at }: RunStart): {
+    readonly id: number;
+    readonly saved: Promise<void> | undefined;
+  } {
+    const isText = typeof about === 'string';
+    const content = isText ? undefined : JSON.stringify(eventJson(about));
+    const record: RunRecord = {
+      id: this.#lastId + 1,
+      handler,
+      ...(kind === undefined ? {} : { kind }),
+      cause,
+      event: isText ? about : describeEvent(about),
+      attempt,
+      started: (at ?? dateOf(this.#clock)).toISOString(),
+      state: 'running',
+      ...(content === undefined || content.length > MAX_EVENT_BYTES ? {} : { content }),
+    };
+    const saving = this.#save(record);
+    return {
+      id: record.id,
+      saved: saving && within(this.#clock, SAVE_WAIT_MS, saving).then(() => undefined),
+    };
+  }
+
+  note(start: Pick<RunStart, 'handler' | 'kind' | 'about' | 'at'>, outcome: RunEnd): void {
+    const { id } = this.begin({ ...start, cause: 'event', attempt: 1 });
+    this.end(start.handler, id, outcome, start.kind);
+  }
+
+  /** Records the end of a run. Does nothing if the run has already been evicted from the history by newer runs. */
+  end(handler: string, id: number, outcome: RunEnd, kind?: RunKind): void {
+    const begun = this.#runs.get(keyOf(handler, kind))?.findLast((record) => record.id === id);
+    if (begun === undefined) return;
+    const [stdout, stderr] = [tailText(outcome.output), tailText(outcome.errors)];
+    const hint = stdout === '' && stderr === '' ? undefined : this.#explain?.(`${stdout}\n${stderr}`);
+    // `Object.assign` is ten times faster here than spreading `begun`.
+    const record: RunRecord = Object.assign({}, begun, {
+      state: outcome.ok ? 'ok' : outcome.interrupted === true ? 'interrupted' : 'failed',
+      duration_ms: Math.max(0, dateOf(this.#clock).getTime() - Date.parse(begun.started)),
+      exit: outcome.exit,
+      ...(outcome.step === undefined ? {} : { step: outcome.step }),
+      stdout,
+      stderr: hint === undefined ? stderr : `${stderr.replace(/(?<=[^\n])$/, '\n')}${hint}\n`,
+    } as const);
+    void this.#save(record);
+  }
+
+  /** Resolves when all records have been stored. */
+  async close(): Promise<void> {
+    await this.#store?.close();
+  }
+
+  #save(record: RunRecord): Promise<unknown> | undefined {
+    this.#put(record);
+    if (record.state !== 'running') this.#onOver?.(record);
+    return this.#store?.save(record);
+  }
+
+  #put(record: RunRecord): void {
+    const key = keyOf(record.handler, record.kind);
+    const runs = this.#runs.get(key) ?? [];
+    const at = record.id > this.#lastId ? -1 : runs.findLastIndex(({ id }) => id === record.id);
+    if (at >= 0) {
+      runs[at] = record;
+      return;
+    }
+    this.#lastId = Math.max(this.#lastId, record.id);
+    runs.push(record);
+    if (runs.length > MAX_RUNS_PER_HANDLER) runs.shift();
+    this.#runs.delete(key);
+    this.#runs.set(key, runs);
+    if (this.#runs.size <= MAX_HANDLERS) return;
+    const [oldest] = this.#runs.keys();
+    if (oldest !== undefined) this.#runs.delete(oldest);
+  }
+
+  #all(): readonly RunRecord[] {
+    return [...this.#runs.values()].flat().sort((a, b) => a.id - b.id);
+  }
+}
+
+function keyOf(name: string, kind: RunKind | undefined): string {
+  return `${kind ?? 'handler'}:${name}`;
+}
+
+/** Decodes the last `TAIL_BYTES` bytes as UTF-8. Invalid UTF-8, such as a truncated character, becomes U+FFFD. */
+function tailText(bytes: Uint8Array): string {
+  if (bytes.length === 0) return '';
+  return asBuffer(bytes.subarray(Math.max(0, bytes.length - TAIL_BYTES))).toString('utf8');
+}

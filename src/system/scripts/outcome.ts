@@ -1,0 +1,29 @@
+import { NO_BYTES } from '../../base/bytes.ts';
+
+export interface RunOutcome {
+  readonly ok: boolean;
+  /** Human-readable result: `exit status 3`, `signal: killed`, `ended after its timeout of 30s`. */
+  readonly exit: string;
+  /** The last bytes of stdout. Also includes stderr if stdout and stderr share a stream. */
+  readonly output: Uint8Array;
+  /** The last bytes of stderr. */
+  readonly errors: Uint8Array;
+}
+
+export const SUCCESS = 'exit status 0';
+
+export function plainOutcome(ok: boolean, exit: string): RunOutcome {
+  return { ok, exit, output: NO_BYTES, errors: NO_BYTES };
+}
+
+export const AGENT_STOPPING = 'the agent is stopping';
+
+/** One run of a program. `done` never rejects: a failure is logged and returned as a value. */
+export interface ProgramRun {
+  readonly done: Promise<RunOutcome>;
+  /**
+   * Terminates the run within `graceMs`. A second call may shorten the grace period. `reason` appears in the outcome
+   * after "because", and defaults to `AGENT_STOPPING`.
+   */
+  stop(graceMs: number, reason?: string): void;
+}

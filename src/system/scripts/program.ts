@@ -1,0 +1,176 @@
+import { asBuffer } from '../../base/bytes.ts';
+import { messageOf } from '../../base/errors.ts';
+import type { TraceLevel } from '../../base/trace.ts';
+import type { Environment } from '../programs/programs.ts';
+import { exitText } from '../programs/programs.ts';
+import { MAX_OUTPUT_BYTES, RunningProgram, type ScriptResult } from '../programs/running-program.ts';
+import { diagnoseCommand } from '../programs/script-diagnostics.ts';
+import type { ChannelPool } from './channels.ts';
+import type { ProgramSelf } from './environment.ts';
+import { type ProgramEnvironment, supervisedEnvironment } from './environment.ts';
+import { AGENT_STOPPING, type ProgramRun, plainOutcome, type RunOutcome, SUCCESS } from './outcome.ts';
+import { type SpawnSpec, supervisedLaunch } from './spawn-spec.ts';
+import type { NamedProgram } from './spec.ts';
+
+/** What the agent provides to run a program. */
+export interface ProgramParts {
+  readonly context: {
+    log(level: TraceLevel, text: string): void;
+    self(): ProgramSelf;
+  };
+  readonly pool: ChannelPool;
+  /** A copy of the agent's environment, taken at startup because reading `process.env` for every run is slow. */
+  readonly inherited: Environment;
+}
+
+export interface ProgramOptions {
+  readonly parts: ProgramParts;
+  /** The handler's name in log lines, such as `Script 'notify.sh'`. */
+  readonly who: string;
+  /** The prefix of the log line for a failure. */
+  readonly failed: string;
+  /** The configured command. To explain a failed run, the agent inspects the files that this command names. */
+  readonly command: string;
+  /** Called when the run starts. If this function throws, the run fails with the thrown error. */
+  readonly launch: () => SpawnSpec;
+  readonly input: Uint8Array;
+  readonly timeoutMs: number;
+  readonly termGraceMs: number;
+  readonly onSlow?: (() => void) | undefined;
+  readonly logOutput: (result: ScriptResult) => void;
+  /** Receives stdout if the run succeeded and printed something. */
+  readonly answer: (output: Uint8Array) => void;
+}
+
+/** Runs a program once and logs the outcome. Never rejects. */
+export async function runHandlerProgram(options: ProgramOptions): Promise<ProgramRun> {
+  const { parts, input, timeoutMs, termGraceMs, onSlow } = options;
+  try {
+    const launch = options.launch();
+    const channels = await parts.pool.acquire(input, launch);
+    const running = new RunningProgram({ channels, timeoutMs, termGraceMs, onSlow });
+    let stopReason: string | undefined;
+    return {
+      done: running.done.then((result) => report(options, result, stopReason)),
+      stop(graceMs, reason) {
+        stopReason ??= reason;
+        running.stop(graceMs);
+      },
+    };
+  } catch (error) {
+    const why = messageOf(error);
+    parts.context.log('ERR', `${options.failed}: ${why}`);
+    return { done: Promise.resolve(plainOutcome(false, why)), stop: () => {} };
+  }
+}
+
+function report(options: ProgramOptions, result: ScriptResult, stopReason?: string): RunOutcome {
+  const { who, failed, command, timeoutMs, parts } = options;
+  const { output, outputBytes, errors } = result;
+  const { context } = parts;
+  if (outputBytes > MAX_OUTPUT_BYTES) {
+    context.log('WARN', `${who} generated ${outputBytes} bytes of output, truncated to ${MAX_OUTPUT_BYTES}`);
+  }
+  options.logOutput(result);
+  if (result.outputHeld) {
+    context.log('INFO', `${who} has exited; the output of processes that it left running is discarded`);
+  }
+  const failure = failureText(result, timeoutMs, command, stopReason);
+  if (failure !== undefined) context.log('ERR', `${failed}: ${failure}${lastLine(errors)}`);
+  else if (output.length > 0) options.answer(output);
+  return outcomeOf(result, failure);
+}
+
+/** Builds the outcome for the run history. `failure` is undefined on success. */
+export function outcomeOf({ output, errors }: ScriptResult, failure: string | undefined): RunOutcome {
+  return { ok: failure === undefined, exit: failure ?? SUCCESS, output, errors };
+}
+
+/**
+ * Describes why a run failed, or returns undefined on success. Uses Serf's wording where Serf has an equivalent
+ * message. Adds a diagnosis of any script that `command` names.
+ */
+export function failureText(
+  { why, exit }: Pick<ScriptResult, 'why' | 'exit'>,
+  timeoutMs: number,
+  command: string,
+  stopReason = AGENT_STOPPING,
+): string | undefined {
+  if (why === 'timeout') return `ended after its timeout of ${timeoutMs / 1000}s`;
+  if (why === 'stopped') return `terminated because ${stopReason}`;
+  const diagnosis = exit.type === 'code' ? diagnoseCommand(command, exit.code) : undefined;
+  return diagnosis === undefined ? exitText(exit) : `${exitText(exit)}; ${diagnosis}`;
+}
+
+/** The maximum length of the stderr excerpt that is logged. */
+const MAX_EXCERPT = 200;
+
+/** Returns the last line of stderr. That line usually explains why the program failed. */
+export function lastLine(errors: Uint8Array): string {
+  const line = asBuffer(errors).toString('utf8').trimEnd().split('\n').at(-1)?.trim() ?? '';
+  return line === '' ? '' : `: ${line.slice(-MAX_EXCERPT)}`;
+}
+
+export interface SupervisedWork {
+  readonly input: Uint8Array;
+  /** Environment variables that describe what triggered the run. */
+  readonly about: ReadonlyMap<string, string>;
+  /** What triggered the run, for the log. */
+  readonly subject: string;
+  readonly answer?: (output: Uint8Array) => void;
+}
+
+/** Runs a supervised handler's program once. The program's stdout and stderr are separate streams. */
+export function runSupervised(
+  spec: NamedProgram,
+  parts: ProgramParts,
+  { input, about, subject, answer = () => {} }: SupervisedWork,
+): Promise<ProgramRun> {
+  const who = `Handler '${spec.name}'`;
+  return runHandlerProgram({
+    parts,
+    who,
+    failed: `${who} failed on ${subject}`,
+    command: spec.command.join(' '),
+    launch: () => launchOf(spec, about, parts),
+    input,
+    timeoutMs: spec.timeoutMs,
+    termGraceMs: spec.stopGraceMs,
+    logOutput: ({ output, errors }) => {
+      for (const [name, bytes] of Object.entries({ stdout: output, stderr: errors })) {
+        const text = asBuffer(bytes).toString('utf8');
+        if (text !== '') parts.context.log('DEBUG', `${who} ${name}: ${text}`);
+      }
+    },
+    answer,
+  });
+}
+
+/** Describes how to start a supervised handler: its own user, directory and environment. */
+export function launchOf(
+  spec: NamedProgram,
+  about: ReadonlyMap<string, string>,
+  parts: ProgramParts,
+): SpawnSpec {
+  return supervisedLaunch(spec, environmentOf(spec, about, parts));
+}
+
+/** A supervised handler's environment, excluding inherited variables. */
+export function supervisedVariables(
+  spec: NamedProgram,
+  about: ReadonlyMap<string, string>,
+  { context }: ProgramParts,
+): Readonly<Record<string, string>> {
+  return environmentOf(spec, about, { context, inherited: {} });
+}
+
+function environmentOf(
+  spec: NamedProgram,
+  about: ReadonlyMap<string, string>,
+  { context, inherited }: Pick<ProgramParts, 'context' | 'inherited'>,
+): ProgramEnvironment {
+  return supervisedEnvironment(
+    { inherited, self: context.self() },
+    { rule: spec.environment, user: spec.user, about: [...about, ['REEVE_HANDLER', spec.name]] },
+  );
+}

@@ -1,0 +1,67 @@
+import { access, constants, readFile, stat } from 'node:fs/promises';
+import { codeOf } from '../errors.ts';
+import { locate } from '../files/safe-path.ts';
+import type { Environment } from '../programs/programs.ts';
+import { systemctl } from './systemctl.ts';
+
+/** The bind mounts that make single files writable in the sandbox of this process's systemd unit. */
+
+const MAX_COMMAND_MS = 10_000;
+
+export interface UnitMounts {
+  /** Lists the paths in `ReadWritePaths` that are not directories. The list is empty outside a system service. */
+  files(signal: AbortSignal): Promise<readonly string[]>;
+  /** Returns a key for the current version of a file that has lost its mount. Returns undefined for any other path. */
+  detachedVersion(path: string): Promise<string | undefined>;
+  /** Asks systemd to mount the host's current file at the same path in the sandbox. */
+  bind(path: string, signal: AbortSignal): Promise<void>;
+}
+
+export function unitMounts(env: Environment): UnitMounts {
+  let unit: string | undefined;
+  return {
+    files: async (signal) => {
+      const invocation = env['INVOCATION_ID'];
+      if (invocation === undefined) return [];
+      unit = /\/([^/\n]+\.service)$/m.exec(await readFile('/proc/self/cgroup', 'utf8'))?.[1];
+      if (unit === undefined) return [];
+      const properties = '--property=InvocationID,ReadWritePaths,ReadOnlyPaths,InaccessiblePaths';
+      const paths = writablePaths(
+        await systemctl(['show', properties, '--', unit], MAX_COMMAND_MS, signal),
+        invocation,
+      );
+      const found = await Promise.all(paths.map((path) => stat(path).catch(() => undefined)));
+      return paths.filter((_, index) => found[index]?.isDirectory() !== true);
+    },
+    detachedVersion,
+    bind: async (path, signal) => {
+      // This refuses another user's symlink, which could point to any file.
+      const place = locate(path);
+      place.close();
+      await systemctl(['bind', '--', unit ?? '', place.path], MAX_COMMAND_MS, signal);
+    },
+  };
+}
+
+/** Reads the output of `systemctl show`. Returns no paths if the output describes another run of the unit. */
+export function writablePaths(shown: string, invocation: string): string[] {
+  const values = (name: string): string[] => {
+    const list = new RegExp(`^${name}=(.*)$`, 'm').exec(shown)?.[1] ?? '';
+    const words = list.match(/"(?:\\.|[^"\\])*"|\S+/g) ?? [];
+    return words.map((word) => word.replace(/\\(.)|"/g, '$1').replace(/^-?\+?/, ''));
+  };
+  if (values('InvocationID')[0] !== invocation) return [];
+  const closed = [...values('ReadOnlyPaths'), ...values('InaccessiblePaths')];
+  return [...new Set(values('ReadWritePaths'))].filter((path) => !closed.includes(path));
+}
+
+async function detachedVersion(path: string): Promise<string | undefined> {
+  const stats = await stat(path).catch(() => undefined);
+  if (stats?.isFile() !== true) return undefined;
+  const isReadOnly = await access(path, constants.W_OK).then(
+    () => false,
+    (error: unknown) => codeOf(error) === 'EROFS',
+  );
+  // A file without links is a deleted version that is still mounted, so the host would not see a write.
+  return isReadOnly || stats.nlink === 0 ? `${stats.dev} ${stats.ino} ${stats.ctimeMs}` : undefined;
+}

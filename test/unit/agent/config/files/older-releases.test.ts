@@ -1,0 +1,109 @@
+import { symlinkSync, writeFileSync } from 'node:fs';
+import { basename, join } from 'node:path';
+import { describe, expect, it } from 'vitest';
+import { systemHost } from '../../../../../src/agent/config/host.ts';
+import { loadConfig } from '../../../../../src/agent/config/load.ts';
+import { flagsForPaths } from '../../../../../src/agent/config/read/flags.ts';
+import { withoutCountFlags } from '../../../../../src/api/duties.ts';
+import { folderOfTest } from '../../../../support/folder.ts';
+import { run } from '../../../cli/fake-context.ts';
+
+/** Writes the files in Latin-1. In their text, `DIR` stands for the directory. */
+function directoryWith(files: Record<string, string>): string {
+  const folder = folderOfTest();
+  for (const [name, text] of Object.entries(files))
+    writeFileSync(join(folder, name), text.replace('DIR', folder), { encoding: 'latin1', mode: 0o600 });
+  return folder;
+}
+
+async function check(path: string): Promise<{ ok: boolean; files: string[]; warnings: string[] }> {
+  return JSON.parse((await run(['config', 'check', '-json', '-bind=127.0.0.1', path])).stdout);
+}
+
+const withDuty = (length: number): string =>
+  JSON.stringify({ tags: { k: 'x'.repeat(length) }, duties: { two: { count: 2 } } });
+
+describe('a configuration that an older release accepted', () => {
+  it.each<[string, Record<string, string>, string]>([
+    ['Latin-1 in a comment', { 'a.json': '{\n// Zürich\n"node_name": "a"}' }, 'line 2 is not valid'],
+    ['Latin-1 in a YAML comment', { 'a.yml': 'node_name: a # Zürich' }, 'a.yml: line 1 is not valid'],
+    ['Latin-1 in a value', { 'a.json': '{"tags": {"city": "Zürich"}}' }, 'is not valid UTF-8'],
+    ['trailing NUL bytes', { 'a.json': '{"node_name": "a"}\n\0\0' }, 'contains a NUL byte'],
+    ['Latin-1 in a key file', { 'a.json': '{"rpc_auth_file": "DIR/key"}', key: 'sécret' }, 'key: line 1'],
+    ['Latin-1 in a tags file', { 'a.json': '{"tags_file": "DIR/t"}', t: '{"a": "é"}' }, 't: line 1'],
+    [
+      'Latin-1 in a template',
+      { 'a.json': '{"renderers": {"r": {"template": "DIR/t", "target": "/tmp/r"}}}', t: '# é' },
+      't: line 1 is not valid',
+    ],
+    ['only cloud auto-join', { 'a.json': '{"retry_join": ["provider=aws a=b"]}' }, 'exec:discover'],
+    ['full tags and a duty with two owners', { 'a.json': withDuty(466) }, "'count' is above 1"],
+    [
+      'a check with a reserved tag',
+      { 'a.json': '{"checks": {"c": {"tcp": "127.0.0.1:1", "tag": "reeve.jobs"}}}' },
+      "check 'c' sets no tag",
+    ],
+  ])('causes only a warning with %s', async (_, files, warning) => {
+    expect(await check(directoryWith(files))).toMatchObject({
+      ok: true,
+      warnings: expect.arrayContaining([expect.stringContaining(warning)]),
+    });
+  });
+
+  it.each(['{', '{"unknown": 1}', '{"profile": "none"}', '{"protocol": 9}', '\0\0\0\x01'])(
+    'skips only the invalid file with an upper-case extension, if it holds %j',
+    async (text) => {
+      const files = { 'a.json': '{}', 'B.JSON': text, 'C.Yml': 'node_name: c' };
+      const { ok, files: read, warnings } = await check(directoryWith(files));
+      expect({ ok, read: read.map((path) => basename(path)) }).toEqual({
+        ok: true,
+        read: ['C.Yml', 'a.json'],
+      });
+      expect(warnings).toEqual([expect.stringMatching(/ignoring the invalid file '.*B\.JSON'/)]);
+    },
+  );
+
+  it('skips a dangling symlink with an upper-case extension', async () => {
+    const folder = directoryWith({});
+    symlinkSync('missing', join(folder, 'A.JSON'));
+    expect(await check(folder)).toMatchObject({ ok: true, warnings: [expect.stringContaining('A.JSON')] });
+  });
+
+  it('may be JSON with comments in a file named A.YML', async () => {
+    const folder = directoryWith({ 'A.YML': '// name: a\n{"node_name": "a"}' });
+    expect(await check(join(folder, 'A.YML'))).toMatchObject({ ok: true, warnings: [] });
+  });
+
+  it('announces its duties without the flag for several owners, and keeps everything else', () => {
+    const tags = (duties: string) => new Map(Object.entries({ duties, 'duty.a': '7' }));
+    expect(withoutCountFlags(tags('a:1:m,b:0:kmc,c:3:l:x1'))).toEqual(tags('a,b:0:kc,c:3:l:x1'));
+  });
+});
+
+describe('a configuration that no release accepted', () => {
+  it.each<[string, Record<string, string>, string]>([
+    ['tags that do not fit next to a duty', { 'a.json': withDuty(470) }, ''],
+    ['an invalid file next to a valid optional file', { 'a.json': '{', 'B.JSON': '{}' }, ''],
+    ['an invalid file that is named explicitly', { 'B.JSON': '{' }, 'B.JSON'],
+  ])('is refused with %s', async (_, files, name) => {
+    expect(await check(join(directoryWith(files), name))).toMatchObject({ ok: false });
+  });
+});
+
+describe('a file that looks like configuration, but is not read', () => {
+  const notesOf = async (names: readonly string[]): Promise<readonly string[]> => {
+    const folder = directoryWith(Object.fromEntries(names.map((name) => [name, '{}'])));
+    return (await loadConfig(flagsForPaths([folder]), {}, systemHost)).notes;
+  };
+
+  it.each([['a.hcl'], ['a.HCL', 'b.json'], ['a.toml'], ['a.json.txt'], ['a.conf'], ['reeve.conf', 'b.json']])(
+    'causes a warning at start and on reload: %s',
+    async (...names) => {
+      expect(await notesOf(names)).toEqual([expect.stringContaining(`ignoring "${names[0]}" in`)]);
+    },
+  );
+
+  it('causes no warning if it is a backup, a template or a key', async () => {
+    expect(await notesOf(['a.json', 'a.json.bak', 'haproxy.cfg', 'hosts.liquid', 'key'])).toEqual([]);
+  });
+});

@@ -1,0 +1,40 @@
+import { spawnSync } from 'node:child_process';
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { describe, expect, test } from 'vitest';
+import { LOADER } from '../../../../src/cli/commands/recipe/loader.ts';
+import { recipeDirectory } from '../../../../src/cli/entry.ts';
+import { findProgram } from '../../../../src/cli/recipes/checker.ts';
+import { findRecipe } from '../../../../src/cli/recipes/find.ts';
+import { testRecipe } from '../../../../src/cli/recipes/test-recipe.ts';
+import { folderOfTest } from '../../../support/folder.ts';
+
+const nginx = findProgram('nginx', process.env['PATH']);
+if (nginx === undefined)
+  console.warn('Skipped: the check of the nginx recipe, because nginx is not installed.');
+
+/** Returns a search path whose nginx rejects `-e`, as versions before 1.19.5 do. */
+function pathWithOldNginx(folder: string): string {
+  const script = `#!/bin/sh\nfor word; do [ "$word" != -e ] || exit 1; done\nexec ${nginx} "$@"\n`;
+  writeFileSync(join(folder, 'nginx'), script, { mode: 0o755 });
+  return `${folder}:${process.env['PATH']}`;
+}
+
+describe.skipIf(nginx === undefined)('with an nginx that has no -e option', () => {
+  test.each([
+    ['upstream web { server 10.0.0.1:80; }', 0],
+    ['upstream web { server 10.0.0.1:80 nonsense; }', 1],
+  ])('the check of %j exits with %i', (text, status) => {
+    const folder = folderOfTest();
+    const staged = join(folder, 'staged');
+    writeFileSync(staged, text);
+    const env = { PATH: pathWithOldNginx(folder) };
+    expect(spawnSync(join(recipeDirectory(), 'nginx/nginx-check.sh'), [staged], { env }).status).toBe(status);
+  });
+
+  test('every fixture passes', async () => {
+    const recipe = findRecipe(recipeDirectory(), 'nginx');
+    const report = await testRecipe({ recipe, load: LOADER, path: pathWithOldNginx(folderOfTest()) });
+    expect(report).toMatchObject({ ok: true, checker: { status: 'accepted' } });
+  });
+});

@@ -1,0 +1,207 @@
+import { describe, expect, it } from 'vitest';
+import type { CheckRecord } from '../../../../src/api/checks.ts';
+import type { MaintRecord } from '../../../../src/api/maintenance.ts';
+import { checkProblems } from '../../../../src/features/checks/feature.ts';
+import { type HealthSources, healthOf } from '../../../../src/features/health/health.ts';
+import { maintenanceProblems } from '../../../../src/features/maintenance/feature.ts';
+import { rendererProblems } from '../../../../src/features/render/problems.ts';
+import { handlerProblems } from '../../../../src/handlers/feature.ts';
+import { member } from '../../../support/member.ts';
+import { HANDLERS, RENDERERS } from '../../servers/http/runs.ts';
+
+const IN_SERVICE: MaintRecord = { node: 'self', on: false, notes: [] };
+
+/** A node in a cluster of two, all of it well; a test changes what is looked at. */
+function node() {
+  const given = {
+    state: 'alive',
+    score: '0',
+    members: [member('self'), member('other')],
+    addresses: ['10.0.0.1'],
+    unjoined: [] as string[],
+    behind: 0,
+    heardAt: 0 as number | undefined,
+    suspects: new Set<string>(),
+    detours: new Map<string, 'others' | 'tcp'>(),
+    flapping: new Set<string>(),
+    needsRestart: [] as string[],
+    network: new Map<string, string>(),
+    renderers: [] as (typeof RENDERERS)[number][],
+    handlers: [] as (typeof HANDLERS)[number][],
+    checks: [] as CheckRecord[],
+    maintenance: IN_SERVICE,
+  };
+  const sources = {
+    cluster: {
+      get state() {
+        return given.state;
+      },
+      localMember: () => member('self'),
+      members: () => given.members,
+      stats: () => new Map([['health_score', given.score]]),
+      counters: () => new Map([['snapshot-behind', given.behind]]),
+      peerHealth: () => ({
+        heardAt: given.heardAt,
+        suspects: given.suspects,
+        detours: given.detours,
+        flapping: given.flapping,
+      }),
+      remembered: () => [],
+      keyEvidence: () => ({ undecryptable: [], installed: 1 }),
+      joinFailures: () =>
+        given.unjoined.map((text, i) => ({
+          text,
+          target: { address: { ip: `10.0.0.${i + 1}`, port: 7946 } },
+        })),
+    },
+    config: () => ({
+      profile: 'lan',
+      bind: { ip: '10.0.0.9', port: 7946 },
+      values: { start_join: [], retry_join: given.addresses, anchors: [], discover: '' },
+    }),
+    network: { problems: () => given.network },
+    needsRestart: () => given.needsRestart,
+    featureProblems: () => [
+      ...maintenanceProblems(given.maintenance),
+      ...handlerProblems(given.handlers),
+      ...checkProblems(given.checks),
+      ...rendererProblems(given.renderers),
+    ],
+  } as unknown as HealthSources;
+  return { given, health: () => healthOf(sources) };
+}
+
+const whats = ({ problems }: ReturnType<typeof healthOf>): string[] =>
+  problems.map(({ what, severity }) => `${severity} ${what}`);
+
+describe('a restarted node that lists only a remembered failure', () => {
+  it('is reported as alone until a peer answers', () => {
+    const { given, health } = node();
+    given.members = [member('self'), member('other', { status: 'failed' })];
+    given.heardAt = undefined;
+    expect(whats(health())).toEqual(['warning alone']);
+  });
+});
+
+describe('a flapping member', () => {
+  it('is reported, because it is listed as alive but is missing from files', () => {
+    const { given, health } = node();
+    given.flapping.add('other');
+    expect(whats(health())).toEqual(['warning flapping']);
+    expect(health().problems[0]?.text).toContain('the link to other is flapping');
+  });
+});
+
+describe('a node out of service', () => {
+  it('reports who took it out of service and which checks fail, without their output', () => {
+    const last = { verdict: 'failing', text: 'HTTP 503', output: 'secret', at: '', duration_ms: 1 };
+    const { given, health } = node();
+    given.maintenance = { ...IN_SERVICE, on: true, by: 'anna', reason: 'new disk' };
+    given.checks = [{ name: 'web', verdict: 'failing', last } as CheckRecord];
+    const { problems } = health();
+    expect(problems.map(({ text }) => text)).toEqual([
+      'this node is in maintenance mode, started by anna: new disk',
+      "check 'web' fails: HTTP 503",
+    ]);
+    expect(JSON.stringify(problems)).not.toContain('secret');
+  });
+});
+
+describe('the health of an agent', () => {
+  it('is good while nothing is wrong', () => {
+    expect(node().health()).toEqual({
+      node: 'self',
+      status: 'ok',
+      live: true,
+      ready: true,
+      score: 0,
+      problems: [],
+    });
+  });
+
+  it.each([
+    ['it hears nobody', { network: new Map([['peers', 'it hears nobody']]) }, 'critical peers', true],
+    ['it has lost its address', { network: new Map([['address', 'lost']]) }, 'critical address', false],
+    ['it leaves', { state: 'leaving' }, 'critical state', false],
+    ['it is slow', { score: '3' }, 'warning score', true],
+    ['only TCP gets through', { detours: new Map([['other', 'tcp']]) }, 'warning udp', true],
+    ['it has found nobody', { members: [member('self')] }, 'warning alone', true],
+    ['its snapshot lacks something', { behind: 1 }, 'warning snapshot', true],
+    ['a reload left something', { needsRestart: ['keyring_file'] }, 'warning settings', true],
+    ['a guard holds a file', { renderers: [...RENDERERS] }, 'warning renderer', true],
+  ])('says that %s', (_what, change, problem, ready) => {
+    const { given, health } = node();
+    Object.assign(given, change);
+    expect([whats(health()), health().ready]).toEqual([[problem], ready]);
+    expect(health().status).toBe(problem.split(' ')[0]);
+    for (const { text, next } of health().problems) expect([text, next]).not.toContain('');
+  });
+
+  it('names unresponsive members before blaming this host, and ignores members that others can reach', () => {
+    const { given, health } = node();
+    Object.assign(given, { score: '2', suspects: new Set(['other']) });
+    expect(health().problems[0]).toMatchObject({
+      text: expect.stringMatching(/^other did not respond, or this node is too slow/),
+      next: expect.stringContaining('reeve why'),
+    });
+    Object.assign(given, { score: '0', detours: new Map([['other', 'others']]) });
+    expect(health().status).toBe('ok');
+  });
+
+  it('does not report being alone if there are no members to join', () => {
+    const { given, health } = node();
+    Object.assign(given, { members: [member('self')], addresses: [] });
+    expect(health().status).toBe('ok');
+  });
+
+  it.each([
+    ['no key here fits (the two nodes have different encrypt keys)', 'has a different encryption key'],
+    ['(the peer has an encrypt key and this node has none)', 'uses encryption, and this node has no key'],
+    [
+      '(this node has an encrypt key and the peer has none)',
+      'has no encryption key, and this node has a key',
+    ],
+    ['EOF: the cluster label may differ between the two agents', 'not as a member of this cluster'],
+  ])('reports how an incompatible peer differs from this node: %s', (failure, difference) => {
+    const { given, health } = node();
+    Object.assign(given, { members: [member('self')], unjoined: [failure, failure, 'connection refused'] });
+    const [problem, ...more] = health().problems;
+    expect(more).toEqual([]);
+    expect(problem?.text).toBe(
+      `this node is alone: 10.0.0.1 responds, but ${difference} (and 1 more with the same problem)`,
+    );
+    given.members = [member('self'), member('other')];
+    expect(health().status).toBe('ok');
+  });
+
+  it('does not ask for approval of a hold that only waits for the cluster', () => {
+    const { given, health } = node();
+    const holds = [{ guard: 'settle', text: 'waiting for the cluster' }];
+    given.renderers = RENDERERS.slice(0, 1).map((renderer) => ({ ...renderer, holds }));
+    given.handlers = HANDLERS.slice(0, 1).map((handler) => ({ ...handler, holds: ['settle: waiting'] }));
+    expect(whats(health())).toEqual(['warning renderer', 'warning handler']);
+    for (const { next } of health().problems) expect(next).toMatch(/^wait; if the handler stays on hold/);
+  });
+
+  it('names handlers that fail or are held, without their output', () => {
+    const { given, health } = node();
+    given.handlers = [...HANDLERS];
+    given.renderers = RENDERERS.map((renderer) => ({ ...renderer, holds: [] }));
+    expect(whats(health())).toEqual([
+      'warning renderer',
+      'warning handler',
+      'warning handler',
+      'warning handler',
+    ]);
+    expect(JSON.stringify(health())).toContain("handler 'dns' is held: too few members");
+    expect(JSON.stringify(health())).not.toContain('s3cret');
+  });
+});
+
+it('does not blame the firewall for the silence of a peer with another key', () => {
+  const { given, health } = node();
+  given.members = [member('self')];
+  given.network.set('peers', 'this node has received no gossip');
+  given.unjoined = ['the nodes have different encrypt keys'];
+  expect(health().problems[0]).toMatchObject({ what: 'peers', next: expect.stringContaining('join -force') });
+});

@@ -1,0 +1,83 @@
+import { expect, it } from 'vitest';
+import type { HealthProblem } from '../../../../src/api/health.ts';
+import { CodedError } from '../../../../src/base/errors.ts';
+import { ephemeralTags } from '../../../../src/events/ephemeral.ts';
+import type { MemberInfo } from '../../../../src/events/event.ts';
+import { HealthSurvey } from '../../../../src/features/health/survey.ts';
+import { member } from '../../cli/fake-context.ts';
+
+const DISK: HealthProblem = { what: 'state', severity: 'warning', text: 'disk full', next: 'free space' };
+const DOWN: HealthProblem = { ...DISK, severity: 'critical', text: 'down' };
+const reeve = (name: string, more: Partial<MemberInfo> = {}) => member(name, { agent: 'reeve', ...more });
+
+/** A reply is a list of problems or an error code. A member without a reply times out. */
+function rig(peers: MemberInfo[], replies: Record<string, HealthProblem[] | string>) {
+  const state = { now: 0, asked: [] as string[] };
+  const ask = async (name: string) => {
+    state.asked.push(name);
+    const reply = await Promise.resolve(replies[name] ?? 'ERR_DIRECT_TIMEOUT');
+    if (typeof reply === 'string') throw new CodedError(reply, 'no answer');
+    return { problems: reply };
+  };
+  const host = {
+    clock: { now: () => state.now },
+    topics: { requests: () => ({ ask: ask as never, serve: () => {} }) },
+    cluster: { localMember: () => reeve('lb'), members: () => [reeve('lb'), ...peers] },
+  };
+  return { state, survey: new HealthSurvey(host, async () => [DISK]) };
+}
+
+it('merges identical problems, and lists the worst first', async () => {
+  const { survey } = rig([reeve('b'), reeve('a')], { a: [DISK], b: [DISK, DOWN] });
+  expect((await survey.report()).problems).toEqual([
+    { ...DOWN, members: ['b'] },
+    { ...DISK, members: ['lb', 'a', 'b'] },
+  ]);
+});
+
+it('warns about silent members, but not about ephemeral hosts, Serf or older releases', async () => {
+  const peers = [
+    reeve('mute'),
+    reeve('spot', { tags: ephemeralTags(true) }),
+    reeve('old'),
+    member('serf'),
+    reeve('dead', { status: 'failed' }),
+  ];
+  const { survey, state } = rig(peers, { old: 'ERR_DIRECT_TOPIC' });
+  expect(await survey.report()).toMatchObject({
+    problems: [{ text: '1 member did not answer, and may have problems: mute' }, DISK],
+    silent: ['mute', 'spot'],
+    not_asked: ['old', 'serf'],
+  });
+  expect(state.asked).toEqual(['mute', 'old', 'spot']);
+});
+
+it('asks a member once in three seconds, however many clients there are', async () => {
+  const { survey, state } = rig([reeve('a')], { a: [] });
+  await Promise.all([survey.report(), survey.report()]);
+  state.now = 2_999;
+  await survey.report();
+  expect(state.asked).toEqual(['a']);
+  state.now = 3_000;
+  await survey.report();
+  expect(state.asked).toEqual(['a', 'a']);
+});
+
+it('limits the open requests and the time if many members are silent', async () => {
+  const { survey, state } = rig(
+    Array.from({ length: 500 }, (_, at) => reeve(`m${at}`)),
+    {},
+  );
+  const report = survey.report();
+  state.now = 7_000;
+  expect((await report).silent).toHaveLength(500);
+  expect(state.asked).toHaveLength(32);
+});
+
+it('escapes and limits an answer, and keeps its worst problem', async () => {
+  const flood = Array.from({ length: 99 }, (_, at) => ({ ...DISK, text: `${at}\n${'x'.repeat(9_000)}` }));
+  const { problems } = await rig([reeve('a')], { a: [...flood, DOWN] }).survey.report();
+  expect(problems[0]).toMatchObject(DOWN);
+  expect(problems[2]?.text).toMatch(/^0\\x0ax{594}…$/);
+  expect(problems.at(-1)?.text).toBe('68 more problems omitted');
+});

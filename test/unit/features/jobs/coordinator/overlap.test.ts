@@ -1,0 +1,17 @@
+import { expect, it } from 'vitest';
+import { CodedError } from '../../../../../src/base/errors.ts';
+import { OverlapGuard } from '../../../../../src/features/jobs/coordinator/overlap.ts';
+
+it.each([
+  ['ERR_DIRECT_ABORTED', 'begun'],
+  ['ERR_SHUTDOWN', 'ERR_SHUTDOWN'],
+])('a guarded run whose survey fails with %s ends as: %s', async (code, expected) => {
+  const peers = {
+    members: new Map(),
+    clusterFor: () => ({}),
+    ask: async () => new CodedError(code, 'failed'),
+  };
+  const guard = new OverlapGuard({ self: 'a' }, peers, { summaries: () => [] });
+  const admitted = guard.admit({ request: { id: 'x', job: 'deploy', targets: ['a'] } }, async () => 'begun');
+  expect(await admitted.catch((error) => error.code)).toBe(expected);
+});

@@ -1,0 +1,40 @@
+import { describe, expect, it } from 'vitest';
+import { olderTargetNotes } from '../../../../../../src/features/jobs/core/coordinator/store-ids.ts';
+import { Rig, statesOf, webs } from './rig.ts';
+
+describe('a target that has lost its state directory', () => {
+  it.each([0, 1])(
+    'runs the job again only with -retry-failed if the coordinator is lost and -batch is %i',
+    (batch) => {
+      const rig = new Rig(webs(3), { batch });
+      rig.start();
+      rig.coordinators.delete('a');
+      rig.host('web1').loseStateDirectory();
+      expect(statesOf(rig.resume('b'))[0]).toBe('unknown');
+      expect(rig.host('web1').starts).toBe(1);
+      for (const name of ['web2', 'web3']) rig.finish(name);
+      rig.resume('b', { plan: { ...rig.plan, request: { ...rig.plan.request, round: 2 } } });
+      expect(rig.host('web1').starts).toBe(2);
+    },
+  );
+
+  it('runs the job if the ledger proves that the job had not started there', () => {
+    const rig = new Rig(webs(3), { batch: 1 });
+    rig.start();
+    rig.coordinators.delete('a');
+    rig.host('web2').loseStateDirectory();
+    rig.resume('b');
+    rig.finish('web1');
+    expect(rig.running).toEqual(['web2']);
+  });
+});
+
+it('warns about the targets that announce no store ID', () => {
+  const rig = new Rig(webs(2));
+  const cluster = { member: (name: string) => rig.host(name).view };
+  expect(olderTargetNotes(rig.plan, cluster)).toEqual([]);
+  rig.host('web2').view = { ...rig.host('web2').view, storeId: undefined };
+  expect(olderTargetNotes(rig.plan, cluster)).toEqual([
+    expect.stringMatching(/runs on web2\..*overwrite.*unit.*duties/),
+  ]);
+});

@@ -1,0 +1,150 @@
+import { describe, expect, it } from 'vitest';
+import type { MemberInfo } from '../../../../src/events/event.ts';
+import { parseState } from '../../../../src/features/host/guard-state.ts';
+import { DEFAULT_RETRY, type GuardConfig } from '../../../../src/features/policy/config.ts';
+import type { GovernorOptions } from '../../../../src/features/policy/governor-types.ts';
+import { GovernorLoop } from '../../../../src/features/policy/loop.ts';
+import { viewFilter } from '../../../../src/features/policy/view.ts';
+import { buildInstances, NO_SERVICES } from '../../../../src/runtime/catalog/instances.ts';
+import { clusterFacts } from '../../../support/member.ts';
+import { DEFAULT_GUARDS, member } from './samples.ts';
+
+const WEB = { role: 'web' };
+const SERVING = member('web1', 'alive', WEB);
+const DRAINED = member('web1', 'alive', { ...WEB, maint: 'deploy' });
+const BY_ROLE = { tags: new Map([['role', 'web']]) };
+const IN_SERVICE = viewFilter({ ...BY_ROLE, service: 'in' });
+
+/** A renderer with a debounce time of one second. The test ends each action with `finish`. */
+function rig(filter = IN_SERVICE, guards: Partial<GuardConfig> = {}, saved?: readonly string[]) {
+  const state = { now: 0, target: SERVING, pending: [] as string[], finish: (_ok: boolean): void => {} };
+  const options: GovernorOptions = {
+    self: 'lb',
+    name: 'haproxy',
+    filter,
+    guards: { ...DEFAULT_GUARDS, ...guards },
+    wait: { minMs: 1_000, maxMs: 1_000 },
+    splayMs: 0,
+    resyncMs: 0,
+    retry: DEFAULT_RETRY,
+  };
+  const services = {
+    instancesOf: (one: MemberInfo) => buildInstances(one, NO_SERVICES),
+    pending: () => state.pending,
+  };
+  const act = (_action: unknown, done: (ok: boolean) => void): boolean => {
+    state.finish = done;
+    return true;
+  };
+  const facts = () => clusterFacts([member('lb'), state.target, member('web2', 'alive', WEB)], { services });
+  const loop = new GovernorLoop(
+    { kind: 'renderer', options: () => options, act },
+    { facts, log: () => {}, clock: { now: () => state.now, after: () => () => {} } },
+    saved && parseState({ applied: saved, seen: [], at: 0 }, 0),
+  );
+  loop.wake();
+  const ask = (target: MemberInfo): string | undefined => {
+    state.target = target;
+    return loop.asBalancer().unapplied(target);
+  };
+  const pass = (ms = 1_000): void => {
+    state.now += ms;
+    loop.wake();
+  };
+  const apply = (target: MemberInfo, ok = true): void => {
+    ask(target);
+    pass();
+    state.finish(ok);
+  };
+  return { state, loop, ask, pass, apply };
+}
+
+describe('a balancer', () => {
+  it.each([
+    ['selects members in service', IN_SERVICE],
+    ['lists members in maintenance', viewFilter(BY_ROLE)],
+    ['selects instances', viewFilter({ provides: 'web' })],
+    ['lists instances in maintenance', viewFilter({ provides: '*', service: 'any' })],
+    ['selects by the maintenance tag', viewFilter({ tags: new Map([['maint', '']]) })],
+  ])('that %s confirms a drain and a return only after its action has succeeded', (_kind, filter) => {
+    const { state, ask, pass } = rig(filter);
+    state.finish(true);
+    for (const target of [DRAINED, SERVING]) {
+      expect(ask(target)).toBe('has not applied the change yet');
+      pass();
+      expect(ask(target)).toBe('is applying the change');
+      state.finish(true);
+      expect(ask(target)).toBeUndefined();
+    }
+  });
+
+  it('reports a failed action until a retry succeeds', () => {
+    const { state, ask, pass, apply } = rig();
+    state.finish(true);
+    apply(DRAINED, false);
+    expect(ask(DRAINED)).toMatch(/^has failed and will retry \('reeve handlers log haproxy'/);
+    pass();
+    expect(ask(DRAINED)).toMatch(/^has failed/);
+    state.finish(true);
+    expect(ask(DRAINED)).toBeUndefined();
+  });
+
+  it('reports the guard that holds the removal', () => {
+    const { state, ask, pass } = rig(IN_SERVICE, { minMembers: 2 });
+    state.finish(true);
+    ask(DRAINED);
+    pass();
+    expect(ask(DRAINED)).toBe('is on hold (min_members: 1 member in view, at least 2 are needed)');
+  });
+
+  it('does not confirm while a running or failed action may have put the host back into service', () => {
+    const { state, ask, pass, apply } = rig();
+    state.finish(true);
+    apply(DRAINED);
+    ask(SERVING);
+    pass();
+    expect(ask(DRAINED)).toBe('is applying the change');
+    state.finish(false);
+    expect(ask(DRAINED)).toMatch(/^has failed/);
+    apply(DRAINED);
+    expect(ask(DRAINED)).toBeUndefined();
+  });
+
+  it('does not confirm before its first action, because an earlier process may have listed the host', () => {
+    expect(rig(IN_SERVICE, { minMembers: 9 }).ask(DRAINED)).toMatch(/^is on hold/);
+    const databases = viewFilter({ tags: new Map([['role', 'db']]), service: 'in' });
+    expect(rig(databases, { minMembers: 9 }, ['web1']).ask(DRAINED)).toMatch(/^is on hold/);
+  });
+
+  it('confirms in spite of a hold if it never listed the host', () => {
+    const databases = viewFilter({ tags: new Map([['role', 'db']]), service: 'in' });
+    expect(rig(databases, { minMembers: 9 }).ask(DRAINED)).toBeUndefined();
+  });
+
+  it('does not confirm the return of a host that flap damping excludes', () => {
+    const { state, ask, apply } = rig(IN_SERVICE, {
+      flap: { threshold: 1, halfLifeMs: 60_000, holdMs: 60_000 },
+    });
+    state.finish(true);
+    apply(DRAINED);
+    expect(ask(SERVING)).toBe('excludes this host because the host is flapping');
+  });
+
+  it('does not confirm a return while the service definitions of the host are missing', () => {
+    const { state, ask } = rig(viewFilter({ provides: 'api' }));
+    state.finish(true);
+    state.pending = ['web1'];
+    expect(ask(SERVING)).toBe('is waiting for the service definitions of this host');
+  });
+});
+
+describe('a renderer without a short wait', () => {
+  it('lists a member again that refutes its leave, although no event reports that', () => {
+    const { state, loop, apply } = rig();
+    state.finish(true);
+    apply(member('web1', 'leaving', WEB));
+    state.target = SERVING;
+    loop.wakeEarly();
+    expect(loop.governor.status.view.members).toContain(SERVING);
+  });
+});

@@ -1,0 +1,62 @@
+import { describe, expect, it } from 'vitest';
+import { type FileSample, QuietPeriod } from '../../../../../src/features/render/file/quiet-period.ts';
+
+const SECOND = 1_000;
+
+/** The first second at which the file may be written. Each entry of `changes` is the file from that second on. */
+function writtenAfter(known: number, changes: Readonly<Record<number, Partial<FileSample>>>): number {
+  const settling = new QuietPeriod(known);
+  let look: FileSample = { identity: '', ageMs: 0, lines: known, isOpen: false, isNew: false };
+  let since = 0;
+  for (let at = 0; at < 3_600; at += 1) {
+    const change = changes[at];
+    if (change !== undefined) {
+      if (change.lines !== undefined) since = at;
+      look = { ...look, identity: `${since}`, ...change };
+    }
+    const ageMs = (at - since) * SECOND;
+    if (settling.observe(at * SECOND, { ...look, ageMs }) === undefined) return at;
+  }
+  return Number.POSITIVE_INFINITY;
+}
+
+describe('a file that others have changed is written', () => {
+  it.each([
+    ['three seconds later when all lines are there', 2, { 0: { lines: 2 } }, 3],
+    ['also when nothing tells who has it open', 2, { 0: { lines: 3, isOpen: undefined } }, 3],
+    [
+      'three seconds later when another file with fewer lines took its place',
+      2,
+      { 0: { lines: 1, isNew: true } },
+      3,
+    ],
+    ['half a minute later when lines are gone from it', 2, { 0: { lines: 1 } }, 30],
+    [
+      'half a minute later when who made it anew may go on',
+      2,
+      { 0: { lines: 1, isNew: true, isOpen: undefined } },
+      30,
+    ],
+    ['three seconds after the missing lines are back', 2, { 0: { lines: 1 }, 20: { lines: 2 } }, 23],
+    ['five minutes later when nobody brings a line back', 2, { 0: { lines: 0 } }, 300],
+    [
+      'when who has it open closes it, however long he pauses',
+      1,
+      { 0: { lines: 1, isOpen: true }, 20: { lines: 2 }, 40: { lines: 3 }, 100: { isOpen: false } },
+      100,
+    ],
+    ['five minutes later when somebody keeps it open', 1, { 0: { lines: 1, isOpen: true } }, 300],
+  ] as const)('%s', (_title, known, changes, seconds) => {
+    expect(writtenAfter(known, changes)).toBe(seconds);
+  });
+
+  it('after five minutes even if it changes all the time', () => {
+    const changes = Object.fromEntries(Array.from({ length: 400 }, (_, at) => [at, { lines: 2 }]));
+    expect(writtenAfter(2, changes)).toBe(300);
+  });
+
+  it('immediately if its last change is old, even if it is open', () => {
+    const look = { identity: 'x', ageMs: 400 * SECOND, lines: 2, isOpen: true, isNew: false };
+    expect(new QuietPeriod(2).observe(0, look)).toBeUndefined();
+  });
+});

@@ -1,0 +1,118 @@
+import { renameSync, rmSync, statSync } from 'node:fs';
+import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
+import { TargetWatch } from '../../../../../src/features/render/file/watch.ts';
+import { SYSTEM_CLOCK } from '../../../../../src/runtime/platform.ts';
+import { put, scratch, spec, withoutPolling } from '../samples.ts';
+
+const files = scratch();
+withoutPolling();
+const block = { begin: '# BEGIN x', end: '# END x', comment: '#', unique: undefined };
+let isOpen: boolean | undefined = false;
+const onChange = vi.fn();
+let watch: TargetWatch;
+
+beforeEach(() => {
+  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'Date', 'performance'] });
+  isOpen = false;
+  onChange.mockClear();
+  watch = new TargetWatch(SYSTEM_CLOCK, onChange, async () => isOpen);
+});
+afterEach(() => {
+  watch.stop();
+  vi.useRealTimers();
+});
+
+/** Watches a file of two lines that the agent has just written. */
+function watched(): string {
+  const target = files.path('f');
+  put(target, 'one\ntwo\n');
+  watch.start(spec(target, { block }));
+  watch.wasRight(statSync(target), 2);
+  return target;
+}
+
+/** What `quiet` says, and after how many seconds. */
+async function asked(): Promise<readonly [answer: string | undefined, seconds: number]> {
+  const began = Date.now();
+  let answer: readonly [string | undefined] | undefined;
+  void watch.quiet().then((why) => {
+    answer = [why];
+  });
+  while (answer === undefined) await vi.advanceTimersByTimeAsync(100);
+  return [answer[0], Math.round((Date.now() - began) / 1_000)];
+}
+
+describe('a watched file', () => {
+  it('may be written immediately if no other process changes it', async () => {
+    watched();
+    isOpen = true;
+    expect(await asked()).toEqual([undefined, 0]);
+    expect(await watch.mayBeContinued()).toBe(true);
+  });
+
+  it('is given some seconds after a change', async () => {
+    put(watched(), 'one\ntwo\nthree\n');
+    expect(await asked()).toEqual([undefined, 3]);
+    expect(await watch.mayBeContinued()).toBe(false);
+  });
+
+  it('is not written while another process has it open, and triggers a notification when it is closed', async () => {
+    put(watched(), 'one\n');
+    isOpen = true;
+    expect(await asked()).toEqual(['another program has the file open for writing', 5]);
+    await vi.advanceTimersByTimeAsync(60_000);
+    expect(onChange).not.toHaveBeenCalled();
+    isOpen = false;
+    await vi.advanceTimersByTimeAsync(1_000);
+    expect(onChange).toHaveBeenCalledOnce();
+    expect(await asked()).toEqual([undefined, 0]);
+  });
+
+  it('that was deleted is recreated immediately only if it had no lines from other programs', async () => {
+    const target = watched();
+    rmSync(target);
+    expect(await asked()).toEqual([expect.stringContaining('everything outside the block is gone'), 5]);
+    watch.start(spec(files.path('new'), { block }));
+    expect(await asked()).toEqual([undefined, 0]);
+  });
+
+  it('is written soon after it was replaced by a complete file that no process is writing', async () => {
+    const target = watched();
+    put(files.path('other'), 'one\n');
+    renameSync(files.path('other'), target);
+    expect(await asked()).toEqual([undefined, 3]);
+  });
+
+  it('is assumed to be open for a while after a change if open files cannot be detected', async () => {
+    const target = watched();
+    isOpen = undefined;
+    expect(await watch.mayBeContinued()).toBe(false);
+    put(target, 'one\ntwo\nthree\n');
+    expect(await asked()).toEqual([undefined, 3]);
+    expect(await watch.mayBeContinued()).toBe(true);
+    await vi.advanceTimersByTimeAsync(600_000);
+    expect(await watch.mayBeContinued()).toBe(false);
+  });
+
+  it('is not written any more once the agent ends', async () => {
+    put(watched(), '');
+    const asking = watch.quiet();
+    await vi.advanceTimersByTimeAsync(1_000);
+    watch.stop();
+    expect(await asking).toBe('the agent is stopping, or the target has changed');
+  });
+});
+
+describe('the reason to wait', () => {
+  it('is available for health while another program has the file open', async () => {
+    put(watched(), 'one\ntwo\nthree\n');
+    isOpen = true;
+    const quiet = watch.quiet();
+    await vi.advanceTimersByTimeAsync(1_000);
+    expect(watch.waitReason).toBe('another program has the file open for writing');
+    isOpen = false;
+    await vi.advanceTimersByTimeAsync(5_000);
+    await quiet;
+    expect(watch.waitReason).toBeUndefined();
+  });
+});

@@ -1,0 +1,387 @@
+import { execFileSync } from 'node:child_process';
+import { chmodSync, chownSync, existsSync, mkdirSync, rmSync } from 'node:fs';
+import { dirname } from 'node:path';
+import { afterEach, describe, expect, it, vi } from 'vitest';
+import type { MemberInfo } from '../../../../src/events/event.ts';
+import { parseState } from '../../../../src/features/host/guard-state.ts';
+import type { SavedGuardState } from '../../../../src/features/policy/governor-types.ts';
+import type { RenderContext } from '../../../../src/features/render/context.ts';
+import { OwnWrites } from '../../../../src/features/render/file/siblings.ts';
+import { systemFiles } from '../../../../src/features/render/files.ts';
+import { prepareRenderer } from '../../../../src/features/render/prepare.ts';
+import { RendererRunner } from '../../../../src/features/render/runner.ts';
+import type { RendererSpec } from '../../../../src/features/render/spec.ts';
+import { SYSTEM_CLOCK } from '../../../../src/runtime/platform.ts';
+import { holdTimers } from '../../../support/held-timers.ts';
+import { clusterFacts } from '../../../support/member.ts';
+import { until } from '../../../support/until.ts';
+import { commands, HOSTS_TEMPLATE, host, put, scratch, sh, spec, text, withoutPolling } from './samples.ts';
+
+const files = scratch();
+withoutPolling();
+const runners: RendererRunner[] = [];
+const specs: RendererSpec[] = [];
+const ownWrites = new OwnWrites();
+afterEach(async () => {
+  specs.length = 0;
+  vi.useRealTimers();
+  await Promise.all(runners.splice(0).map((runner) => runner.stop(1_000)));
+});
+
+/** A runner of a template on disk, in a cluster that a test changes. */
+async function rig(
+  more: Parameters<typeof spec>[1] = {},
+  template = HOSTS_TEMPLATE,
+  memory?: SavedGuardState,
+) {
+  const target = files.path('f');
+  put(files.path('t'), template);
+  const logs: string[] = [];
+  const gauges: string[] = [];
+  const kept: SavedGuardState[] = [];
+  const cluster: { members: readonly MemberInfo[]; exchanges: number; staying: boolean } = {
+    members: [host('a', 2)],
+    exchanges: 1,
+    staying: true,
+  };
+  const context: RenderContext = {
+    self: () => host('me', 1),
+    clock: SYSTEM_CLOCK,
+    facts: () => clusterFacts(cluster.members, cluster),
+    isStaying: () => cluster.staying,
+    log: (level, line) => logs.push(`${level} ${line}`),
+    date: () => new Date(0),
+    spare: () => undefined,
+    specs: () => specs,
+    ownWrites,
+    env: { PATH: process.env['PATH'] ?? '' },
+    metrics: {
+      count: () => undefined,
+      sample: () => undefined,
+      timed: (_name, work) => work(),
+      gauge: (name, value) => gauges.push(`${name} ${value}`),
+    },
+    memory: {
+      restore: () => memory,
+      keep: (_name, one) => void (one !== undefined && kept.push(one)),
+    },
+  };
+  const prepared = await prepareRenderer(spec(target, { template: files.path('t'), ...more }));
+  const runner = new RendererRunner(
+    prepared,
+    context,
+    systemFiles(async () => false),
+  );
+  runners.push(runner);
+  specs.push(prepared.spec);
+  return { runner, cluster, logs, target, prepared, gauges, kept };
+}
+
+const outcomes = (runner: RendererRunner) => runner.report().attempts.map(({ outcome }) => outcome);
+
+describe('a renderer in an agent', () => {
+  it('does not change its file again until reload_interval has passed since the last reload', async () => {
+    // The clock stands still, so the whole interval is left when the second render begins.
+    vi.useFakeTimers({ toFake: ['performance'] });
+    const interval = holdTimers(60_000);
+    const { runner, cluster, target } = await rig({
+      reloadIntervalMs: 60_000,
+      commands: commands({ reload: sh('true') }),
+    });
+    await runner.start();
+    await until(() => outcomes(runner).length === 1);
+    cluster.members = [host('b', 3)];
+    runner.wake();
+    expect(text(target)).toBe('10.0.0.2 a\n');
+    await interval.expire();
+    await until(() => outcomes(runner).length === 2);
+    expect(text(target)).toBe('10.0.0.3 b\n');
+  });
+
+  it.each([
+    [HOSTS_TEMPLATE, undefined],
+    ['{% for m in members %}{{ m.name }} {{ m.tags.maint }}{% endfor %}', "renderer 'hosts'"],
+  ])('with the template %j is the balancer %s', async (template, label) => {
+    expect((await rig({}, template)).runner.asBalancer()?.label).toBe(label);
+  });
+
+  it("that starts while other programs' lines are missing remembers them and writes nothing", async () => {
+    const block = { begin: '# BEGIN x', end: '# END x', comment: '#', unique: undefined };
+    const first = await rig({ block });
+    put(first.target, '127.0.0.1 localhost\n');
+    await first.runner.start();
+    await until(() => first.kept.length === 1);
+    await first.runner.stop(0);
+    const next = await rig({ block }, HOSTS_TEMPLATE, first.kept[0]);
+    put(next.target, '');
+    vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'Date', 'performance'] });
+    await next.runner.start();
+    while (outcomes(next.runner).length === 0) {
+      await vi.advanceTimersByTimeAsync(5);
+    }
+    expect(next.logs.join()).toContain('everything outside the block is gone');
+    expect(text(next.target)).toBe('');
+  });
+
+  it('does not wait for a sibling that wrote the same file, or report its lines as lost', async () => {
+    const start = async (name: string) => {
+      const block = { begin: `# BEGIN ${name}`, end: `# END ${name}`, comment: '#', unique: undefined };
+      return await rig({ name, block });
+    };
+    const both = [await start('web'), await start('api')];
+    // The clock stands still, so a renderer that waited for another writer would never finish.
+    vi.useFakeTimers({ toFake: ['Date', 'performance'] });
+    for (const { runner, cluster } of both) {
+      cluster.members = [host('a', 2), host('b', 3), host('c', 4)];
+      await runner.start();
+      await until(() => outcomes(runner).length === 1);
+    }
+    for (const { runner, cluster } of both) {
+      cluster.members = [host('a', 2)];
+      expect(await runner.renderNow()).toMatchObject({ outcome: 'replaced' });
+    }
+    expect(text(files.path('f'))).toBe(
+      '# BEGIN web\n10.0.0.2 a\n# END web\n# BEGIN api\n10.0.0.2 a\n# END api\n',
+    );
+    expect(both.flatMap(({ logs }) => logs).filter((line) => line.startsWith('WARN'))).toEqual([]);
+  });
+
+  it('renders at startup and when members change, and reports both', async () => {
+    const { runner, cluster, logs, target } = await rig();
+    await runner.start();
+    await until(() => outcomes(runner).length === 1);
+    cluster.members = [host('a', 2), host('b', 3)];
+    runner.wake();
+    await until(() => outcomes(runner).length === 2);
+    expect(text(target)).toBe('10.0.0.2 a\n10.0.0.3 b\n');
+    expect(outcomes(runner)).toEqual(['created', 'replaced']);
+    const told = logs.filter((line) => line.startsWith('INFO'));
+    expect(told).toEqual([
+      `INFO renderer 'hosts': ${target} was created (start, 1 member)`,
+      `INFO renderer 'hosts': ${target} was replaced (change, 2 members)`,
+    ]);
+  });
+
+  it('holds a suspicious change, reports it once, and continues automatically or on approval', async () => {
+    const { runner, cluster, logs, target } = await rig();
+    put(target, 'old\n');
+    cluster.members = [];
+    await runner.start();
+    runner.wake();
+    const held = logs.filter((line) => line.includes('is on hold'));
+    expect(held).toEqual([
+      "WARN renderer 'hosts' is on hold, so its file is not updated: allow_empty: an empty view would replace a non-empty view; to override the hold and write the file once, use 'reeve handlers approve hosts'",
+    ]);
+    expect(runner.report()).toMatchObject({ state: 'held', holds: [{ guard: 'allow_empty' }] });
+    expect(await runner.renderNow()).toBeUndefined();
+    expect(text(target)).toBe('old\n');
+    expect(runner.approve()).toBe(true);
+    await until(() => outcomes(runner).length === 1);
+    expect(text(target)).toBe('');
+    expect(runner.approve()).toBe(false);
+  });
+
+  it('says that the directory of its file is missing, and nothing of members that would be lost', async () => {
+    const target = files.path('none/f');
+    const { runner, cluster } = await rig({ target });
+    rmSync(dirname(target), { recursive: true, force: true });
+    cluster.members = [];
+    await runner.start();
+    await until(() => outcomes(runner).length === 1);
+    expect(runner.report()).toMatchObject({ holds: [], attempts: [{ outcome: 'failed' }] });
+    expect(runner.report().attempts[0]?.error).toBe(`${target}: ${dirname(target)} does not exist`);
+  });
+
+  it('waits for the first push/pull without alarm', async () => {
+    const { runner, cluster, logs, gauges } = await rig();
+    cluster.exchanges = 0;
+    await runner.start();
+    expect(logs).toEqual([expect.stringMatching(/^INFO .* settle: waiting for the cluster/)]);
+    cluster.exchanges = 1;
+    runner.wake();
+    await until(() => outcomes(runner).length === 1);
+    expect(gauges).toEqual(['agent.held.renderer.hosts 1', 'agent.held.renderer.hosts 0']);
+  });
+
+  it('resumes from the guard state of an earlier run, and saves its own', async () => {
+    const base = spec('');
+    const policy = { ...base.policy, guards: { ...base.policy.guards, maxRemoved: { count: 1 } } };
+    const memory = parseState({ applied: ['a', 'b', 'c'], seen: [], at: 0 }, 10);
+    const { runner, cluster, logs, kept } = await rig({ policy }, HOSTS_TEMPLATE, memory);
+    await runner.start();
+    expect(logs.join()).toContain('max_removed: 2 of 3 members would be removed');
+    expect(outcomes(runner)).toEqual([]);
+    cluster.members = [host('a', 2), host('b', 3)];
+    runner.approve();
+    await until(() => outcomes(runner).length === 1);
+    expect(kept.at(-1)).toMatchObject({ entries: [{ name: 'a' }, { name: 'b' }], agoMs: 0 });
+  });
+
+  it('empties its file when the last ephemeral host has been removed', async () => {
+    const { policy } = spec('');
+    const filter = { ...policy.filter, name: (name: string) => name === 'spot' };
+    const { runner, cluster, target } = await rig({ policy: { ...policy, filter } });
+    const permanent = [host('me', 1), host('db', 2)];
+    cluster.members = [...permanent, host('spot', 3, { 'reeve.ephemeral': '1' })];
+    await runner.start();
+    await until(() => runner.report().state === 'idle');
+    cluster.members = permanent;
+    runner.wake();
+    await until(() => outcomes(runner).length === 2);
+    expect(text(target)).toBe('');
+  });
+
+  it('does nothing once the agent leaves', async () => {
+    const { runner, cluster } = await rig();
+    await runner.start();
+    await until(() => outcomes(runner).length === 1);
+    cluster.staying = false;
+    cluster.members = [host('b', 3)];
+    runner.wake();
+    expect(runner.report().state).toBe('idle');
+    cluster.staying = true;
+    runner.wake();
+    expect(runner.report().state).toBe('running');
+  });
+
+  it("logs a failure once, retries, and keeps the command's output", async () => {
+    const retry = { firstMs: 10, maxMs: 20 };
+    const check = sh('echo "($$) bad line" >&2; exit 1');
+    const base = spec('');
+    const { runner, logs } = await rig({ commands: commands({ check }), policy: { ...base.policy, retry } });
+    await runner.start();
+    await until(() => outcomes(runner).length >= 3);
+    expect(logs.filter((line) => line.startsWith('ERR'))).toHaveLength(1);
+    const last = runner.report().attempts.at(-1);
+    expect(last).toMatchObject({
+      outcome: 'failed',
+      code: 'ERR_RENDER_CHECK',
+      commands: [{ stderr: expect.stringContaining('bad line\n') as string }],
+    });
+  });
+
+  it('takes a new template when asked to render or reload, and shows before what it would do', async () => {
+    const { runner, target } = await rig();
+    await runner.start();
+    await until(() => outcomes(runner).length === 1);
+    put(files.path('t'), '# v2\n');
+    expect(await runner.preview()).toMatchObject({ same: false, diff: expect.stringContaining('+# v2') });
+    expect(text(target)).toBe('10.0.0.2 a\n');
+    runner.replace(await prepareRenderer(runner.spec));
+    await until(() => outcomes(runner).length === 2);
+    expect(text(target)).toBe('# v2\n');
+    put(files.path('t'), '# v3\n');
+    expect(await runner.renderNow()).toMatchObject({ outcome: 'replaced' });
+    expect(text(target)).toBe('# v3\n');
+  });
+
+  it('still renders on schedule a change that a preview saw first', async () => {
+    const base = spec('');
+    const wait = { minMs: 20, maxMs: 20 };
+    const { runner, cluster, target } = await rig({ policy: { ...base.policy, wait } });
+    await runner.start();
+    await until(() => outcomes(runner).length === 1);
+    cluster.members = [host('b', 3)];
+    expect(await runner.preview()).toMatchObject({ same: false, members: 1 });
+    await until(() => outcomes(runner).length === 2);
+    expect(text(target)).toBe('10.0.0.3 b\n');
+  });
+
+  it('reports each excluded member once', async () => {
+    const base = spec('');
+    const filter = {
+      ...base.policy.filter,
+      refuse: ({ name }: MemberInfo) => (name === 'b' ? 'no' : undefined),
+    };
+    const { runner, cluster, logs } = await rig({ policy: { ...base.policy, filter } });
+    cluster.members = [host('a', 2), host('b', 3)];
+    await runner.start();
+    await until(() => outcomes(runner).length === 1);
+    await runner.renderNow();
+    expect(logs.filter((line) => line.includes('leaves out'))).toEqual([
+      'WARN renderer \'hosts\' leaves out "b": no',
+    ]);
+    expect(runner.report().leftOut).toEqual([{ name: 'b', why: 'no' }]);
+  });
+
+  it('does not warn about a member in maintenance', async () => {
+    const { policy } = spec('');
+    const filter = { ...policy.filter, inService: true };
+    const { runner, cluster, logs } = await rig({ policy: { ...policy, filter } });
+    cluster.members = [host('a', 2), host('b', 3, { maint: 'new disk' })];
+    await runner.start();
+    await until(() => outcomes(runner).length === 1);
+    expect(logs).toContain('INFO renderer \'hosts\' leaves out "b": in maintenance: new disk');
+  });
+
+  it.each([
+    ['INFO', 'me'],
+    ['WARN', 'b'],
+  ])('logs at %s that a line outside the block has the name %s', async (level, name) => {
+    const block = { begin: '# BEGIN x', end: '# END x', comment: '#', unique: 'name' };
+    const { runner, cluster, logs, target } = await rig({ block });
+    put(target, `127.0.1.1 ${name}\n`);
+    cluster.members = [host('me', 1), host('b', 3)];
+    await runner.start();
+    await until(() => outcomes(runner).length === 1);
+    expect(logs).toContain(
+      `${level} renderer 'hosts' leaves out "${name}": a line outside the block already has "${name}"`,
+    );
+  });
+
+  it('also reports a member that the file could not include, as long as that member exists', async () => {
+    const { runner, cluster } = await rig({ unique: 'name' });
+    cluster.members = [host('DB1', 3), host('db1', 2)];
+    await runner.start();
+    await until(() => outcomes(runner).length === 1);
+    const why = 'another member has the same name: "db1"';
+    expect(runner.report()).toMatchObject({ members: 1, leftOut: [{ name: 'DB1', why }] });
+    cluster.members = [host('db1', 2)];
+    runner.wake();
+    expect(runner.report()).toMatchObject({ members: 1, leftOut: [] });
+  });
+
+  it('lets a command finish when it stops, for a while; a reload that was cut off is left for the next start', async () => {
+    const slow = (seconds: string) =>
+      commands({ reload: sh(`touch "$REEVE_TARGET.began"; sleep ${seconds}`) });
+    const patient = await rig({ commands: slow('0.2') });
+    await patient.runner.start();
+    await until(() => existsSync(`${patient.target}.began`));
+    await patient.runner.stop(10_000);
+    expect(outcomes(patient.runner)).toEqual(['created']);
+    rmSync(`${patient.target}.began`);
+    rmSync(patient.target);
+    const hasty = await rig({ commands: slow('60') });
+    await hasty.runner.start();
+    await until(() => existsSync(`${hasty.target}.began`));
+    await hasty.runner.stop(10);
+    expect(hasty.runner.report().attempts).toMatchObject([{ outcome: 'failed', code: 'ERR_RENDER_STOPPED' }]);
+    expect([text(hasty.target), existsSync(files.path('.f.reeve-pending'))]).toEqual(['10.0.0.2 a\n', true]);
+  });
+
+  it('is refused when its template is missing or bad, by name', async () => {
+    const bad = (template: string) => prepareRenderer(spec('/t', { template }));
+    await expect(bad(files.path('nowhere'))).rejects.toThrow(
+      /^Invalid renderer 'hosts': template .*no such file/,
+    );
+    execFileSync('mkfifo', [files.path('pipe')]);
+    await expect(bad(files.path('pipe'))).rejects.toThrow('not a regular file');
+    put(files.path('bad'), '{% if %}');
+    await expect(bad(files.path('bad'))).rejects.toMatchObject({ code: 'ERR_TEMPLATE' });
+  });
+});
+
+it.runIf(process.getuid?.() === 0)(
+  'rejects a root-only template that the owner of its directory could have planted',
+  async () => {
+    mkdirSync(files.path('d'));
+    put(files.path('d/t'), 'a key');
+    chmodSync(files.path('d/t'), 0o600);
+    const prepared = () => prepareRenderer(spec(files.path('f'), { template: files.path('d/t') }));
+    await prepared();
+    chownSync(files.path('d'), 65_534, 65_534);
+    await expect(prepared()).rejects.toThrow('could have put the template there');
+    chmodSync(files.path('d/t'), 0o644);
+    await prepared();
+  },
+);

@@ -1,0 +1,46 @@
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, it } from 'vitest';
+import { folderOfTest } from '../../../support/folder.ts';
+import { run } from '../../cli/fake-context.ts';
+
+const TEMPLATE = '{% for m in members %}{{ m.addr }} {{ m.name }} # Zürich\n{% endfor %}';
+const MEMBERS = JSON.stringify({ members: [{ name: 'web1', addr: '10.0.0.1:7946', status: 'alive' }] });
+
+function render(template: Buffer, members: Buffer) {
+  const folder = folderOfTest();
+  const file = (name: string, content: string | Buffer): string => {
+    writeFileSync(join(folder, name), content, { mode: 0o644 });
+    return join(folder, name);
+  };
+  const hosts = { template: file('t.liquid', template), target: join(folder, 'hosts') };
+  const config = file('c.json', JSON.stringify({ renderers: { hosts } }));
+  return run([
+    'render',
+    'hosts',
+    '-dry-run',
+    '-diff',
+    '-members',
+    file('m.json', members),
+    '-config-file',
+    config,
+  ]);
+}
+
+it.each(['utf8', 'utf16le'] as const)(
+  'renders a template and members in %s with a byte order mark',
+  async (encoding) => {
+    const saved = (text: string) => Buffer.from(`\ufeff${text}`, encoding);
+    expect(await render(saved(TEMPLATE), saved(MEMBERS))).toMatchObject({
+      code: 2,
+      stdout: expect.stringContaining('\n+10.0.0.1 web1 # Zürich\n'),
+    });
+  },
+);
+
+it('renders a template in Latin-1', async () => {
+  expect(await render(Buffer.from(TEMPLATE, 'latin1'), Buffer.from(MEMBERS))).toMatchObject({
+    code: 2,
+    stdout: expect.stringContaining('\n+10.0.0.1 web1 # Z'),
+  });
+});

@@ -1,0 +1,35 @@
+import { expect, it } from 'vitest';
+import { MemberRecords } from '../../../../src/features/health/member-records.ts';
+import { whyFeature } from '../../../../src/features/why/feature.ts';
+import { Journal } from '../../../../src/runtime/history/journal.ts';
+
+it('a member whose name is not valid UTF-8 is found by its name in the JSON output', () => {
+  const journal = new Journal({ entries: 10, ageMs: Number.POSITIVE_INFINITY });
+  journal.add({ type: 'join', node: 'caf\udce9' });
+  const addr = Uint8Array.of(10, 0, 0, 1);
+  const members = [{ name: 'caf\udce9', addr, port: 7946, status: 'alive', tags: new Map() }];
+  const network = { problems: () => new Map() };
+  const host = {
+    cluster: {
+      localMember: () => members[0],
+      members: () => members,
+      expectedBack: () => [],
+      coordinate: () => undefined,
+      keyEvidence: () => ({ undecryptable: [], installed: 1 }),
+      joinFailures: () => [],
+    },
+    config: () => ({ values: { disable_coordinates: false } }),
+    services: { instances: () => [], instancesOf: () => [] },
+    now: () => new Date(),
+    history: { journal },
+  };
+  const records = new MemberRecords({ ...host, network } as never);
+  const sources = { network, featureProblems: () => [], members: records, renderers: { reports: () => [] } };
+  const { operations } = whyFeature(host as never, sources as never);
+  for (const name of ['caf\udce9', 'caf\ufffd']) {
+    const { member, why, history } = operations.member({ name });
+    expect([member.name, history.length]).toEqual(['caf\udce9', 1]);
+    expect(why.verdict).toContain('caf\udce9');
+  }
+  expect(() => operations.member({ name: 'caf' })).toThrow("no member is called 'caf'");
+});

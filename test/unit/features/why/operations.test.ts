@@ -1,0 +1,56 @@
+import { expect, it } from 'vitest';
+import { explainMember } from '../../../../src/features/why/operations.ts';
+import { Journal } from '../../../../src/runtime/history/journal.ts';
+import { member } from '../../../support/member.ts';
+
+const ADDRESS = { ip: '10.0.0.1', port: 7946 };
+
+/** An agent that knows of a failed member, and could not join another one for this reason. */
+function agent(unjoined: string) {
+  const members = [member('self'), { ...member('web3'), status: 'failed' }];
+  return {
+    cluster: {
+      localMember: () => member('self'),
+      members: () => members,
+      expectedBack: () => [],
+      keyEvidence: () => ({ undecryptable: [], installed: 1 }),
+      joinFailures: () => [{ text: unjoined, target: { address: ADDRESS } }],
+    },
+    config: () => ({ values: { disable_coordinates: true } }),
+    services: { instances: () => [], instancesOf: () => [] },
+    now: () => new Date(),
+    history: { journal: new Journal({ entries: 10, ageMs: 1e9 }) },
+  } as unknown as Parameters<typeof explainMember>[0];
+}
+
+it('first reports why this node is alone', () => {
+  const parts = {
+    featureProblems: () => [],
+    network: { problems: () => new Map() },
+    renderers: { reports: () => [] },
+  } as unknown as Parameters<typeof explainMember>[1];
+  const { sentences, next } = explainMember(
+    agent('the two nodes have different encrypt keys'),
+    parts,
+    'web3',
+  );
+  expect(sentences[0]).toBe('This node is alone: 10.0.0.1 responds, but has a different encryption key.');
+  expect(next[0]).toMatch(/^All members need the same key/);
+});
+
+it('lists the files that still contain a departed member, and how to update them', () => {
+  const context = agent('connection refused');
+  const holds = [{ guard: 'max_removed', text: '2 of 3 members would be gone' }];
+  const file = { name: 'haproxy', target: '/etc/haproxy/haproxy.cfg', holds, kept: ['web3'] };
+  const parts = {
+    featureProblems: () => [],
+    network: { problems: () => new Map() },
+    renderers: { reports: () => [file, { name: 'hosts', holds: [] }] },
+  } as unknown as Parameters<typeof explainMember>[1];
+  const { sentences, next } = explainMember(context, parts, 'web3');
+  expect(sentences.at(-1)).toBe(
+    '/etc/haproxy/haproxy.cfg on this node still lists web3, because a guard is blocking the removal: 2 of 3 members would be gone.',
+  );
+  expect(next[0]).toMatch(/reeve handlers approve haproxy$/);
+  expect(explainMember(context, parts, 'self').sentences.join()).not.toContain('still lists');
+});

@@ -1,0 +1,30 @@
+import { expect, it } from 'vitest';
+import type { MemberRecord } from '../../../../src/api/health.ts';
+import type { ServiceInstance } from '../../../../src/api/services.ts';
+import { targetsOf } from '../../../../src/servers/http/targets.ts';
+
+const HOST = { name: 'a', address: '10.0.0.1', status: 'alive', agent: 'reeve', tags: {} } as MemberRecord;
+const API: ServiceInstance = {
+  id: 'api',
+  name: 'api',
+  node: 'a',
+  address: 'fd00::1',
+  port: 9000,
+  tags: ['blue'],
+  weight: 1,
+  source: 'service',
+  status: 'failing',
+  healthy: false,
+};
+const SERVICES = [{ name: 'api', healthy: 0, total: 2, instances: [API, { ...API, port: 0 }] }];
+
+it('lists service instances with their own address and port, and skips those without a port', () => {
+  expect(targetsOf([HOST], {}, 7470, SERVICES)).toMatchObject([
+    { targets: ['[fd00::1]:9000'], labels: { __meta_reeve_node: 'a', __meta_reeve_service_tags: ',blue,' } },
+  ]);
+});
+
+it('applies the port and tag parameters to service instances', () => {
+  expect(targetsOf([HOST], { port: '9100' }, 7470, SERVICES)).toHaveLength(2);
+  expect(targetsOf([HOST], { tag: 'zone' }, 7470, SERVICES)).toEqual([]);
+});

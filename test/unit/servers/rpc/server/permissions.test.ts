@@ -1,0 +1,140 @@
+import { join } from 'node:path';
+import { describe, expect, it } from 'vitest';
+import { COMMANDS, type CommandName, OTHERS_MAY } from '../../../../../src/servers/rpc/protocol.ts';
+import { isOpenToAll } from '../../../../../src/servers/rpc/server/permissions.ts';
+import { folderOfFile } from '../../../../support/folder.ts';
+import { FakeBackend } from '../fake-backend.ts';
+import { failed, HOST, ok, RawClient, rig } from '../harness.ts';
+
+const folder = folderOfFile();
+
+const STRANGER = { userOf: async () => 4711 };
+const SHARED = ['handshake', 'auth'];
+const READ = [
+  'members',
+  'members-filtered',
+  'stats',
+  'duties',
+  'duty-status',
+  'get-coordinate',
+  'health',
+  'cluster-health',
+  'history',
+  'jobs',
+  'local-services',
+  'maint',
+  'services',
+  'settings',
+  'why',
+];
+const USE = ['event', 'join', 'stream', 'stop', 'query', 'respond'];
+const SERF = [
+  'force-leave',
+  'leave',
+  'tags',
+  'maint-set',
+  'maint-wait',
+  'service-register',
+  'service-deregister',
+  'service-maint',
+  'setting-set',
+  'setting-delete',
+  'duty-take',
+  'monitor',
+  'install-key',
+  'use-key',
+  'remove-key',
+  'list-keys',
+];
+
+describe('permissions of unprivileged clients on a port without a key', () => {
+  it.each([
+    ['none', SHARED],
+    ['read', [...SHARED, ...READ]],
+    ['use', [...SHARED, ...READ, ...USE]],
+    ['all', [...SHARED, ...READ, ...USE, ...SERF]],
+  ] as const)('%s: exactly these commands', (others, expected) => {
+    const open = (Object.keys(COMMANDS) as CommandName[]).filter((command) => isOpenToAll(command, others));
+    expect(open.sort()).toEqual([...expected].sort());
+  });
+
+  it.each(OTHERS_MAY)(
+    '%s: a command that is refused reaches no agent, and the connection stays',
+    async (others) => {
+      await using rigged = await rig({ ...STRANGER, others });
+      const client = await rigged.client();
+      const body = { Json: '' };
+      const refusal = expect.objectContaining({
+        Error: expect.stringContaining('Permission denied'),
+        Seq: 1,
+      });
+      expect(await client.ask('approve', 1, { Name: 'x' }, 2)).toEqual([refusal, body]);
+      expect(await client.ask('stop', 2, { Stop: 0 })).toEqual([
+        others === 'use' || others === 'all' ? ok(2) : expect.objectContaining({ Seq: 2 }),
+      ]);
+      expect(rigged.backend.calls).toEqual([]);
+    },
+  );
+
+  it('the default lets them send events and not read keys', async () => {
+    await using rigged = await rig(STRANGER);
+    const client = await rigged.client();
+    expect(await client.ask('event', 1, { Name: 'x' })).toEqual([ok(1)]);
+    const [answer] = await client.ask('list-keys', 2, undefined, 2);
+    expect(answer).toMatchObject({ Error: expect.stringContaining("'list-keys' requires root") });
+  });
+
+  it('they see which events have handlers and the status of renderers, but not commands or their output', async () => {
+    const backend = new FakeBackend();
+    const failure = 'idle, 2 members; failed: check failed, the file was not touched: nginx: exit 1: sesame';
+    backend.stats = () =>
+      new Map([
+        ['event_handlers', new Map([['user:x', 'login --password sesame']])],
+        ['renderers', new Map([['web', failure]])],
+      ]);
+    await using strict = await rig(STRANGER, backend);
+    const stranger = await strict.client();
+    expect((await stranger.ask('stats', 1, undefined, 2))[1]).toEqual({
+      event_handlers: { 'user:x': '' },
+      renderers: { web: 'idle, 2 members; failed' },
+    });
+    await using open = await rig({ ...STRANGER, others: 'all' }, backend);
+    const friend = await open.client();
+    expect(JSON.stringify(await friend.ask('stats', 1, undefined, 2))).toContain('exit 1: sesame');
+  });
+});
+
+describe('trusted clients', () => {
+  it.each([
+    ['root', async () => 0],
+    ["the agent's own user", async () => process.getuid?.()],
+  ])('%s may do everything over TCP', async (_who, userOf) => {
+    await using rigged = await rig({ userOf, others: 'none' });
+    const client = await rigged.client();
+    expect((await client.ask('handlers', 1, undefined, 2))[0]).toEqual(ok(1));
+  });
+
+  it('a peer whose user cannot be identified is unprivileged', async () => {
+    await using rigged = await rig({ userOf: async () => undefined, others: 'none' });
+    const client = await rigged.client();
+    const [answer] = await client.ask('members', 1, undefined, 2);
+    expect(answer).toMatchObject({ Error: expect.stringContaining('Permission denied') });
+  });
+
+  it('if a key is set, access depends on the key and not on the user', async () => {
+    await using rigged = await rig({ ...STRANGER, authKey: 'k' });
+    const client = await rigged.client();
+    expect(await client.ask('members', 1)).toEqual([failed(1, 'Authentication required')]);
+    expect(await client.ask('auth', 2, { AuthKey: 'k' })).toEqual([ok(2)]);
+    expect((await client.ask('list-keys', 3, undefined, 2))[0]).toEqual(ok(3));
+  });
+
+  it('the unix socket needs no key, and accepts a client that sends one', async () => {
+    const path = join(folder, 's');
+    await using _rigged = await rig({ authKey: 'k', listeners: [{ host: HOST, port: 0 }, { path }] });
+    using client = await RawClient.connect({ path });
+    await client.handshake();
+    expect((await client.ask('list-keys', 1, undefined, 2))[0]).toEqual(ok(1));
+    expect(await client.ask('auth', 2, { AuthKey: 'of another agent' })).toEqual([ok(2)]);
+  });
+});

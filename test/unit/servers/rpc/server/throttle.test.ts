@@ -1,0 +1,58 @@
+import { expect, it, onTestFinished, vi } from 'vitest';
+import { UnprivilegedThrottle } from '../../../../../src/servers/rpc/server/throttle.ts';
+import { encodeFrame } from '../../../../../src/servers/rpc/wire/codec.ts';
+import { FakeBackend } from '../fake-backend.ts';
+import { rig } from '../harness.ts';
+
+it('after an expensive request, unprivileged clients wait as long as it took, and root does not', async () => {
+  let now = 0;
+  const clock = vi.spyOn(performance, 'now').mockImplementation(() => now);
+  vi.useFakeTimers({ toFake: ['setTimeout'] });
+  onTestFinished(() => {
+    clock.mockRestore();
+    vi.useRealTimers();
+  });
+  const turns = new UnprivilegedThrottle();
+  const order: string[] = [];
+  const ask = async (who: string, costMs: number): Promise<void> => {
+    await turns.serve(
+      () => Promise.resolve(who === 'root'),
+      () => {
+        order.push(who);
+        now += costMs;
+      },
+    );
+  };
+  await ask('first', 100);
+  const others = [ask('second', 100), ask('third', 0)];
+  await ask('root', 0);
+  expect(order).toEqual(['first', 'root']);
+  await vi.advanceTimersByTimeAsync(101);
+  expect(order).toEqual(['first', 'root', 'second']);
+  await vi.advanceTimersByTimeAsync(101);
+  await Promise.all(others);
+  expect(order).toEqual(['first', 'root', 'second', 'third']);
+});
+
+it('the agent does other work between the pipelined requests of an unprivileged client', async () => {
+  let turn = 0;
+  const counting = setInterval(() => (turn += 1), 1);
+  onTestFinished(() => clearInterval(counting));
+  const turnsOfRequests: number[] = [];
+  const backend = new FakeBackend();
+  backend.members = () => {
+    turnsOfRequests.push(turn);
+    for (const end = performance.now() + 10; performance.now() < end; );
+    return [];
+  };
+  await using rigged = await rig({ userOf: () => Promise.resolve(12_345) }, backend);
+  const client = await rigged.client();
+  const REQUESTS = 8;
+  client.socket.write(
+    Buffer.concat(
+      Array.from({ length: REQUESTS }, (_, i) => encodeFrame({ Command: 'members', Seq: i + 1 })),
+    ),
+  );
+  await vi.waitFor(() => expect(turnsOfRequests).toHaveLength(REQUESTS), 15_000);
+  expect(new Set(turnsOfRequests).size).toBe(REQUESTS);
+});

@@ -1,0 +1,46 @@
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { describe, expect, it, onTestFinished } from 'vitest';
+import { signalChild, signalGroup, terminateGroup } from '../../../../src/system/programs/groups.ts';
+
+describe('a signal to a program that was started here', () => {
+  it('ends it', async () => {
+    const child = spawn('sleep', ['30']);
+    const signal = new Promise((resolve) => child.once('exit', (_code, by) => resolve(by)));
+    expect(signalChild(child, 'SIGKILL')).toBe(true);
+    expect(await signal).toBe('SIGKILL');
+  });
+
+  it('never reaches this process and its group, where the program could not be started', async () => {
+    const child = spawn('/no/such/program');
+    const failed = new Promise((resolve) => child.once('error', resolve));
+    const signalled: unknown[] = [];
+    child.kill = (signal) => signalled.push(signal) > 0;
+    expect(signalChild(child, 'SIGKILL')).toBe(false);
+    expect(signalled).toEqual([]);
+    await failed;
+  });
+});
+
+/** Starts a process group whose parent runs the given Perl code instead of reaping it. Resolves to the group's ID. */
+async function unreapedGroup(setup: string): Promise<number> {
+  const script = `$| = 1; if (fork) { sleep 600 } else { setpgrp; ${setup} print "$$\\n"; sleep 600 }`;
+  const parent = spawn('perl', ['-e', script], { stdio: ['ignore', 'pipe', 'inherit'] });
+  const group = Number(String((await once(parent.stdout, 'data'))[0]));
+  onTestFinished(() => {
+    signalGroup(group, 'SIGKILL');
+    parent.kill('SIGKILL');
+  });
+  return group;
+}
+
+it('treats a process group as gone when only zombies remain', async () => {
+  const group = await unreapedGroup('');
+  expect(await terminateGroup(group, 600_000).gone).toBe(true);
+  expect(signalGroup(group, 0)).toBe(true);
+});
+
+it('kills a process that ignores SIGTERM after the grace period', async () => {
+  const group = await unreapedGroup('$SIG{TERM} = "IGNORE";');
+  expect(await terminateGroup(group, 20).gone).toBe(true);
+});

@@ -1,0 +1,53 @@
+import { mkdirSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { describe, expect, it } from 'vitest';
+import { diagnoseCommand, diagnoseScript } from '../../../../src/system/programs/script-diagnostics.ts';
+import { folderOfFile } from '../../../support/folder.ts';
+
+const folder = folderOfFile();
+
+function script(name: string, text: string, mode = 0o755): string {
+  const path = join(folder, name);
+  writeFileSync(path, text, { mode });
+  return path;
+}
+
+describe('a script that does not run', () => {
+  it.each([
+    ['crlf', '#!/bin/sh\r\necho\r\n', 0o755, 'end in CR LF'],
+    ['crlf without the right', 'echo\r\n', 0o644, 'end in CR LF'],
+    ['right', '#!/bin/sh\n', 0o644, 'is not executable; run: chmod +x'],
+    [
+      'interpreter',
+      '#!/usr/bin/pythn -u\n',
+      0o755,
+      "requires the interpreter '/usr/bin/pythn', which does not exist",
+    ],
+  ])('because of its %s gets that diagnosis', (name, text, mode, mistake) => {
+    expect(diagnoseScript(script(name.replaceAll(' ', '-'), text, mode))).toContain(mistake);
+  });
+
+  it('is searched for in the same places as the system searches', () => {
+    script('tool', 'x', 0o644);
+    expect(diagnoseScript('tool', { path: `/nowhere:${folder}` })).toContain('not executable');
+    expect(diagnoseScript('./tool', { directory: folder })).toContain('not executable');
+    expect(diagnoseScript('tool', { path: '/nowhere' })).toBeUndefined();
+  });
+
+  it('is diagnosed if it is a directory, and a valid script gets no diagnosis', () => {
+    mkdirSync(join(folder, 'd'));
+    expect(diagnoseScript(join(folder, 'd'))).toContain('is a directory');
+    expect(diagnoseScript(script('fine', '#!/bin/sh\n'))).toBeUndefined();
+    expect(diagnoseScript(script('binary', '\x7fELF\0\r\n'))).toBeUndefined();
+  });
+});
+
+describe('a command line that fails', () => {
+  it('gets the diagnosis of a file that it names, if its exit code is consistent with that', () => {
+    const [data, windows] = [script('data', 'x\n', 0o644), script('windows', 'exit 2\r\n', 0o644)];
+    expect(diagnoseCommand(`A=1 ${data} -x`, 126)).toContain('not executable');
+    expect(diagnoseCommand(`grep x ${data}`, 1)).toBeUndefined();
+    expect(diagnoseCommand(`sh ${windows}`, 2)).toContain('CR LF');
+    expect(diagnoseCommand(`sh ${windows}`, 0)).toBeUndefined();
+  });
+});
