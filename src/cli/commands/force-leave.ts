@@ -13,7 +13,7 @@ export const command = defineCommand({
     ['-prune db3', 'Also remove db3 from the member list immediately'],
   ],
   describe:
-    'Forces a member into the "left" state. Use this command for failed members that will not return; otherwise the cluster tries to reconnect to them for a day. A member that is still alive rejoins automatically.',
+    'Forces a member into the "left" state. Use this command for failed members that will not return; otherwise the cluster lists them as failed for a day. A member that is still alive rejoins automatically.',
   builder: {
     prune: { type: 'boolean', describe: 'Remove the member from the member list.' },
     ...RPC_FLAGS,

@@ -87,7 +87,7 @@ export const POLICY_FIELDS = {
   resync: {
     type: 'duration',
     default: '10m',
-    doc: 'Interval at which the handler or renderer runs again, even if the selected members have not changed. 0 disables these runs.',
+    doc: 'Interval at which the selected members are compared again. A renderer then also repairs its file; a state handler runs only if its input has changed. 0 disables this.',
   },
   guards: {
     type: 'block',
