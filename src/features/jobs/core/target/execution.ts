@@ -160,9 +160,14 @@ export class Execution {
 
   #drain(now: Millis): void {
     const { drain } = this.#context.parts;
-    const { peers, drainTimeoutMs, rules, baseline } = this.#attempt;
+    const { peers, drainTimeoutMs, rules, baseline, wasDrained } = this.#attempt;
     if (peers === undefined || now >= this.#deadline) {
       this.#prepareLaunch(now);
+      return;
+    }
+    // An operator has ended the earlier run's maintenance since this run was accepted, so this run starts its own.
+    if (wasDrained && !drain.isDrained()) {
+      this.#advance(now, { state: 'draining', attempt: { wasDrained: false } });
       return;
     }
     const drained: Settled<undefined> = (at, error) =>

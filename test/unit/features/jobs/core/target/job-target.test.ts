@@ -423,6 +423,17 @@ describe('crashes and disk errors', () => {
     expect([host.state().record?.state, host.isDrained]).toEqual(['succeeded', false]);
   });
 
+  it('undoes a failed drain if an operator ended the earlier maintenance while the run was being saved', () => {
+    const host = new Host();
+    host.isDrained = true;
+    host.send('job-start', startMessage({ job: 'deploy' }));
+    host.isDrained = false;
+    host.flush();
+    host.endWait('the drain was not confirmed');
+    host.endWait();
+    expect([host.state().record?.state, host.isDrained]).toEqual(['failed', false]);
+  });
+
   it('keeps waiting for a reboot if the agent restarts while the wall clock is ahead', () => {
     const host = hostWith({ job: 'reboot' });
     host.endScript();
