@@ -1,4 +1,4 @@
-import { existsSync, unlinkSync } from 'node:fs';
+import { existsSync, readFileSync, unlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { CodedError } from '../../base/errors.ts';
 import { splitAtBlock } from '../../features/render/file/block.ts';
@@ -8,6 +8,7 @@ import { stage } from '../../features/render/file/stage.ts';
 import { swapIn } from '../../features/render/file/swap.ts';
 import { readTarget, withTarget } from '../../features/render/file/target.ts';
 import type { ManagedBlock } from '../../features/render/spec.ts';
+import { decodeText } from '../../system/files/decode-text.ts';
 import { readState, removeIfThere } from '../../system/files/files.ts';
 import { locate, type PinnedPath } from '../../system/files/safe-path.ts';
 import { writeError } from './install.ts';
@@ -19,14 +20,28 @@ export interface RemovalPlan {
   /** The files in the order in which they are removed. The configuration file is removed first. */
   readonly files: readonly string[];
   readonly edited: readonly string[];
+  /** The files that a running agent needs to release the recipe's duty. */
+  readonly kept: readonly string[];
 }
 
 /** Determines which files would be removed. Changes nothing. */
-export function planRemoval(directory: string, installed: Installed): RemovalPlan {
-  const there = [...installed.files.keys()].filter((path) => existsSync(path));
+export function planRemoval(directory: string, installed: Installed, isAgentRunning = false): RemovalPlan {
+  const kept = isAgentRunning ? dutyFiles(directory, installed) : [];
+  const there = [...installed.files.keys()].filter((path) => existsSync(path) && !kept.includes(path));
   const isConfiguration = (path: string): boolean => path === join(directory, `${installed.name}.json`);
   const files = [...there.filter(isConfiguration), ...there.filter((path) => !isConfiguration(path))];
-  return { files: [...files, recordPath(directory, installed.name)], edited: editedFiles(installed) };
+  return { files: [...files, recordPath(directory, installed.name)], edited: editedFiles(installed), kept };
+}
+
+function dutyFiles(directory: string, { name, files }: Installed): readonly string[] {
+  try {
+    const text = decodeText(readFileSync(join(directory, `${name}.json`)));
+    const duties = JSON.stringify((JSON.parse(text) as { duties?: unknown }).duties ?? {});
+    return [...files.keys()].filter((path) => duties.includes(path) && existsSync(path));
+  } catch {
+    // A recipe whose configuration is missing or invalid must still be removable.
+    return [];
+  }
 }
 
 /**

@@ -60,7 +60,8 @@ export const command = defineCommand({
         known.length === 0 ? 'no recipe is installed there' : `installed recipes: ${known.join(', ')}`;
       throw failure(`${directory} has no recipe '${name}': ${has}. Use -config-dir for another directory.`);
     }
-    const plan = planRemoval(directory, installed);
+    const step = nextStep(program, directory);
+    const plan = planRemoval(directory, installed, step.isReload);
     const spec = specOf(directory, name);
     const target = spec?.target ?? installed.target;
     const before = targetState(target, spec?.block);
@@ -72,7 +73,6 @@ export const command = defineCommand({
         : false;
     if (!flags['dry-run']) remove(plan);
     const remains = cleaned ? 'no-block' : before;
-    const step = nextStep(program, directory);
     const isCarriedOut = flags.now && !flags['dry-run'];
     const ran = isCarriedOut ? await applyRemoval(plan.files, step, context) : undefined;
     // Until the reload, the agent may have restored the block.
@@ -90,6 +90,10 @@ export const command = defineCommand({
     );
     if (flags['dry-run'] && plan.edited.length > 0)
       out.line(`These files were edited, so removing them requires -force: ${plan.edited.join(', ')}`);
+    for (const path of plan.kept)
+      out.line(
+        `${path} stays, because the agent needs it to release the duty. You can delete it afterwards.`,
+      );
     out.line(`\n${remainsText(remains, target, cleaned)}`);
     if (flags['dry-run']) return EXIT.ok;
     if (ran !== undefined) out.line(`\nRan: ${ran}`);
@@ -97,7 +101,8 @@ export const command = defineCommand({
       out.line('\nNo running agent reads this directory: there is nothing else to do.');
     else {
       const back = cleaned ? ', and restores the block within seconds' : '';
-      out.line(`\nNext: ${next}\n      (until then the agent continues to update the file${back})`);
+      const work = target === '' ? 'use the recipe' : 'update the file';
+      out.line(`\nNext: ${next}\n      (until then the agent continues to ${work}${back})`);
     }
     return EXIT.ok;
   },

@@ -2,7 +2,7 @@ import { spawn } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { once } from 'node:events';
 import { readdirSync } from 'node:fs';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished } from 'vitest';
 import { shown } from '../../../../../src/cli/commands/recipe/show.ts';
 import { recipeDirectory } from '../../../../../src/cli/entry.ts';
 import { findRecipe, recipeNames } from '../../../../../src/cli/recipes/find.ts';
@@ -335,21 +335,38 @@ describe('recipe list, show, test and remove', () => {
   it('remove -clean says that an agent that runs would put the block back', async () => {
     await add();
     files.put('hosts', '# BEGIN reeve hosts\n10.0.0.1\ta\n# END reeve hosts\n');
-    const words = [
-      '-e',
-      'console.log(1); setInterval(() => undefined, 1e6)',
-      'run',
-      `-config-dir=${files.path('conf')}`,
-    ];
-    const agent = spawn(process.execPath, words, { stdio: ['ignore', 'pipe', 'ignore'] });
-    try {
-      await once(agent.stdout, 'data');
-      const { stdout } = await run(['recipe', 'remove', '-clean', 'hosts', ...conf()]);
-      expect(stdout).toContain(
-        `Next: kill -HUP ${agent.pid}\n      (until then the agent continues to update the file, and restores the block within seconds)`,
+    const pid = await startFakeAgent();
+    const { stdout } = await run(['recipe', 'remove', '-clean', 'hosts', ...conf()]);
+    expect(stdout).toContain(
+      `Next: kill -HUP ${pid}\n      (until then the agent continues to update the file, and restores the block within seconds)`,
+    );
+  });
+
+  it("remove keeps a duty's script only if a running agent needs it for duty-lost", async () => {
+    const addAndRemove = async (): Promise<string> => {
+      expect((await run(['recipe', 'add', 'address', '-set', 'address=192.0.2.10/32', ...conf()])).code).toBe(
+        0,
       );
-    } finally {
-      agent.kill();
-    }
+      return (await run(['recipe', 'remove', 'address', ...conf()])).stdout;
+    };
+    await addAndRemove();
+    expect(readdirSync(files.path('conf'))).toEqual([]);
+    await startFakeAgent();
+    await addAndRemove();
+    expect(readdirSync(files.path('conf'))).toEqual(['address.sh']);
+    expect(await addAndRemove()).toContain('address.sh stays');
   });
 });
+
+async function startFakeAgent(): Promise<number | undefined> {
+  const words = [
+    '-e',
+    'console.log(1); setInterval(() => undefined, 1e6)',
+    'run',
+    `-config-dir=${files.path('conf')}`,
+  ];
+  const agent = spawn(process.execPath, words, { stdio: ['ignore', 'pipe', 'ignore'] });
+  onTestFinished(() => void agent.kill());
+  await once(agent.stdout, 'data');
+  return agent.pid;
+}
