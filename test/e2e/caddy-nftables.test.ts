@@ -72,6 +72,11 @@ describe.runIf(canRunLab('two recipes'))('Caddy and nftables', { timeout: 180_00
     expect(hub.succeed('cat /proc/$(systemctl show -P MainPID reeve)/status')).toMatch(/^CapBnd:\s0+$/m);
   });
 
+  it('makes systemd load the drop-in of a recipe that is removed and added again', async () => {
+    await hub.succeedAsync('reeve recipe remove nftables -now; reeve recipe add nftables -now');
+    expect(hub.succeed('systemctl show -P ReadWritePaths reeve')).toContain('/etc/nftables');
+  });
+
   it("accepts the result of every fixture, and returns nft's error from the transient unit", () => {
     const fixtures = `${NPM_PACKAGE}/handlers-examples/nftables/fixtures/*.expected`;
     hub.succeed(`for file in ${fixtures}; do /etc/reeve/nftables.sh check $file; done`);

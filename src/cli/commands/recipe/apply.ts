@@ -51,6 +51,8 @@ export async function applyStep(
     return { command, agents: serviceAgent() };
   }
   if (command === 'systemctl reload reeve') {
+    // A drop-in that was removed and added again is still in effect, but systemd would omit it at the next start.
+    if (change.written?.some(({ path }) => path === change.dropIn)) await systemctl(['daemon-reload']);
     await reloadService(quiet);
     return { command: `${context.program} reload -service`, agents: serviceAgent() };
   }
