@@ -133,7 +133,7 @@ export function shownHandler(name: string): string {
 
 /** Advice for the operator while a handler or renderer waits for its first state sync with the cluster. */
 export const SETTLING_STEP =
-  'wait; if the handler stays on hold, check that this node can reach the other members over TCP';
+  'wait; if the hold does not end, check that this node can reach the other members over TCP';
 
 /** Advice for the operator while instances stay in a view because all of these instances fail their checks. */
 export const ALL_FAILING_STEP = "run 'reeve checks' on an affected host, and fix the service or its check";

@@ -1,4 +1,5 @@
 import { hostPort } from '../../../base/address.ts';
+import { messageOf } from '../../../base/errors.ts';
 import type { Address } from '../../../base/machine.ts';
 import { plural } from '../../../base/text.ts';
 import { sleep } from '../../../system/timers.ts';
@@ -59,8 +60,11 @@ export class Admission {
     }
   }
 
-  /** Joins through the member that answered. Resolves when a member lists this agent and has reached its address. */
-  async awaitMembership(client: AgentClient): Promise<void> {
+  /**
+   * Joins through the member that answered. Resolves when a member lists this agent and has reached its address.
+   * @param timeoutMs extends the wait for a member that accepts the join
+   */
+  async awaitMembership(client: AgentClient, timeoutMs: number): Promise<void> {
     const name = (await client.stats()).get('agent')?.get('name') ?? '';
     let giveUpAt = performance.now() + MAX_JOIN_MS;
     for (let round = 0; ; round += 1) {
@@ -74,7 +78,7 @@ export class Admission {
       if (isHere && !isOwnSeed && live.length > 1) await this.#awaitPing(client, own);
       if (isHere && listed.state === 'alive' && (isOwnSeed || live.length > 1)) {
         // Until its next state sync, the agent's health would still report the reserved name.
-        if (this.#reservedSince !== undefined) await this.#join(client);
+        if (this.#reservedSince !== undefined) await this.#join(client, name, timeoutMs);
         this.#out.line(`Joined the cluster as '${name}'. It has ${plural(live.length, 'live member')}.`);
         return;
       }
@@ -91,15 +95,29 @@ export class Admission {
           `The agent is running, but has not joined: the member at ${hostPort(address)} does not list its advertised address ${own}. Check 'cidrs_allowed' on that member, or repeat this command with -iface NAME or -advertise ADDRESS.`,
         );
       } else if (round > 0) await sleep(round < 3 ? POLL_MS : SLOW_POLL_MS);
-      await this.#join(client);
+      giveUpAt += await this.#join(client, name, timeoutMs);
     }
   }
 
-  async #join(client: AgentClient): Promise<void> {
-    await explained(
-      'Error joining the cluster',
-      client.join([hostPort(this.#answer.address)], false, () => {}),
-    );
+  /** Retries, because the member may be restarting. Returns the time that the failed attempts took. */
+  async #join(client: AgentClient, name: string, timeoutMs: number): Promise<number> {
+    const began = performance.now();
+    for (let lostMs = 0; ; lostMs = performance.now() - began) {
+      try {
+        await client.join([hostPort(this.#answer.address)], false, () => {});
+        return lostMs;
+      } catch (error) {
+        if (lostMs > Math.max(MAX_JOIN_MS, timeoutMs))
+          throw failure(
+            `Error joining the cluster: ${messageOf(error).trim()}\nThe agent is running, but has not joined. Repeat this command when a member is reachable.`,
+            error,
+          );
+      }
+      // Fails if the local agent has stopped, in which case no retry can help.
+      await explained('Error joining the cluster', client.stats());
+      await sleep(SLOW_POLL_MS);
+      await this.#refresh(name);
+    }
   }
 
   async #awaitPing(client: AgentClient, own: string): Promise<void> {
@@ -148,6 +166,8 @@ export class Admission {
     let result = await probe({ ...this.#token, addresses: [address] });
     if (Array.isArray(result))
       result = await probe({ ...this.#token, addresses: others.slice(0, MAX_OTHER_MEMBERS) });
-    this.#answer = Array.isArray(result) ? { ...this.#answer, members: new Map() } : result;
+    // An outdated entry for this host must not count as proof that it has joined.
+    const rest = new Map([...members].filter(([name]) => name !== self));
+    this.#answer = Array.isArray(result) ? { ...this.#answer, members: rest } : result;
   }
 }

@@ -45,6 +45,17 @@ export async function findMember(search: Search, context: CommandContext): Promi
   }
 }
 
+/** Without this check, a misspelt name would go unnoticed until the hosts in the token are gone. Runs no commands. */
+export async function warnOfBadEntries(all: readonly string[], context: CommandContext): Promise<void> {
+  const problems: string[] = [];
+  const entries = all.filter((entry) => !entry.startsWith('exec:'));
+  await resolved({ entries }, undefined, problems, context);
+  for (const problem of problems)
+    context.out.error(
+      `Warning: ${printable(problem)}. Correct this join address, or it cannot help when the hosts in the token are gone.`,
+    );
+}
+
 /** Returns an answer, or the reasons why there is none. */
 async function attempt(search: Search, context: CommandContext): Promise<Answer | string[]> {
   const { token, entries, directory } = search;
@@ -94,7 +105,7 @@ async function attempt(search: Search, context: CommandContext): Promise<Answer 
 
 /** Resolves the given entries and `retry_join`, in random order. Failures are added to `problems`. */
 async function resolved(
-  { entries }: Search,
+  { entries }: Pick<Search, 'entries'>,
   host: Host | undefined,
   problems: string[],
   { env }: CommandContext,

@@ -7,7 +7,7 @@ import { systemText } from '../../../system/errors.ts';
 import { type CommandContext, failure, readTags, usageError } from '../../command.ts';
 import { decodeToken, type JoinToken } from '../../join-token.ts';
 import { Admission } from './admission.ts';
-import { findMember } from './find-member.ts';
+import { findMember, warnOfBadEntries } from './find-member.ts';
 import type { SetupFlags } from './flags.ts';
 import { setUp } from './set-up.ts';
 
@@ -43,7 +43,12 @@ export async function joinWithToken(
     ephemeral: flags.ephemeral,
     force: flags.force,
   };
-  await setUp(setup, context, async (client) => client && (await admission.awaitMembership(client)));
+  await setUp(
+    setup,
+    context,
+    async (client) => client && (await admission.awaitMembership(client, timeoutMs)),
+  );
+  await warnOfBadEntries(entries, context);
 }
 
 function readTimeout(text: string): number {

@@ -180,7 +180,7 @@ describe('the health of an agent', () => {
     given.renderers = RENDERERS.slice(0, 1).map((renderer) => ({ ...renderer, holds }));
     given.handlers = HANDLERS.slice(0, 1).map((handler) => ({ ...handler, holds: ['settle: waiting'] }));
     expect(whats(health())).toEqual(['warning renderer', 'warning handler']);
-    for (const { next } of health().problems) expect(next).toMatch(/^wait; if the handler stays on hold/);
+    for (const { next } of health().problems) expect(next).toMatch(/^wait; if the hold does not end/);
   });
 
   it('names handlers that fail or are held, without their output', () => {
