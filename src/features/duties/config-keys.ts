@@ -17,7 +17,7 @@ export const DUTY_FIELDS = {
   ...PROGRAM_FIELDS,
   run: {
     ...run,
-    doc: 'A command for `/bin/sh -c` that runs when this node acquires or loses the duty (events `acquired` and `lost`). Optional; cannot be combined with `command`.',
+    doc: 'A command for `/bin/sh -c` that runs when this node acquires or loses the duty (events `duty-acquired` and `duty-lost`). Optional; cannot be combined with `command`.',
   },
   count: {
     type: 'int',
@@ -69,7 +69,7 @@ export const DUTY_FIELDS = {
   },
   verify: {
     type: 'command',
-    doc: 'A command that runs periodically on the owner. If this command fails, the script of the duty runs again with the event `acquired`. A command given as a string runs through `/bin/sh -c`. The time limit for each run is the `timeout` field, or 10s if `timeout` is not set.',
+    doc: 'A command that runs periodically on the owner. If this command fails, the script of the duty runs again with the event `duty-acquired`. A command given as a string runs through `/bin/sh -c`. The time limit for each run is the `timeout` field, or 10s if `timeout` is not set.',
   },
   verify_interval: {
     type: 'duration',
