@@ -1,4 +1,4 @@
-import { readdirSync } from 'node:fs';
+import { existsSync, readdirSync } from 'node:fs';
 import { rename } from 'node:fs/promises';
 import { uptime } from 'node:os';
 import { dirname, join } from 'node:path';
@@ -63,13 +63,8 @@ export function systemPlatform(): Platform {
 function systemDisk(path: string): Disk {
   const prepare = async (name: string): Promise<string> => {
     const file = join(path, name);
-    try {
-      refuseUntrustedPath(dirname(file));
-    } catch (error) {
-      if (codeOf(error) !== 'ENOENT') throw error;
-      await makePrivateDirectory(dirname(file));
-      refuseUntrustedPath(dirname(file));
-    }
+    if (!existsSync(dirname(file))) await makePrivateDirectory(dirname(file));
+    refuseUntrustedPath(dirname(file));
     return file;
   };
   return {
