@@ -1,18 +1,17 @@
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { chmodSync, existsSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
-import { userInfo } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { RpcClient } from '../../src/servers/rpc/client/client.ts';
 import { waitFor } from '../interop/helpers.ts';
 import { folderOfTest } from '../support/folder.ts';
+import { hasRootTo } from '../support/host/root.ts';
 import { until } from '../support/until.ts';
 
 /** The entry point of a container as process 1 of a namespace, with an agent that leaves orphans behind. */
 
 const ENTRY = fileURLToPath(new URL('../../packaging/container-entry', import.meta.url));
-const isRoot = userInfo().uid === 0;
 const ORPHANS = 40;
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 /** Runs of a handler that orphans a child each time; ten thousand in `npm run bench -- container`. */
@@ -81,7 +80,15 @@ function residentMiB(pid: number): number {
 const exitOf = (child: ChildProcess | undefined): Promise<number | null> =>
   new Promise((resolve) => child?.once('exit', (code) => resolve(code)));
 
-describe.skipIf(!isRoot)('the entry point of a container (a process namespace needs root)', () => {
+it.each([
+  ['passes its stdin to the command', 'echo token | "$0"', 'token\n'],
+  ['runs the command if stdin is closed', '"$0" <&-', ''],
+])('the entry point %s', (_, line, printed) => {
+  const env = { ...process.env, REEVE_AGENT: 'cat' };
+  expect(execFileSync('sh', ['-c', line, ENTRY], { env, encoding: 'utf8' })).toBe(printed);
+});
+
+describe.runIf(hasRootTo('create a process namespace'))('the entry point of a container', () => {
   it('reaps orphaned child processes of handlers', async () => {
     const orphan = `i=0; while [ $i -lt ${ORPHANS} ]; do sh -c 'sleep 0.2 & echo . >> orphans'; i=$((i+1)); done`;
     const entry = await start(`${orphan}\ntouch ready\nwhile :; do sleep 0.1; done`);

@@ -1,0 +1,9 @@
+/**
+ * The condition for `runIf` of a test that needs root. For other users, it prints why the test is skipped.
+ * @param action what the test does that only root can do
+ */
+export function hasRootTo(action: string): boolean {
+  const isRoot = process.getuid?.() === 0;
+  if (!isRoot) console.warn(`Skipped: tests that need root to ${action}.`);
+  return isRoot;
+}
