@@ -350,6 +350,11 @@ function summarise({ show, cast, files, serf, haproxy }) {
 }
 
 await main(async () => {
+  if (process.platform !== 'linux') {
+    throw new Error(
+      "The demo requires Linux, because its agents use several loopback addresses. To try a cluster on this system, run 'npm start' in two terminals.",
+    );
+  }
   const stage = await prepare();
   const interrupted = new Promise((resolve) => {
     for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.once(signal, () => resolve(130));
