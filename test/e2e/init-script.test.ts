@@ -14,6 +14,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { makeRelease } from '../support/host/release.ts';
+import { hasRootTo } from '../support/host/root.ts';
 import { until } from '../support/until.ts';
 
 /** Debian's own init script for serf drives our agent, changed as docs/coming-from-serf.md says. */
@@ -21,7 +22,7 @@ import { until } from '../support/until.ts';
 const ROOT = join(import.meta.dirname, '../..');
 const SCRIPT = '/etc/init.d/serf';
 const IP = '127.20.9.9';
-const canRun = process.getuid?.() === 0 && existsSync(SCRIPT);
+const canRun = hasRootTo('run an init script') && existsSync(SCRIPT);
 
 const folder = mkdtempSync(join(tmpdir(), 'init-'));
 const pidFile = join(folder, 'serf.pid');

@@ -1,14 +1,13 @@
 import { existsSync, writeFileSync } from 'node:fs';
-import { userInfo } from 'node:os';
 import { describe, expect, test } from 'vitest';
 import { viewFilter } from '../../../src/features/policy/view.ts';
 import { holdTimers } from '../../support/held-timers.ts';
+import { hasRootTo } from '../../support/host/root.ts';
 import { until } from '../../support/until.ts';
 import { member, query, user } from '../events/samples.ts';
 import { alive, supervised, supervisedRunner } from './harness.ts';
 
 const payload = (text: string): { payload: Uint8Array } => ({ payload: Buffer.from(text) });
-const isRoot = userInfo().uid === 0;
 
 describe('a supervised handler', () => {
   test('gets the event as Serf hands it over, and its own name', async () => {
@@ -179,7 +178,7 @@ describe('a supervised handler', () => {
     expect(runner.history.last('all')?.stdout).toBe('yes\n');
   });
 
-  test.skipIf(!isRoot)(
+  test.runIf(hasRootTo('run a handler as another user'))(
     'runs as another user with all groups of that user, and can still open its streams',
     async () => {
       const mail = { name: 'games', uid: 5, gid: 60, home: '/usr/games' };

@@ -19,6 +19,7 @@ import { describe, expect, it } from 'vitest';
 import type { MemberInfo } from '../../../../src/events/event.ts';
 import type { RenderResult } from '../../../../src/features/render/transaction.ts';
 import { holdTimers } from '../../../support/held-timers.ts';
+import { hasRootTo } from '../../../support/host/root.ts';
 import { commands, host, outcomeOf, put, run, scratch, sh, spec, text } from './samples.ts';
 
 const files = scratch();
@@ -202,7 +203,7 @@ describe('a render', () => {
   });
 });
 
-describe.skipIf(process.getuid?.() !== 0)('root in a directory of another user (needs root)', () => {
+describe.runIf(hasRootTo("create another user's files"))('root in a directory of another user', () => {
   it.each([
     ['of the target', 'f', 'ERR_RENDER_TARGET'],
     ['of the staged copy', '.f.reeve-new', 'created'],

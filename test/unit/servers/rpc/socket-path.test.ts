@@ -11,6 +11,7 @@ import {
 } from '../../../../src/servers/rpc/socket-path.ts';
 import { makePrivateDirectory } from '../../../../src/system/files/files.ts';
 import { folderOfTest } from '../../../support/folder.ts';
+import { hasRootTo } from '../../../support/host/root.ts';
 
 const uid = process.getuid?.() ?? -1;
 const NAME = `reeve-127.0.0.1-7373-${networkNamespace()}.sock`;
@@ -109,14 +110,17 @@ describe('the directory of a socket', () => {
     );
   });
 
-  it.runIf(uid === 0)('may not be reached by a link of another user', async () => {
-    mkdirSync(join(directory, 'd'), { mode: 0o700 });
-    symlinkSync('d', join(directory, 'link'));
-    lchownSync(join(directory, 'link'), 4711, 4711);
-    await expect(
-      prepareSocketDirectory(join(directory, 'link', 's.sock'), uid, makePrivateDirectory),
-    ).rejects.toThrow('another user could have created');
-  });
+  it.runIf(hasRootTo("create another user's files"))(
+    'may not be reached by a link of another user',
+    async () => {
+      mkdirSync(join(directory, 'd'), { mode: 0o700 });
+      symlinkSync('d', join(directory, 'link'));
+      lchownSync(join(directory, 'link'), 4711, 4711);
+      await expect(
+        prepareSocketDirectory(join(directory, 'link', 's.sock'), uid, makePrivateDirectory),
+      ).rejects.toThrow('another user could have created');
+    },
+  );
 
   it('of another user is refused', async () => {
     await expect(

@@ -2,6 +2,7 @@ import { spawn } from 'node:child_process';
 import { connect, createServer, type Server, type Socket } from 'node:net';
 import { afterEach, describe, expect, it } from 'vitest';
 import { peerUser } from '../../../../src/system/clients/socket-owner.ts';
+import { hasRootTo } from '../../../support/host/root.ts';
 
 const uid = process.getuid?.();
 const NOBODY = 65_534;
@@ -45,7 +46,7 @@ describe.runIf(process.platform === 'linux')('the user at the other end', () => 
     expect(await peerUser(socket)).toBeUndefined();
   });
 
-  it.runIf(uid === 0)('is another user of this host', async () => {
+  it.runIf(hasRootTo('connect as another user'))('is another user of this host', async () => {
     const { port, accepted } = await listen('127.0.0.1');
     const code = `require('node:net').connect(${port}, '127.0.0.1')`;
     const child = spawn(process.execPath, ['-e', code], { uid: NOBODY, gid: NOBODY, cwd: '/' });

@@ -29,11 +29,11 @@ import {
 } from '../../../../src/system/files/files.ts';
 import { locate } from '../../../../src/system/files/safe-path.ts';
 import { folderOfTest } from '../../../support/folder.ts';
+import { hasRootTo } from '../../../support/host/root.ts';
 import { stallSync } from '../../../support/stalled-sync.ts';
 import { until } from '../../../support/until.ts';
 
 const NOBODY = 65_534;
-const IS_ROOT = process.getuid?.() === 0;
 
 let directory = '';
 beforeEach(() => {
@@ -149,7 +149,7 @@ describe('writing over a file', () => {
   });
 });
 
-describe.skipIf(!IS_ROOT)('root in a directory of another user (needs root)', () => {
+describe.runIf(hasRootTo("create another user's files"))('root in a directory of another user', () => {
   beforeEach(() => {
     chmodSync(directory, 0o755);
     mkdirSync(path('theirs'));
@@ -239,17 +239,20 @@ describe('a directory of the agent', () => {
     await expect(makePrivateDirectory(path('f/a'))).rejects.toThrow('not a directory');
   });
 
-  it.runIf(IS_ROOT)('is not made behind a link of another user', async () => {
-    mkdirSync(path('theirs'));
-    mkdirSync(path('of-root'));
-    symlinkSync(path('of-root'), path('theirs/render'));
-    chownSync(path('theirs'), NOBODY, NOBODY);
-    await expect(makePrivateDirectory(path('theirs/render/hosts'))).rejects.toThrow('is a symlink');
-    expect(readdirSync(path('of-root'))).toEqual([]);
-  });
+  it.runIf(hasRootTo("create another user's files"))(
+    'is not made behind a link of another user',
+    async () => {
+      mkdirSync(path('theirs'));
+      mkdirSync(path('of-root'));
+      symlinkSync(path('of-root'), path('theirs/render'));
+      chownSync(path('theirs'), NOBODY, NOBODY);
+      await expect(makePrivateDirectory(path('theirs/render/hosts'))).rejects.toThrow('is a symlink');
+      expect(readdirSync(path('of-root'))).toEqual([]);
+    },
+  );
 });
 
-describe.runIf(IS_ROOT)('a world-writable directory used by root', () => {
+describe.runIf(hasRootTo("create another user's files"))('a world-writable directory used by root', () => {
   const planted = (name: string, make: (at: string) => void): string => {
     chmodSync(directory, 0o1777);
     make(path(name));

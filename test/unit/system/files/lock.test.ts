@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { type Lock, lockFile } from '../../../../src/system/files/lock.ts';
 import { folderOfTest } from '../../../support/folder.ts';
+import { hasRootTo } from '../../../support/host/root.ts';
 
 let directory = '';
 beforeEach(() => {
@@ -50,8 +51,8 @@ describe('a lock', () => {
     await held?.release();
   });
 
-  it.runIf(process.getuid?.() === 0)(
-    'is not blocked by a file that another user planted, and is not written to a file owned by root (needs root)',
+  it.runIf(hasRootTo("create another user's files"))(
+    'is not blocked by a file that another user planted, and is not written to a file owned by root',
     async () => {
       const path = join(directory, 'lock');
       chmodSync(directory, 0o1777);

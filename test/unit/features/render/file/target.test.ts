@@ -1,5 +1,6 @@
 import { chownSync, linkSync, mkdirSync, symlinkSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
+import { hasRootTo } from '../../../../support/host/root.ts';
 import { host, outcomeOf, put, run, scratch, sh, spec, text } from '../samples.ts';
 
 /** What root's renderer does in a directory of another user, who may put anything there at any time. */
@@ -7,7 +8,7 @@ import { host, outcomeOf, put, run, scratch, sh, spec, text } from '../samples.t
 const files = scratch();
 const STRANGER = 4711;
 
-describe.runIf(process.getuid?.() === 0)(
+describe.runIf(hasRootTo("create another user's files"))(
   'a target in a directory of another user (skipped without root)',
   () => {
     function theirs(): string {

@@ -16,6 +16,7 @@ import { describe, expect, it, vi } from 'vitest';
 import type { RpcAddress } from '../../../../../src/servers/rpc/protocol.ts';
 import { RpcServer } from '../../../../../src/servers/rpc/server/server.ts';
 import { folderOfFile } from '../../../../support/folder.ts';
+import { hasRootTo } from '../../../../support/host/root.ts';
 import { member } from '../../../../support/member.ts';
 import { FakeBackend } from '../fake-backend.ts';
 import { HOST, ok, RawClient, rig, until } from '../harness.ts';
@@ -135,7 +136,7 @@ describe('listening', () => {
     expect(statSync(path).size).toBe(8);
   });
 
-  it.runIf(process.getuid?.() === 0)(
+  it.runIf(hasRootTo("create another user's files"))(
     'what another user has put in the place of its socket is moved aside',
     async () => {
       const path = socketPath();
