@@ -11,6 +11,7 @@ import {
 } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { CodedError } from '../../base/errors.ts';
+import { shellWord } from '../../base/text.ts';
 import { changeSocket } from '../../system/clients/socket-file.ts';
 import { codeOf } from '../../system/errors.ts';
 
@@ -152,10 +153,16 @@ export async function prepareSocketDirectory(
 ): Promise<void> {
   const directory = dirname(socketPath);
   await make(directory);
-  if (ownedOnlyBy(directoryAt(directory, uid), uid)) return;
+  const stats = directoryAt(directory, uid);
+  if (ownedOnlyBy(stats, uid)) return;
+  // With umask 002, every directory that the user creates is group-writable.
+  const isOpenToGroup = stats.isDirectory() && stats.uid === uid && (stats.mode & constants.S_IWOTH) === 0;
+  const remedy = isOpenToGroup
+    ? `run: chmod g-w ${shellWord(directory)}`
+    : 'remove the existing path or set rpc_socket';
   throw new CodedError(
     'ERR_SOCKET_DIRECTORY',
-    `RPC socket directory '${directory}' must be a directory that belongs to this user, and other users must not have write access; remove the existing path or set rpc_socket`,
+    `RPC socket directory '${directory}' must be a directory that belongs to this user, and other users must not have write access; ${remedy}`,
   );
 }
 

@@ -9,6 +9,7 @@ import {
   statSync,
 } from 'node:fs';
 import { resolve } from 'node:path';
+import { shellWord } from '../../../base/text.ts';
 import { codeOf } from '../../../system/errors.ts';
 import { startedAt } from '../../../system/programs/processes.ts';
 import { APPLY_DROP_INS, pendingDropIns } from '../../../system/systemd/drop-ins.ts';
@@ -146,7 +147,7 @@ export function nextStep(
   }
   const isUnit = found.some(({ isUnit: under }) => under);
   if (found.length === 0) {
-    const command = `${program} run -config-dir=${directory}`;
+    const command = `${program} run -config-dir=${shellWord(directory)}`;
     return { command, why: 'no running agent reads this directory', isReload: false };
   }
   const command = isUnit ? 'systemctl reload reeve' : `kill -HUP ${found.map(({ pid }) => pid).join(' ')}`;

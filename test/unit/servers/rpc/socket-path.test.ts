@@ -97,6 +97,13 @@ describe('the directory of a socket', () => {
     ).rejects.toThrow('other users must not have write access');
   });
 
+  it('that was made with umask 002 is refused with the command that fixes it', async () => {
+    chmodSync(directory, 0o775);
+    await expect(
+      prepareSocketDirectory(join(directory, 's.sock'), uid, makePrivateDirectory),
+    ).rejects.toThrow(`run: chmod g-w ${directory}`);
+  });
+
   it('may be reached by a link of its own user or of root, as with DynamicUser', async () => {
     mkdirSync(join(directory, 'private'), { mode: 0o700 });
     symlinkSync('private', join(directory, 'link'));
