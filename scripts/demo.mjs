@@ -11,7 +11,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { agent, DemoProcesses, installed, output, streamed } from './demo/processes.mjs';
 import { Show } from './demo/show.mjs';
-import { digCommand, dnsAddress } from './lib/flags.mjs';
+import { digCommand, freeAddress, PORTS } from './lib/addresses.mjs';
 import { AGENT, buildIfStale, installIfNeeded, main } from './lib/project.mjs';
 
 const ADDRESS = { alpha: '127.30.0.1', beta: '127.30.0.2', gamma: '127.30.0.3', delta: '127.30.0.4' };
@@ -74,7 +74,7 @@ async function prepare() {
   writeFileSync(files.deploy, deployScript(files.haproxy), { mode: 0o755 });
   process.env.PATH = `${process.env.PATH}:/usr/sbin`;
   const [serf, haproxy] = await Promise.all([installed('serf', 'version'), installed('haproxy', '-v')]);
-  const dns = await dnsAddress(SEED);
+  const dns = await freeAddress(SEED, PORTS.dns);
   return { folder, dns, files, serf, haproxy, show: new Show(), cast: new DemoProcesses(folder) };
 }
 

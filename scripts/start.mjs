@@ -1,25 +1,18 @@
 /**
- * `npm start`: installs and builds as needed, then starts one agent for trying reeve out.
- *
- * Arguments are passed to the agent and override these defaults: a loopback address, the fast `local` profile, separate
- * RPC, HTTP and DNS addresses, a hosts file under .run/NODE/, a temporary state directory, and a handler that prints every event.
+ * `npm start`: installs and builds as needed, then starts an agent for trying reeve out. The agent joins the others that
+ * this checkout has started. Arguments are passed to the agent, and override the defaults in start/prepare.mjs.
  */
-import { spawn } from 'node:child_process';
-import {
-  appendFileSync,
-  existsSync,
-  mkdirSync,
-  mkdtempSync,
-  readFileSync,
-  rmSync,
-  statSync,
-  watch,
-  writeFileSync,
-} from 'node:fs';
-import { constants, tmpdir } from 'node:os';
-import { join, relative } from 'node:path';
-import { digCommand, dnsAddress, flagValue, httpAddress, nodeName, rpcAddress } from './lib/flags.mjs';
-import { AGENT, buildIfStale, installIfNeeded, main, ROOT, run } from './lib/project.mjs';
+import { execFile, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { constants } from 'node:os';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { promisify } from 'node:util';
+import { withLock } from './lib/lock.mjs';
+import { AGENT, buildIfStale, installIfNeeded, main, ROOT } from './lib/project.mjs';
+import { prepare } from './start/prepare.mjs';
+import { isListening, RUN, record, runningAgents } from './start/running.mjs';
+import { follower, printWelcome } from './start/terminal.mjs';
 
 /**
  * Repeated signals within this time count as one. After Ctrl-C, both the terminal and npm send a signal, and the second
@@ -27,83 +20,24 @@ import { AGENT, buildIfStale, installIfNeeded, main, ROOT, run } from './lib/pro
  */
 const SAME_SIGNAL_MS = 700;
 const ORPHAN_CHECK_MS = 1_000;
-const EVENT_LOG_BYTES = 1024 * 1024;
+const POLL_MS = 50;
+const MAX_WAIT_MS = 30_000;
+/** With one of these keys, the user has chosen the cluster to join. */
+const JOIN_KEYS = ['start_join', 'retry_join', 'anchors', 'discover'];
 
-function sizeOf(path) {
-  try {
-    return statSync(path).size;
-  } catch {
-    return 0;
-  }
+async function reeve(...words) {
+  const options = { cwd: ROOT, timeout: MAX_WAIT_MS };
+  return (await promisify(execFile)(process.execPath, [AGENT, ...words], options)).stdout;
 }
 
-/** Sets up the recipe that lists the members in a hosts file. The user's edits are preserved. */
-async function keepHosts(folder, hosts) {
-  const conf = join(folder, 'conf');
-  const settings = join(conf, 'hosts.json');
-  if (existsSync(settings) && readFileSync(settings, 'utf8').includes(JSON.stringify(hosts))) return conf;
-  const code = await run(
-    process.execPath,
-    [AGENT, 'recipe', 'add', 'hosts', `-config-dir=${conf}`, `-target=${hosts}`, '-force', '-format=json'],
-    { stdio: ['ignore', 'ignore', 'inherit'] },
-  );
-  if (code !== 0) throw new Error('The hosts file of this node could not be set up.');
-  return conf;
-}
-
-/**
- * Creates and returns a temporary state directory, because jobs need a state directory. The directory is
- * removed at exit. With a permanent directory, a new agent would rejoin the members of an earlier trial and
- * keep that trial's maintenance mode.
- */
-function temporaryStateDirectory() {
-  // With a state directory, the CLI cannot find the RPC socket. TCP grants the same rights as the socket only on Linux.
-  if (process.platform !== 'linux') return undefined;
-  const directory = mkdtempSync(join(tmpdir(), 'reeve-start-'));
-  process.on('exit', () => rmSync(directory, { recursive: true, force: true }));
-  return directory;
-}
-
-/** Creates the run folder's files and the default settings, which the user's files and flags override. */
-async function prepare(args) {
-  const bind = flagValue(args, 'bind') ?? '127.0.0.1';
-  const node = flagValue(args, 'node') ?? nodeName(bind);
-  const folder = join(ROOT, '.run', node.replace(/[^A-Za-z0-9._-]/g, '_'));
-  mkdirSync(folder, { recursive: true });
-  const paths = {
-    settings: join(folder, 'agent.json'),
-    hosts: join(folder, 'hosts'),
-    events: join(folder, 'events.log'),
-  };
-  const settings = {
-    node_name: node,
-    bind,
-    rpc_addr: rpcAddress(bind),
-    http_addr: httpAddress(bind),
-    dns_addr: flagValue(args, 'dns-addr') ?? (await dnsAddress(bind)),
-    profile: 'local',
-    state_dir: temporaryStateDirectory(),
-    event_handlers: [join(ROOT, 'scripts/show-event.sh')],
-  };
-  writeFileSync(paths.settings, `${JSON.stringify(settings, null, 2)}\n`);
-  // Reset the hosts file, because the entries from an earlier run are stale.
-  writeFileSync(paths.hosts, '127.0.0.1\tlocalhost\n');
-  if (sizeOf(paths.events) > EVENT_LOG_BYTES) writeFileSync(paths.events, '');
-  else appendFileSync(paths.events, '');
-  const http = flagValue(args, 'http-addr') ?? settings.http_addr;
-  const dnsName = `${node}.node.${flagValue(args, 'dns-domain') ?? 'reeve'}`;
-  const dig = ['', 'none'].includes(settings.dns_addr) ? undefined : digCommand(settings.dns_addr, dnsName);
-  return { ...paths, http, dig, conf: await keepHosts(folder, paths.hosts) };
-}
-
-/** Prints everything that is appended to a file from now on. */
-function follow(path) {
-  let shown = sizeOf(path);
-  return watch(path, () => {
-    const bytes = readFileSync(path);
-    if (bytes.length > shown) process.stdout.write(bytes.subarray(shown));
-    shown = bytes.length;
-  });
+/** Returns the configuration keys that the user has set. If they are invalid, the agent reports that when it starts. */
+function givenKeys(args) {
+  const show = (flag) => reeve('config', 'show', '-json', '-changed', flag, ...args).then(JSON.parse);
+  // Without any flag, the command would read the configuration of an installed service.
+  return show('-profile=local')
+    // Jobs are valid only with a state directory, which the defaults add.
+    .catch(async () => ({ ...(await show(`-state-dir=${RUN}`)), state_dir: undefined }))
+    .catch(() => ({}));
 }
 
 /** Forwards each signal to the agent once. */
@@ -124,33 +58,73 @@ function forwardSignals(agent) {
   });
 }
 
+function spawnAgent({ file, conf, events }, args) {
+  // Use a separate process group, so that the terminal's signals reach the agent only through this process.
+  const agent = spawn(process.execPath, [AGENT, 'run', `-config-file=${file}`, `-config-dir=${conf}`, ...args], {
+    cwd: ROOT,
+    detached: true,
+    env: { ...process.env, EVENTS_FILE: events },
+    stdio: ['ignore', 'inherit', 'inherit'],
+  });
+  forwardSignals(agent);
+  // SIGKILL cannot be forwarded. This shell's stdin closes if this process dies, and the shell then kills the agent.
+  const watchdog = spawn('/bin/sh', ['-c', `read -r line; kill -9 ${agent.pid}`], {
+    detached: true,
+    stdio: ['pipe', 'ignore', 'ignore'],
+  });
+  agent.once('exit', () => watchdog.kill());
+  return agent;
+}
+
+/** Waits for the agent's socket. Returns false if the agent exits instead. */
+async function hasStarted(agent, socket) {
+  const deadline = performance.now() + MAX_WAIT_MS;
+  while (agent.exitCode === null && agent.signalCode === null) {
+    if ((await isListening(socket)) || performance.now() > deadline) return true;
+    await sleep(POLL_MS);
+  }
+  return false;
+}
+
+/** Joins the first of the running agents that accepts the join. An agent with another encryption key does not. */
+async function joinOne(running, ownSocket) {
+  for (const { name, socket } of running) {
+    try {
+      const { members } = JSON.parse(await reeve('members', `-rpc-addr=unix:${socket}`, '-format=json'));
+      await reeve('join', `-rpc-addr=unix:${ownSocket}`, members.find((member) => member.name === name).addr);
+      return;
+    } catch (error) {
+      process.stderr.write(`Cannot join agent ${name}. ${(error.stderr || error.message).trim()}\n`);
+    }
+  }
+}
+
+async function start(given, args) {
+  const running = await runningAgents();
+  const trial = await prepare(given, running);
+  const socket = trial.settings.rpc_socket;
+  if (await isListening(socket)) {
+    throw new Error(`Another agent listens on ${socket}, so no agent was started. Stop it, or choose another -rpc-addr.`);
+  }
+  const follow = follower(trial);
+  const agent = spawnAgent(trial, args);
+  const exited = once(agent, 'exit');
+  if (await hasStarted(agent, socket)) {
+    record(trial, agent.pid);
+    if (!JOIN_KEYS.some((key) => key in given)) await joinOne(running, socket);
+    printWelcome(trial, agent.pid, given.dns_domain);
+    follow();
+  }
+  return { exited };
+}
+
 await main(async () => {
   const args = process.argv.slice(2);
   await installIfNeeded();
   await buildIfStale();
-  const paths = await prepare(args);
-  process.stdout.write(`Hosts file of this node: ${relative(process.cwd(), paths.hosts)}\n`);
-  if (paths.http !== 'none') process.stdout.write(`The cluster in a browser: http://${paths.http}/\n`);
-  process.stdout.write(
-    paths.dig === undefined ? 'The DNS server is off.\n' : `This node in DNS: ${paths.dig}\n`,
-  );
-  // Use a separate process group, so that the terminal's signals reach the agent only through this process.
-  const agent = spawn(
-    process.execPath,
-    [AGENT, 'run', `-config-file=${paths.settings}`, `-config-dir=${paths.conf}`, ...args],
-    {
-      cwd: ROOT,
-      detached: true,
-      env: { ...process.env, EVENTS_FILE: paths.events },
-      stdio: ['ignore', 'inherit', 'inherit'],
-    },
-  );
-  const events = follow(paths.events);
-  forwardSignals(agent);
-  const code = await new Promise((resolve, reject) => {
-    agent.once('error', reject);
-    agent.once('exit', (status, signal) => resolve(status ?? 128 + constants.signals[signal]));
-  });
-  events.close();
-  return code;
+  const given = await givenKeys(args);
+  // The lock keeps two simultaneous starts from choosing the same name and ports.
+  const { exited } = await withLock(join(RUN, '.lock'), () => start(given, args));
+  const [status, signal] = await exited;
+  return status ?? 128 + constants.signals[signal];
 });

@@ -49,7 +49,7 @@ export async function withLock(path, work) {
       if (waitedMs > WAIT_NOTICE_MS && !hasWarned) {
         hasWarned = true;
         process.stderr.write(
-          `Waiting for process ${holder}, which builds or installs (or remove ${path})...\n`,
+          `Waiting for process ${holder}, which holds the lock ${path}...\n`,
         );
       }
       await pause(RETRY_MS);

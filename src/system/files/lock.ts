@@ -1,4 +1,4 @@
-import { constants, fstatSync, lstatSync, readFileSync, type Stats, statSync } from 'node:fs';
+import { constants, existsSync, fstatSync, lstatSync, readFileSync, type Stats, statSync } from 'node:fs';
 import { type FileHandle, open, unlink } from 'node:fs/promises';
 import { CodedError } from '../../base/errors.ts';
 import { codeOf } from '../errors.ts';
@@ -70,6 +70,10 @@ export async function lockFile(
       if (!isKept) await file.close();
     }
   }
+}
+
+export function hasFlock(): boolean {
+  return (process.env['PATH'] ?? '/usr/bin:/bin').split(':').some((folder) => existsSync(`${folder}/flock`));
 }
 
 /** Returns the PID recorded in a lock file. Use this PID only in messages. */

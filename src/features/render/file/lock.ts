@@ -1,6 +1,6 @@
 import { CodedError, messageOf } from '../../../base/errors.ts';
 import { inRenderSlot } from '../../../system/files/disk-slots.ts';
-import { type Lock, lockFile } from '../../../system/files/lock.ts';
+import { hasFlock, type Lock, lockFile } from '../../../system/files/lock.ts';
 import { within } from '../../../system/timers.ts';
 import type { Target } from './target.ts';
 
@@ -28,11 +28,11 @@ export async function inTurn<T>({ path }: Target, work: () => Promise<T> | T): P
 
 /**
  * Runs `work` while holding an advisory lock on the file. The lock keeps other agents and the event handler scripts
- * from writing at the same time.
- * @throws CodedError `ERR_RENDER_LOCK` if the wait times out or flock (util-linux) is not installed
+ * from writing at the same time. On a system without flock(1), such as macOS, the file is written without a lock.
+ * @throws CodedError `ERR_RENDER_LOCK` if the wait times out or the lock cannot be taken
  */
 export function withLock<T>(target: Target, work: () => Promise<T>): Promise<T> {
-  return inTurn(target, () => withLockFile(target, work));
+  return inTurn(target, () => (hasFlock() ? withLockFile(target, work) : work()));
 }
 
 async function withLockFile<T>(target: Target, work: () => Promise<T>): Promise<T> {

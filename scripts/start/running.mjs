@@ -1,0 +1,46 @@
+/** Records the agents that this checkout has started, so that a new agent joins them and leaves their files alone. */
+import { once } from 'node:events';
+import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { connect } from 'node:net';
+import { join } from 'node:path';
+import { isRunning } from '../lib/lock.mjs';
+import { ROOT } from '../lib/project.mjs';
+
+export const RUN = join(ROOT, '.run');
+const RECORD = 'running.json';
+
+export async function isListening(path) {
+  const socket = connect({ path });
+  try {
+    await once(socket, 'connect');
+    return true;
+  } catch {
+    return false;
+  } finally {
+    socket.destroy();
+  }
+}
+
+/** Records an agent until this process exits. */
+export function record({ folder, settings }, pid) {
+  const path = join(folder, RECORD);
+  writeFileSync(path, JSON.stringify({ pid, name: settings.node_name, socket: settings.rpc_socket }));
+  process.on('exit', () => rmSync(path, { force: true }));
+}
+
+function recordIn(folder) {
+  try {
+    return [{ ...JSON.parse(readFileSync(join(folder, RECORD), 'utf8')), folder }];
+  } catch {
+    return [];
+  }
+}
+
+/** A record can outlive its agent, and PIDs are reused, so the agent's socket must accept a connection too. */
+export async function runningAgents() {
+  const running = [];
+  for (const agent of readdirSync(RUN).flatMap((name) => recordIn(join(RUN, name)))) {
+    if (isRunning(agent.pid) && (await isListening(agent.socket))) running.push(agent);
+  }
+  return running;
+}

@@ -1,0 +1,70 @@
+/** What `npm start` prints in addition to the agent's log. */
+import { readFileSync } from 'node:fs';
+import { relative } from 'node:path';
+import { digCommand, PORTS } from '../lib/addresses.mjs';
+import { ROOT } from '../lib/project.mjs';
+
+const POLL_MS = 100;
+
+const isOn = (address) => address !== '' && address !== 'none';
+const print = (lines) => process.stdout.write(lines.map((line) => `${line}\n`).join(''));
+
+export function printWelcome({ settings, handler }, pid, domain = 'reeve') {
+  const { node_name: name, rpc_addr: rpc, http_addr: http, dns_addr: dns } = settings;
+  const address = isOn(rpc) ? rpc : `unix:${settings.rpc_socket}`;
+  const flag = address === `127.0.0.1:${PORTS.rpc}` ? '' : ` -rpc-addr=${address}`;
+  const commands = [
+    ['npm start', 'add an agent'],
+    [`npx reeve members${flag}`, 'list the members'],
+    [`npx reeve event${flag} deploy v1`, 'run the handlers'],
+    [`kill -9 ${pid}`, 'crash this agent'],
+  ];
+  const width = Math.max(...commands.map(([command]) => command.length));
+  print([
+    `Agent ${name} is running; Ctrl-C stops it. In another terminal, try:`,
+    ...commands.map(([command, effect]) => `  ${command.padEnd(width)}   # ${effect}`),
+    `Handler to edit: ${relative(ROOT, handler)}`,
+    ...(isOn(http) ? [`Web UI: http://${http}/`] : []),
+    ...(isOn(dns) ? [`DNS: ${digCommand(dns, `${name}.node.${domain}`)}`] : []),
+    '',
+  ]);
+}
+
+function textOf(path) {
+  try {
+    return readFileSync(path, 'utf8');
+  } catch {
+    return '';
+  }
+}
+
+/** Returns a function that calls `show` if the file has changed since the last call. */
+function changesOf(path, show) {
+  let shown = textOf(path);
+  return () => {
+    const text = textOf(path);
+    if (text !== shown) show(shown, text);
+    shown = text;
+  };
+}
+
+function printDiff(path, before, after) {
+  const [old, now] = [before, after].map((text) => text.split('\n'));
+  const only = (lines, others) => lines.filter((line) => !others.includes(line)).map((line) => line.trim());
+  print([
+    `${relative(ROOT, path)}:`,
+    ...only(old, now).map((line) => `  - ${line}`),
+    ...only(now, old).map((line) => `  + ${line}`),
+  ]);
+}
+
+/** Notes the files' contents. Returns a function that starts to print the handler's output and the files' changes since then. */
+export function follower({ events, rendered }) {
+  const polls = [
+    changesOf(events, (before, after) => process.stdout.write(after.slice(before.length))),
+    ...rendered.map((path) => changesOf(path, (before, after) => printDiff(path, before, after))),
+  ];
+  return () => {
+    for (const poll of polls) setInterval(poll, POLL_MS).unref();
+  };
+}
