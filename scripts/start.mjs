@@ -20,7 +20,7 @@ import { follower, printWelcome } from './start/terminal.mjs';
  */
 const SAME_SIGNAL_MS = 700;
 const ORPHAN_CHECK_MS = 1_000;
-const POLL_MS = 50;
+const POLL_MS = 200;
 const MAX_WAIT_MS = 30_000;
 /** With one of these keys, the user has chosen the cluster to join. */
 const JOIN_KEYS = ['start_join', 'retry_join', 'anchors', 'discover'];
@@ -34,10 +34,12 @@ async function reeve(...words) {
 function givenKeys(args) {
   const show = (flag) => reeve('config', 'show', '-json', '-changed', flag, ...args).then(JSON.parse);
   // Without any flag, the command would read the configuration of an installed service.
-  return show('-profile=local')
-    // Jobs are valid only with a state directory, which the defaults add.
-    .catch(async () => ({ ...(await show(`-state-dir=${RUN}`)), state_dir: undefined }))
-    .catch(() => ({}));
+  return (
+    show('-profile=local')
+      // Jobs are valid only with a state directory, which the defaults add.
+      .catch(async () => ({ ...(await show(`-state-dir=${RUN}`)), state_dir: undefined }))
+      .catch(() => ({}))
+  );
 }
 
 /** Forwards each signal to the agent once. */
@@ -60,12 +62,16 @@ function forwardSignals(agent) {
 
 function spawnAgent({ file, conf, events }, args) {
   // Use a separate process group, so that the terminal's signals reach the agent only through this process.
-  const agent = spawn(process.execPath, [AGENT, 'run', `-config-file=${file}`, `-config-dir=${conf}`, ...args], {
-    cwd: ROOT,
-    detached: true,
-    env: { ...process.env, EVENTS_FILE: events },
-    stdio: ['ignore', 'inherit', 'inherit'],
-  });
+  const agent = spawn(
+    process.execPath,
+    [AGENT, 'run', `-config-file=${file}`, `-config-dir=${conf}`, ...args],
+    {
+      cwd: ROOT,
+      detached: true,
+      env: { ...process.env, EVENTS_FILE: events },
+      stdio: ['ignore', 'inherit', 'inherit'],
+    },
+  );
   forwardSignals(agent);
   // SIGKILL cannot be forwarded. This shell's stdin closes if this process dies, and the shell then kills the agent.
   const watchdog = spawn('/bin/sh', ['-c', `read -r line; kill -9 ${agent.pid}`], {
@@ -76,22 +82,22 @@ function spawnAgent({ file, conf, events }, args) {
   return agent;
 }
 
-/** Waits for the agent's socket. Returns false if the agent exits instead. */
-async function hasStarted(agent, socket) {
+/** Waits until the agent answers, and returns its gossip address. Returns undefined if the agent exits instead. */
+async function addressOf(agent, { rpc_socket: socket, node_name: name }) {
   const deadline = performance.now() + MAX_WAIT_MS;
-  while (agent.exitCode === null && agent.signalCode === null) {
-    if ((await isListening(socket)) || performance.now() > deadline) return true;
+  while (agent.exitCode === null && agent.signalCode === null && performance.now() < deadline) {
     await sleep(POLL_MS);
+    const listed = await reeve('members', `-rpc-addr=unix:${socket}`, '-format=json').catch(() => undefined);
+    if (listed) return JSON.parse(listed).members.find((member) => member.name === name)?.addr;
   }
-  return false;
+  return undefined;
 }
 
 /** Joins the first of the running agents that accepts the join. An agent with another encryption key does not. */
-async function joinOne(running, ownSocket) {
-  for (const { name, socket } of running) {
+async function joinOne(running, socket) {
+  for (const { name, address } of running) {
     try {
-      const { members } = JSON.parse(await reeve('members', `-rpc-addr=unix:${socket}`, '-format=json'));
-      await reeve('join', `-rpc-addr=unix:${ownSocket}`, members.find((member) => member.name === name).addr);
+      await reeve('join', `-rpc-addr=unix:${socket}`, address);
       return;
     } catch (error) {
       process.stderr.write(`Cannot join agent ${name}. ${(error.stderr || error.message).trim()}\n`);
@@ -104,17 +110,20 @@ async function start(given, args) {
   const trial = await prepare(given, running);
   const socket = trial.settings.rpc_socket;
   if (await isListening(socket)) {
-    throw new Error(`Another agent listens on ${socket}, so no agent was started. Stop it, or choose another -rpc-addr.`);
+    throw new Error(
+      `Another agent listens on ${socket}, so no agent was started. Stop it, or choose another -rpc-addr.`,
+    );
   }
   const follow = follower(trial);
   const agent = spawnAgent(trial, args);
   const exited = once(agent, 'exit');
-  if (await hasStarted(agent, socket)) {
-    record(trial, agent.pid);
+  const address = await addressOf(agent, trial.settings);
+  if (address !== undefined) {
+    record(trial.folder, { pid: agent.pid, name: trial.settings.node_name, address, socket });
     if (!JOIN_KEYS.some((key) => key in given)) await joinOne(running, socket);
     printWelcome(trial, agent.pid, given.dns_domain);
-    follow();
   }
+  follow();
   return { exited };
 }
 
@@ -126,5 +135,6 @@ await main(async () => {
   // The lock keeps two simultaneous starts from choosing the same name and ports.
   const { exited } = await withLock(join(RUN, '.lock'), () => start(given, args));
   const [status, signal] = await exited;
+  if (signal !== null) process.stderr.write(`The agent was killed by ${signal}.\n`);
   return status ?? 128 + constants.signals[signal];
 });

@@ -48,9 +48,7 @@ export async function withLock(path, work) {
       if (waitedMs > TIMEOUT_MS) throw new Error(`${path} is still held by process ${holder}`);
       if (waitedMs > WAIT_NOTICE_MS && !hasWarned) {
         hasWarned = true;
-        process.stderr.write(
-          `Waiting for process ${holder}, which holds the lock ${path}...\n`,
-        );
+        process.stderr.write(`Waiting for process ${holder}, which holds the lock ${path}...\n`);
       }
       await pause(RETRY_MS);
     }

@@ -1,5 +1,14 @@
 /** Chooses a trial agent's name and addresses, and creates its folder. */
-import { copyFileSync, existsSync, lstatSync, mkdirSync, mkdtempSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import {
+  copyFileSync,
+  existsSync,
+  lstatSync,
+  mkdirSync,
+  mkdtempSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { freeAddress, nodeName, PORTS } from '../lib/addresses.mjs';
@@ -30,7 +39,9 @@ function socketPath(rpcAddress, stateDir) {
   const directory = join(uid === 0 ? '/run' : '/tmp', `reeve-${uid}`);
   mkdirSync(directory, { recursive: true, mode: 0o700 });
   if (lstatSync(directory).uid === uid) return join(directory, name);
-  throw new Error(`${directory} belongs to another user, so no agent was started. Remove it, or set -rpc-socket.`);
+  throw new Error(
+    `${directory} belongs to another user, so no agent was started. Remove it, or set -rpc-socket.`,
+  );
 }
 
 async function addressesFor(given) {
@@ -74,9 +85,13 @@ export async function prepare(given, running) {
     );
   }
   const folder = folderOf(name);
-  const [file, conf, events, hosts, haproxy] = ['agent.json', 'conf', 'events.log', 'hosts', 'haproxy.cfg'].map(
-    (entry) => join(folder, entry),
-  );
+  const [file, conf, events, hosts, haproxy] = [
+    'agent.json',
+    'conf',
+    'events.log',
+    'hosts',
+    'haproxy.cfg',
+  ].map((entry) => join(folder, entry));
   const settings = {
     node_name: name,
     ...addresses,

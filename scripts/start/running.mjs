@@ -22,9 +22,9 @@ export async function isListening(path) {
 }
 
 /** Records an agent until this process exits. */
-export function record({ folder, settings }, pid) {
+export function record(folder, agent) {
   const path = join(folder, RECORD);
-  writeFileSync(path, JSON.stringify({ pid, name: settings.node_name, socket: settings.rpc_socket }));
+  writeFileSync(path, JSON.stringify({ ...agent, startedAt: Date.now() }));
   process.on('exit', () => rmSync(path, { force: true }));
 }
 
@@ -36,11 +36,11 @@ function recordIn(folder) {
   }
 }
 
-/** A record can outlive its agent, and PIDs are reused, so the agent's socket must accept a connection too. */
+/** Returns the oldest agent first. A record can outlive its agent, and PIDs are reused, so the socket is checked too. */
 export async function runningAgents() {
   const running = [];
   for (const agent of readdirSync(RUN).flatMap((name) => recordIn(join(RUN, name)))) {
     if (isRunning(agent.pid) && (await isListening(agent.socket))) running.push(agent);
   }
-  return running;
+  return running.sort((a, b) => a.startedAt - b.startedAt);
 }

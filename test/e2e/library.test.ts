@@ -240,21 +240,21 @@ describe('docs/library.md', () => {
       join(library, 'index.ts'),
       `export * from ${JSON.stringify(join(ROOT, 'src/index.ts'))};\n`,
     );
-    await writeFile(join(folder, 'node.mjs'), program);
-    const one = run(folder, ['127.84.5.1']);
+    await writeFile(join(folder, 'node.mjs'), program.replace('127.0.0.1', '127.84.5.1'));
+    const one = run(folder, []);
     let two: Running | undefined;
     try {
-      await until(() => one.output.includes('member-join node-127.84.5.1'), 'a status', 20_000);
-      const second = run(folder, ['127.84.5.2', '127.84.5.1']);
+      await until(() => one.output.includes('member-join node-7946'), 'a status', 20_000);
+      const second = run(folder, ['7947', '127.84.5.1:7946']);
       two = second;
-      await until(() => one.output.includes('member-join node-127.84.5.2'), 'a status', 20_000);
+      await until(() => one.output.includes('member-join node-7947'), 'a status', 20_000);
       const helper = await start('helper', '127.84.5.3');
       await helper.join(['127.84.5.1']);
       helper.userEvent('hello', Buffer.from('world'));
       await until(() => one.output.includes('hello world'));
       await until(() => second.output.includes('hello world'));
       second.child.kill('SIGINT');
-      await until(() => second.ended !== undefined && one.output.includes('member-leave node-127.84.5.2'));
+      await until(() => second.ended !== undefined && one.output.includes('member-leave node-7947'));
       expect(second.ended).toBe(0);
       one.child.kill('SIGINT');
       await until(() => one.ended !== undefined);

@@ -113,14 +113,13 @@ onEachSystem("the README's cluster on $name", { timeout: MAX_TEST_MS }, ({ image
   }
 
   it('installs the package', async () => {
-    const [block = ''] = blocksOf('Install, run and test');
-    expect(block).toContain('\nsudo apt install');
-    await onAll(block.slice(block.indexOf('sudo apt install')));
+    const [install = ''] = commandsOf('Form a cluster', 4);
+    await onAll(install);
     expect(lb.succeed('command -v reeve node || true')).toBe('/usr/bin/reeve\n');
   });
 
   it('forms an encrypted cluster with one command per host', () => {
-    const [init = '', joinCluster = '', members = ''] = commandsOf('Form a cluster', 3);
+    const [, init = '', joinCluster = '', members = ''] = commandsOf('Form a cluster', 4);
     const timed = (host: Host, line: string): string => {
       const began = performance.now();
       const text = host.admin.succeed(line);

@@ -2,6 +2,7 @@ import { constants, type Stats } from 'node:fs';
 import { type FileHandle, open } from 'node:fs/promises';
 import type { CommandRecord } from '../../../api/renderers.ts';
 import { type FileState, isSameFile, removeIfThere } from '../../../system/files/files.ts';
+import { HAS_DESCRIPTOR_NAMES } from '../../../system/files/safe-path.ts';
 import { runCommand } from './command.ts';
 import type { Target } from './target.ts';
 
@@ -44,6 +45,11 @@ export async function stage(
       await staged.chmod(mode);
       await staged.sync();
       return { sameAttributes: true, warning: undefined };
+    }
+    // Without /proc, as on macOS, `cp` cannot copy the attributes. Writing the target in place preserves them.
+    if (!HAS_DESCRIPTOR_NAMES) {
+      await staged.sync();
+      return { sameAttributes: false, warning: undefined };
     }
     const copied = await copyAttributes(target.file, known.stats, staged, path);
     const now = new Date();
