@@ -9,6 +9,7 @@ import {
   placeFinder,
   positionText,
   type SourcePosition,
+  withHint,
 } from './diagnostic.ts';
 import { type JsonEntry, JsonError, type JsonNode } from './json.ts';
 import type { ConfigLayer, ConfigValue, LayerEntry, Refusal } from './merge.ts';
@@ -18,7 +19,6 @@ import {
   decodeBlocks,
   decodeValue,
   entriesOf,
-  goKind,
   isAbsent,
   MAX_ERRORS,
   valueTypeOf,
@@ -48,7 +48,7 @@ export type ReadConfig = { readonly layer: ConfigLayer } | Refusal;
 
 /**
  * Decodes a configuration file into a layer (the keys that one source sets). Keys are case-insensitive, `null` counts
- * as absent, and types are strict. An error (`ERR_CONFIG_DECODE`) has Serf's message and the position in the file. For
+ * as absent, and types are strict. An error (`ERR_CONFIG_DECODE`) has Serf's prefix, the problem and its position. For
  * an unknown key, the error also suggests the most similar known key.
  */
 export function readConfig(
@@ -87,7 +87,7 @@ export function* readConfigSteps(
   return refusal === undefined ? { layer } : { ...refusal, partial: layer };
 }
 
-/** One line of the error message that Serf prints for an invalid file. */
+/** One line of the error message for an invalid file. */
 interface Line {
   readonly key: string;
   readonly text: string;
@@ -101,11 +101,6 @@ class FileReader {
   readonly #syntax: Syntax;
   readonly #position: (offset: number) => SourcePosition;
   readonly #lines: Line[] = [];
-  /**
-   * The first invalid duration in the file. Serf reports only the first invalid duration, and only if the file has no
-   * other errors.
-   */
-  #badDuration: string | undefined;
   readonly #unknown: { readonly name: string; readonly hint: string }[] = [];
   readonly #diagnostics: Diagnostic[] = [];
 
@@ -128,10 +123,8 @@ class FileReader {
     }
     if (root.kind === 'object') return { entries: root.entries };
     if (root.kind === 'null') return { entries: [] };
-    return this.#refused(`'' expected a map, got '${goKind(root)}'`, this.#position(root.at), {
-      code: 'ERR_CONFIG_DECODE',
-      text: `a configuration must be one object: ${this.#syntax.object}`,
-    });
+    const reason = `a configuration must be one object: ${this.#syntax.object}`;
+    return this.#refused(reason, this.#position(root.at), { code: 'ERR_CONFIG_DECODE' });
   }
 
   /** Flattens nested objects into entries with dotted names, such as `mdns.interface`. */
@@ -157,8 +150,7 @@ class FileReader {
       spec.type === 'blocks'
         ? yield* decodeBlocks(key, spec.blocks, node, errors)
         : decodeValue(key, spec, node, errors);
-    // For an error in a block, omit the Go-style message. That message exists to match Serf, and Serf has no blocks.
-    this.#addErrors(key, spec.type === 'blocks' ? errors.map(({ go: _, ...plain }) => plain) : errors);
+    this.#addErrors(key, errors);
     return errors.length === 0 ? value : undefined;
   }
 
@@ -175,12 +167,12 @@ class FileReader {
     const text = `unknown key '${entry.key}'`;
     this.#unknown.push({
       name: entry.key,
-      hint: `\n    ${this.#path}:${place.line}: ${text}${hint === undefined ? '' : `, ${hint}`}`,
+      hint: `\n    ${this.#path}:${place.line}: ${withHint(text, hint)}`,
     });
     this.#diagnostics.push({ code: 'ERR_CONFIG_DECODE', text, hint, place });
   }
 
-  /** The collected errors, formatted as Serf prints them. */
+  /** The collected errors, in Serf's layout and with the explanations of `config check`. */
   refusal(): Refusal | undefined {
     const lines = [...this.#lines];
     if (this.#unknown.length > 0) {
@@ -188,23 +180,19 @@ class FileReader {
       const hints = this.#unknown.map(({ hint }) => hint);
       lines.push({ key: '', text: `'' has invalid keys: ${names.join(', ')}${hints.join('')}` });
     }
-    if (lines.length === 0) {
-      const error = this.#badDuration === undefined ? undefined : this.#error(this.#badDuration);
-      return error && { error, faults: inOrder(this.#diagnostics) };
-    }
+    if (lines.length === 0) return undefined;
     lines.sort((a, b) => (a.key < b.key ? -1 : a.key > b.key ? 1 : 0));
     const text = `${lines.length} error(s) decoding:\n\n${lines.map((line) => `* ${line.text}`).join('\n')}`;
     return { error: this.#error(text), faults: inOrder(this.#diagnostics) };
   }
 
   #addErrors(key: string, errors: readonly DecodeError[]): void {
-    for (const { code, text, go, hint, at } of errors) {
+    for (const { code, text, hint, at } of errors) {
       if (!this.#hasCapacity()) return;
       const place = this.#position(at);
       const where = `${this.#path}:${place.line}`;
       this.#diagnostics.push({ code, text, hint, place });
-      if (code === 'ERR_DURATION' && go !== undefined) this.#badDuration ??= `${go} ('${key}' at ${where})`;
-      else this.#lines.push({ key, text: `${go ?? text} (${where})` });
+      this.#lines.push({ key, text: `${withHint(text, hint)} (${where})` });
     }
   }
 
@@ -215,15 +203,15 @@ class FileReader {
   #refused(
     reason: string,
     place: SourcePosition,
-    { code, text, cause }: { readonly code: string; readonly text?: string; readonly cause?: unknown },
+    { code, cause }: { readonly code: string; readonly cause?: unknown },
   ): Refusal {
     const shown = ['', ...excerpt(this.#text, place).map((line) => `    ${line}`)];
-    const message = [`${reason} (${positionText(place)})`, ...shown].join('\n');
     const line = this.#text.split('\n', place.line).at(-1) ?? '';
     const hint = line.includes('\u00a0')
       ? NO_BREAK_SPACE_HINT
       : HINTS.find(([end]) => reason.endsWith(end))?.[1];
-    return { error: this.#error(message, cause), faults: [{ code, text: text ?? reason, hint, place }] };
+    const message = [`${withHint(reason, hint)} (${positionText(place)})`, ...shown].join('\n');
+    return { error: this.#error(message, cause), faults: [{ code, text: reason, hint, place }] };
   }
 
   #error(text: string, cause?: unknown): CodedError {

@@ -28,6 +28,11 @@ export interface Diagnostic {
   readonly source?: string | undefined;
 }
 
+/** The problem, followed by the suggested fix if there is one. */
+export function withHint(text: string, hint: string | undefined): string {
+  return hint === undefined ? text : `${text}, ${hint}`;
+}
+
 /** Sorts by line and column. Diagnostics without a position come first. */
 export function inOrder(diagnostics: readonly Diagnostic[]): readonly Diagnostic[] {
   const at = ({ place }: Diagnostic): number => (place === undefined ? 0 : place.line * 1e6 + place.column);

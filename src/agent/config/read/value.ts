@@ -23,7 +23,7 @@ export interface DecodeError {
   readonly at: number;
   /** The problem in plain words, including the name of the key. */
   readonly text: string;
-  /** Go's error message, as Serf prints it. Absent if Serf has no equivalent error. */
+  /** Go's message for an invalid duration, which Serf prints for a flag. */
   readonly go?: string;
   readonly hint?: string;
 }
@@ -66,38 +66,38 @@ export function decodeValue(
   const refuse = (text: string): undefined => {
     errors.push(decodeError(node.at, `'${where}' ${text}`));
   };
-  const mistyped = (goType: string, wanted: string): undefined => {
-    errors.push(wrongType(where, goType, wanted, node, spec.masked));
+  const mistyped = (wanted: string): undefined => {
+    errors.push(wrongType(where, wanted, node, spec.masked));
   };
   switch (spec.type) {
     case 'string':
-      if (node.kind !== 'string') return mistyped('string', 'a string');
+      if (node.kind !== 'string') return mistyped('a string');
       if (spec.choices?.includes(node.value) === false) return refuse(noChoice(node.value, spec.choices));
       return node.value;
     case 'bool':
-      return node.kind === 'bool' ? node.value : mistyped('bool', 'true or false');
+      return node.kind === 'bool' ? node.value : mistyped('true or false');
     case 'int':
     case 'number': {
-      if (node.kind !== 'number') return mistyped('int', spec.type === 'int' ? 'a whole number' : 'a number');
-      if (spec.type === 'int' && !Number.isSafeInteger(node.value)) return mistyped('int', 'a whole number');
+      if (node.kind !== 'number') return mistyped(spec.type === 'int' ? 'a whole number' : 'a number');
+      if (spec.type === 'int' && !Number.isSafeInteger(node.value)) return mistyped('a whole number');
       const { min = -Infinity, max = Infinity } = spec;
       if (node.value >= min && node.value <= max) return node.value;
       const range = max === Infinity ? `at least ${min}` : `between ${min} and ${max}`;
       return refuse(`is ${node.value}, but must be ${range}`);
     }
     case 'duration':
-      if (node.kind !== 'string') return mistyped('string', "a duration such as '30s'");
+      if (node.kind !== 'string') return mistyped("a duration such as '30s'");
       return decodeDuration(where, node, spec.min ?? 0, errors);
     case 'amount': {
       const text = node.kind === 'number' || node.kind === 'string' ? String(node.value) : '';
-      return AMOUNT.test(text) ? text : mistyped('string', "a count or a percentage, such as 3 or '25%'");
+      return AMOUNT.test(text) ? text : mistyped("a count or a percentage, such as 3 or '25%'");
     }
     case 'strings':
       return decodeStrings(where, node, errors);
     case 'command':
       if (node.kind === 'string') return ['/bin/sh', '-c', node.value];
       if (node.kind === 'array') return decodeStrings(where, node, errors);
-      return mistyped('string', 'a shell command, or a list of a program and its arguments');
+      return mistyped('a shell command, or a list of a program and its arguments');
     case 'map':
       return decodeMap(where, node, errors);
     case 'block':
@@ -140,8 +140,7 @@ function decodeDuration(
 
 function decodeStrings(where: string, node: JsonNode, errors: DecodeError[]): readonly string[] | undefined {
   if (node.kind !== 'array') {
-    const go = `'${where}': source data must be an array or slice, got ${goKind(node)}`;
-    errors.push({ ...wrongType(where, '', 'a list of strings', node), go });
+    errors.push(wrongType(where, 'a list of strings', node));
     return undefined;
   }
   return node.items.map((item, index) => textOf(`${where}[${index}]`, item, errors));
@@ -161,8 +160,7 @@ function decodeMap(
 /** In a list or object of strings, `null` is the empty string, as in Go. */
 function textOf(where: string, node: JsonNode, errors: DecodeError[]): string {
   if (node.kind === 'string') return node.value;
-  if (node.kind !== 'null' && errors.length < MAX_ERRORS)
-    errors.push(wrongType(where, 'string', 'a string', node));
+  if (node.kind !== 'null' && errors.length < MAX_ERRORS) errors.push(wrongType(where, 'a string', node));
   return '';
 }
 
@@ -230,10 +228,7 @@ export function entriesOf(
   errors: DecodeError[],
 ): readonly JsonEntry[] | undefined {
   if (node.kind === 'object') return node.entries;
-  errors.push({
-    ...wrongType(where, '', wanted, node),
-    go: `'${where}' expected a map, got '${goKind(node)}'`,
-  });
+  errors.push(wrongType(where, wanted, node));
   return undefined;
 }
 
@@ -248,55 +243,16 @@ const KIND_LABELS: Readonly<Record<JsonNode['kind'], string>> = {
 
 function wrongType(
   where: string,
-  goType: string,
   wanted: string,
   node: JsonNode,
-  isMasked?: boolean,
+  isMasked: boolean = NAMES_A_SECRET.test(where),
 ): DecodeError {
-  const value = goValue(where, node, isMasked);
-  const got = node.kind === 'number' ? `the number ${value}` : KIND_LABELS[node.kind];
+  const got = node.kind === 'number' ? `the number ${isMasked ? '***' : node.value}` : KIND_LABELS[node.kind];
   return {
     code: 'ERR_CONFIG_DECODE',
     at: node.at,
     text: `'${where}' must be ${wanted}, not ${got}`,
     ...(wanted === 'a string' &&
       (node.kind === 'number' || node.kind === 'bool') && { hint: 'put the value in quotes' }),
-    go: `'${where}' expected type '${goType}', got unconvertible type '${goTypeOf(node)}', value: '${value}'`,
   };
-}
-
-/** Go's name for the kind of a value. */
-export function goKind(node: JsonNode): string {
-  switch (node.kind) {
-    case 'object':
-      return 'map';
-    case 'array':
-      return 'slice';
-    case 'number':
-      return 'float64';
-    case 'null':
-      return 'invalid';
-    default:
-      return node.kind;
-  }
-}
-
-function goTypeOf(node: JsonNode): string {
-  if (node.kind === 'object') return 'map[string]interface {}';
-  return node.kind === 'array' ? '[]interface {}' : goKind(node);
-}
-
-/** Formats the value as Go prints it. Secrets are masked even if they have the wrong type. */
-function goValue(where: string, node: JsonNode, isMasked = NAMES_A_SECRET.test(where)): string {
-  if (isMasked) return '***';
-  switch (node.kind) {
-    case 'object':
-      return `map[${node.entries.map(({ key, value }) => `${key}:${goValue(key, value)}`).join(' ')}]`;
-    case 'array':
-      return `[${node.items.map((item) => goValue('', item)).join(' ')}]`;
-    case 'null':
-      return '<nil>';
-    default:
-      return String(node.value);
-  }
 }

@@ -1,6 +1,6 @@
 import { dirname, resolve } from 'node:path';
 import { systemHost } from '../../../agent/config/host.ts';
-import { type Diagnostic, excerpt, positionText } from '../../../agent/config/read/diagnostic.ts';
+import { type Diagnostic, excerpt, positionText, withHint } from '../../../agent/config/read/diagnostic.ts';
 import type { SourceFile } from '../../../agent/config/read/file.ts';
 import { configPaths, flagsForPaths } from '../../../agent/config/read/flags.ts';
 import { type Inspection, inspectSources } from '../../../agent/inspect/inspect.ts';
@@ -44,8 +44,7 @@ function diagnosticLines(
 ): string[] {
   const where = diagnostic.place === undefined ? diagnostic.source : positionText(diagnostic.place);
   const head = where === undefined ? '' : `${paint.bold(where)}: `;
-  const hint = diagnostic.hint === undefined ? '' : `, ${diagnostic.hint}`;
-  const lines = [`${head}${paint.red(diagnostic.text)}${hint}`];
+  const lines = [head + withHint(paint.red(diagnostic.text), diagnostic.hint)];
   const { place } = diagnostic;
   const file = files.find(({ path }) => path === place?.path);
   if (place === undefined || file === undefined || file.text.trim() === '') return lines;

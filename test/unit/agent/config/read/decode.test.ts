@@ -65,11 +65,11 @@ describe('a configuration file', () => {
 }`;
     expect(decode(text).map(({ value }) => value)).toEqual(['b', ['http://x/*', 'y']]);
     expect(failure('{\n"bind": "b" // x\n"role": "r"}')).toContain(
-      'after object key:value pair (c.json:3:1)',
+      'after object key:value pair, is a comma missing before this character? (c.json:3:1)',
     );
     expect(failure('{"a": [,]}')).toContain("invalid character ',' looking for beginning of value");
     expect(failure('{ /* "bind": "b" }')).toContain(
-      'looking for beginning of object key string (c.json:1:3)',
+      'looking for beginning of object key string, is there an extra comma, or a key without quotes? (c.json:1:3)',
     );
   });
 
@@ -97,65 +97,65 @@ describe('a configuration file', () => {
     [
       '{"node_name":5,"bind":true}',
       "Error decoding 'c.json': 2 error(s) decoding:\n\n" +
-        "* 'bind' expected type 'string', got unconvertible type 'bool', value: 'true' (c.json:1)\n" +
-        "* 'node_name' expected type 'string', got unconvertible type 'float64', value: '5' (c.json:1)",
+        "* 'bind' must be a string, not a boolean, put the value in quotes (c.json:1)\n" +
+        "* 'node_name' must be a string, not the number 5, put the value in quotes (c.json:1)",
     ],
-  ])('%j is refused with the text of Serf, the place and a suggestion', (text, expected) => {
+  ])('%j is refused with the prefix of Serf, the place and a suggestion', (text, expected) => {
     expect(failure(text)).toBe(expected);
   });
 
   it.each([
-    ['{"tags":"x"}', "* 'tags' expected a map, got 'string'"],
-    ['{"tags":{"a":1}}', "* 'tags[a]' expected type 'string', got unconvertible type 'float64', value: '1'"],
-    ['{"start_join":"a"}', "* 'start_join': source data must be an array or slice, got string"],
+    ['{"tags":"x"}', "* 'tags' must be an object of strings, not a string"],
+    ['{"tags":{"a":1}}', "* 'tags[a]' must be a string, not the number 1, put the value in quotes"],
+    ['{"start_join":"a"}', "* 'start_join' must be a list of strings, not a string"],
     [
       '{"start_join":["a",1]}',
-      "* 'start_join[1]' expected type 'string', got unconvertible type 'float64', value: '1'",
+      "* 'start_join[1]' must be a string, not the number 1, put the value in quotes",
     ],
-    ['{"protocol":"5"}', "* 'protocol' expected type 'int', got unconvertible type 'string', value: '5'"],
-    ['{"protocol":4.5}', "* 'protocol' expected type 'int', got unconvertible type 'float64', value: '4.5'"],
+    ['{"protocol":"5"}', "* 'protocol' must be a whole number, not a string"],
+    ['{"protocol":4.5}', "* 'protocol' must be a whole number, not the number 4.5"],
+    ['{"leave_on_terminate":"yes"}', "* 'leave_on_terminate' must be true or false, not a string"],
+    ['{"retry_interval":5}', "* 'retry_interval' must be a duration such as '30s', not the number 5"],
+    ['{"role":{"a":1}}', "* 'role' must be a string, not an object"],
+    ['{"role":["a"]}', "* 'role' must be a string, not a list"],
     [
-      '{"leave_on_terminate":"yes"}',
-      "* 'leave_on_terminate' expected type 'bool', got unconvertible type 'string', value: 'yes'",
+      '{"retry_interval":"5"}',
+      `* 'retry_interval' is not a duration: missing unit in duration "5", write it like '300ms', '5s' or '1h30m'`,
     ],
-    [
-      '{"retry_interval":5}',
-      "* 'retry_interval' expected type 'string', got unconvertible type 'float64', value: '5'",
-    ],
-    [
-      '{"role":{"a":1}}',
-      "* 'role' expected type 'string', got unconvertible type 'map[string]interface {}', value: 'map[a:1]'",
-    ],
-    [
-      '{"role":["a"]}',
-      "* 'role' expected type 'string', got unconvertible type '[]interface {}', value: '[a]'",
-    ],
-  ])('%j is a type error', (text, expected) => {
+  ])('%j is explained as config check explains it', (text, expected) => {
     expect(failure(text)).toBe(`Error decoding 'c.json': 1 error(s) decoding:\n\n${expected} (c.json:1)`);
   });
 
   it.each([
-    ['[1]', "'' expected a map, got 'slice' (c.json:1:1)\n\n    1 | [1]\n      | ^"],
-    ['{"a":', 'unexpected EOF (c.json:1:6)\n\n    1 | {"a":\n      |      ^'],
+    [
+      '[1]',
+      'a configuration must be one object: the file must start with { (c.json:1:1)\n\n    1 | [1]\n      | ^',
+    ],
+    [
+      '{"a":',
+      'unexpected EOF, a bracket or brace is not closed (c.json:1:6)\n\n    1 | {"a":\n      |      ^',
+    ],
     [
       '{x}',
-      "invalid character 'x' looking for beginning of object key string (c.json:1:2)\n\n    1 | {x}\n      |  ^",
+      "invalid character 'x' looking for beginning of object key string, is there an extra comma, or a key without quotes? (c.json:1:2)\n\n    1 | {x}\n      |  ^",
     ],
     ['{"a" 1}', 'invalid character \'1\' after object key (c.json:1:6)\n\n    1 | {"a" 1}\n      |      ^'],
     [
       '{"a":1 "bc"}',
-      'invalid character \'"\' after object key:value pair (c.json:1:8)\n\n    1 | {"a":1 "bc"}\n      |        ^^^^',
+      'invalid character \'"\' after object key:value pair, is a comma missing before this character? (c.json:1:8)\n\n    1 | {"a":1 "bc"}\n      |        ^^^^',
     ],
     [
       '{"a":[1 2]}',
-      'invalid character \'2\' after array element (c.json:1:9)\n\n    1 | {"a":[1 2]}\n      |         ^',
+      'invalid character \'2\' after array element, is a comma missing before this character? (c.json:1:9)\n\n    1 | {"a":[1 2]}\n      |         ^',
     ],
     [
       '{\n"a":tru}',
-      'invalid character \'t\' looking for beginning of value (c.json:2:5)\n\n    1 | {\n    2 | "a":tru}\n      |     ^^^',
+      'invalid character \'t\' looking for beginning of value, strings need double quotes (c.json:2:5)\n\n    1 | {\n    2 | "a":tru}\n      |     ^^^',
     ],
-    ['{"a\nb":1}', 'invalid or unfinished string (c.json:1:2)\n\n    1 | {"a\n      |  ^^'],
-    ['{"retry_interval":"5"}', 'time: missing unit in duration "5" (\'retry_interval\' at c.json:1)'],
+    [
+      '{"a\nb":1}',
+      'invalid or unfinished string, a string must end with a double quote on the same line (c.json:1:2)\n\n    1 | {"a\n      |  ^^',
+    ],
   ])('%j cannot be read, and the text says where', (text, expected) => {
     expect(failure(text)).toBe(`Error decoding 'c.json': ${expected}`);
   });
