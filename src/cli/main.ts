@@ -93,7 +93,7 @@ async function runCommand(
     if (!(error instanceof CodedError) || error.code !== 'ERR_USAGE') throw error;
     out.error(hideTokens(error.message));
     // Print the full help, as Serf does, except on a terminal, where the help would scroll the error out of view.
-    if (context.screen.interactive)
+    if (context.screen.interactive || context.screen.showsErrors)
       out.error(`Run '${context.program} ${name} --help' for examples and options.`);
     else await showHelp();
     return EXIT.error;

@@ -167,9 +167,9 @@ export function usageErrorIn(
     printed(program(name, context, command), [...name.split(' '), ...args.slice(0, args.indexOf('--'))]);
   } catch (error) {
     const text = messageOf(error);
-    const unknown = /not defined: -(\S+)$/.exec(text)?.[1];
-    const near = unknown === undefined ? undefined : nearest(unknown, Object.keys(command.builder));
-    return near === undefined ? text : `${text}; did you mean -${near}?`;
+    const unknown = /not defined: -(.+)$/.exec(text)?.[1]?.split(', ') ?? [];
+    const near = unknown.flatMap((flag) => nearest(flag, Object.keys(command.builder)) ?? []);
+    return near.length === 0 ? text : `${text}; did you mean -${near.join(', -')}?`;
   }
   throw new Error(`yargs and its parser interpret these arguments differently: ${args.join(' ')}`);
 }

@@ -68,4 +68,13 @@ describe('run', () => {
     expect(await run(['run', flag])).toMatchObject({ code: 1, stderr });
     expect(agent.runAgent).not.toHaveBeenCalled();
   });
+
+  it('suggests a flag for each wrong one, and omits the help if only stderr is a terminal', async () => {
+    expect(await run(['run', '-nodee=a', '-bnd=b'], { screen: { showsErrors: true } })).toMatchObject({
+      code: 1,
+      stdout: '',
+      stderr:
+        "flags provided but not defined: -nodee, bnd; did you mean -node, -bind?\nRun 'reeve run --help' for examples and options.\n",
+    });
+  });
 });
