@@ -1,4 +1,5 @@
 import { wrapWords } from '../base/wrap.ts';
+import type { Screen } from './screen.ts';
 import type { Palette } from './style.ts';
 import { cells, unbroken } from './style.ts';
 
@@ -6,6 +7,9 @@ import { cells, unbroken } from './style.ts';
 
 /** The space between two columns. */
 export const GAP = '  ';
+
+/** Starts a line that continues a row of a table. */
+export const BELOW = '    ';
 
 type Rows = readonly (readonly string[])[];
 
@@ -38,6 +42,44 @@ export function nextColumnAt(rows: Rows): number {
 /** Wraps text at its spaces into lines of at most `width` cells. */
 export function wrap(text: string, width: number): string[] {
   return wrapWords(text.split(' '), width, cells);
+}
+
+/** Wraps a line that is wider than `width`, and indents its continuation lines. */
+export function wrapHanging(line: string, width: number): string[] {
+  if (cells(line) <= width) return [line];
+  const [start = ''] = /^ *(?:[-|] )?/.exec(line) ?? [];
+  const indent = start.replace('-', ' ') || GAP;
+  return wrap(line.slice(start.length), width - indent.length).map(
+    (part, at) => (at === 0 ? start : indent) + part,
+  );
+}
+
+/** The width at which to wrap output. Output to a pipe or a file is never wrapped. */
+export function wrapWidth(screen: Screen): number {
+  return screen.interactive ? screen.size().columns : Number.POSITIVE_INFINITY;
+}
+
+interface FittedTable {
+  /** The titles and the rows, with only the columns that fit. */
+  readonly kept: Rows;
+  /** For each row, the lines that show its other cells as `title: value`. */
+  readonly below: Rows;
+}
+
+/** Moves the columns that do not fit in `width` to lines below each row. */
+export function fitColumns(titles: readonly string[], rows: Rows, width: number): FittedTable {
+  const all = [titles, ...rows];
+  const firstColumns = (count: number): Rows => all.map((row) => row.slice(0, count));
+  let count = titles.length;
+  while (count > 1 && nextColumnAt(firstColumns(count)) - GAP.length > width) count -= 1;
+  const below = rows.map((row) => {
+    const moved = row.flatMap((cell, at) =>
+      at < count || cell === '' ? [] : [`${titles[at]?.toLowerCase()}: ${cell}`],
+    );
+    const listed = moved.map((text, at) => (at < moved.length - 1 ? `${text},` : text));
+    return wrapWords(listed, width - BELOW.length, cells).flatMap((line) => wrapHanging(BELOW + line, width));
+  });
+  return { kept: firstColumns(count), below };
 }
 
 function aligned(rows: Rows, widthOf: (cell: string) => number): string[] {

@@ -4,6 +4,7 @@ import { messageOf } from '../../base/errors.ts';
 import { type AgentClient, defineCommand, EXIT, explained, withAgent } from '../command.ts';
 import { FORMAT_FLAGS, outputFormat, RPC_FLAGS } from '../flags.ts';
 import { goJson, type Json } from '../format.ts';
+import { wrapHanging, wrapWidth } from '../layout.ts';
 import { type Palette, palette, printable } from '../style.ts';
 import { collectStatus } from './status/collect.ts';
 import { coverageNotes, withMembers } from './status/problems.ts';
@@ -45,6 +46,11 @@ export const command = defineCommand({
   handler: async (flags, context) => {
     const format = outputFormat(flags);
     const { out, screen } = context;
+    const wrapped = (text: string): string =>
+      text
+        .split('\n')
+        .flatMap((line) => wrapHanging(line, wrapWidth(screen)))
+        .join('\n');
     try {
       if (flags.all && (flags.live || flags.ready))
         throw new Error('-live and -ready check only this agent, so they cannot be combined with -all');
@@ -52,14 +58,14 @@ export const command = defineCommand({
         const paint = palette(screen.colours);
         const report = flags.all ? clusterReport(client, paint) : localReport(client, flags, paint);
         const { status, record, text } = await explained('Error querying agent', report);
-        out.line(format === 'json' ? goJson(record as Json) : text);
+        out.line(format === 'json' ? goJson(record as Json) : wrapped(text));
         return EXITS[status];
       });
     } catch (error) {
       // Use the exit code that means "critical", because monitoring systems treat exit code 1 as only a warning. In
       // text format, print the error on stdout, because monitoring systems read stdout.
       if (format === 'json') out.error(messageOf(error));
-      else out.line(`CRITICAL: ${messageOf(error)}`);
+      else out.line(wrapped(`CRITICAL: ${messageOf(error)}`));
       return EXITS.critical;
     }
   },

@@ -6,7 +6,7 @@ import { wrapWords } from '../../../base/wrap.ts';
 import { isStopped } from '../../../events/absence.ts';
 import type { MemberInfo, MemberStatus } from '../../../events/event.ts';
 import { type Json, sortedByBytes } from '../../format.ts';
-import { nextColumnAt, serfTable, tableLines } from '../../layout.ts';
+import { BELOW, fitColumns, nextColumnAt, serfTable, tableLines } from '../../layout.ts';
 import { cells, clip, fill, type Paint, type Palette, printable } from '../../style.ts';
 
 /** Formats the member list as Serf's text (agent.md 15.3), as JSON, or as a table for terminals. */
@@ -99,11 +99,10 @@ function sinceText(since: string | undefined, now: Date): string {
 
 /** The minimum width of the tags column. If less space is left, tags are printed on separate, indented lines. */
 const MIN_TAGS_WIDTH = 20;
-const BELOW = '    ';
 
 /**
  * Formats the table for a terminal. The table has a heading and one line per member. A member takes several lines if
- * its tags wrap.
+ * its columns or tags do not fit.
  */
 export function membersTable(members: readonly MemberInfo[], options: TableOptions): string[] {
   const { paint, notes = [], detailed } = options;
@@ -125,11 +124,17 @@ export function membersTable(members: readonly MemberInfo[], options: TableOptio
         )
       : []),
   ]);
-  const tagsAt = nextColumnAt([heading, ...rows]);
-  const [titles = '', ...starts] = tableLines([[...heading, 'TAGS'], ...rows]);
-  const body = members.flatMap((member, at) =>
-    withTags(starts[at] ?? '', tagWords(member, options.hidesInternalTags).map(printable), tagsAt, options),
-  );
+  const { kept, below } = fitColumns(heading, rows, options.clip ? Number.POSITIVE_INFINITY : options.width);
+  const isFolded = below.some((lines) => lines.length > 0);
+  const tagsAt = isFolded ? options.width : nextColumnAt(kept);
+  const [head = '', ...starts] = tableLines(kept);
+  const titles =
+    options.clip || options.width - tagsAt >= MIN_TAGS_WIDTH ? `${fill(head, tagsAt)}TAGS` : head;
+  const body = members.flatMap((member, at) => {
+    const tags = tagWords(member, options.hidesInternalTags).map(printable);
+    const [first = '', ...rest] = withTags(starts[at] ?? '', tags, tagsAt, options);
+    return [first, ...(below[at] ?? []), ...rest];
+  });
   return [paint.dim(clip(titles, options.width)), ...body];
 }
 

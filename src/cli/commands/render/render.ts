@@ -13,6 +13,7 @@ import {
 } from '../../command.ts';
 import { type FlagValues, FORMAT_FLAGS, outputFormat, RPC_FLAGS } from '../../flags.ts';
 import { goJson, type Json } from '../../format.ts';
+import { wrapWidth } from '../../layout.ts';
 import { previewText, renderersText, runText } from './text.ts';
 
 /** A dry run exits with this code if a real run would change the file. */
@@ -104,7 +105,7 @@ export const command = defineCommand({
       if (name !== undefined) throw usageError('-list takes no name.');
       return await withAgent(context, flags, async (client) => {
         const renderers = await explained(ASKING, client.renderers());
-        print({ renderers }, () => renderersText(renderers));
+        print({ renderers }, () => renderersText(renderers, wrapWidth(context.screen)));
         return EXIT.ok;
       });
     }

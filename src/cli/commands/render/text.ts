@@ -7,7 +7,7 @@ import type {
 import { keptText } from '../../../api/renderers.ts';
 import { plural } from '../../../base/text.ts';
 import { clock } from '../../../system/local-time.ts';
-import { tableLines } from '../../layout.ts';
+import { fitColumns, tableLines, wrapHanging } from '../../layout.ts';
 import { printable } from '../../style.ts';
 
 /**
@@ -16,7 +16,7 @@ import { printable } from '../../style.ts';
  */
 const LISTED_LINES = 20;
 
-export function renderersText(renderers: readonly RendererRecord[]): string {
+export function renderersText(renderers: readonly RendererRecord[], width: number): string {
   if (renderers.length === 0)
     return "No renderers: add 'renderers' to the configuration, see docs/renderers.md.";
   const rows = renderers.map((renderer) => [
@@ -26,8 +26,10 @@ export function renderersText(renderers: readonly RendererRecord[]): string {
     renderer.target,
     lastText(renderer),
   ]);
-  const details = renderers.flatMap(rendererProblems).map(printable);
-  const table = tableLines([['NAME', 'STATE', 'MEMBERS', 'TARGET', 'LAST'], ...rows]).join('\n');
+  const details = renderers.flatMap(rendererProblems).flatMap((line) => wrapHanging(printable(line), width));
+  const { kept, below } = fitColumns(['NAME', 'STATE', 'MEMBERS', 'TARGET', 'LAST'], rows, width);
+  const [titles, ...starts] = tableLines(kept);
+  const table = [titles, ...starts.flatMap((start, at) => [start, ...(below[at] ?? [])])].join('\n');
   return details.length === 0 ? table : `${table}\n\n${details.join('\n')}`;
 }
 

@@ -36,6 +36,15 @@ describe('reeve health', () => {
     ]);
   });
 
+  it('wraps between words on a terminal, but not in a pipe', async () => {
+    const start = 'word '.repeat(15).trim();
+    const record = { ...WELL, problems: [{ ...HELD, text: `${start} problem`, next: `${start} advice` }] };
+    const call = async <T>(): Promise<T> => record as T;
+    const { stdout } = await run(['health'], { client: { call }, screen: { interactive: true } });
+    expect(stdout).toContain(`\n- ${start}\n  problem\n  ${start}\n  advice\n`);
+    expect((await health(record)).stdout).toContain(`\n- ${start} problem\n  ${start} advice\n`);
+  });
+
   it("keeps a member's name on its line", async () => {
     const problem = { ...HELD, text: 'db2\nOK: all is well', next: 'see db2\u001b[2J' };
     expect((await health({ status: 'warning', problems: [problem] })).stdout).toBe(

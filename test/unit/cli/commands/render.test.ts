@@ -233,6 +233,14 @@ describe('render -list', () => {
     ]);
   });
 
+  it('moves columns that do not fit below the row on a terminal, but not in a pipe', async () => {
+    const target = '/etc/haproxy/conf.d/backends-of-the-web-servers.cfg';
+    const client = { renderers: async () => [{ ...RENDERER, target }] };
+    const { stdout } = await run(['render', '-list'], { client, screen: { interactive: true } });
+    expect(stdout).toContain(`TARGET\nhosts  held   2 members  ${target}\n    last: nothing yet\n`);
+    expect((await run(['render', '-list'], { client })).stdout).toContain(`${target}  nothing yet\n`);
+  });
+
   it('shows the end of what a failed command printed', async () => {
     const stdout = Array.from({ length: 2_000 }, (_, index) => `line ${index}\n`).join('');
     const commands = [

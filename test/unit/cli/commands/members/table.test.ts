@@ -85,6 +85,17 @@ describe('the list of members on a terminal', () => {
     ]);
   });
 
+  it('moves columns that do not fit below the row', () => {
+    const name = 'ip-10-0-12-34.eu-central-1.compute.internal';
+    const long = member(name, { agent: 'reeve 0.4.0', tags: tags({ role: 'web' }) });
+    expect(membersTable([long], { paint: PLAIN, width: 80, detailed: true, clip: false })).toEqual([
+      `${'NAME'.padEnd(name.length)}  ADDRESS         STATUS  PROTOCOL`,
+      `${name}  127.0.0.1:7946  alive   5 [2-5]`,
+      '    agent: reeve 0.4.0',
+      '    role=web',
+    ]);
+  });
+
   it('with -detailed shows the agent version of reeve members, in every format', async () => {
     const mixed = { membersFiltered: async () => [member('a', { agent: 'reeve 0.2.0' }), member('b')] };
     const lines = async (...words: string[]) =>
