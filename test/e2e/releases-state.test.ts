@@ -34,7 +34,7 @@ async function startOn(state: string, ip: string, within: readonly string[] = []
   return { agent, ran: () => (existsSync(ran) ? readFileSync(ran, 'utf8').trim().split('\n').sort() : []) };
 }
 
-describe.each(['e3e6a95d', 'af3b0a62'])('the state directory of release %s', (release) => {
+describe.each(['e3e6a95d', 'af3b0a62', '5403d9bd'])('the state directory of release %s', (release) => {
   const frozen = (name: string): string => frozenPath(release, `state/${name}`);
   const stored = (name: string) => JSON.parse(readFileSync(frozen(name), 'utf8'));
 
@@ -106,9 +106,9 @@ describe.each(['e3e6a95d', 'af3b0a62'])('the state directory of release %s', (re
   );
 });
 
-describe('the files that release af3b0a62 added', () => {
+describe.each(['af3b0a62', '5403d9bd'])('the peers and job units of release %s', (release) => {
   it('let the agent rejoin through its saved peers, without a snapshot', async () => {
-    const state = frozenState('af3b0a62');
+    const state = frozenState(release);
     moveAddresses(state, '127.28.68.1');
     await startReeve({ name: 'web2', ip: '127.28.68.12' });
     const { agent } = await startOn(state, '127.28.68.11');
@@ -120,7 +120,7 @@ describe('the files that release af3b0a62 added', () => {
   it('yield the result of a job whose unit ended during the upgrade', async () => {
     const state = join(folderOfTest(), 'state');
     mkdirSync(state, { mode: 0o700 });
-    execFileSync('tar', ['-xzf', frozenPath('af3b0a62', 'job-unit.tar.gz'), '-C', state]);
+    execFileSync('tar', ['-xzf', frozenPath(release, 'job-unit.tar.gz'), '-C', state]);
     const id = readdirSync(join(state, 'coordinated-runs'))[0].replace('.json', '');
     const { ran } = await startOn(state, '127.28.68.3');
     await using client = await RpcClient.connect({ address: { path: join(state, 'rpc.sock') } });
@@ -132,5 +132,22 @@ describe('the files that release af3b0a62 added', () => {
     expect(Buffer.from(output, 'base64').toString()).toBe('before\nafter\n');
     // The duties may have started by now.
     expect(ran().filter((line) => /report|upgrade/.test(line))).toEqual([]);
+  });
+});
+
+describe('the roster of release 5403d9bd', () => {
+  it('yields the absent members with their tags', async () => {
+    const state = frozenState('5403d9bd');
+    moveAddresses(state, '127.28.68.2');
+    // The roster expires, so the copy gets the current time.
+    const path = join(state, 'peers.json');
+    writeFileSync(path, readFileSync(path, 'utf8').replace(/"at":\d+/, `"at":${Date.now()}`));
+    const { agent } = await startOn(state, '127.28.68.21');
+    await expect
+      .poll(async () => Object.fromEntries(await agent.members()), { timeout: 30_000 })
+      .toMatchObject({
+        web3: { status: 'failed', tags: { role: 'web' } },
+        web4: { status: 'left', tags: { role: 'db' } },
+      });
   });
 });

@@ -1,5 +1,5 @@
 #!/bin/bash
-# freeze.sh CHECKOUT NAME: runs the release built in CHECKOUT, and saves its state in test/releases/NAME/state. Needs root.
+# freeze.sh CHECKOUT NAME: runs the release built in CHECKOUT, and saves its state and its route in test/releases/NAME. Needs root.
 # It runs in its own network, mount and UTS namespaces, so that the files name no path, address or user of this host.
 set -euo pipefail
 here=$(dirname "$(readlink -f "$0")")
@@ -17,6 +17,7 @@ export HOME=/mnt XDG_RUNTIME_DIR=/mnt
 
 reeve() { SERF_RPC_ADDR=unix:/mnt/state/rpc.sock node "$program" "$@"; }
 has_key() { node "$program" config schema | grep "\"$1\": {" >/dev/null; }
+has_roster() { grep -q '"roster"' state/peers.json 2>/dev/null; }
 await() {
   for _ in $(seq 300); do "$@" >/dev/null 2>&1 && return; sleep 0.2; done
   echo "Timed out waiting for: $*" >&2
@@ -53,6 +54,7 @@ if has_key jobs; then
     "nightly": { "run": "touch /mnt/owned", "grace": "2s" },
     "vip": { "run": "[ $SERF_EVENT = duty-lost ] || touch /mnt/leased", "lease": "10s", "voters": ["web1"] }
   },
+  "handlers": { "pool": { "kind": "state", "run": "cat >/dev/null", "members": { "provides": "web" }, "guards": { "max_removed": "50%" } } },
   "services": { "web": { "port": 8080 } },
   "jobs": {
     "report": { "run": "cat; seq 1000" },
@@ -67,7 +69,7 @@ node "$program" run -node=web1 -bind=127.0.0.1 -profile=local -config-dir=conf -
 web1=$!
 await reeve members
 for n in 2 3; do
-  node "$program" run -node=web$n -bind=127.0.0.$n -rpc-addr=127.0.0.$n:7373 -profile=local -keyring-file=web$n.keys -join=127.0.0.1 >web$n.log 2>&1 &
+  node "$program" run -node=web$n -bind=127.0.0.$n -rpc-addr=127.0.0.$n:7373 -profile=local -keyring-file=web$n.keys -tag=role=web -join=127.0.0.1 >web$n.log 2>&1 &
   await grep web$n hosts
 done
 web3=$!
@@ -88,6 +90,14 @@ if has_key jobs; then
   cp state/duties.json duties.json
   reeve job run -stdin=false -batch=1 -min-healthy=0 upgrade v43 || true
 fi
+if has_roster; then
+  # A member that leaves adds a departure to the roster.
+  node "$program" run -node=web4 -bind=127.0.0.4 -rpc-addr=127.0.0.4:7373 -profile=local -encrypt="$first" -state-dir=/mnt/web4 \
+    -tag=role=db -join=127.0.0.1 >web4.log 2>&1 &
+  await grep web4 hosts
+  kill -INT $!
+  await grep '"node":"web4"' state/peers.json
+fi
 kill -9 $web3
 await grep 'not-alive: web3' state/serf.snapshot
 if has_key duties; then
@@ -103,3 +113,18 @@ wait $web1 || true
 rm -rf "$out" state/*.lock state/*.sock
 mkdir -p "$out"
 cp -r state/. "$out"
+
+# `join` saves a route only to a member on another host, so that member gets its own network namespace.
+if has_roster; then
+  unshare --net sleep 300 &
+  other=$!
+  await grep sleep /proc/$other/comm
+  ip link add eth1 up type veth peer name eth0 netns $other
+  ip address add 10.0.0.1/24 dev eth1
+  nsenter -t $other -n sh -c 'ip address add 10.0.0.2/24 dev eth0; ip link set eth0 up; ip link set lo up'
+  nsenter -t $other -n node "$program" run -node=seed -bind=10.0.0.2 -encrypt="$first" -state-dir=/mnt/seed >seed.log 2>&1 &
+  await reeve token -rpc-addr=unix:/mnt/seed/rpc.sock
+  mkdir joined
+  reeve token -rpc-addr=unix:/mnt/seed/rpc.sock | grep -o 'reeve1-[^ ]*' | node "$program" join -config-dir=joined -
+  install -D -m 644 joined/route "$here/$2/conf/route"
+fi

@@ -1,15 +1,17 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
+import { readRoute } from '../../../src/agent/config/route-file.ts';
+import { PeerFile, rosterJson } from '../../../src/agent/peer-file.ts';
 import { AgentChecks } from '../../../src/features/checks/feature.ts';
 import { openDutyStore } from '../../../src/features/duties/state.ts';
-import { GuardStateFile } from '../../../src/features/host/guard-state.ts';
+import { GuardStateFile, stateJson } from '../../../src/features/host/guard-state.ts';
 import { HistoryRecorder } from '../../../src/runtime/history/recorder.ts';
 import { SYSTEM_CLOCK } from '../../../src/runtime/platform.ts';
 import { runFile } from '../../../src/system/scripts/history-file.ts';
 import { testStores } from '../../support/platform.ts';
 import { realStores } from '../../support/real-stores.ts';
-import { frozenState, RELEASES, recordsIn } from '../../support/releases.ts';
+import { frozenPath, frozenState, RELEASES, recordsIn } from '../../support/releases.ts';
 
 /** State that expires is read here with a stopped clock. test/e2e/releases.test.ts starts an agent on the same files. */
 
@@ -20,7 +22,8 @@ function rig(release: string) {
   const values = { state_dir: directory, history_size: 10_000, history_age: 1e10 };
   /** The content of a JSON file, and an agent's context at the time when it was written. */
   const open = (name: string) => {
-    const { at, version: _, ...content } = JSON.parse(readFileSync(join(directory, name), 'utf8'));
+    const { at: savedAt, version: _, ...content } = JSON.parse(readFileSync(join(directory, name), 'utf8'));
+    const at: number = savedAt ?? content.roster.at;
     const now = (): Date => new Date(at);
     const log = { write: (_level: string, _source: string, text: string) => warn(text) };
     const clock = { ...SYSTEM_CLOCK, wall: () => at };
@@ -37,26 +40,31 @@ describe.each(RELEASES)('the state directory of release %s', (release) => {
     expect([file.load(() => []), warnings]).toEqual([recordsIn(path), []]);
     void file.close();
   });
-
-  it.each([
-    ['renderer', 'hosts'],
-    ['handler', 'view'],
-  ] as const)('loads the complete guard state of %s %s', (kind, name) => {
-    const { warnings, open } = rig(release);
-    const { content, context } = open(`guards/${kind}-${name}.json`);
-    const state = new GuardStateFile(context, kind).restore(name);
-    const loaded = {
-      applied: state?.entries.map((entry) => entry.name),
-      seen: state?.alive.map((span) => [
-        span.name,
-        -span.endedAt,
-        ...(span.place === '' ? [] : [span.place]),
-      ]),
-      foreign: state?.foreign,
-    };
-    expect([loaded, state?.agoMs, warnings]).toEqual([content, 0, []]);
-  });
 });
+
+describe.each(RELEASES.slice(0, RELEASES.indexOf('5403d9bd')))(
+  'release %s, whose guards saved only names',
+  (release) => {
+    it.each([
+      ['renderer', 'hosts'],
+      ['handler', 'view'],
+    ] as const)('loads the complete guard state of %s %s', (kind, name) => {
+      const { warnings, open } = rig(release);
+      const { content, context } = open(`guards/${kind}-${name}.json`);
+      const state = new GuardStateFile(context, kind).restore(name);
+      const loaded = {
+        applied: state?.entries.map((entry) => entry.name),
+        seen: state?.alive.map((span) => [
+          span.name,
+          -span.endedAt,
+          ...(span.place === '' ? [] : [span.place]),
+        ]),
+        foreign: state?.foreign,
+      };
+      expect([loaded, state?.agoMs, warnings]).toEqual([content, 0, []]);
+    });
+  },
+);
 
 describe('the files that release 316f3049 added', () => {
   it('yield the whole history', async () => {
@@ -90,5 +98,32 @@ describe('the files that release 316f3049 added', () => {
     new AgentChecks({ ...(open('checks.json').context as object), tags } as never, specs as never);
     // Without a stored result, a check is announced as failing until it has run.
     expect(announced).toEqual([new Map([['health', 'passing']])]);
+  });
+});
+
+describe('the state that release 5403d9bd added', () => {
+  it.each([
+    ['renderer', 'hosts', undefined],
+    ['handler', 'view', undefined],
+    ['handler', 'pool', 'web'],
+  ] as const)('yields the complete entries of the guards of %s %s', (kind, name, service) => {
+    const { warnings, open } = rig('5403d9bd');
+    const { content, context } = open(`guards/${kind}-${name}.json`);
+    const state = new GuardStateFile(context, kind).restore(name);
+    expect([state && stateJson(state, 0), warnings]).toMatchObject([content, []]);
+    expect(state?.entries.map(({ instance }) => instance?.name)).toContain(service);
+  });
+
+  it('yields the complete roster', () => {
+    const { warnings, open } = rig('5403d9bd');
+    const { content, context } = open('peers.json');
+    const { roster } = new PeerFile(context, false);
+    expect([roster && rosterJson(roster, content.roster.at), warnings]).toMatchObject([content.roster, []]);
+  });
+
+  it('yields the saved route', () => {
+    const notes: string[] = [];
+    const route = readRoute([frozenPath('5403d9bd', 'conf')], notes);
+    expect([route, notes]).toEqual([{ interface: 'eth1', peer: '10.0.0.2' }, []]);
   });
 });
