@@ -49,6 +49,13 @@ describeWithChromium('the page', () => {
     await page.getByRole('button', { name: 'Open' }).click();
     await page.getByText('All 3 members are alive.').waitFor();
 
+    await page.locator('[data-member="two"]').getByText('role=web').waitFor();
+    await page.getByRole('button', { name: '5 min', pressed: true }).waitFor();
+    await page.getByRole('button', { name: '6 h' }).click();
+    await expect
+      .poll(async () => (await page.locator('.tick').allTextContents()).join(''))
+      .toMatch(/^(\d\d:00){5,6}$/);
+
     two.kill('SIGKILL');
     await waitForMember(one, 'two', 'failed');
     await shows('two', 'failed');
@@ -171,6 +178,19 @@ describeWithChromium('the page', () => {
     expect(errors).toEqual([]);
   });
 
+  it("shows a member's own problems in its panel", async () => {
+    const { url, cluster } = await standIn({ count: 3 });
+    const [, affected, other] = cluster.members.map(({ name }) => name);
+    Object.assign(cluster, { affected: new Set([affected]) });
+    for (const member of cluster.members) Object.assign(member, { status: 'alive' });
+    const { page } = await visit(browser, `${url}#member=${affected}`);
+    const problem = page.locator('.member').getByText("the last run of handler 'flush' failed");
+    await problem.waitFor();
+    await page.locator(`[data-member="${other}"]`).click();
+    await page.getByRole('heading', { name: other }).waitFor();
+    expect(await problem.count()).toBe(0);
+  });
+
   it('warns if the services cannot be loaded', async () => {
     const { url, publish } = await standIn({ count: 1 });
     const { page } = await visit(browser, url);
@@ -243,6 +263,8 @@ describeWithChromium('the page', () => {
     const clipped = `[...document.querySelectorAll('.row :is(.name, .duty, .address)')]
       .filter((cell) => cell.scrollWidth > cell.clientWidth).map((cell) => cell.textContent)`;
     await expect.poll(() => page.evaluate(clipped)).toEqual([]);
+    const left = async (selector: string) => (await page.locator(selector).first().boundingBox())?.x;
+    expect(await left('.headings :text("Tags")')).toBe(await left('.tag-list'));
     const background = (selector: string): Promise<string> =>
       page.evaluate(`getComputedStyle(document.querySelector('${selector}')).backgroundImage`);
     expect(await background('.rows')).toBe('none');

@@ -29,7 +29,9 @@ export function explainMemberServices(
   const { name: node, status } = member;
   const healths = status === 'alive' || status === 'failed' ? [...ownHealthOf(catalog, member)] : [];
   if (healths.length === 0) return { sentences: [], next: [] };
-  const provided = `${plural(healths.length, 'service')}: ${listed(healths.map(([id]) => id))}`;
+  // The service that the `role` tag implies counts too, although it has no health of its own.
+  const ids = catalog.instancesOf(member).map(({ id }) => id);
+  const provided = `${plural(ids.length, 'service')}: ${listed(ids)}`;
   if (status === 'failed') return { sentences: [`The failure of ${node} affects ${provided}.`], next: [] };
   const impaired = healths.filter(([, health]) => health !== 'passing');
   const sentences = impaired.map(([id, health]) => {

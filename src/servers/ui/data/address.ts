@@ -1,15 +1,16 @@
 import { effect } from '@preact/signals';
-import { hours, openRun, openService, query, selected, status, VIEWS, view } from './state.ts';
+import { HOURS } from '../model/time-range.ts';
+import { chosenHours, openRun, openService, query, selected, status, VIEWS, view } from './state.ts';
 
-export const HOURS: readonly number[] = [1, 6, 24, 168];
-const USUAL_HOURS = 6;
+function hoursText(hours: number): string {
+  return String(Number(hours.toFixed(2)));
+}
 
 function readAddress(): void {
   const words = new URLSearchParams(location.hash.slice(1));
   query.value = words.get('find') ?? '';
   status.value = words.get('status') ?? '';
-  const wanted = Number(words.get('hours'));
-  hours.value = HOURS.includes(wanted) ? wanted : USUAL_HOURS;
+  chosenHours.value = HOURS.find((each) => hoursText(each) === words.get('hours'));
   selected.value = words.get('member') ?? '';
   openService.value = words.get('service') ?? '';
   openRun.value = words.get('run') ?? '';
@@ -29,7 +30,7 @@ export function keepAddress(): void {
       ...(selected.value === '' ? {} : { member: selected.value }),
       ...(query.value === '' ? {} : { find: query.value }),
       ...(status.value === '' ? {} : { status: status.value }),
-      ...(hours.value === USUAL_HOURS ? {} : { hours: String(hours.value) }),
+      ...(chosenHours.value === undefined ? {} : { hours: hoursText(chosenHours.value) }),
     }).toString();
     if (words === location.hash.slice(1)) return;
     const url = words === '' ? location.pathname + location.search : `#${words}`;

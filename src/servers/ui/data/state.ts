@@ -10,6 +10,7 @@ import { inOrder } from '../model/members.ts';
 import { finder, findServices } from '../model/search.ts';
 import { isOut, serviceStatusOf } from '../model/service-status.ts';
 import { failingByMember, summariesOf } from '../model/services.ts';
+import { defaultHours, HOUR_MS, MIN_HOURS } from '../model/time-range.ts';
 
 /**
  * The connection to the agent. `since` is the time of the agent's last response. `locked` means that the agent requires
@@ -48,7 +49,7 @@ export const now = signal(Date.now());
 /** View options. The options are stored in the URL, so that they survive a reload. */
 export const query = signal('');
 export const status = signal('');
-export const hours = signal(6);
+export const chosenHours = signal<number | undefined>(undefined);
 export const selected = signal('');
 export const VIEWS = ['Members', 'Services', 'Jobs', 'Settings'] as const;
 export type View = (typeof VIEWS)[number];
@@ -71,16 +72,18 @@ export const members = computed<readonly MemberRecord[]>(() =>
 );
 export const memberHistories = computed<MemberHistories>(() => memberHistoriesOf(past.value));
 
-const MIN_SPAN_MS = 5 * 60_000;
+const historyMs = computed(() =>
+  past.value[0] === undefined ? 0 : now.value - Date.parse(past.value[0].at),
+);
+export const hours = computed(() => chosenHours.value ?? defaultHours(historyMs.value));
 
-/**
- * The time range that the member timelines (lanes) show. This is the range that the user selected, limited to
- * the period for which there is data.
- */
-export const stretch = computed(() => {
-  const to = now.value;
-  const first = past.value[0] === undefined ? to : Date.parse(past.value[0].at);
-  return { from: Math.max(to - hours.value * 3_600_000, Math.min(first, to - MIN_SPAN_MS)), to };
+/** The time range of the axis above the member timelines (lanes). */
+export const stretch = computed(() => ({ from: now.value - hours.value * HOUR_MS, to: now.value }));
+
+/** The part of the axis in which lanes are drawn. A member's status before the start of the history is unknown. */
+export const recorded = computed(() => {
+  const { from, to } = stretch.value;
+  return { from: Math.max(from, to - Math.max(historyMs.value, MIN_HOURS * HOUR_MS)), to };
 });
 
 /** Members that match the search, regardless of status. */

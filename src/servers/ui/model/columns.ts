@@ -1,22 +1,39 @@
 import type { MemberRecord } from '../../../api/health.ts';
-import { MAINT_TAG } from '../../../api/service.ts';
+import { HEALTH_TAG, MAINT_TAG } from '../../../api/service.ts';
 import { dutiesOf, dutyLabelsOf } from './duties.ts';
+import { userTagsOf } from './search.ts';
 
 /** The width of an average character in the largest font of the member list, in rem. */
 const CHARACTER = 0.62;
-/** Duty labels use a smaller font. */
+/** Duty labels and tags use a smaller font. */
 const LABEL_CHARACTER = 0.48;
 const PADDING = 1.25;
 /** A maintenance reason is free text, so only its start widens the column. */
 const MAX_REASON_LENGTH = 16;
+/** Longer tags are truncated, to leave room for the timelines. */
+const MAX_TAGS_LENGTH = 32;
+
+/** The tags in a member's row, with `role` first. The row shows health and maintenance in other columns. */
+export function tagsTextOf(member: MemberRecord): string {
+  return userTagsOf(member)
+    .filter(([key]) => key !== HEALTH_TAG && key !== MAINT_TAG)
+    .sort(([a], [b]) => Number(b === 'role') - Number(a === 'role') || (a < b ? -1 : 1))
+    .map(([key, value]) => `${key}=${value}`)
+    .join(' ');
+}
 
 /**
- * Estimates the widths, in rem, that the name and address columns of the member list need. The browser cannot size
+ * Estimates the widths, in rem, that the name, address and tag columns of the member list need. The browser cannot size
  * these columns, because only the visible rows are rendered.
  */
-export function columnWidthsOf(members: readonly MemberRecord[]): { name: number; address: number } {
-  let name = 0;
-  let address = 0;
+export function columnWidthsOf(members: readonly MemberRecord[]): {
+  name: number;
+  address: number;
+  tags: number;
+} {
+  let name = 'Name'.length * CHARACTER;
+  let address = 'Address'.length * CHARACTER;
+  let tags = 'Tags'.length;
   for (const member of members) {
     const text = member.name.length + Math.min(MAX_REASON_LENGTH, member.tags[MAINT_TAG]?.length ?? 0);
     const labels = dutyLabelsOf(dutiesOf(member)).reduce(
@@ -25,6 +42,11 @@ export function columnWidthsOf(members: readonly MemberRecord[]): { name: number
     );
     name = Math.max(name, text * CHARACTER + labels);
     address = Math.max(address, member.address.length * CHARACTER);
+    if (tags < MAX_TAGS_LENGTH) tags = Math.max(tags, tagsTextOf(member).length);
   }
-  return { name: name + PADDING, address: address + PADDING / 2 };
+  return {
+    name: name + PADDING,
+    address: address + PADDING / 2,
+    tags: Math.min(tags, MAX_TAGS_LENGTH) * LABEL_CHARACTER + PADDING,
+  };
 }

@@ -89,42 +89,49 @@ export function headlineOf(
   const unfit = members.map((member) => ({ name: member.name, unfit: serviceStatusOf(member) }));
   const failing = unfit.filter((each) => each.unfit === 'failing').map(({ name }) => name);
   const inMaintenance = unfit.filter((each) => each.unfit === 'maintenance').length;
+  const failingServices = failingByMember(
+    services.filter(({ healthy }) => healthy > 0),
+    [...failed, ...failing],
+  );
+  const described = new Set([...failed, ...failing, ...failingServices.keys()]);
   const error = [
     ...(failed.length === 0 ? [] : [`${namesText(failed)} failed.`]),
     ...(failing.length === 0 ? [] : [`The checks of ${namesText(failing)} are failing.`]),
-    ...serviceProblems(services, failing),
+    ...serviceProblems(services, failingServices),
     ...problems.filter(({ what }) => what === 'duty').map(({ duty }) => `Duty ${duty} has no owner.`),
     ...new Set(
       problems.filter(({ what }) => what === 'duty-script').map(({ duty }) => `Duty ${duty} is failing.`),
     ),
-    ...reportedProblems(reported),
+    ...reportedProblems(reported, described),
   ].join(' ');
   const maintenance = inMaintenance === 0 ? '' : `, ${inMaintenance.toLocaleString('en')} in maintenance`;
   return {
     ...(error !== '' && { problem: error }),
-    rest: `${aliveText(members, alive)}${maintenance}.`,
+    rest: `${aliveText(members, alive, error !== '')}${maintenance}.`,
   };
 }
 
 /** The headline has its own words for these kinds of problem. */
 const DESCRIBED_KINDS = ['maint', 'check', 'service', 'duty', 'duty-script'];
 
-function reportedProblems(problems: readonly ClusterProblem[]): string[] {
+/** Omits the members that the headline has already `described`, so that it names each member once. */
+function reportedProblems(problems: readonly ClusterProblem[], described: ReadonlySet<string>): string[] {
   const others = problems.filter(({ what }) => !DESCRIBED_KINDS.includes(what));
-  const names = [...new Set(others.flatMap(({ members = [] }) => members))];
+  const all = [...new Set(others.flatMap(({ members = [] }) => members))];
+  const names = all.filter((name) => !described.has(name));
+  const also = names.length < all.length ? 'also ' : '';
   return [
-    ...(names.length === 0 ? [] : [`Problems on ${namesText(names)}.`]),
+    ...(names.length === 0 ? [] : [`Problems ${also}on ${namesText(names)}.`]),
     ...(problems.some(({ what }) => what === 'silent') ? ['Not all members answer.'] : []),
   ];
 }
 
-/** Describes the services that are down or failing. `failingHosts` are the members that the headline already names. */
-function serviceProblems(services: readonly ServiceRecord[], failingHosts: readonly string[]): string[] {
+/** Describes the services that are down or failing. `failing` has the failing services of each member. */
+function serviceProblems(
+  services: readonly ServiceRecord[],
+  failing: ReadonlyMap<string, readonly string[]>,
+): string[] {
   const down = services.filter(({ healthy }) => healthy === 0).map(({ name }) => name);
-  const failing = failingByMember(
-    services.filter(({ healthy }) => healthy > 0),
-    failingHosts,
-  );
   const names = [...new Set([...failing.values()].flat())].sort();
   const subject = (list: readonly string[]): string => {
     if (list.length === 1) return `Service ${list[0]} is`;
@@ -152,11 +159,11 @@ function namesText(names: readonly string[]): string {
 }
 
 /** Summarizes how many members are alive, without a final period. */
-function aliveText(members: readonly MemberRecord[], alive: number): string {
+function aliveText(members: readonly MemberRecord[], alive: number, hasProblem: boolean): string {
   if (members.some(({ status }) => status === 'failed'))
     return `${alive.toLocaleString('en')} of ${members.length.toLocaleString('en')} alive`;
   if (members.length === 0) return 'No member is known yet';
-  if (members.length === 1) return `${members[0]?.name} is alone`;
+  if (members.length === 1) return `${hasProblem ? 'This node' : members[0]?.name} is alone`;
   if (alive === members.length) return `All ${alive.toLocaleString('en')} members are alive`;
   return `${countOf(alive, 'member')} alive, none failed`;
 }

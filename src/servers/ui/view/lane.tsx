@@ -1,6 +1,6 @@
 import type { JSX } from 'preact';
 import type { MemberRecord } from '../../../api/health.ts';
-import { memberHistories, stretch } from '../data/state.ts';
+import { memberHistories, recorded, stretch } from '../data/state.ts';
 import { spanOf, timeOf } from '../model/format.ts';
 import { type Lane, laneOf, type Stretch } from '../model/lanes.ts';
 
@@ -14,13 +14,13 @@ export function percent(at: number, { from, to }: Stretch): string {
  */
 export function LaneView({ member }: { member: MemberRecord }): JSX.Element {
   const time = stretch.value;
-  const { spans, marks }: Lane = laneOf(memberHistories.value, member, time);
+  const { spans, marks }: Lane = laneOf(memberHistories.value, member, recorded.value);
   return (
     <span class="lane" aria-hidden="true">
       {spans.map(({ from, to, state }) => (
         <i
           key={`${state}${from}`}
-          class={`span ${state}${from === time.from ? ' earlier' : ''}`}
+          class={`span ${state}${from === recorded.value.from ? ' earlier' : ''}`}
           style={{ left: percent(from, time), width: percent(time.from + to - from, time) }}
           title={`${state} from ${timeOf(from, time.to)}, for ${spanOf(to - from)}`}
         />

@@ -3,7 +3,7 @@ import { useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks';
 import type { MemberRecord } from '../../../api/health.ts';
 import { MAINT_TAG } from '../../../api/service.ts';
 import { failingServices, members, now, selected, shown, stale } from '../data/state.ts';
-import { columnWidthsOf } from '../model/columns.ts';
+import { columnWidthsOf, tagsTextOf } from '../model/columns.ts';
 import { dutiesOf, dutyLabelsOf } from '../model/duties.ts';
 import { briefTimeOf, listOf, rttOf } from '../model/format.ts';
 import { statusLabelOf } from '../model/members.ts';
@@ -19,23 +19,37 @@ import { useVisibleRows } from './visible-rows.ts';
 /** One row per member, with its recent states next to its name. */
 export function MemberList(): JSX.Element {
   const rows = shown.value;
-  const { name, address } = useMemo(() => columnWidthsOf(rows), [rows]);
+  const { name, address, tags } = useMemo(() => columnWidthsOf(rows), [rows]);
   return (
     <section
       class="roll"
       id="members"
       aria-labelledby="members-title"
       data-stale={stale.value}
-      style={{ '--name': `${name}rem`, '--address': `${address}rem` }}
+      style={{ '--name': `${name}rem`, '--address': `${address}rem`, '--tags': `${tags}rem` }}
     >
       <h2 class="hidden" id="members-title">
         Members
       </h2>
       <Filters />
       <Timeline />
+      <Headings />
       <Cursor />
       {rows.length === 0 ? <EmptyList /> : <Rows rows={rows} />}
     </section>
+  );
+}
+
+/** A screen reader announces each row as one button, and does not need the headings. */
+function Headings(): JSX.Element {
+  return (
+    <div class="headings" aria-hidden="true">
+      <span>Name</span>
+      <span>Status / RTT</span>
+      <span class="address-heading">Address</span>
+      <span class="tags-heading">Tags</span>
+      <span class="lane-heading">History</span>
+    </div>
   );
 }
 
@@ -161,6 +175,7 @@ function Row({ member, index, tabbable, move }: RowProps): JSX.Element {
   const failing = state === 'alive' && !isOut(member) ? failingServices.value.get(name) : undefined;
   const problem = failing === undefined ? unfit && SERVICE_STATUS_LABELS[unfit] : failingLabelOf(failing);
   const duties = dutiesOf(member);
+  const tagsText = tagsTextOf(member);
   return (
     <button
       type="button"
@@ -198,6 +213,9 @@ function Row({ member, index, tabbable, move }: RowProps): JSX.Element {
       </span>
       <span class="address" title={address}>
         {address}
+      </span>
+      <span class="tag-list" title={tagsText}>
+        {tagsText}
       </span>
       <LaneView member={member} />
     </button>

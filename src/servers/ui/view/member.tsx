@@ -10,6 +10,7 @@ import { statusLabelOf } from '../model/members.ts';
 import { userTagsOf, withTag } from '../model/search.ts';
 import { serviceStatusOf } from '../model/service-status.ts';
 import { endpointOf, INSTANCE_LABELS, instancesInOrder, shapeOf } from '../model/services.ts';
+import { MemberProblems } from './problems.tsx';
 import { Prose } from './prose.tsx';
 import { StatusIcon } from './status-icon.tsx';
 
@@ -49,6 +50,7 @@ export function MemberView({ name }: { name: string }): JSX.Element {
         {name}
       </h2>
       {member === undefined && <p>No member has this name now.</p>}
+      {member?.status === 'alive' && <MemberProblems name={name} />}
       {found !== undefined && <Why answer={found} />}
       {error !== '' && <p class="quiet">{error}</p>}
       {member && <Facts member={member} />}

@@ -31,6 +31,27 @@ export function Problems(): JSX.Element | null {
   );
 }
 
+/** Lists the problems that one member reports, or explains why they are unknown. */
+export function MemberProblems({ name }: { name: string }): JSX.Element | null {
+  const { problems = [], silent = [], not_asked = [] } = clusterHealth.value ?? {};
+  if (silent.includes(name))
+    return <p class="quiet">This member did not answer, so its problems are unknown.</p>;
+  if (not_asked.includes(name))
+    return <p class="quiet">This member cannot report problems (Serf or an older reeve).</p>;
+  const own = problems.filter(({ members }) => members?.includes(name));
+  if (own.length === 0) return null;
+  return (
+    <>
+      <h3>Current problems</h3>
+      <ul class="own-problems">
+        {own.map((problem) => (
+          <Problem key={problem.what + problem.text + problem.next} {...problem} members={[]} />
+        ))}
+      </ul>
+    </>
+  );
+}
+
 function Problem({ severity, text, next, members = [] }: ClusterProblem): JSX.Element {
   return (
     <li class={severity}>

@@ -1,8 +1,8 @@
 import type { JSX } from 'preact';
-import { HOURS } from '../data/address.ts';
-import { hours, memberHistories, members, past, stretch } from '../data/state.ts';
+import { chosenHours, hours, memberHistories, members, past, recorded, stretch } from '../data/state.ts';
 import { countOf, dayOf, timeOf } from '../model/format.ts';
 import { cutOff, failedOverTime, laneOf, type Stretch } from '../model/lanes.ts';
+import { HOURS, rangeLabelOf } from '../model/time-range.ts';
 import { percent } from './lane.tsx';
 
 /** The number of time buckets in the chart. Even a wide screen cannot show more detail. */
@@ -18,7 +18,7 @@ export function Timeline(): JSX.Element {
   const time = stretch.value;
   const lanes = members.value
     .filter(({ name, status }) => status === 'failed' || memberHistories.value.of.has(name))
-    .map((member) => laneOf(memberHistories.value, member, time));
+    .map((member) => laneOf(memberHistories.value, member, recorded.value));
   const failed = failedOverTime(lanes, time, PARTS);
   const max = Math.max(...failed);
   return (
@@ -96,10 +96,10 @@ function Stretches(): JSX.Element {
           type="button"
           aria-pressed={hours.value === length}
           onClick={() => {
-            hours.value = length;
+            chosenHours.value = length;
           }}
         >
-          {length > 24 ? `${length / 24} days` : `${length} h`}
+          {rangeLabelOf(length)}
         </button>
       ))}
     </fieldset>

@@ -10,8 +10,8 @@ const BEYOND = 8;
  */
 const MIN_ROW_HEIGHT = 26;
 const MAX_ROW_HEIGHT = 52;
-/** The row height on narrow screens. A row holds two lines of text and is large enough to tap. */
-const NARROW = 60;
+/** The row height on narrow screens. A row holds three lines of text and is large enough to tap. */
+const NARROW = 72;
 const NARROW_SCREEN = '(max-width: 859px)';
 
 export interface VisibleRows {

@@ -57,6 +57,17 @@ it('explains which service of a live member is failing, and since when', () => {
   });
 });
 
+it.each(['alive', 'failed'] as const)(
+  'counts the role of a member that is %s among its services',
+  (status) => {
+    const tags = new Map([...host('app1', 'one.A').tags, ['role', 'db']]);
+    const subject = { member: member('app1', { tags, status }), isSelf: false, updates: [], now };
+    expect(explainMemberServices(catalog, subject).sentences).toEqual([
+      expect.stringMatching(/3 services: .*db/),
+    ]);
+  },
+);
+
 it('explains a service by listing its unhealthy instances', () => {
   const members = [
     host('a', 'one.A'),

@@ -23,6 +23,26 @@ describe('the headline', () => {
     expect(headlineOf(MEMBERS, [], fakeServices(MEMBERS, new Set(failing))).problem).toBe(expected);
   });
 
+  it.each<[MemberRecord[], string[], string]>([
+    [MEMBERS, [], 'Problems on web1 and web2. All 2 members are alive.'],
+    [
+      MEMBERS,
+      ['web1/api'],
+      'Service api is failing on web1. Problems also on web2. All 2 members are alive.',
+    ],
+    [
+      [member('web1', { health: 'failing' }), member('web2')],
+      [],
+      'The checks of web1 are failing. Problems also on web2. All 2 members are alive.',
+    ],
+    [[member('web1')], [], 'Problems on web1. This node is alone.'],
+  ])('names a member with a failed handler only once (%#)', (members, failing, expected) => {
+    const handler = { what: 'handler', severity: 'warning', text: '', next: '' } as const;
+    const reported = [{ ...handler, members: members.map(({ name }) => name) }];
+    const { problem, rest } = headlineOf(members, [], fakeServices(members, new Set(failing)), reported);
+    expect(`${problem} ${rest}`).toBe(expected);
+  });
+
   it('reports a failing host check once, and not for each service', () => {
     const members = [member('web1', { health: 'failing' }), member('web2')];
     expect(headlineOf(members, [], fakeServices(members, new Set())).problem).toBe(
