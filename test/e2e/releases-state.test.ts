@@ -143,11 +143,11 @@ describe('the roster of release 5403d9bd', () => {
     const path = join(state, 'peers.json');
     writeFileSync(path, readFileSync(path, 'utf8').replace(/"at":\d+/, `"at":${Date.now()}`));
     const { agent } = await startOn(state, '127.28.68.21');
-    await expect
-      .poll(async () => Object.fromEntries(await agent.members()), { timeout: 30_000 })
-      .toMatchObject({
-        web3: { status: 'failed', tags: { role: 'web' } },
-        web4: { status: 'left', tags: { role: 'db' } },
-      });
+    const { stdout } = await agent.cli(['members', '-detailed', '-json']);
+    const members: readonly { name: string }[] = JSON.parse(stdout).members;
+    expect(Object.fromEntries(members.map((member) => [member.name, member]))).toMatchObject({
+      web3: { status: 'failed', expected_back: true, tags: { role: 'web' } },
+      web4: { status: 'left', expected_back: true, tags: { role: 'db' } },
+    });
   });
 });
