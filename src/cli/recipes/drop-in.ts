@@ -1,15 +1,17 @@
 import { statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import {
-  DROP_IN_DIRECTORY,
-  directiveLines,
-  isWithin,
-  UNIT_DIRECTORIES,
-} from '../../system/systemd/unit-sandbox.ts';
+import { UnitAccess } from '../../system/systemd/unit-access.ts';
+import { mergedUnit, readDropIns, readUnit, type UnitFile } from '../../system/systemd/unit-files.ts';
+import { DROP_IN_DIRECTORY, directiveLines } from '../../system/systemd/unit-sandbox.ts';
 import { type Choice, optionValues, serviceDirectives } from './options.ts';
 import type { Recipe } from './recipe.ts';
 
-/** Builds the systemd drop-in that gives the sandboxed agent the access that a recipe needs. */
+/** Builds the systemd drop-in that grants the access that a recipe needs and the unit lacks. */
+
+const HEADER = '# The recipe ';
+
+/** Stands for a unit that is not installed yet. It gets every grant except allow lists, which would break an open unit. */
+const UNKNOWN_UNIT = 'DynamicUser=yes';
 
 export interface DropIn {
   readonly path: string;
@@ -31,13 +33,29 @@ export interface DropInRequest {
   readonly name: string;
   readonly choice: Choice;
   readonly hasGroup: (name: string) => boolean;
+  readonly unit: UnitAccess;
 }
 
-/** Returns undefined if the recipe works in the unit's default sandbox. */
-export function dropInOf({ recipe, name, choice, hasGroup }: DropInRequest): DropIn | undefined {
+export function dropInPath(name: string): string {
+  return join(DROP_IN_DIRECTORY, `${name}.conf`);
+}
+
+/** The access of the installed unit without any recipe's drop-in, so that no recipe depends on another. */
+export function accessWithoutRecipes(dropIns: readonly UnitFile[] = readDropIns()): UnitAccess {
+  const others = dropIns.filter(({ text }) => !text.startsWith(HEADER));
+  return new UnitAccess(mergedUnit(readUnit()?.text ?? UNKNOWN_UNIT, others));
+}
+
+/** Returns undefined if the unit has all the access that the recipe needs. */
+export function dropInOf({ recipe, name, choice, hasGroup, unit }: DropInRequest): DropIn | undefined {
   const target = optionValues(recipe, choice).get('target') ?? '';
-  const opened = pathToOpen(recipe, target);
-  const directives = new Map(serviceDirectives(recipe, choice, groupOf(dirname(target))));
+  const opened = pathToOpen(recipe, target, unit);
+  const directives = new Map<string, readonly string[]>();
+  for (const [directive, values] of serviceDirectives(recipe, choice, groupOf(dirname(target))))
+    directives.set(
+      directive,
+      values.filter((value) => unit.lacks(directive, value)),
+    );
   const groups = directives.get('SupplementaryGroups') ?? [];
   const missingGroups = groups.filter((group) => !hasGroup(group));
   directives.set(
@@ -50,9 +68,9 @@ export function dropInOf({ recipe, name, choice, hasGroup }: DropInRequest): Dro
   const lines = directiveLines(directives);
   if (lines.length === 0 && missingGroups.length === 0) return undefined;
   const purpose = opened === undefined ? 'needs this access' : `keeps ${target}`;
-  const text = [`# The recipe ${recipe.name} ${purpose}.`, '[Service]', ...lines, ''].join('\n');
+  const text = [`${HEADER}${recipe.name} ${purpose}.`, '[Service]', ...lines, ''].join('\n');
   return {
-    path: join(DROP_IN_DIRECTORY, `${name}.conf`),
+    path: dropInPath(name),
     what: 'drop-in',
     text,
     lines,
@@ -62,7 +80,7 @@ export function dropInOf({ recipe, name, choice, hasGroup }: DropInRequest): Dro
 }
 
 /**
- * Returns the ID of the group that owns a directory. The service runs as root without capabilities. To write to another
+ * Returns the ID of the group that owns a directory. A sandboxed service has no capabilities. To write to another
  * user's directory, the service must therefore be in the directory's group. Returns an empty string if the group is
  * root or the directory is inaccessible.
  */
@@ -74,8 +92,8 @@ function groupOf(directory: string): string {
   }
 }
 
-function pathToOpen({ writable }: Recipe, target: string): string | undefined {
+function pathToOpen({ writable }: Recipe, target: string, unit: UnitAccess): string | undefined {
   if (writable === 'nothing' || target === '') return undefined;
   const path = writable === 'file' ? target : dirname(target);
-  return isWithin(path, UNIT_DIRECTORIES) ? undefined : path;
+  return unit.lacks('ReadWritePaths', path) ? path : undefined;
 }

@@ -1,4 +1,4 @@
-import { existsSync, mkdirSync, readFileSync, statSync } from 'node:fs';
+import { existsSync, mkdirSync, readFileSync, rmSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { CodedError, messageOf } from '../../base/errors.ts';
 import { makeDirectories } from '../../base/make-directories.ts';
@@ -26,7 +26,8 @@ export type InstallState =
 export interface PlannedFile {
   readonly path: string;
   readonly what: string;
-  readonly bytes: Buffer;
+  /** Undefined if the file is to be removed. */
+  readonly bytes: Buffer | undefined;
   readonly mode: number;
   readonly standing: InstallState;
   readonly present: Buffer | undefined;
@@ -55,8 +56,14 @@ export interface InstallRequest {
   /** The absolute path of the configuration directory. */
   readonly directory: string;
   readonly choice: Choice;
-  /** Additional files for other programs, such as a systemd drop-in. */
-  readonly extra?: readonly { readonly path: string; readonly what: string; readonly text: string }[];
+  /** Additional files for other programs, such as a systemd drop-in. A file without `text` is removed. */
+  readonly extra?: readonly ExtraFile[];
+}
+
+export interface ExtraFile {
+  readonly path: string;
+  readonly what: string;
+  readonly text?: string | undefined;
 }
 
 const MODE = 0o644;
@@ -77,18 +84,14 @@ export function planInstall(request: InstallRequest): InstallPlan {
   const fragment = fragmentOf({ recipe, name, directory, choice });
   const target = optionValues(recipe, choice).get('target') ?? '';
   const known = readRecordIfGood(directory, name);
-  const plan = (path: string, what: string, bytes: Buffer, mode: number): PlannedFile => {
-    const present = existsSync(path) ? readFileSync(path) : undefined;
-    return { path, what, bytes, mode, present, standing: installState(path, bytes, present, known) };
-  };
+  const plan = (path: string, what: string, bytes: Buffer, mode: number): PlannedFile =>
+    planFile({ path, what, bytes, mode }, known);
   const parts = [...recipe.files].map(([word, file]) => {
     const bytes = recipeFile(recipe, file);
     const mode = bytes.subarray(0, 2).toString() === '#!' ? MODE_OF_PROGRAMS : MODE;
     return plan(installedPath(directory, name, file), word, bytes, mode);
   });
-  const others = (request.extra ?? []).map(({ path, what, text }) =>
-    plan(path, what, Buffer.from(text), MODE),
-  );
+  const others = (request.extra ?? []).map((file) => planExtra(file, known));
   const fragmentPath = join(directory, `${name}.json`);
   const configuration = plan(fragmentPath, 'configuration', Buffer.from(fragmentText(fragment)), MODE);
   const written = [...parts, ...others, configuration];
@@ -99,16 +102,9 @@ export function planInstall(request: InstallRequest): InstallPlan {
     target,
     // An earlier version of the recipe may have written files that the current version does not write. Keep those files
     // in the install record, so that the files can be removed later.
-    files: new Map([
-      ...(known?.files ?? []),
-      ...written.map(({ path, bytes }) => [path, digest(bytes)] as const),
-    ]),
+    files: known?.files ?? new Map(),
   };
-  const recordFile = recordPath(directory, name);
-  const present = existsSync(recordFile) ? readFileSync(recordFile) : undefined;
-  const bytes = Buffer.from(recordText(record));
-  const standing = present === undefined ? 'new' : present.equals(bytes) ? 'same' : 'ours';
-  const note = { path: recordFile, what: 'record', bytes, mode: MODE, standing, present } as const;
+  const note = planRecord(directory, record, written);
   return {
     recipe,
     name,
@@ -118,6 +114,34 @@ export function planInstall(request: InstallRequest): InstallPlan {
     fragmentPath,
     target,
   };
+}
+
+function planFile(file: Omit<PlannedFile, 'present' | 'standing'>, known?: Installed): PlannedFile {
+  const present = existsSync(file.path) ? readFileSync(file.path) : undefined;
+  return { ...file, present, standing: installState(file.path, file.bytes, present, known) };
+}
+
+export function planExtra({ path, what, text }: ExtraFile, known?: Installed): PlannedFile {
+  return planFile(
+    { path, what, bytes: text === undefined ? undefined : Buffer.from(text), mode: MODE },
+    known,
+  );
+}
+
+/** Plans the install record that results from `changes`. */
+export function planRecord(
+  directory: string,
+  record: Installed,
+  changes: readonly PlannedFile[],
+): PlannedFile {
+  const files = new Map(record.files);
+  for (const { path, bytes } of changes) {
+    if (bytes === undefined) files.delete(path);
+    else files.set(path, digest(bytes));
+  }
+  const text = recordText({ ...record, files });
+  const file = planExtra({ path: recordPath(directory, record.name), what: 'record', text });
+  return file.standing === 'foreign' ? { ...file, standing: 'ours' } : file;
 }
 
 /** Like `readRecord`, but returns undefined for an unreadable record. */
@@ -131,12 +155,12 @@ function readRecordIfGood(directory: string, name: string): Installed | undefine
 
 function installState(
   path: string,
-  bytes: Buffer,
+  bytes: Buffer | undefined,
   present: Buffer | undefined,
   known: Installed | undefined,
 ): InstallState {
-  if (present === undefined) return 'new';
-  if (present.equals(bytes)) return 'same';
+  if (present === undefined) return bytes === undefined ? 'same' : 'new';
+  if (bytes?.equals(present)) return 'same';
   const hash = known?.files.get(path);
   if (hash === undefined) return 'foreign';
   return hash === digest(present) ? 'ours' : 'edited';
@@ -201,7 +225,7 @@ export function refuseEdited({ files, name }: InstallPlan): void {
  * @returns what was written
  * @throws CodedError `ERR_RECIPE_WRITE`, whose message includes the fix
  */
-export async function install({ files }: InstallPlan): Promise<readonly PlannedFile[]> {
+export async function install({ files }: Pick<InstallPlan, 'files'>): Promise<readonly PlannedFile[]> {
   const written: PlannedFile[] = [];
   for (const file of files) {
     if (file.standing === 'same') continue;
@@ -219,6 +243,7 @@ async function writeFile({ path, bytes, mode, standing, present }: PlannedFile):
   makeDirectories(dirname(path), (each) => mkdirSync(each));
   if (present !== undefined && (standing === 'edited' || standing === 'foreign'))
     await replaceFile(`${path}.old`, present, statSync(path).mode & 0o777);
+  if (bytes === undefined) return rmSync(path, { force: true });
   // Ignore the umask. The file has no secrets, and must be readable by an agent that runs as another user.
   await replaceFile(path, bytes, mode);
 }

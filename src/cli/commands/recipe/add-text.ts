@@ -20,9 +20,9 @@ export interface AddReport {
   readonly written: readonly PlannedFile[];
   /** Required programs and directories that this host lacks. */
   readonly missing: readonly string[];
-  /** True if the agent is the installed systemd service. */
+  /** True if the agent is a systemd service that needs a drop-in to write the target. */
   readonly isSandboxed: boolean;
-  /** The lines that must be added to a sandboxed agent's unit, if any. */
+  /** The lines that must be added to the agent's unit, if any. */
   readonly sandbox: string | undefined;
   readonly next: NextStep;
 }
@@ -32,10 +32,13 @@ export function addText({ plan, choice, written, missing, isSandboxed, sandbox }
   if (written.length === 0) {
     return `${plan.name} is already installed in ${plan.directory} and up to date; nothing was written.`;
   }
-  const files = written.map(({ path, what, standing }) => {
+  const files = written.map(({ path, what, standing, bytes }) => {
     const kept =
       standing === 'edited' || standing === 'foreign' ? `; the previous version is saved as ${path}.old` : '';
-    return [path, `${what}, ${STATE_LABELS[standing]}${kept}`];
+    return [
+      path,
+      `${what}, ${bytes === undefined ? 'removed because the unit does not need it' : STATE_LABELS[standing]}${kept}`,
+    ];
   });
   const rows = tableLines(files).map((line) => GAP + line);
   const lists = recipe.lists.statuses.join(', ');
@@ -61,7 +64,7 @@ export function addText({ plan, choice, written, missing, isSandboxed, sandbox }
     ...(sandbox === undefined
       ? []
       : [
-          "One-time setup: the agent's systemd unit is sandboxed. Add -systemd to this command, or write a drop-in with",
+          "One-time setup: the agent's systemd unit lacks access that the recipe needs. Add -systemd to this command, or write a drop-in with",
           `      ${sandbox}`,
         ]),
   ].join('\n');
@@ -111,7 +114,7 @@ export function planText({ files }: InstallPlan): string {
     .map(({ path, bytes, present, standing }) =>
       standing === 'same'
         ? `# ${path} would not change`
-        : unifiedDiff(path, present?.toString(), bytes.toString()),
+        : unifiedDiff(path, present?.toString(), bytes?.toString() ?? ''),
     )
     .join('\n');
 }

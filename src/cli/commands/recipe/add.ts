@@ -14,7 +14,7 @@ import {
 import { recipeDirectory } from '../../entry.ts';
 import { type FlagValues, outputFormat } from '../../flags.ts';
 import { findProgram } from '../../recipes/checker.ts';
-import { dropInOf } from '../../recipes/drop-in.ts';
+import { accessWithoutRecipes, dropInOf, dropInPath } from '../../recipes/drop-in.ts';
 import { findRecipe, isFolder } from '../../recipes/find.ts';
 import { type InstallPlan, install, planInstall, refuseEdited } from '../../recipes/install.ts';
 import { type Choice, requiredPrograms } from '../../recipes/options.ts';
@@ -55,7 +55,7 @@ const FLAGS = {
   systemd: {
     type: 'boolean',
     describe:
-      'Also write a systemd drop-in that gives reeve.service the permissions that the recipe needs. Default: true if reeve.service is installed and uses the -config-dir directory.',
+      'Also write a systemd drop-in if reeve.service lacks permissions that the recipe needs, as in the sandbox. Default: true if reeve.service is installed and uses the -config-dir directory.',
   },
   force: {
     type: 'boolean',
@@ -98,16 +98,23 @@ export const command = defineCommand({
     const known = recordOf(directory, name, flags.force);
     const choice = mergedChoice(known?.recipe === source ? known.choice : undefined, choiceOf(flags));
     const request = { recipe, source, name, directory, choice };
-    const dropIn = dropInOf({ ...request, hasGroup: (group) => systemHost.group(group) !== undefined });
+    const dropIn = dropInOf({
+      ...request,
+      unit: accessWithoutRecipes(),
+      hasGroup: (group) => systemHost.group(group) !== undefined,
+    });
     const asked = given.some((flag) => flag.name === 'systemd')
       ? flags.systemd
       : isServiceConfigDir(directory);
-    const withDropIn = dropIn !== undefined && (asked || known?.files.has(dropIn.path) === true);
-    const plan = planInstall({ ...request, extra: withDropIn ? [dropIn] : [] });
+    const file = dropIn ?? { path: dropInPath(name), what: 'drop-in' };
+    // An earlier drop-in is updated, or removed if the unit no longer needs it.
+    const isManaged = known?.files.has(file.path) === true || (asked && dropIn !== undefined);
+    const withDropIn = dropIn !== undefined && isManaged;
+    const plan = planInstall({ ...request, extra: isManaged ? [file] : [] });
     await refuseUnusable(recipe, plan, choice, context);
     if (!flags['dry-run'] && !flags.force) refuseEdited(plan);
     const written = flags['dry-run'] ? [] : await install(plan);
-    const isSandboxed = withDropIn || isServiceConfigDir(directory);
+    const isSandboxed = dropIn?.opened !== undefined && (withDropIn || isServiceConfigDir(directory));
     const report: AddReport = {
       plan,
       choice,
@@ -121,7 +128,7 @@ export const command = defineCommand({
       ],
       isSandboxed,
       sandbox: withDropIn || !isServiceConfigDir(directory) ? undefined : dropIn?.lines.join('\n      '),
-      next: nextStep(context.program, directory, withDropIn ? dropIn : undefined),
+      next: nextStep(context.program, directory, withDropIn || dropIn === undefined ? file : undefined),
     };
     const isCarriedOut = flags.now && !flags['dry-run'];
     const { out } = context;

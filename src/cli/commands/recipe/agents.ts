@@ -14,7 +14,6 @@ import { codeOf } from '../../../system/errors.ts';
 import { startedAt } from '../../../system/programs/processes.ts';
 import { APPLY_DROP_INS, pendingDropIns } from '../../../system/systemd/drop-ins.ts';
 import { readServiceRecord } from '../../../system/systemd/service-record.ts';
-import type { DropIn } from '../../recipes/drop-in.ts';
 import { hasServiceUnit } from '../systemd-unit.ts';
 import { DEFAULT_CONFIG_DIR } from './flags.ts';
 
@@ -83,10 +82,11 @@ function textOf(path: string): string {
   }
 }
 
-/** True if the service, whose agent is process `pid`, was started without the current content of the drop-in. */
+/** True if the service, whose agent is process `pid`, was started before the drop-in was written or removed. */
 function isPending(path: string, pid: number): boolean {
   const inEffect = readServiceRecord()?.dropIns;
-  if (inEffect !== undefined) return pendingDropIns(inEffect).includes(path);
+  if (inEffect !== undefined)
+    return existsSync(path) ? pendingDropIns(inEffect).includes(path) : path in inEffect;
   return existsSync(path) && statSync(path).mtimeMs > (startedAt(pid) ?? 0);
 }
 
@@ -127,7 +127,7 @@ export function isServiceConfigDir(directory: string): boolean {
 /** Restarts the service. A reload cannot change the sandbox, which systemd sets up only when the unit starts. */
 const RESTART: NextStep = {
   command: APPLY_DROP_INS,
-  why: 'changes to the systemd sandbox need a restart of the service; the host stays in the cluster',
+  why: 'changes to systemd drop-ins need a restart of the service; the host stays in the cluster',
   isReload: true,
 };
 
@@ -135,7 +135,7 @@ const RESTART: NextStep = {
 export function nextStep(
   program: string,
   directory: string,
-  dropIn?: Pick<DropIn, 'path' | 'opened'>,
+  dropIn?: { readonly path: string; readonly opened?: string | undefined },
 ): NextStep {
   const found = agentsAmong(processesHere(), directory);
   const lacksIt = (pid: number): boolean =>

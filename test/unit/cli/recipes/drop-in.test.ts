@@ -2,11 +2,14 @@ import { chownSync, statSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
 import { dropInOf } from '../../../../src/cli/recipes/drop-in.ts';
 import { readRecipe } from '../../../../src/cli/recipes/recipe.ts';
+import { UnitAccess } from '../../../../src/system/systemd/unit-access.ts';
 import { scratch, TINY } from './samples.ts';
 
 const files = scratch();
 
-function dropIn(more: object, values: Record<string, string> = {}) {
+const SANDBOX = 'CapabilityBoundingSet=\nProtectSystem=strict\nRestrictAddressFamilies=AF_INET';
+
+function dropIn(more: object, values: Record<string, string> = {}, unit = SANDBOX) {
   const options = {
     ...TINY.options,
     groups: { what: 'Groups', grammar: 'word', list: true, default: 'redis' },
@@ -17,6 +20,7 @@ function dropIn(more: object, values: Record<string, string> = {}) {
     recipe: readRecipe(files.path('tiny')),
     name: 'n',
     choice,
+    unit: new UnitAccess(unit),
     hasGroup: (name) => name !== 'absent',
   });
 }
@@ -34,6 +38,34 @@ describe('the systemd drop-in of a recipe', () => {
       'SupplementaryGroups=redis',
       'ReadWritePaths=-/nowhere',
     ]);
+  });
+
+  test.each([
+    ['', undefined],
+    ['# ProtectSystem=strict\nUser=root', undefined],
+    [
+      SANDBOX,
+      'AmbientCapabilities CapabilityBoundingSet ReadWritePaths RestrictAddressFamilies SupplementaryGroups',
+    ],
+    [`${SANDBOX}\nCapabilityBoundingSet=~\nProtectSystem=no\nRestrictAddressFamilies=`, undefined],
+    ['User=reeve', 'AmbientCapabilities SupplementaryGroups'],
+    ['ProtectSystem=yes', undefined],
+    ['ProtectSystem = full', 'ReadWritePaths'],
+    ['ProtectSystem=strict\nReadWritePaths=/srv \\\n -/etc', undefined],
+    ['ReadWritePaths=/etc\nReadOnlyPaths=/etc/app', 'ReadWritePaths'],
+    ['CapabilityBoundingSet=~CAP_SYS_ADMIN\nRestrictAddressFamilies=~AF_PACKET', undefined],
+    ['CapabilityBoundingSet=CAP_NET_RAW', 'SupplementaryGroups'],
+  ])('grants only what a unit with %j lacks', (unit, expected) => {
+    const service = {
+      AmbientCapabilities: ['CAP_NET_RAW'],
+      CapabilityBoundingSet: ['CAP_NET_RAW'],
+      RestrictAddressFamilies: ['AF_PACKET'],
+      SupplementaryGroups: ['$groups'],
+    };
+    const names = dropIn({ service }, { target: '/etc/app/file' }, unit)?.lines.map(
+      (line) => line.split('=')[0],
+    );
+    expect(names?.sort().join(' ')).toBe(expected);
   });
 
   test('is not needed if the only directive has no values', () => {
