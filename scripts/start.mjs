@@ -121,7 +121,13 @@ async function start(given, args) {
   if (address !== undefined) {
     record(trial.folder, { pid: agent.pid, name: trial.settings.node_name, address, socket });
     if (!JOIN_KEYS.some((key) => key in given)) await joinOne(running, socket);
+    // The agent answers shortly before it prints its banner.
+    await sleep(POLL_MS);
     printWelcome(trial, agent.pid, given.dns_domain);
+  } else if (agent.exitCode === null && agent.signalCode === null) {
+    process.stderr.write(
+      `Agent ${trial.settings.node_name} does not answer, so it joins no other agent. Do not set node_name or rpc_socket in ${trial.conf}; use flags.\n`,
+    );
   }
   follow();
   return { exited };
