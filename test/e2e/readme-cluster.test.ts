@@ -135,10 +135,23 @@ onEachSystem("the README's cluster on $name", { timeout: MAX_TEST_MS }, ({ image
   });
 
   it('runs a handler on every host for one event', async () => {
-    const [declare = '', reload = '', send = ''] = commandsOf('Handlers and events', 3);
-    await onAll(`${declare}\n${reload}`);
+    const [declare = '', send = ''] = blocksOf('Handlers and events')
+      .join('')
+      .split(/^(?=sudo reeve event)/m);
+    await onAll(declare);
     lab.hosts.web1.admin.succeed(send);
     for (const host of all) await shows(host, 'journalctl -t cluster -o cat', /^(world)$/gm, ['world']);
+    lb.succeed('systemctl restart reeve');
+    await shows(
+      lb,
+      'cat /etc/hosts',
+      /^(.+) # member$/gm,
+      webs.map(({ name, address }) => `${address} ${name}`),
+    );
+    // The recipe of the next section replaces the script.
+    await onAll(
+      "sudo rm /etc/reeve/handlers.json; sudo systemctl reload reeve; sudo sed -i '/# member/d' /etc/hosts",
+    );
   });
 
   it('fills /etc/hosts and the HAProxy backend', async () => {

@@ -54,10 +54,6 @@ const REPACK = `dpkg-deb --raw-extract "$1" "$2/tree"
 sed -i '/^Version:/s/$/+next/' "$2/tree/DEBIAN/control"
 dpkg-deb -Znone --build "$2/tree" "$2/reeve.deb"`;
 
-it('shows the same deploy script in the README and in the guide', () => {
-  expect(README_SETUP).toContain(`\n${SCRIPT}END\n`);
-});
-
 describe.runIf(canRunLab('rolling jobs'))('rolling jobs behind HAProxy', { timeout: MAX_TEST_MS }, () => {
   let work: string;
   let lab: Lab<'lb' | 'web1' | 'web2'>;
@@ -85,7 +81,8 @@ describe.runIf(canRunLab('rolling jobs'))('rolling jobs behind HAProxy', { timeo
     await Promise.all([on(all, 'dpkg -i /root/reeve_*.deb'), on(webs, APP), on([lb], HAPROXY)]);
     const [token] = /reeve1-[\w-]+/.exec(lb.succeed('reeve init')) ?? [];
     await on(webs, `reeve join -tag role=web ${token}`);
-    await Promise.all(webs.map((host) => host.admin.succeedAsync(README_SETUP)));
+    const install = `sudo install /dev/stdin /etc/reeve/deploy.sh <<'END'\n${SCRIPT}END\n`;
+    await Promise.all(webs.map((host) => host.admin.succeedAsync(install + README_SETUP)));
     const arePassing = (): boolean => lb.succeed('reeve members').match(/health=passing/g)?.length === 2;
     await lb.until('the checks pass', arePassing);
     lb.succeed('reeve recipe add haproxy -set bind=:80 -now');

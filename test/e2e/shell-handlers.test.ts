@@ -1,0 +1,76 @@
+import { spawnSync } from 'node:child_process';
+import { readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { describe, expect, it } from 'vitest';
+import { folderOfTest } from '../support/folder.ts';
+
+const SCRIPTS = join(import.meta.dirname, '../../handlers-examples/scripts');
+const PATH = `${process.env['PATH']}:/usr/sbin`;
+const INVALID = ['a b', '$(id)', '-x', 'a\\nb', '.*'].map((name) => `${name}\t10.0.0.9\tweb\t\n`).join('');
+const web = (name: string, address: string) => `${name}\t${address}\tweb\trole=web\n`;
+
+function handlerFor(script: string, content: string) {
+  const folder = folderOfTest();
+  const file = join(folder, 'file');
+  writeFileSync(file, content, { mode: 0o640 });
+  return (event: string, input: string) => {
+    const env = {
+      PATH,
+      SERF_EVENT: event,
+      HOSTS_FILE: file,
+      HAPROXY_CONFIG: file,
+      HAPROXY_RELOAD: 'echo reloaded',
+    };
+    const { status, stdout, stderr } = spawnSync(join(SCRIPTS, script), { env, input, encoding: 'utf8' });
+    expect([readdirSync(folder), statSync(file).mode & 0o777]).toEqual([['file'], 0o640]);
+    return { status, stderr, isReloaded: stdout.includes('reloaded'), text: readFileSync(file, 'utf8') };
+  };
+}
+
+describe('hosts.sh', () => {
+  const OWN = '127.0.0.1\tlocalhost\n192.0.2.1 gateway GW\r\n# web1\n\n';
+
+  it('follows joins, a new address and leaves, and keeps other lines', () => {
+    const handle = handlerFor('hosts.sh', OWN);
+    const both = `${OWN}10.0.0.1 web1 # member\nfd00::1 web10 # member\n`;
+    expect(handle('member-join', web('web1', '10.0.0.1') + web('web10', 'fd00::1')).text).toBe(both);
+    for (const event of ['member-join', 'member-failed', 'user'])
+      expect(handle(event, web('web1', '10.0.0.1')).text).toBe(both);
+    expect(handle('member-join', web('web1', '10.0.0.2')).text).toBe(both.replace('10.0.0.1', '10.0.0.2'));
+    handle('member-leave', web('web1', '10.0.0.2'));
+    expect(handle('member-reap', web('web10', 'fd00::1')).text).toBe(OWN);
+  });
+
+  it('skips invalid names and names that other lines define', () => {
+    const input = INVALID + web('localhost', '10.0.0.9') + web('gw', '10.0.0.9');
+    expect(handlerFor('hosts.sh', OWN)('member-join', input)).toMatchObject({ status: 0, text: OWN });
+  });
+});
+
+describe.runIf(spawnSync('haproxy', ['-v'], { env: { PATH } }).status === 0)(
+  'haproxy.sh (skipped without haproxy)',
+  () => {
+    const config = (servers = '') =>
+      `backend web\n\tserver fixed 10.0.0.5:80\n${servers}listen other\n  bind 127.0.0.1:8080\n  server web1 10.0.0.1:81\n`;
+
+    it('changes only its own lines in its backend, and reloads only after a change', () => {
+      const handle = handlerFor('haproxy.sh', config());
+      const joined = `${web('web1', '10.0.0.1')}${web('web2', 'fd00::2')}${web('same', '10.0.0.5')}db\t10.0.0.3\t\t\n${INVALID}`;
+      const text = config(
+        '    server web1 10.0.0.1:80 check # member\n    server web2 [fd00::2]:80 check # member\n',
+      );
+      expect(handle('member-join', joined)).toMatchObject({ status: 0, text, isReloaded: true });
+      expect(handle('member-join', joined)).toMatchObject({ status: 0, text, isReloaded: false });
+      handle('member-update', 'web2\tfd00::2\tdb\trole=db\n');
+      expect(handle('member-failed', web('web1', '10.0.0.1') + web('fixed', '10.0.0.5')).text).toBe(config());
+    });
+
+    it.each([
+      ['has no backend web', config().replace('backend web', 'backend app')],
+      ['unknown keyword', config('  nonsense\n')],
+    ])('fails with "%s", and leaves the file unchanged', (error, text) => {
+      const result = handlerFor('haproxy.sh', text)('member-join', web('web1', '10.0.0.1'));
+      expect(result).toEqual({ status: 1, text, isReloaded: false, stderr: expect.stringContaining(error) });
+    });
+  },
+);
