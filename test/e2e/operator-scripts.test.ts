@@ -1,3 +1,4 @@
+import { execSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { blocksUnder } from '../support/guides.ts';
@@ -23,9 +24,10 @@ const HANDLERS = {
   route: ['ip route add blackhole 192.0.2.9', 'ip route del blackhole 192.0.2.9'],
 };
 
-const PRIVATE_CERTIFICATE = `
+const NEW_CERTIFICATE = 'openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=lb -keyout -';
+const privateCertificate = () => `
 cd /etc/haproxy; mkdir -m 700 certs
-openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=lb -keyout certs/site.pem.key -out certs/site.pem
+echo '${execSync(NEW_CERTIFICATE, { stdio: 'pipe' })}' > certs/site.pem
 chown -R haproxy: certs
 printf 'frontend tls\\n bind :443 ssl crt /etc/haproxy/certs/site.pem\\n default_backend web\\nbackend web\\n' >> haproxy.cfg
 systemctl restart haproxy`;
@@ -47,7 +49,7 @@ describe.runIf(canRunLab("the operator's scripts"))("the operator's scripts unde
     const all = Object.values(lab.hosts);
     copyDebianPackage(all, '/root');
     await Promise.all(all.map((host) => host.succeedAsync('dpkg -i /root/*.deb; ! command -v node')));
-    lb.succeed(PRIVATE_CERTIFICATE);
+    lb.succeed(privateCertificate());
     const handlers = Object.entries(HANDLERS).map(([name, [run]]) => [
       name,
       {
