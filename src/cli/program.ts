@@ -21,7 +21,7 @@ const SECTIONS = {
   'See what is happening': ['status', 'members', 'services', 'health', 'why', 'history'],
   'Operate the cluster': ['job', 'maint', 'setting', 'duty', 'run-if-owner', 'event', 'query'],
   'Add and remove hosts': ['init', 'token', 'join', 'leave', 'force-leave'],
-  'Configure this host': ['recipe', 'config', 'reload', 'restart', 'tags', 'run'],
+  'Configure this host': ['recipe', 'config', 'reload', 'restart', 'sandbox', 'tags', 'run'],
   'Manage encryption': ['keys', 'keygen'],
   Troubleshoot: ['checks', 'handlers', 'render', 'monitor', 'info', 'reachability', 'rtt'],
   'Other commands': ['sim', 'completion', 'version'],

@@ -10,7 +10,7 @@ describe.runIf(canRunLab('the address recipe under systemd'))(
   'the address recipe under the packaged unit',
   () => {
     it(
-      'adds, announces and restores its addresses without a manual drop-in',
+      'adds, announces and restores its addresses without a drop-in',
       async () => {
         const lab = await startLab(['one']);
         onTestFinished(() => lab.close());
@@ -29,7 +29,8 @@ describe.runIf(canRunLab('the address recipe under systemd'))(
             `reeve recipe add address -name ${name} -set address=${ip}/${name === 'v4' ? 32 : 128} -set lease=2s`,
           );
         }
-        succeed('systemctl daemon-reload && systemctl start reeve');
+        expect(succeed('systemctl daemon-reload; systemctl cat reeve')).not.toContain('# The recipe address');
+        succeed('systemctl start reeve');
         await bothAssigned();
         await waitFor('the announcements', () => !gateway.succeed('ip neighbour').includes(STALE_MAC));
         for (const ip of Object.values(ADDRESSES)) succeed(`ip address flush dev eth0 to ${ip}`);

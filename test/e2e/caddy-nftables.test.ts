@@ -8,7 +8,7 @@ import { installBuild, NPM_PACKAGE } from '../support/lab/install.ts';
 import { canRunLab, type Lab, MAX_LAB_START_MS, startLab } from '../support/lab/lab.ts';
 import { Load } from '../support/lab/load.ts';
 
-/** Follows the pages of two recipes under the sandboxed unit. The tests share one cluster, which grows and then shrinks. */
+/** Follows the pages of two recipes under the packaged unit. The tests share one cluster, which grows and then shrinks. */
 
 const [CADDY_SETUP] = blocksUnder('handlers-examples/caddy/README.md', '## Setup', 'sh');
 const [NFTABLES_SETUP] = blocksUnder('handlers-examples/nftables/README.md', '## Setup', 'sh');
@@ -65,7 +65,8 @@ describe.runIf(canRunLab('two recipes'))('Caddy and nftables', { timeout: 180_00
   }, MAX_LAB_START_MS);
   afterAll(() => lab?.close());
 
-  it('closes the port while the sets are empty, and gives the agent no capability', async () => {
+  it('closes the port while the sets are empty, and gives a sandboxed agent no capability', async () => {
+    await hub.succeedAsync('reeve sandbox on');
     await hub.admin.succeedAsync(NFTABLES_SETUP);
     expect(admitted()).toEqual([]);
     expect(reaches(web1)).toBe(false);
@@ -86,8 +87,11 @@ describe.runIf(canRunLab('two recipes'))('Caddy and nftables', { timeout: 180_00
     expect(code).toBe(1);
   });
 
-  it('opens the port for web hosts that join', async () => {
-    await Promise.all([web1, web2].map((host) => host.succeedAsync(`reeve join -tag role=web ${token}`)));
+  it('opens the port for web hosts that join, also without the sandbox', async () => {
+    await web1.succeedAsync(`reeve join -tag role=web ${token}`);
+    await hub.until('the first host reaches the port', () => reaches(web1));
+    await hub.succeedAsync('reeve sandbox off');
+    await web2.succeedAsync(`reeve join -tag role=web ${token}`);
     await hub.until('both hosts reach the port', () => reaches(web1) && reaches(web2));
   });
 

@@ -51,6 +51,8 @@ describe.runIf(canRunLab('the test of changes to the service'))('a change to the
   });
 
   it('warns about a drop-in until the service has restarted, which waits for a job and outlives its caller', async () => {
+    // Only a sandboxed agent runs the job as its child.
+    web.succeed('reeve sandbox on');
     writeDropIn('Environment=SITE=1');
     const warning = /site\.conf is not in effect.*reeve restart -service/s;
     expect(web.succeed('reeve config check')).toMatch(warning);
@@ -69,13 +71,28 @@ describe.runIf(canRunLab('the test of changes to the service'))('a change to the
     expectUnnoticed();
   });
 
-  it('applies the drop-in of a recipe with the complete member list and the tags', async () => {
+  it('adds a recipe to the open unit with a reload, and replaces /etc/hosts atomically', () => {
+    web.succeed('reeve sandbox off');
+    const inode = web.succeed('stat -c %i /etc/hosts');
+    expect(web.succeed('exec 3</etc/hosts; reeve recipe add hosts -now')).toContain(
+      'Ran: reeve reload -service',
+    );
+    expect(web.succeed('stat -c %i /etc/hosts')).not.toBe(inode);
+    web.succeed(`test ! -e ${DROP_INS}/hosts.conf; reeve recipe remove -now -clean hosts`);
+  });
+
+  it('applies the drop-in of a recipe with the complete member list and the tags, and removes it when stale', async () => {
+    web.succeed('reeve sandbox on');
     expect(ask('reeve tags -set kept=1; reeve recipe add hosts -now')).toContain(
       'Ran: reeve restart -service',
     );
     await web.until('the hosts file', () => web.succeed('cat /etc/hosts').includes('# END reeve'));
     expect(web.succeed('cat /etc/hosts')).toMatch(/10\.0\.0\.1\s+peer/);
     expect(ask('reeve members')).toContain('kept=1');
+    expect(web.succeed(`rm ${DROP_INS}/00-sandbox.conf; reeve sandbox`)).toContain('was started with it');
+    expect(web.succeed('reeve recipe add hosts -now')).toMatch(
+      /drop-in, removed.*Ran: reeve restart -service/s,
+    );
     expect(web.succeed('reeve recipe remove -now -clean hosts')).toContain('Ran: reeve reload -service');
     expect(web.succeed('journalctl -u reeve')).not.toContain('Shutdown without a Leave');
     expectUnnoticed();

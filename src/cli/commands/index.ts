@@ -44,6 +44,7 @@ export const COMMANDS = {
   rtt: ['Estimate the round trip time between two nodes', () => import('./rtt.ts')],
   run: ['Run an agent', () => import('./run.ts')],
   'run-if-owner': ['Run a command only if this member owns a duty', () => import('./duty/run-if-owner.ts')],
+  sandbox: ["Turn the service's systemd sandbox on or off", () => import('./sandbox/sandbox.ts')],
   services: ['List services, or register and deregister them', () => import('./services/list.ts')],
   'services deregister': ['Remove a registered service', () => import('./services/deregister.ts')],
   'services register': ['Register a service of this host', () => import('./services/register.ts')],

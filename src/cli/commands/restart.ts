@@ -19,7 +19,7 @@ export const command = defineCommand({
     'Restarts the agent without leaving the cluster and without giving up its duties. The new process runs the currently installed reeve with the same arguments as the old process. Other members see no failure.',
     'If the new program rejects the configuration or does not start, the old agent keeps running. Handlers that are still running get 30 seconds to finish. The command returns when the new process serves requests, and exits 1 if the restart failed.',
     'A job that runs in its own systemd unit continues during the restart. The restart waits for other jobs, up to their timeouts. If you call this command from such a job, the command returns as soon as the new program has accepted the configuration. The agent then restarts when the job has ended.',
-    "A plain restart keeps the systemd sandbox. With -service, the command runs 'systemctl daemon-reload', waits for sandboxed jobs, hands the duties over, and restarts reeve.service, also without leaving the cluster. If the unit does not start, the command renames each new or changed drop-in to FILE.failed, restores the previous drop-ins, starts the service again and exits 1. That restart continues if the command is interrupted.",
+    "A plain restart does not apply systemd drop-ins. With -service, the command runs 'systemctl daemon-reload', waits for sandboxed jobs, hands the duties over, and restarts reeve.service, also without leaving the cluster. If the unit does not start, the command renames each new or changed drop-in to FILE.failed, restores the previous drop-ins, starts the service again and exits 1. That restart continues if the command is interrupted.",
   ].join('\n\n'),
   builder: {
     service: {

@@ -1,6 +1,8 @@
+import { readFileSync } from 'node:fs';
 import { access, constants, readFile, stat } from 'node:fs/promises';
 import { codeOf } from '../errors.ts';
 import { locate } from '../files/safe-path.ts';
+import { seen } from '../programs/open-files.ts';
 import type { Environment } from '../programs/programs.ts';
 import { systemctl } from './systemctl.ts';
 
@@ -41,6 +43,19 @@ export function unitMounts(env: Environment): UnitMounts {
       await systemctl(['bind', '--', unit ?? '', place.path], MAX_COMMAND_MS, signal);
     },
   };
+}
+
+/** True if the process has a read-only mount that PID 1 lacks. systemd's private mounts and the kernel's do not count. */
+export function hasReadOnlyView(pid: number | 'self' = 'self'): boolean {
+  const ofHost = new Set(readOnlyMounts(1));
+  return readOnlyMounts(pid).some(
+    (path) => !ofHost.has(path) && !/^\/(?:run|proc|sys|dev)(?:\/|$)/.test(path),
+  );
+}
+
+function readOnlyMounts(pid: number | 'self'): string[] {
+  const table = seen(() => readFileSync(`/proc/${pid}/mounts`, 'utf8'), '');
+  return [...table.matchAll(/^\S+ (\S+) \S+ ro\b/gm)].map(([, path = '']) => path);
 }
 
 /** Reads the output of `systemctl show`. Returns no paths if the output describes another run of the unit. */

@@ -14,11 +14,17 @@ export class Load {
   readonly #balancer: Host;
   #reported = 0;
 
-  constructor(gateway: Shell, balancer: Host, requestsPerSecond: number, log: string) {
+  constructor(
+    gateway: Shell,
+    balancer: Host,
+    requestsPerSecond: number,
+    log: string,
+    address = balancer.address,
+  ) {
     this.#log = log;
     this.#balancer = balancer;
     // The client writes to a file, because a pipe would fill up and stall the client while the test runs a command.
-    const client = `'${process.execPath}' '${CLIENT}' http://${balancer.address}/ ${requestsPerSecond}`;
+    const client = `'${process.execPath}' '${CLIENT}' http://${address}/ ${requestsPerSecond}`;
     gateway.succeed(`exec >'${log}' 2>/dev/null; sleep infinity | ${client} &`);
   }
 

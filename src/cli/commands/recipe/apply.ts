@@ -12,6 +12,7 @@ import { requestReload, showReload } from '../reload/request.ts';
 import { reloadService } from '../reload/service.ts';
 import { runFlags } from '../run.ts';
 import { restartService } from '../service-restart/launch.ts';
+import { earlierFile } from '../service-restart/task.ts';
 import type { NextStep } from './agents.ts';
 
 export interface Change {
@@ -43,9 +44,7 @@ export async function applyStep(
   const quiet = { ...context, out: { ...context.out, line: () => undefined } };
   const isStart = !step.isReload && command.startsWith('systemctl ');
   if (isStart || command === APPLY_DROP_INS) {
-    const undo = (change.written ?? []).map(({ path, present, mode }) => {
-      return { path, mode, base64: present?.toString('base64') };
-    });
+    const undo = (change.written ?? []).map(earlierFile);
     if (isStart) await systemctl(['enable', SERVICE_UNIT]);
     await restartService(context, { undo, dropIn: change.dropIn });
     return { command, agents: serviceAgent() };

@@ -127,7 +127,7 @@ async function stopAgent(
 }
 
 /** @returns a sentence for each file */
-async function restoreFiles(files: readonly EarlierFile[]): Promise<string[]> {
+export async function restoreFiles(files: readonly EarlierFile[]): Promise<string[]> {
   const done: string[] = [];
   for (const { path, base64, mode } of files) {
     if (base64 === undefined) rmSync(path, { force: true });

@@ -7,6 +7,7 @@ import {
   removeIfThere,
   syncDirectory,
 } from '../../../system/files/files.ts';
+import { hasReadOnlyView } from '../../../system/systemd/unit-mounts.ts';
 import { isBackupLinked, unshareBackup } from './backup.ts';
 import { writeInPlace } from './in-place.ts';
 import type { Staged } from './stage.ts';
@@ -59,9 +60,9 @@ async function overwriteWith(target: Target, before: Buffer, after: Buffer): Pro
  * Describes a write error, with a hint for systemd sandboxes. A sandbox makes a single file writable by mounting that
  * file. If an editor replaces the file, the mount is lost until the agent has restored it.
  */
-export function whyNotWritten(error: unknown): string {
+export function whyNotWritten(error: unknown, isSandboxed: () => boolean = hasReadOnlyView): string {
   const text = messageOf(error);
-  return codeOf(error) === 'EROFS'
+  return codeOf(error) === 'EROFS' && isSandboxed()
     ? `${text}; the systemd sandbox cannot write a file that was created or replaced after the unit started until the file is mounted again; if this error persists, check that ReadWritePaths lists the file, and run reeve restart -service`
     : text;
 }

@@ -13,22 +13,34 @@ it.each([
   ['OSError: [Errno 30] Read-only file system', 'FOLDER'],
 ])('explains %j by the sandbox of the service, and warns once', (printed, folder) => {
   const warnings: string[] = [];
-  const explain = sandboxHints(UNIT, (text) => warnings.push(text));
+  const explain = sandboxHints(
+    UNIT,
+    (text) => warnings.push(text),
+    () => true,
+  );
   expect(explain(printed)).toContain(`ReadWritePaths=${folder} under`);
   explain(printed);
   expect(warnings).toHaveLength(1);
 });
 
-it('gives no explanation for other errors, or outside a service', () => {
+it('gives no explanation for other errors, without the sandbox, or outside a service', () => {
   const warn = () => {
     throw new Error('no warning is due');
   };
-  expect(sandboxHints(UNIT, warn)('/var/log/x: Permission denied')).toBeUndefined();
-  expect(sandboxHints({}, warn)('/var/log/x: Read-only file system')).toBeUndefined();
+  expect(sandboxHints(UNIT, warn, () => true)('/var/log/x: Permission denied')).toBeUndefined();
+  expect(sandboxHints(UNIT, warn, () => false)('/var/log/x: Read-only file system')).toBeUndefined();
+  expect(sandboxHints({}, warn, () => true)('/var/log/x: Read-only file system')).toBeUndefined();
 });
 
 it("adds the explanation below the script's output in the run history", () => {
-  const history = new RunHistory({ clock: SYSTEM_CLOCK, explain: sandboxHints(UNIT, () => undefined) });
+  const history = new RunHistory({
+    clock: SYSTEM_CLOCK,
+    explain: sandboxHints(
+      UNIT,
+      () => undefined,
+      () => true,
+    ),
+  });
   const errors = bytesOfText('/var/log/x: Read-only file system');
   history.note(
     { handler: 'a', about: 'join' },

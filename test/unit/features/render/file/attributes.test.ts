@@ -65,7 +65,8 @@ describe('the swap of a file', () => {
 describe('a file that a sandbox has made read-only again', () => {
   it('is reported with the step that makes it writable', () => {
     const system = (code: string) => Object.assign(new Error(`${code}: no`), { code });
-    expect(whyNotWritten(system('EROFS'))).toMatch(
+    expect(whyNotWritten(system('EROFS'), () => false)).toBe('EROFS: no');
+    expect(whyNotWritten(system('EROFS'), () => true)).toMatch(
       /^EROFS: no; the systemd sandbox .* reeve restart -service$/,
     );
     expect(whyNotWritten(system('EPERM'))).toBe('EPERM: no');

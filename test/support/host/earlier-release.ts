@@ -1,0 +1,28 @@
+import { execFileSync, spawnSync } from 'node:child_process';
+import { readdirSync, symlinkSync } from 'node:fs';
+import { join } from 'node:path';
+
+const ROOT = join(import.meta.dirname, '../../..');
+
+/** Prints why `what` is skipped if the clone lacks the commit. */
+export function hasCommit(commit: string, what: string): boolean {
+  const isPresent = spawnSync('git', ['cat-file', '-e', commit], { cwd: ROOT }).status === 0;
+  if (!isPresent) console.warn(`Skipped: ${what}, because this clone lacks the commit ${commit}`);
+  return isPresent;
+}
+
+/** Returns the path of a commit's .deb. It is built below `work`, unless `REEVE_OLD_RELEASE` names a folder that has it. */
+export function earlierDebianPackage(commit: string, work: string): string {
+  const release = process.env['REEVE_OLD_RELEASE'] ?? buildRelease(commit, join(work, commit));
+  const deb = readdirSync(release).find((name) => name.endsWith('.deb'));
+  if (deb === undefined) throw new Error(`${release} contains no .deb`);
+  return join(release, deb);
+}
+
+function buildRelease(commit: string, cwd: string): string {
+  execFileSync('git', ['clone', '--quiet', '--shared', '--no-checkout', ROOT, cwd]);
+  execFileSync('git', ['checkout', '--quiet', commit], { cwd });
+  symlinkSync(join(ROOT, 'node_modules'), join(cwd, 'node_modules'));
+  execFileSync('npm', ['run', 'package', '--', '--quick'], { cwd, stdio: 'pipe' });
+  return join(cwd, 'release');
+}
