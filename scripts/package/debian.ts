@@ -12,6 +12,7 @@ import {
 import { dirname, join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { ROOT } from '../lib/project.mjs';
+import { maintainerScript } from './maintainer-script.ts';
 import { manualPages } from './man.ts';
 import { manualFiles } from './manual.ts';
 
@@ -102,8 +103,8 @@ export async function writeDebianPackage(
   );
   add('usr/share/lintian/overrides/reeve', readFileSync(join(debian, 'lintian-overrides')));
 
-  for (const script of ['postinst', 'prerm', 'postrm']) {
-    add(`DEBIAN/${script}`, readFileSync(join(debian, script)), 0o755);
+  for (const script of ['preinst', 'postinst', 'prerm', 'postrm']) {
+    add(`DEBIAN/${script}`, maintainerScript(script), 0o755);
   }
   add('DEBIAN/conffiles', '/etc/needrestart/conf.d/reeve.conf\n/etc/reeve/reeve.json\n');
   const architecture = ARCHITECTURES[release.arch];

@@ -1,8 +1,8 @@
 import { execFileSync, spawnSync } from 'node:child_process';
-import { mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join, relative } from 'node:path';
-import { ROOT } from '../lib/project.mjs';
 import { DESCRIPTION, type Release } from './debian.ts';
+import { maintainerScript } from './maintainer-script.ts';
 
 /** Builds the RPM for Fedora, Red Hat and SUSE with `rpmbuild`, from the Debian package's files and scripts. */
 
@@ -24,6 +24,7 @@ const DISABLE = 'systemctl --quiet --no-reload disable reeve.service || true\n';
  * that script, and the shell lines that precede it.
  */
 const SCRIPTS = [
+  ['%pre', 'preinst', 'install', ''],
   ['%post', 'postinst', 'configure', ''],
   ['%preun', 'prerm', 'remove', SKIP_AT_UPGRADE + DISABLE],
   ['%postun', 'postrm', 'remove', SKIP_AT_UPGRADE],
@@ -66,7 +67,7 @@ export function writeRpm(
     })
     .sort();
   const scripts = SCRIPTS.map(([when, script, word, preamble]) => {
-    const text = readFileSync(join(ROOT, 'packaging/debian', script), 'utf8');
+    const text = maintainerScript(script);
     return `${when}\n${preamble}set -- ${word}\n${text.replaceAll('%', '%%')}`;
   });
   const spec = `Name: reeve
