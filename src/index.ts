@@ -19,6 +19,8 @@ export type {
   QueryEvent,
   UserEvent,
 } from './events/event.ts';
+export { type EventJson, eventJson, type MemberJson, memberJson } from './events/json.ts';
+export type { ModuleContext, ModuleHandler } from './events/module-handler.ts';
 export type { ClusterQuery, JoinOptions } from './runtime/cluster.ts';
 export { Cluster } from './runtime/cluster.ts';
 export type { ClusterOptions, CoalesceOptions, EventsOptions } from './runtime/cluster-options.ts';

@@ -125,9 +125,21 @@ export async function explained<T>(
     return await work;
   } catch (error) {
     const text = messageOf(error);
-    const step = Object.hasOwn(steps, text) ? steps[text] : STEPS[text];
+    const step = Object.hasOwn(steps, text) ? steps[text] : commonStep(text);
     throw failure(`${prefix}: ${text}${step === undefined ? '' : `; ${step}`}`, error);
   }
+}
+
+/** The messages are Serf's, and RPC carries no error codes. */
+function commonStep(text: string): string | undefined {
+  if (/^(?:encoded )?user event exceeds /.test(text)) return payloadAdvice('event');
+  return text.startsWith('query exceeds limit') ? payloadAdvice('query') : STEPS[text];
+}
+
+/** The suggested fix for a payload that is too large. */
+export function payloadAdvice(kind: 'event' | 'query'): string {
+  const key = kind === 'event' ? 'user_event_size_limit' : 'query_size_limit';
+  return `the agent's '${key}' sets the limit, and jobs accept up to 1 MiB of input (reeve job run)`;
 }
 
 /** Suggested fixes for errors that any command can get. */

@@ -1,3 +1,4 @@
+import { nearest } from '../base/suggest.ts';
 import { type ClusterEvent, MEMBER_EVENT_TYPES, type MemberEventType } from './event.ts';
 
 /** One entry of an event filter (agent.md 14.1). An empty `name` means any name. */
@@ -24,6 +25,17 @@ export function parseEventFilter(text: string): readonly EventFilter[] | Invalid
     filters.push(filter);
   }
   return filters;
+}
+
+/** Returns a suggestion to append to the error about an invalid entry, or an empty string if no event is similar. */
+export function eventSuggestion(entry: string): string {
+  const [type = '', ...name] = entry.trim().split(':');
+  const word = type.toLowerCase();
+  const guess =
+    nearest(word, [...MEMBER_EVENT_TYPES, 'user', 'query']) ??
+    MEMBER_EVENT_TYPES.find((known) => nearest(word, [known.slice('member-'.length)]));
+  if (guess === undefined) return '';
+  return `; did you mean '${guess.startsWith('member-') ? guess : [guess, ...name].join(':')}'?`;
 }
 
 export function matches(filter: EventFilter, event: ClusterEvent): boolean {

@@ -1,7 +1,7 @@
 import { ipText } from '../base/address.ts';
 import { asBuffer, NO_BYTES } from '../base/bytes.ts';
 import { compareText } from '../base/text.ts';
-import type { ClusterEvent, MemberInfo, MemberStatus } from './event.ts';
+import type { ClusterEvent, MemberEventType, MemberInfo, MemberStatus } from './event.ts';
 
 export interface MemberJson {
   readonly name: string;
@@ -10,6 +10,23 @@ export interface MemberJson {
   readonly status: MemberStatus;
   readonly tags: Readonly<Record<string, string>>;
 }
+
+/** Exactly one of the fields is set. */
+interface PayloadJson {
+  readonly payload?: string;
+  readonly payload_base64?: string;
+}
+
+interface MessageJson extends PayloadJson {
+  readonly name: string;
+  readonly ltime: number;
+}
+
+/** An event as plain data, in the form that persistent handlers receive. */
+export type EventJson =
+  | { readonly event: MemberEventType; readonly members: readonly MemberJson[] }
+  | (MessageJson & { readonly event: 'user'; readonly stale?: boolean })
+  | (MessageJson & { readonly event: 'query'; readonly source: string; readonly timeout_ms: number });
 
 const UTF8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 
@@ -25,7 +42,7 @@ export function memberJson(member: MemberInfo): MemberJson {
   };
 }
 
-export function eventJson(event: ClusterEvent): object {
+export function eventJson(event: ClusterEvent): EventJson {
   switch (event.type) {
     case 'user':
       return {
@@ -50,7 +67,7 @@ export function eventJson(event: ClusterEvent): object {
 }
 
 /** A UTF-8 payload goes in `payload`. Any other payload is base64-encoded in a separate field. */
-function payloadJson(payload: Uint8Array | null): object {
+function payloadJson(payload: Uint8Array | null): PayloadJson {
   const bytes = payload ?? NO_BYTES;
   try {
     return { payload: UTF8.decode(bytes) };

@@ -1,7 +1,7 @@
 import { SETTING_KEY, SETTING_KEY_RULE } from '../api/settings.ts';
 import { BLOCKS, type Block, type KeySpec, type Stated, stated } from '../base/config-spec.ts';
 import { CodedError, messageOf } from '../base/errors.ts';
-import { type EventFilter, parseEventFilter } from '../events/filter.ts';
+import { type EventFilter, eventSuggestion, parseEventFilter } from '../events/filter.ts';
 import { policyOf } from '../features/policy/config-keys.ts';
 import { viewFilter } from '../features/policy/view.ts';
 import type { SpecSources } from '../system/scripts/config.ts';
@@ -72,7 +72,7 @@ function filtersOf({ events }: Handler): readonly EventFilter[] {
     if (!('invalid' in filters)) return filters;
     throw new CodedError(
       'ERR_HANDLER_SPEC',
-      `'events' contains '${filters.invalid}', which is not a valid event`,
+      `'events' contains '${filters.invalid}', which is not a valid event${eventSuggestion(filters.invalid)}`,
     );
   });
 }

@@ -1,5 +1,5 @@
 import { CodedError } from '../base/errors.ts';
-import { type EventFilter, parseEventFilter } from '../events/filter.ts';
+import { type EventFilter, eventSuggestion, parseEventFilter } from '../events/filter.ts';
 
 export interface HandlerSpec {
   /** The configured text, which identifies the handler across reloads. */
@@ -29,7 +29,7 @@ export function parseHandlerSpec(text: string): HandlerSpec {
   if ('invalid' in filters) {
     throw new CodedError(
       'ERR_HANDLER_SPEC',
-      `Invalid event script: Event '${filters.invalid}' invoking '${command}'`,
+      `Invalid event script: Event '${filters.invalid}' invoking '${command}'${eventSuggestion(filters.invalid)}`,
     );
   }
   return { text, kind, filters, command };

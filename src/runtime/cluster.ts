@@ -24,7 +24,7 @@ import type { ClusterOptions, EventsOptions } from './cluster-options.ts';
 import { JoinFailures, type ReachReport } from './network/join-failures.ts';
 import { joinError, nameTaken, resolveJoinEntries } from './network/resolve.ts';
 import { type QueryReplies, SerfNode } from './node.ts';
-import { checkOptions } from './option-checks.ts';
+import { checkOptions, warnOfUnknownOptions } from './option-checks.ts';
 import { type Platform, systemPlatform } from './platform.ts';
 import type { SettingsHooks } from './settings-hooks.ts';
 
@@ -72,6 +72,7 @@ export class Cluster {
    * options. A failed start leaves nothing open.
    */
   static start(options: ClusterOptions): Promise<Cluster> {
+    warnOfUnknownOptions(options);
     return Cluster.startOn(systemPlatform(), options);
   }
 

@@ -67,3 +67,40 @@ function checkOverrides(what: string, overrides: object | undefined, defaults: o
     }
   }
 }
+
+const OPTIONS = Object.keys({
+  nodeName: true,
+  bind: true,
+  advertise: true,
+  virtualIps: true,
+  route: true,
+  profile: true,
+  tags: true,
+  keys: true,
+  label: true,
+  serf: true,
+  peerStore: true,
+  saveKeyring: true,
+  swim: true,
+  coalesce: true,
+  trace: true,
+  metrics: true,
+  onFinding: true,
+  onEvict: true,
+  snapshot: true,
+  resume: true,
+  lookup: true,
+  onFatal: true,
+  signal: true,
+} satisfies Record<keyof ClusterOptions, true>);
+
+/** An unknown option is not an error, because callers may pass an object that also has fields of their own. */
+export function warnOfUnknownOptions(options: ClusterOptions): void {
+  if (typeof options !== 'object' || options === null) return;
+  for (const key of Object.keys(options).filter((one) => !OPTIONS.includes(one))) {
+    const guess = nearest(key, OPTIONS) ?? (/key|encrypt/i.test(key) ? 'keys' : undefined);
+    const effect = guess === 'keys' && !options.keys?.length ? ', so gossip is not encrypted' : '';
+    const fix = guess === undefined ? 'remove it' : `did you mean '${guess}'?`;
+    process.emitWarning(`Cluster.start ignores the unknown option '${key}'${effect}; ${fix}`);
+  }
+}

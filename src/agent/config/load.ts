@@ -13,6 +13,7 @@ import { type Stamps, stampsOf } from './read/stamps.ts';
 import { readRoute } from './route-file.ts';
 import type { ConfigValues } from './table/table.ts';
 import { CONFIG_TABLE } from './table/table.ts';
+import { programWarnings } from './validate/program-warnings.ts';
 import { checkConfig } from './validate/validate.ts';
 
 export interface ReadConfiguration {
@@ -95,5 +96,6 @@ export async function loadConfig(
   const { files, config, notes, error } = await readConfiguration(flags, env, host);
   if (config === undefined || error !== undefined) throw error;
   const layers = new Map(files.map(({ path, read }) => [path, 'error' in read ? [] : read.layer]));
-  return { config, notes, layers, stamps };
+  const broken = await programWarnings(config, { env, isAgent: true, isAgentUser: true });
+  return { config, notes: [...notes, ...broken.map((text) => `Warning: ${text}`)], layers, stamps };
 }

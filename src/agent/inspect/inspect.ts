@@ -15,6 +15,7 @@ import { ignoredInputIn, lineFinder } from '../config/read/json.ts';
 import { overrideNotes } from '../config/read/overrides.ts';
 import { isYaml } from '../config/read/syntax.ts';
 import { CONFIG_TABLE } from '../config/table/table.ts';
+import { programWarnings } from '../config/validate/program-warnings.ts';
 import { startErrors } from './start-errors.ts';
 
 /** The result of inspecting a configuration. Errors are sorted by file and line. */
@@ -39,6 +40,7 @@ export async function inspectSources(
     ...(config === undefined ? [] : startDiagnostics(config, startNotes)),
   ].filter(({ code }) => !hasStateDirFlag || code !== 'ERR_JOB_STATE_DIR');
   const diagnostics = found.filter((one) => !isSuppliedByUnit(one));
+  const isAgentUser = !files.some(({ path }) => isServiceFile(path));
   const notes = [
     ...read.notes,
     ...startNotes,
@@ -50,6 +52,7 @@ export async function inspectSources(
     ),
     ...(await templateNotes(config?.renderers ?? [])),
     ...oldRedisRecipeProblems(config?.renderers ?? []).map(({ text, next }) => `${text}; ${next}`),
+    ...(config ? await programWarnings(config, { env, isAgent: false, isAgentUser }) : []),
     ...(config?.jobs ?? []).flatMap((job) => jobWarnings(job, new Date())),
   ];
   return { ...read, faults: byFile(diagnostics, files), notes };
@@ -60,7 +63,11 @@ export const UNIT_STATE_DIR_NOTE =
 
 /** True if the error concerns the service's configuration, and a flag in the packaged systemd unit resolves the error. */
 function isSuppliedByUnit({ code, place }: Diagnostic): boolean {
-  return code === 'ERR_JOB_STATE_DIR' && place !== undefined && resolve(place.path).startsWith('/etc/reeve/');
+  return code === 'ERR_JOB_STATE_DIR' && place !== undefined && isServiceFile(place.path);
+}
+
+function isServiceFile(path: string): boolean {
+  return resolve(path).startsWith('/etc/reeve/');
 }
 
 function ignoredInputNotes({ path, text, read }: SourceFile): readonly string[] {

@@ -1,6 +1,6 @@
-import { bytesOfText } from '../../base/bytes.ts';
 import { defineCommand, EXIT, explained, usageError, withAgent } from '../command.ts';
 import { RPC_FLAGS } from '../flags.ts';
+import { PAYLOAD_FLAGS, readPayload } from '../payload.ts';
 
 /**
  * `event`: sends a user event. Without a payload argument, the payload is nil. An empty argument sends an empty
@@ -23,6 +23,7 @@ export const command = defineCommand({
       describe:
         'If several events with the same name are sent within a short time, deliver only the last event. Default: true.',
     },
+    ...PAYLOAD_FLAGS,
     ...RPC_FLAGS,
   },
   handler: async ({ _: args, ...flags }, context) => {
@@ -31,7 +32,7 @@ export const command = defineCommand({
     if (args.length > 2) {
       throw usageError('Too many command line arguments. Only a name and payload must be specified.');
     }
-    const payload = text === undefined ? null : bytesOfText(text);
+    const payload = await readPayload('event', { text, stdin: flags.stdin }, context);
     return withAgent(context, flags, async (client) => {
       await explained('Error sending event', client.event(name, payload, flags.coalesce));
       context.out.line(`Event '${name}' dispatched! Coalescing enabled: ${flags.coalesce}`);

@@ -2,6 +2,7 @@ import { existsSync } from 'node:fs';
 import type { CommandRecord } from '../../api/renderers.ts';
 import { CodedError } from '../../base/errors.ts';
 import type { MemberInfo } from '../../events/event.ts';
+import { errorLine } from '../../system/programs/error-line.ts';
 import { runCommand } from './file/command.ts';
 import type { Target } from './file/target.ts';
 import { fillArguments, type RendererSpec, type Step, VARIABLES } from './spec.ts';
@@ -68,6 +69,6 @@ export function failureWithoutRollback(record: CommandRecord): CodedError {
 }
 
 export function described({ argv, outcome, stdout, stderr }: CommandRecord): string {
-  const lastLine = (stderr.trim() === '' ? stdout : stderr).trim().split('\n').at(-1) ?? '';
+  const lastLine = errorLine(stderr) || errorLine(stdout);
   return `${argv[0]}: ${outcome}${lastLine === '' ? '' : `: ${lastLine}`}`;
 }

@@ -3,22 +3,11 @@ import { resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { CodedError, messageOf } from '../../base/errors.ts';
 import { type ClusterEvent, describeEvent } from '../../events/event.ts';
+import { eventJson } from '../../events/json.ts';
+import type { ModuleHandler } from '../../events/module-handler.ts';
 import { refuseForeignProgram } from '../../system/programs/script-files.ts';
-import type { ProgramSelf } from '../../system/scripts/environment.ts';
 import { type ProgramRun, plainOutcome, type RunOutcome } from '../../system/scripts/outcome.ts';
 import type { HandlerContext, HandlerLimits } from '../context.ts';
-
-/** The `context` argument of a module handler's `handle(event, context)` function. */
-export interface ModuleContext {
-  readonly self: ProgramSelf;
-  /** This signal aborts when the handler times out or when the agent stops. */
-  readonly signal: AbortSignal;
-  /** Answers the query being handled; text is sent as UTF-8. Throws ERR_NOT_A_QUERY for other events. */
-  respond(payload: Uint8Array | string): void;
-  log(text: string): void;
-}
-
-type Handle = (event: ClusterEvent, context: ModuleContext) => unknown;
 
 export interface ModuleHandlerOptions {
   /** The module's path, relative to the agent's working directory. */
@@ -75,6 +64,7 @@ async function call(options: ModuleHandlerOptions, signal: AbortSignal): Promise
   signal.throwIfAborted();
   await handle(event, {
     self: context.self(),
+    json: eventJson(event),
     signal,
     respond(payload) {
       if (event.type !== 'query') {
@@ -90,7 +80,7 @@ async function call(options: ModuleHandlerOptions, signal: AbortSignal): Promise
   });
 }
 
-async function load(path: string): Promise<Handle> {
+async function load(path: string): Promise<ModuleHandler> {
   refuseForeignProgram([resolve(path)]);
   // Build a URL that is unique to the current version of the file. Node.js keeps one cache of symlink targets, and
   // another cache of modules by URL. The version is based on ctime, because a deployment may preserve mtime.
@@ -102,7 +92,7 @@ async function load(path: string): Promise<Handle> {
   const module: unknown = await (typeof launcher === 'function' ? launcher(url.href) : import(url.href));
   if (typeof module === 'object' && module !== null && 'handle' in module) {
     const { handle } = module;
-    if (typeof handle === 'function') return handle as Handle;
+    if (typeof handle === 'function') return handle as ModuleHandler;
   }
   throw new CodedError('ERR_HANDLER_MODULE', `${path} exports no function named handle`);
 }

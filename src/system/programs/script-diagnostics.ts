@@ -15,7 +15,7 @@ export interface ProgramSearch {
 
 /** How many bytes of a script are read. This amount is enough to get the first line and to detect the line endings. */
 const HEAD_BYTES = 4096;
-const RUN_BITS = 0o111;
+export const RUN_BITS = 0o111;
 /** The shell's exit codes for "cannot execute" (126) and "command not found" (127). */
 const NOT_RUN = [126, 127];
 
@@ -77,11 +77,11 @@ export function statsOf(path: string): Stats | undefined {
   }
 }
 
-function notExecutable(path: string): string {
+export function notExecutable(path: string): string {
   return `'${path}' is not executable; run: chmod +x ${path}`;
 }
 
-function lineEnds(path: string): string | undefined {
+export function lineEnds(path: string): string | undefined {
   const text = headOf(path);
   if (text.includes('\0') || !text.includes('\r\n')) return undefined;
   return `the lines of '${path}' end in CR LF, as on Windows; to convert the file, run: sed -i 's/\\r$//' ${path}`;
@@ -98,7 +98,7 @@ function missingInterpreter(path: string): string | undefined {
  * Reading from a pipe or device would consume another reader's data, and opening some devices has side
  * effects.
  */
-function headOf(path: string): string {
+export function headOf(path: string): string {
   if (statsOf(path)?.isFile() !== true) return '';
   const head = Buffer.alloc(HEAD_BYTES);
   let descriptor: number | undefined;

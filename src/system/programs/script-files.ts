@@ -10,7 +10,7 @@ import { statsOf } from './script-diagnostics.ts';
  */
 
 /** Programs whose first argument is a script. */
-const INTERPRETER = /^(?:(?:ba|da|k|z)?sh|python[\d.]*|perl|ruby|node|php)$/;
+export const INTERPRETER = /^(?:(?:ba|da|k|z)?sh|python[\d.]*|perl|ruby|node|php)$/;
 const COMMAND_END = /[;&|<>()\n]/;
 /** Matches the words that may precede the program in a shell command, such as `A=1` and `exec`. */
 const BEFORE_PROGRAM = /^(?:[A-Za-z_]\w*=.*|exec)$/;

@@ -1,6 +1,7 @@
 import { asBuffer } from '../../base/bytes.ts';
 import { messageOf } from '../../base/errors.ts';
 import type { TraceLevel } from '../../base/trace.ts';
+import { errorLine } from '../programs/error-line.ts';
 import type { Environment } from '../programs/programs.ts';
 import { exitText } from '../programs/programs.ts';
 import { MAX_OUTPUT_BYTES, RunningProgram, type ScriptResult } from '../programs/running-program.ts';
@@ -51,7 +52,7 @@ export async function runHandlerProgram(options: ProgramOptions): Promise<Progra
     const running = new RunningProgram({ channels, timeoutMs, termGraceMs, onSlow });
     let stopReason: string | undefined;
     return {
-      done: running.done.then((result) => report(options, result, stopReason)),
+      done: running.done.then((result) => report(options, result, launch.apart, stopReason)),
       stop(graceMs, reason) {
         stopReason ??= reason;
         running.stop(graceMs);
@@ -64,7 +65,12 @@ export async function runHandlerProgram(options: ProgramOptions): Promise<Progra
   }
 }
 
-function report(options: ProgramOptions, result: ScriptResult, stopReason?: string): RunOutcome {
+function report(
+  options: ProgramOptions,
+  result: ScriptResult,
+  hasStderr: boolean,
+  stopReason?: string,
+): RunOutcome {
   const { who, failed, command, timeoutMs, parts } = options;
   const { output, outputBytes, errors } = result;
   const { context } = parts;
@@ -76,7 +82,8 @@ function report(options: ProgramOptions, result: ScriptResult, stopReason?: stri
     context.log('INFO', `${who} has exited; the output of processes that it left running is discarded`);
   }
   const failure = failureText(result, timeoutMs, command, stopReason);
-  if (failure !== undefined) context.log('ERR', `${failed}: ${failure}${lastLine(errors)}`);
+  const printed = hasStderr || result.exit.type !== 'code' ? errors : output;
+  if (failure !== undefined) context.log('ERR', `${failed}: ${failure}${lastLine(printed)}`);
   else if (output.length > 0) options.answer(output);
   return outcomeOf(result, failure);
 }
@@ -102,13 +109,14 @@ export function failureText(
   return diagnosis === undefined ? exitText(exit) : `${exitText(exit)}; ${diagnosis}`;
 }
 
-/** The maximum length of the stderr excerpt that is logged. */
+/** Of a long line, only this many characters from each end are logged. */
 const MAX_EXCERPT = 200;
 
-/** Returns the last line of stderr. That line usually explains why the program failed. */
+/** Returns the last line of stderr, or the error if stderr ends in a stack trace, as the suffix of a message. */
 export function lastLine(errors: Uint8Array): string {
-  const line = asBuffer(errors).toString('utf8').trimEnd().split('\n').at(-1)?.trim() ?? '';
-  return line === '' ? '' : `: ${line.slice(-MAX_EXCERPT)}`;
+  const line = errorLine(asBuffer(errors).toString('utf8'));
+  if (line.length > 2 * MAX_EXCERPT) return `: ${line.slice(0, MAX_EXCERPT)}…${line.slice(-MAX_EXCERPT)}`;
+  return line === '' ? '' : `: ${line}`;
 }
 
 export interface SupervisedWork {

@@ -146,13 +146,13 @@ describe('a script', () => {
   });
 
   test("that fails is logged with Serf's message and sends no answer", async () => {
-    const script = 'query=echo secret; exit 3';
+    const script = 'query=echo secret; echo down >&2; exit 3';
     const { runner, context } = realRunner([script]);
     runner.dispatch(query('q'));
     await runner.stop();
     expect(context.lines).toEqual([
-      "[DEBUG] Event 'query' script output: secret\n",
-      "[ERR] Error invoking script 'echo secret; exit 3': exit status 3",
+      "[DEBUG] Event 'query' script output: secret\ndown\n",
+      "[ERR] Error invoking script 'echo secret; echo down >&2; exit 3': exit status 3: down",
     ]);
     expect(context.answers).toEqual([]);
     expect(runner.units[0]?.status).toMatchObject({ runs: 1, failures: 1 });

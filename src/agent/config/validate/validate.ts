@@ -1,4 +1,3 @@
-import { resolve } from 'node:path';
 import { CodedError } from '../../../base/errors.ts';
 import type { Address } from '../../../base/machine.ts';
 import { holdsToken, TOKEN_AS_ADDRESS } from '../../../base/token-text.ts';
@@ -23,7 +22,6 @@ import { FIRST_PROTOCOL_WITH_TAGS } from '../../../serf/members/tags.ts';
 import { PROFILES, type ProfileName } from '../../../swim/config.ts';
 import { foreignWriters } from '../../../system/programs/script-files.ts';
 import type { SpecSources } from '../../../system/scripts/config.ts';
-import type { NamedProgram } from '../../../system/scripts/spec.ts';
 import { mapSteps, runInSlices, type Steps } from '../../../system/time-slices.ts';
 import type { AgentConfig, CheckedConfig } from '../config.ts';
 import { sharedSecretNotes } from '../files/secrets.ts';
@@ -32,8 +30,10 @@ import type { Diagnostic } from '../read/diagnostic.ts';
 import type { MergedConfig, Refusal } from '../read/merge.ts';
 import { CONFIG_KEYS, CONFIG_TABLE, type ConfigKey, type ConfigValues } from '../table/table.ts';
 import { parseCidr } from './address.ts';
+import { filterWarnings } from './filter-warnings.ts';
 import { httpConfig } from './http.ts';
 import { checkInterface, checkMdns } from './interface.ts';
+import { configuredPrograms } from './programs.ts';
 import {
   advertisedAddress,
   badNumber,
@@ -125,6 +125,7 @@ export async function checkConfig(
     ...openPortNotes(values, config.rpcAuth),
     ...openGossipNotes(config),
     ...ephemeralNotes(config),
+    ...filterWarnings(config),
     ...reservedTagNotes(values.checks),
   );
   const allNotes = [...notes, ...(await runInSlices(programNotes(config)))];
@@ -293,37 +294,9 @@ function checkJoinEntries(
 }
 
 /** Yields warnings about configured programs that other users can modify. Applies only if the agent runs as root. */
-function* programNotes(
-  config: Pick<AgentConfig, 'handlers' | 'supervised' | 'checks' | 'duties' | 'jobs' | 'renderers'>,
-): Steps<readonly string[]> {
-  const { handlers, supervised, checks, duties, jobs, renderers } = config;
-  const programs: readonly Program[] = [
-    ...handlers.map(({ kind, command }) => ({
-      what: `event handler '${command}'`,
-      command: kind === 'module' ? [resolve(command)] : ['sh', '-c', command],
-    })),
-    ...supervised.map(({ name, command, directory, user }) => ({
-      what: `handler '${name}'`,
-      command,
-      directory,
-      user,
-    })),
-    ...checks.flatMap(({ program }) => (program ? [{ ...program, what: `check '${program.name}'` }] : [])),
-    ...duties.flatMap(({ rule, program, additionalProgram, verify, rank }) =>
-      [program, additionalProgram, verify?.program, rank].flatMap((one) =>
-        one ? [{ ...one, what: `duty '${rule.name}'` }] : [],
-      ),
-    ),
-    ...jobs.map((job) => ({ ...job, what: `job '${job.name}'` })),
-    ...renderers.flatMap(({ name, commands }) =>
-      Object.values(commands).map((command) => ({ what: `renderer '${name}'`, command: command ?? [] })),
-    ),
-  ];
-  const notes = yield* mapSteps(programs, ({ what, command, directory, user }) =>
+function* programNotes(config: AgentConfig): Steps<readonly string[]> {
+  const notes = yield* mapSteps(configuredPrograms(config), ({ what, command, directory, user }) =>
     foreignWriters(command, directory, user?.uid).map((text) => `Warning: ${what}: ${text}`),
   );
   return notes.flat();
 }
-
-type Program = Pick<NamedProgram, 'command'> &
-  Partial<Pick<NamedProgram, 'directory' | 'user'>> & { readonly what: string };

@@ -27,7 +27,7 @@ export const command = defineCommand({
   ],
   describe: [
     'Validates the configuration that the run command would read, and reports every error with its file, line and column. The command opens no sockets and changes nothing, so it is safe to use while an agent is running.',
-    'The command also warns about jobs that cannot run, and about systemd drop-ins that the running service has not applied.',
+    'The command also warns about handlers, jobs and other programs that cannot run, and about systemd drop-ins that the running service has not applied.',
     "Accepts every option of the run command. With no options and no files, the command reads the installed service's configuration. Exits 0 if an agent would start and 1 otherwise.",
   ].join('\n\n'),
   builder: configFlags(JSON_FLAG),

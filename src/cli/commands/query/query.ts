@@ -1,4 +1,3 @@
-import { bytesOfText } from '../../../base/bytes.ts';
 import { parseDuration } from '../../../base/duration.ts';
 import type { QueryUntil } from '../../../base/requests.ts';
 import { plural } from '../../../base/text.ts';
@@ -15,6 +14,7 @@ import {
 } from '../../command.ts';
 import { FORMAT_FLAGS, RPC_FLAGS } from '../../flags.ts';
 import type { Output } from '../../output.ts';
+import { PAYLOAD_FLAGS, readPayload } from '../../payload.ts';
 import { nameText } from '../../style.ts';
 import { failedMatches, type QueryOutcome, QueryTally, queryTargets, startQuery } from './outcome.ts';
 import { groupReport, jsonReport, linesReport, type QueryReport, textReport } from './report.ts';
@@ -81,6 +81,7 @@ export const command = defineCommand({
       value: 'n',
       describe: 'Also relay responses through N other nodes, for networks with packet loss.',
     },
+    ...PAYLOAD_FLAGS,
     ...RPC_FLAGS,
   },
   handler: async ({ _: args, ...flags }, context) => {
@@ -94,7 +95,7 @@ export const command = defineCommand({
     if (relayFactor < 0 || relayFactor > MAX_RELAY_FACTOR) {
       throw failure('Relay factor must be between 0 and 255');
     }
-    const payload = text === undefined ? null : bytesOfText(text);
+    const payload = await readPayload('query', { text, stdin: flags.stdin }, context);
     // Members acknowledge a ping but never send a response to it.
     const acksSuffice = name === PING_QUERY && payload === null;
     const until: QueryUntil = acksSuffice ? 'acks' : 'responses';

@@ -1,9 +1,5 @@
-import { lstatSync } from 'node:fs';
-import { isAbsolute, resolve } from 'node:path';
+import { isAbsolute } from 'node:path';
 import { messageOf } from '../../../base/errors.ts';
-import { codeOf } from '../../../system/errors.ts';
-import { diagnoseCommand, diagnoseScript, statsOf } from '../../../system/programs/script-diagnostics.ts';
-import { filesRun } from '../../../system/programs/script-files.ts';
 import type { JobSpec } from '../config.ts';
 import { restrictionOf } from '../signing/allowed-signers.ts';
 import { readSignersFile } from '../signing/signers-file.ts';
@@ -11,43 +7,10 @@ import { readSignersFile } from '../signing/signers-file.ts';
 /** Only this many ignored lines of one signers file are reported. */
 const MAX_REPORTED_LINES = 10;
 
-/** Returns the reasons why a job would fail or be refused on this host. None of the reasons stops the agent from starting. */
+/** Returns the reasons why a job would be refused on this host. None of the reasons stops the agent from starting. */
 export function jobWarnings(job: JobSpec, now: Date): string[] {
-  return [
-    ...programProblems(job).map((problem) => `${problem}. The job fails until this is fixed`),
-    ...(job.signers === undefined ? [] : signersProblems(job.signers, now)),
-  ].map((text) => `job '${job.name}': ${text}`);
-}
-
-function programProblems({ command, directory }: JobSpec): string[] {
-  if (directory !== undefined && isMissing(directory)) return [`the directory '${directory}' does not exist`];
-  // Skip names that contain characters that the shell expands, because the real file name is unknown.
-  const files = filesRun(command).filter((file) => !/[$~*?'"`\\]/.test(file));
-  return files.flatMap((file) => {
-    const path = resolve(directory ?? '.', file);
-    if (isMissing(path)) return [`'${file}' does not exist`];
-    // A script that is passed to an interpreter needs no execute permission, so only its line endings are checked.
-    const problem = isInterpreted(command, file) ? diagnoseCommand(path, 1) : diagnoseScript(path);
-    return problem ?? [];
-  });
-}
-
-function isInterpreted(command: readonly string[], file: string): boolean {
-  const words = command[1] === '-c' ? (command[2] ?? '').trim().split(/\s+/) : command;
-  const program = words.find((word) => !/^(?:\w+=.*|exec)$/.test(word));
-  return program?.includes(file) !== true;
-}
-
-/**
- * True if the path does not exist or is a broken symlink. A path that the current user may not access does not count as
- * missing.
- */
-function isMissing(path: string): boolean {
-  try {
-    return lstatSync(path).isSymbolicLink() && statsOf(path) === undefined;
-  } catch (error) {
-    return codeOf(error) !== 'EACCES';
-  }
+  if (job.signers === undefined) return [];
+  return signersProblems(job.signers, now).map((text) => `job '${job.name}': ${text}`);
 }
 
 function signersProblems(path: string, now: Date): string[] {

@@ -1,6 +1,8 @@
+import { CodedError } from '../../../base/errors.ts';
 import type { KeyRequest, QueryParams } from '../../../base/requests.ts';
 import type { WireStruct } from '../protocol.ts';
 import { wireInteger, wireText, wireTextMap, wireTexts } from '../wire/codec.ts';
+import { bytesField } from '../wire/fields.ts';
 
 const NANOSECONDS_PER_MS = 1e6;
 
@@ -8,13 +10,14 @@ const NANOSECONDS_PER_MS = 1e6;
 export type ClientQuery = Pick<QueryParams, 'name'> & Partial<QueryParams>;
 
 export function queryBody(query: ClientQuery): WireStruct {
+  const payload = checkedPayload(query.payload ?? null);
   return {
     FilterNodes: wireTexts(query.filterNodes ?? []),
     FilterTags: wireTextMap(query.filterTags ?? new Map()),
     Name: wireText(query.name),
     // Send an empty payload as nil. Newer agents distinguish empty from nil, and reject a ping whose payload is not
     // nil.
-    Payload: query.payload?.length ? query.payload : null,
+    Payload: payload?.length ? payload : null,
     RelayFactor: query.relayFactor ?? 0,
     RequestAck: query.requestAck ?? false,
     Timeout: wireInteger(BigInt(Math.round((query.timeoutMs ?? 0) * NANOSECONDS_PER_MS))),
@@ -27,4 +30,25 @@ export function queryBody(query: ClientQuery): WireStruct {
 /** Builds the body of a key request. `Force` is sent only if set, because Serf has no such field. */
 export function keyBody({ key = '', force = false }: KeyRequest): WireStruct {
   return force ? { Force: true, Key: wireText(key) } : { Key: wireText(key) };
+}
+
+/**
+ * An agent closes the connection if it cannot decode a request, so the client applies the agent's rule first.
+ * @throws CodedError `ERR_ARGUMENT`
+ */
+export function checkedPayload(payload: Uint8Array | null): Uint8Array | null {
+  const given: unknown = payload;
+  // These values are encoded as bytes or as an empty map, which agents accept.
+  if (given instanceof ArrayBuffer || ArrayBuffer.isView(given)) return payload;
+  if (given?.constructor === Object && Object.keys(given).length === 0) return payload;
+  try {
+    bytesField(new Map([['payload', payload]]), 'payload');
+    return payload;
+  } catch (cause) {
+    throw new CodedError(
+      'ERR_ARGUMENT',
+      'payload must be bytes, so nothing was sent; convert it with Buffer.from(JSON.stringify(value))',
+      { cause },
+    );
+  }
 }

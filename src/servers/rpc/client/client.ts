@@ -32,7 +32,7 @@ import {
   streamedEvent,
 } from '../wire/records.ts';
 import { requestBody } from '../wire/requests.ts';
-import { type ClientQuery, keyBody, queryBody } from './bodies.ts';
+import { type ClientQuery, checkedPayload, keyBody, queryBody } from './bodies.ts';
 import { type Answer, Connection, protocolError } from './connection.ts';
 import { dial } from './dial.ts';
 
@@ -128,7 +128,7 @@ export class RpcClient {
 
   /** Broadcasts a user event. */
   async event(name: string, payload: Uint8Array | null = null, coalesce = true): Promise<void> {
-    await this.#call('event', { Coalesce: coalesce, Name: wireText(name), Payload: payload });
+    await this.#call('event', { Coalesce: coalesce, Name: wireText(name), Payload: checkedPayload(payload) });
   }
 
   /** Changes a failed member's status to `left`. With `prune`, removes the member from the member list. */
@@ -252,7 +252,7 @@ export class RpcClient {
 
   /** Answers a query that this client received on one of its event streams. */
   async respond(id: number, payload: Uint8Array): Promise<void> {
-    await this.#call('respond', { ID: wireInteger(id), Payload: payload });
+    await this.#call('respond', { ID: wireInteger(id), Payload: checkedPayload(payload) });
   }
 
   /** Subscribes to future events that match `filter` (agent.md 14.1). */

@@ -167,7 +167,7 @@ describe('event', () => {
     expect(await run(['event', 'x'], { client: { event: () => remote(text) } })).toMatchObject({
       code: 1,
       stdout: '',
-      stderr: `Error sending event: ${text}\n`,
+      stderr: expect.stringMatching(`^Error sending event: ${text}; .*user_event_size_limit.*jobs`),
     });
   });
 });

@@ -54,7 +54,7 @@ describe('a handler line', () => {
     await runOnce(runner);
     await runOnce(runner);
     expect(context.lines.filter((line) => line.startsWith('[ERR]'))).toEqual(
-      Array(2).fill(`[ERR] Error invoking script '${script}': ${end}`),
+      Array(2).fill(expect.stringContaining(`[ERR] Error invoking script '${script}': ${end}`)),
     );
   });
 

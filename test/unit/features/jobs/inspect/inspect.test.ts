@@ -28,15 +28,6 @@ describe('warnings about jobs', () => {
   const signers = (name: string, text: string) => ({ run: 'true', signers: file(name, text, 0o644) });
 
   it.each([
-    [{ run: `${folder}/absent.sh -v` }, ['absent.sh']],
-    [{ command: ['./absent.sh'], directory: folder }, ["'./absent.sh' does not exist"]],
-    [{ run: 'true', directory: `${folder}/absent` }, ['the directory']],
-    [{ run: plain }, ['chmod +x']],
-    [{ run: `sh ${plain}` }, []],
-    [{ run: '$HOME/a.sh' }, []],
-    [{ run: `"${file('with space.sh', '')}"` }, []],
-    [{ command: ['sh', file('windows.sh', 'true\r\n')] }, ['CR LF']],
-    [{ run: 'apt-get -y upgrade', user: 'www', writable: [`${folder}/absent`] }, []],
     [{ run: 'true', signers: `${folder}/absent` }, ['does not exist. Every request for the job is refused']],
     [{ run: 'true', signers: 'allowed_signers' }, ['use an absolute path']],
     [signers('good', `ann ${KEY}`), []],

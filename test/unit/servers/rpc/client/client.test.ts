@@ -41,6 +41,23 @@ async function take<T>(stream: AsyncIterator<T>, count: number): Promise<T[]> {
   return out;
 }
 
+it('rejects a payload of the wrong type without sending it', async () => {
+  const turns: number[] = [];
+  await using agent = await scripted((socket, turn) => {
+    turns.push(turn);
+    socket.write(frame(turn + 1, ''));
+  });
+  await using client = await RpcClient.connect({ address: agent.address });
+  for (const payload of [42, { a: 1 }, ['a'], true] as never[]) {
+    const refused = { code: 'ERR_ARGUMENT' };
+    await expect(client.event('e', payload)).rejects.toMatchObject(refused);
+    await expect(client.query({ name: 'q', payload })).rejects.toMatchObject(refused);
+    await expect(client.respond(1, payload)).rejects.toMatchObject(refused);
+  }
+  await client.event('e', 'a string' as never);
+  expect(turns).toEqual([1]);
+});
+
 describe('connecting', () => {
   it("fails with the Go client's message if nothing is listening", async () => {
     const server = createServer().listen(0, HOST);

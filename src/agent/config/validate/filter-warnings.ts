@@ -1,0 +1,40 @@
+import type { EventFilter } from '../../../events/filter.ts';
+import { INTERNAL_PREFIX } from '../../../serf/queries/params.ts';
+import type { AgentConfig } from '../config.ts';
+
+/** Returns warnings about handlers whose filters are valid but match nothing. */
+export function filterWarnings({ handlers, supervised }: AgentConfig): readonly string[] {
+  return [
+    ...handlers.flatMap(({ command, filters }) =>
+      filters.flatMap(problemsOf).map((text) => `Warning: event handler '${command}': ${text}`),
+    ),
+    ...supervised.flatMap(({ name, filters, members }) =>
+      [
+        ...(filters.length === 0
+          ? ["'events' is empty, so it never runs; list events, or remove the key"]
+          : []),
+        ...(members.statuses.size === 0
+          ? ["'members.statuses' is empty, so no member matches; remove the key"]
+          : []),
+        ...filters.flatMap(problemsOf),
+      ].map((text) => `Warning: handler '${name}': ${text}`),
+    ),
+  ];
+}
+
+function problemsOf(filter: EventFilter): readonly string[] {
+  if (!('name' in filter)) return [];
+  const { type, name } = filter;
+  const subject = `the filter '${type}:${name}'`;
+  if (type === 'query' && name.startsWith(INTERNAL_PREFIX))
+    return [
+      `${subject} never matches, because the prefix '${INTERNAL_PREFIX}' is reserved; use another name`,
+    ];
+  if (/[*|]/.test(name))
+    return [
+      `${subject} is not a pattern, so it matches only that exact name; list each name, or write '${type}' for all`,
+    ];
+  return name === name.trim()
+    ? []
+    : [`${subject} does not match the name '${name.trim()}'; remove the spaces`];
+}

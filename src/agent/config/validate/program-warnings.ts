@@ -1,0 +1,73 @@
+import { readFileSync } from 'node:fs';
+import { isAbsolute } from 'node:path';
+import { missingFile, preflight } from '../../../system/programs/preflight.ts';
+import type { Environment } from '../../../system/programs/programs.ts';
+import type { ProgramUser } from '../../../system/scripts/spec.ts';
+import { mapSteps, runInSlices } from '../../../system/time-slices.ts';
+import type { AgentConfig } from '../config.ts';
+import { type ConfiguredProgram, configuredPrograms } from './programs.ts';
+
+/** What this process has in common with the agent. */
+interface Caller {
+  readonly env: Environment;
+  /** False for `config check`, which does not know the agent's working directory. */
+  readonly isAgent: boolean;
+  readonly isAgentUser: boolean;
+}
+
+/** systemd and the shell search these directories by default. */
+const DEFAULT_PATH = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin';
+/** Matches the directories whose content a sandbox may hide from the agent. */
+const HIDDEN = /(?:^|[':])\/(?:home|root|tmp|var\/tmp|run\/user)\b/;
+const CAP_SETGID_AND_SETUID = 0xc0n;
+
+/** Returns warnings about configured programs that cannot start. */
+export async function programWarnings(config: AgentConfig, caller: Caller): Promise<readonly string[]> {
+  const steps = mapSteps(configuredPrograms(config), (program) =>
+    problemsOf(program, caller).map((text) => `${program.what}: ${text}. It fails until this is fixed`),
+  );
+  return [...new Set((await runInSlices(steps)).flat())];
+}
+
+function problemsOf(program: ConfiguredProgram, caller: Caller): readonly string[] {
+  const { user, directory, environment, hasOwnUnit } = program;
+  const isOutside = hasOwnUnit === true && caller.isAgent && caller.env['INVOCATION_ID'] !== undefined;
+  const file = fileProblem(program, caller);
+  const isHidden = isOutside && HIDDEN.test([file, directory, environment?.set.get('PATH')].join(':'));
+  return [
+    isHidden ? undefined : file,
+    user && caller.isAgentUser && !isOutside ? userProblem(user, pathOf(program, caller)) : undefined,
+  ].filter((problem) => problem !== undefined);
+}
+
+function pathOf({ environment }: ConfiguredProgram, { env }: Caller): string {
+  return environment?.set.get('PATH') ?? `${env['PATH'] ?? DEFAULT_PATH}:${DEFAULT_PATH}`;
+}
+
+function fileProblem(program: ConfiguredProgram, caller: Caller): string | undefined {
+  const { command, directory = '.', isModule } = program;
+  const absent = missingFile(directory, { directory: caller.isAgent ? '.' : undefined });
+  if (absent !== undefined) return `the directory ${absent}`;
+  const isKnown = caller.isAgent || isAbsolute(directory);
+  // A renderer replaces a placeholder such as `{target}` at each run.
+  if ((!isKnown && directory !== '.') || command[0]?.endsWith('}')) return undefined;
+  const search = { directory: isKnown ? directory : undefined, path: pathOf(program, caller) };
+  return isModule ? missingFile(command[0] ?? '', search) : preflight(command, search);
+}
+
+function userProblem({ name, uid, gid }: ProgramUser, path: string): string | undefined {
+  if (process.getuid?.() === uid && process.getgid?.() === gid) return undefined;
+  const reason = canSwitchUser()
+    ? preflight(['setpriv'], { path }) && "'setpriv' is not on the PATH; install util-linux"
+    : "it lacks the capabilities SETUID and SETGID; run it as root without the sandbox, or remove 'user'";
+  return reason && `the agent cannot become the user '${name}', because ${reason}`;
+}
+
+function canSwitchUser(): boolean {
+  try {
+    const effective = /^CapEff:\s*(\w+)/m.exec(readFileSync('/proc/self/status', 'utf8'))?.[1];
+    return (BigInt(`0x${effective}`) & CAP_SETGID_AND_SETUID) === CAP_SETGID_AND_SETUID;
+  } catch {
+    return process.getuid?.() === 0;
+  }
+}

@@ -1,0 +1,39 @@
+import type { ProgramSpec } from '../../../system/scripts/spec.ts';
+import type { AgentConfig } from '../config.ts';
+
+export interface ConfiguredProgram extends Partial<ProgramSpec> {
+  /** Names the program's owner in a warning, such as `handler 'deploy'`. */
+  readonly what: string;
+  readonly command: readonly string[];
+  readonly isModule?: boolean;
+  /** True if a service starts the program in a transient unit, outside the agent's sandbox. */
+  readonly hasOwnUnit?: boolean;
+}
+
+/** Lists every program that a configuration can start. */
+export function configuredPrograms(config: AgentConfig): readonly ConfiguredProgram[] {
+  const { handlers, supervised, checks, duties, jobs, renderers, values } = config;
+  return [
+    ...handlers.map(({ kind, command }) => ({
+      what: `event handler '${command}'`,
+      command: kind === 'module' ? [command.includes('/') ? command : `./${command}`] : ['sh', '-c', command],
+      isModule: kind === 'module',
+    })),
+    ...supervised.map((handler) => ({ ...handler, what: `handler '${handler.name}'` })),
+    ...checks.flatMap(({ program }) => (program ? [{ ...program, what: `check '${program.name}'` }] : [])),
+    ...duties.flatMap(({ rule, program, additionalProgram, verify, rank }) =>
+      [program, additionalProgram, verify?.program, rank].flatMap((one) =>
+        one ? [{ ...one, what: `duty '${rule.name}'` }] : [],
+      ),
+    ),
+    ...jobs.map((job) => ({ ...job, what: `job '${job.name}'`, hasOwnUnit: !job.sandbox })),
+    ...renderers.flatMap(({ name, commands }) =>
+      Object.values(commands).map((command) => ({ what: `renderer '${name}'`, command: command ?? [] })),
+    ),
+    ...(['start_join', 'retry_join', 'anchors'] as const).flatMap((what) =>
+      values[what]
+        .filter((entry) => entry.startsWith('exec:'))
+        .map((entry) => ({ what, command: ['sh', '-c', entry.slice('exec:'.length)] })),
+    ),
+  ];
+}

@@ -1,0 +1,74 @@
+import { statSync } from 'node:fs';
+import { basename, isAbsolute } from 'node:path';
+import { codeOf } from '../errors.ts';
+import { firstCommand } from './first-command.ts';
+import {
+  headOf,
+  lineEnds,
+  notExecutable,
+  type ProgramSearch,
+  RUN_BITS,
+  statsOf,
+} from './script-diagnostics.ts';
+import { INTERPRETER } from './script-files.ts';
+
+/** Predicts why a command cannot start, without running it. In doubt, no problem is reported. */
+
+const SHELL = /^(?:ba|da|k|z)?sh$/;
+
+/** @param search without `directory`, the working directory is unknown, so a relative path never counts as missing */
+export function preflight(argv: readonly string[], search: ProgramSearch): string | undefined {
+  const [program, script] = firstCommand(argv);
+  if (program === undefined) return undefined;
+  const problem = program.includes('/') ? executableProblem(program, search) : notOnPath(program, search);
+  const name = basename(program);
+  if (problem !== undefined || !INTERPRETER.test(name) || !script?.includes('/')) return problem;
+  if (/^(?:-|\/dev\/|\/proc\/)/.test(script)) return undefined;
+  // Node.js adds the extension.
+  if (name === 'node' && missingFile(`${script}.js`, search) === undefined) return undefined;
+  return (
+    missingFile(script, search) ?? (SHELL.test(name) ? shellLineEnds(pathOf(script, search)) : undefined)
+  );
+}
+
+/** A path that the current user may not access does not count as missing. */
+export function missingFile(file: string, search: ProgramSearch): string | undefined {
+  if (!isAbsolute(file) && search.directory === undefined) return undefined;
+  try {
+    statSync(pathOf(file, search));
+    return undefined;
+  } catch (error) {
+    return codeOf(error) === 'EACCES' ? undefined : `'${file}' does not exist`;
+  }
+}
+
+/** The result is not normalized, because `..` may follow a symlink. */
+function pathOf(file: string, { directory = '.' }: ProgramSearch): string {
+  return isAbsolute(file) || directory === '.' ? file : `${directory}/${file}`;
+}
+
+function notOnPath(name: string, search: ProgramSearch): string | undefined {
+  const isAbsent = search.path?.split(':').every((folder) => missingFile(`${folder || '.'}/${name}`, search));
+  return isAbsent ? `'${name}' is not on the PATH; install it, or give its full path` : undefined;
+}
+
+function executableProblem(file: string, search: ProgramSearch): string | undefined {
+  const path = pathOf(file, search);
+  const stats = statsOf(path);
+  if (stats === undefined) return missingFile(file, search);
+  if (stats.isDirectory()) return `'${path}' is a directory`;
+  if ((stats.mode & RUN_BITS) === 0) return notExecutable(path);
+  const head = Buffer.from(headOf(path), 'latin1').toString();
+  const [, first = '/bin/sh', argument = ''] = /^#![ \t]*([^ \t\n]+)[ \t]*([^\n]*)/.exec(head) ?? [];
+  const interpreter = basename(first) === 'env' && /^\w[\w.-]*\r?$/.test(argument) ? argument : first;
+  if (interpreter.endsWith('\r')) return lineEnds(path);
+  const absent =
+    missingFile(first, search) ?? (interpreter === first ? undefined : notOnPath(interpreter, search));
+  if (absent !== undefined) return `'${path}' requires an interpreter, but ${absent}`;
+  return SHELL.test(basename(interpreter)) ? shellLineEnds(path) : undefined;
+}
+
+/** Only the first line counts, because a working script may have CRLF in a here-document. */
+function shellLineEnds(path: string): string | undefined {
+  return /^[^\n]*\r\n/.test(headOf(path)) ? lineEnds(path) : undefined;
+}
