@@ -30,6 +30,7 @@ const JOBS = {
   upgrade: { run: `${REPLACE_LIBC}; needrestart -l; env --version` },
   touch: { run: 'touch /srv/file' },
   sandboxed: { run: 'touch /srv/file', sandbox: true },
+  confined: { run: 'id -un; cat /proc/self/cgroup /proc/self/status', user: 'admin', sandbox: true },
 };
 
 const onEachSystem = describe.runIf(canRunLab('the test of jobs in units')).each(SYSTEMS);
@@ -68,8 +69,20 @@ onEachSystem('a job of the systemd service on $name', ({ image, isRecent }) => {
     expect(web.succeed('ls /var/lib/reeve/job-units') + units()).toBe('');
   });
 
-  it('stays in the sandbox on request', () => {
+  it('gets a sandboxed unit on request', () => {
     expect(web.run('reeve job run sandboxed').text).toContain('Read-only file system');
+    const id = start('confined');
+    expect(resultOf(id)).toMatchObject({ state: 'succeeded' });
+    expect(web.succeed(`reeve job logs ${id} web`)).toMatch(
+      /^admin\n.*reeve-job-.*CapPrm:\t0+\n.*NoNewPrivs:\t1/s,
+    );
+  });
+
+  it('fails if its sandboxed unit cannot start', () => {
+    web.succeed('ln -s /bin/false /usr/local/bin/systemd-run');
+    const result = resultOf(start('sandboxed'));
+    web.succeed('rm /usr/local/bin/systemd-run; test ! -e /srv/file');
+    expect(result).toMatchObject({ state: 'failed', reason: expect.stringContaining('its sandboxed unit') });
   });
 
   it('keeps the start and the end of a long output', () => {

@@ -72,6 +72,15 @@ describe.runIf(canRunLab('the service under systemd'))('the unit as it ships', (
     /^one .* alive/m.test(seen().text) && /^peer .* alive/m.test(succeed('reeve members'));
   const state = (): string => host.run('systemctl is-active reeve').text.trim();
 
+  /** Installs or removes the drop-in by hand, as configuration management does. */
+  async function setSandbox(isOn: boolean): Promise<void> {
+    const path = '/etc/systemd/system/reeve.service.d/00-sandbox.conf';
+    host.copy(join(ROOT, 'packaging/sandbox.conf'), '/root');
+    succeed(isOn ? `install -D -m 644 /root/sandbox.conf ${path}` : `rm ${path}`);
+    succeed('systemctl daemon-reload; systemctl restart reeve');
+    await until(hasJoined);
+  }
+
   it('starts, and has joined', async () => {
     expect(state()).toBe('active');
     await until(hasJoined);
@@ -101,7 +110,7 @@ describe.runIf(canRunLab('the service under systemd'))('the unit as it ships', (
     expect(state()).toBe('active');
   });
 
-  it('runs the first script of docs/handlers.md, and explains why one cannot write elsewhere', async () => {
+  it('runs the first script of docs/handlers.md, which can write elsewhere unless the sandbox is on', async () => {
     const [install = '', tryOut = ''] = blocksBelow('docs/handlers.md', '# ');
     const reloads = (): number => succeed('journalctl -u reeve').split('reloaded: ').length;
     const before = reloads();
@@ -111,9 +120,12 @@ describe.runIf(canRunLab('the service under systemd'))('the unit as it ships', (
     await until(() => /^peer\t/m.test(succeed('cat /var/lib/reeve/joined.log')));
     expect(succeed('cat /var/lib/reeve/joined.log')).toMatch(/^peer\t10\.88\.0\.3$/m);
     succeed("sed -i 's,/var/lib/reeve,/var/log,' /etc/reeve/joined.sh");
+    succeed('reeve handlers test joined -event member-join=peer -run; grep peer /var/log/joined.log');
+    await setSandbox(true);
     expect(host.run('reeve handlers test joined -event member-join=peer -run').text).toContain('Read-only');
     expect(succeed('reeve handlers log joined')).toContain('ReadWritePaths=/var/log under');
-    succeed('rm /etc/reeve/joined.*; systemctl reload reeve');
+    succeed('rm /etc/reeve/joined.*');
+    await setSandbox(false);
   });
 
   it('distinguishes new events from startup events, as docs/handlers.md shows', async () => {
@@ -162,6 +174,7 @@ describe.runIf(canRunLab('the service under systemd'))('the unit as it ships', (
   });
 
   it('opens its sandbox for a recipe with -now, also in a later call, and restarts only once', async () => {
+    await setSandbox(true);
     expect(succeed('touch /etc/hosts; reeve recipe add hosts')).toContain('Next: reeve restart -service');
     const later = succeed('reeve recipe add hosts -now');
     expect(later).toContain('nothing was written');
@@ -177,6 +190,7 @@ describe.runIf(canRunLab('the service under systemd'))('the unit as it ships', (
   });
 
   it('runs sandboxed jobs with a drop-in', async () => {
+    await setSandbox(true);
     succeed(`useradd --create-home shop; install -d -o shop -m 750 /srv/shop; echo v1 >/home/shop/version
       mkdir -p /etc/sudoers.d; echo 'shop ALL=NOPASSWD: /usr/bin/systemctl restart shop' >/etc/sudoers.d/shop
       printf '[Service]\\nExecStart=/bin/sleep infinity\\n' >/etc/systemd/system/shop.service`);
@@ -209,8 +223,8 @@ describe.runIf(canRunLab('the service under systemd'))('the unit as it ships', (
     succeed('reeve job run deploy && reeve job run stamp');
     succeed('systemctl is-active shop');
     expect(succeed('cat /srv/shop/version /srv/shop/stamp')).toBe('v1\n');
-    succeed(`systemctl stop shop; rm /etc/reeve/jobs.json ${dropIn}; ${restart}`);
-    await until(() => /^peer .* alive/m.test(succeed('reeve members')));
+    succeed(`systemctl stop shop; rm /etc/reeve/jobs.json ${dropIn}`);
+    await setSandbox(false);
   });
 
   it('reloads, and rejects an invalid configuration without changing anything', async () => {

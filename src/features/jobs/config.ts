@@ -69,7 +69,7 @@ const JOB_FIELDS = {
   sandbox: {
     type: 'bool',
     default: false,
-    doc: "Run the job as a child of the agent, inside the agent's systemd sandbox. By default, an agent that is a systemd service runs each job in a transient unit without that sandbox.",
+    doc: 'Run the job in the systemd sandbox: as a child of an agent that is sandboxed, and otherwise in a sandboxed transient unit. This has no effect unless the agent is sandboxed or is a systemd service that runs as root.',
   },
   signers: {
     type: 'string',

@@ -21,6 +21,7 @@ import { JobOutput } from './output.ts';
 import { type Finished, factsOf, finishedScript } from './script-end.ts';
 import { runFileName } from './store.ts';
 import type { JobSystem, StartedScript } from './system.ts';
+import { isOpenRootService } from './unit/sandbox.ts';
 import { isSystemService } from './unit/systemd.ts';
 import { JobUnits } from './unit/units.ts';
 
@@ -78,12 +79,16 @@ export class JobScripts implements JobSystem {
     let stoppedBy: StopCause | undefined;
     const run = async (): Promise<Finished> => {
       const launch = this.#launchOf(spec, request);
-      if (this.#isService && !spec.sandbox) {
+      if (this.#isService && (!spec.sandbox || isOpenRootService())) {
         const unit = this.#units.start(spec, request, launch, input);
         current = unit;
         const end = await unit.done;
         if (!('refusal' in end)) return end;
-        const text = `Job '${spec.name}' in run ${request.id} cannot get its own systemd unit, so it runs as a child of the agent, inside the agent's sandbox: ${end.refusal}`;
+        if (spec.sandbox)
+          throw new Error(
+            `it sets "sandbox": true, but systemd did not start its sandboxed unit: ${end.refusal}; see "journalctl -u 'reeve-job-*'"`,
+          );
+        const text = `Job '${spec.name}' in run ${request.id} cannot get its own systemd unit, so it runs as a child of the agent: ${end.refusal}`;
         this.#host.log.write('WARN', 'agent', oneLine(text));
         void this.#units.discard(request.id);
       }

@@ -9,6 +9,8 @@ const MAX_REQUEST_MS = 30_000;
 const MAX_ERROR_BYTES = 1_024;
 /** The grace period also limits `ExecStopPost`, and systemd reads 0 as no limit. */
 const MIN_GRACE_MS = 1_000;
+/** systemd 239 lacks these properties. It ignores them in a unit file, but refuses them for a transient unit. */
+const NEWER_PROPERTY = /OOMPolicy|Protect(?:Clock|Hostname|KernelLogs)|RestrictSUIDSGID/;
 
 export interface UnitState {
   readonly phase: 'running' | 'stopping' | 'over';
@@ -19,7 +21,12 @@ export interface UnitState {
 /** The requests to systemd. Each method rejects if systemd refuses the request or does not respond. */
 export interface UnitManager {
   /** Resolves when systemd has queued the start. */
-  start(directory: UnitDirectory, facts: UnitFacts, description: string): Promise<void>;
+  start(
+    directory: UnitDirectory,
+    facts: UnitFacts,
+    description: string,
+    sandbox: readonly string[],
+  ): Promise<void>;
   stop(unit: string): Promise<void>;
   stateOf(unit: string): Promise<UnitState>;
 }
@@ -87,14 +94,17 @@ async function runWrapper(unit: string, description: string, properties: readonl
 }
 
 export const SYSTEMD: UnitManager = {
-  async start({ unit, path }, facts, description) {
-    const properties = propertiesOf(path, facts);
-    try {
-      await runWrapper(unit, description, [...properties, 'OOMPolicy=continue']);
-    } catch (error) {
-      // Before version 243, systemd refuses this property, and never stops a unit because of the OOM killer.
-      if (!messageOf(error).includes('OOMPolicy')) throw error;
-      await runWrapper(unit, description, properties);
+  async start({ unit, path }, facts, description, sandbox) {
+    let properties = [...propertiesOf(path, facts), ...sandbox, 'OOMPolicy=continue'];
+    for (;;) {
+      try {
+        return await runWrapper(unit, description, properties);
+      } catch (error) {
+        const unknown = NEWER_PROPERTY.exec(messageOf(error))?.[0];
+        const known = properties.filter((property) => property.split('=')[0] !== unknown);
+        if (known.length === properties.length) throw error;
+        properties = known;
+      }
     }
   },
 

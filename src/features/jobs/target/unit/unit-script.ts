@@ -55,8 +55,8 @@ export class UnitScript {
     return this.#isCreated && !this.directory.isLaunchPending();
   }
 
-  /** @throws Error if the unit's files cannot be written. A refusal would run the job in the agent's sandbox instead. */
-  async start(files: UnitFiles, description: string): Promise<UnitEnd> {
+  /** @throws Error if the unit's files cannot be written. A refusal would run the job as the agent's child instead. */
+  async start(files: UnitFiles, description: string, sandbox: readonly string[]): Promise<UnitEnd> {
     this.#isCreated = false;
     await this.directory.create(this.facts, files).catch((error) => {
       throw new Error(
@@ -66,7 +66,7 @@ export class UnitScript {
     if (this.#isCancelled) return { why: 'stopped', survivors: [] };
     this.#isCreated = true;
     try {
-      await this.#manager.start(this.directory, this.facts, description);
+      await this.#manager.start(this.directory, this.facts, description, sandbox);
     } catch (error) {
       // systemd may have started the unit although the request has failed.
       if (await this.#revoke()) return { why: 'refused', reason: messageOf(error) };

@@ -13,6 +13,7 @@ import type { RunningScript } from '../../core/target/parts.ts';
 import { marksOf } from '../marks.ts';
 import { type Finished, factsOf, finishedScript } from '../script-end.ts';
 import { UnitDirectory, uptimeMs } from './directory.ts';
+import { sandboxProperties } from './sandbox.ts';
 import { ownUmask, SYSTEMD, type UnitManager } from './systemd.ts';
 import { type UnitEnd, UnitScript } from './unit-script.ts';
 import { epilogueCode, launchCode } from './wrapper.ts';
@@ -64,8 +65,9 @@ export class JobUnits {
     void this.discard(request.id);
     const script = new UnitScript(new UnitDirectory(path), facts, this.#manager);
     this.#scripts.set(request.id, script);
+    const sandbox = spec.sandbox ? sandboxProperties(path, launch.owner?.uid) : [];
     const done = script
-      .start(files, `reeve job ${spec.name} in run ${request.id}`)
+      .start(files, `reeve job ${spec.name} in run ${request.id}`, sandbox)
       .then((end) => (end.why === 'refused' ? { refusal: end.reason } : finishedUnit(script, end)));
     return { ...controlsOf(script), done };
   }

@@ -1,0 +1,21 @@
+import { readFileSync } from 'node:fs';
+import { seen } from '../programs/open-files.ts';
+import { type DropIns, dropInsOnDisk } from './drop-ins.ts';
+import { SANDBOX_DROP_IN, SANDBOX_TEXT } from './sandbox-drop-in.ts';
+
+/** Recognizes the sandbox by its effects. Up to 0.4.0 it was part of the unit, and an upgrade does not restart the unit. */
+
+const CAP_SYS_MODULE = 1n << 16n;
+
+/** Checks `ProtectKernelModules` and `ProtectSystem`. Either effect alone also occurs in a container or on an immutable host. */
+export function isConfined(pid: number | 'self'): boolean {
+  const read = (name: string): string => seen(() => readFileSync(`/proc/${pid}/${name}`, 'utf8'), '');
+  const capabilities = BigInt(`0x${/^CapBnd:\s*(\w+)$/m.exec(read('status'))?.[1] ?? 0}`);
+  return (capabilities & CAP_SYS_MODULE) === 0n && /^(?:\S+ ){4}\/(?:usr)? ro\b/m.test(read('mountinfo'));
+}
+
+/** Counts the sandbox's drop-in as in effect if it has replaced the built-in sandbox in which process `pid` runs. */
+export function withBuiltInSandbox(inEffect: DropIns, pid: number | 'self'): DropIns {
+  const isReplacement = dropInsOnDisk()[SANDBOX_DROP_IN] === SANDBOX_TEXT && isConfined(pid);
+  return isReplacement ? { [SANDBOX_DROP_IN]: SANDBOX_TEXT, ...inEffect } : inEffect;
+}
