@@ -1,7 +1,9 @@
 import { readFileSync } from 'node:fs';
 import { seen } from '../programs/open-files.ts';
-import { type DropIns, dropInsOnDisk } from './drop-ins.ts';
+import { type DropIns, dropInsOnDisk, observeDropIns } from './drop-ins.ts';
 import { SANDBOX_DROP_IN, SANDBOX_TEXT } from './sandbox-drop-in.ts';
+import { readServiceRecord } from './service-record.ts';
+import { unitProperties } from './systemctl.ts';
 
 /** Recognizes the sandbox by its effects. Up to 0.4.0 it was part of the unit, and an upgrade does not restart the unit. */
 
@@ -18,4 +20,11 @@ export function isConfined(pid: number | 'self'): boolean {
 export function withBuiltInSandbox(inEffect: DropIns, pid: number | 'self'): DropIns {
   const isReplacement = dropInsOnDisk()[SANDBOX_DROP_IN] === SANDBOX_TEXT && isConfined(pid);
   return isReplacement ? { [SANDBOX_DROP_IN]: SANDBOX_TEXT, ...inEffect } : inEffect;
+}
+
+/** Returns the drop-ins of the running service, whose agent may be an earlier release. Undefined if it is not running. */
+export async function dropInsInEffect(): Promise<DropIns | undefined> {
+  // Only root can read the record, and an older agent writes none.
+  const known = readServiceRecord()?.dropIns ?? (await observeDropIns());
+  return known && withBuiltInSandbox(known, Number((await unitProperties('MainPID')).MainPID));
 }

@@ -2,8 +2,8 @@ import type { MergedConfig } from '../../../agent/config/read/merge.ts';
 import type { ConfigValues } from '../../../agent/config/table/table.ts';
 import { type Inspection, UNIT_STATE_DIR_NOTE } from '../../../agent/inspect/inspect.ts';
 import { plural } from '../../../base/text.ts';
-import { describePendingDropIn, observeDropIns, pendingDropIns } from '../../../system/systemd/drop-ins.ts';
-import { readServiceRecord } from '../../../system/systemd/service-record.ts';
+import { dropInsInEffect } from '../../../system/systemd/confinement.ts';
+import { describePendingDropIn, pendingDropIns } from '../../../system/systemd/drop-ins.ts';
 import { type CommandContext, defineCommand, EXIT } from '../../command.ts';
 import { wantsColours } from '../../screen.ts';
 import { palette } from '../../style.ts';
@@ -44,8 +44,7 @@ export const command = defineCommand({
 
 async function pendingDropInNotes(): Promise<readonly string[]> {
   if (!hasServiceUnit()) return [];
-  // Only root can read the record, and an older agent writes none.
-  const inEffect = readServiceRecord()?.dropIns ?? (await observeDropIns().catch(() => undefined));
+  const inEffect = await dropInsInEffect().catch(() => undefined);
   const pending = inEffect === undefined ? [] : pendingDropIns(inEffect);
   return pending.map(describePendingDropIn).map(({ text, next }) => `${text}; ${next}`);
 }

@@ -4,12 +4,8 @@ import { messageOf } from '../../../base/errors.ts';
 import { replaceFile } from '../../../system/files/files.ts';
 import { lockFile } from '../../../system/files/lock.ts';
 import { seen } from '../../../system/programs/open-files.ts';
-import {
-  type DropIns,
-  dropInsOnDisk,
-  observeDropIns,
-  pendingDropIns,
-} from '../../../system/systemd/drop-ins.ts';
+import { dropInsInEffect } from '../../../system/systemd/confinement.ts';
+import { type DropIns, dropInsOnDisk, pendingDropIns } from '../../../system/systemd/drop-ins.ts';
 import { readServiceRecord, type ServiceRecord } from '../../../system/systemd/service-record.ts';
 import { RELAY_DIRECTORY } from '../../../system/systemd/service-restart.ts';
 import { SERVICE_UNIT, systemctl, unitProperties } from '../../../system/systemd/systemctl.ts';
@@ -62,7 +58,7 @@ async function restart({ undo = [] }: Task, relay: Relay, context: CommandContex
   const record = pid === 0 ? undefined : await currentRecord(context);
   const tried = dropInsOnDisk();
   // Nothing is known about the drop-ins of a stopped service, so only the caller's files are rolled back.
-  const inEffect = record?.dropIns ?? (await observeDropIns()) ?? tried;
+  const inEffect = (await dropInsInEffect()) ?? tried;
   const undoChanges = async (): Promise<readonly string[]> => {
     const done = await rollBack(inEffect, tried, undo).catch((error: unknown) => [messageOf(error)]);
     await systemctl(['daemon-reload']);
