@@ -36,6 +36,7 @@ vi.mock('node:fs/promises', async (original) => {
 
 // Hundreds of renders run here, so they start no processes.
 vi.mock('../../../../src/system/files/lock.ts', () => ({
+  hasFlock: () => true,
   lockFile: async () => ({ release: () => undefined }),
 }));
 vi.mock('../../../../src/features/render/file/command.ts', () => ({
