@@ -3,6 +3,7 @@ import { collectWhenQuiet } from '../system/idle-gc.ts';
 import { isJournal } from '../system/log/journal.ts';
 import { type LineWriter, processWriters } from '../system/log/output.ts';
 import type { Environment } from '../system/programs/programs.ts';
+import { addLoginVariables } from '../system/scripts/environment.ts';
 import { ServiceManager } from '../system/systemd/service-manager.ts';
 import { sleep } from '../system/timers.ts';
 import type { AgentConfig } from './config/config.ts';
@@ -42,6 +43,7 @@ export interface ProcessHost {
 export type AgentContext = FeatureHost<AgentConfig> & { readonly processHost: ProcessHost };
 
 export function currentProcess(page?: ProcessHost['page'], processes?: AgentProcesses): ProcessHost {
+  addLoginVariables(process.env);
   const { out, err } = processWriters();
   return {
     page,

@@ -20,6 +20,7 @@ const HANDLERS = {
     'test -S /run/haproxy/$word',
   ],
   tmp: ['touch /tmp/$word', 'test -f /tmp/$word'],
+  home: ['touch "$HOME/$LOGNAME-$word"', 'test -f /root/root-$word'],
   user: ['touch $word', 'test "$(stat -c %U /home/admin/$word)" = admin'],
   route: ['ip route add blackhole 192.0.2.9', 'ip route del blackhole 192.0.2.9'],
 };

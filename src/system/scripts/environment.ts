@@ -1,3 +1,4 @@
+import { accessSync, constants } from 'node:fs';
 import { userInfo } from 'node:os';
 import type { ClusterEvent } from '../../events/event.ts';
 import { exactTimeOf } from '../../events/event.ts';
@@ -88,6 +89,20 @@ export function jobEnvironment(
   const home = (variables.user?.home ?? account?.homedir) || '/';
   for (const name of missing) environment[name] = name === 'HOME' ? home : user;
   return environment;
+}
+
+/** Adds the variables that cron sets, and that systemd omits for a unit without `User=`. Programs such as git need them. */
+export function addLoginVariables(env: NodeJS.ProcessEnv): void {
+  if (env['INVOCATION_ID'] === undefined || env['HOME'] !== undefined) return;
+  try {
+    const { homedir, username } = userInfo();
+    accessSync(homedir, constants.R_OK);
+    env['HOME'] = homedir;
+    env['LOGNAME'] ??= username;
+    env['USER'] ??= username;
+  } catch {
+    // The user has no account, or the sandbox hides the home directory.
+  }
 }
 
 /** The variables that Serf sets to describe this node. */
