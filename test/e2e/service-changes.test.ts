@@ -64,7 +64,7 @@ describe.runIf(canRunLab('the test of changes to the service'))('a change to the
       until systemctl list-units 'reeve-restart-*' | grep -q activating; do sleep 0.1; done; kill -KILL $!`);
     await job;
     await web.until('the restart', () =>
-      web.run(`journalctl -u 'reeve-restart-*'`).text.includes('in effect'),
+      web.run(`journalctl -u 'reeve-restart-*'`).text.includes(`in effect: ${DROP_INS}/site.conf`),
     );
     expect(ask('reeve health; reeve config check')).not.toContain('not in effect');
     await peer.until('the duty', () => peer.succeed('reeve duty').includes('cron is owned by peer'));

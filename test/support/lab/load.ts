@@ -14,17 +14,11 @@ export class Load {
   readonly #balancer: Host;
   #reported = 0;
 
-  constructor(
-    gateway: Shell,
-    balancer: Host,
-    requestsPerSecond: number,
-    log: string,
-    address = balancer.address,
-  ) {
+  constructor(gateway: Shell, balancer: Host, requestsPerSecond: number, log: string) {
     this.#log = log;
     this.#balancer = balancer;
     // The client writes to a file, because a pipe would fill up and stall the client while the test runs a command.
-    const client = `'${process.execPath}' '${CLIENT}' http://${address}/ ${requestsPerSecond}`;
+    const client = `'${process.execPath}' '${CLIENT}' http://${balancer.address}/ ${requestsPerSecond}`;
     gateway.succeed(`exec >'${log}' 2>/dev/null; sleep infinity | ${client} &`);
   }
 
