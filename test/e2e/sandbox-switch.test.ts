@@ -27,7 +27,7 @@ describe.runIf(canRunLab(WHAT) && hasCommit(RELEASE, WHAT))(
     let load: Load;
     const probe = (): string | undefined =>
       /open|confined/.exec(lb.succeed('reeve query -node=lb -timeout=3s probe'))?.[0];
-    const files = (): string => lb.succeed(`tail ${DROP_INS}/*.conf /etc/reeve/*.recipe`);
+    const files = (): string => lb.succeed(`grep . ${DROP_INS}/*.conf /etc/reeve/*.recipe | tr -d , | sort`);
     const pid = (): string => lb.succeed('systemctl show -P MainPID reeve');
     const untilRecipesWork = async (): Promise<void> => {
       lb.succeed(`sed -i '/${web.address}/d' /etc/hosts`);

@@ -12,7 +12,7 @@ import { requestReload, showReload } from '../reload/request.ts';
 import { reloadService } from '../reload/service.ts';
 import { runFlags } from '../run.ts';
 import { restartService } from '../service-restart/launch.ts';
-import { earlierFile } from '../service-restart/task.ts';
+import type { EarlierFile } from '../service-restart/task.ts';
 import type { NextStep } from './agents.ts';
 
 export interface Change {
@@ -63,6 +63,10 @@ export async function applyStep(
   throw failure(
     `-now starts the reeve service, which is not installed on this host. Start an agent manually: ${command}`,
   );
+}
+
+export function earlierFile({ path, present, mode }: PlannedFile): EarlierFile {
+  return { path, mode, base64: present?.toString('base64') };
 }
 
 function serviceAgent(): readonly AgentFlags[] {

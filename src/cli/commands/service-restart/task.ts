@@ -1,5 +1,4 @@
 import { RELAY_DIRECTORY } from '../../../system/systemd/service-restart.ts';
-import type { PlannedFile } from '../../recipes/install.ts';
 
 /** What `reeve restart -service` and its worker exchange. */
 
@@ -11,10 +10,6 @@ export interface EarlierFile {
   readonly path: string;
   readonly base64?: string | undefined;
   readonly mode: number;
-}
-
-export function earlierFile({ path, present, mode }: PlannedFile): EarlierFile {
-  return { path, mode, base64: present?.toString('base64') };
 }
 
 export interface Task {
