@@ -41,10 +41,10 @@ export interface Feature<C = unknown> {
    */
   prepareRestart?(next: NextConfig): Promise<unknown>;
   /**
-   * Replaces `prepareRestart` if the systemd unit restarts, which takes longer and may fail. Called when the restart can
-   * no longer be cancelled.
+   * True if `release` must replace `prepareRestart` when the systemd unit restarts, which takes longer and may fail. It is
+   * then called when the restart can no longer be cancelled.
    */
-  releaseForServiceRestart?(): Promise<void>;
+  releasesForServiceRestart?(): boolean;
   /** Resumes normal work after a cancelled restart. This hook may be called even if `prepareRestart` was never called. */
   cancelRestart?(): void;
   /** Hands work over to other members before the node leaves or stops. May be called twice. */

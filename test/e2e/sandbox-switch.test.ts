@@ -60,8 +60,7 @@ describe.runIf(canRunLab(WHAT) && hasCommit(RELEASE, WHAT))(
       web.succeed(`printf web >/srv/index.html; systemd-run -p StandardError=null python3 -m http.server -d /srv 80
       echo '{"start_join": ["${lb.address}"], "tags": {"role": "web"}}' >/etc/reeve/site.json; systemctl start reeve`);
       await untilRecipesWork();
-      // The load uses the host's own address, because a restart of the service releases the virtual IP.
-      load = new Load(lab.gateway, lb, 20, join(work, 'load.log'));
+      load = new Load(lab.gateway, lb, 20, join(work, 'load.log'), VIRTUAL_IP);
     }, MAX_BUILD_MS + MAX_LAB_START_MS);
     afterAll(async () => {
       await lab?.close();

@@ -141,10 +141,11 @@ export class Restart implements Feature {
       };
       this.#cancel = cancel;
       relay?.binding.catch((error: unknown) => this.#stage === 'preparing' && cancel(error));
+      const releasing = this.#parts.features().filter((one) => relay && one.releasesForServiceRestart?.());
       const ready = async (waiting: WaitingSuccessor): Promise<void> => {
         if (relay !== undefined) {
           waiting.successor.cancel();
-          for (const feature of this.#parts.features()) await feature.releaseForServiceRestart?.();
+          for (const feature of releasing) await feature.release?.();
           if (cancelled.signal.aborted) return;
         }
         this.#onPrepared({
@@ -156,7 +157,7 @@ export class Restart implements Feature {
           finish: (...args) => this.#finish(relay ?? waiting, ...args).then(resolve, reject),
         });
       };
-      const features = this.#parts.features().filter((one) => !(relay && one.releaseForServiceRestart));
+      const features = this.#parts.features().filter((one) => !releasing.includes(one));
       this.#prepare(spawn, features, cancelled.signal, onValidated).then(ready, cancel);
     });
   }

@@ -15,7 +15,7 @@ import type { DutySpec } from './config.ts';
 import { Duties, POLL_INTERVAL_MS } from './core/duties.ts';
 import type { Duty } from './core/duty.ts';
 import { decodeRankMessage, RANK_TOPIC } from './core/rank-messages.ts';
-import { handoverObstacle } from './handover.ts';
+import { handoverObstacle, successorsOf } from './handover.ts';
 import { LeaseDriver } from './lease-driver.ts';
 import { rawMessages } from './messages.ts';
 import { DutyPrograms, type DutyRunner } from './programs.ts';
@@ -210,8 +210,16 @@ export class DutyManager implements Feature<DutiesConfig> {
     return this.#restart.prepare(next);
   }
 
-  releaseForServiceRestart(): Promise<void> {
-    return this.release();
+  /**
+   * Releasing a duty that no other member can take would only interrupt it. Keeping it needs `verify`, because the restart
+   * kills any process that its script has started.
+   */
+  releasesForServiceRestart(): boolean {
+    const others = this.#running?.host.cluster.members().filter(({ name }) => name !== this.#host.nodeName);
+    const mustRelease = (name: string): boolean =>
+      this.#specs.get(name)?.verify === undefined || successorsOf(name, others ?? []).size > 0;
+    const held = this.held();
+    return held.length === 0 || held.some(mustRelease);
   }
 
   cancelRestart(): void {

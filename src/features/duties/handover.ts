@@ -18,6 +18,11 @@ export interface HandoverParts {
 const successorWeight = ({ weight, ineligible }: DutyStatus): number =>
   weight || Number(ineligible === 'backoff');
 
+/** The names of the members that could take over a duty. */
+export function successorsOf(duty: string, others: readonly MemberInfo[]): ReadonlySet<string> {
+  return new Set(fitFor(duty, others, successorWeight).map(({ name }) => name));
+}
+
 /**
  * Returns what the handover is waiting for. Returns undefined if this node has released the duty, and the duty has all
  * the owners that it can get. An owner counts only after its script has finished.
@@ -31,7 +36,7 @@ export async function handoverObstacle(
 ): Promise<string | undefined> {
   if (!isIdle) return `this host to release the duty '${name}'`;
   if (!wasHeld) return undefined;
-  const eligible = new Set(fitFor(name, others, successorWeight).map((candidate) => candidate.name));
+  const eligible = successorsOf(name, others);
   const claimants = others.filter((member) => eligible.has(member.name) && ownedBy(member).has(name));
   const answers = await Promise.all(claimants.map((member) => ask(name, member.name)));
   const pending = claimants.filter((_, at) => !hasAcquired(answers[at] as DutyAnswer));
