@@ -27,6 +27,11 @@ export const RENDERER_FIELDS = {
         doc: 'The marker line above the block. The default marker starts with the string that `comment` sets.',
       },
       end: { type: 'string', defaultText: '`# END reeve NAME`', doc: 'The marker line below the block.' },
+      missing: {
+        type: 'string',
+        defaultText: 'none',
+        doc: 'If set, a file without the markers is never written, and `reeve health` shows this text as the fix. By default, the block is appended to such a file.',
+      },
       unique: {
         type: 'string',
         choices: ['name', 'addr'],

@@ -87,7 +87,7 @@ function modeOf(text: string): number {
 }
 
 function managedBlock(name: string, block: NonNullable<Renderer['block']>): ManagedBlock {
-  const { comment, unique, domain } = block;
+  const { comment, unique, domain, missing } = block;
   const lead = comment === '' ? '' : `${comment} `;
   const begin = (block.begin ?? `${lead}BEGIN reeve ${name}`).trimEnd();
   const end = (block.end ?? `${lead}END reeve ${name}`).trimEnd();
@@ -96,7 +96,7 @@ function managedBlock(name: string, block: NonNullable<Renderer['block']>): Mana
       throw invalid("'block.begin' and 'block.end' must each be one non-empty line");
   }
   if (begin === end) throw invalid("'block.begin' and 'block.end' must differ");
-  return { begin, end, comment, unique, domain };
+  return { begin, end, comment, unique, domain, missing };
 }
 
 function commandOf(renderer: Renderer, step: Step): readonly string[] | undefined {

@@ -20,7 +20,12 @@ import { OwnWrites } from './file/siblings.ts';
 import { type RenderFiles, systemFiles } from './files.ts';
 import { oldRedisRecipeProblems } from './old-redis-recipe.ts';
 import type { PreparedRenderer } from './prepare.ts';
-import { otherWriterProblems, rendererProblems, stalledDiskProblem } from './problems.ts';
+import {
+  missingMarkersProblem,
+  otherWriterProblems,
+  rendererProblems,
+  stalledDiskProblem,
+} from './problems.ts';
 import { summaryOf } from './report.ts';
 import { RendererRunner } from './runner.ts';
 import type { RendererSpec } from './spec.ts';
@@ -227,7 +232,9 @@ export class Renderers implements Feature<RenderConfig> {
   problems(): readonly HealthProblem[] {
     return [
       ...this.#runners.flatMap(({ spec }) => this.#units.problems(spec)),
-      ...rendererProblems(this.reports()),
+      ...this.#runners.flatMap((runner) =>
+        runner.lacksMarkers ? missingMarkersProblem(runner.spec) : rendererProblems([runner.report()]),
+      ),
       ...this.#runners.filter((runner) => runner.isDiskStalled).map(({ spec }) => stalledDiskProblem(spec)),
       ...this.#runners.flatMap(({ spec, waitReason }) => otherWriterProblems(spec, waitReason)),
       ...oldRedisRecipeProblems(this.#runners.map(({ spec }) => spec)),

@@ -33,6 +33,15 @@ export function rendererProblems(renderers: readonly RendererRecord[]): readonly
   });
 }
 
+export function missingMarkersProblem({ name, target, block }: RendererSpec): HealthProblem {
+  return {
+    what: 'renderer',
+    severity: 'warning',
+    text: `${target} lacks the markers of renderer '${name}', so the file is not updated and drains are not confirmed`,
+    next: block?.missing || 'put the markers back',
+  };
+}
+
 export function stalledDiskProblem({ name, target }: Pick<RendererSpec, 'name' | 'target'>): HealthProblem {
   return {
     what: 'renderer',

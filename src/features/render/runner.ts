@@ -3,7 +3,7 @@ import type { Millis } from '../../base/machine.ts';
 import { plural } from '../../base/text.ts';
 import { inRenderSlot } from '../../system/files/disk-slots.ts';
 import { sleep, within } from '../../system/platform/clock.ts';
-import { type Balancer, filtersMaintenance } from '../policy/balancer.ts';
+import { type Balancer, filtersMaintenance, mayList } from '../policy/balancer.ts';
 import type { Action, GovernorOptions, SavedGuardState } from '../policy/governor-types.ts';
 import { type Governed, GovernorLoop } from '../policy/loop.ts';
 import { inputEntries } from '../policy/view.ts';
@@ -102,7 +102,21 @@ export class RendererRunner implements Governed {
   asBalancer(): Balancer | undefined {
     const isBalancer =
       this.#prepared.readsMaintenance === true || filtersMaintenance(this.spec.policy.filter);
-    return isBalancer ? this.#loop.asBalancer() : undefined;
+    if (!isBalancer) return undefined;
+    const balancer = this.#loop.asBalancer();
+    const { self, facts } = this.#context;
+    return {
+      ...balancer,
+      // A file without the markers may list any member, even one that an earlier render has removed.
+      unapplied: (member) =>
+        this.lacksMarkers && mayList(balancer.filter, member, self().name, facts().services)
+          ? "cannot find its markers in the file ('reeve health' on that member shows the fix)"
+          : balancer.unapplied(member),
+    };
+  }
+
+  get lacksMarkers(): boolean {
+    return this.#attempts.at(-1)?.code === 'ERR_RENDER_MARKERS';
   }
 
   report(): RendererRecord {

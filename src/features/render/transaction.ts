@@ -9,6 +9,7 @@ import { type Clock, sleep } from '../../system/platform/clock.ts';
 import { runInSlices } from '../../system/time-slices.ts';
 import type { ViewEntry } from '../policy/entries.ts';
 import { keepBackup, removeBackup } from './file/backup.ts';
+import { requireMarkers } from './file/block.ts';
 import { composeInSteps } from './file/compose.ts';
 import { isInterrupted, recover } from './file/in-place.ts';
 import { inTurn, withLock } from './file/lock.ts';
@@ -19,6 +20,7 @@ import { type SwapKind, swapIn } from './file/swap.ts';
 import {
   isChangedSince,
   isOurs,
+  isThere,
   readTarget,
   requireHelpers,
   type Target,
@@ -158,6 +160,8 @@ class Run {
   }
 
   async #opened(target: Target): Promise<Rendered> {
+    const { block } = this.#transaction.spec;
+    if (block !== undefined && !isThere(target.file)) requireMarkers(target.path, undefined, block);
     // Another renderer may be in the middle of an in-place write.
     const known = await inTurn(target, () =>
       isInterrupted(target) || isOurs(target.pending) ? undefined : readTarget(target),

@@ -8,6 +8,8 @@ export interface BlockSpec {
   readonly begin: string;
   /** The whole end marker line. */
   readonly end: string;
+  /** The fix for a file without the markers. If set, the block is only valid in its place, and is never appended. */
+  readonly missing?: string | undefined;
   /** The blocks that other renderers of this agent manage in the same file. */
   readonly siblings?: readonly BlockSpec[];
 }
@@ -64,6 +66,15 @@ export function splitAtBlock(path: string, text: string, { begin, end }: BlockSp
     after: text.slice(last.next),
     markers: [text.slice(first.at, first.next), text.slice(last.at, last.next)],
   };
+}
+
+/** @throws CodedError `ERR_RENDER_MARKERS` if the file has no markers, and the block must not be appended */
+export function requireMarkers(path: string, inside: SplitFile['inside'], block: BlockSpec): void {
+  if (inside !== undefined || block.missing === undefined) return;
+  throw new CodedError(
+    'ERR_RENDER_MARKERS',
+    `${path} lacks the markers '${block.begin}' and '${block.end}', so it is not updated: ${block.missing}`,
+  );
 }
 
 /** Reassembles the file with `inside` between its markers. All other bytes are unchanged, and CRLF files stay CRLF. */

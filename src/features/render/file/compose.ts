@@ -16,6 +16,7 @@ import {
   joinBlock,
   linesOutside,
   markerInside,
+  requireMarkers,
   splitAtBlock,
 } from './block.ts';
 import { withoutOddMembers } from './odd-members.ts';
@@ -68,6 +69,7 @@ export function* composeInSteps(input: ComposeInput): Steps<Composed> {
     return { bytes: asBuffer(bytesOfText(text)), leftOut: [...listed.leftOut, ...leftOut], foreignLines: 0 };
   }
   const split = splitAtBlock(spec.target, latin1(present), block);
+  requireMarkers(spec.target, split.inside, block);
   const taken = block.unique === undefined ? NO_WORDS : foreignWords(split, block.comment);
   const listed = unique(input.members, block.unique ?? spec.unique, taken, block.domain ?? spec.domain);
   const { text, leftOut } = yield* withoutOddMembers(listed.members, (members) =>

@@ -70,6 +70,7 @@ function withBlock(
     inside = splitOf(fallback).inside;
   }
   const split = splitOf(file);
+  if (block.missing !== undefined && (inside === undefined || split.inside === undefined)) return file;
   return Buffer.from(
     inside === undefined ? split.before + split.after : joinBlock(split, inside, block),
     'latin1',

@@ -99,6 +99,21 @@ describe('a renderer in an agent', () => {
     expect(text(target)).toBe('10.0.0.3 b\n');
   });
 
+  it('with block.missing writes nothing and confirms no drain until the markers return', async () => {
+    const block = { begin: '# B', end: '# E', comment: '#', unique: undefined, missing: 'adopt it' };
+    const { runner, cluster, target } = await rig({ block }, '{{ members | in_service | size }}');
+    const drained = host('b', 3, { maint: 'on' });
+    cluster.members = [host('a', 2), drained];
+    expect((await runner.renderNow())?.error).toContain('adopt it');
+    expect(existsSync(target)).toBe(false);
+    for (const content of ['server b\n', '# B\n1\n# E\n', 'server b\n', '# B\n1\n# E\n']) {
+      put(target, content);
+      await runner.renderNow();
+      expect(text(target)).toBe(content);
+      expect(runner.asBalancer()?.unapplied(drained) === undefined).toBe(content.includes('# B'));
+    }
+  });
+
   it.each([
     [HOSTS_TEMPLATE, undefined],
     ['{% for m in members %}{{ m.name }} {{ m.tags.maint }}{% endfor %}', "renderer 'hosts'"],
