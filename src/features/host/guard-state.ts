@@ -19,7 +19,14 @@ const SAVED_STATE = s.object({
   applied: s.validItems(s.text),
   seen: s.list(s.unknown),
   live: s.or(s.list(s.unknown), undefined),
-  foreign: s.or(s.object({ target: s.text, lines: s.number }), undefined),
+  foreign: s.or(
+    s.object({
+      target: s.text,
+      lines: s.number,
+      names: s.optional(s.object({ all: s.texts, unmarked: s.texts })),
+    }),
+    undefined,
+  ),
   hosts: s.or(s.validItems(SAVED_HOST), []),
   ephemeral: s.or(s.validItems(s.text), undefined),
 });

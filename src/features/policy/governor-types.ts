@@ -103,9 +103,18 @@ export interface GuardState {
   readonly agoMs: Millis;
 }
 
+/** The members that a hosts file names outside the managed block. */
+export interface OutsideNames {
+  readonly all: readonly string[];
+  /** The members whose lines were in the block until its markers were removed. */
+  readonly unmarked: readonly string[];
+}
+
 export interface SavedGuardState extends GuardState {
   /** The renderer's target file, and the number of lines that were outside the managed block after the last render. */
-  readonly foreign?: { readonly target: string; readonly lines: number } | undefined;
+  readonly foreign?:
+    | { readonly target: string; readonly lines: number; readonly names?: OutsideNames | undefined }
+    | undefined;
 }
 
 /** Stores guard state on disk. There is one store for handlers and one for renderers. */

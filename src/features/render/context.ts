@@ -2,7 +2,7 @@ import type { MemberInfo } from '../../events/event.ts';
 import type { Clock } from '../../system/platform/clock.ts';
 import type { LoopContext } from '../policy/loop.ts';
 import type { AttemptRecorder } from './attempt-record.ts';
-import type { OwnWrites } from './file/siblings.ts';
+import type { OwnWrites, SharedFiles } from './file/siblings.ts';
 import type { RendererSpec } from './spec.ts';
 
 /** The agent services that renderers depend on. */
@@ -16,6 +16,7 @@ export interface RenderContext extends LoopContext {
   /** Returns all configured renderers. Several renderers may share one file. */
   specs(): readonly RendererSpec[];
   readonly ownWrites: OwnWrites;
+  readonly sharedFiles: SharedFiles;
   readonly env: Readonly<Record<string, string>>;
   /** Persists attempts across restarts of the agent. */
   readonly recorder?: AttemptRecorder | undefined;

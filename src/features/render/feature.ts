@@ -16,7 +16,7 @@ import type { FeatureHost } from '../host/host.ts';
 import { type Balancer, mayList } from '../policy/balancer.ts';
 import type { AttemptRecorder } from './attempt-record.ts';
 import type { RenderContext } from './context.ts';
-import { OwnWrites } from './file/siblings.ts';
+import { OwnWrites, SharedFiles } from './file/siblings.ts';
 import { type RenderFiles, systemFiles } from './files.ts';
 import { oldRedisRecipeProblems } from './old-redis-recipe.ts';
 import type { PreparedRenderer } from './prepare.ts';
@@ -237,6 +237,7 @@ export class Renderers implements Feature<RenderConfig> {
       ),
       ...this.#runners.filter((runner) => runner.isDiskStalled).map(({ spec }) => stalledDiskProblem(spec)),
       ...this.#runners.flatMap(({ spec, waitReason }) => otherWriterProblems(spec, waitReason)),
+      ...this.#runners.flatMap((runner) => runner.conflicts),
       ...oldRedisRecipeProblems(this.#runners.map(({ spec }) => spec)),
     ];
   }
@@ -275,6 +276,7 @@ function renderContext(host: FeatureHost<RenderConfig>, history: RunHistory): Re
     },
     specs: () => config().renderers,
     ownWrites: new OwnWrites(),
+    sharedFiles: new SharedFiles(),
     env: commandEnvironment(env),
     recorder: attemptRecorder(history),
     metrics,

@@ -1,17 +1,20 @@
+import type { HealthProblem } from '../../api/health.ts';
 import type { LeftOut, Preview, RenderAttempt, RendererRecord } from '../../api/renderers.ts';
 import type { Millis } from '../../base/machine.ts';
 import { plural } from '../../base/text.ts';
 import { inRenderSlot } from '../../system/files/disk-slots.ts';
 import { sleep, within } from '../../system/platform/clock.ts';
 import { type Balancer, filtersMaintenance, mayList } from '../policy/balancer.ts';
-import type { Action, GovernorOptions, SavedGuardState } from '../policy/governor-types.ts';
+import type { Action, GovernorOptions, OutsideNames, SavedGuardState } from '../policy/governor-types.ts';
 import { type Governed, GovernorLoop } from '../policy/loop.ts';
 import { inputEntries } from '../policy/view.ts';
 import { AttemptRecord } from './attempt-record.ts';
 import type { RenderContext } from './context.ts';
+import type { SharedFile } from './file/shared-file.ts';
 import { withSiblings } from './file/siblings.ts';
 import type { TargetWatch } from './file/watch.ts';
 import { type RenderFiles, systemFiles } from './files.ts';
+import { hostConflicts, outsideNames } from './host-conflicts.ts';
 import type { PreparedRenderer } from './prepare.ts';
 import { preview } from './preview.ts';
 import { attemptOf, reportOf } from './report.ts';
@@ -51,8 +54,7 @@ export class RendererRunner implements Governed {
   /** The target's path, and the number of lines that were outside the block when the last render finished. */
   #foreign: SavedGuardState['foreign'];
   #overwritten: Rendered['overwritten'];
-  /** The end time of the most recent render that ran the `reload` command. */
-  #reloadedAt: Millis = Number.NEGATIVE_INFINITY;
+  #conflicts: readonly HealthProblem[] = [];
   #writingSince: Millis | undefined;
 
   constructor(prepared: PreparedRenderer, context: RenderContext, files = systemFiles()) {
@@ -134,6 +136,10 @@ export class RendererRunner implements Governed {
       this.#writingSince !== undefined &&
       this.#context.clock.now() - this.#writingSince > MAX_HEALTHY_WRITE_MS
     );
+  }
+
+  get conflicts(): readonly HealthProblem[] {
+    return this.#conflicts;
   }
 
   get waitReason(): string | undefined {
@@ -225,7 +231,8 @@ export class RendererRunner implements Governed {
     const began = clock.now();
     this.#watch.start(spec, this.#foreign?.target === spec.target ? this.#foreign.lines : 0);
     log('DEBUG', `renderer '${spec.name}': ${action.reason}, ${action.view.members.length} members`);
-    const result = await this.#files.render({
+    const file = this.#context.sharedFiles.of(spec);
+    const input = {
       spec,
       template,
       self: this.#context.self(),
@@ -234,6 +241,12 @@ export class RendererRunner implements Governed {
       // The guards release the last entries only if no guard may keep them, as for removed ephemeral hosts.
       emptyApproved:
         action.reason === 'approve' || (action.view.members.length === 0 && action.change.removed.length > 0),
+    };
+    let endTurn = (): void => undefined;
+    const result = await this.#files.render({
+      ...input,
+      shared: this.spec.block && file.publish(this.spec.block, input),
+      siblings: () => file.siblingsOf(spec),
       others: this.#watch,
       overwritten: this.#foreign?.target === spec.target ? this.#overwritten : undefined,
       env,
@@ -241,19 +254,34 @@ export class RendererRunner implements Governed {
       spare: this.#context.spare(spec.name),
       signal: this.#abortController.signal,
       onDisk: (work) => this.#onDisk(work),
-      begins: () => this.#awaitReloadInterval().then(() => note.begin()),
+      begins: async () => {
+        endTurn = await file.turn();
+        await this.#awaitReloadInterval(file, spec);
+        await note.begin();
+      },
     });
-    if (result.commands.some(({ step }) => step === 'reload')) this.#reloadedAt = clock.now();
+    if (result.commands.some(({ step }) => step === 'reload')) file.reloadedAt = clock.now();
+    endTurn();
     const attempt = attemptOf({ at, durationMs: clock.now() - began, action, result });
     note.end(attempt);
     this.#attempts.push(attempt);
     if (this.#attempts.length > MAX_ATTEMPTS_KEPT) this.#attempts.shift();
     if (!('error' in result)) {
       this.#leftOut = result.leftOut;
+      const names = this.#foreign?.target === spec.target ? this.#foreign.names : undefined;
       this.#written(spec, result);
+      this.#findConflicts(spec, result, names);
     }
     this.#reporter.attempt(action, result);
     return !('error' in result);
+  }
+
+  #findConflicts(spec: RendererSpec, { block }: Rendered, before: OutsideNames | undefined): void {
+    this.#conflicts = [];
+    if (block === undefined || spec.block?.unique !== 'name') return;
+    const names = outsideNames(before, block);
+    this.#foreign &&= { ...this.#foreign, names };
+    this.#conflicts = hostConflicts(spec, block.outside, names.unmarked, this.#context.self().name);
   }
 
   #onDisk<T>(work: () => Promise<T>): Promise<T> {
@@ -263,8 +291,8 @@ export class RendererRunner implements Governed {
     });
   }
 
-  async #awaitReloadInterval(): Promise<void> {
-    const leftMs = this.#reloadedAt + (this.spec.reloadIntervalMs ?? 0) - this.#context.clock.now();
+  async #awaitReloadInterval(file: SharedFile, spec: RendererSpec): Promise<void> {
+    const leftMs = file.reloadedAt + (spec.reloadIntervalMs ?? 0) - this.#context.clock.now();
     if (leftMs > 0) await sleep(this.#context.clock, leftMs, this.#abortController.signal);
   }
 

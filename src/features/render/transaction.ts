@@ -10,11 +10,12 @@ import { runInSlices } from '../../system/time-slices.ts';
 import type { ViewEntry } from '../policy/entries.ts';
 import { keepBackup, removeBackup } from './file/backup.ts';
 import { requireMarkers } from './file/block.ts';
-import { composeInSteps } from './file/compose.ts';
+import { type ComposedBlock, composeInSteps } from './file/compose.ts';
 import { isInterrupted, recover } from './file/in-place.ts';
 import { inTurn, withLock } from './file/lock.ts';
 import { asContinued, type Overwritten } from './file/overwrite-recovery.ts';
 import { rollBack } from './file/rollback.ts';
+import { noteRestored, type Restoration, restorations, type SharedBlock } from './file/shared-file.ts';
 import { type Staged, stage } from './file/stage.ts';
 import { type SwapKind, swapIn } from './file/swap.ts';
 import {
@@ -65,6 +66,9 @@ export interface Transaction {
   readonly members: readonly ViewEntry[];
   readonly settings?: SettingValues | undefined;
   readonly emptyApproved?: boolean;
+  /** This renderer's block as its siblings see it. The render updates it before it releases the lock. */
+  readonly shared?: SharedBlock | undefined;
+  readonly siblings?: () => readonly SharedBlock[];
   /** Other programs that write the lines outside the block. */
   readonly others?: OtherWriters | undefined;
   /**
@@ -92,6 +96,7 @@ export interface Rendered {
   readonly outcome: 'unchanged' | 'confirmed' | SwapKind;
   readonly leftOut: readonly LeftOut[];
   readonly foreignLines: number;
+  readonly block?: ComposedBlock | undefined;
   /** Pass this value to the next render as `Transaction.overwritten`. */
   readonly overwritten: Overwritten | undefined;
   /** The file after the render. */
@@ -143,6 +148,7 @@ class Run {
   /** Members that make the check fail; see `leaveOutRejected`. */
   #rejected: readonly LeftOut[] = [];
   #foreignLines = 0;
+  #block: ComposedBlock | undefined;
   #overwritten: Overwritten | undefined;
   /** True if another program may have the file open. The file must then be written in place. */
   #isShared = false;
@@ -164,7 +170,7 @@ class Run {
     if (block !== undefined && !isThere(target.file)) requireMarkers(target.path, undefined, block);
     // Another renderer may be in the middle of an in-place write.
     const known = await inTurn(target, () =>
-      isInterrupted(target) || isOurs(target.pending) ? undefined : readTarget(target),
+      isInterrupted(target) || this.#needsReload(target) ? undefined : readTarget(target),
     );
     this.#stats = known?.stats;
     if (known?.bytes.equals(await this.#compose(this.#asMeant(known))) === true)
@@ -201,18 +207,22 @@ class Run {
     const known = readTarget(target);
     this.#stats = known?.stats;
     const present = this.#asMeant(known);
-    const bytes = await this.#compose(present);
+    let bytes = await this.#compose(present);
     if (known?.bytes.equals(bytes) === true) {
-      if (!isOurs(target.pending)) return 'unchanged';
-      this.notes.push(
-        'an earlier run ended before the file was reloaded and verified; reloading and verifying now',
-      );
+      if (!this.#needsReload(target)) return 'unchanged';
+      if (isOurs(target.pending))
+        this.notes.push(
+          'an earlier run ended before the file was reloaded and verified; reloading and verifying now',
+        );
       await this.#afterSwap(target, known, bytes);
       return 'confirmed';
     }
+    const restored = await this.#restoreSiblings(target, known, present);
+    if (restored !== undefined) bytes = await this.#compose(restored.bytes);
     const staged = await this.#onDisk(() => stage(target, bytes, known, spec.mode, env['PATH']));
     if (staged.warning !== undefined) this.notes.push(staged.warning);
-    if (!(await this.#check(target, known, present))) return undefined;
+    if (!(await this.#check(target, known, restored?.bytes ?? present))) return undefined;
+    if (restored !== undefined) noteRestored(restored, spec);
     this.#isShared = spec.block !== undefined && (await others?.mayBeContinued()) === true;
     const hasMore = spec.commands.reload !== undefined || spec.commands.verify !== undefined;
     const kind = await this.#onDisk(() => this.#swap(target, { bytes, known, staged, hasMore }));
@@ -224,6 +234,34 @@ class Run {
     this.#noteWrite(target);
     if (hasMore) await this.#afterSwap(target, known, bytes);
     return kind;
+  }
+
+  #needsReload(target: Target): boolean {
+    return isOurs(target.pending) || this.#transaction.shared?.needsReload === true;
+  }
+
+  /**
+   * Restores the other blocks of a replaced file, because the file may be valid only with all of them. Prefers a version
+   * that passes the check, so that a broken sibling does not block this renderer.
+   */
+  async #restoreSiblings(
+    target: Target,
+    known: FileState | undefined,
+    present: Buffer | undefined,
+  ): Promise<Restoration | undefined> {
+    const { spec, env, signal } = this.#transaction;
+    const siblings = this.#transaction.siblings?.() ?? [];
+    if (siblings.length === 0) return undefined;
+    const versions = await runInSlices(restorations(present, siblings), signal);
+    if (versions.length === 1) return undefined;
+    for (const version of spec.commands.check === undefined ? [] : versions) {
+      const bytes = await this.#compose(version.bytes);
+      await this.#onDisk(() => stage(target, bytes, known, spec.mode, env['PATH']));
+      const trial = await runStep(this.#transaction, 'check', target);
+      if (trial === undefined || trial.ok) return version;
+      if (!isRejection(trial)) break;
+    }
+    return versions[0];
   }
 
   /** Installs the new version. Resolves with undefined if another program has changed the file since it was read. */
@@ -266,7 +304,8 @@ class Run {
       (member) => !this.#rejected.some(({ name }) => name === member.name),
     );
     const steps = composeInSteps({ ...this.#transaction, members, present });
-    const { bytes, leftOut, foreignLines } = await runInSlices(steps, this.#transaction.signal);
+    const { bytes, leftOut, foreignLines, block } = await runInSlices(steps, this.#transaction.signal);
+    this.#block = block;
     this.#leftOut = [...leftOut, ...this.#rejected];
     this.#foreignLines = foreignLines;
     return bytes;
@@ -335,8 +374,11 @@ class Run {
   }
 
   #rendered(outcome: Rendered['outcome']): Rendered {
+    const { shared } = this.#transaction;
+    if (shared !== undefined) [shared.verified, shared.needsReload] = [this.#block?.content, false];
     return {
       outcome,
+      block: this.#block,
       leftOut: this.#leftOut,
       foreignLines: this.#foreignLines,
       overwritten: this.#overwritten,

@@ -26,6 +26,7 @@ import { isServiceConfigDir, nextStep } from './agents.ts';
 import { applyStep } from './apply.ts';
 import { awaitRender, warnOfStoppedUnit } from './first-render.ts';
 import { RECIPE_FLAGS } from './flags.ts';
+import { warnOfNewHostName } from './host-name.ts';
 import { LOADER, refuseBadConfig } from './loader.ts';
 
 const FLAGS = {
@@ -130,6 +131,7 @@ export const command = defineCommand({
       sandbox: withDropIn || !isServiceConfigDir(directory) ? undefined : dropIn?.lines.join('\n      '),
       next: nextStep(context.program, directory, withDropIn || dropIn === undefined ? file : undefined),
     };
+    await warnOfNewHostName(plan, context);
     const isCarriedOut = flags.now && !flags['dry-run'];
     const { out } = context;
     if (format === 'json') out.line(addRecord(report));

@@ -121,6 +121,11 @@ export function* foreignWords({ before, after }: SplitFile, comment: string): Ge
   for (const [word] of read.toLowerCase().matchAll(/\S+/g)) yield word;
 }
 
+export function hasForeignWord(split: SplitFile, comment: string, wanted: string): boolean {
+  for (const word of foreignWords(split, comment)) if (word === wanted) return true;
+  return false;
+}
+
 function endOfLine(text: string): number {
   const end = text.indexOf('\n');
   return end < 0 ? text.length : end;

@@ -13,12 +13,14 @@ import { templateValues } from '../template/values.ts';
 import {
   type BlockSpec,
   foreignWords,
+  hasForeignWord,
   joinBlock,
   linesOutside,
   markerInside,
   requireMarkers,
   splitAtBlock,
 } from './block.ts';
+import { type OutsideHost, outsideHosts, shortName } from './host-lines.ts';
 import { withoutOddMembers } from './odd-members.ts';
 
 export interface ComposeInput {
@@ -44,6 +46,14 @@ export interface Composed {
    */
   readonly leftOut: readonly LeftOut[];
   readonly foreignLines: number;
+  readonly block?: ComposedBlock;
+}
+
+export interface ComposedBlock {
+  readonly content: string;
+  /** True if the file had no markers. */
+  readonly isAppended: boolean;
+  readonly outside: readonly OutsideHost[];
 }
 
 /**
@@ -57,7 +67,8 @@ export function compose(input: ComposeInput): Composed {
 
 export function* composeInSteps(input: ComposeInput): Steps<Composed> {
   const { spec, template, self, present, settings } = input;
-  const { block, vars, settingRules } = spec;
+  const { block, settingRules } = spec;
+  const vars = new Map(spec.vars);
   const hasInstances = spec.policy.filter.provides !== undefined;
   const render = (members: readonly ViewEntry[]): Steps<string> =>
     template.renderInSteps(templateValues({ self, members, vars, hasInstances, settings, settingRules }));
@@ -71,7 +82,18 @@ export function* composeInSteps(input: ComposeInput): Steps<Composed> {
   const split = splitAtBlock(spec.target, latin1(present), block);
   requireMarkers(spec.target, split.inside, block);
   const taken = block.unique === undefined ? NO_WORDS : foreignWords(split, block.comment);
-  const listed = unique(input.members, block.unique ?? spec.unique, taken, block.domain ?? spec.domain);
+  const domain = block.domain ?? spec.domain ?? '';
+  const listed = unique(input.members, block.unique ?? spec.unique, taken, domain);
+  const excluded = new Set(block.unique === 'name' ? listed.leftOut.map(({ name }) => name) : []);
+  const outside = yield* outsideHosts(
+    split,
+    input.members.filter(({ name }) => excluded.has(name)),
+    domain,
+  );
+  if (domain !== '' && outside.some(({ name }) => name === self.name)) {
+    const fullName = `${shortName(self.name, domain)}.${domain.toLowerCase()}`;
+    if (!hasForeignWord(split, block.comment, fullName)) vars.set('missing_fqdn', fullName);
+  }
   const { text, leftOut } = yield* withoutOddMembers(listed.members, (members) =>
     blockContent(block, render(members)),
   );
@@ -81,6 +103,7 @@ export function* composeInSteps(input: ComposeInput): Steps<Composed> {
     bytes: Buffer.from(joinBlock(split, text, block), 'latin1'),
     leftOut: [...listed.leftOut, ...leftOut],
     foreignLines: linesOutside(split, block.siblings),
+    block: { content: text, isAppended: split.inside === undefined, outside },
   };
 }
 
@@ -116,12 +139,11 @@ function unique(
 ): { members: readonly MemberInfo[]; leftOut: LeftOut[] } {
   if (field === undefined) return { members, leftOut: [] };
   const suffix = domain === '' ? '' : `.${domain.toLowerCase()}`;
-  const bare = (word: string): string =>
-    word.endsWith(suffix) ? word.slice(0, word.length - suffix.length) : word;
+  const bare = (word: string): string => shortName(word, domain);
   const spellings = new Map<string, string>();
   for (const member of members) {
     const value = fieldOf(member, field) ?? '';
-    const word = bare(value.toLowerCase());
+    const word = bare(value);
     if (value === word || !spellings.has(word)) spellings.set(word, value);
   }
   const taken = new Set<string>();
@@ -129,7 +151,7 @@ function unique(
   const leftOut: LeftOut[] = [];
   const listed = members.filter((member) => {
     const value = fieldOf(member, field) ?? '';
-    const word = bare(value.toLowerCase());
+    const word = bare(value);
     const other = spellings.get(word);
     if (suffix !== '' && word.length + suffix.length > MAX_DNS_NAME_LENGTH) {
       leftOut.push({

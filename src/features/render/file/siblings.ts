@@ -2,27 +2,42 @@ import { realpathSync, type Stats } from 'node:fs';
 import { keepNewest } from '../../../base/newest.ts';
 import { seen } from '../../../system/programs/open-files.ts';
 import type { RendererSpec } from '../spec.ts';
+import { SharedFile } from './shared-file.ts';
 import { fileOf, identityOf } from './target.ts';
 
 /** Siblings are renderers of one agent that each manage a block in the same file. */
 
 /**
- * The maximum number of files that `OwnWrites` remembers. A limit is needed because each atomic replacement creates a
+ * The maximum number of files that are remembered. A limit is needed because each atomic replacement creates a
  * new inode.
  */
 const MAX_REMEMBERED_FILES = 1_024;
 
 /**
  * Returns `spec` with the blocks of its siblings added. The siblings are the renderers in `all` that write the same
- * file, possibly through a different symlink.
+ * file, possibly through a different symlink. The longest `reload_interval` applies to all of them.
  */
 export function withSiblings(spec: RendererSpec, all: readonly RendererSpec[]): RendererSpec {
   if (spec.block === undefined) return spec;
   const file = realPath(spec.target);
-  const siblings = all.flatMap(({ name, target, block }) =>
-    block !== undefined && name !== spec.name && realPath(target) === file ? [block] : [],
+  const others = all.filter(
+    ({ name, target, block }) => block !== undefined && name !== spec.name && realPath(target) === file,
   );
-  return { ...spec, block: { ...spec.block, siblings } };
+  const siblings = others.flatMap(({ block }) => block ?? []);
+  const reloadIntervalMs = Math.max(...[spec, ...others].map((one) => one.reloadIntervalMs ?? 0));
+  return { ...spec, reloadIntervalMs, block: { ...spec.block, siblings } };
+}
+
+/** The shared state of each file that this agent renders. */
+export class SharedFiles {
+  readonly #files = new Map<string, SharedFile>();
+
+  of({ target, block }: RendererSpec): SharedFile {
+    const path = block === undefined ? target : realPath(target);
+    const file = this.#files.get(path) ?? new SharedFile();
+    keepNewest(this.#files, path, file, MAX_REMEMBERED_FILES);
+    return file;
+  }
 }
 
 /**

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import type { MemberInfo } from '../../../../src/events/event.ts';
 import { attemptRecorder, Renderers } from '../../../../src/features/render/feature.ts';
-import { OwnWrites } from '../../../../src/features/render/file/siblings.ts';
+import { OwnWrites, SharedFiles } from '../../../../src/features/render/file/siblings.ts';
 import { prepareRenderer } from '../../../../src/features/render/prepare.ts';
 import { RendererRunner } from '../../../../src/features/render/runner.ts';
 import { SYSTEM_CLOCK } from '../../../../src/runtime/platform.ts';
@@ -56,6 +56,7 @@ async function start(history: RunHistory, more: Parameters<typeof spec>[1] = {})
       date: () => new Date(),
       specs: () => [],
       ownWrites: new OwnWrites(),
+      sharedFiles: new SharedFiles(),
       spare: () => undefined,
       env: { PATH: process.env['PATH'] ?? '' },
       recorder: attemptRecorder(history),

@@ -1,12 +1,12 @@
 import { execFileSync } from 'node:child_process';
-import { chmodSync, chownSync, existsSync, mkdirSync, rmSync } from 'node:fs';
+import { chmodSync, chownSync, existsSync, mkdirSync, rmSync, statSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import type { MemberInfo } from '../../../../src/events/event.ts';
 import { parseState } from '../../../../src/features/host/guard-state.ts';
 import type { SavedGuardState } from '../../../../src/features/policy/governor-types.ts';
 import type { RenderContext } from '../../../../src/features/render/context.ts';
-import { OwnWrites } from '../../../../src/features/render/file/siblings.ts';
+import { OwnWrites, SharedFiles } from '../../../../src/features/render/file/siblings.ts';
 import { systemFiles } from '../../../../src/features/render/files.ts';
 import { prepareRenderer } from '../../../../src/features/render/prepare.ts';
 import { RendererRunner } from '../../../../src/features/render/runner.ts';
@@ -23,6 +23,7 @@ withoutPolling();
 const runners: RendererRunner[] = [];
 const specs: RendererSpec[] = [];
 const ownWrites = new OwnWrites();
+const sharedFiles = new SharedFiles();
 afterEach(async () => {
   specs.length = 0;
   vi.useRealTimers();
@@ -55,6 +56,7 @@ async function rig(
     spare: () => undefined,
     specs: () => specs,
     ownWrites,
+    sharedFiles,
     env: { PATH: process.env['PATH'] ?? '' },
     metrics: {
       count: () => undefined,
@@ -112,6 +114,83 @@ describe('a renderer in an agent', () => {
       expect(text(target)).toBe(content);
       expect(runner.asBalancer()?.unapplied(drained) === undefined).toBe(content.includes('# B'));
     }
+  });
+
+  const named = (name: string) => ({
+    name,
+    block: { begin: `# BEGIN ${name}`, end: `# END ${name}`, comment: '#', unique: undefined },
+  });
+  /** Replaces the file without the quiet period that follows another program's write. */
+  const replace = (target: string, content: string): void => {
+    put(target, content);
+    ownWrites.add(statSync(target));
+  };
+
+  it('shares reload_interval with the other blocks of its file', async () => {
+    vi.useFakeTimers({ toFake: ['performance'] });
+    const interval = holdTimers(60_000);
+    const reload = commands({ reload: sh('true') });
+    const x = await rig({ ...named('x'), commands: reload, reloadIntervalMs: 60_000 });
+    const y = await rig({ ...named('y'), commands: reload });
+    const renders = [x.runner.renderNow(), y.runner.renderNow()];
+    await Promise.race(renders);
+    expect(text(x.target).match(/BEGIN/g)).toHaveLength(1);
+    await interval.expire();
+    await Promise.all(renders);
+    expect(text(x.target).match(/BEGIN/g)).toHaveLength(2);
+  });
+
+  it('writes all blocks at once if the check needs them, and runs the reload command of each', async () => {
+    const check = sh('[ "$(grep -c 10.0.0.2 "$REEVE_STAGED")" = 2 ]');
+    const start = (name: string) =>
+      rig({
+        ...named(name),
+        commands: commands({ check, reload: sh(`echo ${name} >>"$REEVE_TARGET.log"`) }),
+      });
+    const [x, y] = [await start('x'), await start('y')];
+    for (const content of ['top\n', 'new\n', 'top\n# BEGIN x\n# END x\n# BEGIN y\n# END y\n']) {
+      replace(x.target, content);
+      put(`${x.target}.log`, '');
+      await Promise.all([x.runner.renderNow(), y.runner.renderNow()]);
+      await until(() => text(`${x.target}.log`).length === 4);
+      expect(text(`${x.target}.log`)).toMatch(/x\ny|y\nx/);
+      expect(text(x.target).match(/10.0.0.2 a/g)).toHaveLength(2);
+    }
+  });
+
+  it('is not blocked by a sibling whose block fails the check', async () => {
+    const check = commands({ check: sh('! grep -q "BEGIN y" "$REEVE_STAGED"') });
+    const x = await rig({ ...named('x'), commands: check });
+    const y = await rig({ ...named('y'), commands: check });
+    expect((await y.runner.renderNow())?.outcome).toBe('failed');
+    expect((await x.runner.renderNow())?.outcome).toBe('created');
+  });
+
+  it.each([
+    ['10.0.0.9 A # old', /a \(10.0.0.9 instead of 10.0.0.2\)/],
+    ['192.0.2.77 me', /me \(192.0.2.77 /],
+    ['10.0.0.2 a\nfd00::2 a\n127.0.1.1 me\n# 10.0.0.9 a', /^$/],
+  ])('with %j outside its block reports %s', async (lines, expected) => {
+    const { runner, target, cluster } = await rig({ block: { ...named('x').block, unique: 'name' } });
+    cluster.members = [host('a', 2), host('me', 1)];
+    replace(target, lines);
+    await runner.renderNow();
+    expect(runner.conflicts.map((one) => one.text).join()).toMatch(expected);
+  });
+
+  it('reports lines that have lost their markers, also after a restart, until they are removed', async () => {
+    const block = { ...named('x').block, unique: 'name' };
+    const { runner, target, kept } = await rig({ block });
+    await runner.renderNow();
+    replace(target, text(target).replace(/^#.*\n/gm, ''));
+    await runner.renderNow();
+    await runner.stop(0);
+    const next = (await rig({ block }, HOSTS_TEMPLATE, kept.at(-1))).runner;
+    await next.renderNow();
+    expect(next.conflicts).toMatchObject([{ text: expect.stringContaining('lost their markers') }]);
+    replace(target, '127.0.0.1 localhost\n');
+    await next.renderNow();
+    expect(next.conflicts).toEqual([]);
   });
 
   it.each([

@@ -1,0 +1,61 @@
+import { isIP } from 'node:net';
+import { networkInterfaces } from 'node:os';
+import type { HealthProblem } from '../../api/health.ts';
+import { seen } from '../../system/programs/open-files.ts';
+import type { OutsideNames } from '../policy/governor-types.ts';
+import type { ComposedBlock } from './file/compose.ts';
+import type { OutsideHost } from './file/host-lines.ts';
+import type { RendererSpec } from './spec.ts';
+
+/** Reports lines outside the block of a hosts file that keep a member's name from following the cluster. */
+
+const MAX_NAMED = 5;
+
+/** A name that appears outside the block just as the markers disappear is on a line that reeve wrote. */
+export function outsideNames(before: OutsideNames | undefined, block: ComposedBlock): OutsideNames {
+  const all = block.outside.map(({ name }) => name);
+  const [known, unmarked] = [new Set(before?.all ?? all), new Set(before?.unmarked)];
+  return {
+    all,
+    unmarked: all.filter((name) => unmarked.has(name) || (block.isAppended && !known.has(name))),
+  };
+}
+
+export function hostConflicts(
+  { target, block }: RendererSpec,
+  outside: readonly OutsideHost[],
+  unmarked: readonly string[],
+  self: string,
+): readonly HealthProblem[] {
+  const wrong = outside.flatMap((host) => {
+    const address = wrongAddress(host, host.name === self);
+    return address === undefined ? [] : `${host.name} (${address} instead of ${host.address})`;
+  });
+  // cloud-init gives the host's own name a loopback address when it regenerates the file.
+  const isOwnLine = outside.some(({ name, address, listed }) => name === self && listed.includes(address));
+  const lost = unmarked.filter((name) => name !== self || isOwnLine);
+  const texts = [
+    wrong.length > 0 && `lines outside reeve's block in ${target} give a wrong address to ${named(wrong)}`,
+    lost.length > 0 &&
+      `the lines for ${named(lost)} in ${target} have lost their markers, so they are no longer updated`,
+  ];
+  const next = `remove these names from the lines outside the block; reeve then lists them below '${block?.begin}'`;
+  return texts.flatMap((text) => (text ? { what: 'renderer', severity: 'warning', text, next } : []));
+}
+
+function wrongAddress({ address, listed }: OutsideHost, isSelf: boolean): string | undefined {
+  // The cluster knows only one address of a dual-stack host.
+  const comparable = listed.includes(address) ? listed.filter((one) => isIP(one) === isIP(address)) : listed;
+  return comparable.find((one) => one !== address && !(isSelf && isLocal(one)));
+}
+
+function isLocal(address: string): boolean {
+  if (address.startsWith('127.') || address === '::1') return true;
+  const interfaces = seen(() => Object.values(networkInterfaces()).flat(), undefined);
+  return interfaces?.some((one) => one?.address === address) ?? true;
+}
+
+function named(items: readonly string[]): string {
+  const more = items.length > MAX_NAMED ? ` and ${items.length - MAX_NAMED} more` : '';
+  return items.slice(0, MAX_NAMED).join(', ') + more;
+}

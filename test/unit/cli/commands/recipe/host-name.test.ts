@@ -1,0 +1,12 @@
+import { expect, it } from 'vitest';
+import { hostNameWarning } from '../../../../../src/cli/commands/recipe/host-name.ts';
+
+it.each([
+  ['a', 'a.corp.test', '', /prints a instead of a.corp.test.*-set domain=corp.test$/],
+  ['a', 'b.corp.test', 'x.test', /prints a.x.test .*'127.0.1.1 b.corp.test a'/],
+  ['a', 'a.corp.test', 'corp.test', /^$/],
+  ['a.corp.test', 'a.corp.test', 'corp.test', /^$/],
+  ['a', '', '', /^$/],
+])('host %j with the full name %j and the domain %j gets the warning %s', (host, full, domain, expected) => {
+  expect(hostNameWarning(host, full, domain) ?? '').toMatch(expected);
+});
