@@ -126,4 +126,13 @@ describe.runIf(canRunLab("the operator's scripts"))("the operator's scripts unde
     old.succeed('reeve event list');
     await eventually(old, 'grep ^lb /root/members');
   });
+
+  it('run as the user reeve after the steps for a service without root', async () => {
+    web1.succeed(
+      `echo '{ "event_handlers": ["user=id -un > /tmp/user"] }' > /etc/reeve/own.json; rm -rf /var/lib/reeve; reeve init`,
+    );
+    web1.admin.succeed(blocksUnder('packaging/README.md', '## Running without root', 'sh')[0]);
+    web1.succeed('systemctl reload reeve; reeve keys -rotate; reeve health; reeve event who');
+    await eventually(web1, 'grep -x reeve /tmp/user');
+  });
 });
