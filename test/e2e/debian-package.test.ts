@@ -144,7 +144,9 @@ describe.runIf(canRunLab('the Debian package on a clean system'))('the Debian pa
     );
     const said = succeed('dpkg -P reeve');
     expect(said).toContain('/etc/hosts was kept');
-    expect(said).toContain('your own files were kept in /etc/reeve: keyring prometheus.json slow.json');
+    expect(said).toMatch(
+      /your own files were kept in \/etc\/reeve: (\w+\.original-\w+ )+keyring prometheus.json slow.json/,
+    );
     succeed('rm -r /etc/reeve /opt/new');
     expect(
       succeed("find / -xdev -name '*reeve*' -not -path '/opt/*' -not -path '/proc/*' -not -path '/sys/*'"),

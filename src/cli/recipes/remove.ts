@@ -1,4 +1,5 @@
 import { existsSync, readFileSync, unlinkSync } from 'node:fs';
+import { hostname } from 'node:os';
 import { join } from 'node:path';
 import { CodedError } from '../../base/errors.ts';
 import { splitAtBlock } from '../../features/render/file/block.ts';
@@ -6,11 +7,22 @@ import { recover } from '../../features/render/file/in-place.ts';
 import { withLock } from '../../features/render/file/lock.ts';
 import { stage } from '../../features/render/file/stage.ts';
 import { swapIn } from '../../features/render/file/swap.ts';
-import { readTarget, withTarget } from '../../features/render/file/target.ts';
-import type { ManagedBlock } from '../../features/render/spec.ts';
+import {
+  isChangedSince,
+  readTarget,
+  type Target,
+  targetError,
+  withTarget,
+} from '../../features/render/file/target.ts';
+import type { ManagedBlock, RendererSpec } from '../../features/render/spec.ts';
+import { described, runStep } from '../../features/render/step-command.ts';
+import { placeholderMember } from '../../features/render/template/listed-members.ts';
 import { decodeText } from '../../system/files/decode-text.ts';
 import { readState, removeIfThere } from '../../system/files/files.ts';
 import { locate, type PinnedPath } from '../../system/files/safe-path.ts';
+import { commandEnvironment } from '../../system/programs/command-environment.ts';
+import type { Environment } from '../../system/programs/programs.ts';
+import { findProgram } from './checker.ts';
 import { writeError } from './install.ts';
 import { editedFiles, type Installed, recordPath } from './record.ts';
 
@@ -95,8 +107,40 @@ export function targetState(target: string, block: ManagedBlock | undefined): Ta
   }
 }
 
+/** Returns the addresses of the `bind` lines that `cleanBlock` would remove. */
+export async function listenersIn({ target, block }: RendererSpec): Promise<readonly string[]> {
+  if (block === undefined || block.missing !== undefined || targetState(target, block) !== 'block') return [];
+  const known = await withTarget(target, undefined, readTarget);
+  const { inside = '' } = splitAtBlock(target, known?.bytes.toString('latin1') ?? '', block);
+  return [...inside.matchAll(/^[ \t]*bind[ \t]+(\S+)/gm)].map(([, address = '']) => address);
+}
+
+/**
+ * Runs the renderer's check on the staged file, unless the program has been uninstalled.
+ * @throws CodedError `ERR_RECIPE_TARGET`
+ */
+export async function refuseInvalid(spec: RendererSpec, target: Target, given: Environment): Promise<void> {
+  const env = commandEnvironment(given);
+  const [name] = spec.commands.check ?? [];
+  const program = name === undefined || name.includes('/') ? name : findProgram(name, env['PATH']);
+  if (program === undefined || !existsSync(program)) return;
+  const commands = { ...spec.commands, check: [program, ...(spec.commands.check ?? []).slice(1)] };
+  const record = await runStep(
+    { spec: { ...spec, commands }, env, self: placeholderMember(hostname()) },
+    'check',
+    target,
+  );
+  if (record?.ok !== false) return;
+  throw new CodedError(
+    'ERR_RECIPE_TARGET',
+    `the block was not removed, because ${target.path} fails its check without it (${described(record)}). Change the lines that depend on the block, or omit -clean to keep it as static configuration`,
+  );
+}
+
 /**
  * Removes a managed block and its markers, with the same safeguards as a render. The rest of the file is unchanged.
+ * In an adopted section, only the markers are removed.
+ * @param check rejects if the staged file must not be installed
  * @returns false if the file had no block
  * @throws CodedError `ERR_RENDER_BLOCK`, `ERR_RENDER_TARGET`, `ERR_RENDER_LOCK`
  */
@@ -104,6 +148,7 @@ export async function cleanBlock(
   target: string,
   block: ManagedBlock,
   path: string | undefined,
+  check?: (opened: Target) => Promise<void>,
 ): Promise<boolean> {
   // The program that used the target file may have been uninstalled, and the program's directories may be gone too.
   if (!existsSync(target)) return false;
@@ -114,9 +159,13 @@ export async function cleanBlock(
       if (known === undefined) return false;
       const split = splitAtBlock(target, known.bytes.toString('latin1'), block);
       if (split.inside === undefined) return false;
-      const bytes = Buffer.from(split.before + split.after, 'latin1');
+      const isAdopted = block.missing !== undefined;
+      const bytes = Buffer.from(split.before + (isAdopted ? split.inside : '') + split.after, 'latin1');
       try {
         const staged = await stage(opened, bytes, known, known.stats.mode, path);
+        if (!isAdopted) await check?.(opened);
+        if (isChangedSince(opened, known))
+          throw targetError(target, 'another program changed the file; repeat the command');
         await swapIn(opened, bytes, known, staged);
       } finally {
         await removeIfThere(opened.staged);

@@ -5,6 +5,7 @@ import type { InstallPlan, PlannedFile } from '../../recipes/install.ts';
 import type { Choice } from '../../recipes/options.ts';
 import { notesOf } from '../../recipes/options.ts';
 import type { NextStep } from './agents.ts';
+import { changeLines, type TargetChange } from './target-change.ts';
 
 const STATE_LABELS = {
   new: 'new',
@@ -18,6 +19,7 @@ export interface AddReport {
   readonly plan: InstallPlan;
   readonly choice: Choice;
   readonly written: readonly PlannedFile[];
+  readonly change: TargetChange;
   /** Required programs and directories that this host lacks. */
   readonly missing: readonly string[];
   /** True if the agent is a systemd service that needs a drop-in to write the target. */
@@ -27,7 +29,7 @@ export interface AddReport {
   readonly next: NextStep;
 }
 
-export function addText({ plan, choice, written, missing, isSandboxed, sandbox }: AddReport): string {
+export function addText({ plan, choice, written, change, missing, isSandboxed, sandbox }: AddReport): string {
   const { recipe, target } = plan;
   if (written.length === 0) {
     return `${plan.name} is already installed in ${plan.directory} and up to date; nothing was written.`;
@@ -49,6 +51,7 @@ export function addText({ plan, choice, written, missing, isSandboxed, sandbox }
   return [
     'Wrote',
     ...rows,
+    ...changeLines(change),
     '',
     ...keeps,
     ...notesOf(recipe, choice).map((note) => `One-time setup: ${note}`),
@@ -91,7 +94,7 @@ function showing({ recipe }: InstallPlan): string {
   return recipe.renderer === undefined ? 'handlers' : 'render -list';
 }
 
-export function addRecord({ plan, choice, written, missing, next }: AddReport): string {
+export function addRecord({ plan, choice, written, change, missing, next }: AddReport): string {
   const record: Json = {
     name: plan.name,
     recipe: plan.recipe.name,
@@ -101,6 +104,8 @@ export function addRecord({ plan, choice, written, missing, next }: AddReport): 
       standing,
       written: written.some((one) => one.path === path),
     })),
+    diff: change.diff,
+    copy: change.copy ?? null,
     once: notesOf(plan.recipe, choice),
     missing,
     next: next.command,
@@ -109,12 +114,13 @@ export function addRecord({ plan, choice, written, missing, next }: AddReport): 
 }
 
 /** Formats the output of a dry run as unified diffs. */
-export function planText({ files }: InstallPlan): string {
-  return files
+export function planText({ plan, change }: AddReport): string {
+  return plan.files
     .map(({ path, bytes, present, standing }) =>
       standing === 'same'
         ? `# ${path} would not change`
         : unifiedDiff(path, present?.toString(), bytes?.toString() ?? ''),
     )
+    .concat(changeLines(change))
     .join('\n');
 }

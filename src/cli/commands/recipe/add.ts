@@ -28,6 +28,7 @@ import { awaitRender, warnOfStoppedUnit } from './first-render.ts';
 import { RECIPE_FLAGS } from './flags.ts';
 import { warnOfNewHostName } from './host-name.ts';
 import { LOADER, refuseBadConfig } from './loader.ts';
+import { protectTarget } from './target-change.ts';
 
 const FLAGS = {
   ...RECIPE_FLAGS,
@@ -60,7 +61,8 @@ const FLAGS = {
   },
   force: {
     type: 'boolean',
-    describe: 'Overwrite files that you edited. Each edited file is first saved as FILE.old.',
+    describe:
+      'Overwrite files that you edited, and other configuration in the target file. A copy of each file is saved first.',
   },
   now: {
     type: 'boolean',
@@ -114,12 +116,14 @@ export const command = defineCommand({
     const plan = planInstall({ ...request, extra: isManaged ? [file] : [] });
     await refuseUnusable(recipe, plan, choice, context);
     if (!flags['dry-run'] && !flags.force) refuseEdited(plan);
+    const change = await protectTarget({ plan, known, flags }, context);
     const written = flags['dry-run'] ? [] : await install(plan);
     const isSandboxed = dropIn?.opened !== undefined && (withDropIn || isServiceConfigDir(directory));
     const report: AddReport = {
       plan,
       choice,
       written,
+      change,
       missing: [
         ...missingRequirements(plan, isSandboxed, context),
         ...missingPrograms(recipe, choice, context),
@@ -135,7 +139,7 @@ export const command = defineCommand({
     const isCarriedOut = flags.now && !flags['dry-run'];
     const { out } = context;
     if (format === 'json') out.line(addRecord(report));
-    else if (flags['dry-run']) out.line(planText(plan));
+    else if (flags['dry-run']) out.line(planText(report));
     else out.line([addText(report), ...(isCarriedOut ? [] : nextLines(report, context.program))].join('\n'));
     if (isCarriedOut) {
       const { command: ran, agents } = await applyStep(report.next, context, {

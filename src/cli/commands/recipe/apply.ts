@@ -69,24 +69,30 @@ export function earlierFile({ path, present, mode }: PlannedFile): EarlierFile {
   return { path, mode, base64: present?.toString('base64') };
 }
 
-function serviceAgent(): readonly AgentFlags[] {
+export function serviceAgent(): readonly AgentFlags[] {
   const record = readServiceRecord();
   return record === undefined ? [] : [{ 'rpc-addr': record.rpcAddress, 'rpc-auth': record.rpcAuth }];
 }
 
+/** Finds the RPC socket and key of an agent outside systemd. */
+export async function processAgent(pid: number, { env }: CommandContext): Promise<AgentFlags | undefined> {
+  const socket = unixListenerOf(pid);
+  if (socket === undefined) return undefined;
+  const { given } = splitLine(agentArguments(pid), runFlags(), false);
+  const { config } = await readConfiguration(given, env, systemHost);
+  return { 'rpc-addr': `unix:${socket}`, 'rpc-auth': config?.rpcAuth ?? '' };
+}
+
 /** Reloads an agent outside systemd. Falls back to SIGHUP for an older release, and if the RPC key is unknown. */
 async function reloadProcess(pid: number, context: CommandContext): Promise<Applied> {
-  const socket = unixListenerOf(pid);
-  if (socket !== undefined) {
-    const { given } = splitLine(agentArguments(pid), runFlags(), false);
-    const { config } = await readConfiguration(given, context.env, systemHost);
-    const flags = { 'rpc-addr': `unix:${socket}`, 'rpc-auth': config?.rpcAuth ?? '' };
+  const flags = await processAgent(pid, context);
+  if (flags !== undefined) {
     const record = await requestReload(context, { flags: () => flags }).catch((error: Error) => {
       if (!/Authentication required|Invalid authentication/.test(error.message)) throw error;
     });
     if (record !== undefined) {
       showReload(record, context);
-      return { command: `${context.program} reload -rpc-addr=unix:${socket}`, agents: [flags] };
+      return { command: `${context.program} reload -rpc-addr=${flags['rpc-addr']}`, agents: [flags] };
     }
   }
   process.kill(pid, 'SIGHUP');

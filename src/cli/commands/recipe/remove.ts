@@ -10,8 +10,10 @@ import type { JsonObject } from '../../recipes/recipe.ts';
 import { installedIn, readRecord } from '../../recipes/record.ts';
 import {
   cleanBlock,
+  listenersIn,
   planRemoval,
   refuseEditedRemoval,
+  refuseInvalid,
   remove,
   type TargetState,
   targetState,
@@ -27,7 +29,7 @@ export const command = defineCommand({
   offers: ['installed'],
   examples: [
     ['hosts', 'Remove the recipe from /etc/reeve'],
-    ['-clean hosts', 'Also remove the managed block from /etc/hosts'],
+    ['-clean -now hosts', 'Also remove the managed block from /etc/hosts'],
     ['-dry-run hosts', 'Show what would be removed'],
   ],
   describe: [
@@ -36,7 +38,11 @@ export const command = defineCommand({
   ].join('\n\n'),
   builder: {
     ...RECIPE_FLAGS,
-    clean: { type: 'boolean', describe: 'Also remove the managed block from the target file.' },
+    clean: {
+      type: 'boolean',
+      describe:
+        'Also remove the managed block from the target file, unless the file would then fail its check. An adopted section loses only the markers.',
+    },
     force: { type: 'boolean', describe: 'Remove files even if they were edited.' },
     now: {
       type: 'boolean',
@@ -46,7 +52,7 @@ export const command = defineCommand({
   },
   flagsAnywhere: true,
   handler: async ({ _: args, ...flags }, context) => {
-    const { out, env, program } = context;
+    const { out, program } = context;
     const format = outputFormat(flags);
     const [name, ...more] = args;
     if (name === undefined)
@@ -67,17 +73,18 @@ export const command = defineCommand({
     const before = targetState(target, spec?.block);
     if (!flags['dry-run'] && !flags.force) refuseEditedRemoval(plan);
     // Clean the target file before deleting the recipe's files, so that a failure leaves everything unchanged.
-    const cleaned =
-      flags.clean && !flags['dry-run'] && spec?.block !== undefined
-        ? await cleanBlock(target, spec.block, env['PATH'])
-        : false;
+    const listeners = flags.clean && spec !== undefined ? await listenersIn(spec) : [];
+    const cleaned = flags.clean && !flags['dry-run'] && (await clean(spec, context));
+    for (const address of listeners)
+      out.error(
+        `Warning: -clean removes the listener on ${address} from ${target}. Unless you add another, the port closes at the program's next reload or restart.`,
+      );
     if (!flags['dry-run']) remove(plan);
     const remains = cleaned ? 'no-block' : before;
     const isCarriedOut = flags.now && !flags['dry-run'];
     const ran = isCarriedOut ? await applyRemoval(plan.files, step, context) : undefined;
     // Until the reload, the agent may have restored the block.
-    if (ran !== undefined && flags.clean && spec?.block !== undefined)
-      await cleanBlock(target, spec.block, env['PATH']);
+    if (ran !== undefined && flags.clean) await clean(spec, context);
     const next = isCarriedOut ? undefined : commandAfter(plan.files, step);
     if (format === 'json') {
       out.line(
@@ -94,19 +101,25 @@ export const command = defineCommand({
       out.line(
         `${path} stays, because the agent needs it to release the duty. You can delete it afterwards.`,
       );
-    out.line(`\n${remainsText(remains, target, cleaned)}`);
+    const isAdopted = spec?.block?.missing !== undefined;
+    out.line(`\n${remainsText(remains, target, cleaned, isAdopted)}`);
     if (flags['dry-run']) return EXIT.ok;
     if (ran !== undefined) out.line(`\nRan: ${ran}`);
     else if (next === undefined)
       out.line('\nNo running agent reads this directory: there is nothing else to do.');
     else {
-      const back = cleaned ? ', and restores the block within seconds' : '';
+      const back = cleaned && !isAdopted ? ', and restores the block within seconds' : '';
       const work = target === '' ? 'use the recipe' : 'update the file';
       out.line(`\nNext: ${next}\n      (until then the agent continues to ${work}${back})`);
     }
     return EXIT.ok;
   },
 });
+
+async function clean(spec: RendererSpec | undefined, { env }: CommandContext): Promise<boolean> {
+  if (spec?.block === undefined) return false;
+  return await cleanBlock(spec.target, spec.block, env['PATH'], (opened) => refuseInvalid(spec, opened, env));
+}
 
 /**
  * Returns the command that applies the removal to a running agent and to systemd. Returns undefined if no command is
@@ -146,7 +159,10 @@ function specOf(directory: string, name: string): RendererSpec | undefined {
   }
 }
 
-function remainsText(remains: TargetState, target: string, cleaned: boolean): string {
+function remainsText(remains: TargetState, target: string, cleaned: boolean, isAdopted: boolean): string {
+  if (isAdopted && cleaned) return `The markers were removed from ${target}; the servers stay.`;
+  if (isAdopted && remains === 'block')
+    return `${target} is unchanged; -clean removes only the markers, and the servers stay.`;
   switch (remains) {
     case 'no-file':
       return target === '' ? 'The recipe did not manage a file.' : `${target} does not exist.`;
