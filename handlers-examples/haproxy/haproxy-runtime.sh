@@ -61,6 +61,7 @@ make_plan() {
     [ -r "$previous" ] || previous=/dev/null
     ask "show servers state $backend" | awk -v backend="$backend" -v renderer="$renderer" -v pid="$pid" "$READ_RUNNING"'
         part == "old" || part == "new" {
+            sub(/\r$/, "")
             if (FNR == 1 || $1 == "defaults") default_weight = 1
             if ($3 == "reeve" && $4 == renderer && $2 ~ /^(BEGIN|END)$/) {
                 in_block = $2 == "BEGIN"
@@ -68,7 +69,7 @@ make_plan() {
             }
             if ($1 ~ /^(global|defaults|frontend|backend|listen|peers|resolvers|ring)$/) {
                 section = $2
-                inside = $1 == "backend" && (backend == "" ? in_block : section == backend)
+                inside = $1 ~ /^(backend|listen)$/ && (backend == "" ? in_block : section == backend)
                 inherited = inside || $1 == "defaults"
             }
             if (inherited && $1 == "default-server") for (i = 2; i < NF; i++) if ($i == "weight") default_weight = $(i + 1)
@@ -77,6 +78,7 @@ make_plan() {
             rest = ""
             for (i = 4; i <= NF; i++) {
                 if ($i == "weight") share = $(++i)
+                else if ($i == "id" || ($i == "cookie" && $(i + 1) == $2)) rest = rest " " $(i++)
                 else rest = rest " " $i
             }
             # The socket cannot change the options of a server.

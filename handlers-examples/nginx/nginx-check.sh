@@ -3,6 +3,15 @@
 set -e
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
+# A second argument names an adopted upstream. The rest of its file may depend on other files, so only the servers are checked.
+if [ -n "${2:-}" ]; then
+    {
+        echo "upstream $2 { server 127.0.0.1:9 down;"
+        sed -n '/^[[:space:]]*# BEGIN reeve /,/^[[:space:]]*# END reeve /p' "$1"
+        echo '}'
+    } > "$work/upstream.conf"
+    set -- "$work/upstream.conf"
+fi
 cat > "$work/nginx.conf" <<END
 pid "$work/pid";
 error_log stderr;

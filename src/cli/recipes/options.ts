@@ -11,6 +11,11 @@ export interface Choice {
   readonly values: ReadonlyMap<string, string>;
   /** The tags that select members. If undefined, the recipe's own tags apply. */
   readonly tags: ReadonlyMap<string, string> | undefined;
+  /**
+   * Template variables that `recipe add` derived from the target. For an adopted section, `adopted` is its name, and
+   * `missing` is the command that adopts it again.
+   */
+  readonly learned?: ReadonlyMap<string, string> | undefined;
 }
 
 /** A program and its arguments, separated by single spaces. The renderer fills in placeholders such as `{target}`. */
@@ -113,6 +118,8 @@ function optionGrammar(name: string, grammar: string): Grammar {
 
 /** Returns the manual steps that the operator must still perform, given the chosen options. */
 export function notesOf(recipe: Recipe, choice: Choice): readonly string[] {
+  // An adopted section is already in use.
+  if (choice.learned?.has('adopted')) return [];
   const values = optionValues(recipe, choice);
   return recipe.notes
     .filter(({ unless }) => unless === undefined || (values.get(unless) ?? '') === '')
@@ -163,7 +170,7 @@ export interface FragmentRequest {
  * @throws CodedError `ERR_RECIPE_OPTION` or `ERR_RECIPE`
  */
 export function fragmentOf({ recipe, name, directory, choice }: FragmentRequest): JsonObject {
-  const words = new Map(optionValues(recipe, choice));
+  const words = new Map([['adopted', choice.learned?.get('adopted') ?? ''], ...optionValues(recipe, choice)]);
   for (const [word, file] of recipe.files) words.set(word, installedPath(directory, name, file));
   const fill = (block: JsonObject | undefined): JsonObject | undefined =>
     block === undefined ? undefined : (filled(recipe, block, words) as JsonObject);
@@ -180,10 +187,20 @@ export function fragmentOf({ recipe, name, directory, choice }: FragmentRequest)
     );
   }
   return {
-    ...(renderer && { renderers: { [name]: selecting(renderer, choice, recipe.lists.statuses) } }),
+    ...(renderer && { renderers: { [name]: selecting(withLearned(renderer, choice), choice, recipe.lists.statuses) } }),
     ...(handler && { handlers: { [name]: selecting(handler, choice, undefined) } }),
     ...(duty && { duties: { [name]: duty } }),
     ...fill(recipe.additions),
+  };
+}
+
+function withLearned(renderer: JsonObject, { learned }: Choice): JsonObject {
+  if (learned === undefined) return renderer;
+  const { missing, ...vars } = Object.fromEntries(learned);
+  return {
+    ...renderer,
+    vars: { ...(renderer['vars'] as JsonObject), ...vars },
+    ...(missing !== undefined && { block: { comment: '#', missing } }),
   };
 }
 

@@ -41,6 +41,7 @@ export function recordText({ recipe, choice, target, files }: Installed): string
     recipe,
     set: Object.fromEntries(choice.values),
     ...(choice.tags && { tags: Object.fromEntries(choice.tags) }),
+    ...(choice.learned?.size && { learned: Object.fromEntries(choice.learned) }),
     target,
     files: Object.fromEntries(files),
   };
@@ -65,7 +66,7 @@ export function readRecord(directory: string, name: string): Installed | undefin
     if (typeof recipe !== 'string' || typeof target !== 'string') throw new Error("it has no 'recipe'");
     const map = (key: string): ReadonlyMap<string, string> =>
       textMap(key, root[key], (why) => new Error(why));
-    const choice = { values: map('set'), tags: tags === undefined ? undefined : map('tags') };
+    const choice = { values: map('set'), tags: tags === undefined ? undefined : map('tags'), ...('learned' in root && { learned: map('learned') }) };
     return { name, recipe, choice, target, files: map('files') };
   } catch (error) {
     throw new CodedError(

@@ -113,10 +113,15 @@ export interface InstalledCopy extends Installed {
  */
 export async function testInstalled(request: TestRequest, copy: InstalledCopy): Promise<TestReport> {
   const { recipe } = request;
+  if (copy.choice.learned?.has('adopted')) {
+    // The fixtures lack the operator's section, so the copy's template generates a section around its server lines.
+    const choice = { ...copy.choice, learned: undefined };
+    return testInstalled(request, { ...copy, choice, fragment: fragmentOf({ ...copy, choice, recipe }) });
+  }
   const differences: string[] = [];
   const run = (shipped: Fixture): FixtureRun => {
     const fixture = { ...withMarkersOf(copy, request, shipped), fillsSettings: true };
-    const reference = asShipped(request, fixture, { values: copy.choice.values, tags: undefined }, copy);
+    const reference = asShipped(request, fixture, { ...copy.choice, tags: undefined }, copy);
     const outcome = asInstalled(request, fixture, copy);
     const name = `${copy.name} (${fixture.name})`;
     const texts = [reference, outcome].map((one) => masked(fixture, one).bytes.toString());

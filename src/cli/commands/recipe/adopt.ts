@@ -1,0 +1,106 @@
+import { shellWord } from '../../../base/text.ts';
+import { splitAtBlock } from '../../../features/render/file/block.ts';
+import { withLock } from '../../../features/render/file/lock.ts';
+import { stage } from '../../../features/render/file/stage.ts';
+import { swapIn } from '../../../features/render/file/swap.ts';
+import { readTarget, withTarget } from '../../../features/render/file/target.ts';
+import type { RendererSpec } from '../../../features/render/spec.ts';
+import type { CommandContext } from '../../command.ts';
+import { markersOf, PROGRAMS, planAdoption } from '../../recipes/adopt/adopt.ts';
+import { checkAdvice, loadedText, readableText, refuseFailingCheck } from '../../recipes/adopt/haproxy-check.ts';
+import { generatedVars, refuseBoundPort } from '../../recipes/adopt/haproxy-rules.ts';
+import { refusal } from '../../recipes/adopt/section.ts';
+import { type InstallRequest, planInstall } from '../../recipes/install.ts';
+import { type Choice, optionValues } from '../../recipes/options.ts';
+import type { Installed } from '../../recipes/record.ts';
+import { candidatesOf, resolveHost } from './candidates.ts';
+import { DEFAULT_CONFIG_DIR } from './flags.ts';
+import { LOADER } from './loader.ts';
+
+/** Fits the haproxy and nginx recipes to the file that they are added to. */
+
+export interface Fit {
+  readonly choice: Choice;
+  readonly notes: readonly string[];
+  /** The target before and after it gets markers. Undefined unless a section is adopted. */
+  readonly adopted?: { readonly path: string; readonly before: Buffer; readonly after: Buffer };
+  /** What to try if the renderer's check fails. */
+  readonly checkAdvice?: string;
+}
+
+/** The options that only affect a generated section. */
+const GENERATED_ONLY = ['mode', 'balance', 'method', 'keepalive'];
+
+export async function fitToTarget(request: InstallRequest, known: Installed | undefined, force: boolean, context: CommandContext): Promise<Fit> {
+  const { recipe, source: program, name, directory, choice } = request;
+  if (program !== 'haproxy' && program !== 'nginx') return { choice, notes: [] };
+  const values = optionValues(recipe, choice);
+  const spec = LOADER.renderer(planInstall(request).fragment, name);
+  const path = spec.target;
+  const text = readableText(path);
+  const { option } = PROGRAMS[program];
+  const section = values.get(option) ?? '';
+  const bind = values.get('bind') ?? '';
+  const isInstalled = known?.target === path;
+  const earlier = isInstalled && known.choice.learned?.has('adopted') ? known.choice.learned : undefined;
+  const isOwnFile = text.startsWith('# Kept by reeve') || (isInstalled && earlier === undefined);
+  if (program === 'nginx' && isOwnFile && !/\bserver\s*\{|# BEGIN reeve /.test(text)) return { choice, notes: [] };
+  const generated = program === 'haproxy' ? fitGenerated(choice, spec, text, force ? '' : bind) : { choice, notes: [] };
+  const isEveryService = values.get('provides') === '*';
+  const adoption = await planAdoption({
+    program,
+    name,
+    path,
+    text,
+    section: isEveryService ? '*' : section,
+    chosen: choice.values,
+    earlier,
+    candidates: () => candidatesOf(spec.policy.filter, directory, context),
+    resolve: resolveHost,
+  });
+  if (adoption === undefined) return generated;
+  if (bind !== '') {
+    throw refusal(
+      `${path} already has the backend '${section}', so reeve would manage only its servers and create no frontend`,
+      'Use -set bind= to adopt it, or -set backend=NAME for a new backend',
+    );
+  }
+  if (program === 'haproxy' && !force) await refuseFailingCheck(spec, text, context.env['PATH']);
+  const command = [
+    `reeve recipe add ${program} -set ${option}=${section}`,
+    ...(name === program ? [] : [`-name ${name}`]),
+    ...(directory === DEFAULT_CONFIG_DIR ? [] : [`-config-dir ${shellWord(directory)}`]),
+    '-now',
+  ].join(' ');
+  const ignored = GENERATED_ONLY.filter((one) => choice.values.has(one));
+  return {
+    choice: { ...choice, learned: new Map(Object.entries({ ...adoption.vars, missing: command })) },
+    notes: [...adoption.notes, ...ignored.map((one) => `Warning: -set ${one} has no effect on an adopted ${option}; edit ${path} instead.`)],
+    adopted: { path, before: Buffer.from(text, 'latin1'), after: Buffer.from(adoption.text, 'latin1') },
+  };
+}
+
+function fitGenerated(choice: Choice, { name, target, commands }: RendererSpec, text: string, bind: string): Fit {
+  const { before, after } = splitAtBlock(target, text, markersOf(name));
+  const { check = [] } = commands;
+  if (bind !== '') refuseBoundPort(loadedText(check, target) + before + after, bind);
+  const vars = generatedVars(loadedText(check.slice(0, check.indexOf('{staged}')), target) + before);
+  return { choice: { ...choice, learned: new Map(Object.entries(vars)) }, notes: [], checkAdvice: checkAdvice(text) };
+}
+
+export function needsMarkers({ adopted }: Fit): boolean {
+  return adopted !== undefined && !adopted.before.equals(adopted.after);
+}
+
+/** Writes the markers. The servers stay the same, so the program needs no reload. */
+export async function placeMarkers(fit: Fit, { env }: CommandContext): Promise<void> {
+  if (fit.adopted === undefined || !needsMarkers(fit)) return;
+  const { path, before, after } = fit.adopted;
+  await withTarget(path, undefined, (target) =>
+    withLock(target, async () => {
+      const known = readTarget(target);
+      if (!known?.bytes.equals(before)) throw refusal(`${path} changed while this command ran`, 'Repeat the command');
+      await swapIn(target, after, known, await stage(target, after, known, known.stats.mode, env['PATH']));
+    }),
+  );
+}

@@ -1,0 +1,175 @@
+import { type BlockSpec, splitAtBlock } from '../../../features/render/file/block.ts';
+import { haproxyBackends } from './haproxy.ts';
+import { backendFindings } from './haproxy-rules.ts';
+import { learnOptions, learnPort } from './learn.ts';
+import { indentAt, ownerAt, withMarkers } from './markers.ts';
+import { type Candidate, identitiesOf, isListedIn, type Match, matchLine, type Resolver } from './match.ts';
+import { nginxAdvice, nginxUpstreams } from './nginx.ts';
+import { type Findings, quoted, refusal, type Section, unquoted } from './section.ts';
+
+/** Plans how a recipe takes over the server lines of an existing section. Writes nothing. */
+
+export const PROGRAMS = {
+  haproxy: { option: 'backend', weightPrefix: 'weight ', sections: haproxyBackends, findings: backendFindings },
+  nginx: {
+    option: 'upstream',
+    weightPrefix: 'weight=',
+    sections: nginxUpstreams,
+    findings: (text: string): Findings => ({ vars: {}, notes: nginxAdvice(text) }),
+  },
+} as const;
+
+const MAX_SERVER_LINES = 10_000;
+const MAX_NAMED_MEMBERS = 10;
+
+export interface AdoptRequest {
+  readonly program: keyof typeof PROGRAMS;
+  /** The name under which the recipe is installed. */
+  readonly name: string;
+  readonly path: string;
+  readonly text: string;
+  readonly section: string;
+  /** The options that the operator has set. */
+  readonly chosen: ReadonlyMap<string, string>;
+  /** The variables of an earlier adoption in this file. */
+  readonly earlier?: ReadonlyMap<string, string> | undefined;
+  /** Returns undefined if no agent is running. */
+  readonly candidates: () => Promise<readonly Candidate[] | undefined>;
+  readonly resolve: Resolver;
+}
+
+export interface Adoption extends Findings {
+  /** The file with markers around the server lines. */
+  readonly text: string;
+}
+
+export function markersOf(name: string): BlockSpec {
+  return { begin: `# BEGIN reeve ${name}`, end: `# END reeve ${name}` };
+}
+
+/**
+ * Returns undefined if the recipe must generate the section.
+ * @throws CodedError `ERR_RECIPE_ADOPT`, or `ERR_RENDER_BLOCK` if the markers are damaged
+ */
+export async function planAdoption(request: AdoptRequest): Promise<Adoption | undefined> {
+  const { name, path, text, chosen, earlier } = request;
+  const program = PROGRAMS[request.program];
+  const markers = markersOf(name);
+  const { before, inside, after } = splitAtBlock(path, text, markers);
+  const hasMarkers = inside !== undefined;
+  const isMarked = (at: number): boolean => at >= before.length && at < text.length - after.length;
+  const section = findSection(request, hasMarkers ? before.length : undefined, isMarked);
+  if (section === undefined) return undefined;
+  const candidates = await request.candidates();
+  const all = await Promise.all(section.servers.map((line) => matchLine(line, candidates ?? [], request.resolve)));
+  const isTaken = ({ line, server }: Match): boolean =>
+    hasMarkers ? isMarked(line.at) : server !== undefined && !line.isReserve && ownerAt(text, line.at) === undefined;
+  const kept = all.filter((one) => !isTaken(one));
+  // Nothing can be learned from the nginx template's placeholder.
+  const taken = all.filter((one) => isTaken(one) && one.line.words.join(' ') !== 'server 127.0.0.1:9 down');
+  if (!hasMarkers && taken.length === 0) throw noMatch(request, section, candidates);
+  // Lines that reeve has written contain the members' own ports and weights, so they are not learned again.
+  const known = hasMarkers && earlier?.get('adopted') === request.section ? earlier : undefined;
+  const port = (known ? (chosen.get('port') ?? known.get('port')) : learnPort(taken, chosen.get('port'))) ?? '80';
+  const server = chosen.get('server') ?? (known ? known.get('server') : learnOptions(taken, program.weightPrefix));
+  const findings = program.findings(text, section, known ? [] : taken);
+  const others = new Set(kept.flatMap((one) => identitiesOf(one, port)));
+  const twice = taken.find((one) => !known && one.server !== undefined && isListedIn(others, one.server, port));
+  if (twice !== undefined) {
+    throw refusal(
+      `another line has the address or the member name of ${quoted(twice.line)}, so that server would be listed twice`,
+      'Remove or rename the other line',
+    );
+  }
+  const listed = new Set(taken.map((one) => one.server));
+  const rest = (candidates ?? []).filter((one) => one.isAlive && !listed.has(one));
+  const { cookie, ...findingsButCookie } = findings.vars;
+  return {
+    text: hasMarkers ? text : withMarkers(text, taken.map(({ line }) => line), markers),
+    vars: {
+      ...Object.fromEntries(known ?? []),
+      ...findingsButCookie,
+      ...(cookie !== undefined && known === undefined && { cookie }),
+      ...(server !== undefined && { server }),
+      port,
+      adopted: request.section,
+      indent: taken[0] === undefined ? '    ' : indentAt(text, taken[0].line.at),
+      others: [...others].join(' '),
+    },
+    notes: [
+      `reeve manages only the server lines of ${quoted(section)} (default port ${port}):`,
+      ...(known ? [] : taken.map(takenText)),
+      ...kept.map(({ line }) => `  keeps ${quoted(line)}`),
+      ...rest.map((one) =>
+        isListedIn(others, one, port)
+          ? `  skips ${one.name}, which has a line outside the markers; maintenance does not drain that line`
+          : `  adds ${one.name} (${one.address}) while it is in service`,
+      ),
+      ...findings.notes,
+      `If configuration management writes ${path}, put the markers '${markers.begin}' and '${markers.end}' around these servers in its template.`,
+    ],
+  };
+}
+
+function takenText({ line, server }: Match): string {
+  if (server === undefined) return `  replaces ${quoted(line)}, which is between the markers`;
+  return `  adopts ${quoted(line)} as ${server.name} (${server.address})${server.isAlive ? '' : ', which is listed again when it returns'}`;
+}
+
+/** Finds the operator's section, and checks that any markers, which start at `marker`, enclose only its server lines. */
+function findSection(request: AdoptRequest, marker: number | undefined, isMarked: (at: number) => boolean): Section | undefined {
+  const { name, path, text } = request;
+  const { option, sections } = PROGRAMS[request.program];
+  const all = sections(text);
+  const named = all.filter(({ words }) => unquoted(words[1]) === request.section);
+  const marked = all.find(({ at, end }) => marker !== undefined && at < marker && marker < end);
+  const section = named.find((one) => one === marked) ?? named[0];
+  if (named.some(({ at }) => isMarked(at))) return undefined;
+  if (section === undefined) {
+    if (request.earlier === undefined && !marked?.servers.some(({ at }) => isMarked(at))) return undefined;
+    throw refusal(
+      `${path} has no ${option} '${request.section}', and '${name}' is set up for the servers of an existing ${option}`,
+      `Name that section with -set ${option}=NAME, or generate a new one under another -name`,
+    );
+  }
+  const owner = ownerAt(text, section.at);
+  if (owner !== undefined)
+    throw refusal(`the recipe '${owner}' generates ${quoted(section)}`, `Use -name ${owner}, or another -set ${option}=NAME`);
+  if (section.servers.length > MAX_SERVER_LINES)
+    throw refusal(`${quoted(section)} has more than ${MAX_SERVER_LINES} servers`, 'Split the section');
+  if (marker === undefined) {
+    if (named.length === 1) return section;
+    throw refusal(`${path} has ${quoted(section)} more than once`, `To choose one, ${markerAdvice(name)}`);
+  }
+  if (section !== marked || isMarked(section.end)) {
+    throw refusal(
+      `the markers of '${name}' in ${path} are not inside ${quoted(section)}`,
+      'Use another -name for this section, or move the markers around its server lines',
+    );
+  }
+  const other = section.body.find(({ at, words }) => isMarked(at) && words[0] !== 'server');
+  if (other === undefined) return section;
+  throw refusal(`${quoted(other)} is between reeve's markers, and would be deleted`, 'Move it outside the markers');
+}
+
+function markerAdvice(name: string): string {
+  const { begin, end } = markersOf(name);
+  return `put the lines '${begin}' and '${end}' around the servers to replace`;
+}
+
+function noMatch({ name, text }: AdoptRequest, section: Section, candidates: readonly Candidate[] | undefined): Error {
+  const owner = ownerAt(text, section.servers[0]?.at ?? 0);
+  if (owner !== undefined)
+    return refusal(`the recipe '${owner}' manages the servers of ${quoted(section)}`, `Use -name ${owner}`);
+  if (candidates === undefined) {
+    return refusal(
+      `no running agent reads this configuration directory, so the servers of ${quoted(section)} cannot be matched with members`,
+      `Start the agent and join the cluster, or ${markerAdvice(name)}`,
+    );
+  }
+  const names = candidates.slice(0, MAX_NAMED_MEMBERS).map((one) => `${one.name} at ${one.address}`);
+  return refusal(
+    `no active server line of ${quoted(section)} points to a selected member (${candidates.length} selected${names.map((one) => `; ${one}`).join('')})`,
+    `Start agents on the servers and select them with -tag KEY=VALUE or -set provides=SERVICE, or ${markerAdvice(name)}`,
+  );
+}

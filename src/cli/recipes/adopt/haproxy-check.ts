@@ -1,0 +1,54 @@
+import { existsSync, readdirSync, statSync } from 'node:fs';
+import { join } from 'node:path';
+import { runCommand } from '../../../features/render/file/command.ts';
+import { MAX_FILE_BYTES } from '../../../features/render/file/target.ts';
+import { fillArguments, type RendererSpec } from '../../../features/render/spec.ts';
+import { readFileSync } from 'node:fs';
+import { daemonPath, findProgram } from '../checker.ts';
+import { refusal } from './section.ts';
+
+/** HAProxy's service may load more files and variables than the recipe's `check` command does. */
+
+/** Names the usual reasons why a file that HAProxy runs with fails the check. */
+export function checkAdvice(text: string): string {
+  const variables = new Set([...text.replace(/#.*/g, '').matchAll(/\$\{?([A-Za-z_]\w*)/g)].map(([, name]) => `${name}=…`));
+  const files =
+    "If HAProxy loads several files, list the others in the check, as in -set check='haproxy -c -f {staged} -f /etc/haproxy/conf.d'";
+  if (variables.size === 0) return files;
+  return `The file uses environment variables, and the check does not read /etc/default/haproxy: use -set check='env ${[...variables].join(' ')} haproxy -c -f {staged}'. ${files}`;
+}
+
+/** Refuses a file that already fails the check, because the agent could never update it. */
+export async function refuseFailingCheck(spec: RendererSpec, text: string, path: string | undefined): Promise<void> {
+  const { target, name, commands, timeoutMs } = spec;
+  const argv = fillArguments(commands.check ?? [], { staged: target, target, name });
+  if (argv[0] === undefined || findProgram(argv[0], path) === undefined) return;
+  const env = { PATH: daemonPath(path), REEVE_STAGED: target, REEVE_TARGET: target, REEVE_RENDERER: name };
+  const { ok, stdout, stderr } = await runCommand({ step: 'check', argv, env, timeoutMs });
+  if (ok) return;
+  throw refusal(
+    `'${argv.join(' ')}' fails, so reeve could not update the file`,
+    `${checkAdvice(text)}. Otherwise correct the file, or use -force.\n${(stdout + stderr).trim()}`,
+  );
+}
+
+/** The text of the other files that these arguments load with `-f`. */
+export function loadedText(argv: readonly string[], target: string): string {
+  const filesIn = (folder: string): string[] =>
+    readdirSync(folder).filter((name) => /^[^.].*\.cfg$/.test(name)).sort().map((name) => join(folder, name));
+  return argv
+    .filter((word, index) => argv[index - 1] === '-f' && existsSync(word))
+    .flatMap((path) => (statSync(path).isDirectory() ? filesIn(path) : [path]))
+    .map((path) => (path === target ? '' : `${readableText(path)}\n`))
+    .join('');
+}
+
+/** Returns an empty string for a file that is missing or unreadable, which the renderer reports. */
+export function readableText(path: string): string {
+  try {
+    const stats = statSync(path);
+    return stats.isFile() && stats.size <= MAX_FILE_BYTES ? readFileSync(path, 'latin1') : '';
+  } catch {
+    return '';
+  }
+}

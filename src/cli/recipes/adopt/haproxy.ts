@@ -1,0 +1,63 @@
+import { type Section, type ServerLine, type Statement, splitAddress, unquoted } from './section.ts';
+
+/** Recognises the section headers and server lines in an HAProxy file. */
+
+const HEADER =
+  /^(?:global|defaults|frontend|backend|listen|peers|resolvers|userlist|mailers|cache|program|ring|http-errors|fcgi-app|log-forward|log-profile|crt-store|traces|acme)$/;
+const WORD = /#.*|(?:\\.|"(?:\\.|[^"\\])*"|'[^']*'|[^ \t\r#])+/g;
+
+export function haproxySections(text: string): readonly Section[] {
+  const found: (Statement & { body: Statement[] })[] = [];
+  for (const { 0: line, index } of text.matchAll(/[^\n]+/g)) {
+    const tokens = [...line.matchAll(WORD)].filter(([word]) => !word.startsWith('#'));
+    const [first, last] = [tokens[0], tokens.at(-1)];
+    if (first === undefined || last === undefined) continue;
+    const words = tokens.map(([word]) => word);
+    const statement = { at: index + first.index, end: index + last.index + last[0].length, words };
+    if (HEADER.test(first[0])) found.push({ ...statement, body: [] });
+    else found.at(-1)?.body.push(statement);
+  }
+  return found.map((section, index) => ({
+    ...section,
+    end: found[index + 1]?.at ?? text.length,
+    servers: serverLines(section.body),
+  }));
+}
+
+export function haproxyBackends(text: string): readonly Section[] {
+  return haproxySections(text).filter(({ words: [kind] }) => kind === 'backend' || kind === 'listen');
+}
+
+function serverLines(body: readonly Statement[]): readonly ServerLine[] {
+  let inherited: readonly string[] = [];
+  return body.flatMap((statement) => {
+    const [keyword, name, address, ...options] = statement.words;
+    if (keyword === 'default-server') inherited = [...inherited, ...statement.words];
+    if (keyword !== 'server' && keyword !== 'server-template') return [];
+    const take = (option: string): string | undefined =>
+      options.includes(option) ? options.splice(options.indexOf(option), 2)[1] : undefined;
+    const own = { cookie: take('cookie'), weight: take('weight'), id: take('id') };
+    const all = [...inherited, ...options];
+    const isOn = (on: string, off: string): boolean => all.lastIndexOf(on) > all.lastIndexOf(off);
+    const { host, port = '' } = haproxyAddress(keyword === 'server' ? address : '');
+    const isReserve = isOn('backup', 'no-backup') || isOn('disabled', 'enabled');
+    return [{ ...statement, ...own, name, host, port: /^\d+$/.exec(port)?.[0], options, isReserve }];
+  });
+}
+
+export function haproxyAddress(word: string | undefined): ReturnType<typeof splitAddress> {
+  return splitAddress(unquoted(word).replace(/^(?:ipv[46]|tcp[46]?)@/, ''));
+}
+
+/** The directives of the `defaults` that apply to a section at offset `at` with this header. */
+export function defaultsOf(
+  sections: readonly Section[],
+  { at, words }: Pick<Statement, 'at' | 'words'>,
+): readonly Statement[] {
+  const from = words.at(-2) === 'from' ? words.at(-1) : undefined;
+  if (from === undefined && words[0] === 'defaults') return [];
+  const found = sections.findLast(
+    (one) => one.at < at && one.words[0] === 'defaults' && (from === undefined || one.words[1] === from),
+  );
+  return found === undefined ? [] : [...defaultsOf(sections, found), ...found.body];
+}

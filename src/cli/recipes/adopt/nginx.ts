@@ -1,0 +1,54 @@
+import { type Section, type ServerLine, type Statement, splitAddress, unquoted } from './section.ts';
+
+/** Recognises the upstreams and their server lines in an nginx file. */
+
+const TOKEN = /#[^\n]*|"(?:\\.|[^"\\])*"|'(?:\\.|[^'\\])*'|[;{}]|(?:\\.|\$\{\w+\}|[^ \t\r\n;{])+/gs;
+
+export function nginxUpstreams(text: string): readonly Section[] {
+  const found: Section[] = [];
+  let open: (Statement & { body: Statement[] }) | undefined;
+  let words: string[] = [];
+  let at = 0;
+  for (const { 0: token, index } of text.matchAll(TOKEN)) {
+    if (token.startsWith('#')) continue;
+    if (words.length === 0) at = index;
+    if (!/^[;{}]$/.test(token)) {
+      words.push(token);
+      continue;
+    }
+    const statement = { at, end: index + 1, words };
+    if (token === ';') open?.body.push(statement);
+    else if (token === '{' && words[0] === 'upstream') open = { ...statement, body: [] };
+    else if (open !== undefined) {
+      const servers = open.body.filter((one) => one.words[0] === 'server').map(serverLine);
+      found.push({ ...open, end: index, servers });
+      open = undefined;
+    }
+    words = [];
+  }
+  return found;
+}
+
+function serverLine(statement: Statement): ServerLine {
+  const [, address, ...options] = statement.words;
+  const { host, port = '80' } = splitAddress(unquoted(address));
+  return {
+    ...statement,
+    host,
+    port: /^\d+$/.test(port) && !options.some((word) => word.startsWith('service=')) ? port : undefined,
+    // `resolve` applies only to host names, and reeve writes addresses.
+    options: options.filter((word) => !word.startsWith('weight=') && word !== 'resolve'),
+    weight: options.findLast((word) => word.startsWith('weight='))?.slice('weight='.length),
+    isReserve: options.includes('backup') || options.includes('down'),
+  };
+}
+
+/** nginx retries on another server by default, but waits 60 seconds for a host that does not respond. */
+export function nginxAdvice(text: string): readonly string[] {
+  const has = (pattern: string): boolean => new RegExp(`^[^#\\n]*${pattern}`, 'm').test(text);
+  const changes = [
+    ...(has('_connect_timeout') ? [] : ["set 'proxy_connect_timeout 2s;' beside proxy_pass"]),
+    ...(has('_next_upstream\\s+off') ? ["remove 'proxy_next_upstream off;'"] : []),
+  ];
+  return changes.map((change) => `To send requests for a dead server to another one promptly, ${change}.`);
+}

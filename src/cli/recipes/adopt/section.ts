@@ -1,0 +1,59 @@
+import { CodedError } from '../../../base/errors.ts';
+
+/** What adoption knows about a load balancer's file. Each character of the file's text represents one byte. */
+
+/** A directive without its comment. `at` and `end` are offsets in the file. */
+export interface Statement {
+  readonly at: number;
+  readonly end: number;
+  readonly words: readonly string[];
+}
+
+export interface ServerLine extends Statement {
+  /** HAProxy's name for the server. */
+  readonly name?: string | undefined;
+  readonly host: string;
+  /** Undefined unless the port is a fixed number. */
+  readonly port: string | undefined;
+  /** The options other than the weight, the cookie and the ID. */
+  readonly options: readonly string[];
+  readonly weight: string | undefined;
+  readonly cookie?: string | undefined;
+  readonly id?: string | undefined;
+  /** True for a backup or a disabled server, which must not become a regular server. */
+  readonly isReserve: boolean;
+}
+
+/** An HAProxy `backend` or `listen` section, or an nginx `upstream`. `words` is its header. */
+export interface Section extends Statement {
+  readonly body: readonly Statement[];
+  readonly servers: readonly ServerLine[];
+}
+
+/** Template variables that were learned from the file, and the notes for the operator. */
+export interface Findings {
+  readonly vars: Readonly<Record<string, string>>;
+  readonly notes: readonly string[];
+}
+
+export function refusal(problem: string, fix: string): CodedError {
+  return new CodedError('ERR_RECIPE_ADOPT', `nothing was written: ${problem}. ${fix}`);
+}
+
+export function joinWords(words: readonly string[]): string {
+  return Buffer.from(words.join(' '), 'latin1').toString();
+}
+
+export function quoted({ words }: Statement): string {
+  return `'${joinWords(words)}'`;
+}
+
+export function unquoted(word = ''): string {
+  return word.replace(/["']/g, '');
+}
+
+/** Splits an address at its last colon outside brackets. */
+export function splitAddress(address: string): { host: string; port: string | undefined } {
+  const [, host = address, port] = /^(.*):([^:\]]*)$/.exec(address) ?? [];
+  return { host: host.replace(/^\[|[\].]$/g, '').toLowerCase(), port };
+}
