@@ -1,0 +1,110 @@
+import { expect, test } from 'vitest';
+import { LOADER } from '../../../../../src/cli/commands/recipe/loader.ts';
+import { recipeDirectory } from '../../../../../src/cli/entry.ts';
+import { type AdoptRequest, planAdoption } from '../../../../../src/cli/recipes/adopt/adopt.ts';
+import { checkAdvice } from '../../../../../src/cli/recipes/adopt/haproxy-check.ts';
+import { generatedVars, refuseBoundPort } from '../../../../../src/cli/recipes/adopt/haproxy-rules.ts';
+import { findRecipe } from '../../../../../src/cli/recipes/find.ts';
+import { fragmentOf } from '../../../../../src/cli/recipes/options.ts';
+import { templateText } from '../../../../../src/cli/recipes/run-fixture.ts';
+import { compose } from '../../../../../src/features/render/file/compose.ts';
+import { membersOf, placeholderMember } from '../../../../../src/features/render/template/listed-members.ts';
+import { compileTemplate } from '../../../../../src/features/render/template/template.ts';
+
+const HOSTS: Record<string, string> = { web1: '10.0.0.1', web2: '10.0.0.2', web3: 'fd00::3' };
+const [BEGIN, END] = ['# BEGIN reeve lb', '# END reeve lb'];
+const programOf = (text: string) => (text.includes('upstream') ? 'nginx' : 'haproxy');
+
+function plan(text: string, more: Partial<AdoptRequest> = {}) {
+  return planAdoption({
+    program: programOf(text), name: 'lb', path: '/f', text, section: 'app', chosen: new Map(),
+    candidates: async () => Object.entries(HOSTS).map(([name, address]) => ({ name, node: name, address, isAlive: true })),
+    resolve: async (host) => (host === 'alias.test' ? ['10.0.0.2'] : []),
+    ...more,
+  });
+}
+
+/** Adopts the section `app`, and renders the file with these members. */
+async function rendered(text: string, names = Object.keys(HOSTS)): Promise<string> {
+  const adoption = (await plan(text))!;
+  const recipe = findRecipe(recipeDirectory(), programOf(text));
+  const choice = { values: new Map(), tags: undefined, learned: new Map(Object.entries({ ...adoption.vars, missing: 'again' })) };
+  return compose({
+    spec: LOADER.renderer(fragmentOf({ recipe, name: 'lb', directory: '/etc/reeve', choice }), 'lb'),
+    template: compileTemplate('lb', templateText(recipe)),
+    self: placeholderMember('lb'),
+    members: membersOf(names.map((name) => ({ name, addr: HOSTS[name] })), (why) => new Error(why) as never),
+    present: Buffer.from(adoption.text, 'latin1'),
+  }).bytes.toString('latin1');
+}
+
+test.each([
+  [
+    'tabs, CRLF, comments, host names and no final newline',
+    'listen app\r\n\tserver a web1:81 cookie a check # caf\xe9\r\n\toption httpchk\r\n\tserver c fd00:0::3:81 backup\r\n\tserver b alias.test:81 check cookie b',
+    `listen app\r\n\t${BEGIN}\r\n\tserver web1 10.0.0.1:81 check cookie web1\r\n\tserver web2 10.0.0.2:81 check cookie web2\r\n\t${END}\r\n\t# caf\xe9\r\n\toption httpchk\r\n\tserver c fd00:0::3:81 backup\r\n`,
+  ],
+  [
+    'default-server, IDs and a host without an agent',
+    'backend app\n default-server check\n server a [fd00::3]:81 id 7\n server web2 10.9.9.9:81\nbackend b\n server a web1:82\n',
+    `backend app\n default-server check\n ${BEGIN}\n server web1 10.0.0.1:81\n server web3 [fd00::3]:81 id 7\n ${END}\n server web2 10.9.9.9:81\nbackend b\n server a web1:82\n`,
+  ],
+  [
+    'an upstream on one line',
+    'upstream app{ server web1 weight=2 max_fails=3; server web2 backup; server [fd00::3] max_fails=3 weight=2; }\nserver { return 200 "}"; }',
+    `upstream app{ \n${BEGIN}\nserver 10.0.0.1:80 max_fails=3 weight=2;\nserver [fd00::3]:80 max_fails=3 weight=2;\n${END}\nserver web2 backup; }\nserver { return 200 "}"; }`,
+  ],
+])('adopts a file with %s', async (_what, before, after) => {
+  expect(await rendered(before)).toBe(after);
+});
+
+test.each([
+  ['server a 10.9.9.9:80', 'no active server line'],
+  ['server a web1:80\nserver b web2:81', "'reeve tags -set port=81' on web2"],
+  ['server a web1', 'no fixed port'],
+  ['server a web1:80\nserver b web1:81', 'second line'],
+  ['server a web1:80 rise 2 fall 3\nserver b web2:80 rise 3 fall 2', 'differ'],
+  ['server a web1:80 weight 2\nserver b web2:80 weight 3', "'reeve tags -set weight=3' on web2"],
+  ['server a web1:80\ndefault-server ssl\nserver b web2:80', 'only some'],
+  ['use-server a if TRUE\nserver a web1:80', 'by name'],
+  ['server a web1:80\nbackend b\nserver x web1:81 track app/a', 'by name'],
+  ['server a web1:80\nserver web1 10.9.9.9:80', 'listed twice'],
+  ['hash-type consistent\nserver a web1:80\nserver x 10.9.9.9:80', "Add 'id 2'"],
+  [`${BEGIN}\noption httpchk\n${END}`, 'would be deleted'],
+  [`server a web1:80\n${BEGIN}\nbackend web\n${END}`, 'not inside'],
+])('refuses a backend with %j', async (body, message) => {
+  await expect(plan(`backend app\n${body}\n`)).rejects.toThrow(message);
+});
+
+test('regenerates a section that reeve wrote, but never generates one inside another section', async () => {
+  expect(await plan(`${BEGIN}\nbackend app\nserver a web1:80\n${END}\n`)).toBeUndefined();
+  await expect(plan(`backend b\n${BEGIN}\nserver a web1:80\n${END}\n`)).rejects.toThrow('-set backend=NAME');
+});
+
+test('learns the same variables again from its own output', async () => {
+  const text = 'backend app\n hash-type consistent\n server a web2:81 check cookie a\n';
+  const { vars } = (await plan(text))!;
+  expect((await plan(await rendered(text), { earlier: new Map(Object.entries(vars)) }))?.vars).toEqual(vars);
+});
+
+test('keeps the IDs of the other servers when one leaves a consistent hash', async () => {
+  const text = 'defaults\n hash-type consistent\nbackend app\n server a web2:80\n';
+  const all = await rendered(text);
+  expect(all).toContain('web2 10.0.0.2:80 id 1\n');
+  expect(new Set(all.match(/ id \d+/g)).size).toBe(3);
+  expect(await rendered(text, ['web2', 'web3'])).toBe(all.replace(/ server web1.*\n/, ''));
+});
+
+test.each(['*:80', ':::80 v4v6', ':443,10.0.0.1:80', 'ipv4@:79-81'])("refuses port 80 beside 'bind %s'", (bind) => {
+  expect(() => refuseBoundPort(`frontend f\n bind ${bind}`, ':80')).toThrow('bypass');
+  expect(() => refuseBoundPort(`frontend f\n bind ${bind}`, ':8080')).not.toThrow();
+});
+
+test('leaves redispatching to the last defaults if they mention it', () => {
+  expect(generatedVars('defaults\n no option redispatch\n')).toEqual({ inherits_redispatch: 'yes' });
+  expect(generatedVars('defaults\n option redispatch\ndefaults\n')).toEqual({});
+});
+
+test('names the variables that the check lacks', () => {
+  expect(checkAdvice('frontend f\n bind ":$PORT"')).toContain("-set check='env PORT=");
+});
