@@ -17,11 +17,19 @@ const lacking = ['haproxy', 'nginx', 'openssl'].filter((program) => !findProgram
 if (lacking.length > 0) console.warn(`Skipped: adoption, which needs ${lacking.join(', ')}.`);
 
 /** The section's name, its file, and the port in front of it. */
-const SECTIONS = [['secure', 'main.cfg', 8443], ['sticky', 'main.cfg', 8001], ['db', 'bare.cfg', 8002], ['shop.test', 'nginx.conf', 8003]] as const;
+const SECTIONS = [
+  ['secure', 'main.cfg', 8443],
+  ['sticky', 'main.cfg', 8001],
+  ['db', 'bare.cfg', 8002],
+  ['shop.test', 'nginx.conf', 8003],
+] as const;
 
 function filesIn(folder: string): Record<string, string> {
-  const global = (name: string) => `global\n stats socket ${folder}/${name}.sock level admin expose-fd listeners`;
-  const temporary = ['client_body', 'proxy', 'fastcgi', 'uwsgi', 'scgi'].map((kind) => `${kind}_temp_path ${folder};`);
+  const global = (name: string) =>
+    `global\n stats socket ${folder}/${name}.sock level admin expose-fd listeners`;
+  const temporary = ['client_body', 'proxy', 'fastcgi', 'uwsgi', 'scgi'].map(
+    (kind) => `${kind}_temp_path ${folder};`,
+  );
   return {
     'main.cfg': `${global('main')}
 defaults
@@ -74,7 +82,15 @@ function start(program: string, ...args: string[]): ChildProcess {
 }
 
 function startAgent(name: string, ip: string, ...more: string[]): ChildProcess {
-  return start(process.execPath, AGENT, 'run', `-node=${name}`, `-bind=${ip}`, `-rpc-addr=${ip}:7373`, ...more);
+  return start(
+    process.execPath,
+    AGENT,
+    'run',
+    `-node=${name}`,
+    `-bind=${ip}`,
+    `-rpc-addr=${ip}:7373`,
+    ...more,
+  );
 }
 
 /** Only web1 fails the check for a primary. */
@@ -83,7 +99,13 @@ function startWeb(number: number): ChildProcess {
     response.writeHead(url === '/primary' && number === 1 ? 503 : 200, { by: `web${number}` }).end();
   }).listen(8080, `${NET}.${number}`);
   onTestFinished(() => void server.close());
-  return startAgent(`web${number}`, `${NET}.${number}`, '-tag=role=web', `-retry-join=${LB}`, '-retry-interval=1s');
+  return startAgent(
+    `web${number}`,
+    `${NET}.${number}`,
+    '-tag=role=web',
+    `-retry-join=${LB}`,
+    '-retry-interval=1s',
+  );
 }
 
 /** The master ignores SIGUSR2 while it loads, so HAProxy's reload first waits for that signal's bit in `SigCgt`. */
@@ -91,7 +113,9 @@ function startBalancer(path: string): void {
   const isNginx = path.endsWith('.conf');
   const { pid } = isNginx ? start('nginx', '-e', 'stderr', '-c', path) : start('haproxy', '-W', '-f', path);
   const wait = `while grep -qs '^SigCgt:.*[0-7]..$' /proc/${pid}/status; do sleep 0.02; done`;
-  const script = isNginx ? `nginx -e stderr -c ${path} -s reload` : `${wait}; haproxy -c -f ${path} && kill -USR2 ${pid}`;
+  const script = isNginx
+    ? `nginx -e stderr -c ${path} -s reload`
+    : `${wait}; haproxy -c -f ${path} && kill -USR2 ${pid}`;
   writeFileSync(`${path}.sh`, script);
 }
 
@@ -115,47 +139,61 @@ function untilServing(...names: string[]): Promise<void> {
   });
 }
 
-test.skipIf(lacking.length > 0)('adopted sections lose no request, keep their rules, follow the members and outlive the recipe', { timeout: 180_000 }, async () => {
-  const folder = folderOfTest();
-  const at = (name: string): string => join(folder, name);
-  const directory = `-config-dir=${at('conf')}`;
-  mkdirSync(at('conf'));
-  const request = 'req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=test'.split(' ');
-  await run('openssl', ...request, '-out', at('site.pem'), '-keyout', at('site.pem.key'));
-  startAgent('lb', LB, directory, `-state-dir=${at('state')}`, `-rpc-socket=${at('rpc.sock')}`);
-  const [, web2] = [1, 2].map(startWeb);
-  const files = filesIn(folder);
-  for (const [name, text] of Object.entries(files)) {
-    writeFileSync(at(name), text);
-    startBalancer(at(name));
-  }
-  await eventually(async () => expect((await reeve('members')).stdout.match(/alive/g)).toHaveLength(3));
-  await untilServing('web1', 'web2');
+test.skipIf(lacking.length > 0)(
+  'adopted sections lose no request, keep their rules, follow the members and outlive the recipe',
+  { timeout: 180_000 },
+  async () => {
+    const folder = folderOfTest();
+    const at = (name: string): string => join(folder, name);
+    const directory = `-config-dir=${at('conf')}`;
+    mkdirSync(at('conf'));
+    const request = 'req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=test'.split(' ');
+    await run('openssl', ...request, '-out', at('site.pem'), '-keyout', at('site.pem.key'));
+    startAgent('lb', LB, directory, `-state-dir=${at('state')}`, `-rpc-socket=${at('rpc.sock')}`);
+    const [, web2] = [1, 2].map(startWeb);
+    const files = filesIn(folder);
+    for (const [name, text] of Object.entries(files)) {
+      writeFileSync(at(name), text);
+      startBalancer(at(name));
+    }
+    await eventually(async () => expect((await reeve('members')).stdout.match(/alive/g)).toHaveLength(3));
+    await untilServing('web1', 'web2');
 
-  const answers: Promise<unknown>[] = [];
-  for (const [name, file, port] of SECTIONS) {
-    const [recipe, option] = file === 'nginx.conf' ? ['nginx', 'upstream'] : ['haproxy', 'backend'];
-    const options = [`-name=${name}`, `-target=${at(file)}`, `-set=${option}=${name}`, `-set=reload=sh ${at(file)}.sh`];
-    const load = setInterval(() => answers.push(ask(port).then(({ statusCode }) => statusCode, String)), 10);
-    await reeve('recipe', 'add', recipe, directory, ...options, '-now').finally(() => clearInterval(load));
-  }
-  expect(new Set(await Promise.all(answers))).toEqual(new Set([200]));
+    const answers: Promise<unknown>[] = [];
+    for (const [name, file, port] of SECTIONS) {
+      const [recipe, option] = file === 'nginx.conf' ? ['nginx', 'upstream'] : ['haproxy', 'backend'];
+      const options = [
+        `-name=${name}`,
+        `-target=${at(file)}`,
+        `-set=${option}=${name}`,
+        `-set=reload=sh ${at(file)}.sh`,
+      ];
+      const load = setInterval(
+        () => answers.push(ask(port).then(({ statusCode }) => statusCode, String)),
+        10,
+      );
+      await reeve('recipe', 'add', recipe, directory, ...options, '-now').finally(() => clearInterval(load));
+    }
+    expect(new Set(await Promise.all(answers))).toEqual(new Set([200]));
 
-  writeFileSync(at('bare.cfg'), files['bare.cfg']!);
-  const again = `recipe add haproxy -set backend=db -name db -config-dir ${at('conf')} -now`;
-  await eventually(async () => expect((await reeve('health').catch((error) => error)).stdout).toContain(again));
-  expect(readFileSync(at('bare.cfg'), 'utf8')).toBe(files['bare.cfg']);
-  await reeve(...again.split(' '));
+    writeFileSync(at('bare.cfg'), files['bare.cfg']!);
+    const again = `recipe add haproxy -set backend=db -name db -config-dir ${at('conf')} -now`;
+    await eventually(async () =>
+      expect((await reeve('health').catch((error) => error)).stdout).toContain(again),
+    );
+    expect(readFileSync(at('bare.cfg'), 'utf8')).toBe(files['bare.cfg']);
+    await reeve(...again.split(' '));
 
-  startWeb(3);
-  await untilServing('web1', 'web2', 'web3');
-  web2?.kill('SIGKILL');
-  await untilServing('web1', 'web3');
+    startWeb(3);
+    await untilServing('web1', 'web2', 'web3');
+    web2?.kill('SIGKILL');
+    await untilServing('web1', 'web3');
 
-  for (const [name] of SECTIONS) await reeve('recipe', 'remove', name, directory, '-clean', '-now');
-  for (const name of Object.keys(files)) {
-    expect(readFileSync(at(name), 'utf8')).not.toContain('BEGIN');
-    await run('sh', `${at(name)}.sh`);
-  }
-  await untilServing('web1', 'web3');
-});
+    for (const [name] of SECTIONS) await reeve('recipe', 'remove', name, directory, '-clean', '-now');
+    for (const name of Object.keys(files)) {
+      expect(readFileSync(at(name), 'utf8')).not.toContain('BEGIN');
+      await run('sh', `${at(name)}.sh`);
+    }
+    await untilServing('web1', 'web3');
+  },
+);

@@ -187,7 +187,9 @@ export function fragmentOf({ recipe, name, directory, choice }: FragmentRequest)
     );
   }
   return {
-    ...(renderer && { renderers: { [name]: selecting(withLearned(renderer, choice), choice, recipe.lists.statuses) } }),
+    ...(renderer && {
+      renderers: { [name]: selecting(withLearned(renderer, choice), choice, recipe.lists.statuses) },
+    }),
     ...(handler && { handlers: { [name]: selecting(handler, choice, undefined) } }),
     ...(duty && { duties: { [name]: duty } }),
     ...fill(recipe.additions),

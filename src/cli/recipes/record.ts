@@ -66,7 +66,11 @@ export function readRecord(directory: string, name: string): Installed | undefin
     if (typeof recipe !== 'string' || typeof target !== 'string') throw new Error("it has no 'recipe'");
     const map = (key: string): ReadonlyMap<string, string> =>
       textMap(key, root[key], (why) => new Error(why));
-    const choice = { values: map('set'), tags: tags === undefined ? undefined : map('tags'), ...('learned' in root && { learned: map('learned') }) };
+    const choice = {
+      values: map('set'),
+      tags: tags === undefined ? undefined : map('tags'),
+      ...('learned' in root && { learned: map('learned') }),
+    };
     return { name, recipe, choice, target, files: map('files') };
   } catch (error) {
     throw new CodedError(

@@ -4,6 +4,8 @@ import { GAP, tableLines } from '../../layout.ts';
 import type { InstallPlan, PlannedFile } from '../../recipes/install.ts';
 import type { Choice } from '../../recipes/options.ts';
 import { notesOf } from '../../recipes/options.ts';
+import { printable } from '../../style.ts';
+import { type Fit, needsMarkers } from './adopt.ts';
 import type { NextStep } from './agents.ts';
 import { changeLines, type TargetChange } from './target-change.ts';
 
@@ -20,6 +22,7 @@ export interface AddReport {
   readonly choice: Choice;
   readonly written: readonly PlannedFile[];
   readonly change: TargetChange;
+  readonly fit: Fit;
   /** Required programs and directories that this host lacks. */
   readonly missing: readonly string[];
   /** True if the agent is a systemd service that needs a drop-in to write the target. */
@@ -29,9 +32,18 @@ export interface AddReport {
   readonly next: NextStep;
 }
 
-export function addText({ plan, choice, written, change, missing, isSandboxed, sandbox }: AddReport): string {
+export function addText({
+  plan,
+  choice,
+  written,
+  change,
+  fit,
+  missing,
+  isSandboxed,
+  sandbox,
+}: AddReport): string {
   const { recipe, target } = plan;
-  if (written.length === 0) {
+  if (written.length === 0 && !needsMarkers(fit)) {
     return `${plan.name} is already installed in ${plan.directory} and up to date; nothing was written.`;
   }
   const files = written.map(({ path, what, standing, bytes }) => {
@@ -42,6 +54,7 @@ export function addText({ plan, choice, written, change, missing, isSandboxed, s
       `${what}, ${bytes === undefined ? 'removed because the unit does not need it' : STATE_LABELS[standing]}${kept}`,
     ];
   });
+  if (needsMarkers(fit)) files.push([target, 'markers added']);
   const rows = tableLines(files).map((line) => GAP + line);
   const lists = recipe.lists.statuses.join(', ');
   const keeps =
@@ -54,6 +67,7 @@ export function addText({ plan, choice, written, change, missing, isSandboxed, s
     ...changeLines(change),
     '',
     ...keeps,
+    ...fit.notes.map(printable),
     ...notesOf(recipe, choice).map((note) => `One-time setup: ${note}`),
     ...missing.map(
       (one) =>
@@ -94,7 +108,7 @@ function showing({ recipe }: InstallPlan): string {
   return recipe.renderer === undefined ? 'handlers' : 'render -list';
 }
 
-export function addRecord({ plan, choice, written, change, missing, next }: AddReport): string {
+export function addRecord({ plan, choice, written, change, fit, missing, next }: AddReport): string {
   const record: Json = {
     name: plan.name,
     recipe: plan.recipe.name,
@@ -106,6 +120,7 @@ export function addRecord({ plan, choice, written, change, missing, next }: AddR
     })),
     diff: change.diff,
     copy: change.copy ?? null,
+    ...(fit.adopted && { adoption: fit.notes }),
     once: notesOf(plan.recipe, choice),
     missing,
     next: next.command,
@@ -114,13 +129,13 @@ export function addRecord({ plan, choice, written, change, missing, next }: AddR
 }
 
 /** Formats the output of a dry run as unified diffs. */
-export function planText({ plan, change }: AddReport): string {
+export function planText({ plan, change, fit }: AddReport): string {
   return plan.files
     .map(({ path, bytes, present, standing }) =>
       standing === 'same'
         ? `# ${path} would not change`
         : unifiedDiff(path, present?.toString(), bytes?.toString() ?? ''),
     )
-    .concat(changeLines(change))
+    .concat(changeLines(change), fit.notes.map(printable))
     .join('\n');
 }

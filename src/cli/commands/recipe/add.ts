@@ -22,8 +22,9 @@ import type { Recipe } from '../../recipes/recipe.ts';
 import { type Installed, readRecord } from '../../recipes/record.ts';
 import { tryOut } from '../../recipes/test-recipe.ts';
 import { type AddReport, addRecord, addText, doneText, nextLines, planText } from './add-text.ts';
+import { fitToTarget, placeMarkers } from './adopt.ts';
 import { isServiceConfigDir, nextStep } from './agents.ts';
-import { applyStep } from './apply.ts';
+import { type Applied, applyStep } from './apply.ts';
 import { awaitRender, warnOfStoppedUnit } from './first-render.ts';
 import { RECIPE_FLAGS } from './flags.ts';
 import { warnOfNewHostName } from './host-name.ts';
@@ -77,6 +78,7 @@ export const command = defineCommand({
   offers: ['recipes'],
   examples: [
     ['hosts', 'Manage /etc/hosts, with the configuration in /etc/reeve'],
+    ['haproxy -set backend=app', 'Manage the servers of an existing backend'],
     ['haproxy -tag role=app -set port=8080', 'Use a different role and port'],
     ['hosts -config-dir ./conf -target ./hosts', 'Try the recipe on files in the current directory'],
     ['-now hosts', 'Also start or reload the service'],
@@ -84,7 +86,7 @@ export const command = defineCommand({
   ],
   describe: [
     "Writes a recipe's template and configuration to the agent's configuration directory. Then prints the command that makes the agent load the new files. You can edit the installed files: edits are never overwritten without -force.",
-    'The resulting configuration is validated first. If an agent would not start with that configuration, nothing is written. No running agent or network is required.',
+    'The resulting configuration is validated first. If an agent would not start with that configuration, nothing is written. A running agent is required only to adopt the servers of an existing backend or upstream.',
   ].join('\n\n'),
   builder: FLAGS,
   flagsAnywhere: true,
@@ -99,7 +101,14 @@ export const command = defineCommand({
     const source = isFolder(word) ? recipe.folder : recipe.name;
     const directory = resolve(flags['config-dir']);
     const known = recordOf(directory, name, flags.force);
-    const choice = mergedChoice(known?.recipe === source ? known.choice : undefined, choiceOf(flags));
+    const chosen = mergedChoice(known?.recipe === source ? known.choice : undefined, choiceOf(flags));
+    const fit = await fitToTarget(
+      { recipe, source, name, directory, choice: chosen },
+      known,
+      flags.force,
+      context,
+    );
+    const { choice } = fit;
     const request = { recipe, source, name, directory, choice };
     const dropIn = dropInOf({
       ...request,
@@ -116,7 +125,8 @@ export const command = defineCommand({
     const plan = planInstall({ ...request, extra: isManaged ? [file] : [] });
     await refuseUnusable(recipe, plan, choice, context);
     if (!flags['dry-run'] && !flags.force) refuseEdited(plan);
-    const change = await protectTarget({ plan, known, flags }, context);
+    const change = await protectTarget({ plan, known, flags, adopted: fit.adopted?.after }, context);
+    if (!flags['dry-run']) await placeMarkers(fit, context);
     const written = flags['dry-run'] ? [] : await install(plan);
     const isSandboxed = dropIn?.opened !== undefined && (withDropIn || isServiceConfigDir(directory));
     const report: AddReport = {
@@ -124,6 +134,7 @@ export const command = defineCommand({
       choice,
       written,
       change,
+      fit,
       missing: [
         ...missingRequirements(plan, isSandboxed, context),
         ...missingPrograms(recipe, choice, context),
@@ -147,18 +158,26 @@ export const command = defineCommand({
         dropIn: withDropIn ? dropIn.path : undefined,
       });
       if (format !== 'json') out.line(doneText(report, ran, context.program));
-      if (report.missing.length > 0)
-        throw failure(`${name} does not work yet: ${report.missing.join('; ')}.`);
-      if (recipe.renderer !== undefined) {
-        for (const agent of agents) await awaitRender(name, agent, context);
-        await warnOfStoppedUnit(LOADER.renderer(plan.fragment, name).commands.reload ?? [], context);
-      }
+      await confirmWorking(report, agents, context);
     }
     return EXIT.ok;
   },
 });
 
 type Flags = FlagValues<typeof FLAGS>;
+
+/** Fails unless the recipe that `-now` has loaded does its work. */
+async function confirmWorking(
+  { plan, missing, fit }: AddReport,
+  agents: Applied['agents'],
+  context: CommandContext,
+): Promise<void> {
+  const { name, recipe, fragment } = plan;
+  if (missing.length > 0) throw failure(`${name} does not work yet: ${missing.join('; ')}.`);
+  if (recipe.renderer === undefined) return;
+  for (const agent of agents) await awaitRender(name, agent, context, fit.checkAdvice);
+  await warnOfStoppedUnit(LOADER.renderer(fragment, name).commands.reload ?? [], context);
+}
 
 function choiceOf(flags: Flags): Choice {
   const values = readPairs(flags.set, (word) =>

@@ -7,7 +7,12 @@ import { readTarget, withTarget } from '../../../features/render/file/target.ts'
 import type { RendererSpec } from '../../../features/render/spec.ts';
 import type { CommandContext } from '../../command.ts';
 import { markersOf, PROGRAMS, planAdoption } from '../../recipes/adopt/adopt.ts';
-import { checkAdvice, loadedText, readableText, refuseFailingCheck } from '../../recipes/adopt/haproxy-check.ts';
+import {
+  checkAdvice,
+  loadedText,
+  readableText,
+  refuseFailingCheck,
+} from '../../recipes/adopt/haproxy-check.ts';
 import { generatedVars, refuseBoundPort } from '../../recipes/adopt/haproxy-rules.ts';
 import { refusal } from '../../recipes/adopt/section.ts';
 import { type InstallRequest, planInstall } from '../../recipes/install.ts';
@@ -31,7 +36,12 @@ export interface Fit {
 /** The options that only affect a generated section. */
 const GENERATED_ONLY = ['mode', 'balance', 'method', 'keepalive'];
 
-export async function fitToTarget(request: InstallRequest, known: Installed | undefined, force: boolean, context: CommandContext): Promise<Fit> {
+export async function fitToTarget(
+  request: InstallRequest,
+  known: Installed | undefined,
+  force: boolean,
+  context: CommandContext,
+): Promise<Fit> {
   const { recipe, source: program, name, directory, choice } = request;
   if (program !== 'haproxy' && program !== 'nginx') return { choice, notes: [] };
   const values = optionValues(recipe, choice);
@@ -44,8 +54,10 @@ export async function fitToTarget(request: InstallRequest, known: Installed | un
   const isInstalled = known?.target === path;
   const earlier = isInstalled && known.choice.learned?.has('adopted') ? known.choice.learned : undefined;
   const isOwnFile = text.startsWith('# Kept by reeve') || (isInstalled && earlier === undefined);
-  if (program === 'nginx' && isOwnFile && !/\bserver\s*\{|# BEGIN reeve /.test(text)) return { choice, notes: [] };
-  const generated = program === 'haproxy' ? fitGenerated(choice, spec, text, force ? '' : bind) : { choice, notes: [] };
+  if (program === 'nginx' && isOwnFile && !/\bserver\s*\{|# BEGIN reeve /.test(text))
+    return { choice, notes: [] };
+  const generated =
+    program === 'haproxy' ? fitGenerated(choice, spec, text, force ? '' : bind) : { choice, notes: [] };
   const isEveryService = values.get('provides') === '*';
   const adoption = await planAdoption({
     program,
@@ -75,17 +87,31 @@ export async function fitToTarget(request: InstallRequest, known: Installed | un
   const ignored = GENERATED_ONLY.filter((one) => choice.values.has(one));
   return {
     choice: { ...choice, learned: new Map(Object.entries({ ...adoption.vars, missing: command })) },
-    notes: [...adoption.notes, ...ignored.map((one) => `Warning: -set ${one} has no effect on an adopted ${option}; edit ${path} instead.`)],
+    notes: [
+      ...adoption.notes,
+      ...ignored.map(
+        (one) => `Warning: -set ${one} has no effect on an adopted ${option}; edit ${path} instead.`,
+      ),
+    ],
     adopted: { path, before: Buffer.from(text, 'latin1'), after: Buffer.from(adoption.text, 'latin1') },
   };
 }
 
-function fitGenerated(choice: Choice, { name, target, commands }: RendererSpec, text: string, bind: string): Fit {
+function fitGenerated(
+  choice: Choice,
+  { name, target, commands }: RendererSpec,
+  text: string,
+  bind: string,
+): Fit {
   const { before, after } = splitAtBlock(target, text, markersOf(name));
   const { check = [] } = commands;
   if (bind !== '') refuseBoundPort(loadedText(check, target) + before + after, bind);
   const vars = generatedVars(loadedText(check.slice(0, check.indexOf('{staged}')), target) + before);
-  return { choice: { ...choice, learned: new Map(Object.entries(vars)) }, notes: [], checkAdvice: checkAdvice(text) };
+  return {
+    choice: { ...choice, learned: new Map(Object.entries(vars)) },
+    notes: [],
+    checkAdvice: checkAdvice(text),
+  };
 }
 
 export function needsMarkers({ adopted }: Fit): boolean {
@@ -99,7 +125,8 @@ export async function placeMarkers(fit: Fit, { env }: CommandContext): Promise<v
   await withTarget(path, undefined, (target) =>
     withLock(target, async () => {
       const known = readTarget(target);
-      if (!known?.bytes.equals(before)) throw refusal(`${path} changed while this command ran`, 'Repeat the command');
+      if (!known?.bytes.equals(before))
+        throw refusal(`${path} changed while this command ran`, 'Repeat the command');
       await swapIn(target, after, known, await stage(target, after, known, known.stats.mode, env['PATH']));
     }),
   );

@@ -2,22 +2,27 @@ import { lookup } from 'node:dns/promises';
 import { ipText } from '../../../base/address.ts';
 import { provided, selects, type ViewFilter } from '../../../features/policy/view.ts';
 import { within } from '../../../system/timers.ts';
-import { type CommandContext, withAgent } from '../../command.ts';
+import type { CommandContext } from '../../command.ts';
 import type { Candidate } from '../../recipes/adopt/match.ts';
-import { runningAgent } from './apply.ts';
+import { clusterOf } from './cluster.ts';
 
 /** Looks up the members and host names that server lines may point to. */
 
 const MAX_LOOKUP_MS = 5_000;
 
 /** Lists what the filter selects, ignoring health. Returns undefined if there is no agent to ask. */
-export async function candidatesOf(filter: ViewFilter, directory: string, context: CommandContext): Promise<readonly Candidate[] | undefined> {
-  const agent = await runningAgent(directory, context);
-  if (agent === undefined) return undefined;
-  return withAgent(context, agent, async (client): Promise<readonly Candidate[]> => {
-    const members = (await client.members()).filter((member) => selects(filter, member, ''));
-    if (filter.provides === undefined) {
-      return members.filter((member) => filter.refuse?.(member) === undefined).map(({ name, addr, tags, status }) => ({
+export async function candidatesOf(
+  filter: ViewFilter,
+  directory: string,
+  context: CommandContext,
+): Promise<readonly Candidate[] | undefined> {
+  const cluster = await clusterOf(directory, context);
+  if (cluster === undefined) return undefined;
+  const members = cluster.members.filter((member) => selects(filter, member, cluster.self.name));
+  if (filter.provides === undefined) {
+    return members
+      .filter((member) => filter.refuse?.(member) === undefined)
+      .map(({ name, addr, tags, status }) => ({
         name,
         node: name,
         address: ipText(addr) ?? '',
@@ -25,23 +30,24 @@ export async function candidatesOf(filter: ViewFilter, directory: string, contex
         weight: tags.get('weight') || undefined,
         isAlive: status === 'alive',
       }));
-    }
-    const nodes = new Set(members.map(({ name }) => name));
-    return (await client.call('services', { name: filter.provides })).services
-      .flatMap(({ instances }) => instances)
-      .filter((instance) => provided(filter, instance) && nodes.has(instance.node))
-      .map(({ id, name, node, address, port, weight, status }) => ({
-        name: id === name ? node : `${node}:${id}`,
-        node,
-        address,
-        port: port === 0 ? undefined : String(port),
-        weight: weight === 1 ? undefined : String(weight),
-        isAlive: status !== 'failed',
-      }));
-  });
+  }
+  return members
+    .flatMap((member) => cluster.services?.instancesOf(member) ?? [])
+    .filter((instance) => provided(filter, instance))
+    .map(({ id, name, node, address, port, weight, status }) => ({
+      name: id === name ? node : `${node}:${id}`,
+      node,
+      address,
+      port: port === 0 ? undefined : String(port),
+      weight: weight === 1 ? undefined : String(weight),
+      isAlive: status !== 'failed',
+    }));
 }
 
 export async function resolveHost(host: string): Promise<readonly string[]> {
-  const found = await within(MAX_LOOKUP_MS, lookup(host, { all: true }).catch(() => []));
+  const found = await within(
+    MAX_LOOKUP_MS,
+    lookup(host, { all: true }).catch(() => []),
+  );
   return (found ?? []).map(({ address }) => address);
 }

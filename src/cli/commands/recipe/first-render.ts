@@ -21,6 +21,7 @@ export async function awaitRender(
   name: string,
   agent: FlagValues<typeof RPC_FLAGS>,
   context: CommandContext,
+  checkAdvice?: string,
 ): Promise<void> {
   const until = performance.now() + MAX_RENDER_WAIT_MS;
   const found = await withAgent(context, agent, async (client) => {
@@ -37,6 +38,11 @@ export async function awaitRender(
     return;
   }
   const details = rendererProblems(found).map(printable);
+  if (
+    checkAdvice !== undefined &&
+    found.attempts.at(-1)?.commands.some(({ step, ok }) => step === 'check' && !ok)
+  )
+    details.push(`${checkAdvice}.`);
   if (found.attempts.at(-1)?.error !== undefined)
     throw failure([`${name} does not work yet; the agent keeps trying.`, ...details].join('\n'));
   if (found.state === 'held' || isUnderWay(found))

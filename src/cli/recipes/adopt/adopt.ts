@@ -10,7 +10,12 @@ import { type Findings, quoted, refusal, type Section, unquoted } from './sectio
 /** Plans how a recipe takes over the server lines of an existing section. Writes nothing. */
 
 export const PROGRAMS = {
-  haproxy: { option: 'backend', weightPrefix: 'weight ', sections: haproxyBackends, findings: backendFindings },
+  haproxy: {
+    option: 'backend',
+    weightPrefix: 'weight ',
+    sections: haproxyBackends,
+    findings: backendFindings,
+  },
   nginx: {
     option: 'upstream',
     weightPrefix: 'weight=',
@@ -61,20 +66,28 @@ export async function planAdoption(request: AdoptRequest): Promise<Adoption | un
   const section = findSection(request, hasMarkers ? before.length : undefined, isMarked);
   if (section === undefined) return undefined;
   const candidates = await request.candidates();
-  const all = await Promise.all(section.servers.map((line) => matchLine(line, candidates ?? [], request.resolve)));
+  const all = await Promise.all(
+    section.servers.map((line) => matchLine(line, candidates ?? [], request.resolve)),
+  );
   const isTaken = ({ line, server }: Match): boolean =>
-    hasMarkers ? isMarked(line.at) : server !== undefined && !line.isReserve && ownerAt(text, line.at) === undefined;
+    hasMarkers
+      ? isMarked(line.at)
+      : server !== undefined && !line.isReserve && ownerAt(text, line.at) === undefined;
   const kept = all.filter((one) => !isTaken(one));
   // Nothing can be learned from the nginx template's placeholder.
   const taken = all.filter((one) => isTaken(one) && one.line.words.join(' ') !== 'server 127.0.0.1:9 down');
   if (!hasMarkers && taken.length === 0) throw noMatch(request, section, candidates);
   // Lines that reeve has written contain the members' own ports and weights, so they are not learned again.
   const known = hasMarkers && earlier?.get('adopted') === request.section ? earlier : undefined;
-  const port = (known ? (chosen.get('port') ?? known.get('port')) : learnPort(taken, chosen.get('port'))) ?? '80';
-  const server = chosen.get('server') ?? (known ? known.get('server') : learnOptions(taken, program.weightPrefix));
+  const port =
+    (known ? (chosen.get('port') ?? known.get('port')) : learnPort(taken, chosen.get('port'))) ?? '80';
+  const server =
+    chosen.get('server') ?? (known ? known.get('server') : learnOptions(taken, program.weightPrefix));
   const findings = program.findings(text, section, known ? [] : taken);
   const others = new Set(kept.flatMap((one) => identitiesOf(one, port)));
-  const twice = taken.find((one) => !known && one.server !== undefined && isListedIn(others, one.server, port));
+  const twice = taken.find(
+    (one) => !known && one.server !== undefined && isListedIn(others, one.server, port),
+  );
   if (twice !== undefined) {
     throw refusal(
       `another line has the address or the member name of ${quoted(twice.line)}, so that server would be listed twice`,
@@ -85,7 +98,13 @@ export async function planAdoption(request: AdoptRequest): Promise<Adoption | un
   const rest = (candidates ?? []).filter((one) => one.isAlive && !listed.has(one));
   const { cookie, ...findingsButCookie } = findings.vars;
   return {
-    text: hasMarkers ? text : withMarkers(text, taken.map(({ line }) => line), markers),
+    text: hasMarkers
+      ? text
+      : withMarkers(
+          text,
+          taken.map(({ line }) => line),
+          markers,
+        ),
     vars: {
       ...Object.fromEntries(known ?? []),
       ...findingsButCookie,
@@ -117,7 +136,11 @@ function takenText({ line, server }: Match): string {
 }
 
 /** Finds the operator's section, and checks that any markers, which start at `marker`, enclose only its server lines. */
-function findSection(request: AdoptRequest, marker: number | undefined, isMarked: (at: number) => boolean): Section | undefined {
+function findSection(
+  request: AdoptRequest,
+  marker: number | undefined,
+  isMarked: (at: number) => boolean,
+): Section | undefined {
   const { name, path, text } = request;
   const { option, sections } = PROGRAMS[request.program];
   const all = sections(text);
@@ -134,7 +157,10 @@ function findSection(request: AdoptRequest, marker: number | undefined, isMarked
   }
   const owner = ownerAt(text, section.at);
   if (owner !== undefined)
-    throw refusal(`the recipe '${owner}' generates ${quoted(section)}`, `Use -name ${owner}, or another -set ${option}=NAME`);
+    throw refusal(
+      `the recipe '${owner}' generates ${quoted(section)}`,
+      `Use -name ${owner}, or another -set ${option}=NAME`,
+    );
   if (section.servers.length > MAX_SERVER_LINES)
     throw refusal(`${quoted(section)} has more than ${MAX_SERVER_LINES} servers`, 'Split the section');
   if (marker === undefined) {
@@ -149,7 +175,10 @@ function findSection(request: AdoptRequest, marker: number | undefined, isMarked
   }
   const other = section.body.find(({ at, words }) => isMarked(at) && words[0] !== 'server');
   if (other === undefined) return section;
-  throw refusal(`${quoted(other)} is between reeve's markers, and would be deleted`, 'Move it outside the markers');
+  throw refusal(
+    `${quoted(other)} is between reeve's markers, and would be deleted`,
+    'Move it outside the markers',
+  );
 }
 
 function markerAdvice(name: string): string {
@@ -157,7 +186,11 @@ function markerAdvice(name: string): string {
   return `put the lines '${begin}' and '${end}' around the servers to replace`;
 }
 
-function noMatch({ name, text }: AdoptRequest, section: Section, candidates: readonly Candidate[] | undefined): Error {
+function noMatch(
+  { name, text }: AdoptRequest,
+  section: Section,
+  candidates: readonly Candidate[] | undefined,
+): Error {
   const owner = ownerAt(text, section.servers[0]?.at ?? 0);
   if (owner !== undefined)
     return refusal(`the recipe '${owner}' manages the servers of ${quoted(section)}`, `Use -name ${owner}`);

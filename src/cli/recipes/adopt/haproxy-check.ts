@@ -1,9 +1,8 @@
-import { existsSync, readdirSync, statSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { runCommand } from '../../../features/render/file/command.ts';
 import { MAX_FILE_BYTES } from '../../../features/render/file/target.ts';
 import { fillArguments, type RendererSpec } from '../../../features/render/spec.ts';
-import { readFileSync } from 'node:fs';
 import { daemonPath, findProgram } from '../checker.ts';
 import { refusal } from './section.ts';
 
@@ -11,7 +10,9 @@ import { refusal } from './section.ts';
 
 /** Names the usual reasons why a file that HAProxy runs with fails the check. */
 export function checkAdvice(text: string): string {
-  const variables = new Set([...text.replace(/#.*/g, '').matchAll(/\$\{?([A-Za-z_]\w*)/g)].map(([, name]) => `${name}=…`));
+  const variables = new Set(
+    [...text.replace(/#.*/g, '').matchAll(/\$\{?([A-Za-z_]\w*)/g)].map(([, name]) => `${name}=…`),
+  );
   const files =
     "If HAProxy loads several files, list the others in the check, as in -set check='haproxy -c -f {staged} -f /etc/haproxy/conf.d'";
   if (variables.size === 0) return files;
@@ -19,7 +20,11 @@ export function checkAdvice(text: string): string {
 }
 
 /** Refuses a file that already fails the check, because the agent could never update it. */
-export async function refuseFailingCheck(spec: RendererSpec, text: string, path: string | undefined): Promise<void> {
+export async function refuseFailingCheck(
+  spec: RendererSpec,
+  text: string,
+  path: string | undefined,
+): Promise<void> {
   const { target, name, commands, timeoutMs } = spec;
   const argv = fillArguments(commands.check ?? [], { staged: target, target, name });
   if (argv[0] === undefined || findProgram(argv[0], path) === undefined) return;
@@ -35,7 +40,10 @@ export async function refuseFailingCheck(spec: RendererSpec, text: string, path:
 /** The text of the other files that these arguments load with `-f`. */
 export function loadedText(argv: readonly string[], target: string): string {
   const filesIn = (folder: string): string[] =>
-    readdirSync(folder).filter((name) => /^[^.].*\.cfg$/.test(name)).sort().map((name) => join(folder, name));
+    readdirSync(folder)
+      .filter((name) => /^[^.].*\.cfg$/.test(name))
+      .sort()
+      .map((name) => join(folder, name));
   return argv
     .filter((word, index) => argv[index - 1] === '-f' && existsSync(word))
     .flatMap((path) => (statSync(path).isDirectory() ? filesIn(path) : [path]))

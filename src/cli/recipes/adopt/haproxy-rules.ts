@@ -57,14 +57,18 @@ export function backendFindings(text: string, section: Section, taken: readonly 
     if (server !== undefined && id !== undefined) vars[`id:${server.name}`] = id;
   }
   const isSticky = /^cookie (?!.* dynamic)/.test(setting(directives, 'cookie'));
-  if (taken.length === 0 ? isSticky : taken.some(({ line }) => line.cookie !== undefined)) vars['cookie'] = 'yes';
+  if (taken.length === 0 ? isSticky : taken.some(({ line }) => line.cookie !== undefined))
+    vars['cookie'] = 'yes';
   const notes: string[] = [];
   if (taken.some(({ line, server }) => line.cookie !== undefined && line.cookie !== server?.name))
     notes.push("Each server's cookie becomes its member name, so sticky sessions move once.");
   if (setting(directives, 'balance') === 'balance first')
-    notes.push("Warning: 'balance first' depends on the order of the servers, which reeve sorts by member name.");
+    notes.push(
+      "Warning: 'balance first' depends on the order of the servers, which reeve sorts by member name.",
+    );
   const advice = [
-    ...(setting(directives, 'retries') === 'retries 0' || setting(directives, '(no )?option redispatch') !== 'option redispatch 1'
+    ...(setting(directives, 'retries') === 'retries 0' ||
+    setting(directives, '(no )?option redispatch') !== 'option redispatch 1'
       ? ["'retries 3'", "'option redispatch 1'"]
       : []),
     ...(setting(directives, 'timeout connect') === '' ? ["'timeout connect 5s'"] : []),
@@ -78,7 +82,9 @@ function refuseReferences(sections: readonly Section[], section: Section, taken:
   const names = new Set(taken.map(({ line }) => line.name));
   for (const other of sections) {
     for (const statement of other.body) {
-      const uses = statement.words.join(' ').matchAll(/(?:^use-server | track |\bsrv_\w+\()(?:([\w.:-]+)\/)?([\w.:-]+|%)/g);
+      const uses = statement.words
+        .join(' ')
+        .matchAll(/(?:^use-server | track |\bsrv_\w+\()(?:([\w.:-]+)\/)?([\w.:-]+|%)/g);
       for (const [, backend = other.words[1], name] of uses) {
         if (backend !== section.words[1] || !(names.has(name) || (name === '%' && names.size > 0))) continue;
         throw refusal(
@@ -103,7 +109,9 @@ function refuseReordering(section: Section, taken: readonly Match[], isConsisten
   }
   if (!isConsistent) return;
   const lines = new Set(taken.map(({ line }) => line));
-  const shifted = section.servers.find((one) => one.at > first && !lines.has(one) && !one.isReserve && one.id === undefined);
+  const shifted = section.servers.find(
+    (one) => one.at > first && !lines.has(one) && !one.isReserve && one.id === undefined,
+  );
   if (shifted === undefined) return;
   throw refusal(
     `with consistent hashing, the clients of ${quoted(shifted)} would move whenever the list above it changes`,

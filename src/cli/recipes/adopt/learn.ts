@@ -10,7 +10,10 @@ export function learnPort(taken: readonly Match[], chosen: string | undefined): 
   for (const { line, server } of taken) {
     if (server === undefined && chosen !== undefined) continue;
     if (line.port === undefined)
-      throw refusal(`${quoted(line)} has no fixed port, and reeve would give it one`, 'Write the port in that line');
+      throw refusal(
+        `${quoted(line)} has no fixed port, and reeve would give it one`,
+        'Write the port in that line',
+      );
     if (server !== undefined && seen.has(server.name)) {
       throw refusal(
         `${quoted(line)} is a second line for ${server.name}, which reeve would list only once`,
@@ -46,9 +49,13 @@ export function learnOptions(taken: readonly Match[], weightPrefix: string): str
     );
   }
   const weight = taken.find(({ server }) => server?.weight === undefined)?.line.weight;
-  const changed = taken.filter(({ line, server }) => (server?.weight ?? weight ?? '1') !== (line.weight ?? '1'));
+  const changed = taken.filter(
+    ({ line, server }) => (server?.weight ?? weight ?? '1') !== (line.weight ?? '1'),
+  );
   if (changed.length > 0) {
-    const steps = changed.map(({ line, server }) => `'reeve tags -set weight=${line.weight ?? 1}' on ${server?.node ?? line.host}`);
+    const steps = changed.map(
+      ({ line, server }) => `'reeve tags -set weight=${line.weight ?? 1}' on ${server?.node ?? line.host}`,
+    );
     throw refusal(
       `the weights differ, so the weight of ${changed.map(({ line }) => quoted(line)).join(', ')} would change`,
       `Run ${steps.join(', ')} (for a service, set its weight), ${override}`,
@@ -59,5 +66,11 @@ export function learnOptions(taken: readonly Match[], weightPrefix: string): str
 
 /** Ignores the order of the options, but keeps each number or path with the keyword before it. */
 function optionsKey({ options, cookie }: ServerLine): string {
-  return [...options.join(' ').split(/ (?=[a-z])/).sort(), cookie === undefined].join(' ');
+  return [
+    ...options
+      .join(' ')
+      .split(/ (?=[a-z])/)
+      .sort(),
+    cookie === undefined,
+  ].join(' ');
 }

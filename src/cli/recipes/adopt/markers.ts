@@ -25,7 +25,9 @@ export function withMarkers(text: string, lines: readonly Statement[], { begin, 
     const [left, right] = [done.slice(start, line.at), done.slice(line.end, next).replace(/^[ \t]+/, '')];
     const unlessBlank = (part: string): string => (part.trim() === '' ? '' : part);
     const middle =
-      line.at === first ? unlessBlank(left + newline) + block + unlessBlank(indent + right) : unlessBlank(left + right);
+      line.at === first
+        ? unlessBlank(left + newline) + block + unlessBlank(indent + right)
+        : unlessBlank(left + right);
     return done.slice(0, start) + middle + done.slice(next);
   }, text);
 }

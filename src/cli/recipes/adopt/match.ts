@@ -24,7 +24,11 @@ export interface Match {
 /** Returns the addresses of a host name, or none. */
 export type Resolver = (host: string) => Promise<readonly string[]>;
 
-export async function matchLine(line: ServerLine, candidates: readonly Candidate[], resolve: Resolver): Promise<Match> {
+export async function matchLine(
+  line: ServerLine,
+  candidates: readonly Candidate[],
+  resolve: Resolver,
+): Promise<Match> {
   const { host, port } = line;
   const bytes = ipBytes(host);
   const isName = /^[\w.-]+$/.test(host) && host !== 'unix';
@@ -35,7 +39,8 @@ export async function matchLine(line: ServerLine, candidates: readonly Candidate
     ...candidates.filter(({ node }) => isNamed(node.toLowerCase())),
     ...candidates.filter(({ address }) => addresses.includes(address)),
   ].sort((a, b) => Number(b.isAlive) - Number(a.isAlive));
-  const server = found.find((one) => one.port === port) ?? found.find((one) => one.port === undefined) ?? found[0];
+  const server =
+    found.find((one) => one.port === port) ?? found.find((one) => one.port === undefined) ?? found[0];
   return { line, addresses, server };
 }
 

@@ -17,8 +17,14 @@ const programOf = (text: string) => (text.includes('upstream') ? 'nginx' : 'hapr
 
 function plan(text: string, more: Partial<AdoptRequest> = {}) {
   return planAdoption({
-    program: programOf(text), name: 'lb', path: '/f', text, section: 'app', chosen: new Map(),
-    candidates: async () => Object.entries(HOSTS).map(([name, address]) => ({ name, node: name, address, isAlive: true })),
+    program: programOf(text),
+    name: 'lb',
+    path: '/f',
+    text,
+    section: 'app',
+    chosen: new Map(),
+    candidates: async () =>
+      Object.entries(HOSTS).map(([name, address]) => ({ name, node: name, address, isAlive: true })),
     resolve: async (host) => (host === 'alias.test' ? ['10.0.0.2'] : []),
     ...more,
   });
@@ -28,12 +34,19 @@ function plan(text: string, more: Partial<AdoptRequest> = {}) {
 async function rendered(text: string, names = Object.keys(HOSTS)): Promise<string> {
   const adoption = (await plan(text))!;
   const recipe = findRecipe(recipeDirectory(), programOf(text));
-  const choice = { values: new Map(), tags: undefined, learned: new Map(Object.entries({ ...adoption.vars, missing: 'again' })) };
+  const choice = {
+    values: new Map(),
+    tags: undefined,
+    learned: new Map(Object.entries({ ...adoption.vars, missing: 'again' })),
+  };
   return compose({
     spec: LOADER.renderer(fragmentOf({ recipe, name: 'lb', directory: '/etc/reeve', choice }), 'lb'),
     template: compileTemplate('lb', templateText(recipe)),
     self: placeholderMember('lb'),
-    members: membersOf(names.map((name) => ({ name, addr: HOSTS[name] })), (why) => new Error(why) as never),
+    members: membersOf(
+      names.map((name) => ({ name, addr: HOSTS[name] })),
+      (why) => new Error(why) as never,
+    ),
     present: Buffer.from(adoption.text, 'latin1'),
   }).bytes.toString('latin1');
 }
@@ -95,10 +108,13 @@ test('keeps the IDs of the other servers when one leaves a consistent hash', asy
   expect(await rendered(text, ['web2', 'web3'])).toBe(all.replace(/ server web1.*\n/, ''));
 });
 
-test.each(['*:80', ':::80 v4v6', ':443,10.0.0.1:80', 'ipv4@:79-81'])("refuses port 80 beside 'bind %s'", (bind) => {
-  expect(() => refuseBoundPort(`frontend f\n bind ${bind}`, ':80')).toThrow('bypass');
-  expect(() => refuseBoundPort(`frontend f\n bind ${bind}`, ':8080')).not.toThrow();
-});
+test.each(['*:80', ':::80 v4v6', ':443,10.0.0.1:80', 'ipv4@:79-81'])(
+  "refuses port 80 beside 'bind %s'",
+  (bind) => {
+    expect(() => refuseBoundPort(`frontend f\n bind ${bind}`, ':80')).toThrow('bypass');
+    expect(() => refuseBoundPort(`frontend f\n bind ${bind}`, ':8080')).not.toThrow();
+  },
+);
 
 test('leaves redispatching to the last defaults if they mention it', () => {
   expect(generatedVars('defaults\n no option redispatch\n')).toEqual({ inherits_redispatch: 'yes' });
