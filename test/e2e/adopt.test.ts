@@ -28,7 +28,7 @@ function filesIn(folder: string): Record<string, string> {
   const global = (name: string) =>
     `global\n stats socket ${folder}/${name}.sock level admin expose-fd listeners`;
   const temporary = ['client_body', 'proxy', 'fastcgi', 'uwsgi', 'scgi'].map(
-    (kind) => `${kind}_temp_path ${folder};`,
+    (kind) => `${kind}_temp_path ${folder}/${kind};`,
   );
   return {
     'main.cfg': `${global('main')}
