@@ -23,9 +23,9 @@ const MAX_RELOADS = 5;
 
 const BASE_CONFIG = `defaults
     mode http
-    timeout connect 1s
-    timeout client 10s
-    timeout server 10s
+    timeout connect 5s
+    timeout client 50s
+    timeout server 50s
 frontend site
     bind 127.0.0.1:8000
     default_backend web

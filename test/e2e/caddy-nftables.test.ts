@@ -103,7 +103,7 @@ describe.runIf(canRunLab('two recipes'))('Caddy and nftables', { timeout: 180_00
     lab.gateway.succeed(`init=$(sort -n /run/lab/cgroup/hub/payload/init.scope/cgroup.procs | head -n 1)
       nsenter --net --target=$init sysctl net.ipv4.tcp_migrate_req=1`);
     // A retry would hide a request to a stopped server.
-    await hub.admin.succeedAsync(CADDY_SETUP.replace(/lb_try_duration \w+/, 'lb_try_duration 0s'));
+    await hub.admin.succeedAsync(CADDY_SETUP.replace(/import .*/, '$&\nlb_try_duration 0s'));
     await hub.until('Caddy serves', () =>
       /web1.*web2|web2.*web1/.test(hub.run('curl -s localhost localhost').text),
     );

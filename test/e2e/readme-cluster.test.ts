@@ -1,10 +1,12 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { folderOfTest } from '../support/folder.ts';
 import type { Host } from '../support/lab/host.ts';
 import { SYSTEMS } from '../support/lab/image.ts';
 import { copyDebianPackage } from '../support/lab/install.ts';
 import { canRunLab, type Lab, MAX_LAB_START_MS, startLab } from '../support/lab/lab.ts';
+import { Load } from '../support/lab/load.ts';
 
 /** Runs the README from `apt install` to failover on three hosts, and checks that they recover from faults without a command. */
 
@@ -155,11 +157,33 @@ onEachSystem("the README's cluster on $name", { timeout: MAX_TEST_MS }, ({ image
   });
 
   it('fills /etc/hosts and the HAProxy backend', async () => {
-    const [hostsRecipe = '', ...onBalancer] = commandsOf('/etc/hosts and HAProxy', 3);
+    const [hostsRecipe = '', haproxyRecipe = ''] = commandsOf('/etc/hosts and HAProxy', 2);
     await onAll(hostsRecipe);
-    for (const line of onBalancer) lb.admin.succeed(line);
+    // One system has an existing backend, and the other has only Debian's haproxy.cfg.
+    const servers = webs.map(({ address }, index) => `  server s${index} ${address}:80 check\n`).join('');
+    const site = `frontend site\n  bind :80\n  default_backend app\nbackend app\n${servers}`;
+    lb.succeed(
+      `echo '${isRecent ? site : ''}' >> /etc/haproxy/haproxy.cfg; systemctl enable haproxy; systemctl restart haproxy`,
+    );
+    lb.admin.succeed(isRecent ? haproxyRecipe : haproxyRecipe.replace('backend=app', 'bind=:80'));
     await everythingIsCorrect();
   });
+
+  if (!isRecent) {
+    it('loses only the requests that were open on a web host at its power cut', async () => {
+      const load = new Load(lab.gateway, lb, 50, join(folderOfTest(), 'requests'));
+      await load.untilAnswered(['web1\n', 'web2\n']);
+      await lab.hosts.web2.cutPower();
+      const cutAt = new Date().toISOString();
+      await shows(lb, 'cat /etc/haproxy/haproxy.cfg', /^\s*server (\S+)/gm, ['web1']);
+      const { sent, lost } = await load.report();
+      load.stop();
+      console.info(`Lost ${lost.length} of ${sent} requests`);
+      await lab.hosts.web2.powerOn();
+      expect(lost.filter((request) => request > cutAt)).toEqual([]);
+      await everythingIsCorrect();
+    });
+  }
 
   it('serves the instances of a service through DNS', async () => {
     const block = blocksOf('Services and DNS').join('');

@@ -8,18 +8,26 @@ const CLIENT = join(import.meta.dirname, '../load-balancer/load.mjs');
 /** A line of the client's log. The outcome is the response's body, or `!` and an error. */
 type Request = [beganAt: number, durationMs: number, outcome: string, number: number];
 
-/** A client on the gateway that sends HTTP requests to port 80 of a host at a constant rate, until the lab closes. */
+/** A client on the gateway that sends HTTP requests to port 80 of a host at a constant rate, until it is stopped or the lab closes. */
 export class Load {
+  readonly stop: () => void;
   readonly #log: string;
   readonly #balancer: Host;
   #reported = 0;
 
-  constructor(gateway: Shell, balancer: Host, requestsPerSecond: number, log: string) {
+  constructor(
+    gateway: Shell,
+    balancer: Host,
+    requestsPerSecond: number,
+    log: string,
+    address = balancer.address,
+  ) {
     this.#log = log;
     this.#balancer = balancer;
     // The client writes to a file, because a pipe would fill up and stall the client while the test runs a command.
-    const client = `'${process.execPath}' '${CLIENT}' http://${balancer.address}/ ${requestsPerSecond}`;
-    gateway.succeed(`exec >'${log}' 2>/dev/null; sleep infinity | ${client} &`);
+    const client = `'${process.execPath}' '${CLIENT}' http://${address}/ ${requestsPerSecond}`;
+    gateway.succeed(`exec >'${log}' 2>/dev/null; sleep infinity | ${client} & echo $! >'${log}.pid'`);
+    this.stop = () => void gateway.succeed(`kill $(cat '${log}.pid')`);
   }
 
   /** Waits until new requests have received each of these responses. */

@@ -339,18 +339,15 @@ export class Site {
   }
 }
 
-/** The operator's part of the configuration; the recipe adds its block at the end. */
+/** The operator's part of the configuration, with Debian's timeouts; the recipe adds its block at the end. */
 function baseConfig(folder: string): string {
   return `global
     stats socket ${join(folder, 'stats')} mode 600 level admin expose-fd listeners
-    hard-stop-after 5s
 defaults
     mode http
-    timeout connect 1s
-    timeout client 10s
-    timeout server 2s
-    retries 3
-    option redispatch 1
+    timeout connect 5s
+    timeout client 50s
+    timeout server 50s
 `;
 }
 
