@@ -102,14 +102,10 @@ export const command = defineCommand({
     const directory = resolve(flags['config-dir']);
     const known = recordOf(directory, name, flags.force);
     const chosen = mergedChoice(known?.recipe === source ? known.choice : undefined, choiceOf(flags));
-    const fit = await fitToTarget(
-      { recipe, source, name, directory, choice: chosen },
-      known,
-      flags.force,
-      context,
-    );
+    const wanted = { recipe, source, name, directory, choice: chosen };
+    const fit = await fitToTarget(wanted, known, flags.force, context);
     const { choice } = fit;
-    const request = { recipe, source, name, directory, choice };
+    const request = { ...wanted, choice };
     const dropIn = dropInOf({
       ...request,
       unit: accessWithoutRecipes(),

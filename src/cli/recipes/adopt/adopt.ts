@@ -85,15 +85,7 @@ export async function planAdoption(request: AdoptRequest): Promise<Adoption | un
     chosen.get('server') ?? (known ? known.get('server') : learnOptions(taken, program.weightPrefix));
   const findings = program.findings(text, section, known ? [] : taken);
   const others = new Set(kept.flatMap((one) => identitiesOf(one, port)));
-  const twice = taken.find(
-    (one) => !known && one.server !== undefined && isListedIn(others, one.server, port),
-  );
-  if (twice !== undefined) {
-    throw refusal(
-      `another line has the address or the member name of ${quoted(twice.line)}, so that server would be listed twice`,
-      'Remove or rename the other line',
-    );
-  }
+  if (known === undefined) refuseDuplicate(taken, others, port);
   const listed = new Set(taken.map((one) => one.server));
   const rest = (candidates ?? []).filter((one) => one.isAlive && !listed.has(one));
   const { cookie, ...findingsButCookie } = findings.vars;
@@ -128,6 +120,16 @@ export async function planAdoption(request: AdoptRequest): Promise<Adoption | un
       `If configuration management writes ${path}, put the markers '${markers.begin}' and '${markers.end}' around these servers in its template.`,
     ],
   };
+}
+
+function refuseDuplicate(taken: readonly Match[], others: ReadonlySet<string>, port: string): void {
+  const twice = taken.find((one) => one.server !== undefined && isListedIn(others, one.server, port));
+  if (twice !== undefined) {
+    throw refusal(
+      `another line has the address or the member name of ${quoted(twice.line)}, so that server would be listed twice`,
+      'Remove or rename the other line',
+    );
+  }
 }
 
 function takenText({ line, server }: Match): string {
