@@ -32,6 +32,8 @@ export interface FileSample {
   readonly isOpen: boolean | undefined;
   /** True if the file was replaced by a new file rather than changed in place. */
   readonly isNew: boolean;
+  /** True if the file's author places the markers (`block.missing`). */
+  readonly isAdopted?: boolean;
 }
 
 /** Decides when a file that another program has changed may be written again. */
@@ -47,14 +49,15 @@ export class QuietPeriod {
   }
 
   /** Returns undefined if the file may be written, or else the reason to wait. */
-  observe(now: Millis, { identity, ageMs, lines, isOpen, isNew }: FileSample): string | undefined {
+  observe(now: Millis, { identity, ageMs, lines, isOpen, isNew, isAdopted }: FileSample): string | undefined {
     if (identity !== this.#identity) this.#changedAt = now - ageMs;
     this.#identity = identity;
     this.#beganAt ??= this.#changedAt;
     const gone = this.#known - lines;
     const isGone = lines === 0 && gone > 0;
     // If a program replaces the file by renaming a new file, the program has already finished writing that new file.
-    const isCut = gone > 0 && !(isNew && isOpen === false);
+    // An adopted file may come from a template with an empty block, so a long wait would be an outage.
+    const isCut = gone > 0 && !((isNew || isAdopted) && isOpen === false);
     const quietMs = isCut ? CUT_QUIET_MS : QUIET_MS;
     if (now - this.#beganAt >= MAX_WAIT_MS) return undefined;
     if (isOpen !== true && !isGone && now - this.#changedAt >= quietMs) {

@@ -147,7 +147,7 @@ export class TargetWatch {
 
   async #untilQuiet(signal: AbortSignal): Promise<void> {
     while (!signal.aborted && this.#watched !== undefined) {
-      const { target } = this.#watched;
+      const { target, block } = this.#watched;
       const found = await withTarget(target, undefined, readTarget);
       const identity = found === undefined ? '' : identityOf(found.stats);
       if (identity === this.#left && (found !== undefined || this.#lines === 0)) return;
@@ -161,6 +161,7 @@ export class TargetWatch {
         lines: foreignLines(this.#watched, found?.bytes),
         isOpen: await this.#isBeingWritten(target),
         isNew: found !== undefined && this.#leftFile !== '' && fileOf(found.stats) !== this.#leftFile,
+        isAdopted: block?.missing !== undefined,
       });
       if (why === undefined) return;
       this.#why = why;

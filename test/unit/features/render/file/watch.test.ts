@@ -56,6 +56,18 @@ describe('a watched file', () => {
     expect(await watch.mayBeContinued()).toBe(false);
   });
 
+  it.each([
+    [false, undefined],
+    [true, expect.stringContaining('open for writing')],
+    [undefined, expect.stringContaining('has lost 1 line')],
+  ])('may lose lines around an adopted block only if it is closed (open: %s)', async (open, answer) => {
+    const target = watched();
+    watch.start(spec(target, { block: { ...block, missing: 'adopt it' } }));
+    put(target, 'one\n# BEGIN x\n# END x\n');
+    isOpen = open;
+    expect((await asked())[0]).toEqual(answer);
+  });
+
   it('is not written while another process has it open, and triggers a notification when it is closed', async () => {
     put(watched(), 'one\n');
     isOpen = true;
