@@ -9,15 +9,18 @@ import type { CommandContext } from '../../command.ts';
 import { markersOf, PROGRAMS, planAdoption } from '../../recipes/adopt/adopt.ts';
 import {
   checkAdvice,
-  loadedText,
+  companionFiles,
+  loadedFiles,
   readableText,
   refuseFailingCheck,
+  withVariables,
 } from '../../recipes/adopt/haproxy-check.ts';
 import { generatedVars, refuseBoundPort } from '../../recipes/adopt/haproxy-rules.ts';
-import { refusal } from '../../recipes/adopt/section.ts';
+import { refusal, unquoted } from '../../recipes/adopt/section.ts';
 import { type InstallRequest, planInstall } from '../../recipes/install.ts';
 import { type Choice, optionValues } from '../../recipes/options.ts';
 import type { Installed } from '../../recipes/record.ts';
+import { processesHere } from './agents.ts';
 import { candidatesOf, resolveHost } from './candidates.ts';
 import { DEFAULT_CONFIG_DIR } from './flags.ts';
 import { LOADER } from './loader.ts';
@@ -99,19 +102,34 @@ export async function fitToTarget(
 
 function fitGenerated(
   choice: Choice,
-  { name, target, commands }: RendererSpec,
+  { name, target, commands, vars: options }: RendererSpec,
   text: string,
   bind: string,
 ): Fit {
   const { before, after } = splitAtBlock(target, text, markersOf(name));
   const { check = [] } = commands;
-  if (bind !== '') refuseBoundPort(loadedText(check, target) + before + after, bind);
-  const vars = generatedVars(loadedText(check.slice(0, check.indexOf('{staged}')), target) + before);
+  const others = companionFiles(target, check, processesHere());
+  const textOf = (paths: readonly string[]): string =>
+    paths.map((path) => (path === target ? '' : `${readableText(path)}\n`)).join('');
+  if (bind !== '') refuseBoundPort(withVariables(textOf(others) + before + after, check), bind);
+  if (options.get('provides') !== '*') refuseBackendIn(others, options.get('backend'));
+  const vars = generatedVars(textOf(loadedFiles(check.slice(0, check.indexOf('{staged}')))) + before);
   return {
     choice: { ...choice, learned: new Map(Object.entries(vars)) },
     notes: [],
     checkAdvice: checkAdvice(text),
   };
+}
+
+function refuseBackendIn(paths: readonly string[], backend: string | undefined): void {
+  const path = paths.find((one) =>
+    PROGRAMS.haproxy.sections(readableText(one)).some(({ words }) => unquoted(words[1]) === backend),
+  );
+  if (path === undefined) return;
+  throw refusal(
+    `the backend '${backend}' is in ${path}, and HAProxy would reject a second one`,
+    `To adopt it, use -target ${shellWord(path)}`,
+  );
 }
 
 export function needsMarkers({ adopted }: Fit): boolean {

@@ -63,7 +63,7 @@ export async function protectTarget(request: TargetRequest, context: CommandCont
   if (!isManaged && !flags.force && spec.block === undefined && !isGenerated(plan, present)) {
     const lost = lostLines(present.toString(), text ?? '', cluster?.members ?? []);
     if (lost.length > 0) {
-      const problem = lossText(spec.target, lost);
+      const problem = lossText(plan, lost);
       if (!flags['dry-run']) throw new CodedError('ERR_RECIPE_TARGET', `nothing was written: ${problem}`);
       context.out.error(`Warning: ${problem}.`);
     }
@@ -125,11 +125,13 @@ function isGenerated({ recipe, target }: InstallPlan, present: Buffer): boolean 
   return isOwnPath || GENERATED_HEADER.test(present.toString());
 }
 
-function lossText(target: string, lost: readonly string[]): string {
+function lossText({ recipe, target }: InstallPlan, lost: readonly string[]): string {
   const quoted = lost
     .slice(0, MAX_QUOTED_LINES)
     .map((line) => `'${line.trim().slice(0, MAX_QUOTED_LENGTH)}'`);
-  return `the recipe replaces all of ${target}, which would delete configuration such as ${quoted.join(', ')}. Choose a new file with -target, or use -force to replace this file and keep a copy`;
+  const adopt =
+    recipe.name === 'nginx' ? 'To adopt an upstream in this file, name it with -set upstream=NAME. ' : '';
+  return `the recipe replaces all of ${target}, which would delete configuration such as ${quoted.join(', ')}. ${adopt}${adopt === '' ? 'Choose' : 'Otherwise choose'} a new file with -target, or use -force to replace this file and keep a copy`;
 }
 
 /**

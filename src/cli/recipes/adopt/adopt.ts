@@ -198,8 +198,8 @@ function noMatch(
     return refusal(`the recipe '${owner}' manages the servers of ${quoted(section)}`, `Use -name ${owner}`);
   if (candidates === undefined) {
     return refusal(
-      `no running agent reads this configuration directory, so the servers of ${quoted(section)} cannot be matched with members`,
-      `Start the agent and join the cluster, or ${markerAdvice(name)}`,
+      `no running agent reads this configuration directory, or this user cannot access it, so the servers of ${quoted(section)} cannot be matched with members`,
+      `Start the agent and join the cluster, use sudo, or ${markerAdvice(name)}`,
     );
   }
   const names = candidates.slice(0, MAX_NAMED_MEMBERS).map((one) => `${one.name} at ${one.address}`);

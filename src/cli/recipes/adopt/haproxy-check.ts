@@ -1,5 +1,5 @@
-import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
-import { join } from 'node:path';
+import { existsSync, readdirSync, readFileSync, realpathSync, statSync } from 'node:fs';
+import { basename, join, resolve } from 'node:path';
 import { runCommand } from '../../../features/render/file/command.ts';
 import { MAX_FILE_BYTES } from '../../../features/render/file/target.ts';
 import { fillArguments, type RendererSpec } from '../../../features/render/spec.ts';
@@ -14,7 +14,7 @@ export function checkAdvice(text: string): string {
     [...text.replace(/#.*/g, '').matchAll(/\$\{?([A-Za-z_]\w*)/g)].map(([, name]) => `${name}=…`),
   );
   const files =
-    "If HAProxy loads several files, list the others in the check, as in -set check='haproxy -c -f {staged} -f /etc/haproxy/conf.d'";
+    "If HAProxy loads several files, list the others in the check, as in -set check='haproxy -c -f {staged} -f /etc/haproxy/conf.d'; for a target inside that directory, list each file, with {staged} in the target's place";
   if (variables.size === 0) return files;
   return `The file uses environment variables, and the check does not read /etc/default/haproxy: use -set check='env ${[...variables].join(' ')} haproxy -c -f {staged}'. ${files}`;
 }
@@ -37,18 +37,48 @@ export async function refuseFailingCheck(
   );
 }
 
-/** The text of the other files that these arguments load with `-f`. */
-export function loadedText(argv: readonly string[], target: string): string {
-  const filesIn = (folder: string): string[] =>
-    readdirSync(folder)
+/** The files that these arguments load with `-f`. */
+export function loadedFiles(argv: readonly string[], directory = '.'): readonly string[] {
+  return argv
+    .filter((_word, index) => argv[index - 1] === '-f')
+    .flatMap((word) => filesAt(resolve(directory, word)));
+}
+
+function filesAt(path: string): readonly string[] {
+  try {
+    return readdirSync(path)
       .filter((name) => /^[^.].*\.cfg$/.test(name))
       .sort()
-      .map((name) => join(folder, name));
-  return argv
-    .filter((word, index) => argv[index - 1] === '-f' && existsSync(word))
-    .flatMap((path) => (statSync(path).isDirectory() ? filesIn(path) : [path]))
-    .map((path) => (path === target ? '' : `${readableText(path)}\n`))
-    .join('');
+      .map((name) => join(path, name));
+  } catch {
+    return [path];
+  }
+}
+
+/** The files that the check, or a running HAProxy, loads together with the target. */
+export function companionFiles(
+  target: string,
+  check: readonly string[],
+  processes: readonly { readonly words: readonly string[]; readonly directory: string }[],
+): readonly string[] {
+  const real = (path: string): string => (existsSync(path) ? realpathSync(path) : path);
+  const isTarget = (path: string): boolean => real(path) === real(target);
+  const running = processes
+    .filter(({ words }) => basename(words[0] ?? '') === 'haproxy')
+    .map(({ words, directory }) => loadedFiles(words, directory))
+    .filter((files) => files.some(isTarget));
+  return [...new Set([...loadedFiles(check), ...running.flat()])].filter((path) => !isTarget(path));
+}
+
+/** Substitutes the variables that the check sets with `env`, and the defaults of other variables. */
+export function withVariables(text: string, check: readonly string[]): string {
+  return text.replace(
+    /\$(?:(\w+)|\{(\w+)(?:-([^}\n]*))?\})/g,
+    (all, bare?: string, braced?: string, fallback?: string) => {
+      const prefix = `${bare ?? braced}=`;
+      return check.find((word) => word.startsWith(prefix))?.slice(prefix.length) ?? fallback ?? all;
+    },
+  );
 }
 
 /** Returns an empty string for a file that is missing or unreadable, which the renderer reports. */

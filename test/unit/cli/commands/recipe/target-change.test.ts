@@ -27,6 +27,21 @@ describe('recipe add with an existing target', () => {
     },
   );
 
+  it.each([
+    ['bind=:80', 'bypass'],
+    ['backend=app', 'To adopt it, use -target'],
+  ])('refuses %s if another file of HAProxy has it', async (option, message) => {
+    files.put('file', 'global\n');
+    files.put('other.cfg', 'listen app\n bind ":$PORT"\n');
+    const check = `check=env PORT=80 haproxy -c -f {staged} -f ${files.path('other.cfg')}`;
+    expect((await add('haproxy', '-set', check, '-set', option)).stderr).toContain(message);
+  });
+
+  it('suggests adoption if the upstream has another name', async () => {
+    files.put('file', 'upstream shop { server a; }\n');
+    expect((await add('nginx')).stderr).toContain('-set upstream=NAME');
+  });
+
   it('shows the block that it adds, and names the copy', async () => {
     files.put('file', '127.0.0.1 localhost\n');
     expect((await add('hosts')).stdout).toMatch(/\n\+# BEGIN reeve hosts\n.*hosts\.original-/s);

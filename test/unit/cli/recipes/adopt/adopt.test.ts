@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { LOADER } from '../../../../../src/cli/commands/recipe/loader.ts';
 import { recipeDirectory } from '../../../../../src/cli/entry.ts';
 import { type AdoptRequest, planAdoption } from '../../../../../src/cli/recipes/adopt/adopt.ts';
-import { checkAdvice } from '../../../../../src/cli/recipes/adopt/haproxy-check.ts';
+import { checkAdvice, companionFiles } from '../../../../../src/cli/recipes/adopt/haproxy-check.ts';
 import { generatedVars, refuseBoundPort } from '../../../../../src/cli/recipes/adopt/haproxy-rules.ts';
 import { findRecipe } from '../../../../../src/cli/recipes/find.ts';
 import { fragmentOf } from '../../../../../src/cli/recipes/options.ts';
@@ -123,4 +123,16 @@ test('leaves redispatching to the last defaults if they mention it', () => {
 
 test('names the variables that the check lacks', () => {
   expect(checkAdvice('frontend f\n bind ":$PORT"')).toContain("-set check='env PORT=");
+});
+
+test('finds the other files of the HAProxy that loads the target', () => {
+  const processes = ['/sbin/haproxy -f a -f b', 'haproxy -f c', 'tail -f a -f d'].map((line) => ({
+    words: line.split(' '),
+    directory: '/lb',
+  }));
+  expect(companionFiles('/lb/a', [], processes)).toEqual(['/lb/b']);
+});
+
+test('suggests sudo if no agent answers', async () => {
+  await expect(plan('backend app\n', { candidates: async () => undefined })).rejects.toThrow('sudo');
 });
