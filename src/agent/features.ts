@@ -77,7 +77,7 @@ export async function startFeatures(
   });
   add(drain);
   const target = add(targetFeature(host, jobSystem, drain.service));
-  const coordinator = add(coordinatorFeature(host, { drain: drain.service, target }));
+  const coordinator = add(coordinatorFeature(host, { drain: drain.service, duties, target }));
   const isJobRunning = target.isRunning;
   const restart = new Restart({ ...host, processes, isJobRunning, features: (): readonly Feature[] => all });
 

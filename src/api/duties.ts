@@ -283,5 +283,32 @@ export const DUTY_ANSWER = s.object({
   status: s.optional(LOCAL_DUTY_STATUS),
   /** The longest time for which the duty has no owner during a normal failover. */
   failover_ms: s.optional(s.number),
+  /** Absent if `status` is absent, and in releases up to 0.4.0. */
+  availability: s.optional(
+    s.object({
+      /** True if the member is a working owner, or could take the duty over at once. */
+      ready: s.flag,
+      /** True if the duty depends on `quorum`. */
+      quorum: s.flag,
+      voters: s.texts,
+      /** The voters that would not renew the lease now. */
+      not_voting: s.texts,
+    }),
+  ),
 });
 export type DutyAnswer = s.Infer<typeof DUTY_ANSWER>;
+
+/** The members on which a duty depends, according to gossip and to the answers of its candidates. */
+export interface DutyAvailability {
+  readonly name: string;
+  readonly candidates: readonly string[];
+  /** The candidates that own the duty or are eligible. */
+  readonly serving: readonly string[];
+  /** The candidates that were asked, and that can own the duty now. */
+  readonly ready: readonly string[];
+  readonly ineligible: NonNullable<DutyRecord['ineligible']>;
+  /** The candidates that were asked, and whose release does not report its availability. */
+  readonly older: readonly string[];
+  /** The owner's answer, or else that of another candidate. */
+  readonly report: DutyAnswer['availability'];
+}

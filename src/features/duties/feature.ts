@@ -1,5 +1,11 @@
 import type { CheckRecord } from '../../api/checks.ts';
-import { DUTY_QUERY, type DutyList, type DutyPhase, type OwnerReport } from '../../api/duties.ts';
+import {
+  DUTY_QUERY,
+  type DutyAvailability,
+  type DutyList,
+  type DutyPhase,
+  type OwnerReport,
+} from '../../api/duties.ts';
 import type { HealthProblem } from '../../api/health.ts';
 import type { OperationHandlers } from '../../api/operations.ts';
 import { textOfBytes } from '../../base/bytes.ts';
@@ -121,6 +127,7 @@ export class DutyManager implements Feature<DutiesConfig> {
       topics,
       probePort: running.probePort,
       local: () => this.#duties.all.map((duty) => ({ duty, lease: leaseOf(duty) })),
+      hasSettled: (rule) => this.#duties.hasSettled(clock.now(), rule),
       evaluate: () => this.#evaluate(),
       record: (name, text) => this.#host.history.duty(name, text),
       signal: this.#abortController.signal,
@@ -200,6 +207,11 @@ export class DutyManager implements Feature<DutiesConfig> {
       all.map((duty) => handoverObstacle(duty, held.has(duty.rule.name), parts)),
     );
     return obstacles.filter((obstacle) => obstacle !== undefined);
+  }
+
+  /** Asks the candidates of each duty in the cluster that has an affected candidate. */
+  async availability(isAffected: (candidate: string) => boolean): Promise<readonly DutyAvailability[]> {
+    return this.#reporter?.availability(isAffected) ?? [];
   }
 
   counters(): ReadonlyMap<string, number> {

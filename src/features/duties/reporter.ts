@@ -1,4 +1,4 @@
-import { DUTY_ANSWER, type DutyAnswer, type DutyList } from '../../api/duties.ts';
+import { DUTY_ANSWER, type DutyAnswer, type DutyAvailability, type DutyList } from '../../api/duties.ts';
 import type { HealthProblem } from '../../api/health.ts';
 import { ipText } from '../../base/address.ts';
 import { isUnsupported } from '../../base/direct.ts';
@@ -7,8 +7,10 @@ import type { Address } from '../../base/machine.ts';
 import type { MemberInfo } from '../../events/event.ts';
 import type { Cancel, Clock } from '../../system/platform/clock.ts';
 import { type Requests, TEXT, type Topics } from '../../system/platform/topics.ts';
+import { askAvailability, candidateNames, ownAvailability } from './availability.ts';
+import type { DutyRule } from './core/ownership.ts';
 import { DutyMonitor, localFailoverMs, localStatusOf } from './core/report/monitor.ts';
-import { type LocalDuty, surveyDuties } from './core/report/survey.ts';
+import { type DutySurvey, type LocalDuty, surveyDuties } from './core/report/survey.ts';
 
 /** The direct channel topic on which an agent asks another member for a duty's status. See docs/protocol/duties.md. */
 const REQUESTS = { 'duty-status': { request: TEXT, reply: DUTY_ANSWER } };
@@ -25,6 +27,7 @@ export interface ReporterParts {
   readonly probePort: (address: Address, limitMs: number) => Promise<'accepts' | 'refused' | 'silent'>;
   /** Returns this node's duties as they were at the last evaluation. */
   readonly local: () => readonly LocalDuty[];
+  readonly hasSettled: (rule: DutyRule) => boolean;
   /** Evaluates this node's duties again. */
   readonly evaluate: () => void;
   readonly record: (duty: string, text: string) => void;
@@ -86,6 +89,11 @@ export class DutyReporter {
     }
   }
 
+  availability(isAffected: (candidate: string) => boolean): Promise<DutyAvailability[]> {
+    const surveys = this.#surveys().filter((survey) => candidateNames(survey).some(isAffected));
+    return askAvailability(surveys, (name, member) => this.ask(name, member));
+  }
+
   async #isDown(member: string): Promise<boolean> {
     const found = this.#parts.cluster.members().find(({ name }) => name === member);
     const ip = found && ipText(found.addr);
@@ -95,18 +103,33 @@ export class DutyReporter {
 
   #answer(name: string): DutyAnswer {
     this.#parts.evaluate();
-    const local = this.#parts.local().find(({ duty }) => duty.rule.name === name);
-    if (local === undefined) return { result: 'answered' };
-    return { result: 'answered', status: localStatusOf(local), failover_ms: localFailoverMs(local) };
+    const survey = this.#surveys().find((one) => one.name === name);
+    if (survey?.local === undefined) return { result: 'answered' };
+    const { local } = survey;
+    const { cluster, hasSettled } = this.#parts;
+    return {
+      result: 'answered',
+      status: localStatusOf(local),
+      failover_ms: localFailoverMs(local),
+      availability: ownAvailability(cluster.localMember().name, survey, hasSettled(local.duty.rule)),
+    };
+  }
+
+  #surveys(): readonly DutySurvey[] {
+    const { cluster, topics, local } = this.#parts;
+    const canVote = (member: string): boolean => topics.support(member) !== 'no';
+    return surveyDuties({
+      self: cluster.localMember().name,
+      members: cluster.members(),
+      local: local(),
+      canVote,
+    });
   }
 
   #update(): DutyList {
-    const { clock, cluster, topics, local } = this.#parts;
-    const { name: self } = cluster.localMember();
-    const canVote = (member: string): boolean => topics.support(member) !== 'no';
-    const surveys = surveyDuties({ self, members: cluster.members(), local: local(), canVote });
-    const duties = this.#monitor.update(clock.now(), surveys);
+    const { clock, cluster } = this.#parts;
+    const duties = this.#monitor.update(clock.now(), this.#surveys());
     if (this.#monitor.isWaiting) this.schedule();
-    return { node: self, duties };
+    return { node: cluster.localMember().name, duties };
   }
 }

@@ -32,7 +32,7 @@ export const ROLLOUT_FLAGS = {
   'min-healthy': rolloutFlag(
     'min-healthy',
     'n',
-    'Do not drain a host if draining would leave one of its services with fewer than this many healthy instances. Default: 1 for a service that has more than one instance, or had when the run began.',
+    'Do not drain a host if draining would leave one of its services with fewer than this many healthy instances. Default: 1 for a service that has more than one instance, or had when the run began. A run also keeps one candidate of each duty and a majority of its voters, unless the value is 0.',
   ),
   'drain-timeout': rolloutFlag(
     'drain-timeout',

@@ -152,6 +152,13 @@ export class Duties {
     }
   }
 
+  /** True once the wait after a start or a stall has ended, so that this node would claim the vacant duty at once. */
+  hasSettled(now: Millis, { name, voters, leaseMs, graceMs }: DutyRule): boolean {
+    const leaseWaitMs = voters.length > 0 ? 0 : leaseMs;
+    const waitMs = this.leases.get(name)?.isInEffect ? leaseWaitMs : graceMs;
+    return this.#settledAt !== undefined && now >= this.#settledAt + waitMs;
+  }
+
   /** Takes over a duty manually. If the takeover is not possible, returns the reason. */
   take(name: string): string | undefined {
     const duty = this.#duties.get(name);

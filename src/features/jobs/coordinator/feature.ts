@@ -19,14 +19,18 @@ export function loadCoordinator(): Promise<typeof import('./service.ts')> {
 
 export interface CoordinatorSources {
   readonly drain: Pick<DrainService, 'survey' | 'unlistedServices'>;
+  readonly duties: { readonly availability: CoordinatorHost['duties'] };
   /** The jobs that this member declares, and the runs in which it is a target. */
   readonly target: { declared(): readonly DeclaredJob[]; runs(): readonly RunSummary[] };
 }
 
 /** Coordinates runs of jobs, and finds the runs of other coordinators. The code is loaded when it is first needed. */
-export function coordinatorFeature(agent: FeatureHost<unknown>, { drain, target }: CoordinatorSources) {
+export function coordinatorFeature(
+  agent: FeatureHost<unknown>,
+  { drain, duties, target }: CoordinatorSources,
+) {
   const requests = agent.topics.requests(JOB_MESSAGES, 'ERR_JOB_MESSAGE');
-  const host = coordinatorHost(agent, requests, drain);
+  const host = coordinatorHost(agent, requests, drain, duties);
   let service: CoordinatorService | undefined;
   let loading: Promise<CoordinatorService> | undefined;
   let isStopped = false;
@@ -100,6 +104,7 @@ function coordinatorHost(
   agent: FeatureHost<unknown>,
   requests: CoordinatorHost['requests'],
   drain: CoordinatorSources['drain'],
+  duties: CoordinatorSources['duties'],
 ): CoordinatorHost {
   const { cluster, services, history, log, clock, random, stores } = agent;
   return {
@@ -111,6 +116,7 @@ function coordinatorHost(
     services,
     survey: (signal, inherited) => drain.survey(signal, inherited),
     unlistedServices: (members, job) => drain.unlistedServices(members, job),
+    duties: (isAffected) => duties.availability(isAffected),
     members: () => cluster.members(),
     expectedBack: () => cluster.expectedBack(),
     warn: (text) => log.write('WARN', 'agent', oneLine(text)),

@@ -1,3 +1,4 @@
+import type { DutyAvailability } from '../../../api/duties.ts';
 import type { RunStatus, TargetRecord } from '../../../api/jobs.ts';
 import type { ServiceCatalog } from '../../../api/services.ts';
 import type { Random } from '../../../base/random.ts';
@@ -22,6 +23,8 @@ export interface CoordinatorHost {
   readonly services: ServiceCatalog;
   readonly survey: DrainService['survey'];
   readonly unlistedServices: DrainService['unlistedServices'];
+  /** Asks about each duty that has an affected candidate. Never rejects. */
+  duties(isAffected: (candidate: string) => boolean): Promise<readonly DutyAvailability[]>;
   members(): readonly MemberInfo[];
   expectedBack?(): readonly MemberInfo[];
   warn(text: string): void;

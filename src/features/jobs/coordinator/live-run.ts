@@ -1,4 +1,4 @@
-import type { RunStatus } from '../../../api/jobs.ts';
+import type { JobRequest, RunStatus } from '../../../api/jobs.ts';
 import { CodedError, messageOf } from '../../../base/errors.ts';
 import type { Millis } from '../../../base/machine.ts';
 import { dateOf } from '../../../system/platform/clock.ts';
@@ -6,6 +6,7 @@ import { Driver } from '../../../system/platform/driver.ts';
 import type { CoordinatorParts } from '../core/coordinator/parts.ts';
 import { RunCoordinator } from '../core/coordinator/run-coordinator.ts';
 import type { SavedRun } from '../core/coordinator/saved-run.ts';
+import { affectedDuties } from './duty-plan.ts';
 import type { CoordinatorHost } from './host.ts';
 import type { Peers } from './peers.ts';
 import type { CoordinatorRunStore } from './store.ts';
@@ -31,7 +32,7 @@ export class LiveRun {
   constructor(parts: LiveRunParts, saved: SavedRun, input: string | undefined) {
     this.id = saved.run.plan.request.id;
     this.#parts = parts;
-    this.coordinator = new RunCoordinator(this.#partsFor(saved.run.plan.request.job), saved, input);
+    this.coordinator = new RunCoordinator(this.#partsFor(saved.run.plan.request), saved, input);
     this.#driver = new Driver(parts.host.clock, {
       tick: (now) => this.drive(() => this.coordinator.tick(now)),
       nextDeadline: () => this.coordinator.nextDeadline(),
@@ -73,7 +74,7 @@ export class LiveRun {
     this.#driver.stop();
   }
 
-  #partsFor(job: string): CoordinatorParts {
+  #partsFor({ job, targets }: JobRequest): CoordinatorParts {
     const { host, peers, store } = this.#parts;
     const { services } = host;
     return {
@@ -86,6 +87,10 @@ export class LiveRun {
         return services.instancesOf(member).map((instance) => instance.name);
       },
       instances: (service) => services.instances(service),
+      duties: (done) =>
+        void affectedDuties(targets, peers.clusterFor(job), host).then((duties) =>
+          this.drive((now) => done(now, duties)),
+        ),
       date: () => dateOf(host.clock).toISOString(),
       survey: (inherited, settled) =>
         void host

@@ -18,6 +18,7 @@ import { newRun, type SavedRun, statusOf } from '../core/coordinator/saved-run.t
 import { olderTargetNotes, storeIdsOf } from '../core/coordinator/store-ids.ts';
 import { isGuarded, isSupersededBy, type JobMessage, type JobReply, type Run } from '../core/messages.ts';
 import { requestProblem } from '../core/target/admission.ts';
+import { planDuties } from './duty-plan.ts';
 import type { CoordinatorHost } from './host.ts';
 import { type Located, Locator } from './locator.ts';
 import { OverlapGuard } from './overlap.ts';
@@ -63,15 +64,19 @@ export class CoordinatorService {
     if (filters.services.length > 0) await this.#awaitCatalog();
     const source = { ...this.#peers.clusterFor(filters.job), members: this.#peers.members, services };
     const absent = selectAbsent(filters, this.#host.expectedBack?.() ?? [], source);
+    const targets = selectTargets(
+      filters,
+      source,
+      absent.map(({ node }) => node),
+    );
+    const able = targets.flatMap(({ node, obstacle }) => (obstacle === undefined ? [node] : []));
+    const { warnings } = await planDuties(able, source, this.#host);
     const now = dateOf(this.#host.clock);
     return {
       id: newRunId(now, this.#host.random),
       now: now.toISOString(),
-      targets: selectTargets(
-        filters,
-        source,
-        absent.map(({ node }) => node),
-      ),
+      targets,
+      ...(warnings.length > 0 && { warnings }),
       ...(absent.length > 0 && { absent }),
     };
   }
@@ -82,6 +87,7 @@ export class CoordinatorService {
     const shared = await this.#sharedServices(plan);
     const { id, job } = plan.request;
     const cluster = this.#peers.clusterFor(job);
+    const { duties } = await planDuties(plan.request.targets, cluster, this.#host);
     const saved = newRun(
       plan,
       this.#host.self,
@@ -97,6 +103,7 @@ export class CoordinatorService {
       const run = {
         ...saved.run,
         ...shared,
+        ...(duties && { duties }),
         storeIds: storeIdsOf(plan, cluster),
         ...(earlier && { earlier }),
       };
@@ -268,7 +275,8 @@ export class CoordinatorService {
     const cluster = this.#peers.clusterFor(job);
     const found = located.findings ?? (await this.#locator.inspect(last));
     const shared = found.run.sharedServices ? {} : await this.#sharedServices(found.run.plan);
-    const findings = { ...found, run: { ...found.run, ...shared } };
+    const { duties } = await planDuties(found.run.plan.request.targets, cluster, this.#host);
+    const findings = { ...found, run: { ...(duties && { duties }), ...found.run, ...shared } };
     const own = this.own.find(id);
     const known = { previous: isFromCoordinator ? last : own, ownTerm: own?.term };
     const resumed = resumedRun(findings, { ...request, ...known }, cluster);

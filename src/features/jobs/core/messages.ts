@@ -36,6 +36,16 @@ const SHARED_SERVICE = s.object({
 });
 export type SharedService = s.Infer<typeof SHARED_SERVICE>;
 
+/** A duty that the run may affect, as it was when the run began. */
+const PROTECTED_DUTY = s.object({
+  name: s.text,
+  /** True if the duty had several candidates. */
+  hasStandby: s.flag,
+  /** Empty if the duty has no voters, or if no candidate has reported them. */
+  voters: s.texts,
+});
+export type ProtectedDuty = s.Infer<typeof PROTECTED_DUTY>;
+
 /** Everything that a member needs to resume a run, except the input. */
 export const RUN = s.object({
   plan: JOB_PLAN,
@@ -46,6 +56,8 @@ export const RUN = s.object({
   witnessTerm: s.optional(TERM),
   /** Absent if the run drains no target, or if an older release has stored this copy of the run. */
   sharedServices: s.optional(s.list(SHARED_SERVICE)),
+  /** Absent if the run affects no duty, or if an older release has stored this copy of the run. */
+  duties: s.optional(s.list(PROTECTED_DUTY)),
   /** The IDs of the job's runs that existed when this run began. Present only if this run began as a guarded run. */
   earlier: s.optional(s.texts),
   /** The ID of each target's store when the run began, in the order of `request.targets`. Empty if unknown. */
@@ -66,6 +78,7 @@ export function withOrigin(run: Run, copy: Run | undefined): Run {
     ...run,
     plan,
     ...(sharedServices && { sharedServices }),
+    ...(copy?.duties && { duties: copy.duties }),
     ...(earlier && { earlier }),
     ...(storeIds && { storeIds }),
   };

@@ -38,6 +38,8 @@ export interface VoterStatus {
    * started without saved state. `unavailable` means that the voter cannot store its votes.
    */
   readonly state: 'voting' | 'silent' | 'abstaining' | 'unavailable';
+  /** True if the voter still reserves the lease for an earlier holder, as it may do after a reboot. */
+  readonly hasOtherHolder?: true;
 }
 
 interface StatusSources {
@@ -71,12 +73,21 @@ export function leaseStatusOf(
     holder: known
       ? { name: known.name, epoch: known.epoch, remainingMs: known.until - now }
       : reportedHolder(now, proposer),
-    voters: isAsking ? voterStatuses(now, rule.voters, proposer) : [],
+    voters: isAsking ? voterStatuses(now, rule.voters, proposer, known?.name) : [],
   };
 }
 
-function voterStatuses(now: Millis, voters: readonly string[], proposer: Proposer): VoterStatus[] {
-  return voters.map((name) => ({ name, state: stateOf(proposer.reports.of(now, name)?.vote) }));
+function voterStatuses(
+  now: Millis,
+  voters: readonly string[],
+  proposer: Proposer,
+  holder: string | undefined,
+): VoterStatus[] {
+  return voters.map((name) => {
+    const report = proposer.reports.of(now, name);
+    const hasOtherHolder = holder !== undefined && report?.vote === 'held' && report.holder !== holder;
+    return { name, state: stateOf(report?.vote), ...(hasOtherHolder && { hasOtherHolder }) };
+  });
 }
 
 function stateOf(vote: Vote | undefined): VoterStatus['state'] {

@@ -1,5 +1,7 @@
+import type { DutyAvailability } from '../../../../api/duties.ts';
 import type { JobCandidate } from '../../../../api/jobs.ts';
 import type { ServiceInstance } from '../../../../api/services.ts';
+import type { Millis } from '../../../../base/machine.ts';
 import type { MemberStatus } from '../../../../events/event.ts';
 import type { SendRequest, Settled } from '../link.ts';
 import type { DrainPeers } from '../messages.ts';
@@ -45,6 +47,8 @@ export interface CoordinatorParts extends ClusterParts, CatalogParts {
     inherited: DrainPeers | undefined,
     settled: Settled<{ readonly peers: DrainPeers; readonly notes: readonly string[] }>,
   ): void;
+  /** Asks the candidates of the duties that the run may affect. */
+  duties(done: (now: Millis, duties: readonly DutyAvailability[]) => void): void;
   /** Replaces the run's file. `settled` receives the outcome of the first attempt; a failed write is retried. */
   save(run: SavedRun, settled?: Settled<undefined>): void;
   /** Reports that `status()` has changed. */

@@ -76,7 +76,7 @@ export class RunCoordinator {
     this.#inheritedPeers = saved.peers;
     const limit = Math.min(MAX_OPEN_REQUESTS, Math.ceil(MAX_INPUT_IN_FLIGHT_BYTES / (input?.length || 1)));
     this.#requests = new RequestQueue(parts.send, limit, (now) => this.#advance(now));
-    this.#scheduler = new Scheduler(saved.run, parts, saved.isForced === true);
+    this.#scheduler = new Scheduler(saved.run, parts, saved.isForced === true, (now) => this.#advance(now));
     const context: SessionContext<TargetSession> & LaunchContext = {
       parts,
       run: saved.run,
@@ -283,8 +283,8 @@ export class RunCoordinator {
       return;
     }
     if (this.#launcher.isBusy) return;
-    const { reserved, reason, retryAt, isOver } = this.#scheduler.decide(now);
-    this.#setWaitReason(reason);
+    const { reserved, reason, retryAt, isOver, isAsking } = this.#scheduler.decide(now);
+    if (isAsking !== true) this.#setWaitReason(reason);
     this.#deadlines.set('schedule', retryAt ?? Number.POSITIVE_INFINITY, () => {});
     if (reserved.length > 0) this.#launcher.launch(reserved);
     if (isOver !== true) return;

@@ -2,6 +2,7 @@ import { isFailure, type JobPlan } from '../../../../api/jobs.ts';
 import { formatDuration } from '../../../../base/duration.ts';
 import type { Millis } from '../../../../base/machine.ts';
 import type { Run } from '../messages.ts';
+import { DutyGuard } from './duty-guard.ts';
 import { MinHealthy } from './min-healthy.ts';
 import { executionOrder } from './order.ts';
 import { type CoordinatorParts, obstacleOf } from './parts.ts';
@@ -23,6 +24,8 @@ export interface Decision {
   readonly retryAt?: Millis;
   /** True if no target is active and no target can start any more. */
   readonly isOver?: boolean;
+  /** True while the candidates of duties are being asked. The previous reason still applies. */
+  readonly isAsking?: boolean;
 }
 
 function toggle<T>(set: Set<T>, item: T, isMember: boolean): void {
@@ -41,6 +44,7 @@ export class Scheduler {
   readonly #parts: CoordinatorParts;
   readonly #isForced: boolean;
   readonly #minHealthy: MinHealthy;
+  readonly #duties: DutyGuard;
   /** The targets that have not started yet. `#sortedWaiting` puts these targets in the order of execution. */
   #waiting = new Set<TargetSession>();
   readonly #recovering = new Set<TargetSession>();
@@ -60,7 +64,8 @@ export class Scheduler {
   /** The time at which `-min-healthy` began to block the run. The time is reset while any target is active. */
   #blockedSince: Millis | undefined;
 
-  constructor(run: Run, parts: CoordinatorParts, isForced: boolean) {
+  constructor(run: Run, parts: CoordinatorParts, isForced: boolean, decideAgain: (now: Millis) => void) {
+    this.#duties = new DutyGuard(run, parts, decideAgain);
     this.#plan = run.plan;
     this.#minHealthy = new MinHealthy(run, parts, (node) => this.#outOfService.has(node));
     this.#parts = parts;
@@ -83,6 +88,7 @@ export class Scheduler {
     toggle(this.#finallyFailed, session, isFinal);
     toggle(this.#retrying, session, earlier !== undefined && phase !== 'done' && !isLost);
     toggle(this.#outOfService, session.node, isOpen || (record.drained ?? earlier?.drained) === true);
+    this.#duties.setBusy(session.node, isOpen);
     const { round } = this.#plan.request;
     if (record.state === 'succeeded' && (record.round ?? 1) >= round) this.#hasCanarySucceeded = true;
   }
@@ -102,15 +108,18 @@ export class Scheduler {
     const stop = this.#budgetReason(this.#failed);
     if (stop !== undefined) return { reserved: [], reason: stop, isOver: this.active.size === 0 };
     if (this.active.size > 0) this.#blockedSince = undefined;
-    const { reserved, blocked } = this.#reserve(now);
-    if (this.active.size > 0) return { reserved, ...(blocked !== undefined && { reason: blocked }) };
+    const { reserved, blocked, isAsking } = this.#reserve(now);
+    if (isAsking) return { reserved, isAsking };
+    // No event reports that a candidate or a voter has become ready.
+    const retryAt = this.#duties.expiresAt > now ? this.#duties.expiresAt : Number.POSITIVE_INFINITY;
+    if (this.active.size > 0) return { reserved, ...(blocked !== undefined && { reason: blocked, retryAt }) };
     if (this.#waiting.size === 0) return { reserved, isOver: true };
     // A retry that was skipped just now may have exhausted the budget.
     if (this.#budgetReason(this.#failed) !== undefined) return this.decide(now);
     if (blocked === undefined) return this.#blockedByLost();
     this.#blockedSince ??= now;
     const reason = `${blocked}; waiting for up to ${formatDuration(this.#patienceMs)}`;
-    return { reserved, reason, retryAt: this.#blockedSince + this.#patienceMs };
+    return { reserved, reason, retryAt: Math.min(retryAt, this.#blockedSince + this.#patienceMs) };
   }
 
   /**
@@ -133,7 +142,7 @@ export class Scheduler {
     return this.#hasCanarySucceeded ? drainTimeoutMs : Math.min(drainTimeoutMs, MAX_INITIAL_WAIT_MS);
   }
 
-  #reserve(now: Millis): { reserved: TargetSession[]; blocked: string | undefined } {
+  #reserve(now: Millis): { reserved: TargetSession[]; blocked?: string | undefined; isAsking?: true } {
     const { request, rollout } = this.#plan;
     const window =
       rollout.batch === 0 ? Number.POSITIVE_INFINITY : this.#hasCanarySucceeded ? rollout.batch : 1;
@@ -156,7 +165,8 @@ export class Scheduler {
       }
       const isDisruptive = rollout.batch > 0 || member?.job?.drain || member?.job?.reboot;
       if (session.node === this.#parts.self && isDisruptive && this.active.size + eligible.size > 1) continue;
-      const reason = member?.job?.drain ? this.#minHealthy.obstacle(session.node) : undefined;
+      if (!this.#duties.prepare(now, session.node)) return { reserved, isAsking: true };
+      const reason = this.#obstacle(session.node);
       if (reason === undefined) {
         session.reserve();
         reserved.push(session);
@@ -164,6 +174,11 @@ export class Scheduler {
       else blocked.push(reason);
     }
     return { reserved, blocked: blocked[0] };
+  }
+
+  #obstacle(node: string): string | undefined {
+    const service = this.#parts.member(node)?.job?.drain ? this.#minHealthy.obstacle(node) : undefined;
+    return service ?? this.#duties.obstacle(node);
   }
 
   #sortedWaiting(): ReadonlySet<TargetSession> {

@@ -1,3 +1,4 @@
+import type { DutyAvailability } from '../../../../../../src/api/duties.ts';
 import { isFailure, type JobPlan, type Rollout, type TargetRecord } from '../../../../../../src/api/jobs.ts';
 import { CodedError } from '../../../../../../src/base/errors.ts';
 import {
@@ -123,6 +124,7 @@ export class Rig {
   maxOpenRequests = 0;
   sent = 0;
   isDiskFull = false;
+  duties: DutyAvailability[] = [];
   /** The balancers that answer a survey. */
   balancers: string[] = [];
   /** If set, receives the coordinators' writes, which the test then performs. */
@@ -264,6 +266,7 @@ export class Rig {
           healthy: this.host(node).isHealthy,
           status: this.host(node).isHealthy ? 'passing' : 'failing',
         })),
+      duties: (done) => void this.#pending.push(() => done(this.now, this.duties)),
       date: () => '',
       survey: (inherited, settled) =>
         void this.#pending.push(() => settled(this.now, { peers: inherited ?? peers, notes: [] })),

@@ -1,0 +1,110 @@
+import { describe, expect, it } from 'vitest';
+import type { DutyAvailability } from '../../../../../../src/api/duties.ts';
+import { planDuties } from '../../../../../../src/features/jobs/coordinator/duty-plan.ts';
+import { DutyGuard } from '../../../../../../src/features/jobs/core/coordinator/duty-guard.ts';
+import { withOrigin } from '../../../../../../src/features/jobs/core/messages.ts';
+import { Rig, statesOf, webs } from './rig.ts';
+
+function vip(candidates: string[], more: Partial<DutyAvailability> = {}): DutyAvailability {
+  return {
+    name: 'vip',
+    candidates,
+    serving: candidates,
+    ready: candidates,
+    ineligible: [],
+    older: [],
+    ...voters([]),
+    ...more,
+  };
+}
+
+function voters(names: string[], notVoting: string[] = [], quorum = false): Pick<DutyAvailability, 'report'> {
+  return { report: { ready: true, quorum, voters: names, not_voting: notVoting } };
+}
+
+describe('a run that affects a duty', () => {
+  it.each([
+    [{}, ['web1', 'web3']],
+    [{ minHealthy: 2 }, ['web1', 'web3']],
+    [{ minHealthy: 0 }, webs(3)],
+  ])('with %j starts on %j', (rollout, running) => {
+    const rig = new Rig(webs(3), rollout, { reboot: true });
+    rig.duties = [vip(webs(2))];
+    rig.start();
+    expect(rig.running).toEqual(running);
+  });
+
+  it('waits until a rebooted candidate can take over, also after a restart of the coordinator', () => {
+    const rig = new Rig(webs(2), { batch: 2 }, { reboot: true });
+    rig.duties = [vip(webs(2))];
+    rig.start('web2');
+    rig.duties = [vip(webs(2), { ready: ['web2'] })];
+    rig.finish('web1');
+    expect(rig.restart('web2').status().reason).toContain('web1: not ready');
+    rig.duties = [vip(webs(2))];
+    rig.pass(1_000);
+    expect(rig.running).toEqual(['web2']);
+  });
+
+  it('drains an ineligible standby, and ends without draining the owner', () => {
+    const rig = new Rig(webs(2), { batch: 1 }, { drain: true });
+    rig.duties = [
+      vip(webs(2), { serving: ['web1'], ready: ['web1'], ineligible: [{ node: 'web2', reason: 'checks' }] }),
+    ];
+    const run = rig.start();
+    rig.finish('web2');
+    rig.pass(30_000);
+    expect([run.status().state, ...statesOf(run)]).toEqual(['failed', 'not-started', 'succeeded']);
+    expect(run.status().targets[0]?.reason).toContain('web2: its checks are not passing');
+  });
+
+  it.each([
+    [webs(5), [], webs(2)],
+    [webs(5), ['web5'], ['web1', 'web5']],
+    [[...webs(2), 'gone'], [], ['web3', 'web4', 'web5']],
+    [webs(2), [], webs(5)],
+  ])('with the voters %j, of which %j do not vote, reboots %j', (names, notVoting, running) => {
+    const rig = new Rig(webs(5), {}, { reboot: true });
+    rig.duties = [vip(['b'], voters(names, notVoting))];
+    rig.start();
+    expect(rig.running).toEqual(running);
+  });
+
+  it('uses the stored duty until a candidate reports other voters', () => {
+    const rig = new Rig(webs(3), {}, { reboot: true });
+    const older = { plan: rig.plan, startedAt: '', witnesses: [] };
+    const run = withOrigin(older, {
+      ...older,
+      duties: [{ name: 'vip', hasStandby: true, voters: ['web1', 'web2', 'gone'] }],
+    });
+    const obstacle = (...duties: DutyAvailability[]): string | undefined => {
+      const guard = new DutyGuard(
+        run,
+        { member: (name) => rig.host(name)?.view, duties: (done) => done(0, duties) },
+        () => {},
+      );
+      guard.prepare(0, 'web1');
+      return guard.obstacle('web1');
+    };
+    expect(obstacle()).toContain('unavailable: gone');
+    expect(obstacle(vip(['web1']))).toContain('without an eligible candidate');
+    expect(obstacle(vip(webs(2), voters(webs(3))))).toBeUndefined();
+  });
+
+  it.each([
+    [vip(webs(2), voters(webs(3))), /^$/],
+    [vip(webs(2), voters(webs(2))), /only 2 voters/],
+    [vip(webs(2), voters([], [], true)), /'quorum'/],
+    [vip(webs(2), { older: ['web2'] }), /older release on web2/],
+    [vip(webs(2), { report: undefined }), /no candidate has answered/],
+    [vip(['web1']), /only candidate/],
+  ])('warns only about what it cannot protect (%#)', async (duty, warning) => {
+    const rig = new Rig(webs(3), {}, { reboot: true });
+    const plan = await planDuties(
+      webs(3),
+      { member: (name) => rig.host(name).view },
+      { duties: async () => [duty] },
+    );
+    expect(plan.warnings.join()).toMatch(warning);
+  });
+});
