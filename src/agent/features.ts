@@ -69,13 +69,11 @@ export async function startFeatures(
     problems: () => [...all, host.stores].flatMap((part) => part.problems?.() ?? []),
     refreshProblems: (): Promise<unknown> => Promise.allSettled(all.map((part) => part.refreshProblems?.())),
   });
-  const drain = drainFeature(host, {
-    maintenance: maintenance.mode,
-    checks: services,
-    duties,
-    balancers: () => [...renderers.balancers(), ...runner.balancers()],
-  });
-  add(drain);
+  const balancers = () => [...renderers.balancers(), ...runner.balancers()];
+  const balancerUnits = () => renderers.balancerUnits();
+  const drain = add(
+    drainFeature(host, { maintenance: maintenance.mode, checks: services, duties, balancers, balancerUnits }),
+  );
   const target = add(targetFeature(host, jobSystem, drain.service));
   const coordinator = add(coordinatorFeature(host, { drain: drain.service, duties, target }));
   const isJobRunning = target.isRunning;
@@ -91,9 +89,9 @@ export async function startFeatures(
     target,
     maintenance,
     coordinator,
-    drain,
     handlers,
     duties,
+    drain,
     voter,
     services,
     checks,

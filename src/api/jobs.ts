@@ -212,6 +212,8 @@ export const JOB_TARGETS_REQUEST = s.request({
   nodes: s.texts,
   tags: s.texts,
   services: s.texts,
+  /** Also asks the targets for problems with the job, which takes a moment. */
+  inspect: s.optional(s.flag),
 });
 
 /** A member that matches the filters. */
@@ -232,6 +234,8 @@ export const JOB_TARGETS = s.object({
   targets: s.list(CANDIDATE),
   /** The members that match and are expected back, but cannot be targets. */
   absent: s.optional(s.list(s.object({ node: s.text, stopped: s.flag }))),
+  /** The risks of the run, as sentences for the operator. */
+  warnings: s.optional(s.texts),
 });
 export type JobTargets = s.Infer<typeof JOB_TARGETS>;
 

@@ -33,7 +33,10 @@ const BALANCER = {
 };
 const HOST = {
   drain_on_shutdown: false,
-  jobs: { show: { run: `cat ${path('pool.json')}`, drain: true, drain_wait: '0s' } },
+  jobs: {
+    show: { run: `cat ${path('pool.json')}`, drain: true, drain_wait: '0s' },
+    patch: { run: 'exit 0; reboot' },
+  },
 };
 
 let lb: Daemon;
@@ -74,6 +77,13 @@ describe('a drain', () => {
       output: expect.stringContaining(`run ${id} of job show`),
     });
     expect(readFileSync(path('pool.json'), 'utf8')).not.toContain(id);
+  });
+
+  it.each([
+    ['show', 'no check to wait for on web'],
+    ['patch', 'lacks "reboot": true'],
+  ])('has a warning in the plan of the job %s', async (job, warning) => {
+    expect((await web.cli(['job', 'run', '-dry-run', job])).stderr).toContain(warning);
   });
 
   it('is skipped at shutdown if drain_on_shutdown is false', async () => {
@@ -122,7 +132,11 @@ describe('a drain', () => {
     const state = () => readFileSync(path('guarded/guards/handler-pool.json'), 'utf8');
     await expect.poll(state, { timeout: 20_000 }).toContain('retired');
     await balancer.stop();
-    await server.cli(['maint', 'on']);
+    await waitForMember(server, 'guarded', 'left');
+    expect(await server.cli(['maint', 'on', '-wait', '-timeout=1s'])).toMatchObject({
+      code: 1,
+      stderr: expect.stringContaining('Start the agent on guarded'),
+    });
     await server.stop();
     await waitForMember(web, 'retired', 'left');
     await start('guarded', 5, config, `-join=${web.ip}`);

@@ -8,6 +8,7 @@ import { oneLine } from '../../system/log/log-rate-limit.ts';
 import { repeat } from '../../system/platform/clock.ts';
 import { commandEnvironment } from '../../system/programs/command-environment.ts';
 import type { RunHistory } from '../../system/scripts/history.ts';
+import { reloadedUnits } from '../../system/systemd/reloaded-units.ts';
 import type { Feature } from '../feature.ts';
 import type { ClusterFactsConfig } from '../host/cluster-facts.ts';
 import { steadyFacts } from '../host/cluster-facts.ts';
@@ -157,6 +158,15 @@ export class Renderers implements Feature<RenderConfig> {
       const warning = () => this.#units.refresh().then(() => this.#units.problems(spec)[0]?.text);
       return balancer === undefined ? [] : { ...balancer, warning };
     });
+  }
+
+  /** Returns the units that the balancers reload, and whether each is running now. */
+  async balancerUnits(): Promise<ReadonlyMap<string, boolean>> {
+    const specs = this.#context.specs().filter(({ name }) => !this.has(name) || this.find(name).asBalancer());
+    const units = new Map<string, boolean>();
+    for (const unit of new Set(specs.flatMap(({ commands }) => reloadedUnits(commands.reload))))
+      units.set(unit, !(await this.#files.isUnitStopped(unit, this.#ended.signal, { orChanging: true })));
+    return units;
   }
 
   /**

@@ -18,10 +18,18 @@ export function reloadedUnits(argv: readonly string[] = []): readonly string[] {
   return RELOAD_VERB.test(verb) && units.every((unit) => UNIT_NAME.test(unit)) ? units : [];
 }
 
-/** Returns false if systemd cannot be queried, and for an idle unit that runs only on demand. */
-export async function isUnitStopped(unit: string, signal?: AbortSignal): Promise<boolean> {
+/**
+ * Returns false if systemd cannot be queried, and for an idle unit that runs only on demand.
+ * @param options.orChanging also returns true while the unit starts or stops
+ */
+export async function isUnitStopped(
+  unit: string,
+  signal?: AbortSignal,
+  { orChanging = false } = {},
+): Promise<boolean> {
   const args = ['show', '--property=ActiveState,SubState,Type,TriggeredBy', '--', unit];
   const properties = await systemctl(args, MAX_QUERY_MS, signal).catch(() => '');
+  if (orChanging && /^ActiveState=(?:de)?activating$/m.test(properties)) return true;
   if (/^(?:ActiveState=failed|SubState=auto-restart)$/m.test(properties)) return true;
   return /^ActiveState=inactive$/m.test(properties) && !/^(?:Type=oneshot|TriggeredBy=.+)$/m.test(properties);
 }

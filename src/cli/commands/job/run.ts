@@ -73,15 +73,15 @@ export const command = defineCommand({
     const format = outputFormat(flags);
     const rolloutFor = readRollout(flags);
     const validityMs = validityOf(flags);
-    const filters = { job, nodes: flags.node, tags: flags.tag, services: flags.service };
+    const filters = { job, nodes: flags.node, tags: flags.tag, services: flags.service, inspect: true };
     return withLink(context, flags, async (link) => {
       const select = (): Promise<JobTargets> =>
         link.once('Error selecting the targets', (client) => client.call('job-targets', filters));
       const wanted = given.some(({ name }) => name === 'stdin') ? flags.stdin : undefined;
-      const startedAt = performance.now();
-      const [input, selection] = await Promise.all([readInput(wanted, context), select()]);
-      const isStale = performance.now() - startedAt > MAX_SELECTION_AGE_MS;
-      const { id, now, targets, absent } = isStale ? await select() : selection;
+      const timed = select().then((selection) => ({ selection, at: performance.now() }));
+      const [input, { selection, at }] = await Promise.all([readInput(wanted, context), timed]);
+      const isStale = performance.now() - at > MAX_SELECTION_AGE_MS;
+      const { id, now, targets, absent, warnings = [] } = isStale ? await select() : selection;
       const request = {
         id,
         job,
@@ -100,6 +100,7 @@ export const command = defineCommand({
       };
       for (const line of absentLines(absent, request, input.length > 0, context.program, flags))
         context.out.error(line);
+      for (const text of warnings) context.out.error(`Warning: ${printable(text)}`);
       if (flags['dry-run']) {
         const json = { dryRun: true, job, args, inputBytes: input.length, rollout, targets };
         const paint = palette(context.screen.colours);

@@ -1,4 +1,5 @@
-import type { DeclaredJob, JobList, RunSummary } from '../../../api/jobs.ts';
+import type { DeclaredJob, JobList, JobTargets, RunSummary } from '../../../api/jobs.ts';
+import type { RequestOf } from '../../../api/operations.ts';
 import { messageOf } from '../../../base/errors.ts';
 import { oneLine } from '../../../system/log/log-rate-limit.ts';
 import type { Feature } from '../../feature.ts';
@@ -18,7 +19,7 @@ export function loadCoordinator(): Promise<typeof import('./service.ts')> {
 }
 
 export interface CoordinatorSources {
-  readonly drain: Pick<DrainService, 'survey' | 'unlistedServices'>;
+  readonly drain: Pick<DrainService, 'survey' | 'unlistedServices' | 'targetWarnings'>;
   readonly duties: { readonly availability: CoordinatorHost['duties'] };
   /** The jobs that this member declares, and the runs in which it is a target. */
   readonly target: { declared(): readonly DeclaredJob[]; runs(): readonly RunSummary[] };
@@ -76,7 +77,7 @@ export function coordinatorFeature(
         runs: await runList.current((await loading)?.own.summaries() ?? [], target.runs()),
       }),
       job: async ({ id }) => (await load()).publicStatus(id),
-      'job-targets': async (filters) => (await load()).targets(filters),
+      'job-targets': async (filters) => inspected(await (await load()).targets(filters), filters, drain),
       'job-start': async (request) => (await load()).start(request),
       'job-resume': async (request) => (await load()).resume(request),
       'job-status': async (request) => (await load()).status(request),
@@ -89,6 +90,17 @@ export function coordinatorFeature(
     stop,
   } satisfies Feature<unknown>;
   return { ...feature, runs: (): readonly RunSummary[] => service?.own.summaries() ?? [] };
+}
+
+/** Adds the targets' own warnings to a selection, if the client has asked for them. */
+async function inspected(
+  selection: JobTargets,
+  { job, inspect }: RequestOf<'job-targets'>,
+  drain: CoordinatorSources['drain'],
+): Promise<JobTargets> {
+  if (inspect !== true) return selection;
+  const warnings = await drain.targetWarnings(job, selection.targets);
+  return { ...selection, warnings: [...(selection.warnings ?? []), ...warnings] };
 }
 
 function mayHaveRuns({ files }: CoordinatorHost): boolean {

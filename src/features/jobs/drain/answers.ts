@@ -1,6 +1,8 @@
 import { MAINT_TAG } from '../../../api/service.ts';
 import type { MemberInfo } from '../../../events/event.ts';
 import type { Balancer } from '../../policy/balancer.ts';
+import type { JobSpec } from '../config.ts';
+import { hasUndeclaredReboot } from '../reboot-command.ts';
 import type { DrainReply } from './messages.ts';
 
 /** Builds this member's replies to the requests of a drain. */
@@ -25,6 +27,16 @@ export function unlistedReply(
 ): DrainReply<'drain-unlisted'> {
   const omitted = checks.filter(({ name }) => listed?.includes(name) === false);
   return { services: [...new Set(omitted.flatMap(({ services }) => services))] };
+}
+
+export function inspectReply(
+  checks: readonly CheckState[],
+  job: JobSpec | undefined,
+): DrainReply<'drain-inspect'> {
+  return {
+    lacksChecks: job !== undefined && (job.drain || job.reboot) && (job.checks ?? checks).length === 0,
+    hasUndeclaredReboot: job !== undefined && hasUndeclaredReboot(job),
+  };
 }
 
 export function surveyReply({ balancers, dnsTtlMs }: LocalBalancers): DrainReply<'drain-survey'> {

@@ -34,6 +34,8 @@ export interface Confirmations {
    * has confirmed.
    */
   readonly missing: string | undefined;
+  /** The names of all members in `missing`. */
+  readonly unconfirmed: readonly string[];
   /** Names the members that confirmed although their load balancer is not running. */
   readonly warning: string | undefined;
   /** True if one of the members cannot confirm a drain, for example because it is a Serf agent. */
@@ -88,7 +90,13 @@ export async function collectConfirmations(
   }
   signal.throwIfAborted();
   const warning = warnings.size === 0 ? undefined : `on ${describe(warnings)}`;
-  return { missing: obstacles.size === 0 ? undefined : describe(obstacles), warning, hasLegacy, dnsTtlMs };
+  return {
+    missing: obstacles.size === 0 ? undefined : describe(obstacles),
+    unconfirmed: [...obstacles.keys()],
+    warning,
+    hasLegacy,
+    dnsTtlMs,
+  };
 }
 
 function obstacleIn(answer: Answer<'drain-confirm'>): string | undefined {

@@ -1,3 +1,4 @@
+import type { JobCandidate } from '../../../api/jobs.ts';
 import { formatDuration } from '../../../base/duration.ts';
 import { CodedError } from '../../../base/errors.ts';
 import type { Millis } from '../../../base/machine.ts';
@@ -17,9 +18,12 @@ import { type Confirmations, collectConfirmations } from './confirmations.ts';
 import { pollUntilClear } from './poll.ts';
 import type { DrainOptions, DrainService, DrainSurvey, WaitOptions } from './service.ts';
 import { Survey } from './survey.ts';
+import { targetWarnings } from './target-warnings.ts';
 
 /** How often `awaitChecks` reads the results of the checks. */
 const CHECKS_POLL_MS = 50;
+/** A unit must be running in two polls in a row, because a program may exit right after its start. */
+const UNITS_POLL_MS = 500;
 const DUTIES_POLL_MS = 200;
 /**
  * How long a drain waits before it concludes that no other candidate can take a duty. In a rolling run, the successor may
@@ -44,6 +48,8 @@ export interface DrainerParts {
   readonly expectedBack: () => readonly MemberInfo[];
   /** Returns this host's maintenance tag, or an empty string if the host is in service. */
   readonly maintenanceTag: () => string;
+  /** Returns the units of this host's balancers, and whether each is running. */
+  readonly balancerUnits: () => Promise<ReadonlyMap<string, boolean>>;
   readonly maintenance: {
     readonly isKeptByJob: boolean;
     readonly jobReason: string | undefined;
@@ -98,6 +104,10 @@ export class Drainer implements DrainService {
     return found;
   }
 
+  targetWarnings(job: string, targets: readonly JobCandidate[]): Promise<string[]> {
+    return targetWarnings(this.#parts, job, targets);
+  }
+
   baseline(services: readonly string[]): Baseline {
     const { checks, duties } = this.#parts;
     const selected = new Set(services.map((name) => name.toLowerCase()));
@@ -126,7 +136,7 @@ export class Drainer implements DrainService {
     await awaitSave(clock, maintenance.endForJob());
   }
 
-  async awaitDrained(peers: DrainPeers, options: DrainOptions): Promise<void> {
+  async awaitDrained(peers: DrainPeers, options: DrainOptions): Promise<readonly string[]> {
     const { timeoutMs, extraWaitMs, signal, onWaiting } = options;
     const { clock } = this.#parts;
     const beganAt = clock.now();
@@ -155,7 +165,9 @@ export class Drainer implements DrainService {
       signal.throwIfAborted();
       this.#requireMaintenance();
     }
+    const units = await this.#parts.balancerUnits();
     this.#requireMaintenance();
+    return [...units.keys()].filter((unit) => units.get(unit));
   }
 
   async awaitReturned(peers: DrainPeers, options: WaitOptions): Promise<string | undefined> {
@@ -172,22 +184,43 @@ export class Drainer implements DrainService {
   async awaitChecks({
     listed,
     excused = [],
+    units = [],
     ...options
   }: WaitOptions & CheckSelection): Promise<string | undefined> {
     const { clock, checks } = this.#parts;
     const isWanted = (name: string): boolean => listed?.includes(name) ?? !excused.includes(name);
     const states = checks.checkStates();
-    if (!states.some(({ name }) => isWanted(name))) return states.length === 0 ? NO_CHECKS : NO_WANTED_CHECKS;
+    const unverified = states.length === 0 ? NO_CHECKS : NO_WANTED_CHECKS;
+    const note = states.some(({ name }) => isWanted(name)) ? undefined : unverified;
+    if (note !== undefined && units.length === 0) return note;
     const ended = new AbortController();
     const unpassed = checks.recheck(ended.signal, isWanted);
-    const problems = await pollUntilClear(clock, unpassed, CHECKS_POLL_MS, options).finally(() =>
-      ended.abort(),
-    );
-    if (problems === undefined) return undefined;
+    const stopped = this.#watchUnits(units);
+    const polled =
+      units.length === 0
+        ? pollUntilClear(clock, unpassed, CHECKS_POLL_MS, options)
+        : pollUntilClear(clock, async () => [...(await stopped()), ...unpassed()], UNITS_POLL_MS, options);
+    const problems = await polled.finally(() => ended.abort());
+    if (problems === undefined) return note;
     throw new CodedError(
       'ERR_JOB_CHECKS',
       `the checks did not pass within ${formatDuration(options.timeoutMs)}: ${problems}`,
     );
+  }
+
+  /** Returns a function that describes each unit that is not running, or was not running at the previous call. */
+  #watchUnits(units: readonly string[]): () => Promise<string[]> {
+    let stopped = units;
+    return async () => {
+      const running = await this.#parts.balancerUnits();
+      const before = stopped;
+      stopped = units.filter((unit) => running.get(unit) === false);
+      return [...new Set([...stopped, ...before])].map((unit) =>
+        stopped.includes(unit)
+          ? `${unit} ran before the job, but is not running now (see 'systemctl status ${unit}')`
+          : `waiting for ${unit} to keep running`,
+      );
+    };
   }
 
   /** Shares the timeout with the wait for the balancers, which began at `beganAt`. */

@@ -9,23 +9,27 @@ import type { FeatureHost } from '../../host/host.ts';
 import { type Balancer, mayList } from '../../policy/balancer.ts';
 import { viewFilter } from '../../policy/view.ts';
 import type { JobSpec } from '../config.ts';
-import { confirmReply, type LocalBalancers, surveyReply, unlistedReply } from './answers.ts';
+import { confirmReply, inspectReply, type LocalBalancers, surveyReply, unlistedReply } from './answers.ts';
+import { askEach } from './ask.ts';
 import { Drainer, type DrainerParts } from './drainer.ts';
 import { awaitMaintenance } from './maint-wait.ts';
 import { DRAIN_MESSAGES } from './messages.ts';
 import type { DrainService } from './service.ts';
 import { drainForShutdown, returnAfterBoot, type ShutdownParts } from './shutdown.ts';
+import { StoppedBalancers } from './stopped-balancers.ts';
 
 /** How long a reply waits for the state of the balancers' units. */
 const MAX_UNIT_CHECK_MS = 500;
 /** A member waits for nothing else before it replies, so a short timeout is sufficient. */
 const REQUEST_TIMEOUT_MS = 5_000;
+/** How long a stopping balancer waits for the members that it notifies. The requests continue during its leave. */
+const MAX_NOTICE_MS = 500;
 
 interface DrainConfig {
   readonly values: { readonly drain_on_shutdown: boolean };
   readonly dns: { readonly ttlSeconds: number } | undefined;
   readonly consul: object | undefined;
-  readonly jobs: readonly Pick<JobSpec, 'name' | 'checks'>[];
+  readonly jobs: readonly JobSpec[];
 }
 
 interface CheckedBalancer extends Balancer {
@@ -33,18 +37,66 @@ interface CheckedBalancer extends Balancer {
   warning?(): Promise<string | undefined>;
 }
 
-export interface DrainSources extends Pick<DrainerParts, 'checks' | 'duties'> {
+export interface DrainSources extends Pick<DrainerParts, 'checks' | 'duties' | 'balancerUnits'> {
   readonly maintenance: DrainerParts['maintenance'] & ShutdownParts['maintenance'];
   /** Returns the renderers and state handlers on this member whose results depend on maintenance mode. */
   readonly balancers: () => readonly CheckedBalancer[];
 }
 
 /** Answers the drain requests of other members, and drains this host for a job, an operator or a shutdown. */
-export function drainFeature(
-  host: FeatureHost<DrainConfig>,
-  { balancers, maintenance, checks, duties }: DrainSources,
-) {
-  const { cluster, clock, topics, config, tags } = host;
+export function drainFeature(host: FeatureHost<DrainConfig>, sources: DrainSources) {
+  const { cluster, clock, config, tags } = host;
+  const requests = serveRequests(host, sources);
+  const stopped = new AbortController();
+  const parts: DrainerParts & ShutdownParts = {
+    signal: stopped.signal,
+    ...sources,
+    clock,
+    self: host.nodeName,
+    send: (member, topic, message, signal, timeoutMs = REQUEST_TIMEOUT_MS) =>
+      requests.ask(member, topic, message as never, { timeoutMs, signal }),
+    members: () => cluster.members(),
+    expectedBack: () => cluster.expectedBack(),
+    maintenanceTag: () => tags.current.get(MAINT_TAG) ?? '',
+  };
+  const stoppedBalancers = new StoppedBalancers(parts, host.stores);
+  requests.serve('drain-stopping', (from) => {
+    if (!stopped.signal.aborted) stoppedBalancers.add(from);
+    return {};
+  });
+  let announced: Promise<void> | undefined;
+  const feature = {
+    operations: {
+      'maint-wait': async ({ timeoutMs }) => {
+        const options = {
+          timeoutMs: Math.min(timeoutMs || MAX_MAINT_WAIT_MS, MAX_MAINT_WAIT_MS),
+          signal: stopped.signal,
+        };
+        return { notes: await awaitMaintenance(parts, stoppedBalancers.names, options) };
+      },
+      'maint-shutdown': async () => {
+        const result = config().values.drain_on_shutdown
+          ? await drainForShutdown(parts)
+          : { isComplete: true, text: "This host is not drained, because 'drain_on_shutdown' is false." };
+        host.log.write(result.isComplete ? 'INFO' : 'WARN', 'agent', oneLine(`Shutdown: ${result.text}`));
+        return result;
+      },
+    },
+    release() {
+      announced ??= announceStop(parts, (member) => isListed(host, sources.balancers(), member));
+      return announced;
+    },
+    stop() {
+      stopped.abort(new CodedError('ERR_DRAIN', 'the agent stopped during the drain'));
+      stoppedBalancers.close();
+    },
+  } satisfies Feature<DrainConfig>;
+  const service: DrainService = new Drainer(parts);
+  return { ...feature, service, start: () => void returnAfterBoot(parts) };
+}
+
+function serveRequests(host: FeatureHost<DrainConfig>, { balancers, checks }: DrainSources) {
+  const { cluster, topics, config } = host;
   const local = (): LocalBalancers => {
     const { dns, consul } = config();
     // The Consul API counts as a DNS server whose answers are not cached.
@@ -55,9 +107,9 @@ export function drainFeature(
     const member = cluster.members().find(({ name }) => name === node);
     if (member === undefined) return false;
     const { balancers, dnsTtlMs } = local();
-    const selects = (filter: Balancer['filter']) => mayList(filter, member, host.nodeName, host.services);
-    if (dnsTtlMs !== undefined && selects(viewFilter({ provides: '*' }))) return true;
-    return balancers.some((balancer) => balancer.lists?.(node) ?? selects(balancer.filter));
+    const isInDns =
+      dnsTtlMs !== undefined && mayList(viewFilter({ provides: '*' }), member, host.nodeName, host.services);
+    return isInDns || isListed(host, balancers, member);
   };
   const requests = topics.requests(DRAIN_MESSAGES, 'ERR_JOB_MESSAGE');
   requests.serve('drain-survey', (from) => ({ ...surveyReply(local()), listsSender: lists(from) }));
@@ -71,41 +123,39 @@ export function drainFeature(
   requests.serve('drain-unlisted', (_from, { job }) =>
     unlistedReply(checks.checkStates(), config().jobs.find(({ name }) => name === job)?.checks),
   );
-  const stopped = new AbortController();
-  const parts: DrainerParts & ShutdownParts = {
-    signal: stopped.signal,
-    maintenance,
-    checks,
-    duties,
-    clock,
-    self: host.nodeName,
-    send: (member, topic, message, signal, timeoutMs = REQUEST_TIMEOUT_MS) =>
-      requests.ask(member, topic, message as never, { timeoutMs, signal }),
-    members: () => cluster.members(),
-    expectedBack: () => cluster.expectedBack(),
-    maintenanceTag: () => tags.current.get(MAINT_TAG) ?? '',
-  };
-  const feature = {
-    operations: {
-      'maint-wait': async ({ timeoutMs }) => {
-        const options = {
-          timeoutMs: Math.min(timeoutMs || MAX_MAINT_WAIT_MS, MAX_MAINT_WAIT_MS),
-          signal: stopped.signal,
-        };
-        return { notes: await awaitMaintenance(parts, options) };
-      },
-      'maint-shutdown': async () => {
-        const result = config().values.drain_on_shutdown
-          ? await drainForShutdown(parts)
-          : { isComplete: true, text: "This host is not drained, because 'drain_on_shutdown' is false." };
-        host.log.write(result.isComplete ? 'INFO' : 'WARN', 'agent', oneLine(`Shutdown: ${result.text}`));
-        return result;
-      },
-    },
-    stop: () => stopped.abort(new CodedError('ERR_DRAIN', 'the agent stopped during the drain')),
-  } satisfies Feature<DrainConfig>;
-  const service: DrainService = new Drainer(parts);
-  return { ...feature, service, start: () => void returnAfterBoot(parts) };
+  requests.serve('drain-inspect', (_from, { job }) =>
+    inspectReply(
+      checks.checkStates(),
+      config().jobs.find(({ name }) => name === job),
+    ),
+  );
+  return requests;
+}
+
+function isListed(
+  { nodeName, services }: FeatureHost<DrainConfig>,
+  balancers: readonly Balancer[],
+  member: MemberInfo,
+): boolean {
+  return balancers.some((one) => one.lists?.(member.name) ?? mayList(one.filter, member, nodeName, services));
+}
+
+/** Notifies the listed members that this agent stops, because its proxy may keep sending them requests. */
+async function announceStop(
+  { clock, self, send, members, maintenanceTag, signal }: ShutdownParts,
+  lists: (member: MemberInfo) => boolean,
+): Promise<void> {
+  const names = members()
+    .filter((member) => member.status === 'alive' && member.name !== self && lists(member))
+    .map(({ name }) => name);
+  if (names.length === 0 || maintenanceTag() !== '') return;
+  const asked = askEach(send, names, {
+    topic: 'drain-stopping',
+    message: {},
+    signal,
+    onAnswer: () => undefined,
+  });
+  await within(clock, MAX_NOTICE_MS, asked);
 }
 
 /** A stopped program sends no requests and reads the current file when it starts, so it does not block the drain. */

@@ -4,6 +4,7 @@ import { listed } from '../../../base/format.ts';
 import type { Millis } from '../../../base/machine.ts';
 import { isAbsentEphemeral } from '../../../events/ephemeral.ts';
 import { sleep } from '../../../system/platform/clock.ts';
+import { isInMaintenance } from '../../policy/balancer.ts';
 import { collectConfirmations } from './confirmations.ts';
 import { type DrainerParts, isExcused } from './drainer.ts';
 import type { WaitOptions } from './service.ts';
@@ -15,9 +16,11 @@ const RELOAD_MS: Millis = 1_000;
 /**
  * Waits until every alive member has applied this host's maintenance mode, for `reeve maint on -wait`. Resolves with notes
  * for the operator. Rejects with `ERR_DRAIN`.
+ * @param stoppedBalancers the members that listed this host when their agent stopped, and must also confirm
  */
 export async function awaitMaintenance(
-  parts: Pick<DrainerParts, 'clock' | 'send' | 'members' | 'expectedBack' | 'maintenanceTag'>,
+  parts: Pick<DrainerParts, 'clock' | 'self' | 'send' | 'members' | 'expectedBack' | 'maintenanceTag'>,
+  stoppedBalancers: readonly string[],
   options: WaitOptions,
 ): Promise<string[]> {
   const { clock, send, members } = parts;
@@ -32,18 +35,36 @@ export async function awaitMaintenance(
     members().flatMap((member) =>
       member.status === wanted && !isAbsentEphemeral(member) ? [member.name] : [],
     );
-  const awaited = () => members().flatMap((member) => (isExcused(member) ? [] : [member.name]));
-  const failed = named('failed').sort();
-  const stopped = stoppedMembers(members(), parts.expectedBack());
-  const { missing, warning, hasLegacy, dnsTtlMs } = await collectConfirmations(
+  const stoppedNow = (): string[] => stoppedMembers(members(), parts.expectedBack());
+  const awaited = (): string[] => {
+    const excused = new Set(
+      members()
+        .filter(isExcused)
+        .map(({ name }) => name),
+    );
+    return [...named('alive'), ...named('leaving'), ...stoppedNow()].filter((name) => !excused.has(name));
+  };
+  const { missing, unconfirmed, warning, hasLegacy, dnsTtlMs } = await collectConfirmations(
     { clock, send, maintenanceTag, awaited },
-    named('alive'),
+    [...named('alive'), ...stoppedBalancers],
     options,
   );
-  if (missing !== undefined) {
+  const failed = named('failed').sort();
+  const stopped = stoppedNow();
+  const drained = new Set(
+    members()
+      .filter(isInMaintenance)
+      .map(({ name }) => name),
+  );
+  if (unconfirmed.some((name) => name === parts.self || !drained.has(name))) {
+    const down = stopped.filter((name) => unconfirmed.includes(name));
+    const fix =
+      down.length === 0
+        ? ''
+        : `. Start the agent on ${listed(down)}, which is stopped, or use 'reeve force-leave' for a host that is gone`;
     throw new CodedError(
       'ERR_DRAIN',
-      `the drain was not confirmed within ${formatDuration(timeoutMs)} by ${missing}. This host stays in maintenance mode, but may still receive requests; fix the cause and repeat the command, or run 'reeve maint off'`,
+      `the drain was not confirmed within ${formatDuration(timeoutMs)} by ${missing}. This host stays in maintenance mode, but may still receive requests; fix the cause and repeat the command, or run 'reeve maint off'${fix}`,
     );
   }
   const leftMs = Math.max(0, endsAt - clock.now());
@@ -52,6 +73,7 @@ export async function awaitMaintenance(
   maintenanceTag();
   return [
     warning !== undefined && warning,
+    missing !== undefined && `a load balancer that is in maintenance may still list this host: ${missing}`,
     dnsTtlMs > leftMs && `cached DNS answers may list this host for up to ${formatDuration(dnsTtlMs)}`,
     hasLegacy &&
       'Serf agents, older releases of reeve and programs that use the library cannot confirm a drain, so a load balancer on such a member may still list this host',

@@ -21,6 +21,13 @@ export const DRAIN_MESSAGES = {
    * is empty if the job has no such key.
    */
   'drain-unlisted': { request: s.object({ job: s.text }), reply: s.object({ services: s.texts }) },
+  /** A coordinator asks a target for the problems of a job that the plan warns about. */
+  'drain-inspect': {
+    request: s.object({ job: s.text }),
+    reply: s.object({ lacksChecks: s.flag, hasUndeclaredReboot: s.flag }),
+  },
+  /** A balancer whose agent stops outside maintenance mode notifies each member that it still lists. */
+  'drain-stopping': { request: s.object({}), reply: s.object({}) },
 } as const;
 
 export type DrainTopic = keyof typeof DRAIN_MESSAGES;

@@ -1,3 +1,4 @@
+import type { JobCandidate } from '../../../api/jobs.ts';
 import type { DrainPeers } from '../core/messages.ts';
 import type { CheckSelection } from '../core/target/parts.ts';
 import type { Baseline } from '../core/target/stored.ts';
@@ -34,6 +35,8 @@ export interface DrainService {
   survey(signal: AbortSignal, inherited?: DrainPeers): Promise<DrainSurvey>;
   /** Asks each member which of its services have a check that the job does not list. Omits members that do not answer. */
   unlistedServices(members: readonly string[], job: string): Promise<ReadonlyMap<string, readonly string[]>>;
+  /** Returns the plan's warnings about the targets that answer promptly. */
+  targetWarnings(job: string, targets: readonly JobCandidate[]): Promise<string[]>;
   /** Returns the state of this host that the later steps need. Call it before `enter`, with the names from `-service`. */
   baseline(services: readonly string[]): Baseline;
   /**
@@ -50,9 +53,9 @@ export interface DrainService {
   /**
    * Resolves when no balancer sends new requests to this host, its duties have moved, and the DNS TTL and `extraWaitMs`
    * have passed. `timeoutMs` limits only the wait for the balancers and the duties. Rejects with `ERR_DRAIN`, whose message
-   * names the balancer or the duty.
+   * names the balancer or the duty. The result lists the running units of this host's own balancers.
    */
-  awaitDrained(peers: DrainPeers, options: DrainOptions): Promise<void>;
+  awaitDrained(peers: DrainPeers, options: DrainOptions): Promise<readonly string[]>;
   /**
    * Resolves when the balancers have put this host back in service. Resolves with a note for the operator if the host
    * stays in maintenance mode. Rejects with `ERR_DRAIN`.

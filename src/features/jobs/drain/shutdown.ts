@@ -1,4 +1,4 @@
-import type { ShutdownResult } from '../../../api/maintenance.ts';
+import type { MaintRecord, ShutdownResult } from '../../../api/maintenance.ts';
 import { messageOf } from '../../../base/errors.ts';
 import { listed } from '../../../base/format.ts';
 import type { Millis } from '../../../base/machine.ts';
@@ -17,12 +17,16 @@ const MAX_ANSWER_MS: Millis = 2_000;
 const MAX_SURVEY_MS: Millis = 8_000;
 /** The default of a job's `drain_wait`. */
 const OPEN_CONNECTIONS_MS: Millis = 5_000;
+/** The time that a balancer is assumed to have needed for a removal that it finished before the shutdown. */
+const REMOVAL_MS: Millis = 3_000;
 /** After this time, a check that still fails affects only what it always affects, and no longer the whole host. */
 const MAX_CHECKS_WAIT_MS: Millis = 60_000;
 const POLL_MS: Millis = 100;
 
-export interface ShutdownParts extends Omit<DrainerParts, 'maintenance'> {
+export interface ShutdownParts extends Omit<DrainerParts, 'maintenance' | 'balancerUnits'> {
   readonly maintenance: {
+    readonly record: Pick<MaintRecord, 'since'>;
+    readonly isKeptByJob: boolean;
     readonly shutdownChecks: readonly string[] | undefined;
     beginForShutdown(checks: readonly string[]): void;
     endForShutdown(why: string): void;
@@ -34,27 +38,31 @@ export interface ShutdownParts extends Omit<DrainerParts, 'maintenance'> {
 /** Resolves within `MAX_DRAIN_MS`. */
 export async function drainForShutdown(parts: ShutdownParts): Promise<ShutdownResult> {
   const { clock, checks, duties, maintenance, maintenanceTag } = parts;
-  if (maintenanceTag() !== '' && maintenance.shutdownChecks === undefined)
-    return { isComplete: true, text: 'This host is already in maintenance mode.' };
   const endsAt = clock.now() + MAX_DRAIN_MS;
   const leftMs = (): Millis => Math.max(0, endsAt - clock.now());
   // The survey comes first, because no balancer lists the host for long once the maintenance has begun.
-  const { balancers, skipped } = await findBalancers(parts);
+  const { balancers, hasBalancers, skipped } = await findBalancers(parts);
   const held = new Set(duties.held());
-  maintenance.beginForShutdown(
-    checks.checkStates().flatMap(({ name, isFailing }) => (isFailing ? [] : [name])),
-  );
+  const wasInMaintenance = maintenanceTag() !== '' && maintenance.shutdownChecks === undefined;
+  // A balancer that has just removed this host no longer lists it, but may still have open connections to it.
+  const mayHaveTraffic = balancers.length > 0 || (wasInMaintenance && hasBalancers);
+  if (!wasInMaintenance)
+    maintenance.beginForShutdown(
+      checks.checkStates().flatMap(({ name, isFailing }) => (isFailing ? [] : [name])),
+    );
   const results = await Promise.all([
-    awaitRemoval(parts, balancers, leftMs),
+    mayHaveTraffic
+      ? awaitRemoval(parts, balancers, leftMs, wasInMaintenance ? timeDrained(parts) : 0)
+      : undefined,
     awaitHandovers(parts, held, leftMs()),
   ]);
   const missing = results.filter((text) => text !== undefined).join('; ');
   const outcome =
     missing !== ''
       ? `The drain is incomplete, so requests may be lost. It was still waiting for ${missing}.`
-      : balancers.length === 0
-        ? 'No load balancer reports that it lists this host.'
-        : 'This host is drained.';
+      : mayHaveTraffic
+        ? 'This host is drained.'
+        : 'No load balancer reports that it lists this host.';
   const note = skipped.length === 0 ? '' : ` These members cannot confirm a drain: ${listed(skipped)}.`;
   return { isComplete: missing === '', text: outcome + note };
 }
@@ -82,6 +90,7 @@ async function findBalancers({ clock, self, send, members, signal }: ShutdownPar
   const others = members().flatMap(({ name, status }) => (status === 'alive' && name !== self ? [name] : []));
   const skipped = new Set(others);
   const balancers: string[] = [];
+  let hasBalancers = false;
   const ended = new AbortController();
   const sendBriefly: SendDrainRequest = (member, topic, message, until) =>
     send(member, topic, message, until, MAX_ANSWER_MS);
@@ -92,27 +101,41 @@ async function findBalancers({ clock, self, send, members, signal }: ShutdownPar
     onAnswer(member, answer) {
       if (answer.kind !== 'reply') return;
       skipped.delete(member);
+      hasBalancers ||= answer.reply.isBalancer;
       if (answer.reply.listsSender ?? answer.reply.isBalancer) balancers.push(member);
     },
   });
   await within(clock, MAX_SURVEY_MS, asked);
   ended.abort();
   signal.throwIfAborted();
-  return { balancers, skipped: [...skipped].sort() };
+  return { balancers, hasBalancers, skipped: [...skipped].sort() };
 }
 
-/** Resolves with the balancers that have not confirmed, if there are any. */
+/** Estimates how long ago the balancers applied the current maintenance. A job has its own wait for open connections. */
+function timeDrained({ clock, maintenance: { record, isKeptByJob } }: ShutdownParts): Millis {
+  if (record.since === undefined) return 0;
+  return Math.max(0, clock.wall() - Date.parse(record.since) - (isKeptByJob ? 0 : REMOVAL_MS));
+}
+
+/**
+ * Resolves with the balancers that have not confirmed, if there are any.
+ * @param drainedMs shortens the wait for DNS caches and open connections, if every balancer confirms at once
+ */
 async function awaitRemoval(
   parts: ShutdownParts,
   balancers: readonly string[],
   leftMs: () => Millis,
+  drainedMs: Millis,
 ): Promise<string | undefined> {
-  if (balancers.length === 0) return undefined;
   const { clock, members, signal } = parts;
   const awaited = () => members().flatMap(({ name, status }) => (status === 'alive' ? [name] : []));
-  const options = { timeoutMs: leftMs(), signal };
+  let elapsedMs = drainedMs;
+  const onWaiting = (): void => {
+    elapsedMs = 0;
+  };
+  const options = { timeoutMs: leftMs(), signal, onWaiting };
   const { missing, dnsTtlMs } = await collectConfirmations({ ...parts, awaited }, balancers, options);
-  await sleep(clock, Math.min(leftMs(), dnsTtlMs + OPEN_CONNECTIONS_MS), signal);
+  await sleep(clock, Math.min(leftMs(), Math.max(0, dnsTtlMs + OPEN_CONNECTIONS_MS - elapsedMs)), signal);
   return missing;
 }
 

@@ -1,16 +1,19 @@
 import { isAbsolute } from 'node:path';
 import { messageOf } from '../../../base/errors.ts';
 import type { JobSpec } from '../config.ts';
+import { hasUndeclaredReboot, UNDECLARED_REBOOT } from '../reboot-command.ts';
 import { restrictionOf } from '../signing/allowed-signers.ts';
 import { readSignersFile } from '../signing/signers-file.ts';
 
 /** Only this many ignored lines of one signers file are reported. */
 const MAX_REPORTED_LINES = 10;
 
-/** Returns the reasons why a job would be refused on this host. None of the reasons stops the agent from starting. */
+/** Returns the reasons why a job would be refused or is unsafe on this host. None of the reasons stops the agent from starting. */
 export function jobWarnings(job: JobSpec, now: Date): string[] {
-  if (job.signers === undefined) return [];
-  return signersProblems(job.signers, now).map((text) => `job '${job.name}': ${text}`);
+  return [
+    ...(hasUndeclaredReboot(job) ? [UNDECLARED_REBOOT] : []),
+    ...(job.signers === undefined ? [] : signersProblems(job.signers, now)),
+  ].map((text) => `job '${job.name}': ${text}`);
 }
 
 function signersProblems(path: string, now: Date): string[] {

@@ -133,7 +133,7 @@ export class TargetDriver {
       enter: (runId, job, settled) => this.#finish(drain.enter(runId, job), settled),
       leave: (settled) => this.#finish(drain.leave(), settled),
       awaitDrained: (peers, options, settled) =>
-        wait((signal) => drain.awaitDrained(peers, { ...options, signal }).then(() => undefined), settled),
+        wait((signal) => drain.awaitDrained(peers, { ...options, signal }), settled),
       awaitReturned: (peers, options, settled) =>
         wait((signal) => drain.awaitReturned(peers, { ...options, signal }), settled),
       awaitChecks: (options, settled) => wait((signal) => drain.awaitChecks({ ...options, signal }), settled),

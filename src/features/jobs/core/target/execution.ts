@@ -21,6 +21,7 @@ import {
   missedReboot,
   type Step,
   withNote,
+  withUnits,
 } from './steps.ts';
 import type { Attempt } from './stored.ts';
 import { limitAfter, limitOf, timeLeft } from './time-limits.ts';
@@ -170,8 +171,11 @@ export class Execution {
       this.#advance(now, { state: 'draining', attempt: { wasDrained: false } });
       return;
     }
-    const drained: Settled<undefined> = (at, error) =>
-      error === undefined ? this.#prepareLaunch(at) : this.#advance(at, givingUp('failed', error.message));
+    const drained: Settled<readonly string[] | undefined> = (at, units) => {
+      if (units instanceof CodedError) return this.#advance(at, givingUp('failed', units.message));
+      this.#attempt = withUnits(this.#attempt, units);
+      this.#prepareLaunch(at);
+    };
     const entered: Settled<undefined> = (at, error) => {
       const wait = {
         ...this.#wait(at, drainTimeoutMs),
@@ -239,6 +243,7 @@ export class Execution {
       ...this.#wait(now, rules.checksTimeoutMs),
       listed: rules.checks,
       excused: baseline?.excusedChecks,
+      units: baseline?.units,
     };
     this.#work.cancelWait = this.#context.parts.drain.awaitChecks(wait, this.#work.guard(checked));
   }

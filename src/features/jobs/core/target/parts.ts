@@ -78,6 +78,8 @@ export interface DrainWait {
 export interface CheckSelection {
   readonly listed?: readonly string[] | undefined;
   readonly excused?: readonly string[] | undefined;
+  /** The units that must also be running, if a balancer still uses them. */
+  readonly units?: readonly string[] | undefined;
 }
 
 /** The operations of `DrainService`, with callbacks. */
@@ -90,7 +92,7 @@ export interface TargetDrain {
   awaitDrained(
     peers: DrainPeers,
     wait: DrainWait & { readonly extraWaitMs: number; readonly duties?: readonly string[] | undefined },
-    settled: Settled<undefined>,
+    settled: Settled<readonly string[] | undefined>,
   ): Cancel;
   awaitReturned(peers: DrainPeers, wait: DrainWait, settled: Settled<string | undefined>): Cancel;
   awaitChecks(wait: DrainWait & CheckSelection, settled: Settled<string | undefined>): Cancel;

@@ -18,6 +18,7 @@ import {
   withRun,
 } from './requests.ts';
 import { isNewestRun, laterRuns, overwriteProblem } from './run-order.ts';
+import { withUnits } from './steps.ts';
 import type { Attempt, JobRules, StoredRun } from './stored.ts';
 import { limitOf } from './time-limits.ts';
 
@@ -145,7 +146,7 @@ class StartRequest {
   #accept(now: Millis, rules: JobRules, signer: string | undefined): void {
     const { parts, table, executions } = this.#context;
     const { plan } = this.#message.run;
-    const attempt = this.#newAttempt(rules, signer);
+    const attempt = withUnits(this.#newAttempt(rules, signer), rules.drain ? this.#inheritedUnits() : []);
     const { refusal: _refusal, ...decided } = this.#decided();
     // The run occupies the host from now on, so that no other run is accepted while this run is being saved.
     const execution = new Execution(now, this.#context, plan.request, attempt, this.#input);
@@ -164,6 +165,13 @@ class StartRequest {
         this.#answerState(at);
       },
     );
+  }
+
+  /** Returns the units that ran before the run that has left this host drained. The host needs them to return to service. */
+  #inheritedUnits(): readonly string[] | undefined {
+    const { parts, table } = this.#context;
+    const last = table.all().find(({ id, run }) => run && parts.drain.isDrainedFor(id, run.plan.request.job));
+    return last?.attempt?.baseline?.units;
   }
 
   #newAttempt(rules: JobRules, signer: string | undefined): Attempt {

@@ -139,6 +139,16 @@ function terminationText(cause: string, survivors: readonly number[]): string {
   return `signalled ${cause}, but the job is still running (PID ${pids}); kill its processes on the host before you run the job again`;
 }
 
+/** Adds to the units that must be running after the job. */
+export function withUnits(attempt: Attempt, units: readonly string[] = []): Attempt {
+  const { baseline } = attempt;
+  if (baseline === undefined || units.length === 0) return attempt;
+  return {
+    ...attempt,
+    baseline: { ...baseline, units: [...new Set([...(baseline.units ?? []), ...units])] },
+  };
+}
+
 /** Appends a note for the operator to the reason of a result. */
 export function withNote(outcome: Outcome, note: string | undefined): Outcome {
   if (note === undefined) return outcome;

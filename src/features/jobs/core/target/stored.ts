@@ -25,6 +25,8 @@ const BASELINE = s.object({
   duties: s.texts,
   /** The failing checks that belonged only to services that `-service` did not name. */
   excusedChecks: s.texts,
+  /** The units of the host's balancers that were running. They are read after the drain, because a duty may stop one. */
+  units: s.optional(s.texts),
 });
 export type Baseline = s.Infer<typeof BASELINE>;
 

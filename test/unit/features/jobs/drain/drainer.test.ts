@@ -48,6 +48,7 @@ function rig(cluster: Record<string, LocalBalancers | CodedError>) {
     saved: Promise.resolve<string | undefined>(undefined),
     checks: [{ name: 'up', services: ['db'], isFailing: false }] as CheckState[],
     handovers: [] as string[],
+    units: new Map<string, boolean>(),
     isRechecking: false,
     inFlight: 0,
     mostInFlight: 0,
@@ -78,6 +79,7 @@ function rig(cluster: Record<string, LocalBalancers | CodedError>) {
     members: () => [...Object.keys(cluster).map((name) => member(name)), ...state.gone],
     expectedBack: () => state.expectedBack,
     maintenanceTag: () => state.tag,
+    balancerUnits: async () => state.units,
     maintenance: {
       isKeptByJob: true,
       jobReason: undefined,
@@ -313,6 +315,18 @@ describe('the wait for checks', () => {
     expect(await drainer.awaitChecks(options)).toBeUndefined();
     state.checks = [];
     expect(await drainer.awaitChecks(options)).toContain('no health checks');
+  });
+
+  it('requires the units that ran before the job to keep running, even without checks', async () => {
+    const { drainer, state, options } = rig({});
+    state.checks = [];
+    state.units.set('haproxy', true).set('nginx', false);
+    const units = await drainer.awaitDrained(peers([]), options);
+    expect(await watch(drainer.awaitChecks({ ...options, units }))(600)).toBe('done');
+    const outcomeIn = watch(drainer.awaitChecks({ ...options, units }));
+    await outcomeIn(100);
+    state.units.set('haproxy', false);
+    expect(await outcomeIn(11_000)).toContain('10s: haproxy ran before the job, but is not running');
   });
 
   it('names the failing check after the timeout', async () => {

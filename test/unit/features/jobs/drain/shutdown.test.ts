@@ -122,10 +122,18 @@ describe('the drain at shutdown', () => {
     ['an operator', (mode: Maintenance) => void mode.set(OPERATOR), 'new disk (anna)'],
     ['a job', (mode: Maintenance) => void mode.beginForJob('run 1'), 'run 1 (reeve job)'],
   ])('and the maintenance of %s', (_name, begin, tag) => {
-    it('takes no time, and leaves it on', async () => {
+    it('waits for open connections only if it is recent', async () => {
+      const { maintenance, drain, host } = boot({ lb: { ...LISTS, listsSender: false } });
+      begin(maintenance);
+      expect(await drain()).toMatchObject({ seconds: 5, isComplete: true });
+      await host.pass(3_000);
+      expect(await drain()).toMatchObject({ seconds: 0, isComplete: true });
+    });
+
+    it('waits for a balancer that still lists the host, and leaves it on', async () => {
       const { maintenance, drain, kill, host } = boot({ lb: HOLDS });
       begin(maintenance);
-      expect(await drain()).toMatchObject({ seconds: 0 });
+      expect(await drain()).toMatchObject({ seconds: 18, isComplete: false });
       await kill();
       expect(await boot({}, host).tagAfter(400_000)).toBe(tag);
     });

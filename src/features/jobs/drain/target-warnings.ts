@@ -1,0 +1,36 @@
+import type { JobCandidate } from '../../../api/jobs.ts';
+import { listed } from '../../../base/format.ts';
+import type { Millis } from '../../../base/machine.ts';
+import { type Clock, within } from '../../../system/platform/clock.ts';
+import { UNDECLARED_REBOOT } from '../reboot-command.ts';
+import { askEach, type SendDrainRequest } from './ask.ts';
+import type { DrainReply } from './messages.ts';
+
+/** A target that does not answer delays the plan by at most this time. */
+const MAX_INSPECTION_MS: Millis = 2_000;
+
+/** Asks the targets how they have configured the job, and returns warnings for the plan. */
+export async function targetWarnings(
+  { clock, send }: { readonly clock: Clock; readonly send: SendDrainRequest },
+  job: string,
+  targets: readonly JobCandidate[],
+): Promise<string[]> {
+  const replies = new Map<string, DrainReply<'drain-inspect'>>();
+  const ended = new AbortController();
+  const names = targets.flatMap(({ node, obstacle }) => (obstacle === undefined ? [node] : []));
+  const asked = askEach(send, names, {
+    topic: 'drain-inspect',
+    message: { job },
+    signal: ended.signal,
+    onAnswer: (member, answer) => answer.kind === 'reply' && replies.set(member, answer.reply),
+  });
+  await within(clock, MAX_INSPECTION_MS, asked);
+  ended.abort();
+  const unchecked = names.filter((name) => replies.get(name)?.lacksChecks).sort();
+  const rebooting = names.filter((name) => replies.get(name)?.hasUndeclaredReboot).sort();
+  return [
+    unchecked.length > 0 &&
+      `The job has no check to wait for on ${listed(unchecked)}, so the run continues even if a service there is broken or still starting. Define a health check on each target.`,
+    rebooting.length > 0 && `On ${listed(rebooting)}, ${UNDECLARED_REBOOT}.`,
+  ].filter((text) => text !== false);
+}
