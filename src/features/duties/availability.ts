@@ -42,7 +42,7 @@ export async function askAvailability(
     for (const { node, reason } of ineligible) if (reason === 'failed') silent.add(node);
     const asked = candidates.filter((node) => !silent.has(node)).slice(0, MAX_ASKED_CANDIDATES);
     const answers = await Promise.all(asked.map(async (node) => ({ node, ...(await ask(name, node)) })));
-    for (const { node, result } of answers) if (result === 'silent' || result === 'down') silent.add(node);
+    for (const { node, result } of answers) if (result === 'silent') silent.add(node);
     const older = answers
       .filter(({ result, status, availability }) => result === 'unsupported' || (status && !availability))
       .map(({ node }) => node);

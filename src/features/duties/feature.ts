@@ -53,7 +53,7 @@ interface DutyEntry {
 export class DutyManager implements Feature<DutiesConfig> {
   readonly operations = {
     duties: () => this.list(),
-    'duty-status': ({ name, member }) => this.#reporter?.ask(name, member) ?? { result: 'silent' },
+    'duty-status': ({ name, member }) => this.#reporter?.ask(name, member, true) ?? { result: 'silent' },
     'duty-take': ({ name }) => {
       this.take(name);
       return {};

@@ -74,8 +74,10 @@ export class DutyReporter {
   /**
    * Asks a member for the member's local status of a duty. The member's tags are not enough, for two reasons. Tags do
    * not distinguish a claim from ownership, and tags remain visible after the member has failed.
+   *
+   * @param probes true to distinguish `down` from `silent`, with a TCP connection that bypasses the platform's transport
    */
-  async ask(name: string, member: string): Promise<DutyAnswer> {
+  async ask(name: string, member: string, probes = false): Promise<DutyAnswer> {
     const { cluster, signal } = this.#parts;
     if (member === cluster.localMember().name) return this.#answer(name);
     try {
@@ -84,7 +86,8 @@ export class DutyReporter {
       if (isUnsupported(error)) return { result: 'unsupported' };
       const code = error instanceof CodedError ? error.code : undefined;
       return {
-        result: code === 'ERR_DIRECT_UNREACHABLE' && (await this.#isDown(member)) ? 'down' : 'silent',
+        result:
+          probes && code === 'ERR_DIRECT_UNREACHABLE' && (await this.#isDown(member)) ? 'down' : 'silent',
       };
     }
   }

@@ -70,7 +70,7 @@ export class CoordinatorService {
       absent.map(({ node }) => node),
     );
     const able = targets.flatMap(({ node, obstacle }) => (obstacle === undefined ? [node] : []));
-    const { warnings } = await planDuties(able, source, this.#host);
+    const { warnings } = await planDuties(filters.inspect === true ? able : [], source, this.#host);
     const now = dateOf(this.#host.clock);
     return {
       id: newRunId(now, this.#host.random),
