@@ -247,7 +247,8 @@ onEachSystem("the README's cluster on $name", { timeout: MAX_TEST_MS }, ({ image
 
   // This test is the last one, because it leaves a host without power.
   it('moves a virtual IP when its owner loses power', async () => {
-    const block = blocksOf('Failover').join('');
+    // The web servers stand in for HAProxy. two-balancers.test.ts runs these commands on real balancers.
+    const block = blocksOf('Failover').join('').replace('lb1,lb2,web1', 'web1,web2,lb');
     await Promise.all(webs.map((host) => host.admin.succeedAsync(block)));
     const [, address] = /address=([\d.]+)/.exec(block) ?? [];
     const answeringHost = (): string => lb.run(`curl -s -m 1 ${address}`).text.trim();
