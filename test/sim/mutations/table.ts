@@ -3,6 +3,7 @@ import { JOB_MUTATIONS } from './jobs.ts';
 import { LEASE_MUTATIONS } from './leases.ts';
 import { LOCAL_STATE_MUTATIONS } from './local-state.ts';
 import type { Mutation } from './mutation.ts';
+import { PATCHING_MUTATIONS } from './patching.ts';
 import { SERF_MUTATIONS } from './serf.ts';
 import { SETTINGS_MUTATIONS } from './settings.ts';
 import { SPEED_MUTATIONS } from './speed.ts';
@@ -18,4 +19,5 @@ export const MUTATIONS: readonly Mutation[] = [
   ...LOCAL_STATE_MUTATIONS,
   ...ABSENCE_MUTATIONS,
   ...JOB_MUTATIONS,
+  ...PATCHING_MUTATIONS,
 ];

@@ -18,7 +18,7 @@ function resume(host: JobHost): void {
   withRun(host, (id) => resumeRun(host, id, { retryFailed: host.base.stage.random.below(2) === 0 }));
 }
 
-function setMaintenance({ base }: JobHost, on: boolean): void {
+export function setMaintenance({ base }: JobHost, on: boolean): void {
   base.call('maint-set', { on, reason: '', by: 'operator', forMs: 0 }).catch(() => undefined);
 }
 

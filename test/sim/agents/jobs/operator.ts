@@ -27,8 +27,12 @@ async function command<T>(host: JobHost, work: () => Promise<T>): Promise<T | un
   }
 }
 
-/** Runs `reeve job run` with random targets and random options, and by default with a random job. */
-export function startRun(host: JobHost, givenJob?: string): Promise<RunStatus | undefined> {
+/** Runs `reeve job run`, by default with a random job, random targets and random options. */
+export function startRun(
+  host: JobHost,
+  givenJob?: string,
+  given?: { readonly rollout: Rollout; readonly nodes: string[] },
+): Promise<RunStatus | undefined> {
   const {
     stage: { random, world },
     focus,
@@ -41,16 +45,18 @@ export function startRun(host: JobHost, givenJob?: string): Promise<RunStatus | 
   const job = givenJob ?? pick(random, [fresh, [...monitor.runs.values()].at(-1)?.plan.request.job ?? fresh]);
   const maxFailures = pick(random, [undefined, undefined, 0, 0, 1, 2]);
   const minHealthy = pick(random, [undefined, undefined, 0, 1, 2, 3]);
-  const rollout = {
+  const rollout = given?.rollout ?? {
     batch: pick(random, [0, 1, 1, 1, 2, 2, 3]),
     drainTimeoutMs: focus.drainTimeoutMs,
     ...(maxFailures !== undefined && { maxFailures }),
     ...(minHealthy !== undefined && { minHealthy }),
     ...pick(random, focus.rollouts),
   };
-  const nodes = hosts
-    .filter(({ service }, at) => at === 0 || random.below(8) < (service ? 7 : 2))
-    .map(({ name }) => name);
+  const nodes =
+    given?.nodes ??
+    hosts
+      .filter(({ service }, at) => at === 0 || random.below(8) < (service ? 7 : 2))
+      .map(({ name }) => name);
   return command(host, async () => {
     const { id, now, targets } = await host.base.call('job-targets', { job, nodes, tags: [], services: [] });
     const names = targets.map(({ node }) => node);

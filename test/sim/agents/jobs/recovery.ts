@@ -8,6 +8,16 @@ import type { Scene } from './scene.ts';
 /** The time for delayed requests and for the last gossip about a host to arrive. */
 const QUIET_MS = 1_000;
 
+/** True if the host is down, coordinates an active run, or works on a job. */
+export function isBusy(host: JobHost): boolean {
+  const isActive = (state: TargetState | undefined): boolean => ACTIVE_STATES.some((each) => each === state);
+  return (
+    host.isRebooting ||
+    host.agent?.features.coordinator.runs().some(({ state }) => state === 'running') !== false ||
+    [...host.scene.monitor.runs.keys()].some((id) => isActive(host.storedRun(id)?.attempt?.record.state))
+  );
+}
+
 /** Checks that all runs end after the faults, and that one resume then completes each run. */
 export class Recovery {
   readonly #scene: Scene;
@@ -26,7 +36,7 @@ export class Recovery {
       pendingCommands,
       stage: { world },
     } = this.#scene;
-    const busy = hosts.filter((host) => this.#isBusy(host)).map(({ name }) => name);
+    const busy = hosts.filter(isBusy).map(({ name }) => name);
     if (busy.length > 0 || pendingCommands > 0 || this.#busyAt === 0) this.#busyAt = world.now;
     if (world.now >= this.#busyAt + QUIET_MS) {
       this.#steps ??= this.#plan();
@@ -35,16 +45,6 @@ export class Recovery {
       if (step() !== undefined) this.#busyAt = world.now;
     }
     return { check: 'run-ends', text: `a run or a command is still active on ${busy.join(', ')}` };
-  }
-
-  #isBusy(host: JobHost): boolean {
-    const isActive = (state: TargetState | undefined): boolean =>
-      ACTIVE_STATES.some((each) => each === state);
-    return (
-      host.isRebooting ||
-      host.agent?.features.coordinator.runs().some(({ state }) => state === 'running') !== false ||
-      [...this.#scene.monitor.runs.keys()].some((id) => isActive(host.storedRun(id)?.attempt?.record.state))
-    );
   }
 
   #plan(): (() => unknown)[] {

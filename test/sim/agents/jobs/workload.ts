@@ -1,5 +1,6 @@
 import { shuffle } from '../../../../src/base/random.ts';
 import { loadCoordinator } from '../../../../src/features/jobs/coordinator/feature.ts';
+import { DutyWorkload } from '../duties/workload.ts';
 import type { FaultName } from '../faults.ts';
 import type { Host } from '../host.ts';
 import { pick, type Stage } from '../stage.ts';
@@ -10,6 +11,7 @@ import { COMBINED, type Focus } from './focus.ts';
 import { CHECK, JobHost } from './job-host.ts';
 import { Monitor } from './monitor.ts';
 import { observeFeatures, observeNode } from './observe.ts';
+import { patchFleet } from './patching.ts';
 import { Recovery } from './recovery.ts';
 import type { Scene } from './scene.ts';
 
@@ -90,6 +92,11 @@ export function jobWorkload(stage: Stage, focus: Focus = COMBINED): Workload {
       ),
     onHealed: () => void Object.assign(scene, { scriptFailureRate: 0, maxScriptMs: 300, onStep: undefined }),
     unsettled: () => recovery.unsettled(),
+    async finish() {
+      const duty = stage.workloads.find((one) => one instanceof DutyWorkload);
+      // The balancer's web servers would make the run several times as expensive to simulate.
+      if (duty !== undefined && stage.addedHosts.size === 0) await patchFleet(scene, duty);
+    },
   };
 }
 
