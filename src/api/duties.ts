@@ -306,6 +306,9 @@ export interface DutyAvailability {
   readonly serving: readonly string[];
   /** The candidates that were asked, and that can own the duty now. */
   readonly ready: readonly string[];
+  /** The eligible candidates that were asked, and that are still in the wait that follows their start. */
+  readonly starting: readonly string[];
+  readonly owners: readonly string[];
   readonly ineligible: NonNullable<DutyRecord['ineligible']>;
   /** The candidates that were asked, and whose release does not report its availability. */
   readonly older: readonly string[];

@@ -37,7 +37,8 @@ export async function askAvailability(
   const silent = new Set<string>();
   const duties: DutyAvailability[] = [];
   for (const survey of surveys) {
-    const { name, owners, eligible, ineligible } = survey;
+    const { name, eligible, ineligible } = survey;
+    const owners = survey.owners.map(({ node }) => node);
     const candidates = candidateNames(survey);
     for (const { node, reason } of ineligible) if (reason === 'failed') silent.add(node);
     const asked = candidates.filter((node) => !silent.has(node)).slice(0, MAX_ASKED_CANDIDATES);
@@ -51,11 +52,14 @@ export async function askAvailability(
         ({ node, availability }) => availability?.ready ?? (older.includes(node) && isWorking(survey, node)),
       )
       .map(({ node }) => node);
+    const starting = answers
+      .filter(({ node, availability }) => availability?.ready === false && isWorking(survey, node))
+      .map(({ node }) => node);
     // The owner's view of the voters decides whether its lease is renewed.
     const informed = answers.filter(({ availability }) => availability !== undefined);
     const report = (informed.find(({ status }) => status?.phase === 'owning') ?? informed[0])?.availability;
-    const serving = [...new Set([...owners.map(({ node }) => node), ...eligible, ...ready])];
-    duties.push({ name, candidates, serving, ready, ineligible, older, report });
+    const serving = [...new Set([...owners, ...eligible, ...ready])];
+    duties.push({ name, candidates, serving, ready, starting, owners, ineligible, older, report });
   }
   return duties;
 }

@@ -78,6 +78,24 @@ export class DutyGuard {
     return undefined;
   }
 
+  /**
+   * Returns why the member's duty would move slowly now. Without voters, a candidate claims nothing for a while after its
+   * start, and the ready candidates wait for it if it comes first in their order.
+   */
+  slowHandover(node: string): string | undefined {
+    if (!this.#appliesTo(node)) return undefined;
+    for (const { name, owners, candidates, starting, report } of this.#current.values()) {
+      if (!owners.includes(node) || report?.voters.length !== 0) continue;
+      const late = candidates.filter(
+        (other) =>
+          other !== node && (starting.includes(other) || (this.#busy.has(other) && this.#reboots(other))),
+      );
+      if (late.length > 0)
+        return `${node} owns the duty '${name}', which ${listed(late)} cannot take over yet`;
+    }
+    return undefined;
+  }
+
   #appliesTo(node: string): boolean {
     const job = this.#parts.member(node)?.job;
     return this.#run.plan.rollout.minHealthy !== 0 && job !== undefined && (job.drain || job.reboot);

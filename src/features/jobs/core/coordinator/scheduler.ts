@@ -166,7 +166,9 @@ export class Scheduler {
       const isDisruptive = rollout.batch > 0 || member?.job?.drain || member?.job?.reboot;
       if (session.node === this.#parts.self && isDisruptive && this.active.size + eligible.size > 1) continue;
       if (!this.#duties.prepare(now, session.node)) return { reserved, isAsking: true };
-      const reason = this.#obstacle(session.node);
+      const reason =
+        this.#obstacle(session.node) ??
+        (hasWaitedEnough ? undefined : this.#duties.slowHandover(session.node));
       if (reason === undefined) {
         session.reserve();
         reserved.push(session);

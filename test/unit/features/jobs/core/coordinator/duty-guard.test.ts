@@ -11,6 +11,8 @@ function vip(candidates: string[], more: Partial<DutyAvailability> = {}): DutyAv
     candidates,
     serving: candidates,
     ready: candidates,
+    starting: [],
+    owners: [],
     ineligible: [],
     older: [],
     ...voters([]),
@@ -43,6 +45,23 @@ describe('a run that affects a duty', () => {
     expect(rig.restart('web2').status().reason).toContain('web1: not ready');
     rig.duties = [vip(webs(2))];
     rig.pass(1_000);
+    expect(rig.running).toEqual(['web2']);
+  });
+
+  it.each([
+    ['is ready', [], 1_000],
+    ['has used up the timeout', ['web1'], 30_000],
+  ])('delays the owner despite a ready standby, until a rebooted candidate %s', (_, starting, waitMs) => {
+    const rig = new Rig(webs(2), {}, { reboot: true });
+    const duty = vip([...webs(2), 'b'], { owners: ['web2'] });
+    rig.duties = [duty];
+    rig.start();
+    expect(rig.running).toEqual(['web1']);
+    rig.duties = [{ ...duty, starting: ['web1'] }];
+    rig.finish('web1');
+    expect(rig.running).toEqual([]);
+    rig.duties = [{ ...duty, starting }];
+    rig.pass(waitMs);
     expect(rig.running).toEqual(['web2']);
   });
 
