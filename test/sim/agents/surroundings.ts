@@ -20,7 +20,13 @@ export function simulatedSurroundings(agent: Agent): Surroundings {
       const idle = { operations: {} };
       const parts = {
         runner: { ...fakeRunner(agent), balancers: () => [], stop: nothing, abort: nothing },
-        renderers: { ...idle, balancers: () => [], start: nothing, stop: nothing },
+        renderers: {
+          ...idle,
+          balancers: () => [],
+          balancerUnits: async () => new Map(),
+          start: nothing,
+          stop: nothing,
+        },
         handlers: idle,
         dns: idle,
         consul: { ...idle, stop: nothing },

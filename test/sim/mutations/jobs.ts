@@ -151,8 +151,8 @@ export const JOB_MUTATIONS: readonly Mutation[] = [
     name: 'a job starts although its drain has failed',
     jobInvariant: 'drained-before-job',
     file: `${TARGET}/execution.ts`,
-    from: 'error === undefined ? this.#prepareLaunch(at)',
-    to: 'true ? this.#prepareLaunch(at)',
+    from: "this.#advance(at, givingUp('failed', units.message))",
+    to: 'this.#prepareLaunch(at)',
   },
   {
     name: 'a job that does not start returns a failed host to service',
