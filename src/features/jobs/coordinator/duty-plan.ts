@@ -30,9 +30,12 @@ export async function affectedDuties(
   const drained = new Set(targets.filter((node) => member(node)?.job?.drain));
   if (!reboots && drained.size === 0) return [];
   const duties = await host.duties((candidate) => reboots || drained.has(candidate));
+  // These records do not say which agent a member runs, so its tags alone decide.
   const absent = host.expectedBack?.() ?? [];
   return duties.map((duty) => {
-    const stopped = absent.filter((one) => dutyStatusesOf(one).has(duty.name)).map(({ name }) => name);
+    const stopped = absent
+      .filter(({ tags }) => dutyStatusesOf({ tags, agent: 'reeve' }).has(duty.name))
+      .map(({ name }) => name);
     return { ...duty, candidates: [...new Set([...duty.candidates, ...stopped])] };
   });
 }

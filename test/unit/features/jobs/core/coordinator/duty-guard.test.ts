@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import type { DutyAvailability } from '../../../../../../src/api/duties.ts';
+import type { MemberInfo } from '../../../../../../src/events/event.ts';
 import { planDuties } from '../../../../../../src/features/jobs/coordinator/duty-plan.ts';
 import { DutyGuard } from '../../../../../../src/features/jobs/core/coordinator/duty-guard.ts';
 import { withOrigin } from '../../../../../../src/features/jobs/core/messages.ts';
@@ -125,5 +126,16 @@ describe('a run that affects a duty', () => {
       { duties: async () => [duty] },
     );
     expect(plan.warnings.join()).toMatch(warning);
+  });
+
+  it('counts a stopped member as a candidate', async () => {
+    const rig = new Rig(webs(1), {}, { drain: true });
+    const stopped: Partial<MemberInfo> = { name: 'b', status: 'left', tags: new Map([['duties', 'vip']]) };
+    const plan = await planDuties(
+      webs(1),
+      { member: (name) => rig.host(name).view },
+      { duties: async () => [vip(webs(1))], expectedBack: () => [stopped as MemberInfo] },
+    );
+    expect(plan).toEqual({ duties: [{ name: 'vip', hasStandby: true, voters: [] }], warnings: [] });
   });
 });
