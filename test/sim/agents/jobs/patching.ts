@@ -41,7 +41,7 @@ export async function patchFleet(scene: Scene, duty: DutyWorkload): Promise<void
   await prepare(scene, duty);
   const off = await impose(handicap, scene, duty);
   if (stage.violation !== undefined) return;
-  stage.workloads.push(ownerWatch(stage, duty));
+  stage.workloads.push(ownerWatch(scene, duty));
   const hosts = scene.hosts.filter(({ base }) => base !== off);
   const { state, targets = [] } = (await run(scene, hosts, duty)) ?? {};
   await waitFor(stage, 'the duty has no owner', () => duty.isReady());
@@ -94,14 +94,17 @@ async function impose(handicap: Handicap, scene: Scene, duty: DutyWorkload): Pro
   return off;
 }
 
-function ownerWatch(stage: Stage, duty: DutyWorkload): Workload {
+function ownerWatch(scene: Scene, duty: DutyWorkload): Workload {
+  const { stage } = scene;
   let vacantSince: Millis | undefined;
   return {
     check() {
       const { now } = stage.world;
       if (now - (vacantSince ?? now) > MAX_HANDOVER_MS)
         stage.fail('run-spares-duty', `a run has left the duty without an owner for ${MAX_HANDOVER_MS} ms`);
-      vacantSince = duty.favorite() === undefined ? (vacantSince ?? now) : undefined;
+      // A cancel or a resume in the middle of a handover changes the candidates, so the handover begins again.
+      vacantSince =
+        duty.favorite() === undefined && scene.pendingCommands === 0 ? (vacantSince ?? now) : undefined;
     },
   };
 }
