@@ -52,6 +52,8 @@ export class Duties {
   /** The time at which each failed member was first seen as failed, oldest first. */
   readonly #failed = new Map<string, Millis>();
   #clusterState: ClusterState | undefined;
+  /** The duties that were configured when this node began to stop. */
+  #stopped: readonly DutyRule[] = [];
   #isAlone = false;
   #settledAt: Millis | undefined;
   /** True if the agent has stalled, and has not synchronized with other members since the stall. */
@@ -78,7 +80,12 @@ export class Duties {
 
   /** The tags that announce this node's duties. */
   get tags(): ReadonlyMap<string, string> {
-    return dutyTags(new Map(this.#offered.map(({ rule, status }) => [rule.name, status])), this.#held);
+    const held = this.#held;
+    const statuses = new Map(this.#offered.map(({ rule, status }) => [rule.name, status]));
+    // A job's run recognizes a stopped candidate by its last tags, and then spares the remaining candidate.
+    for (const rule of this.#stopped)
+      if (!held.has(rule.name)) statuses.set(rule.name, { ...statusOfRule(rule), weight: 0 });
+    return dutyTags(statuses, held);
   }
 
   /**
@@ -124,6 +131,7 @@ export class Duties {
 
   /** Releases all duties, because the node is stopping or leaving. */
   retire(why: string): void {
+    this.#stopped = this.all.flatMap(({ rule, isRetired }) => (isRetired ? [] : [rule]));
     for (const duty of this.all) duty.retire(why);
   }
 

@@ -215,6 +215,17 @@ describe('an owner', () => {
     expect([me.duties.all, me.duties.tags.size]).toEqual([[], 0]);
   });
 
+  it('remains a candidate with weight 0 after it has released the duty to stop', () => {
+    const me = new Subject([]);
+    me.run(GRACE_MS + 3 * SECOND);
+    expect(me.phase).toBe('owning');
+    me.duties.retire('the agent stops');
+    expect([...me.duties.tags.keys()]).toEqual(['duty.vip']);
+    me.duties.get('vip')?.endNotify('lost');
+    me.look();
+    expect([...me.duties.tags]).toEqual([['duties', 'vip:0']]);
+  });
+
   it('is notified of the loss of a duty whose acquisition was still being notified', () => {
     const me = new Subject([]);
     me.run(GRACE_MS + SECOND);
