@@ -91,6 +91,11 @@ const BENCHMARKS = {
     file: 'test/bench/haproxy-socket.ts',
     needsBuild: true,
   },
+  guards: {
+    summary: 'Removal times, traffic and disk writes of guarded renderers in a large cluster',
+    file: 'test/bench/guards/main.ts',
+    needsBuild: true,
+  },
   replace: {
     summary: "Time and reloads until HAProxy's file lists new servers, compared with Serf",
     file: 'test/bench/replace.ts',

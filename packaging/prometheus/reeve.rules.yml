@@ -14,7 +14,7 @@ groups:
 
       - alert: ReeveAgentSilent
         # A terminated ephemeral host stays a target until the next service discovery.
-        expr: up{job="reeve"} == 0 unless on (job, instance) last_over_time(reeve_ephemeral[1h]) == 1
+        expr: up{job="reeve"} == 0 unless on (job, instance) min_over_time(reeve_ephemeral[1h]) == 1
         for: 1m
         labels: { severity: warning }
         annotations:

@@ -90,6 +90,8 @@ export class SignalQueue implements SignalSource {
   }
 }
 
+const ignore = (): void => undefined;
+
 /**
  * Catches the process's signals until the AbortSignal `signal` is aborted. The listeners also keep the signals from
  * terminating Node.js.
@@ -115,6 +117,8 @@ export function processSignals(
     'abort',
     () => {
       for (const [name, listener] of listeners) process.off(name, listener);
+      // The forwarder outlives the agent after a restart, and would keep all of its state in memory.
+      if (forwarder !== undefined) forwarder.onSignal = ignore;
     },
     { once: true },
   );
@@ -151,12 +155,31 @@ export async function supervise<R extends object = never>(
 ): Promise<number | R> {
   const { ui, signals, reloads } = options;
   signals.onDumpMetrics(options.dumpMetrics);
+  // Each race leaves a callback on the promises that stay pending, so these sources are subscribed to only once.
+  let wake = (): void => undefined;
+  let isOver = false;
+  let isSubscribed = false;
+  const outcome = Promise.race([options.ended, restart]);
+  const end = (): void => {
+    isOver = true;
+    wake();
+  };
+  const onSignal = (): void => {
+    isSubscribed = false;
+    wake();
+  };
+  outcome.then(end, end);
   for (;;) {
-    const requested = reloads === undefined ? [] : [reloads.arrived()];
-    const code = await Promise.race([signals.arrived(), options.ended, restart, ...requested]);
-    if (code !== undefined) return code;
+    if (!isSubscribed) void signals.arrived().then(onSignal);
+    isSubscribed = true;
+    await new Promise<void>((resolve) => {
+      wake = resolve;
+      if (isOver) resolve();
+      else void reloads?.arrived().then(resolve);
+    });
     const next = signals.take();
     if (next === undefined) {
+      if (isOver) return outcome;
       if (reloads?.isPending === true) await options.reload();
       continue;
     }

@@ -88,7 +88,7 @@ export function collectWhenQuiet(members: () => number, until: AbortSignal): voi
  * next event would take twice as long without that code. This function sets only V8 flags that are safe to change at
  * any time. V8 exposes `gc` to any context that is created while `--expose-gc` is set.
  */
-function collectAll(): void {
+export function collectAll(): void {
   const flags = ['expose-gc', 'compact-on-every-full-gc'];
   for (const flag of flags) setFlagsFromString(`--${flag}`);
   try {

@@ -5,6 +5,8 @@ import { pushPullCodec } from '../../src/serf/messages.ts';
 import {
   decodePing,
   encodeAck,
+  encodeAlive,
+  encodeDead,
   encodePushPull,
   MessageType,
   type PushPullNode,
@@ -23,6 +25,10 @@ const PLAIN = envelope();
 export interface Crowd {
   /** Joins an agent as `size` members; they stay alive until the crowd is closed. */
   join(agentIp: string, size: number): Promise<void>;
+  /** Reports to the agent that a member has failed. That member stops answering. */
+  fail(agentIp: string, index: number): void;
+  /** Gives a member the tag `load`. The value must be higher than at the last call. */
+  setLoad(agentIp: string, index: number, load: number): void;
   close(): void;
 }
 
@@ -31,9 +37,11 @@ export async function openCrowd(port: number): Promise<Crowd> {
   const tcp = createServer((socket) => socket.on('error', () => undefined).destroy());
   await new Promise<void>((resolve) => udp.bind(port, '0.0.0.0', resolve));
   await new Promise<void>((resolve) => tcp.listen(port, '0.0.0.0', resolve));
+  const failed = new Set<string>();
   const answer = (message: Uint8Array, to: RemoteInfo): void => {
     if (message[0] !== MessageType.ping) return;
-    const { seqNo } = decodePing(message.subarray(1));
+    const { seqNo, node } = decodePing(message.subarray(1));
+    if (failed.has(node)) return;
     udp.send(encodeAck({ seqNo, payload: null }), to.port, to.address);
   };
   udp.on('message', (bytes, from) =>
@@ -44,6 +52,15 @@ export async function openCrowd(port: number): Promise<Crowd> {
   );
   return {
     join: (agentIp, size) => join(agentIp, port, size),
+    fail(agentIp, index) {
+      const node = crowdName(index);
+      failed.add(node);
+      udp.send(encodeDead({ incarnation: 1, node, from: crowdName(0) }), GOSSIP_PORT, agentIp);
+    },
+    setLoad(agentIp, index, load) {
+      const member = memberAt(index, port, { load: `${load}` });
+      udp.send(encodeAlive({ ...member, node: member.name, incarnation: 1 + load }), GOSSIP_PORT, agentIp);
+    },
     close: () => {
       udp.close();
       tcp.close();
@@ -51,17 +68,26 @@ export async function openCrowd(port: number): Promise<Crowd> {
   };
 }
 
-/** One push/pull that brings them all, with what hosts usually have for tags. */
+export const crowdName = (index: number): string => `host-${String(index).padStart(5, '0')}.example.net`;
+
+function memberAt(i: number, port: number, more = {}): PushPullNode {
+  const tags = new Map(Object.entries({ role: 'web', dc: `dc${i % 3}`, ...more }));
+  const addr = Uint8Array.of(127, 200, 1 + Math.floor(i / 250), 1 + (i % 250));
+  return {
+    name: crowdName(i),
+    addr,
+    port,
+    meta: encodeTags(tags, 5),
+    incarnation: 1,
+    state: 0,
+    vsn: VERSIONS,
+  };
+}
+
+/** Sends all members in one push/pull. */
 async function join(agentIp: string, port: number, size: number): Promise<void> {
-  const names = Array.from({ length: size }, (_, i) => `host-${String(i).padStart(5, '0')}.example.net`);
-  const nodes = names.map((name, i): PushPullNode => {
-    const tags = new Map([
-      ['role', 'web'],
-      ['dc', `dc${i % 3}`],
-    ]);
-    const addr = Uint8Array.of(127, 200, 1 + Math.floor(i / 250), 1 + (i % 250));
-    return { name, addr, port, meta: encodeTags(tags, 5), incarnation: 1, state: 0, vsn: VERSIONS };
-  });
+  const nodes = Array.from({ length: size }, (_, i) => memberAt(i, port));
+  const names = nodes.map(({ name }) => name);
   const userState = pushPullCodec.encode({
     ltime: 1,
     statusLTimes: new Map(names.map((name) => [name, 1])),

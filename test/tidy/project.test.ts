@@ -68,3 +68,11 @@ describe.each(['bench', 'sim'])('npm run %s', (script) => {
     expect(names.filter((name) => !new RegExp(`\n  '?${name}'?: \\{`).test(table))).toEqual([]);
   });
 });
+
+describe('the alert rules', () => {
+  it('use no function that Prometheus 2.15 lacks', () => {
+    const newer =
+      /\b(?:(?:last|absent|present|mad)_over_time|clamp|sgn|group|limitk|sort_by_label) ?(?:\(|by\b)/;
+    expect(textOf('packaging/prometheus/reeve.rules.yml')).not.toMatch(newer);
+  });
+});

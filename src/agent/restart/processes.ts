@@ -1,4 +1,6 @@
 import { CodedError } from '../../base/errors.ts';
+import { collectAll } from '../../system/idle-gc.ts';
+import { startTimeout } from '../../system/timers.ts';
 import { FORWARDED_SIGNALS } from '../signals.ts';
 import { probeStateDirectory } from '../state-dir.ts';
 import { launcher, RESTART_VARIABLE } from './launch.ts';
@@ -6,6 +8,9 @@ import { connectToRelay, type Partner, type SocketPartner } from './socket-partn
 import { type FromSupervisor, Supervisor, type ToSupervisor } from './supervisor.ts';
 
 export type { Partner };
+
+/** By then, the stopped agent's last timers and connections have ended. */
+const COLLECT_AFTER_MS = 10_000;
 
 export interface Successor extends Partner {
   /**
@@ -86,6 +91,8 @@ export class AgentProcesses implements RestartProcesses {
 
   /** Returns the exit code of this process. After a restart, the original process waits until the last agent exits. */
   async exitCode(own: number): Promise<number> {
+    // A supervisor allocates nothing, so V8 would never collect the stopped agent.
+    startTimeout(collectAll, COLLECT_AFTER_MS, false);
     return (await this.#supervisor?.exitCode()) ?? own;
   }
 

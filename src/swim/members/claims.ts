@@ -65,6 +65,11 @@ export function factsOf(message: FactFields, name: string, config: PortConfig): 
   return facts;
 }
 
+/** Drops a purged member from the cache, which would otherwise grow with every new name. */
+export function forgetFacts(name: string): void {
+  lastFacts.delete(name);
+}
+
 /** A direct-mapped cache of version and tag bytes, which most members share. */
 const common = new Array<Uint8Array | undefined>(256).fill(undefined);
 

@@ -7,6 +7,7 @@ import type { QueueUsage } from '../../base/queue-usage.ts';
 import type { Random } from '../../base/random.ts';
 import type { SwimConfig } from '../config.ts';
 import type { MemberFacts, SwimMember, SwimStatus } from '../delegate.ts';
+import { forgetFacts } from './claims.ts';
 import { isLater, laterOf } from './incarnation.ts';
 import { type Columns, LAST_LIVE_STATUS, type MemberRecord, Row, STATUSES } from './row.ts';
 import { Visibility, type VisibilityRecord } from './visibility.ts';
@@ -273,6 +274,7 @@ export class MemberTable implements MemberView {
       } else {
         if (mayBeIpText(record.facts.name)) this.#addressNames -= 1;
         this.counts[record.status] -= 1;
+        forgetFacts(record.facts.name);
         this.#columns.rows.remove(record.row);
       }
     }

@@ -1,4 +1,4 @@
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import {
   type AgentSignal,
   SignalQueue,
@@ -50,6 +50,22 @@ function harness(overrides: Partial<SupervisorOptions> = {}) {
 }
 
 describe('signals', () => {
+  it('are awaited only once during many reload requests', async () => {
+    let request = deferred<void>();
+    const arrived = () => {
+      request = deferred<void>();
+      return request.promise;
+    };
+    const run = harness({ reloads: { isPending: true, arrived } });
+    const waits = vi.spyOn(run.signals, 'arrived');
+    for (let count = 0; count < 3; count += 1) {
+      request.resolve();
+      await settled();
+    }
+    expect([run.calls.length, waits.mock.calls.length]).toEqual([3, 0]);
+    expect(await run.send('SIGTERM')).toBe(1);
+  });
+
   it('INT leaves gracefully and exits 0 once that is done', async () => {
     const run = harness();
     expect(await run.send('SIGINT')).toBeUndefined();

@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { seededRandom } from '../../../../src/base/random.ts';
 import type { SwimStatus } from '../../../../src/swim/delegate.ts';
+import { factsOf } from '../../../../src/swim/members/claims.ts';
 import { evaluateAlive } from '../../../../src/swim/members/evaluate-claims.ts';
 import { MAX_TOMBSTONES, MemberTable } from '../../../../src/swim/members/table.ts';
 
@@ -22,6 +23,15 @@ function table(names: Readonly<Record<string, SwimStatus>>, seed = 1): MemberTab
 }
 
 describe('MemberTable', () => {
+  it('drops the cached facts of a purged member, and keeps those of the others', () => {
+    const members = table({ me: 'alive', gone: 'left' });
+    const { facts } = members.get('me')!;
+    const cached = (name: string) => factsOf(facts, name, { bindPort: 7946, protocolVersion: 5 });
+    const [me, gone] = [cached('me'), cached('gone')];
+    for (let round = 0; round < 2; round += 1) members.nextProbe('me', 10, 1);
+    expect([cached('me') === me, cached('gone') === gone]).toEqual([true, false]);
+  });
+
   it('counts every record, and the live ones apart', () => {
     const members = table({ me: 'alive', a: 'suspect', b: 'left', c: 'alive' });
     expect(members.size).toBe(4);
