@@ -125,7 +125,7 @@ function slowness(score: number, { cluster }: HealthSources): readonly HealthPro
   const missing = silent.filter((member) => !isEphemeral(member)).map(({ name }) => name);
   // Missing ephemeral hosts raise the score while they are still probed, or if few members are left to lower it again.
   const peers = cluster.members().filter(({ status }) => status === 'alive').length - 1;
-  const isExplained = suspects.size > 0 || silent.length >= Math.max(1, peers);
+  const isExplained = suspects.size > 0 || silent.length >= peers;
   if (isExplained && missing.length === 0) return [];
   const load = "check this host's load with 'top' or 'vmstat 1'";
   const [text, next] =

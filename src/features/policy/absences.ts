@@ -1,3 +1,4 @@
+import { isAbsentEphemeral } from '../../events/ephemeral.ts';
 import type { MemberInfo } from '../../events/event.ts';
 import { filtersMaintenance, isInMaintenance } from './balancer.ts';
 import { memberOf, nodeOf, placeOf, type ViewEntry } from './entries.ts';
@@ -41,6 +42,13 @@ export class Absences {
       isInMaintenance(member) &&
       (member.status !== 'failed' || filtersMaintenance(this.#options.filter));
     return isDrained || this.#isGone(host);
+  }
+
+  /** True for an ephemeral host that was removed, or that was drained before it stopped or failed. */
+  isTerminated(node: string): boolean {
+    const member = this.#members.get(node);
+    if (member === undefined) return this.#removed.has(node);
+    return isAbsentEphemeral(member) && this.hasWithdrawn({ node, place: placeOf(member) });
   }
 
   isWithdrawn(entry: ViewEntry, { excused }: Selection): boolean {

@@ -17,6 +17,7 @@ import type {
 import { isBlocking } from './guards.ts';
 import { Keeper, NOTHING_KEPT, type Verdict } from './keeper.ts';
 import { Missing } from './missing.ts';
+import { type Outage, Outages } from './outages.ts';
 import { SettingsInput } from './settings-input.ts';
 import { Settle } from './settle.ts';
 import { changeBetween, fingerprint, isUnchanged, type Selection, select, type View } from './view.ts';
@@ -45,6 +46,7 @@ export class Governor {
   readonly #keeper: Keeper;
   readonly #flaps = new FlapDamping();
   readonly #missing = new Missing();
+  readonly #outages = new Outages();
   readonly #debounce = new Debounce();
   readonly #counters = new Counters();
   #options: GovernorOptions;
@@ -99,6 +101,11 @@ export class Governor {
     };
   }
 
+  /** The services that failures have removed from the view. */
+  outages(now: Millis): readonly Outage[] {
+    return isBlocking(this.#verdict.holds) ? [] : this.#outages.current(now, this.#view.members);
+  }
+
   /** Records whether an earlier run left content that an empty view would erase. */
   foundContent(hasContent: boolean): void {
     this.#keeper.hasContent = hasContent;
@@ -110,6 +117,7 @@ export class Governor {
     const facts = this.#missing.observe(now, seen, self, guards);
     const hasNewSettings = this.settings.observe(facts.settings, this.#options.settings);
     const selection = this.#select(now, facts);
+    this.#outages.observe(now, facts, selection.members);
     const wasKept = new Set(this.#verdict.kept.map(({ name }) => name));
     this.#record(now, this.#decide(now, facts, selection));
     const { holds, kept } = this.#verdict;

@@ -39,7 +39,7 @@ interface Situation {
 /**
  * Applies the guards to members and service instances alike. A guard can only keep entries of the last applied view, so
  * it never delays an addition. Every guard can keep a lost entry, but only a guard that sets a minimum can keep a
- * withdrawn one (see `Absences`). No guard keeps an ephemeral host that was removed from the member list.
+ * withdrawn one (see `Absences`). No guard keeps an ephemeral host that is known to be terminated.
  */
 export class Keeper {
   /** True if there is content that an empty view would erase. */
@@ -107,7 +107,7 @@ export class Keeper {
     if (this.#previous === undefined) return { ...NOTHING_KEPT, holds: [...minimums, ...partitions] };
 
     const found = this.#keepLost(situation, lost, [...minimums, ...partitions], cluster);
-    const keepable = missing.filter((entry) => !removed.has(nodeOf(entry)));
+    const keepable = missing.filter((entry) => !absences.isTerminated(nodeOf(entry)));
     const kept = (minimums.length > 0 ? keepable : found.kept).slice(0, MAX_KEPT_ENTRIES);
     const keptSet = new Set(kept);
     const released = lost.filter((entry) => !keptSet.has(entry));

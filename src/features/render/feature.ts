@@ -24,6 +24,7 @@ import type { PreparedRenderer } from './prepare.ts';
 import {
   missingMarkersProblem,
   otherWriterProblems,
+  outageProblem,
   rendererProblems,
   stalledDiskProblem,
 } from './problems.ts';
@@ -248,6 +249,7 @@ export class Renderers implements Feature<RenderConfig> {
       ...this.#runners.filter((runner) => runner.isDiskStalled).map(({ spec }) => stalledDiskProblem(spec)),
       ...this.#runners.flatMap(({ spec, waitReason }) => otherWriterProblems(spec, waitReason)),
       ...this.#runners.flatMap((runner) => runner.conflicts),
+      ...this.#runners.flatMap(({ spec, outages }) => outages.map((one) => outageProblem(spec, one))),
       ...oldRedisRecipeProblems(this.#runners.map(({ spec }) => spec)),
     ];
   }

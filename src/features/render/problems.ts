@@ -1,6 +1,8 @@
 import { ALL_FAILING_STEP, SETTLING_STEP } from '../../api/handlers.ts';
 import type { HealthProblem } from '../../api/health.ts';
 import { keptText, type RendererRecord } from '../../api/renderers.ts';
+import { listed } from '../../base/format.ts';
+import type { Outage } from '../policy/outages.ts';
 import type { RendererSpec } from './spec.ts';
 
 /** Reports each renderer that is blocked by a guard, and each renderer whose last attempt failed. */
@@ -60,4 +62,11 @@ export function otherWriterProblems(
   const text = `renderer '${name}' is waiting to update ${target}: ${reason}`;
   const next = 'the file is updated when the other program has finished, or after five minutes';
   return [{ what: 'renderer', severity: 'warning', text, next }];
+}
+
+export function outageProblem({ name }: RendererSpec, { service, nodes }: Outage): HealthProblem {
+  const entry = service === '' ? 'member' : `instance of service '${service}'`;
+  const text = `renderer '${name}' lists no ${entry}, because ${listed(nodes)} failed`;
+  const next = "start a replacement; if none is needed, 'reeve restart' clears this warning";
+  return { what: 'renderer', severity: 'warning', text, next };
 }

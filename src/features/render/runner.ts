@@ -7,6 +7,7 @@ import { sleep, within } from '../../system/platform/clock.ts';
 import { type Balancer, filtersMaintenance, mayList } from '../policy/balancer.ts';
 import type { Action, GovernorOptions, OutsideNames, SavedGuardState } from '../policy/governor-types.ts';
 import { type Governed, GovernorLoop } from '../policy/loop.ts';
+import type { Outage } from '../policy/outages.ts';
 import { inputEntries } from '../policy/view.ts';
 import { AttemptRecord } from './attempt-record.ts';
 import type { RenderContext } from './context.ts';
@@ -140,6 +141,10 @@ export class RendererRunner implements Governed {
 
   get conflicts(): readonly HealthProblem[] {
     return this.#conflicts;
+  }
+
+  get outages(): readonly Outage[] {
+    return this.#loop.governor.outages(this.#context.clock.now());
   }
 
   get waitReason(): string | undefined {

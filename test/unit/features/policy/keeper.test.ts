@@ -113,6 +113,28 @@ describe.each([
     expect(JSON.stringify(fleet.watch.subject.savedState())).not.toContain('w9');
   });
 
+  it.each(['left', 'failed'] as const)('scales in to zero alone when drained servers have %s', (status) => {
+    const fleet = spotFleet();
+    fleet.members.delete('db');
+    expect(fleet.set(OLD, 'alive', { ...SPOT, ...DRAINED }).after(5 * SECOND)).toEqual(OLD);
+    expect(fleet.set(OLD, status, { ...SPOT, ...DRAINED }).after(5 * SECOND)).toEqual(['']);
+    expect(fleet.watch.held).toBe('');
+    expect(fleet.watch.subject.outages(fleet.watch.now)).toEqual([]);
+  });
+
+  it('reports that failures have emptied the list, for a day or until a replacement joins', () => {
+    const fleet = spotFleet();
+    const outages = (laterMs = 0) => fleet.watch.subject.outages(fleet.watch.now + laterMs);
+    fleet.set(OLD, 'failed', SPOT).after(5 * MINUTE);
+    expect(outages()).toEqual([]);
+    for (const name of OLD) fleet.members.delete(name);
+    fleet.after(MINUTE);
+    expect(outages()).toMatchObject([{ nodes: OLD }]);
+    expect(outages(24 * 60 * MINUTE)).toEqual([]);
+    fleet.set(['n0'], 'alive', SPOT).after(MINUTE);
+    expect(outages()).toEqual([]);
+  });
+
   it('keeps unlisted ephemeral servers after a restart while it is alone, and then for five minutes', () => {
     const fleet = spotFleet().restart();
     for (const name of [...OLD, 'db']) fleet.members.delete(name);
