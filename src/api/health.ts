@@ -39,6 +39,16 @@ const CLUSTER_PROBLEM = s.object({
 });
 export type ClusterProblem = s.Infer<typeof CLUSTER_PROBLEM>;
 
+/** A member that is expected back. */
+const ABSENT_MEMBER = s.object({
+  name: s.text,
+  /** The service of each of its instances that the catalog does not list. */
+  services: s.texts,
+  /** True if it has been stopped for longer than a reboot takes. */
+  overdue: s.flag,
+});
+export type AbsentMember = s.Infer<typeof ABSENT_MEMBER>;
+
 export const CLUSTER_HEALTH = s.object({
   node: s.text,
   /** The problems of all live members, worst first. */
@@ -47,6 +57,9 @@ export const CLUSTER_HEALTH = s.object({
   silent: s.texts,
   /** The live members that cannot report problems, because they run Serf or an older release. */
   not_asked: s.texts,
+  /** The live members for which no time was left. The next request starts with them. */
+  skipped: s.optional(s.texts),
+  absent: s.optional(s.list(ABSENT_MEMBER)),
 });
 export type ClusterHealth = s.Infer<typeof CLUSTER_HEALTH>;
 

@@ -27,3 +27,6 @@ export function membersWithAbsent(source: Source): MemberInfo[] {
 export function isStopped({ status, expectedBack }: Pick<MemberInfo, 'status' | 'expectedBack'>): boolean {
   return status === 'left' && expectedBack === true;
 }
+
+/** A host that has been stopped for longer than this is not just rebooting. */
+export const MAX_REBOOT_MINUTES = 10;

@@ -224,6 +224,11 @@ export class Cluster {
     return this.#node.serf.departureOf(name);
   }
 
+  /** @internal The time of the member's last leave on the monotonic clock, even if that was before this node joined. */
+  leftAt(name: string): number | undefined {
+    return this.#node.serf.leftAt(name);
+  }
+
   /**
    * @internal The absent members that are expected back: `failed` members, and stopped members, whose status is `left`.
    * Unlike `members`, the list includes those that have not returned since this node started.

@@ -311,6 +311,10 @@ export class Serf implements Machine {
     return this.#parts.statuses.departures.of(name);
   }
 
+  leftAt(name: string): Millis | undefined {
+    return this.#parts.statuses.departures.leftAt(name);
+  }
+
   /** This node's own member record, available after `start`. */
   localMember(): MemberInfo {
     const { facts } = this.#context.swim.self;

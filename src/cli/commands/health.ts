@@ -89,7 +89,7 @@ async function localReport(client: AgentClient, asked: Probes, paint: Palette): 
 
 async function clusterReport(client: AgentClient, paint: Palette): Promise<Report> {
   const cluster = await collectStatus(client);
-  const { node, problems, silent, not_asked } = cluster;
+  const { node, problems, silent, not_asked, skipped } = cluster;
   if (silent === undefined)
     throw new Error(
       'this agent is Serf or an older reeve, so it cannot ask the other members; upgrade it, or omit -all',
@@ -99,7 +99,7 @@ async function clusterReport(client: AgentClient, paint: Palette): Promise<Repor
   const text = healthText({ status, problems: located }, 'no member reports a problem', paint);
   return {
     status,
-    record: { node, status, problems, silent, not_asked },
+    record: { node, status, problems, silent, not_asked, ...(skipped && { skipped }) },
     text: [text, ...coverageNotes(cluster)].join('\n'),
   };
 }

@@ -13,7 +13,7 @@ const MAX_TEXT_LENGTH = 600;
 const MAX_NAME_LENGTH = 128;
 
 /** A member's problems, or the reason why they are unknown. */
-export type Answer = readonly HealthProblem[] | 'silent' | 'unsupported';
+export type Answer = readonly HealthProblem[] | 'silent' | 'unsupported' | 'skipped';
 
 interface MemberAnswer {
   readonly member: Pick<MemberInfo, 'name' | 'tags'>;
@@ -34,16 +34,19 @@ export function clusterHealthOf(node: string, answers: readonly MemberAnswer[]):
   const membersWith = (wanted: Answer) =>
     answers.filter(({ answer }) => answer === wanted).map(({ member }) => member);
   const silent = membersWith('silent');
+  const skipped = membersWith('skipped').map(({ name }) => name);
   const problems = [
     // A silent ephemeral host has probably just been terminated.
     ...silenceProblems(silent.filter((member) => !isEphemeral(member)).map(({ name }) => name)),
     ...[...groups.values()].sort((a, b) => b.members.length - a.members.length),
+    ...(skipped.length > 0 ? [incompleteProblem(skipped.length)] : []),
   ];
   return {
     node,
     problems: worstOf(problems, MAX_CLUSTER_PROBLEMS),
     silent: silent.map(({ name }) => name),
     not_asked: membersWith('unsupported').map(({ name }) => name),
+    ...(skipped.length > 0 && { skipped }),
   };
 }
 
@@ -83,4 +86,14 @@ function silenceProblems(names: readonly string[]): readonly HealthProblem[] {
   const text = `${plural(names.length, 'member')} did not answer, and may have problems: ${listed(names)}`;
   const next = `check the load, and that TCP is open on the gossip port; for details, run: reeve why ${shellWord(names[0])}`;
   return [{ what: 'silent', severity: 'warning', text, next }];
+}
+
+function incompleteProblem(count: number): HealthProblem {
+  const text = `this report is incomplete: no time was left to ask ${plural(count, 'member')}`;
+  return {
+    what: 'skipped',
+    severity: 'warning',
+    text,
+    next: 'ask again; the next report starts with those members',
+  };
 }

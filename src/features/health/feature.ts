@@ -17,7 +17,10 @@ export function healthFeature(
 ) {
   const network = new NetworkMonitor(host);
   const members = new MemberRecords({ ...host, network });
-  const survey: HealthSurvey = new HealthSurvey(host, async () => (await operations.health()).problems);
+  const survey: HealthSurvey = new HealthSurvey(
+    { ...host, rttMs: (name) => members.rttMs(name) },
+    async () => (await operations.health()).problems,
+  );
   const operations = {
     health: async () => {
       await within(host.clock, MAX_REFRESH_MS, refreshProblems());

@@ -54,6 +54,13 @@ export class MemberRecords {
     };
   }
 
+  /** The estimated round trip to a member that has answered a probe. */
+  rttMs(name: string): number | undefined {
+    const own = this.#coordinateOf(this.#parts.cluster.localMember().name);
+    const other = this.#coordinateOf(name);
+    return own && other && isCompatible(own, other) ? milliseconds(distance(own, other)) : undefined;
+  }
+
   #coordinateOf(name: string): Coordinate | undefined {
     const { cluster, config } = this.#parts;
     return config().values.disable_coordinates ? undefined : cluster.coordinate(name);

@@ -3,25 +3,47 @@ import * as s from '../../api/schema.ts';
 import { CodedError } from '../../base/errors.ts';
 import { byName } from '../../base/text.ts';
 import type { MemberInfo } from '../../events/event.ts';
-import type { Clock } from '../../system/platform/clock.ts';
 import type { Requests, Topics } from '../../system/platform/topics.ts';
+import {
+  ABSENT_INSTANCES,
+  type AbsenceSources,
+  type AbsentInstances,
+  absentInstances,
+  absentMembers,
+  boundedInstances,
+} from './absent-members.ts';
 import { type Answer, boundedProblems, clusterHealthOf } from './cluster-health.ts';
 
-const TOPICS = { health: { request: s.object({}), reply: s.object({ problems: s.list(HEALTH_PROBLEM) }) } };
+const TOPICS = {
+  health: {
+    request: s.object({}),
+    reply: s.object({ problems: s.list(HEALTH_PROBLEM), absent: s.optional(ABSENT_INSTANCES) }),
+  },
+};
 
 const MAX_ANSWER_AGE_MS = 3_000;
-const MAX_ANSWER_WAIT_MS = 1_800;
+const MIN_ANSWER_WAIT_MS = 1_800;
+const MAX_ANSWER_WAIT_MS = 6_000;
+/** A request takes three round trips, and each lost segment about three more. */
+const WAITED_ROUND_TRIPS = 12;
+/** Applies if no round trip has been measured. */
+const ASSUMED_RTT_MS = 250;
 /** Leaves some connections of the direct channel to jobs and settings. */
 const MAX_OPEN_REQUESTS = 32;
-/** No request starts after this time, so that the result arrives before a client's timeout. */
-const MAX_SURVEY_MS = 6_000;
+/** Every request ends within this time, so that the result arrives before a client's timeout. */
+const MAX_SURVEY_MS = 8_500;
 
 const UNSUPPORTED = ['ERR_DIRECT_UNSUPPORTED', 'ERR_DIRECT_TOPIC'];
 
-interface Host {
-  readonly clock: Pick<Clock, 'now'>;
+type Host = AbsenceSources & {
   readonly topics: Pick<Topics, 'requests'>;
   readonly cluster: { localMember(): MemberInfo; members(): readonly MemberInfo[] };
+  readonly rttMs: (member: string) => number | undefined;
+};
+
+interface Reply {
+  readonly answer: Answer;
+  readonly absent?: AbsentInstances;
 }
 
 /** Asks the live members for their problems when a client wants them, and answers the same request from other members. */
@@ -29,7 +51,9 @@ export class HealthSurvey {
   readonly #host: Host;
   readonly #ownProblems: () => Promise<readonly HealthProblem[]>;
   readonly #requests: Requests<typeof TOPICS>;
-  readonly #answers = new Map<string, { readonly answer: Answer; readonly at: number }>();
+  readonly #answers = new Map<string, Reply & { readonly at: number }>();
+  /** The members for which the last survey had no time, in the order in which the next one asks them. */
+  #skipped = new Set<string>();
   /** Simultaneous clients share one survey. */
   #running: Promise<ClusterHealth> | undefined;
 
@@ -37,7 +61,10 @@ export class HealthSurvey {
     this.#host = host;
     this.#ownProblems = ownProblems;
     this.#requests = host.topics.requests(TOPICS);
-    this.#requests.serve('health', async () => ({ problems: await ownProblems() }));
+    this.#requests.serve('health', async () => ({
+      problems: await ownProblems(),
+      absent: absentInstances(host),
+    }));
   }
 
   report(): Promise<ClusterHealth> {
@@ -51,11 +78,17 @@ export class HealthSurvey {
     const [own] = await Promise.all([this.#ownProblems(), this.#refreshAnswers()]);
     // The list is read again, because a member that has left or failed in the meantime is not merely silent.
     const others = this.#peers().flatMap((member) => {
-      const cached = this.#answers.get(member.name);
-      return cached === undefined ? [] : [{ member, answer: cached.answer }];
+      const answer: Answer | undefined = this.#skipped.has(member.name)
+        ? 'skipped'
+        : this.#answers.get(member.name)?.answer;
+      return answer === undefined ? [] : [{ member, answer }];
     });
     const self = this.#host.cluster.localMember();
-    return clusterHealthOf(self.name, [{ member: self, answer: own }, ...others]);
+    const reports = [...this.#answers.values()].map(({ absent = [] }) => absent);
+    return {
+      ...clusterHealthOf(self.name, [{ member: self, answer: own }, ...others]),
+      absent: absentMembers(this.#host, reports),
+    };
   }
 
   #peers(): readonly MemberInfo[] {
@@ -68,30 +101,39 @@ export class HealthSurvey {
   }
 
   async #refreshAnswers(): Promise<void> {
-    const { clock } = this.#host;
+    const { clock, rttMs } = this.#host;
     const startedAt = clock.now();
     for (const [name, { at }] of this.#answers)
       if (startedAt - at >= MAX_ANSWER_AGE_MS) this.#answers.delete(name);
-    const queue = this.#peers()
+    const places = new Map([...this.#skipped].map((name, at) => [name, at]));
+    this.#skipped = new Set();
+    const peers = this.#peers();
+    const measured = peers.flatMap(({ name }) => rttMs(name) ?? []);
+    const slowestMs = measured.length === 0 ? ASSUMED_RTT_MS : measured.reduce((a, b) => Math.max(a, b));
+    const queue = peers
       .filter(({ name }) => !this.#answers.has(name))
+      .sort((a, b) => (places.get(a.name) ?? places.size) - (places.get(b.name) ?? places.size))
       .values();
     const work = async (): Promise<void> => {
-      for (const member of queue) {
-        const answer = await this.#ask(member, startedAt + MAX_SURVEY_MS);
-        this.#answers.set(member.name, { answer, at: clock.now() });
+      for (const { name, agent } of queue) {
+        const travelMs = Math.round(WAITED_ROUND_TRIPS * (rttMs(name) ?? slowestMs));
+        const waitMs = Math.min(MIN_ANSWER_WAIT_MS + travelMs, MAX_ANSWER_WAIT_MS);
+        if (agent === undefined) this.#answers.set(name, { answer: 'unsupported', at: clock.now() });
+        else if (clock.now() + waitMs > startedAt + MAX_SURVEY_MS) this.#skipped.add(name);
+        else this.#answers.set(name, { ...(await this.#ask(name, waitMs)), at: clock.now() });
       }
     };
     await Promise.all(Array.from({ length: MAX_OPEN_REQUESTS }, work));
   }
 
-  async #ask({ name, agent }: MemberInfo, deadline: number): Promise<Answer> {
-    if (agent === undefined) return 'unsupported';
-    if (this.#host.clock.now() > deadline) return 'silent';
+  async #ask(name: string, timeoutMs: number): Promise<Reply> {
     try {
-      const { problems } = await this.#requests.ask(name, 'health', {}, { timeoutMs: MAX_ANSWER_WAIT_MS });
-      return boundedProblems(problems);
+      const { problems, absent = [] } = await this.#requests.ask(name, 'health', {}, { timeoutMs });
+      return { answer: boundedProblems(problems), absent: boundedInstances(absent) };
     } catch (error) {
-      return error instanceof CodedError && UNSUPPORTED.includes(error.code) ? 'unsupported' : 'silent';
+      return {
+        answer: error instanceof CodedError && UNSUPPORTED.includes(error.code) ? 'unsupported' : 'silent',
+      };
     }
   }
 }

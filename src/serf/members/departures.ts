@@ -44,6 +44,10 @@ export class Departures {
     return kind === undefined || this.#members.get(name)?.status === 'alive' ? undefined : kind;
   }
 
+  leftAt(name: string): Millis | undefined {
+    return this.#entries.get(name)?.at;
+  }
+
   /** Increases with every recorded leave. */
   get version(): number {
     return this.#version;

@@ -1,11 +1,11 @@
 import type { DutyRecord } from '../../../api/duties.ts';
-import type { ClusterProblem, HealthProblem } from '../../../api/health.ts';
+import type { AbsentMember, ClusterProblem, HealthProblem } from '../../../api/health.ts';
 import type { RunState, RunSummary } from '../../../api/jobs.ts';
 import { outOfService } from '../../../api/service.ts';
 import { bySeverity } from '../../../api/severity.ts';
 import { listed } from '../../../base/format.ts';
-import { plural, shellWord } from '../../../base/text.ts';
-import { isStopped } from '../../../events/absence.ts';
+import { byName, plural, shellWord } from '../../../base/text.ts';
+import { isStopped, MAX_REBOOT_MINUTES } from '../../../events/absence.ts';
 import type { MemberInfo } from '../../../events/event.ts';
 import type { AgentClient } from '../../command.ts';
 import { ifSupported } from '../../if-supported.ts';
@@ -41,6 +41,7 @@ export interface ClusterStatus {
   /** See `ClusterHealth`. Both lists are absent if the agent cannot ask other members. */
   readonly silent?: readonly string[];
   readonly not_asked?: readonly string[];
+  readonly skipped?: readonly string[];
   /** The requests that the agent does not support, because the agent is Serf or an older release of reeve. */
   readonly unsupported: readonly string[];
 }
@@ -61,14 +62,24 @@ export async function collectStatus(client: AgentClient): Promise<ClusterStatus>
   const catalog = await ask('services', () => client.call('services', {}));
   const jobs = await ask('jobs', () => client.call('jobs'));
   const all = jobs && (await ask('cluster-health', () => client.call('cluster-health')));
-  const services =
+  const stopped = members.filter(isStopped).map(({ name }) => name);
+  const absent = all?.absent ?? [];
+  const present =
     catalog?.services.map(({ name, healthy, total }) => ({ name, healthy, total })) ?? roleCounts(members);
+  const services = withAbsent(present, absent, stopped);
+  const serviceCommand = (name: string): string => {
+    const host = absent.find((one) => one.services.includes(name));
+    if (host !== undefined && !present.some((one) => one.name === name)) return memberCommand(host.name);
+    return (catalog === undefined ? 'reeve members -tag role=' : 'reeve services ') + shellWord(name);
+  };
+  const memberCommand = (name: string): string =>
+    (health === undefined ? 'reeve members -name=' : 'reeve why ') + shellWord(name);
   const problems = [
     ...((all ?? health)?.problems ?? []),
-    ...serviceProblems(services, catalog === undefined ? 'reeve members -tag role=' : 'reeve services '),
-    ...memberProblems(members, health === undefined ? 'reeve members -name=' : 'reeve why '),
+    ...serviceProblems(services, serviceCommand),
+    ...memberProblems(members, memberCommand),
+    ...overdueProblems(absent),
   ];
-  const stopped = members.filter(isStopped).map(({ name }) => name);
   const count = (wanted: string): number => members.filter(({ status }) => status === wanted).length;
   return {
     node,
@@ -85,6 +96,7 @@ export async function collectStatus(client: AgentClient): Promise<ClusterStatus>
     runs: notableRuns(jobs?.runs ?? [], Date.now()),
     problems: problems.sort(bySeverity),
     ...(all && { silent: all.silent, not_asked: all.not_asked }),
+    ...(all?.skipped && { skipped: all.skipped }),
     unsupported,
   };
 }
@@ -114,7 +126,36 @@ function roleCounts(members: readonly MemberInfo[]): readonly ServiceCount[] {
   return [...counts.values()].sort((a, b) => (a.name < b.name ? -1 : 1));
 }
 
-function serviceProblems(services: readonly ServiceCount[], command: string): readonly HealthProblem[] {
+/** Adds the instances that the catalog lacks. A stopped host counts only for a service that has no other instance. */
+function withAbsent(
+  present: readonly ServiceCount[],
+  absent: readonly AbsentMember[],
+  stopped: readonly string[],
+): readonly ServiceCount[] {
+  const counts = new Map(present.map((one) => [one.name, one]));
+  const add = (name: string): void => {
+    const { healthy = 0, total = 0 } = counts.get(name) ?? {};
+    counts.set(name, { name, healthy, total: total + 1 });
+  };
+  const servicesOf = (hasStopped: boolean): string[] =>
+    absent.flatMap(({ name, services }) => (stopped.includes(name) === hasStopped ? services : []));
+  for (const name of servicesOf(false)) add(name);
+  for (const name of servicesOf(true).filter((one) => !counts.has(one))) add(name);
+  return [...counts.values()].sort(byName);
+}
+
+function overdueProblems(absent: readonly AbsentMember[]): readonly HealthProblem[] {
+  const names = absent.filter(({ overdue }) => overdue).map(({ name }) => name);
+  if (names[0] === undefined) return [];
+  const text = `${plural(names.length, 'member')} stopped for more than ${MAX_REBOOT_MINUTES} minutes: ${listed(names)}`;
+  const next = `start the host and its agent; if it is gone permanently, run: reeve force-leave ${shellWord(names[0])}`;
+  return [{ what: 'member', severity: 'warning', text, next }];
+}
+
+function serviceProblems(
+  services: readonly ServiceCount[],
+  command: (name: string) => string,
+): readonly HealthProblem[] {
   const down = services.filter(({ healthy }) => healthy === 0);
   const degraded = services.filter(({ healthy, total }) => healthy > 0 && healthy < total);
   return [
@@ -123,7 +164,10 @@ function serviceProblems(services: readonly ServiceCount[], command: string): re
   ];
 }
 
-function memberProblems(members: readonly MemberInfo[], command: string): readonly HealthProblem[] {
+function memberProblems(
+  members: readonly MemberInfo[],
+  command: (name: string) => string,
+): readonly HealthProblem[] {
   const failed = members.filter(({ status, expectedBack }) => status === 'failed' && expectedBack !== false);
   const failing = members.filter((member) => outOfService(member) === 'failing');
   const drained = members.filter((member) => outOfService(member) === 'maintenance');
@@ -136,17 +180,17 @@ function memberProblems(members: readonly MemberInfo[], command: string): readon
 
 /**
  * Returns one problem that covers all affected members or services, or no problem if none is affected.
- * @param command the start of the suggested command, to which the first affected name is appended
+ * @param command returns the suggested command for the first affected name
  */
 function problemOf(
   affected: readonly { readonly name: string }[],
   what: 'member' | 'service',
   severity: HealthProblem['severity'],
   condition: string,
-  command: string,
+  command: (name: string) => string,
 ): readonly HealthProblem[] {
   const names = affected.map(({ name }) => name);
   if (names[0] === undefined) return [];
   const text = `${plural(names.length, what)} ${condition}: ${listed(names)}`;
-  return [{ what, severity, text, next: `for details, run: ${command}${shellWord(names[0])}` }];
+  return [{ what, severity, text, next: `for details, run: ${command(names[0])}` }];
 }

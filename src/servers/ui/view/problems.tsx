@@ -33,7 +33,9 @@ export function Problems(): JSX.Element | null {
 
 /** Lists the problems that one member reports, or explains why they are unknown. */
 export function MemberProblems({ name }: { name: string }): JSX.Element | null {
-  const { problems = [], silent = [], not_asked = [] } = clusterHealth.value ?? {};
+  const { problems = [], silent = [], not_asked = [], skipped = [] } = clusterHealth.value ?? {};
+  if (skipped.includes(name))
+    return <p class="quiet">This member has not been asked for its problems yet.</p>;
   if (silent.includes(name))
     return <p class="quiet">This member did not answer, so its problems are unknown.</p>;
   if (not_asked.includes(name))

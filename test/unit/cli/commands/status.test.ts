@@ -93,6 +93,20 @@ describe('reeve status', () => {
     ]);
   });
 
+  it('reports a long stop, and only those services of a stopped host that have no other host', async () => {
+    const absent = [{ name: 'web4', services: ['api', 'db'], overdue: true }];
+    const { stdout } = await status({
+      health: { problems: [] },
+      duties: { duties: [] },
+      services: { services: [{ name: 'api', healthy: 1, total: 1 }] },
+      jobs: { runs: [] },
+      'cluster-health': { problems: [], silent: [], not_asked: [], absent },
+    });
+    expect(stdout).toContain('api  1/1');
+    expect(stdout).toContain('without a healthy instance: db\n    for details, run: reeve why web4');
+    expect(stdout).toContain('1 member stopped for more than 10 minutes: web4');
+  });
+
   it('fits a large cluster in 80 by 24 cells with unhealthy entries first, and keeps all entries in JSON', async () => {
     const long = 'x'.repeat(100);
     const replies = {

@@ -4,6 +4,7 @@ import { CodedError } from '../../../../src/base/errors.ts';
 import { ephemeralTags } from '../../../../src/events/ephemeral.ts';
 import type { MemberInfo } from '../../../../src/events/event.ts';
 import { HealthSurvey } from '../../../../src/features/health/survey.ts';
+import { buildInstances, NO_SERVICES } from '../../../../src/runtime/catalog/instances.ts';
 import { member } from '../../cli/fake-context.ts';
 
 const DISK: HealthProblem = { what: 'state', severity: 'warning', text: 'disk full', next: 'free space' };
@@ -12,17 +13,25 @@ const reeve = (name: string, more: Partial<MemberInfo> = {}) => member(name, { a
 
 /** A reply is a list of problems or an error code. A member without a reply times out. */
 function rig(peers: MemberInfo[], replies: Record<string, HealthProblem[] | string>) {
-  const state = { now: 0, asked: [] as string[] };
-  const ask = async (name: string) => {
+  const state = { now: 0, asked: [] as string[], waits: [] as number[], expected: [] as MemberInfo[] };
+  const ask = async (name: string, _topic: string, _body: object, { timeoutMs }: { timeoutMs: number }) => {
+    state.waits.push(timeoutMs);
     state.asked.push(name);
     const reply = await Promise.resolve(replies[name] ?? 'ERR_DIRECT_TIMEOUT');
     if (typeof reply === 'string') throw new CodedError(reply, 'no answer');
-    return { problems: reply };
+    return { problems: reply, absent: [{ node: 'db', name: 'postgres' }] };
   };
   const host = {
     clock: { now: () => state.now },
     topics: { requests: () => ({ ask: ask as never, serve: () => {} }) },
-    cluster: { localMember: () => reeve('lb'), members: () => [reeve('lb'), ...peers] },
+    cluster: {
+      localMember: () => reeve('lb'),
+      members: () => [reeve('lb'), ...peers],
+      expectedBack: () => state.expected,
+      leftAt: () => 0,
+    },
+    services: { instances: () => [], instancesOf: (one: MemberInfo) => buildInstances(one, NO_SERVICES) },
+    rttMs: (name: string) => ({ far: 300, near: 0 })[name],
   };
   return { state, survey: new HealthSurvey(host, async () => [DISK]) };
 }
@@ -63,15 +72,41 @@ it('asks a member once in three seconds, however many clients there are', async 
   expect(state.asked).toEqual(['a', 'a']);
 });
 
-it('limits the open requests and the time if many members are silent', async () => {
+it('blames only the members that it has asked in time, and asks the others next', async () => {
   const { survey, state } = rig(
     Array.from({ length: 500 }, (_, at) => reeve(`m${at}`)),
     {},
   );
-  const report = survey.report();
-  state.now = 7_000;
-  expect((await report).silent).toHaveLength(500);
-  expect(state.asked).toHaveLength(32);
+  for (let round = 1; round <= 3; round += 1) {
+    const report = survey.report();
+    state.now += 7_000;
+    const { silent, skipped, problems } = await report;
+    expect(silent).toEqual(state.asked.slice(-32));
+    expect(skipped).toHaveLength(468);
+    expect(problems.at(-1)?.text).toContain('incomplete');
+    expect(new Set(state.asked).size).toBe(32 * round);
+    state.now += 60_000;
+  }
+});
+
+it('waits longer for a distant member, and as long for one whose distance is unknown', async () => {
+  const { survey, state } = rig([reeve('far'), reeve('near'), reeve('new')], {});
+  await survey.report();
+  expect(state.waits).toEqual([5_400, 1_800, 5_400]);
+});
+
+it('names the services of absent members, also from a peer, and a stop that outlasts a reboot', async () => {
+  const { survey, state } = rig([reeve('a')], { a: [] });
+  state.expected = [
+    reeve('db', { status: 'left' }),
+    reeve('mq', { status: 'failed', tags: new Map([['role', 'queue']]) }),
+  ];
+  expect((await survey.report()).absent).toEqual([
+    { name: 'db', services: ['postgres'], overdue: false },
+    { name: 'mq', services: ['queue'], overdue: false },
+  ]);
+  state.now = 601_000;
+  expect((await survey.report()).absent).toMatchObject([{ overdue: true }, { overdue: false }]);
 });
 
 it('escapes and limits an answer, and keeps its worst problem', async () => {
