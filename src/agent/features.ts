@@ -1,6 +1,7 @@
 import type { OperationHandlers } from '../api/operations.ts';
 import { systemProbe } from '../features/checks/probes/system.ts';
 import { joinInfoFeature } from '../features/discovery/join-info.ts';
+import { tokenJoinFeature } from '../features/discovery/token-joins.ts';
 import { DutyManager } from '../features/duties/feature.ts';
 import { voterFeature } from '../features/duties/voter/feature.ts';
 import type { Feature } from '../features/feature.ts';
@@ -100,6 +101,7 @@ export async function startFeatures(
     renderers,
     ...readers,
     joinInfo: joinInfoFeature(host),
+    tokenJoins: tokenJoinFeature(host, peerFile),
   };
   const all: readonly Feature<AgentConfig>[] = Object.values(features);
   const operations: OperationHandlers = mergeOperations(Object.values(features));

@@ -42,6 +42,8 @@ const SAVED = s.object({
   roster: s.optional(ROSTER),
   /** True from `reeve leave` until the agent has a peer again. */
   left: s.optional(s.flag),
+  /** True from a failed `reeve join TOKEN` until the agent has a peer. */
+  joinFailed: s.optional(s.flag),
   /** Only in the restart state: the previous process had already found its cluster. */
   met: s.optional(s.flag),
 });
@@ -58,6 +60,7 @@ export class PeerFile implements PeerStore {
   #roster: RosterJson | undefined;
   #hasLeft: boolean;
   #hasMet: boolean;
+  #hasFailedJoin: boolean;
   #willReturn = true;
   #isSaveDue = false;
 
@@ -75,6 +78,7 @@ export class PeerFile implements PeerStore {
         peers: this.#peers,
         ...(this.#roster && { roster: this.#roster }),
         ...(this.#hasLeft && { left: true }),
+        ...(this.#hasFailedJoin && { joinFailed: true }),
         ...(isRestart && { met: this.#hasMet }),
       }),
     });
@@ -85,6 +89,7 @@ export class PeerFile implements PeerStore {
     this.#peers = this.initial;
     this.#hasLeft = left && !rejoinAfterLeave;
     this.#hasMet = met;
+    this.#hasFailedJoin = this.#store.initial?.joinFailed === true;
     this.#roster = roster;
     this.roster = roster && readRoster(roster, host.clock.wall());
   }
@@ -101,6 +106,21 @@ export class PeerFile implements PeerStore {
     return this.#hasLeft && this.#willReturn;
   }
 
+  get hasFailedJoin(): boolean {
+    return this.#hasFailedJoin;
+  }
+
+  joinFailed(): void {
+    if (this.#peers.length > 0) return;
+    this.#hasFailedJoin = true;
+    this.#saveSoon();
+  }
+
+  /** Makes an agent that has left, or has failed to join, the first member of a cluster. */
+  acceptJoins(): void {
+    if (this.#hasLeft || this.#hasFailedJoin) this.save(this.#peers);
+  }
+
   met(): void {
     this.#hasMet = true;
   }
@@ -109,6 +129,7 @@ export class PeerFile implements PeerStore {
     if (!this.#willReturn) return;
     this.#peers = peers;
     this.#hasLeft = false;
+    this.#hasFailedJoin = false;
     this.#saveSoon();
   }
 

@@ -4,7 +4,8 @@ import { ipBytes, ipText, parseHostPort } from '../base/address.ts';
 import { decodeBase64 } from '../base/base64.ts';
 import { bytesOfText, textOfBytes } from '../base/bytes.ts';
 import type { Address } from '../base/machine.ts';
-import { failure } from './command.ts';
+import { type AgentClient, explained, failure } from './command.ts';
+import { ifSupported } from './if-supported.ts';
 
 /**
  * The format of a join token: `reeve1-`, then base64url of fields and a checksum. Each field starts with one byte for
@@ -37,6 +38,13 @@ export function tokenOf({ keys: [primary], label, addresses }: JoinInfo): string
   }
   const parsed = addresses.flatMap((text) => parseHostPort(text) ?? []);
   return encodeToken({ key: decodeBase64(primary), label, addresses: parsed });
+}
+
+/** Returns a token that works even if the agent has left an earlier cluster. No request may follow on this connection. */
+export async function issueToken(client: AgentClient): Promise<string> {
+  const token = tokenOf(await explained('Error creating the token', client.call('join-info')));
+  await explained('Error creating the token', ifSupported(client.call('accept-joins')));
+  return token;
 }
 
 export const MIGRATION =

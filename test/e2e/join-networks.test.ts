@@ -152,6 +152,42 @@ describe.skipIf(NO_NAMESPACES !== undefined)('init and join', () => {
     expect(await second.setUp('join', token)).toEqual(said(true, /Joined the cluster.*only over TCP/s));
   });
 
+  it('warn only while a host firewall admits nothing but replies', async () => {
+    const { second, token } = await prepared(LAN);
+    second.shell(
+      "nft 'add table ip t; add chain ip t in { type filter hook input priority 0; }; add rule ip t in iif eth0 tcp dport 7946 drop'",
+    );
+    await second.start();
+    expect(await second.setUp('join', token)).toEqual(said(true, /no member can open a connection/));
+    second.shell('nft flush ruleset');
+    expect((await second.setUp('join', token)).text).not.toContain('Warning');
+  });
+
+  it("choose the members' address family if another one answers", async () => {
+    const [first, second] = await hosts(`${LAN}; ip address add 3fff:1::$N/64 dev eth0 nodad`);
+    await first.setUp('init');
+    await first.start();
+    const addresses = [{ ip: '3fff:1::1', port: 7946 }];
+    const token = encodeToken({ ...decodeToken(await first.ask('token', '-q')), addresses });
+    expect(await second.setUp('join', token)).toEqual(said(true, /advertises 10\.78\.0\.2/));
+  });
+
+  it('refuse an agent that has left until it issues a token, and leave a warning until then', async () => {
+    const [first, second] = await hosts(LAN);
+    await first.setUp('init');
+    const kill = await first.start();
+    const token = await first.ask('token', '-q');
+    await first.ask('leave');
+    await kill();
+    await first.start();
+    second.shell(`mkdir ${second.directory}`);
+    await second.start(`-keyring-file=${first.directory}/keyring`);
+    expect(await second.setUp('join', token)).toEqual(said(false, /has left its cluster/));
+    expect(await second.ask('health')).toMatch(/^WARNING: 'reeve join' has failed/);
+    expect(await second.setUp('join', await first.ask('token', '-q'))).toEqual(said(true, /Joined/));
+    expect(await second.ask('health')).not.toContain('has failed');
+  });
+
   it('wait until the name of a crashed host is free at its new address', async () => {
     const { first, second, token } = await prepared(LAN);
     const kill = await second.start();

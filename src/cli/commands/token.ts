@@ -1,6 +1,6 @@
-import { defineCommand, EXIT, explained, withAgent } from '../command.ts';
+import { defineCommand, EXIT, withAgent } from '../command.ts';
 import { RPC_FLAGS } from '../flags.ts';
-import { joinCommand, tokenOf } from '../join-token.ts';
+import { issueToken, joinCommand } from '../join-token.ts';
 
 export const command = defineCommand({
   command: 'token',
@@ -15,7 +15,7 @@ export const command = defineCommand({
   builder: { q: { type: 'boolean', describe: 'Print only the token.' }, ...RPC_FLAGS },
   handler: (flags, context) =>
     withAgent(context, flags, async (client) => {
-      const token = tokenOf(await explained('Error creating the token', client.call('join-info')));
+      const token = await issueToken(client);
       context.out.line(flags.q ? token : joinCommand(context.program, token));
       return EXIT.ok;
     }),

@@ -46,3 +46,6 @@ export function decodeState(
   });
   return { join, members, userState };
 }
+
+/** The error with which an agent that has left its cluster answers an empty push/pull. */
+export const DETACHED_ERROR = 'this agent has left its cluster';

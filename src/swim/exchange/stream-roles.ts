@@ -21,7 +21,7 @@ import {
 import { pingFor } from '../probe/pings.ts';
 import { type ExchangeFailure, explainStreamError, withCause } from './joins.ts';
 import { EXCHANGES, type StateExchange } from './push-pull.ts';
-import { decodeState, type RemoteState } from './state-codec.ts';
+import { DETACHED_ERROR, decodeState, type RemoteState } from './state-codec.ts';
 import type { StreamError, StreamHandle, StreamRole } from './streams.ts';
 /** The handlers for each kind of inbound and outbound stream. */
 
@@ -38,21 +38,18 @@ export interface Inbound {
  * 2.1–2.4).
  */
 export function inboundRole(context: SwimContext, exchange: StateExchange, inbound: Inbound): StreamRole {
-  const { config, envelope, delegate, members, random, counters, trace } = context;
-  const replyWithError = (stream: StreamHandle, why: string): void => {
-    trace?.note({
-      level: 'ERR',
-      source: 'memberlist',
-      message: 'failed to receive',
-      text: `failed to receive: ${why} from=${hostPort(stream.peer)}`,
-      fields: { from: hostPort(stream.peer), why },
-    });
-  };
+  const { config, envelope, delegate, members, random, counters } = context;
+  const replyWithError = (stream: StreamHandle, why: string): void => logFailure(context, stream, why);
   const answer = (stream: StreamHandle, message: Uint8Array): void =>
     stream.write(sealStream(message, envelope, random));
   const pushPull = (now: Millis, stream: StreamHandle, body: Uint8Array): void => {
     counters.metrics?.sample('memberlist.size.remote', body.length);
     const remote = decodeState(body, config);
+    // The sender is looking for a cluster, as with an old join token, and must not mistake this agent for it.
+    if (remote.members.length === 0 && delegate.isDetached?.()) {
+      answer(stream, encodeErrorReply({ error: DETACHED_ERROR }));
+      return;
+    }
     answer(stream, exchange.localState(now, remote.join));
     stream.close();
     const problem = exchange.merge(now, remote, remote.join, { address: stream.peer, isAsked: false });
@@ -106,6 +103,16 @@ export function inboundRole(context: SwimContext, exchange: StateExchange, inbou
       if (error.answer === true) answer(stream, encodeErrorReply({ error: error.error.message }));
     },
   };
+}
+
+function logFailure({ trace }: SwimContext, stream: StreamHandle, why: string): void {
+  trace?.note({
+    level: 'ERR',
+    source: 'memberlist',
+    message: 'failed to receive',
+    text: `failed to receive: ${why} from=${hostPort(stream.peer)}`,
+    fields: { from: hostPort(stream.peer), why },
+  });
 }
 
 /** Creates the handler for an outbound push/pull. `done` is called once, when the exchange ends. */

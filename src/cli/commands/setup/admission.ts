@@ -4,6 +4,7 @@ import type { Address } from '../../../base/machine.ts';
 import { plural } from '../../../base/text.ts';
 import { sleep } from '../../../system/timers.ts';
 import { type AgentClient, type CommandContext, explained, failure } from '../../command.ts';
+import { ifSupported } from '../../if-supported.ts';
 import type { JoinToken } from '../../join-token.ts';
 import { type AgentState, addressOf, type Host, POLL_MS } from './host.ts';
 import { type Answer, probe } from './probe.ts';
@@ -79,6 +80,7 @@ export class Admission {
       if (isHere && listed.state === 'alive' && (isOwnSeed || live.length > 1)) {
         // Until its next state sync, the agent's health would still report the reserved name.
         if (this.#reservedSince !== undefined) await this.#join(client, name, timeoutMs);
+        await this.#warnIfBlocked(client, own);
         this.#out.line(`Joined the cluster as '${name}'. It has ${plural(live.length, 'live member')}.`);
         return;
       }
@@ -139,6 +141,13 @@ export class Admission {
         );
       await sleep(POLL_MS);
     }
+  }
+
+  async #warnIfBlocked(client: AgentClient, own: string): Promise<void> {
+    if (!(await ifSupported(client.call('dial-back')))?.isBlocked) return;
+    this.#out.error(
+      `Warning: no member can open a connection to ${own}, so jobs, drains and health reports do not reach this host. Open the gossip port for TCP and UDP in this host's firewall.`,
+    );
   }
 
   async #waitForName(name: string, address: Address): Promise<void> {

@@ -21,6 +21,7 @@ import { type Answer, type Miss, missTexts, probe } from './probe.ts';
 /** Every member that is probed sends its whole state. */
 const MAX_PROBED = 64;
 const MAX_OWN_PEERS = 4;
+const MAX_ADVERTISED = 4;
 const RETRY_MS = 2_000;
 
 export interface Search {
@@ -85,7 +86,7 @@ async function attempt(search: Search, context: CommandContext): Promise<Answer 
       ...peers.slice(0, MAX_OWN_PEERS).map(addressOf),
       ...(await resolved(search, host, problems, context)),
     ]));
-  if (answer !== undefined) return answer;
+  if (answer !== undefined) return overClusterNetwork(answer, token, self);
   const own = token.addresses.filter((one) => hostPort(one) === self);
   // The first host of a cluster may repeat the command with its own token.
   if (misses.length + entries.length + problems.length === 0) {
@@ -101,6 +102,23 @@ async function attempt(search: Search, context: CommandContext): Promise<Answer 
     ),
   ];
   return [...missTexts(all), ...problems.map(printable)];
+}
+
+/**
+ * The connection that brings the answer selects this host's address. If it went to another network or address family than
+ * the members advertise, this function asks again at their advertised addresses.
+ */
+async function overClusterNetwork(
+  answer: Answer,
+  token: JoinToken,
+  self: string | undefined,
+): Promise<Answer> {
+  const advertised = [...answer.members.values()]
+    .filter(({ address, state }) => state === 'alive' && hostPort(address) !== self)
+    .map(({ address }) => address);
+  if (advertised.some(({ ip }) => ip === answer.address.ip)) return answer;
+  const result = await probe({ ...token, addresses: advertised.slice(0, MAX_ADVERTISED) });
+  return Array.isArray(result) ? answer : result;
 }
 
 /** Resolves the given entries and `retry_join`, in random order. Failures are added to `problems`. */

@@ -1,6 +1,6 @@
-import { defineCommand, EXIT, explained, readTags } from '../../command.ts';
+import { defineCommand, EXIT, readTags } from '../../command.ts';
 import { RPC_FLAGS } from '../../flags.ts';
-import { joinCommand, tokenOf } from '../../join-token.ts';
+import { issueToken, joinCommand } from '../../join-token.ts';
 import { SETUP_FLAGS } from './flags.ts';
 
 export const command = defineCommand({
@@ -25,7 +25,7 @@ export const command = defineCommand({
         out.line(`Then '${program} token' prints the command that joins other hosts.`);
         return;
       }
-      const token = tokenOf(await explained('Error creating the token', client.call('join-info')));
+      const token = await issueToken(client);
       out.line(
         'To add a host, run this command on it. The token contains the gossip key, so keep it secret.',
       );

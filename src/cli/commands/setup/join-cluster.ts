@@ -9,6 +9,7 @@ import { decodeToken, type JoinToken } from '../../join-token.ts';
 import { Admission } from './admission.ts';
 import { findMember, warnOfBadEntries } from './find-member.ts';
 import type { SetupFlags } from './flags.ts';
+import { connectTo, readHost } from './host.ts';
 import { setUp } from './set-up.ts';
 
 const MAX_INPUT_BYTES = 65_536;
@@ -23,6 +24,22 @@ export async function joinWithToken(
   flags: JoinFlags,
   context: CommandContext,
 ): Promise<void> {
+  try {
+    await join(args, flags, context);
+  } catch (error) {
+    // If there is no agent to notify, `health` is critical anyway.
+    await notifyOfFailure(resolve(flags['config-dir']), context).catch(() => undefined);
+    throw error;
+  }
+}
+
+/** Keeps a running agent from reporting that it is a healthy cluster of one. */
+async function notifyOfFailure(directory: string, context: CommandContext): Promise<void> {
+  const client = await connectTo(await readHost(directory, context));
+  await client?.call('join-failed').finally(() => client.close());
+}
+
+async function join(args: readonly string[], flags: JoinFlags, context: CommandContext): Promise<void> {
   const tags = readTags(flags.tag);
   const timeoutMs = readTimeout(flags.timeout);
   const { source, entries } = splitArguments(args, flags['token-file']);

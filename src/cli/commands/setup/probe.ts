@@ -1,13 +1,13 @@
 import { setMaxListeners } from 'node:events';
 import { connect } from 'node:net';
 import { hostPort } from '../../../base/address.ts';
-import { bytesOfText, NO_BYTES } from '../../../base/bytes.ts';
+import { bytesOfText, equalBytes, NO_BYTES } from '../../../base/bytes.ts';
 import { WireError } from '../../../base/errors.ts';
 import type { Address } from '../../../base/machine.ts';
 import { systemRandom } from '../../../runtime/system.ts';
-import { decodeState, STATE_NUMBERS } from '../../../swim/exchange/state-codec.ts';
+import { DETACHED_ERROR, decodeState, STATE_NUMBERS } from '../../../swim/exchange/state-codec.ts';
 import { StreamDecoder } from '../../../swim/exchange/stream-decoder.ts';
-import { encodePushPull, MessageType } from '../../../swim/messages/messages.ts';
+import { encodeErrorReply, encodePushPull, MessageType } from '../../../swim/messages/messages.ts';
 import { codeOf } from '../../../system/errors.ts';
 import { startTimer } from '../../../system/timers.ts';
 import { type EnvelopeConfig, labelHeader, sealStream } from '../../../wire/envelope.ts';
@@ -39,6 +39,7 @@ const REASONS = {
   plaintext: `A member (%) does not encrypt its gossip, so a token cannot join its cluster. To encrypt that cluster, ${MIGRATION}`,
   label:
     "A member (%) closed the connection without an answer. Its cluster label differs from the token's label, or the port is not a gossip port. Get a new token with 'reeve token' on a member.",
+  left: "The agent at % has left its cluster. Give the address of a current member after the token, or get a new token with 'reeve token' on a member.",
   garbage: "The program at % is not a gossip agent. Get a new token with 'reeve token' on a member.",
   stalled:
     'A member (%) accepted the connection, but its answer did not arrive. The path probably drops large packets: lower the MTU of the interface on both hosts. Otherwise, check whether that agent hangs.',
@@ -123,6 +124,7 @@ function ask({ ip, port }: Address, envelope: EnvelopeConfig, signal: AbortSigna
 }
 
 function answerIn(message: Uint8Array, bindPort: number, localIp: string | undefined): Result {
+  if (equalBytes(message, encodeErrorReply({ error: DETACHED_ERROR }))) return 'left';
   if (message[0] !== MessageType.pushPull) return 'garbage';
   const { members } = decodeState(message.subarray(1), { bindPort, protocolVersion: PROTOCOL_VERSION });
   const { alive, suspect, left } = STATE_NUMBERS;

@@ -1,0 +1,76 @@
+import type { HealthProblem } from '../../api/health.ts';
+import * as s from '../../api/schema.ts';
+import { shuffle } from '../../base/random.ts';
+import { codeOf } from '../../system/errors.ts';
+import type { Feature } from '../feature.ts';
+import type { FeatureHost } from '../host/host.ts';
+
+const TOPICS = {
+  'dial-back': { request: s.object({}), reply: s.object({ isBlocked: s.flag }) },
+  dial: { request: s.object({}), reply: s.object({}) },
+};
+
+const MAX_DIALERS = 3;
+/** Long enough for two lost SYNs. */
+const MAX_DIAL_MS = 4_000;
+
+const JOIN_FAILED: HealthProblem = {
+  what: 'alone',
+  severity: 'warning',
+  text: "'reeve join' has failed on this host, so it is not a member of the cluster",
+  next: "repeat 'reeve join TOKEN'; to start a new cluster instead, run 'reeve init'",
+};
+
+/** What an agent without peers remembers across restarts. */
+interface JoinState {
+  readonly hasFailedJoin: boolean;
+  joinFailed(): void;
+  acceptJoins(): void;
+}
+
+/** The agent's part of `init`, `token` and `join TOKEN`. `state` is undefined without a state directory. */
+export function tokenJoinFeature({ cluster, random, topics }: FeatureHost, state: JoinState | undefined) {
+  const requests = topics.requests(TOPICS);
+  requests.serve('dial', () => ({}));
+  requests.serve('dial-back', async (from) => {
+    if (!cluster.members().some(({ name, status }) => name === from && status === 'alive'))
+      throw new Error(`'${from}' is not a live member yet`);
+    const code = await requests
+      .ask(from, 'dial', {}, { timeoutMs: MAX_DIAL_MS })
+      .then(() => undefined, codeOf);
+    return { isBlocked: code === 'ERR_DIRECT_UNREACHABLE' };
+  });
+
+  /** A stateful firewall admits the members' pings as replies, so only a new connection shows whether the port is open. */
+  const dialBack = async (): Promise<{ isBlocked: boolean }> => {
+    const self = cluster.localMember().name;
+    const peers = cluster
+      .members()
+      .filter(({ name, status, agent }) => name !== self && status === 'alive' && agent !== undefined);
+    shuffle(peers, random);
+    let hasFailed = false;
+    const attempts = peers.slice(0, MAX_DIALERS).map(async ({ name }) => {
+      const reply = await requests.ask(name, 'dial-back', {}, { timeoutMs: 2 * MAX_DIAL_MS });
+      if (!reply.isBlocked) return reply;
+      hasFailed = true;
+      throw new Error(`'${name}' cannot connect`);
+    });
+    // A member that cannot try, such as one of an older release, proves nothing.
+    return Promise.any(attempts).catch(() => ({ isBlocked: hasFailed }));
+  };
+
+  return {
+    operations: {
+      'dial-back': dialBack,
+      'join-failed': () => {
+        state?.joinFailed();
+        return {};
+      },
+      'accept-joins': () => {
+        state?.acceptJoins();
+        return {};
+      },
+    },
+    problems: () => (state?.hasFailedJoin ? [JOIN_FAILED] : []),
+  } satisfies Feature;
+}
