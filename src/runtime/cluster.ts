@@ -326,6 +326,11 @@ export class Cluster {
     return { heardAt, suspects };
   }
 
+  /** Starts the next periodic push/pull now, unless one is running. */
+  requestSync(): void {
+    this.#node.run((now, serf) => serf.requestSync(now));
+  }
+
   /** Pings a member. `answered` is called once if the member replies, and must not call back into this node. */
   ping(name: string, answered: () => void): void {
     this.#node.run((now, serf) => serf.ping(now, argument.text('name', name), answered));

@@ -116,6 +116,8 @@ export interface SwimPort extends Machine {
   afterInput(now: Millis): void;
   /** Runs gossip early, because an operation is waiting for a queued broadcast. */
   expedite(now: Millis): void;
+  /** Starts the next periodic push/pull now. */
+  requestSync(now: Millis): void;
   sendUser(to: Address, payload: Uint8Array, peer?: string): void;
   /** Reports that a timer fired `lateMs` late. */
   lagged(now: Millis, lateMs: Millis): void;

@@ -275,6 +275,10 @@ export class Serf implements Machine {
     this.#context.swim.afterInput(now);
   }
 
+  requestSync(now: Millis): void {
+    this.#context.swim.requestSync(now);
+  }
+
   /** Pings a member; `answered` is called at most once, from inside the state machine. */
   ping(now: Millis, name: string, answered: () => void): void {
     const { swim } = this.#context;

@@ -235,6 +235,10 @@ export class Swim implements Machine {
     if (this.#running) this.#gossiper.expedite(now);
   }
 
+  requestSync(now: Millis): void {
+    if (this.#running) this.#antiEntropy.expedite(now);
+  }
+
   /** Reports that a timer fired `lateMs` late. A delay of more than a probe interval worsens the health score. */
   lagged(now: Millis, lateMs: Millis): void {
     if (this.#running) this.#prober.lagged(now, lateMs);

@@ -1,6 +1,7 @@
 import type { MemberInfo } from '../../src/events/event.ts';
 import type { ClusterFacts } from '../../src/features/policy/governor-types.ts';
-import { type Ping, ReachabilitySweep } from '../../src/features/policy/reachability.ts';
+import { ReachabilitySweep } from '../../src/features/policy/reachability.ts';
+import type { Ping } from '../../src/features/policy/sample-pings.ts';
 
 /** An alive member of 127.0.0.1 with everything else as Serf has it; `more` says what differs. */
 export function member(name: string, more: Partial<MemberInfo> = {}): MemberInfo {

@@ -53,6 +53,7 @@ export function clusterFacts({
     silent:
       hasOthers(members) && clock.now() - (heardAt ?? Number.NEGATIVE_INFINITY) > maxSilenceMs(config()),
     exchanges: cluster.counters().get(EXCHANGES) ?? 0,
+    requestSync: () => cluster.requestSync(),
     nobodyToJoin: hasNoJoinTargets(cluster, config()),
     reachability,
     departureOf: (name) => cluster.departureOf(name),

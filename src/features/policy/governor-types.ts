@@ -54,6 +54,8 @@ export interface ClusterFacts {
   readonly expectedBack?: readonly MemberInfo[];
   /** The number of push/pulls that this agent has completed since it started. */
   readonly exchanges: number;
+  /** Starts a push/pull now. */
+  readonly requestSync?: () => void;
   /** True if this agent has no configured or remembered address to join. */
   readonly nobodyToJoin: boolean;
   readonly reachability: ReachabilitySweep;

@@ -27,10 +27,7 @@ import { changeBetween, fingerprint, isUnchanged, type Selection, select, type V
  * no event marks the end of a guard's time window.
  */
 const HOLD_CHECK_MS: Millis = 1_000;
-/**
- * The interval at which the governor checks whether the reachability sweep has finished. The sweep pings all members,
- * and the removal of a member must wait for the result.
- */
+/** The interval at which the governor checks for the answers to the pings that a removal waits for. */
 const ANSWERS_CHECK_MS: Millis = 100;
 
 const NO_VIEW: View = { members: [], generation: 0, leftOut: [] };
@@ -120,6 +117,7 @@ export class Governor {
     this.#outages.observe(now, facts, selection.members);
     const wasKept = new Set(this.#verdict.kept.map(({ name }) => name));
     this.#record(now, this.#decide(now, facts, selection));
+    this.#missing.verify(now, self, this.#verdict);
     const { holds, kept } = this.#verdict;
     const { members, leftOut, inMaintenance, placeholders, warnings } = selection;
     const built = withEntries(
@@ -145,7 +143,7 @@ export class Governor {
     if (this.#running !== undefined || this.#view === NO_VIEW) return undefined;
     const reason = this.#dueReason(now);
     if (reason === undefined || isBlocking(this.#verdict.holds)) return undefined;
-    // Other changes do not wait for the reachability sweep.
+    // Other changes do not wait for the pings.
     const view = withEntries(this.#view, this.#awaitsAnswers() ? this.#verdict.released : []);
     const change = changeBetween(this.#applied ?? [], view.members);
     if (this.#awaitsAnswers() && (this.#applied === undefined || reason !== 'change' || isUnchanged(change)))
@@ -199,7 +197,7 @@ export class Governor {
   /**
    * Requests an action even if the view is unchanged. Call this method after a configuration change or a user request.
    *
-   * @param isAskedFor true if a user is waiting, in which case the action does not wait for the reachability sweep
+   * @param isAskedFor true if a user is waiting, in which case the action does not wait for the pings
    */
   reload(options: GovernorOptions = this.#options, isAskedFor = false): void {
     // If the guard configuration changed, cancel the cooldown. The cooldown belongs to a hold that the old guards caused.
@@ -233,6 +231,7 @@ export class Governor {
     const checkAt = Math.min(
       flap ? this.#flaps.nextDeadline(flap) : Infinity,
       holds.length > 0 ? now + HOLD_CHECK_MS : Infinity,
+      Math.max(this.#missing.nextDeadline, now + ANSWERS_CHECK_MS),
     );
     if (isBlocking(holds) && this.#urgent !== 'approve') return checkAt;
     const due = Math.min(this.#retryAt, this.#changeAt(), this.#resyncAt, checkAt);
@@ -273,7 +272,8 @@ export class Governor {
     const text = this.settings.isAwaited ? 'waiting for the cluster settings' : unsettled;
     const isApproved = this.#urgent === 'approve' || this.#running?.reason === 'approve';
     if (text !== undefined && !isApproved) return { ...NOTHING_KEPT, holds: [{ guard: 'settle', text }] };
-    const verdict = this.#keeper.decide({ now, facts, options, selection });
+    const { hasUnreachable } = this.#missing;
+    const verdict = this.#keeper.decide({ now, facts, options, selection, hasUnreachable });
     return isApproved ? NOTHING_KEPT : verdict;
   }
 

@@ -40,6 +40,26 @@ export interface ClusterCensus extends Census {
   readonly isWholeCluster: boolean;
 }
 
+/** How far a guard is from holding. */
+export interface Margin {
+  /** The member of each live entry that the guard counts. */
+  readonly nodes: readonly string[];
+  /** How many more of the entries may be unreachable. Negative if the guard holds already. */
+  readonly spare: number;
+}
+
+export function shrinkSpare(maxRemoved: Amount, { live, suspected, peak }: Census): number {
+  return allowedOf(maxRemoved, peak) - (peak - live + suspected);
+}
+
+export function quorumSpare(config: GuardConfig, { live, suspected, peak }: Census): number {
+  return live - suspected - quorumOf(config, peak);
+}
+
+function quorumOf({ requireQuorum }: GuardConfig, peak: number): number {
+  return Math.ceil(requireQuorum * peak - 1e-9);
+}
+
 function holdIf(isViolated: boolean, guard: GuardName, text: string): readonly Hold[] {
   return isViolated ? [{ guard, text }] : [];
 }
@@ -82,7 +102,7 @@ export function shrinkHolds(
 /** The guards that detect a partition. */
 export function partitionHolds(config: GuardConfig, cluster: ClusterCensus): readonly Hold[] {
   const { live, suspected, silent, peak } = cluster;
-  const needed = Math.ceil(config.requireQuorum * peak - 1e-9);
+  const needed = quorumOf(config, peak);
   // Suspected and unresponsive members do not count as alive, because the protocol needs time after a
   // partition to give all of these members the status `failed`.
   const confirmed = silent ? Math.min(1, live) : live - suspected;

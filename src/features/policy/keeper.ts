@@ -6,9 +6,12 @@ import type { ClusterFacts, GovernorOptions, GuardState } from './governor-types
 import {
   type ClusterCensus,
   type Hold,
+  type Margin,
   minimumHolds,
   partitionHolds,
+  quorumSpare,
   shrinkHolds,
+  shrinkSpare,
   signOfIsolation,
 } from './guards.ts';
 import { HoldCooldown } from './hold-cooldown.ts';
@@ -24,9 +27,11 @@ export interface Verdict {
   readonly kept: readonly ViewEntry[];
   /** The lost entries that no guard keeps. */
   readonly released: readonly ViewEntry[];
+  /** The counts that the verdict relies on. Unreachable members that are not suspected yet make them too high. */
+  readonly margins: readonly Margin[];
 }
 
-export const NOTHING_KEPT: Verdict = { holds: [], kept: [], released: [] };
+export const NOTHING_KEPT: Verdict = { holds: [], kept: [], released: [], margins: [] };
 
 interface Situation {
   readonly now: Millis;
@@ -34,6 +39,8 @@ interface Situation {
   readonly options: GovernorOptions;
   /** Its `members` are the live entries. */
   readonly selection: Selection;
+  /** True if some of the suspects have missed this node's pings. */
+  readonly hasUnreachable: boolean;
 }
 
 /**
@@ -104,18 +111,22 @@ export class Keeper {
     this.#runningSince = lost.length > 0 && signOfIsolation(cluster) !== undefined ? undefined : now;
     const minimums = minimumHolds(guards, selection, this.hasContent);
     const partitions = partitionHolds(guards, cluster);
-    if (this.#previous === undefined) return { ...NOTHING_KEPT, holds: [...minimums, ...partitions] };
+    const nodes = facts.members.filter(({ status }) => status === 'alive').map(({ name }) => name);
+    const quorum = { nodes, spare: quorumSpare(guards, cluster) };
+    if (this.#previous === undefined)
+      return { ...NOTHING_KEPT, holds: [...minimums, ...partitions], margins: [quorum] };
 
     const found = this.#keepLost(situation, lost, [...minimums, ...partitions], cluster);
     const keepable = missing.filter((entry) => !absences.isTerminated(nodeOf(entry)));
     const kept = (minimums.length > 0 ? keepable : found.kept).slice(0, MAX_KEPT_ENTRIES);
     const keptSet = new Set(kept);
     const released = lost.filter((entry) => !keptSet.has(entry));
-    if (kept.length === 0) return { ...NOTHING_KEPT, released };
+    const margins = lost.length > 0 ? [quorum, ...found.margins] : [];
+    if (kept.length === 0) return { ...NOTHING_KEPT, released, margins };
     const holds = [...minimums, ...found.holds, ...(found.kept.length > 0 ? partitions : [])];
     // If an entry cannot be written again, the only way to keep it is to write nothing.
     const partial = kept.every((entry) => entry.isNameOnly !== true && filter.refuse?.(entry) === undefined);
-    return { holds: partial ? holds.map((hold) => ({ ...hold, partial })) : holds, kept, released };
+    return { holds: partial ? holds.map((hold) => ({ ...hold, partial })) : holds, kept, released, margins };
   }
 
   #countMembers({ facts, options }: Situation, absences: Absences): ClusterCensus {
@@ -163,7 +174,7 @@ export class Keeper {
    * @param common the holds that apply to all services; the result does not repeat them
    */
   #keepLost(
-    { now, facts, options: { guards, wait }, selection }: Situation,
+    { now, facts, options: { guards, wait }, selection, hasUnreachable }: Situation,
     lost: readonly ViewEntry[],
     common: readonly Hold[],
     cluster: ClusterCensus,
@@ -174,6 +185,7 @@ export class Keeper {
     const cooldowns = this.#cooldowns;
     this.#cooldowns = new Map();
     const holds: Hold[] = [];
+    const margins: Margin[] = [];
     for (const service of new Set(recent.map(serviceOf))) {
       const isOwn = (entry: ViewEntry): boolean => serviceOf(entry) === service;
       const live = selection.members.filter(isOwn);
@@ -183,11 +195,16 @@ export class Keeper {
         .reduce((first, entry) => Math.min(first, lostAt(entry)), this.#time);
       const peak = this.#live.peak(firstLoss - guards.removedWindowMs, service);
       const suspected = live.filter((entry) => facts.suspects.has(nodeOf(entry))).length;
-      const found = [...common, ...shrinkHolds(guards, { live: live.length, suspected, peak }, service)];
+      const census = { live: live.length, suspected, peak };
+      if (guards.maxRemoved !== undefined)
+        margins.push({ nodes: live.map(nodeOf), spare: shrinkSpare(guards.maxRemoved, census) });
+      const found = [...common, ...shrinkHolds(guards, census, service)];
       const cooldown = cooldowns.get(service) ?? new HoldCooldown();
       const all = cooldown.extend(now, found, {
         live,
         exchanges: facts.exchanges,
+        requestSync: facts.requestSync,
+        mayBeBrief: hasUnreachable && !facts.silent,
         isAlone: cluster.live <= 1,
         wait,
       });
@@ -195,6 +212,6 @@ export class Keeper {
       for (const hold of all.slice(common.length))
         holds.push(service === '' ? hold : { ...hold, service, text: `service '${service}': ${hold.text}` });
     }
-    return { holds, kept: recent.filter((entry) => this.#cooldowns.has(serviceOf(entry))) };
+    return { holds, margins, kept: recent.filter((entry) => this.#cooldowns.has(serviceOf(entry))) };
   }
 }

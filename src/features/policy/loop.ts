@@ -14,11 +14,14 @@ import type {
   SavedGuardState,
 } from './governor-types.ts';
 import { isBlocking } from './guards.ts';
+import { differsOnlyInTags } from './saved-state.ts';
 
 /** How often a continuing hold is logged again. */
 const HOLD_LOG_INTERVAL_MS: Millis = 10 * 60_000;
 /** During a hold, the state is saved this often per `quorum_window`, so that restarts do not prolong the hold. */
 const SAVES_PER_WINDOW = 60;
+/** Tags that do not affect the output are saved after this time, or after `resync` if that is shorter. */
+const MAX_SAVE_DELAY_MS: Millis = 10 * 60_000;
 
 export interface LoopContext {
   /** The platform's monotonic clock and timers. */
@@ -40,8 +43,9 @@ export interface Governed {
   options(): GovernorOptions;
   /**
    * Performs an action and calls `done` when the action finishes. Returns false if there is nothing to do.
+   * `isUnchanged` means that the view gave the same output as the previous view.
    */
-  act(action: Action, done: (ok: boolean) => void): boolean;
+  act(action: Action, done: (ok: boolean, isUnchanged?: boolean) => void): boolean;
   /** Returns additional state to persist across restarts. */
   notes?(): Pick<SavedGuardState, 'foreign'>;
 }
@@ -62,6 +66,8 @@ export class GovernorLoop {
   #cancelTimer: () => void = () => {};
   #isStopped = false;
   #saveAt: Millis = 0;
+  #saved: { readonly state: SavedGuardState; readonly at: Millis } | undefined;
+  #cancelDelayedSave: (() => void) | undefined;
   #loggedHolds = '';
   #loggedAt: Millis = 0;
   #loggedWarnings: ReadonlySet<string> = new Set();
@@ -86,8 +92,9 @@ export class GovernorLoop {
     this.governor.observe(now, this.#facts);
     for (let action = this.governor.tick(now); action !== undefined; action = this.governor.tick(now)) {
       this.#views.began(action.view.members);
-      const hasBegun = this.#governed.act(action, (ok) => {
-        this.#settled(ok);
+      const isChange = action.reason === 'change';
+      const hasBegun = this.#governed.act(action, (ok, isUnchanged) => {
+        this.#settled(ok, isChange && isUnchanged);
         this.wake();
       });
       if (!hasBegun) this.#settled(true);
@@ -155,6 +162,7 @@ export class GovernorLoop {
   stop(): void {
     this.#isStopped = true;
     this.#cancelTimer();
+    if (this.#cancelDelayedSave !== undefined) this.#save(this.#context.clock.now());
   }
 
   #unapplied(member: MemberInfo): string | undefined {
@@ -178,18 +186,28 @@ export class GovernorLoop {
     return this.#views.obstacle(name, member, status);
   }
 
-  #settled(ok: boolean): void {
+  #settled(ok: boolean, mayDelaySave = false): void {
     const now = this.#context.clock.now();
     this.governor.settled(now, ok);
     this.#views.settled(ok);
-    this.#save(now);
+    this.#save(now, mayDelaySave && !this.#isStopped);
   }
 
-  #save(now: Millis): void {
-    const { name, guards } = this.#governed.options();
-    const memory = this.governor.savedState();
+  #save(now: Millis, mayDelay = false): void {
+    const { clock, memory } = this.#context;
+    const { name, guards, resyncMs } = this.#governed.options();
+    const guardState = this.governor.savedState();
+    const state = guardState && { ...guardState, ...this.#governed.notes?.() };
+    if (mayDelay && state && this.#saved && differsOnlyInTags(this.#saved.state, state)) {
+      const dueAt = this.#saved.at + Math.min(resyncMs || Infinity, MAX_SAVE_DELAY_MS);
+      this.#cancelDelayedSave ??= clock.after(Math.max(0, dueAt - now), () => this.#save(clock.now()));
+      return;
+    }
+    this.#cancelDelayedSave?.();
+    this.#cancelDelayedSave = undefined;
+    this.#saved = state && { state, at: now };
     this.#saveAt = now + guards.quorumWindowMs / SAVES_PER_WINDOW;
-    this.#context.memory?.keep(name, memory && { ...memory, ...this.#governed.notes?.() });
+    memory?.keep(name, state);
   }
 
   /** Logs each of the view's warnings once, when the warning first appears. */

@@ -1,34 +1,20 @@
 import type { Millis } from '../../base/machine.ts';
 import { FNV_OFFSET, hashName } from '../../base/name-hash.ts';
 import type { MemberInfo } from '../../events/event.ts';
-
-/**
- * The minimum interval between two sweeps. A sweep pings all members. The interval applies no matter how many callers
- * request a sweep.
- */
-const SWEEP_INTERVAL_MS: Millis = 500;
-/**
- * A member counts as unreachable after it has missed this many pings in a row. One missed ping is not enough, because
- * packets get lost.
- */
-const MAX_MISSED_PINGS = 3;
-/** If no sweep has run for this long, the results of earlier sweeps are discarded. */
-const STALE_MS: Millis = 5_000;
-/**
- * The maximum number of members that one sweep pings. In a larger cluster, the result is extrapolated from this sample.
- */
-const MAX_PINGED_MEMBERS = 500;
-
-/** Pings a live member, and calls `answered` at most once if the member responds. */
-export type Ping = (name: string, answered: () => void) => void;
+import {
+  MAX_MISSED_PINGS,
+  MAX_PINGED_MEMBERS,
+  PING_INTERVAL_MS,
+  type Ping,
+  SamplePings,
+  STALE_MS,
+} from './sample-pings.ts';
 
 type Names = Pick<ReadonlySet<string>, 'has'>;
 
 interface PingTarget {
   /** Consecutive unanswered pings. */
   missed: number;
-  /** The time when this node sent the most recent ping that was acknowledged. */
-  ackedAt: Millis;
 }
 
 /**
@@ -37,6 +23,8 @@ interface PingTarget {
  * side had acted. Each agent has one shared instance of this class.
  */
 export class ReachabilitySweep {
+  /** The cheaper alternative to a sweep, for the guards. */
+  readonly samples: SamplePings;
   readonly #ping: Ping;
   readonly #indirectlyReachable: () => Names;
   readonly #targets = new Map<string, PingTarget>();
@@ -48,26 +36,25 @@ export class ReachabilitySweep {
    * does not ping these members.
    */
   constructor(ping: Ping, indirectlyReachable: () => Names = () => new Set()) {
+    this.samples = new SamplePings(ping);
     this.#ping = ping;
     this.#indirectlyReachable = indirectlyReachable;
   }
 
   /**
    * Pings all live members except `self`, unless a sweep just ran. Returns the members that have missed too many pings.
+   * Beyond `MAX_PINGED_MEMBERS`, the result is extrapolated.
    */
   sweep(now: Millis, self: string, members: readonly MemberInfo[]): ReadonlySet<string> {
-    if (now - this.#sweptAt < SWEEP_INTERVAL_MS) return this.#absent;
+    if (now - this.#sweptAt < PING_INTERVAL_MS) return this.#absent;
     if (now - this.#sweptAt > STALE_MS) this.#targets.clear();
     this.#sweptAt = now;
-    const indirectlyReachable = this.#indirectlyReachable();
-    const live = members
-      .filter(({ name, status }) => status === 'alive' && name !== self && !indirectlyReachable.has(name))
-      .map(({ name }) => name);
-    const order = live.length > MAX_PINGED_MEMBERS ? inDrawnOrder(live) : live;
+    const live = this.peers(self, members);
+    const order = live.length > MAX_PINGED_MEMBERS ? inDrawnOrder(live, '') : live;
     const names = new Set(order.slice(0, MAX_PINGED_MEMBERS));
     for (const name of this.#targets.keys()) if (!names.has(name)) this.#targets.delete(name);
     for (const name of names) {
-      if (!this.#targets.has(name)) this.#targets.set(name, { missed: 0, ackedAt: Number.NEGATIVE_INFINITY });
+      if (!this.#targets.has(name)) this.#targets.set(name, { missed: 0 });
     }
     const absent = [...this.#targets].flatMap(([name, one]) => (isAbsent(one) ? [name] : []));
     const others = order.slice(MAX_PINGED_MEMBERS);
@@ -80,22 +67,17 @@ export class ReachabilitySweep {
       one.missed += 1;
       this.#ping(name, () => {
         one.missed = 0;
-        one.ackedAt = now;
       });
     }
     return this.#absent;
   }
 
-  /**
-   * True if the sweep has a result for every member. The sweep has a result for a member if that member is
-   * known to be unreachable or has answered a recent ping. A ping is recent if it was sent after the time
-   * `since` or shortly before that time.
-   */
-  isOver(since: Millis): boolean {
-    for (const [name, { ackedAt: heardAt }] of this.#targets) {
-      if (heardAt < since - SWEEP_INTERVAL_MS && !this.#absent.has(name)) return false;
-    }
-    return true;
+  /** The members that are expected to answer a ping. */
+  peers(self: string, members: readonly MemberInfo[]): readonly string[] {
+    const indirectlyReachable = this.#indirectlyReachable();
+    return members
+      .filter(({ name, status }) => status === 'alive' && name !== self && !indirectlyReachable.has(name))
+      .map(({ name }) => name);
   }
 }
 
@@ -105,9 +87,9 @@ function isAbsent({ missed }: PingTarget): boolean {
 
 /**
  * Sorts names by their hash. The first names in the result form a stable sample that does not depend on where the
- * members are located.
+ * members are located. Each `salt` gives another order.
  */
-function inDrawnOrder(names: readonly string[]): readonly string[] {
-  const drawn = names.map((name) => ({ name, at: hashName(name, FNV_OFFSET) }));
+export function inDrawnOrder(names: readonly string[], salt: string): readonly string[] {
+  const drawn = names.map((name) => ({ name, at: hashName(name + salt, FNV_OFFSET) }));
   return drawn.sort((a, b) => a.at - b.at).map(({ name }) => name);
 }

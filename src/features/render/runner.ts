@@ -215,10 +215,10 @@ export class RendererRunner implements Governed {
     return { ...spec.policy, self: this.#context.self().name, name: spec.name, settings };
   }
 
-  act(action: Action, done: (ok: boolean) => void): boolean {
+  act(action: Action, done: (ok: boolean, isUnchanged: boolean) => void): boolean {
     this.#running = this.#render(action).then((ok) => {
       this.#running = undefined;
-      done(ok);
+      done(ok, this.#attempts.at(-1)?.outcome === 'unchanged');
     });
     return true;
   }

@@ -147,6 +147,8 @@ class Run {
   #leftOut: readonly LeftOut[] = [];
   /** Members that make the check fail; see `leaveOutRejected`. */
   #rejected: readonly LeftOut[] = [];
+  /** The last result of `#compose`. A file is composed before and after it is locked, and rarely changes in between. */
+  #composed: { readonly present: Uint8Array | undefined; readonly bytes: Buffer } | undefined;
   #foreignLines = 0;
   #block: ComposedBlock | undefined;
   #overwritten: Overwritten | undefined;
@@ -300,11 +302,14 @@ class Run {
   }
 
   async #compose(present: Uint8Array | undefined): Promise<Buffer> {
+    const last = this.#composed;
+    if (last?.present && present && Buffer.compare(last.present, present) === 0) return last.bytes;
     const members = this.#transaction.members.filter(
       (member) => !this.#rejected.some(({ name }) => name === member.name),
     );
     const steps = composeInSteps({ ...this.#transaction, members, present });
     const { bytes, leftOut, foreignLines, block } = await runInSlices(steps, this.#transaction.signal);
+    this.#composed = { present, bytes };
     this.#block = block;
     this.#leftOut = [...leftOut, ...this.#rejected];
     this.#foreignLines = foreignLines;
@@ -338,6 +343,7 @@ class Run {
     if (rejected === undefined) throw checkFailure(record);
     this.commands.pop();
     this.#rejected = rejected;
+    this.#composed = undefined;
     return false;
   }
 

@@ -62,6 +62,13 @@ export class AntiEntropy {
     deadlines.set('push-pull', now + JOINER_HEAD_START_MS, (at) => this.#onInterval(at));
   }
 
+  /** Starts the next push/pull now, unless one is running. */
+  expedite(now: Millis): void {
+    const { config, deadlines } = this.#context;
+    if (config.pushPullIntervalMs > 0 && this.#stream === undefined)
+      deadlines.set('push-pull', now, (at) => this.#onInterval(at));
+  }
+
   #onInterval(now: Millis): void {
     const { config, members, trace, counters } = this.#context;
     if (counters.metrics !== undefined) this.#measure(counters.metrics);

@@ -48,6 +48,7 @@ function node(settings: SerfOverrides = {}) {
     lagged() {},
     afterInput() {},
     expedite() {},
+    requestSync() {},
     probeTcp() {},
     preload() {},
     loads: () => [],

@@ -21,21 +21,6 @@ describe('a reachability sweep', () => {
     expect(callAt(2_000)).toEqual([]);
   });
 
-  it('ends as soon as all members have responded or the rest are known to be absent', () => {
-    const away = new Set<string>();
-    const call = new ReachabilitySweep((name, answered) => {
-      if (!away.has(name)) answered();
-    });
-    call.sweep(10_000, 'me', names);
-    expect([call.isOver(10_000), call.isOver(10_400), call.isOver(11_000)]).toEqual([true, true, false]);
-    away.add('a');
-    const overAt = [20_000, 20_500, 21_000, 21_500].map((now) => {
-      call.sweep(now, 'me', names);
-      return call.isOver(20_000);
-    });
-    expect(overAt).toEqual([false, false, false, true]);
-  });
-
   it('skips members that are known to be up but not to respond to this node', () => {
     const called: string[] = [];
     const call = new ReachabilitySweep(

@@ -101,6 +101,20 @@ describe('a renderer in an agent', () => {
     expect(text(target)).toBe('10.0.0.3 b\n');
   });
 
+  it('saves a tag that the file does not use only when it stops, and other changes at once', async () => {
+    const { runner, cluster, kept } = await rig();
+    await runner.start();
+    await until(() => kept.length === 1);
+    for (const [index, member] of [host('a', 3), host('a', 3, { load: '1' })].entries()) {
+      cluster.members = [member];
+      runner.wake();
+      await until(() => runner.counters.get('acted') === index + 2);
+    }
+    expect(kept.length).toBe(2);
+    await runner.stop(1_000);
+    expect(kept[2]?.entries[0]?.tags.get('load')).toBe('1');
+  });
+
   it('with block.missing writes nothing and confirms no drain until the markers return', async () => {
     const block = { begin: '# B', end: '# E', comment: '#', unique: undefined, missing: 'adopt it' };
     const { runner, cluster, target } = await rig({ block }, '{{ members | in_service | size }}');
