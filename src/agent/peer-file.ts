@@ -195,6 +195,7 @@ export function rosterJson({ members, departures }: SavedRoster, at: number): Ro
 export function readRoster({ at, members, departures }: RosterJson, now: number): SavedRoster {
   const downMs = Math.max(0, now - at);
   return {
+    ageMs: downMs,
     members: members
       .filter(({ address }) => isIP(address.ip) !== 0 && address.port <= 0xffff)
       .map(({ meta, vsn, absentMs, ...node }) => ({

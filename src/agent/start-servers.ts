@@ -43,6 +43,10 @@ export async function startServers(
     history: host.history.journal,
     nodeMetrics: () => ({
       members: membersWithAbsent(cluster),
+      unlistedInstances: cluster
+        .expectedBack()
+        .filter(({ name }) => cluster.directory.member(name) === undefined)
+        .flatMap((member) => host.services.instancesOf(member).map(({ name }) => name)),
       counters: counters(),
       stats: cluster.stats(),
       loads: cluster.loads(),

@@ -4,6 +4,7 @@ import type { MemberInfo } from './event.ts';
 interface Source {
   members(): readonly MemberInfo[];
   expectedBack(): readonly MemberInfo[];
+  absentSince?(name: string): string | undefined;
 }
 
 /**
@@ -19,9 +20,11 @@ export function membersWithAbsent(source: Source): MemberInfo[] {
         ? { ...member, expectedBack: expected.delete(member.name) }
         : member,
     );
-  return [...listed, ...[...expected.values()].map((member) => ({ ...member, expectedBack: true }))].sort(
-    byName,
-  );
+  const unlisted = [...expected.values()].map((member) => {
+    const since = source.absentSince?.(member.name);
+    return { ...member, expectedBack: true, ...(since !== undefined && { since }) };
+  });
+  return [...listed, ...unlisted].sort(byName);
 }
 
 export function isStopped({ status, expectedBack }: Pick<MemberInfo, 'status' | 'expectedBack'>): boolean {

@@ -237,6 +237,13 @@ export class Cluster {
     return this.#node.serf.expectedBack();
   }
 
+  /** @internal When a member that this node has not seen since its start became absent (ISO 8601). */
+  absentSince(name: string): string | undefined {
+    const { clock } = this.#node.platform;
+    const since = this.#node.serf.absentSince(name);
+    return since === undefined ? undefined : new Date(clock.wall() - clock.now() + since).toISOString();
+  }
+
   /** Marks a failed member as left. With `prune`, the member is removed immediately. */
   async forceLeave(name: string, options: { readonly prune?: boolean } = {}): Promise<void> {
     const prune = options.prune === true;

@@ -31,6 +31,7 @@ export class NodeServices {
       member: (name) => node.serf.directory.member(name),
       members: () => node.serf.members(),
       willReturn: (name) => node.serf.willReturn(name),
+      unlisted: (name) => node.serf.unlistedMember(name),
       memberCount: () => node.serf.directory.size,
       anyPeer: () => node.serf.directory.anyReevePeer(random),
       request: (member, digest, settled) =>

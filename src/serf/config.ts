@@ -250,6 +250,8 @@ export interface SavedRoster {
     readonly absentMs: number | undefined;
   })[];
   readonly departures: readonly SharedDeparture[];
+  /** The time since the roster was saved. */
+  readonly ageMs?: number;
 }
 
 /** Stores the list of `SavedPeers`. The methods are called from inside the state machine, and must not call the node. */

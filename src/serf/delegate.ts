@@ -51,7 +51,7 @@ export interface DelegateParts {
   readonly queues: SerfQueues;
   readonly joins: Joins;
   readonly farTimes: ClockJumpGuard;
-  readonly roster: Pick<Roster, 'review'>;
+  readonly roster: Pick<Roster, 'shared' | 'merge' | 'review'>;
   readonly remembered: RememberedFailures;
   readonly flapping: FlappingMembers;
   readonly recorder: Recorder;
@@ -152,7 +152,10 @@ export class SerfDelegate implements SwimDelegate {
   localState(now: Millis): Uint8Array {
     const { statuses, userEvents } = this.#parts;
     const { clocks, effects } = this.#context;
-    return encodePushPull(now, clocks, statuses, userEvents, effects.settingsAnnouncement?.());
+    return encodePushPull(now, clocks, statuses, userEvents, {
+      settings: effects.settingsAnnouncement?.(),
+      roster: this.#parts.roster.shared(now),
+    });
   }
 
   mergeRemoteState(
@@ -179,6 +182,7 @@ export class SerfDelegate implements SwimDelegate {
     recorder.synced();
     if (isBack) spreadEventClock(now, this.#context, decoded.eventLTime);
     this.#parts.remembered.reconcile(now, decoded, left, joining && from.isAsked);
+    this.#parts.roster.merge(now, decoded);
     this.#parts.roster.review(now, [...decoded.leftMembers, ...left]);
     if (decoded.settings) this.#context.effects.settingsAnnounced?.(decoded.settings);
   }

@@ -118,6 +118,28 @@ const sharedDeparture = structOf({
 });
 export type SharedDeparture = typeof sharedDeparture.zero;
 
+/** An absent member that is expected back. */
+const sharedAbsence = structOf({
+  node: ['Node', text],
+  addr: ['Addr', bytes],
+  port: ['Port', u16],
+  meta: ['Meta', bytes],
+  vsn: ['Vsn', bytes],
+  isStopped: ['Stopped', bool],
+  /** The member has returned from every leave before this time. */
+  ltime: ['LTime', u64],
+  absentMs: ['AbsentMs', u64],
+  unconfirmedMs: ['UnconfirmedMs', u64],
+});
+export type SharedAbsence = typeof sharedAbsence.zero;
+
+const sharedRoster = structOf({
+  absent: ['Absent', arrayOf(sharedAbsence)],
+  isComplete: ['Complete', bool],
+  completeMs: ['CompleteMs', u64],
+});
+export type SharedRoster = typeof sharedRoster.zero;
+
 const pushPull = structOf({
   ltime: ['LTime', u64],
   statusLTimes: ['StatusLTimes', mapOf(u64)],
@@ -130,9 +152,10 @@ const pushPull = structOf({
   settings: ['ReeveSettings', optional(text), 'omit-empty'],
   /** See docs/protocol/departures.md. Serf and older releases of reeve skip this key. */
   departures: ['ReeveDepartures', optional(arrayOf(sharedDeparture)), 'omit-empty'],
+  roster: ['ReeveRoster', optional(sharedRoster), 'omit-empty'],
 });
 type PushPullFields = typeof pushPull.zero;
-type ReeveFields = 'settings' | 'departures';
+type ReeveFields = 'settings' | 'departures' | 'roster';
 /** A node's complete Serf state, exchanged in a push/pull. */
 export type PushPullState = Omit<PushPullFields, ReeveFields> & Partial<Pick<PushPullFields, ReeveFields>>;
 export const pushPullCodec = codec<PushPullState>(SerfType.pushPull, pushPull);

@@ -187,6 +187,7 @@ export class Serf implements Machine {
       case 'alive':
         this.#context.state = 'leaving';
         this.#parts.recorder.leave();
+        this.#parts.roster.flush(now);
         this.#parts.leaving.leave(now, operation, isGone);
         this.#fireDue(now);
         return;
@@ -311,6 +312,14 @@ export class Serf implements Machine {
     return this.#parts.roster.expected();
   }
 
+  unlistedMember(name: string): MemberInfo | undefined {
+    return this.#parts.roster.unlisted(name);
+  }
+
+  absentSince(name: string): Millis | undefined {
+    return this.#parts.roster.absentSince(name);
+  }
+
   departureOf(name: string): Departure | undefined {
     return this.#parts.statuses.departures.of(name);
   }
@@ -373,6 +382,7 @@ export class Serf implements Machine {
     this.#context.operations.abort(now);
     outgoing.endAll(now);
     pipeline.flush(now);
+    this.#parts.roster.flush(now);
     recorder.stop();
   }
 

@@ -24,6 +24,8 @@ const SAVES_PER_WINDOW = 60;
 const MAX_SAVE_DELAY_MS: Millis = 10 * 60_000;
 
 export interface LoopContext {
+  /** True if a member is expected back. Cheaper than `facts`. */
+  readonly hasAbsent?: () => boolean;
   /** The platform's monotonic clock and timers. */
   readonly clock: { now(): Millis; after(ms: Millis, action: () => void): () => void };
   facts(): ClusterFacts;
@@ -120,8 +122,9 @@ export class GovernorLoop {
     const isEager = filter.provides !== undefined || (wait.removalMs ?? wait.additionMs) !== undefined;
     // A member that refutes its leave becomes alive without an event.
     const sawLeaving = this.#facts?.members.some(({ status }) => status === 'leaving');
-    // No event reports that a stopped or remembered member is no longer expected back.
-    const sawAbsent = filter.statuses.has('failed') && (this.#facts?.expectedBack?.length ?? 0) > 0;
+    // No event reports that an absent member is now expected back, or no longer is.
+    const absent = filter.statuses.has('failed') ? this.#facts?.expectedBack : undefined;
+    const sawAbsent = absent !== undefined && (absent.length > 0 || this.#context.hasAbsent?.() === true);
     if (isEager || hasNewSettings || sawLeaving || sawAbsent) this.wake();
   }
 

@@ -279,6 +279,7 @@ function renderContext(host: FeatureHost<RenderConfig>, history: RunHistory): Re
     clock: host.clock,
     self: () => cluster.localMember(),
     facts: () => ({ ...steadyFacts(host), expectedBack: host.cluster.expectedBack() }),
+    hasAbsent: () => cluster.expectedBack().length > 0,
     isStaying: () => cluster.state === 'alive',
     log: (level, text) => log.write(level, 'agent', oneLine(text)),
     date: now,

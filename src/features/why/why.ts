@@ -115,7 +115,7 @@ function explainAbsent(
     sentences: [
       isStopped
         ? `${node} left gracefully because of a signal, a reboot or a shutdown. It rejoins when its agent starts.`
-        : `${node} was a member in an earlier run of this agent. No member has reported a leave, so ${node} counts as failed.`,
+        : `${node} is known from other members or from an earlier run of this agent. No member has reported a leave, so ${node} counts as failed.`,
     ],
     next: [
       port === 'accepts'

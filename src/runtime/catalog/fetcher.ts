@@ -16,6 +16,9 @@ export const MAX_CONCURRENT_FETCHES = 16;
 const REQUEST_SPACING_MS = 2;
 const MAX_SPREAD_MS = 10_000;
 
+/** Possibly no peer has the document of an absent member. */
+const MAX_PEER_ATTEMPTS = 8;
+
 const BACKOFF: Backoff = { firstMs: 200, maxMs: 15_000 };
 
 export type FetchSettled = (now: Millis, reply: Uint8Array | CodedError) => void;
@@ -41,6 +44,7 @@ interface Fetch {
   /** The time of the next attempt. The value is `Infinity` while a request is in progress. */
   dueAt: Millis;
   failures: number;
+  isOwnerAbsent?: boolean;
 }
 
 /** Fetches missing documents, with limited concurrency and exponential backoff. */
@@ -79,6 +83,13 @@ export class Fetcher {
     if (this.#fetches.size > 2 * memberCount() + MAX_CONCURRENT_FETCHES) this.#dropUnneeded();
   }
 
+  /** Schedules a few attempts to fetch an absent member's document from other members. */
+  wantFromPeers(now: Millis, digest: string): void {
+    this.want(now, digest);
+    const pending = this.#fetches.get(digest);
+    if (pending !== undefined) pending.isOwnerAbsent = true;
+  }
+
   nextDeadline(): Millis {
     return this.#running < MAX_CONCURRENT_FETCHES ? this.#earliest : Number.POSITIVE_INFINITY;
   }
@@ -104,13 +115,15 @@ export class Fetcher {
   #start(pending: Fetch): void {
     const { random, sources, anyPeer, request, counters } = this.#parts;
     const owners = sources(pending.digest);
-    if (owners.length === 0) {
+    const mayAskPeer = pending.isOwnerAbsent === true && pending.failures < MAX_PEER_ATTEMPTS;
+    const substitute = owners.length === 0 && mayAskPeer ? anyPeer() : undefined;
+    if (owners.length === 0 && substitute === undefined) {
       this.#fetches.delete(pending.digest);
       return;
     }
     // Send every second attempt to a random peer, because the members that announce the document may be overloaded or
     // unreachable from this node.
-    const peer = pending.failures % 2 === 1 ? anyPeer() : undefined;
+    const peer = substitute ?? (pending.failures % 2 === 1 ? anyPeer() : undefined);
     const member = peer ?? (owners[random.below(owners.length)] as string);
     pending.dueAt = Number.POSITIVE_INFINITY;
     this.#running += 1;

@@ -2,10 +2,12 @@ import { NO_BYTES, textOfBytes } from '../../base/bytes.ts';
 import { Counters } from '../../base/counters.ts';
 import type { Millis } from '../../base/machine.ts';
 import type { Random } from '../../base/random.ts';
+import type { MemberInfo } from '../../events/event.ts';
 import { Catalog, type MemberSource } from './catalog.ts';
 import type { ServiceDocument } from './document.ts';
 import { Fetcher, type FetcherParts } from './fetcher.ts';
 import { Statements } from './statements.ts';
+import { announcementOf } from './tag.ts';
 
 /** The direct-channel topic that members use to request a service document by its digest. */
 export const SERVICES_TOPIC = 'services';
@@ -16,6 +18,8 @@ const DIGEST_LENGTH = 22;
 export interface ReplicaHost extends MemberSource, Pick<FetcherParts, 'memberCount' | 'anyPeer' | 'request'> {
   readonly random: Random;
   willReturn?(name: string): boolean;
+  /** Returns a member that is known only from a roster. Only `instancesOf` reports its services. */
+  unlisted?(name: string): MemberInfo | undefined;
 }
 
 /** One node's copy of the services of all members. Real nodes and the simulator both run this state machine. */
@@ -42,11 +46,7 @@ export class ServiceReplica {
 
   /** Reads the current state of members that were added, changed or removed. */
   membersChanged(now: Millis, names: readonly string[]): void {
-    const missing = new Set(
-      names.map((name) =>
-        this.statements.update(name, this.#host.member(name), this.#host.willReturn?.(name)),
-      ),
-    );
+    const missing = new Set(names.map((name) => this.#update(now, name)));
     for (const digest of missing) if (digest !== undefined) this.#fetcher.want(now, digest);
     this.catalog.refresh(names);
   }
@@ -78,6 +78,15 @@ export class ServiceReplica {
 
   tick(now: Millis): void {
     this.#fetcher.tick(now);
+  }
+
+  /** Returns the digest of a document that must be fetched from the member. */
+  #update(now: Millis, name: string): string | undefined {
+    const unlisted = this.#host.unlisted?.(name);
+    const digest = unlisted && announcementOf(unlisted)?.digest;
+    if (digest !== undefined && this.statements.document(digest) === undefined)
+      this.#fetcher.wantFromPeers(now, digest);
+    return this.statements.update(name, unlisted ?? this.#host.member(name), this.#host.willReturn?.(name));
   }
 
   #store(document: ServiceDocument): boolean {

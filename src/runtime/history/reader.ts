@@ -83,10 +83,10 @@ const TYPE_OF: Readonly<Partial<Record<MemberInfo['status'], HistoryType>>> = {
 
 export function statusOriginOf(
   history: Pick<History, 'statusOf'>,
-  { name, status }: Pick<MemberInfo, 'name' | 'status'>,
+  { name, status, since }: Pick<MemberInfo, 'name' | 'status' | 'since'>,
 ): StatusOrigin {
   const entry = history.statusOf(name);
-  if (entry === undefined || entry.type !== TYPE_OF[status]) return {};
+  if (entry === undefined || entry.type !== TYPE_OF[status]) return since === undefined ? {} : { since };
   const reporter = entry.by === name ? undefined : entry.by;
   return { since: entry.at, ...(reporter !== undefined && { reportedBy: reporter }) };
 }

@@ -1,4 +1,4 @@
-import type { LamportTime } from '../../base/lamport-time.ts';
+import { type LamportTime, movedBy } from '../../base/lamport-time.ts';
 import type { Millis } from '../../base/machine.ts';
 import type { SerfContext } from '../context.ts';
 import type { LeaveIntent, SharedDeparture } from '../messages.ts';
@@ -9,7 +9,7 @@ export const MAX_DEPARTURES = 2048;
 /** Eviction sorts the entries, so it makes room for many at once. */
 const EVICTED_AT_ONCE = 256;
 /** Bounds the size of a push/pull. The kind of leave of a member with a longer name stays unknown. */
-const MAX_NAME_CHARS = 512;
+export const MAX_NAME_CHARS = 512;
 
 /** The kind of a leave: a `stopped` member may still serve, and a `gone` member was removed or drained. */
 export type Departure = 'stopped' | 'gone';
@@ -76,6 +76,25 @@ export class Departures {
   back(name: string): void {
     const entry = this.#entries.get(name);
     if (entry !== undefined) entry.kind = undefined;
+  }
+
+  /** The time of the leave that applies to the member. */
+  leaveLTime(name: string): LamportTime | undefined {
+    return this.of(name) === undefined ? undefined : this.#entries.get(name)?.ltime;
+  }
+
+  /** The time before which no leave applies to the member. */
+  returnLTime(name: string): LamportTime {
+    const entry = this.#entries.get(name);
+    return entry === undefined || entry.kind !== undefined ? 0 : movedBy(entry.ltime, 1);
+  }
+
+  /** Records a peer's report that the member has returned from every leave before `ltime`. */
+  returned(now: Millis, name: string, ltime: LamportTime): void {
+    if (ltime <= this.returnLTime(name) || ltime > this.#context.clocks.member.time) return;
+    if (ltime <= (this.leaveLTime(name) ?? 0)) return;
+    this.#entries.delete(name);
+    this.#put(name, { kind: undefined, willReturn: false, ltime: movedBy(ltime, -1), at: now });
   }
 
   /** The entries for a push/pull. Each has its age, so that passing it on does not extend its life. */

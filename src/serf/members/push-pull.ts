@@ -14,7 +14,7 @@ export function encodePushPull(
   clocks: SerfClocks,
   { members, departures }: MemberStatuses,
   userEvents: UserEvents,
-  settings?: string,
+  { settings, roster }: Pick<PushPullState, 'settings' | 'roster'> = {},
 ): Uint8Array {
   const shared = departures.shared(now);
   return encodeState({
@@ -25,6 +25,7 @@ export function encodePushPull(
     events: userEvents.slots(),
     queryLTime: clocks.query.time,
     settings,
+    roster,
     departures: shared.length > 0 ? shared : undefined,
   });
 }

@@ -1,31 +1,50 @@
 import { hostPort, ipBytes, ipText } from '../../base/address.ts';
 import { NO_BYTES } from '../../base/bytes.ts';
-import type { Millis } from '../../base/machine.ts';
+import { type LamportTime, laterOf } from '../../base/lamport-time.ts';
+import type { Address, Millis } from '../../base/machine.ts';
+import { keepNewest } from '../../base/newest.ts';
 import { byName } from '../../base/text.ts';
 import { isEphemeral } from '../../events/ephemeral.ts';
 import type { ClusterEvent, MemberInfo } from '../../events/event.ts';
 import type { MemberFacts } from '../../swim/delegate.ts';
+import { isAllowed } from '../../swim/members/admission.ts';
 import type { SerfContext } from '../context.ts';
-import type { Departures } from './departures.ts';
+import type { PushPullState, SharedAbsence, SharedRoster } from '../messages.ts';
+import { type Absence, ageOf, combine, isCovered, readAbsence, timeOf } from './absences.ts';
+import { type Departures, MAX_NAME_CHARS } from './departures.ts';
 import { infoOf, memberInfo, type SerfMemberView } from './table.ts';
 import { decodeTags } from './tags.ts';
 
 /** A save writes every member, so a larger cluster collects changes for longer. */
 const SAVE_DELAY_PER_MEMBER_MS = 10;
+/** Tag changes also become more frequent with the size, so their delay grows with its square, up to this limit. */
+const MAX_SAVE_DELAY_MS: Millis = 600_000;
+/** Bounds a push/pull, and the entries that peers can add. */
+const MAX_SHARED_ABSENCES = 1024;
+const MAX_REMOVED = 2048;
 
-/** Decides which absent members are expected back, also after this node has restarted (docs/protocol/departures.md). */
+/** Decides which absent members are expected back, also if this node is new or has restarted (docs/protocol/departures.md). */
 export class Roster {
   readonly #context: SerfContext;
   readonly #table: SerfMemberView;
   readonly #departures: () => Departures;
-  /** The members from before this node's start that have not been seen since. */
-  readonly #missing = new Map<string, { readonly facts: MemberFacts; readonly since: Millis }>();
+  /** The members from the saved roster or a peer's roster that have not been seen since. */
+  readonly #missing = new Map<string, Absence>();
+  /** The Lamport time of each removal. It outlasts the tombstone, because a partitioned peer may still list the member. */
+  readonly #removed = new Map<string, LamportTime>();
+  /** The members that the snapshot lists as failed, but that were removed while this node was down. */
+  readonly #omitted = new Set<string>();
   /** The names of the missing and left members, by address. */
   readonly #places = new Map<string, string>();
   /** The members whose kind of leave is saved. Ephemeral hosts are not among them. */
   readonly #leavers = new Set<string>();
   #savedLeaves = 0;
-  #isSaveDue = false;
+  #savedAddresses: ReadonlyMap<string, Address> = new Map();
+  #saveAt: Millis = Number.POSITIVE_INFINITY;
+  /** When the previous run last saved its roster. */
+  #previousSaveAt: Millis = Number.NEGATIVE_INFINITY;
+  /** Since when this node, or a peer whose complete roster it has merged, has followed the cluster without a break. */
+  #completeSince: Millis | undefined;
 
   constructor(context: SerfContext, table: SerfMemberView, departures: () => Departures) {
     this.#context = context;
@@ -35,7 +54,15 @@ export class Roster {
 
   start(now: Millis): void {
     const { config, clocks, self } = this.#context;
-    const { members = [], departures = [] } = config.peerStore?.roster ?? {};
+    const { members = [], departures = [], ageMs = 0 } = config.peerStore?.roster ?? {};
+    if (config.peerStore?.roster !== undefined) this.#previousSaveAt = now - ageMs;
+    const restore = (facts: MemberFacts, since: Millis): void => {
+      // While a removal would still be on record, only a peer that has seen the member alive may overrule the entry.
+      const validAt = ageMs > config.tombstoneTimeoutMs ? now - ageMs : Math.min(since, now - ageMs);
+      this.#add({ facts, since, validAt });
+    };
+    for (const { facts, tags, leaveTime = now } of config.peerStore === undefined ? [] : this.#table.failed)
+      if (!isEphemeral({ tags })) restore(facts, leaveTime);
     for (const { node, ltime } of departures) {
       if (clocks.member.reaches(ltime)) clocks.member.witness(ltime);
       this.#leavers.add(node);
@@ -45,8 +72,7 @@ export class Roster {
       const { name, address } = member;
       if (name === self || this.#table.get(name)?.status === 'alive') continue;
       const facts = { ...member, addr: ipBytes(address.ip) ?? NO_BYTES, port: address.port };
-      this.#missing.set(name, { facts, since: now - absentMs });
-      this.#places.set(hostPort(address), name);
+      restore(facts, now - absentMs);
     }
     this.#replace(hostPort({ ip: ipText(config.swim.addr) ?? '', port: config.swim.port }), self);
     // A stop that has expired meanwhile must not become a failure.
@@ -56,15 +82,59 @@ export class Roster {
 
   /** The absent members that are expected back, sorted by name. A stopped member has the status `left`. */
   expected(): MemberInfo[] {
-    const departures = this.#departures();
-    const unlisted = [...this.#missing]
-      .filter(([name]) => this.#table.get(name) === undefined)
-      .map(([name, { facts }]) =>
-        memberInfo(facts, decodeTags(facts.meta), departures.willReturn(name) ? 'left' : 'failed'),
-      );
+    const unlisted = [...this.#missing.keys()].flatMap((name) => this.unlisted(name) ?? []);
     return [...[...this.#table.failed, ...this.#table.left].map(infoOf), ...unlisted]
       .filter((member) => this.#isExpected(member))
       .sort(byName);
+  }
+
+  /** Returns a member that is known only from a roster. */
+  unlisted(name: string): MemberInfo | undefined {
+    const facts = this.#missing.get(name)?.facts;
+    if (facts === undefined || this.#table.get(name) !== undefined) return undefined;
+    return memberInfo(facts, decodeTags(facts.meta), this.#departures().willReturn(name) ? 'left' : 'failed');
+  }
+
+  absentSince(name: string): Millis | undefined {
+    return this.#missing.get(name)?.since;
+  }
+
+  /** The roster for a push/pull. The live members are in the rest of the message. */
+  shared(now: Millis): SharedRoster | undefined {
+    const { config, swim } = this.#context;
+    const expected = this.expected();
+    const since = this.#completeSince;
+    // Completeness matters only in a cluster in which some member saves its roster.
+    const isNeeded = config.peerStore !== undefined || since !== undefined;
+    if (expected.length === 0 && !isNeeded) return undefined;
+    const absent = expected
+      .filter(({ name }) => name.length <= MAX_NAME_CHARS)
+      .slice(0, MAX_SHARED_ABSENCES)
+      .flatMap(({ name }) => this.#sharedAbsence(now, name) ?? []);
+    // A peer does not add a suspected member that it does not know.
+    const isComplete = isNeeded && absent.length === expected.length && swim.members.counts.suspect === 0;
+    return { absent, isComplete, completeMs: since === undefined ? 0 : ageOf(now, since) };
+  }
+
+  /** Merges a peer's roster. Call this method after merging the peer's members and departures. */
+  merge(now: Millis, { roster, statusLTimes }: PushPullState): void {
+    // A push/pull with this node itself confirms nothing.
+    if (roster === undefined || this.#context.swim.members.size <= 1) return;
+    const { absent, isComplete, completeMs } = roster;
+    const peerSince = isComplete && completeMs > 0 ? timeOf(now, completeMs) : undefined;
+    const hasAll = this.#learn(now, absent, peerSince);
+    const listed = new Set(this.#missing.size > 0 ? absent.map(({ node }) => node) : []);
+    for (const [name, absence] of this.#missing) {
+      if (listed.has(name) || statusLTimes.has(name) || !isCovered(absence, peerSince)) continue;
+      if (this.#table.get(name) !== undefined) this.#omitted.add(name);
+      this.#forget(now, name);
+    }
+    if (isComplete && hasAll) this.#completeSince = Math.min(this.#completeSince ?? now, peerSince ?? now);
+  }
+
+  /** Saves the changes that are still being collected. */
+  flush(now: Millis): void {
+    if (Number.isFinite(this.#saveAt)) this.#save(now);
   }
 
   see(now: Millis, event: ClusterEvent): void {
@@ -75,7 +145,13 @@ export class Roster {
       const place = hostPort({ ip: ipText(addr) ?? '', port });
       const wasMissing = this.#missing.delete(name);
       const hasReplaced = member.status === 'alive' && this.#replace(place, name);
-      if (wasMissing || hasReplaced || !isEphemeral(member)) this.#saveSoon(now);
+      const saved = this.#savedAddresses.get(name);
+      const isTagChange = event.type === 'member-update' && saved !== undefined && hostPort(saved) === place;
+      if (wasMissing || hasReplaced || (saved !== undefined && isEphemeral(member))) this.#saveSoon(now);
+      else if (!isEphemeral(member)) this.#saveSoon(now, isTagChange);
+      this.#omitted.delete(name);
+      if (member.status === 'alive') this.#removed.delete(name);
+      else if (event.type === 'member-reap' && !isEphemeral(member)) this.#recordRemoval(name);
       if (event.type !== 'member-leave' || isEphemeral(member)) continue;
       this.#places.set(place, name);
       this.#leavers.add(name);
@@ -85,7 +161,7 @@ export class Roster {
   /** Handles a leave intent that a member or an operator has sent. */
   leaveIntent(now: Millis, name: string): void {
     if (this.#missing.has(name) || this.#leavers.has(name)) this.#saveSoon(now);
-    if (this.#missing.has(name) && !this.#departures().willReturn(name)) this.#forget(now, name);
+    if (this.#missing.has(name) && !this.#departures().willReturn(name)) this.#remove(now, name);
   }
 
   /**
@@ -99,7 +175,8 @@ export class Roster {
     for (const [name, { since }] of this.#missing) {
       const hasLeft = leftNames.has(name) || this.#leavers.has(name) || departures.of(name) !== undefined;
       if (departures.willReturn(name)) this.#leavers.add(name);
-      else if (hasLeft || now - since > this.#context.config.reconnectTimeoutMs) this.#forget(now, name);
+      else if (hasLeft) this.#remove(now, name);
+      else if (now - since > this.#context.config.reconnectTimeoutMs) this.#forget(now, name);
     }
     for (const [place, name] of this.#places) if (!this.#isAbsentAt(name, place)) this.#places.delete(place);
     for (const name of this.#leavers)
@@ -108,10 +185,95 @@ export class Roster {
     if (this.#leavers.size > 0 && this.#savedLeaves !== departures.version) this.#saveSoon(now);
   }
 
+  #sharedAbsence(now: Millis, node: string): SharedAbsence | undefined {
+    const departures = this.#departures();
+    const listed = this.#table.get(node);
+    const absence: Absence | undefined =
+      this.#missing.get(node) ?? (listed && { facts: listed.facts, since: listed.leaveTime ?? now });
+    if (absence === undefined) return undefined;
+    const { addr, port, meta, vsn } = absence.facts;
+    const isStopped = departures.willReturn(node);
+    return {
+      node,
+      addr,
+      port,
+      meta,
+      vsn,
+      isStopped,
+      ltime: isStopped ? 0 : laterOf(departures.returnLTime(node), listed?.statusLTime ?? 0),
+      absentMs: ageOf(now, absence.since),
+      unconfirmedMs: absence.validAt === undefined ? 0 : ageOf(now, absence.validAt),
+    };
+  }
+
+  /** Adds or updates the entries that a peer lists. Returns false if some did not fit. */
+  #learn(now: Millis, absent: readonly SharedAbsence[], peerSince: Millis | undefined): boolean {
+    const { config, counters } = this.#context;
+    let dropped = Math.max(0, absent.length - MAX_SHARED_ABSENCES);
+    let taken: ReadonlySet<string> | undefined;
+    for (const shared of absent.slice(0, MAX_SHARED_ABSENCES)) {
+      const { node } = shared;
+      const own = this.#missing.get(node);
+      if (own === undefined && this.#table.get(node) !== undefined && !this.#omitted.has(node)) continue;
+      const read = readAbsence(now, shared);
+      if (read === undefined || !isAllowed(read.facts.addr, config.swim.cidrsAllowed)) {
+        counters.add('drop:roster-entry');
+        continue;
+      }
+      const theirs = isCovered(read, peerSince) ? { ...read, validAt: undefined } : read;
+      if ((own === undefined && this.#isStale(now, theirs)) || !this.#mergeKind(now, shared)) continue;
+      const absence = own === undefined ? theirs : combine(own, theirs);
+      if (absence === own) continue;
+      const hasExpired =
+        !this.#departures().willReturn(node) && now - absence.since > config.reconnectTimeoutMs;
+      taken ??= this.#livePlaces();
+      if (own === undefined && (hasExpired || taken.has(hostPort(absence.facts.address)))) continue;
+      if (own === undefined && this.#missing.size >= MAX_SHARED_ABSENCES) {
+        dropped += 1;
+        continue;
+      }
+      this.#add(absence);
+      this.#saveSoon(now);
+    }
+    if (dropped > 0) counters.add('drop:roster-limit', dropped);
+    return dropped === 0;
+  }
+
+  /** True if this node, which lacks the member, knows better than the saved roster from which the entry comes. */
+  #isStale(now: Millis, absence: Absence): boolean {
+    const { validAt = now } = absence;
+    const mayBeUnrecorded = now - validAt > this.#context.config.tombstoneTimeoutMs;
+    return isCovered(absence, this.#completeSince) || (mayBeUnrecorded && validAt < this.#previousSaveAt);
+  }
+
+  /** Discards the leaves from which a failed member had returned. Returns false if the member is gone. */
+  #mergeKind(now: Millis, { node, isStopped, ltime }: SharedAbsence): boolean {
+    const departures = this.#departures();
+    if (isStopped || ltime <= (this.#removed.get(node) ?? -1)) return departures.willReturn(node);
+    departures.returned(now, node, ltime);
+    if (departures.of(node) !== undefined) return departures.willReturn(node);
+    if (this.#leavers.delete(node)) this.#saveSoon(now);
+    return true;
+  }
+
+  #livePlaces(): ReadonlySet<string> {
+    const alive = [...this.#table.values()].filter(({ status }) => status === 'alive');
+    return new Set(alive.map(({ facts }) => hostPort(facts.address)));
+  }
+
+  #add(absence: Absence): void {
+    const { name, address } = absence.facts;
+    this.#missing.set(name, absence);
+    this.#context.effects.memberChanged?.(name);
+    this.#places.set(hostPort(address), name);
+    this.#omitted.delete(name);
+    this.#removed.delete(name);
+  }
+
   #isExpected(member: Pick<MemberInfo, 'name' | 'status' | 'tags'>): boolean {
     const { name, status } = member;
     const departures = this.#departures();
-    if (name === this.#context.self || isEphemeral(member)) return false;
+    if (name === this.#context.self || isEphemeral(member) || this.#omitted.has(name)) return false;
     if (departures.willReturn(name)) return true;
     return status === 'alive' || (status === 'failed' && departures.of(name) === undefined);
   }
@@ -129,7 +291,19 @@ export class Roster {
     this.#places.delete(place);
     this.#missing.delete(name);
     this.#departures().replaced(name);
+    this.#context.effects.memberChanged?.(name);
+    this.#recordRemoval(name);
     return true;
+  }
+
+  #recordRemoval(name: string): void {
+    const ltime = this.#departures().leaveLTime(name) ?? this.#context.clocks.member.time;
+    keepNewest(this.#removed, name, ltime, MAX_REMOVED);
+  }
+
+  #remove(now: Millis, name: string): void {
+    this.#recordRemoval(name);
+    this.#forget(now, name);
   }
 
   #forget(now: Millis, name: string): void {
@@ -139,20 +313,23 @@ export class Roster {
     this.#saveSoon(now);
   }
 
-  #saveSoon(now: Millis): void {
+  #saveSoon(now: Millis, isTagChange = false): void {
     const { config, deadlines } = this.#context;
-    if (this.#isSaveDue || config.peerStore?.saveRoster === undefined) return;
-    this.#isSaveDue = true;
-    deadlines.set('roster', now + this.#table.size * SAVE_DELAY_PER_MEMBER_MS, (due) => this.#save(due));
+    const { size } = this.#table;
+    const at = now + Math.min(size * (isTagChange ? size : 1) * SAVE_DELAY_PER_MEMBER_MS, MAX_SAVE_DELAY_MS);
+    if (at >= this.#saveAt || config.peerStore?.saveRoster === undefined) return;
+    this.#saveAt = at;
+    deadlines.set('roster', at, (due) => this.flush(due));
   }
 
   #save(now: Millis): void {
-    this.#isSaveDue = false;
+    this.#saveAt = Number.POSITIVE_INFINITY;
     this.#savedLeaves = this.#departures().version;
     const members = new Map<string, { facts: MemberFacts; since: Millis | undefined }>(this.#missing);
     for (const member of this.#table.values())
       if (this.#isExpected(member))
         members.set(member.name, { facts: member.facts, since: member.leaveTime });
+    this.#savedAddresses = new Map([...members].map(([name, { facts }]) => [name, facts.address]));
     this.#context.config.peerStore?.saveRoster?.({
       members: [...members.values()].map(({ facts: { name, address, meta, vsn }, since }) => ({
         name,

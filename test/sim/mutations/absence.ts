@@ -3,10 +3,17 @@ import type { Mutation } from './mutation.ts';
 /** Bugs in what an agent remembers about absent members. */
 export const ABSENCE_MUTATIONS: readonly Mutation[] = [
   {
+    name: 'absence: a new host does not learn who is expected back',
+    scenarios: 'absence',
+    file: 'src/serf/delegate.ts',
+    from: 'this.#parts.roster.merge(now, decoded);',
+    to: '',
+  },
+  {
     name: 'absence: a restart forgets the members that have not returned',
     scenarios: 'absence',
     file: 'src/serf/members/roster.ts',
-    from: 'this.#missing.set(name, { facts, since: now - absentMs });',
+    from: 'restore(facts, now - absentMs);',
     to: '',
   },
   {

@@ -59,9 +59,17 @@ export class Peers {
     if (this.#members?.version !== version)
       this.#members = {
         version,
-        byName: new Map(this.#host.members().map((member) => [member.name, member])),
+        byName: new Map([...this.#failed(), ...this.#host.members()].map((member) => [member.name, member])),
       };
     return this.#members.byName;
+  }
+
+  /** Includes the members that failed before this agent started, which Serf's list lacks. Only they keep `expectedBack`. */
+  #failed(): MemberInfo[] {
+    const absent = this.#host.expectedBack?.() ?? [];
+    return absent.flatMap((member) =>
+      member.status === 'failed' ? [{ ...member, expectedBack: true }] : [],
+    );
   }
 
   isAlive(name: string): boolean {
@@ -104,6 +112,7 @@ export class Peers {
         isReeve: agent !== undefined || tags.has(JOBS_TAG),
         job: flagsIn(tags),
         storeId: storeIdIn(tags),
+        ...(info.expectedBack && { isUnseen: true }),
       };
     };
     return { self: this.#host.self, send: this.send, member };

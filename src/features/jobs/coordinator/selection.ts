@@ -15,7 +15,7 @@ type Filters = RequestOf<'job-targets'>;
 
 export interface SelectionSource extends Pick<ClusterParts, 'self' | 'member'> {
   readonly members: ReadonlyMap<string, MemberInfo>;
-  readonly services: Pick<ServiceCatalog, 'instances' | 'pending'>;
+  readonly services: Pick<ServiceCatalog, 'instances' | 'instancesOf' | 'pending'>;
 }
 
 const ID_SUFFIX_CHARS = 6;
@@ -140,7 +140,7 @@ function tagTests({ tags }: Filters): Test[] {
 /** A member passes if it has an instance of any of the services, whatever the health of that instance. */
 function serviceTests(
   { services: wanted }: Filters,
-  { services }: SelectionSource,
+  { services, members }: SelectionSource,
   absent: readonly string[],
 ): Test[] {
   if (wanted.length === 0) return [];
@@ -150,9 +150,16 @@ function serviceTests(
       `The services of '${pending}' are not known yet, so -service could miss targets; try again, or select the targets with -tag or -node`,
     );
   }
+  // The catalog does not list a member that failed before this agent started.
+  const failed = [...members.values()].flatMap((one) =>
+    one.status === 'failed' ? services.instancesOf(one) : [],
+  );
   const names = new Set<string>();
   for (const name of wanted) {
-    const instances = name === '' ? [] : services.instances(name);
+    const instances =
+      name === ''
+        ? []
+        : [...services.instances(name), ...failed.filter((one) => one.name === name.toLowerCase())];
     if (instances.length === 0 && wanted.length === 1 && absent.length > 0) throw absentProblem(absent);
     if (instances.length === 0)
       throw problem(`No member provides the service '${name}'; see 'reeve services'`);

@@ -24,9 +24,9 @@ const ENDINGS: readonly (readonly [Answer, (host: Host) => void])[] = [
 const LEAVE = ['gone', (host: Host) => host.leave()] as const;
 
 /**
- * Two hosts join the recovered cluster. One departs, and all members must agree on whether it is expected back. While the
- * other host, the witness, is down, a second cluster takes the name and address of the first. The witness must remember
- * the answer, and must return to its own cluster without merging the two.
+ * Two hosts join the recovered cluster. One departs, and all members must agree on whether it is expected back,
+ * including one that joins later. While the other host, the witness, is down, a second cluster takes the name and
+ * address of the first. The witness must remember the answer, and must return to its own cluster without a merge.
  */
 export async function moveHostAway(stage: Stage): Promise<void> {
   const { hosts, random } = stage;
@@ -44,8 +44,14 @@ export async function moveHostAway(stage: Stage): Promise<void> {
   await expectAnswer(isWitnessed ? [...hosts, witness] : hosts, mover, answer);
   await pass(stage, SAVE_MS);
   if (isWitnessed) await end(witness, pick(random, ENDINGS)[1]);
-  if (answer !== 'gone') forceLeave(pick(random, hosts), mover.name, false);
-  await expectAnswer(hosts, mover, 'gone');
+  const latecomer = startHost(stage, 3, 'latecomer', hosts);
+  const running = [...hosts, latecomer];
+  await expectAnswer(running, latecomer, 'alive');
+  await expectAnswer([latecomer], mover, answer);
+  await expectAgreement(stage, running);
+  if (answer !== 'gone') forceLeave(pick(random, running), mover.name, false);
+  await expectAnswer(running, mover, 'gone');
+  await end(latecomer, LEAVE[1]);
 
   const second = await startSecondCluster(stage, mover.name);
   // The witness may reach the second cluster before its own, and has only its state directory to find either.
@@ -58,6 +64,15 @@ export async function moveHostAway(stage: Stage): Promise<void> {
   await pass(stage, WATCH_MS);
   await expectAnswer(hosts, witness, 'alive');
   await expectAnswer([witness], mover, 'gone');
+  await expectAgreement(stage, [...hosts, witness]);
+}
+
+/** Waits until the hosts expect the same members back. */
+export async function expectAgreement(stage: Stage, hosts: readonly Host[]): Promise<void> {
+  const listOf = ({ agent }: Host): string =>
+    String(agent?.running?.cluster.expectedBack().map(({ name }) => name));
+  if (!(await passUntil(stage, () => new Set(hosts.map(listOf)).size === 1, MAX_SPREAD_MS)))
+    stage.fail('same-roster', hosts.map((host) => `${host.name} expects [${listOf(host)}]`).join(', '));
 }
 
 async function startSecondCluster(stage: Stage, name: string): Promise<readonly Host[]> {

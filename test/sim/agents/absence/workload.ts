@@ -4,7 +4,7 @@ import type { Agent } from '../agent.ts';
 import type { Host } from '../host.ts';
 import type { Stage } from '../stage.ts';
 import type { Workload } from '../workload.ts';
-import { moveHostAway } from './second-cluster.ts';
+import { expectAgreement, moveHostAway } from './second-cluster.ts';
 
 const POLL_MS: Millis = 1_000;
 /** An agent with a healthy disk has saved a new member after this time. */
@@ -12,6 +12,7 @@ const SAVE_MS: Millis = 500;
 
 /**
  * Checks throughout the faults that each agent expects the absent permanent hosts back, also after its own restart.
+ * After the recovery, all agents must expect the same members.
  * Every fourth seed ends with `moveHostAway`, so this workload must be the last.
  */
 export function absenceWorkload(stage: Stage): Workload {
@@ -54,6 +55,9 @@ export function absenceWorkload(stage: Stage): Workload {
     onEnd({ host, isExiting }, how) {
       if (isExiting && how !== 'restart') mayHaveLeft.add(host);
     },
-    finish: () => (stage.seed % 4 === 1 ? moveHostAway(stage) : undefined),
+    async finish() {
+      await expectAgreement(stage, stage.hosts);
+      if (stage.seed % 4 === 1) await moveHostAway(stage);
+    },
   };
 }

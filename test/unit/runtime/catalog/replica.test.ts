@@ -12,7 +12,7 @@ import { definition, statementOf } from '../../../support/services.ts';
 const WEB = statementOf([definition('web')]);
 const API = statementOf([definition('api')]);
 
-function rig() {
+function rig(unlisted?: MemberInfo) {
   const members = new Map<string, MemberInfo>();
   const requests: { to: string; settled: FetchSettled }[] = [];
   let now = 0;
@@ -21,6 +21,7 @@ function rig() {
     member: (name) => members.get(name),
     members: () => [...members.values()],
     memberCount: () => members.size,
+    unlisted: () => unlisted,
     anyPeer: () => 'peer',
     request: (to, _digest, settled) => void requests.push({ to, settled }),
   });
@@ -50,6 +51,19 @@ describe('the service catalog', () => {
     expect([listed(), replica.counters.get('drop:services-digest')]).toEqual([['web:8080 warning'], 1]);
     expect(reply(API.document.bytes)).toBe('peer');
     expect([listed(), replica.statements.stored.documents]).toEqual([['api:8080 warning'], 1]);
+  });
+
+  it.each([
+    [7, ['web']],
+    [8, []],
+  ])('asks peers for the services of an absent member: %i misses yield %j', (misses, names) => {
+    const absent = member('a', { tags: new Map(Object.entries(WEB.tags)), status: 'failed' });
+    const { replica, reply, listed } = rig(absent);
+    replica.membersChanged(0, ['a']);
+    for (let miss = 0; miss < misses; miss += 1) expect(reply(new Uint8Array())).toBe('peer');
+    reply(WEB.document.bytes);
+    expect(replica.catalog.instancesOf(absent).map(({ name }) => name)).toEqual(names);
+    expect([listed(), replica.catalog.pending()]).toEqual([[], []]);
   });
 
   it('does not revive old instances when a failed member returns with other services', () => {

@@ -42,7 +42,7 @@ function cluster(webTags: Record<string, string> = {}) {
     kill(node);
   };
   const lb = boot('lb', 1);
-  return { world, kill, boot, stop, lb, db: boot('db', 2, lb), web: boot('web', 3, lb) };
+  return { world, rosters, kill, boot, stop, lb, db: boot('db', 2, lb), web: boot('web', 3, lb) };
 }
 
 describe('the members that are expected back', () => {
@@ -93,6 +93,92 @@ describe('the members that are expected back', () => {
     expect(expected(lb)).toEqual([]);
     kill(lb);
     expect(expected(boot('lb', 1))).toEqual([]);
+  });
+});
+
+describe("a peer's roster", () => {
+  const remove = (on: Node, name: string) => on.run((now, id) => on.serf.forceLeave(now, id, name, false));
+
+  it('tells a new host who is expected back, without listing them or restarting their timeouts', () => {
+    const { world, boot, kill, stop, lb, db, web } = cluster({ role: 'web' });
+    stop(db);
+    kill(web);
+    world.run(150_000);
+    const late = boot('late', 5, boot('new', 4, lb));
+    expect(expected(late)).toEqual(['db left', 'web failed']);
+    expect(late.serf.expectedBack()[1]?.tags.get('role')).toBe('web');
+    expect(late.serf.members().map(({ name }) => name)).toEqual(['late', 'lb', 'new']);
+    world.run(70_000);
+    expect(expected(late)).toEqual(['web failed']);
+    world.run(110_000);
+    expect([lb, late].map(expected)).toEqual([[], []]);
+  });
+
+  it('tells a returning host since when a member has failed', () => {
+    const { world, boot, kill, stop, db, web } = cluster();
+    stop(db);
+    kill(web);
+    world.run(250_000);
+    const returned = boot('db', 2);
+    expect(expected(returned)).toEqual(['web failed']);
+    world.run(90_000);
+    expect(expected(returned)).toEqual([]);
+  });
+
+  it.each(['old', 'new', 'rebooted'])('does not restore a removed member on a peer that is %s', (kind) => {
+    const { world, boot, kill, stop, lb, db, web } = cluster();
+    stop(db);
+    stop(web);
+    remove(lb, 'web');
+    world.run(250_000);
+    let peer = kind === 'new' ? boot('new', 4, lb) : lb;
+    if (kind !== 'old') kill(lb);
+    if (kind === 'rebooted') peer = boot('lb', 1);
+    const returned = boot('db', 2);
+    returned.join(peer);
+    world.run(60_000);
+    expect(expected(peer)).not.toContain('web failed');
+    expect(expected(returned).includes('web failed')).toBe(kind === 'rebooted');
+  });
+
+  it('does not overrule a saved roster if the peer started during the absence', () => {
+    const { world, boot, kill, lb, db, web } = cluster();
+    for (const node of [lb, db, web]) kill(node);
+    world.run(250_000);
+    const peer = boot('late', 5, boot('new', 4));
+    const returned = boot('lb', 1);
+    returned.join(peer);
+    world.run(5_000);
+    for (const node of [returned, peer]) expect(expected(node)).toEqual(['db failed', 'web failed']);
+  });
+
+  it.each(['stop', 'removal'])('overrules a saved %s if the member has joined and failed since', (kind) => {
+    const { world, boot, kill, stop, lb, db, web } = cluster();
+    stop(web);
+    if (kind === 'removal') remove(lb, 'web');
+    world.run(5_000);
+    stop(db);
+    kill(boot('web', 3, lb));
+    world.run(40_000);
+    const nodes = [lb, boot('new', 4, lb), boot('db', 2)];
+    world.run(60_000);
+    for (const node of nodes) expect(expected(node)).toEqual(['web failed']);
+  });
+});
+
+describe('the saved roster', () => {
+  it('collects tag changes, and has them after a delay or a shutdown', () => {
+    const { world, rosters, lb, db, web } = cluster();
+    for (let host = 4; host <= 20; host += 1) addSerf(world, `n${host}`, host, {}).join(lb);
+    world.run(40_000);
+    const hasTag = (name: string) =>
+      rosters.get(name)?.members.some(({ meta }) => atob(meta).includes('load'));
+    web.run((now, id) => web.serf.setTags(now, id, new Map([['load', '1']])));
+    world.run(2_000);
+    db.serf.shutdown(world.now);
+    expect([hasTag('lb'), hasTag('db')]).toEqual([false, true]);
+    world.run(3_000);
+    expect(hasTag('lb')).toBe(true);
   });
 });
 

@@ -10,6 +10,8 @@ import type { SavedRun } from './saved-run.ts';
 
 /** The facts about one member that the coordinator takes from the member list. */
 export interface MemberView {
+  /** The member counts as failed because this agent has not seen it since its start. */
+  readonly isUnseen?: boolean;
   readonly status: MemberStatus;
   /** False for a Serf agent. */
   readonly isReeve: boolean;

@@ -147,11 +147,13 @@ export class TargetSession {
   #situation(now: Millis): Situation {
     const { run, parts, initial, isRestored, pollIntervalMs } = this.#context;
     const ofRun = { run, isRetry: initial.isRetry === true, isRestored: isRestored() };
+    const member = parts.member(this.node);
     return {
       ...this.known,
       ...ofRun,
       now,
-      member: parts.member(this.node),
+      // A coordinator that has just started must not give up early on the members that it has yet to meet.
+      member: member?.isUnseen ? undefined : member,
       pollIntervalMs: pollIntervalMs(),
     };
   }

@@ -41,11 +41,14 @@ function select(filters: Filters, pending: readonly string[] = []) {
   const peers = new Peers({
     self: 'web1',
     members: () => MEMBERS,
+    expectedBack: () => [member('db1', { status: 'failed', tags: new Map([['role', 'sql']]) })],
     services: { version: 1 },
   } as unknown as CoordinatorHost);
   const instances = (name = '') => (SERVICES[name] ?? []).map((node) => ({ node }) as ServiceInstance);
+  const instancesOf = ({ name: node }: MemberInfo) =>
+    node === 'db1' ? [{ node, name: 'sql' } as ServiceInstance] : [];
   const request = { job: 'deploy', nodes: [], tags: [], services: [], ...filters };
-  const services = { instances, pending: () => pending };
+  const services = { instances, instancesOf, pending: () => pending };
   return selectTargets(request, { ...peers.clusterFor(request.job), members: peers.members, services });
 }
 
@@ -53,6 +56,8 @@ describe('selecting targets', () => {
   it.each<[Filters, string]>([
     [{}, 'web2:unreachable web10 web1'],
     [{ tags: ['role=web'] }, 'serf1:refused web2:unreachable web10 web1'],
+    [{ tags: ['role=sql'] }, 'db1:unreachable'],
+    [{ services: ['sql'] }, 'db1:unreachable'],
     [{ nodes: ['spot1'] }, 'spot1:unreachable'],
     [{ tags: ['role=web.+'] }, 'cache1:refused'],
     [{ nodes: ['web1', 'cache1'], tags: ['role=web'] }, 'web1'],
