@@ -76,7 +76,7 @@ export class RememberedFailures {
    */
   reconcile(
     now: Millis,
-    { statusLTimes }: PushPullState,
+    { statusLTimes, departures = [] }: PushPullState,
     tombstones: readonly string[],
     isOwnJoin: boolean,
   ): void {
@@ -103,6 +103,14 @@ export class RememberedFailures {
       )
         continue;
       leaveIntent(now, { node, ltime: movedBy(record.statusLTime, 1), prune: true }, true);
+    }
+    // A peer that joined after the failure never listed the member, so it has only the record of the removal.
+    for (const { node, ltime, isGone, willReturn, ageSeconds } of departures) {
+      const record = table.get(node);
+      if (record?.status !== 'failed' || statusLTimes.has(node) || !isGone || willReturn) continue;
+      const hasFailedBefore = (record.leaveTime ?? now) <= Math.min(this.#startedAt, now - ageSeconds * 1000);
+      if (hasFailedBefore && ltime < this.#context.clocks.member.time)
+        leaveIntent(now, { node, ltime, prune: false }, true);
     }
   }
 

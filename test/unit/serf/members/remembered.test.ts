@@ -90,6 +90,23 @@ describe.each(['kill', 'leave'] as const)('an agent restarted after a %s', (how)
 });
 
 describe('remembered failures', () => {
+  it.each([
+    ['after', 120, 'left'],
+    ['before', 5, 'failed'],
+  ])('end only on a later force-leave that a new host reports (%s the failure)', (_, ageSeconds, status) => {
+    const { world, a, stop, start, forceLeave } = withFailure();
+    stop('kill');
+    forceLeave(false);
+    const late = addSerf(world, 'late', 9);
+    late.join(a);
+    world.run(5_000);
+    world.kill(a.address);
+    const again = start(ageSeconds);
+    again.join(late);
+    world.run(5_000);
+    expect(again.member('n3')?.status).toBe(status);
+  });
+
   it('do not include a member that was reaped', () => {
     const { world, stop, start } = withFailure();
     world.run(11 * MINUTE);
