@@ -17,6 +17,7 @@ export type Departure = 'stopped' | 'gone';
 interface Entry {
   /** Undefined if the kind is unknown or the member has returned. The entry then only rejects older reports. */
   kind: Departure | undefined;
+  hasReturned?: boolean;
   /** Also true for a member that is `gone` only because it was drained before it stopped. */
   willReturn: boolean;
   /** The time of the leave intent. Unlike the status time of a left member, it does not grow with every push/pull. */
@@ -75,7 +76,7 @@ export class Departures {
   /** Records that the member has been alive since its last leave. */
   back(name: string): void {
     const entry = this.#entries.get(name);
-    if (entry !== undefined) entry.kind = undefined;
+    if (entry !== undefined) Object.assign(entry, { kind: undefined, hasReturned: true });
   }
 
   /** The time of the leave that applies to the member. */
@@ -95,6 +96,7 @@ export class Departures {
     if (ltime <= (this.leaveLTime(name) ?? 0)) return;
     this.#entries.delete(name);
     this.#put(name, { kind: undefined, willReturn: false, ltime: movedBy(ltime, -1), at: now });
+    this.back(name);
   }
 
   /** The entries for a push/pull. Each has its age, so that passing it on does not extend its life. */
@@ -110,8 +112,11 @@ export class Departures {
       }));
   }
 
-  /** Merges the entries of a peer, or of this node before a restart. Call this method after merging the members. */
-  merge(now: Millis, shared: readonly SharedDeparture[] = []): void {
+  /**
+   * Merges the entries of a peer, or of this node before a restart. Call this method after merging the members.
+   * @param left the members that the peer lists as left
+   */
+  merge(now: Millis, shared: readonly SharedDeparture[] = [], left: readonly string[] = []): void {
     const { clocks, config, self } = this.#context;
     for (const { node, ltime, isGone, willReturn = false, ageSeconds } of shared.slice(0, MAX_DEPARTURES)) {
       const ageMs = ageSeconds * 1000;
@@ -119,6 +124,11 @@ export class Departures {
       const member = this.#members.get(node);
       const hasNewerIntent = member !== undefined && member.status !== 'left' && member.statusLTime > ltime;
       if (member?.status === 'alive' || hasNewerIntent) continue;
+      // A delayed alive message looks like a return. If the member has left all the same, its last leave applies again.
+      const known = this.#entries.get(node);
+      const hasReturned = known?.ltime === ltime && known.hasReturned === true;
+      if (hasReturned && (member === undefined ? left.includes(node) : member.status === 'left'))
+        this.#entries.delete(node);
       this.#put(node, {
         kind: isGone ? 'gone' : 'stopped',
         willReturn: willReturn || !isGone,

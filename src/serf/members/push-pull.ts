@@ -102,7 +102,7 @@ export function mergePushPull(
     if (clocks.member.reaches(ltime)) statuses.joinIntent(now, { ltime, node }, true);
     else unexplained += 1;
   }
-  statuses.departures.merge(now, state.departures);
+  statuses.departures.merge(now, state.departures, state.leftMembers);
   if (targets.ignoreOld && isNear) userEvents.ignoreBefore(state.eventLTime);
   const slots = state.events.filter((slot): slot is EventSlot => slot !== null);
   slots.sort((a, b) => compareTimes(a.ltime, b.ltime));

@@ -18,6 +18,10 @@ describe('whole agents with all features in a simulated cluster', () => {
     expect(Object.keys(FAULTS).filter((name) => !seen.has(name))).toEqual([]);
   });
 
+  it('agree on a stopped member whose alive message has arrived after its leave', async () => {
+    expect((await tryAgents(66)).violation).toBeUndefined();
+  });
+
   it('behave identically in two runs of one seed', async () => {
     expect(await tryAgents(12)).toEqual(await tryAgents(12));
   });
