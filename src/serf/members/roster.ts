@@ -292,7 +292,8 @@ export class Roster {
     this.#missing.delete(name);
     this.#departures().replaced(name);
     this.#context.effects.memberChanged?.(name);
-    this.#recordRemoval(name);
+    // Peers cannot learn that a failed member was replaced, so a record of that would make this node disagree indefinitely.
+    if (this.#departures().of(name) !== undefined) this.#recordRemoval(name);
     return true;
   }
 

@@ -18,8 +18,12 @@ describe('whole agents with all features in a simulated cluster', () => {
     expect(Object.keys(FAULTS).filter((name) => !seen.has(name))).toEqual([]);
   });
 
-  it('agree on a stopped member whose alive message has arrived after its leave', async () => {
-    expect((await tryAgents(66)).violation).toBeUndefined();
+  it.each([
+    ['agree on a stopped member whose alive message has arrived after its leave', 66],
+    ['agree on a failed member whose address only one of them has seen reused', 264],
+    ["spare a duty's owner while the standby recovers from a stall", 267],
+  ])('%s', async (_title, seed) => {
+    expect((await tryAgents(seed)).violation).toBeUndefined();
   });
 
   it('behave identically in two runs of one seed', async () => {

@@ -82,8 +82,9 @@ export class Duties {
   get tags(): ReadonlyMap<string, string> {
     const held = this.#held;
     const statuses = new Map(this.#offered.map(({ rule, status }) => [rule.name, status]));
-    // A job's run recognizes a stopped candidate by its last tags, and then spares the remaining candidate.
-    for (const rule of this.#stopped)
+    // A job's run recognizes a stopped or stalled candidate by its tags, and then spares the remaining candidate.
+    const stalled = this.all.filter(({ isRetired, rule }) => !isRetired && !statuses.has(rule.name));
+    for (const rule of [...this.#stopped, ...stalled.map((duty) => duty.rule)])
       if (!held.has(rule.name)) statuses.set(rule.name, { ...statusOfRule(rule), weight: 0 });
     return dutyTags(statuses, held);
   }

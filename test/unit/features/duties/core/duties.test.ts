@@ -197,8 +197,8 @@ describe('an owner', () => {
     me.look();
     expect([me.phase, me.told]).toEqual(['free', ['lost vip']]);
     expect(me.why).toMatch('this agent stalled for 5s');
-    // Nobody waits for it meanwhile.
-    expect(me.duties.tags.has('duties')).toBe(false);
+    // No member waits for a candidate with weight 0.
+    expect(me.duties.tags.get('duties')).toMatch(/^\w+\W0$/);
     me.members = [host('a', { duties: '' })];
     expect(me.run(20 * SECOND).phase).toBe('free');
     me.sight = { exchanges: 2 };
