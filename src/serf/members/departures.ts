@@ -58,10 +58,15 @@ export class Departures {
     return this.of(name) !== undefined && this.#entries.get(name)?.willReturn === true;
   }
 
-  /** Records that the address of a member that has left now belongs to another member. */
+  /**
+   * Records that the address of an absent member now belongs to another member. This also overrules a leave from which the
+   * member had returned, because a peer that has missed the return still expects the member.
+   */
   replaced(name: string): void {
     const entry = this.#entries.get(name);
-    if (entry?.kind !== undefined) this.#put(name, { ...entry, kind: 'gone', willReturn: false });
+    if (entry?.hasReturned === true) this.#entries.delete(name);
+    else if (entry?.kind === undefined) return;
+    this.#put(name, { ...entry, kind: 'gone', willReturn: false, hasReturned: false });
   }
 
   /** Records a leave intent. Returns true if the intent has a kind and is newer than the member's recorded leave. */

@@ -277,6 +277,7 @@ export class MemberStatuses {
       if (record.name === name) continue;
       const text = `EventMemberReap (address reused by ${name}): ${record.name} ${addressOf(record)}`;
       this.#log('INFO', 'EventMemberReap (address reused)', text, record);
+      this.departures.replaced(record.name);
       this.#erase(now, record, `because ${name} now uses its address`);
     }
   }

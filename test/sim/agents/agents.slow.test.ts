@@ -21,6 +21,7 @@ describe('whole agents with all features in a simulated cluster', () => {
   it.each([
     ['agree on a stopped member whose alive message has arrived after its leave', 66],
     ['agree on a failed member whose address only one of them has seen reused', 264],
+    ['agree on a replaced member whose return some of them have missed', 384],
     ["spare a duty's owner while the standby recovers from a stall", 267],
   ])('%s', async (_title, seed) => {
     expect((await tryAgents(seed)).violation).toBeUndefined();
