@@ -17,5 +17,5 @@ export function manualFiles(): string[] {
       .map((entry) => relative(ROOT, join(entry.parentPath, entry.name)))
       .filter((path) => wanted.test(path)),
   );
-  return ['README.md', 'CHANGELOG.md', 'CONTRIBUTING.md', ...files].sort();
+  return ['README.md', 'CHANGELOG.md', 'CONTRIBUTING.md', 'SECURITY.md', ...files].sort();
 }

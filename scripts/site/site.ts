@@ -38,7 +38,7 @@ export function sources(): readonly Source[] {
       .filter((name) => name.endsWith('.md'))
       .map((name) => `${folder}/${name}`),
   );
-  const paths = ['README.md', 'CONTRIBUTING.md', 'CHANGELOG.md', ...below.sort()];
+  const paths = ['README.md', 'CONTRIBUTING.md', 'CHANGELOG.md', 'SECURITY.md', ...below.sort()];
   return paths.map((path) => ({ path, text: readFileSync(join(ROOT, path), 'utf8') }));
 }
 

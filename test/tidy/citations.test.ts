@@ -11,6 +11,7 @@ const PAGES = read([
   'README.md',
   'CHANGELOG.md',
   'CONTRIBUTING.md',
+  'SECURITY.md',
   ...['docs', 'packaging', 'handlers-examples'].flatMap((folder) => pathsBelow(folder, '.md')),
 ]);
 const CODE = read(

@@ -6,6 +6,7 @@ import { pathsBelow, textOf } from './source.ts';
 const PAGES: readonly Text[] = [
   'README.md',
   'CONTRIBUTING.md',
+  'SECURITY.md',
   ...['docs', 'packaging', 'handlers-examples'].flatMap((folder) => pathsBelow(folder, '.md')),
 ]
   .filter((path) => !path.startsWith('docs/protocol/'))
