@@ -13,6 +13,7 @@ describe('the count of members by release', () => {
       'reeve 0.1.0': '0',
       'reeve 0.2.0': '0',
       'reeve 0.3.0': '1',
+      'reeve 0.4.0': '0',
       other: '1',
     });
   });
