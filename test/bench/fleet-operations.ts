@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs';
-import { runProgram } from '../interop/helpers.ts';
-import { AGENT, type Agent, connect, median, sleep, usage } from './fleet.ts';
+import { reeveCli } from '../support/agents.ts';
+import { until } from '../support/until.ts';
+import { type Agent, connect, median, sleep, usage } from './fleet.ts';
 import { print } from './isolated.ts';
 
 /** Measures the everyday operations of a settled fleet whose agents declare the job `nothing`. */
@@ -15,10 +16,8 @@ async function untilLogged(agents: readonly Agent[], text: string, act: () => un
   for (const agent of agents) agent.output = '';
   const from = performance.now();
   await act();
-  while (!agents.every(({ output }) => output.includes(text))) {
-    if (performance.now() - from > MAX_WAIT_MS) throw new Error(`Not every agent has logged '${text}'.`);
-    await sleep(5);
-  }
+  const isLogged = () => agents.every(({ output }) => output.includes(text));
+  await until(`'${text}' in every log`, isLogged, { limitMs: MAX_WAIT_MS, pollMs: 5 });
   return performance.now() - from;
 }
 
@@ -54,12 +53,9 @@ export async function measureOperations(agents: readonly Agent[]): Promise<void>
   );
   await report('job on all hosts', async () => {
     const from = performance.now();
-    const { code, stdout, stderr } = await runProgram(
-      [process.execPath, AGENT, 'job', 'run', `-rpc-addr=${first.ip}:7373`, 'nothing'],
-      {
-        timeoutMs: MAX_WAIT_MS,
-      },
-    );
+    const { code, stdout, stderr } = await reeveCli(['job', 'run', `-rpc-addr=${first.ip}:7373`, 'nothing'], {
+      timeoutMs: MAX_WAIT_MS,
+    });
     if (code !== 0 || !stdout.includes(`${agents.length} succeeded`)) throw new Error(stdout + stderr);
     return performance.now() - from;
   });

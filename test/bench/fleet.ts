@@ -1,15 +1,14 @@
-import { type ChildProcess, spawn } from 'node:child_process';
+import type { ChildProcess } from 'node:child_process';
 import { readdirSync, readFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { fileURLToPath } from 'node:url';
 import { RpcClient } from '../../src/servers/rpc/client/client.ts';
+import { AGENT, kill, launch } from '../support/agents.ts';
+import { type Probe, until } from '../support/until.ts';
 
 /** Agents as processes, for benchmarks: ours and real Serf's, each on its own loopback address and default ports. */
 
-export const AGENT = fileURLToPath(new URL('../../dist/bin/agent.js', import.meta.url));
-
 /** Certificates that it names are read by every start of Node.js, which would add 2 MiB and hide differences of time. */
-const { NODE_EXTRA_CA_CERTS: _, ...ENV } = process.env;
+const ENV = { ...process.env, NODE_EXTRA_CA_CERTS: undefined };
 
 export interface Agent {
   readonly kind: 'reeve' | 'serf';
@@ -43,9 +42,8 @@ export function startAgent(
 ): Agent {
   const common = ['agent', `-node=${name}`, `-bind=${ip}`, `-rpc-addr=${ip}:7373`, ...args];
   const command = kind === 'reeve' ? [process.execPath, ...nodeFlags, AGENT] : [more.serf ?? 'serf'];
-  const [program = '', ...before] = [...(more.enter ?? []), ...command];
-  const child = spawn(program, [...before, ...common], {
-    stdio: ['ignore', 'pipe', 'pipe'],
+  const child = launch([...command, ...common], {
+    within: more.enter ?? [],
     env: ENV,
     detached: more.ownSession ?? false,
   });
@@ -53,8 +51,8 @@ export function startAgent(
   const keep = (chunk: Buffer): void => {
     agent.output = (agent.output + chunk.toString()).slice(-65_536);
   };
-  child.stdout.on('data', keep);
-  child.stderr.on('data', keep);
+  child.stdout?.on('data', keep);
+  child.stderr?.on('data', keep);
   started.push(agent);
   return agent;
 }
@@ -74,7 +72,7 @@ export async function formCluster(
   }
   const isWhole = async (agent: Agent): Promise<boolean> =>
     [...(await statuses(agent)).values()].filter((status) => status === 'alive').length === size;
-  await until(
+  await timeUntil(
     `${size} members`,
     async () => (await Promise.all(agents.map(isWhole))).every(Boolean),
     120_000,
@@ -84,11 +82,7 @@ export async function formCluster(
 
 /** Ends every process started here, and nothing else. */
 export async function stopAll(): Promise<void> {
-  const running = started.filter(
-    (agent) => agent.process.exitCode === null && agent.process.signalCode === null,
-  );
-  for (const agent of running) agent.process.kill('SIGKILL');
-  await Promise.all(running.map((agent) => new Promise((resolve) => agent.process.once('exit', resolve))));
+  await Promise.all(started.map((agent) => kill(agent.process)));
 }
 
 export function connect(agent: Agent): Promise<RpcClient> {
@@ -101,14 +95,16 @@ export async function statuses(agent: Agent): Promise<Map<string, string>> {
   return new Map((await client.members()).map((member) => [member.name, member.status]));
 }
 
-/** Polls until `probe` holds; returns the milliseconds it took, or throws after `limitMs`. */
-export async function until(what: string, probe: () => Promise<boolean>, limitMs: number): Promise<number> {
+/** Returns the milliseconds until `probe` holds. The fixed interval gives every measurement the same resolution and load. */
+export async function timeUntil(
+  what: string,
+  probe: Probe<true>,
+  limitMs: number,
+  pollMs = 100,
+): Promise<number> {
   const from = performance.now();
-  for (;;) {
-    if (await probe().catch(() => false)) return performance.now() - from;
-    if (performance.now() - from > limitMs) throw new Error(`gave up waiting after ${limitMs} ms: ${what}`);
-    await sleep(100);
-  }
+  await until(what, probe, { limitMs, pollMs });
+  return performance.now() - from;
 }
 
 /** CPU seconds a process has used, and its resident MiB (proc(5)). */

@@ -1,5 +1,15 @@
 import type { RpcClient } from '../../src/servers/rpc/client/client.ts';
-import { type Agent, connect, median, sleep, startAgent, statuses, stopAll, until, usage } from './fleet.ts';
+import {
+  type Agent,
+  connect,
+  median,
+  sleep,
+  startAgent,
+  statuses,
+  stopAll,
+  timeUntil,
+  usage,
+} from './fleet.ts';
 
 /**
  * Forty agents on one machine form one cluster from one seed, idle beside a real Serf agent, then lose four of their
@@ -60,7 +70,7 @@ async function idle(agents: readonly Agent[]): Promise<void> {
 
 async function main(): Promise<void> {
   const seed = startAgent('reeve', 'n1', '127.90.0.1');
-  await until('the seed answers', async () => (await statuses(seed)).size === 1, 20_000);
+  await timeUntil('the seed answers', async () => (await statuses(seed)).size === 1, 20_000);
   const agents = [seed];
   const from = performance.now();
   for (let i = 2; i <= SIZE; i += 1) {
@@ -76,13 +86,13 @@ async function main(): Promise<void> {
     }
     return true;
   };
-  await until('all see all', () => complete(SIZE), 180_000);
+  await timeUntil('all see all', () => complete(SIZE), 180_000);
   line(`${SIZE} agents, one seed, all see all after`, seconds(performance.now() - from));
   const serf = startAgent('serf', 'real', '127.90.0.200', ['-retry-join=127.90.0.1', '-retry-interval=1s']);
   serf.process.on('error', () => undefined);
   await sleep(500);
   if (serf.pid !== 0 && serf.process.exitCode === null) {
-    await until('all see the real serf', () => complete(SIZE + 1), 60_000);
+    await timeUntil('all see the real serf', () => complete(SIZE + 1), 60_000);
     agents.push(serf);
   }
   const { failed, clients } = await watch(agents);
@@ -92,10 +102,10 @@ async function main(): Promise<void> {
   const survivors = agents.filter((agent) => !dying.includes(agent));
   const killedAt = performance.now();
   for (const agent of dying) agent.process.kill('SIGKILL');
-  const first = await until('somebody reports a failure', async () => failed.size > 0, 120_000);
+  const first = await timeUntil('somebody reports a failure', async () => failed.size > 0, 120_000);
   const everybody = async (): Promise<boolean> =>
     dying.every((agent) => survivors.every((by) => failed.get(agent.name)?.has(by.name) === true));
-  await until('everybody reports all four', everybody, 180_000);
+  await timeUntil('everybody reports all four', everybody, 180_000);
   line(
     `${KILLED} killed: first report, all reports by all`,
     `${seconds(first)}, ${seconds(performance.now() - killedAt)}`,

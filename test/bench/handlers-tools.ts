@@ -1,7 +1,7 @@
 import { existsSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { type Agent, sleep, startAgent, statuses, until } from './fleet.ts';
+import { type Agent, sleep, startAgent, statuses, timeUntil } from './fleet.ts';
 
 /** What the parts of the benchmark of handlers share: a folder, agents, printed lines, and what counts as a failure. */
 
@@ -41,7 +41,7 @@ export async function agentOf(
   agent.process.on('error', () => undefined);
   await sleep(200);
   if (agent.pid === 0) return undefined;
-  await until(`${name} answers`, async () => (await statuses(agent)).size > 0, 20_000);
+  await timeUntil(`${name} answers`, async () => (await statuses(agent)).size > 0, 20_000);
   return agent;
 }
 

@@ -1,6 +1,6 @@
 import { writeFileSync } from 'node:fs';
 import type { RpcClient } from '../../src/servers/rpc/client/client.ts';
-import { type Agent, connect, median, sleep, statuses, stopAll, treeCpuSeconds, until } from './fleet.ts';
+import { type Agent, connect, median, sleep, statuses, stopAll, timeUntil, treeCpuSeconds } from './fleet.ts';
 import { memory } from './handlers-hung.ts';
 import {
   agentOf,
@@ -75,11 +75,11 @@ async function runCost(
   await using client = await connect(agent);
   const done = (): number => bytesOf(out);
   await send(client, WINDOW, WINDOW, done);
-  await until('the first runs', async () => done() >= WINDOW, 20_000);
+  await timeUntil('the first runs', async () => done() >= WINDOW, 20_000);
   const cpuBefore = treeCpuSeconds(agent.pid);
   const from = performance.now();
   await send(client, RUNS, WINDOW, () => done() - WINDOW);
-  await until('all runs', async () => done() >= RUNS + WINDOW, 120_000);
+  await timeUntil('all runs', async () => done() >= RUNS + WINDOW, 120_000);
   const seconds = (performance.now() - from) / 1000;
   const cpuMs = ((treeCpuSeconds(agent.pid) - cpuBefore) * 1000) / RUNS;
   agent.process.kill('SIGKILL');
@@ -131,7 +131,7 @@ async function slowHandler(kind: Agent['kind'], ip: string, peerIp: string): Pro
   if (agent === undefined) return line(`${kind}: delay by a slow handler`, 'no serf is installed');
   const peer = await agentOf('reeve', `peer-${kind}`, peerIp, [`-retry-join=${ip}`, '-retry-interval=1s']);
   if (peer === undefined) return;
-  await until('both see both', async () => (await statuses(peer)).size === 2, 20_000);
+  await timeUntil('both see both', async () => (await statuses(peer)).size === 2, 20_000);
   await using client = await connect(agent);
   await using watcher = await connect(peer);
   const before = await pings(watcher, agent.name, 5);
@@ -143,7 +143,7 @@ async function slowHandler(kind: Agent['kind'], ip: string, peerIp: string): Pro
     await sleep(200);
   }
   const during = await pings(watcher, agent.name, 5);
-  await until(
+  await timeUntil(
     'the fast ones',
     async () => linesOf(`fast-${kind}`).length >= rounds,
     (SLOW_SECONDS + 30) * 1000,
@@ -214,7 +214,7 @@ async function persistent(acknowledge: boolean, ip: string): Promise<void> {
   const done = (): number => Math.floor(bytesOf(name) / 10);
   const from = performance.now();
   await send(client, STREAMED, STREAM_WINDOW, done);
-  await until('the last one', async () => done() >= STREAMED, 60_000).catch(() => undefined);
+  await timeUntil('the last one', async () => done() >= STREAMED, 60_000).catch(() => undefined);
   const seconds = (performance.now() - from) / 1000;
   const seen = new Set(linesOf(name));
   const lost = STREAMED - seen.size;

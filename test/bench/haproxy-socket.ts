@@ -1,7 +1,9 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { HAPROXY_BIN } from '../support/interop.ts';
-import { BALANCER } from '../support/load-balancer/site.ts';
+import { BALANCER, MAX_CHANGE_MS } from '../support/load-balancer/site.ts';
 import { openSocketSite, serving, startHost } from '../support/load-balancer/socket-site.ts';
+import { until } from '../support/until.ts';
+import { timeUntil } from './fleet.ts';
 
 /**
  * Measures the time from `kill -9` of an agent until HAProxy's socket shows the host out of service in every backend.
@@ -32,17 +34,21 @@ try {
       !(await serving(site)).some((one) => one.endsWith(`/${host}`));
     site.agent(host)?.kill('SIGKILL');
     const [failedMs, unusedMs] = await Promise.all([
-      site.until('the failure is reported', isFailed, 60_000, POLL_MS),
-      site.until('HAProxy stops using the host', isUnused, 60_000, POLL_MS),
+      timeUntil('the failure is reported', isFailed, 60_000, POLL_MS),
+      timeUntil('HAProxy stops using the host', isUnused, 60_000, POLL_MS),
     ]);
     const [renderer] = await site.rpc(BALANCER, async (client) => {
-      await site.until('the render has ended', async () => (await client.renderers())[0]?.state === 'idle');
+      await until(
+        'the render has ended',
+        async () => (await client.renderers())[0]?.state === 'idle',
+        MAX_CHANGE_MS,
+      );
       return await client.renderers();
     });
     const renderMs = renderer?.attempts.findLast(({ outcome }) => outcome !== 'unchanged')?.durationMs;
     print(`| ${host} | ${failedMs} | ${unusedMs} | ${renderMs} | ${site.versions().length - reloads} |`);
     startHost(site, host, 'lan');
-    await site.until('the host is back', async () => (await serving(site)).length === 2 * HOSTS);
+    await until('the host is back', async () => (await serving(site)).length === 2 * HOSTS, MAX_CHANGE_MS);
   }
 } finally {
   await site.close();

@@ -15,7 +15,8 @@ import {
   WEBS,
   without,
 } from '../support/load-balancer/phases.ts';
-import { BALANCER, Site } from '../support/load-balancer/site.ts';
+import { BALANCER, MAX_CHANGE_MS, Site } from '../support/load-balancer/site.ts';
+import { until } from '../support/until.ts';
 
 /**
  * Ten web servers behind haproxy with its recipe, and everything that can happen to them, before a client that counts:
@@ -83,13 +84,13 @@ async function partition(at: Site): Promise<Phase[]> {
   return [
     await phase(`the balancer hears nobody for ${CUT_SECONDS} s`, async () => {
       at.net.cut([BALANCER], 'gossip');
-      await at.until('a guard holds', async () => (await held(at)).length > 0, 60_000, 500);
+      await until('a guard holds', async () => (await held(at)).length > 0, { limitMs: 60_000, pollMs: 500 });
       at.agent('web9')?.kill('SIGKILL');
       await sleep(CUT_SECONDS * 1_000);
     }),
     await phase('the partition heals, and one is really gone', async () => {
       at.net.heal();
-      await at.until('it is taken out', () => !at.servers().includes('web9'), 90_000);
+      await until('it is taken out', () => !at.servers().includes('web9'), 90_000);
       await listed(at, without('web9'));
     }),
   ];
@@ -106,7 +107,7 @@ async function run(haproxy: string, server: string): Promise<string[]> {
     await listed(at, WEBS);
     await at.startBalancer();
     at.startLoad();
-    await at.until('answers', () => at.asked.length > 100);
+    await until('answers', () => at.asked.length > 100, MAX_CHANGE_MS);
     const phases = await story(at);
     await sleep(3_000);
     const outcomes = phases.map((one) => outcomeOf(at, one));

@@ -2,14 +2,12 @@
  * Memory of an agent with 1,000 and 5,000 members: a quarter of a minute after they joined, after 300 calls of `members`,
  * and half a minute later. Arguments are other built commands to measure beside ours, such as an earlier release.
  */
-import { type ChildProcess, spawn } from 'node:child_process';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { fileURLToPath } from 'node:url';
 import { RpcClient } from '../../src/servers/rpc/client/client.ts';
+import { AGENT, spawnReeve } from '../support/agents.ts';
 import { openCrowd } from './fake-members.ts';
-import { ENV, until, usage } from './fleet.ts';
+import { ENV, timeUntil, usage } from './fleet.ts';
 
-const AGENT = fileURLToPath(new URL('../../dist/bin/agent.js', import.meta.url));
 const SIZES = [1_000, 5_000];
 const CALLS = 300;
 const SETTLE_MS = 15_000;
@@ -19,11 +17,11 @@ const CROWD_PORT = 7_950;
 async function measure(command: string, ip: string, size: number): Promise<readonly number[]> {
   const crowd = await openCrowd(CROWD_PORT);
   const flags = ['run', '-node=memory', `-bind=${ip}`, `-rpc-addr=${ip}:7373`];
-  const agent: ChildProcess = spawn(process.execPath, [command, ...flags], { stdio: 'ignore', env: ENV });
+  const agent = spawnReeve(flags, { program: command, stdio: 'ignore', env: ENV });
   const connect = (): Promise<RpcClient> => RpcClient.connect({ address: { host: ip, port: 7373 } });
   const resident = (): number => usage(agent.pid ?? 0).residentMiB;
   try {
-    await until('the agent answers', async () => (await connect()).close().then(() => true), 30_000);
+    await timeUntil('the agent answers', async () => (await connect()).close().then(() => true), 30_000);
     await crowd.join(ip, size);
     await sleep(SETTLE_MS);
     const settled = resident();

@@ -1,9 +1,10 @@
-import { execFileSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { reeveOutput } from '../support/agents.ts';
 import { HAPROXY_BIN, SERF_BIN } from '../support/interop.ts';
-import { AGENT, type Agent, connect, median, sleep, startAgent, statuses, stopAll, until } from './fleet.ts';
+import { until } from '../support/until.ts';
+import { type Agent, connect, median, sleep, startAgent, statuses, stopAll, timeUntil } from './fleet.ts';
 import { print } from './isolated.ts';
 
 /**
@@ -69,13 +70,11 @@ class Site {
       joinedAt = performance.now();
       await client.join([`${this.#block}.1`]);
     }
-    for (;;) {
-      const text = readFileSync(this.#file, 'utf8');
-      const tookMs = performance.now() - joinedAt;
-      if (servers.every(({ name }) => text.includes(`server ${name} `))) return tookMs;
-      if (tookMs > MAX_WAIT_MS) throw new Error(`${this.#kind} does not list the new servers:\n${text}`);
-      await sleep(POLL_MS);
-    }
+    const read = () => readFileSync(this.#file, 'utf8');
+    const listsAll = (text: string) => servers.every(({ name }) => text.includes(`server ${name} `));
+    const options = { limitMs: MAX_WAIT_MS, pollMs: POLL_MS, failFast: true, context: read };
+    await until(`${this.#kind} to list the new servers`, () => listsAll(read()), options);
+    return performance.now() - joinedAt;
   }
 
   get reloads(): number {
@@ -87,18 +86,14 @@ class Site {
     const agent = startAgent(kind, `host${this.#hosts}`, `${this.#block}.${this.#hosts}`, args, [], {
       serf: SERF_BIN,
     });
-    await until(`${agent.ip} has started`, async () => (await statuses(agent)).size > 0, MAX_WAIT_MS);
+    await timeUntil(`${agent.ip} has started`, async () => (await statuses(agent)).size > 0, MAX_WAIT_MS);
     return agent;
   }
 
   #installRecipe(): string[] {
     const directory = `-config-dir=${this.#folder}/conf`;
     const commands = [`-set=check=${HAPROXY_BIN} -c -f {staged}`, `-set=reload=sh ${this.#folder}/reload.sh`];
-    execFileSync(
-      process.execPath,
-      [AGENT, 'recipe', 'add', directory, `-target=${this.#file}`, ...commands, 'haproxy'],
-      { stdio: 'pipe' },
-    );
+    reeveOutput(['recipe', 'add', directory, `-target=${this.#file}`, ...commands, 'haproxy']);
     return [directory, `-state-dir=${this.#folder}/state`];
   }
 

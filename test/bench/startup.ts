@@ -3,14 +3,13 @@
  * a busy machine slows all alike. Arguments are other built commands to measure beside ours, such as an earlier release;
  * real Serf is measured where it is installed. `ROUNDS` says how often, `NODE` which Node.js runs them.
  */
-import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
+import { type ChildProcess, spawnSync } from 'node:child_process';
 import { readdirSync, readFileSync } from 'node:fs';
 import { connect } from 'node:net';
-import { setTimeout as sleep } from 'node:timers/promises';
-import { fileURLToPath } from 'node:url';
+import { AGENT, kill, launch } from '../support/agents.ts';
+import { until } from '../support/until.ts';
 import { ENV, median } from './fleet.ts';
 
-const AGENT = fileURLToPath(new URL('../../dist/bin/agent.js', import.meta.url));
 const NODE = process.env['NODE'] ?? process.execPath;
 const ROUNDS = Number(process.env['ROUNDS'] ?? 30);
 const READY_MS = 20_000;
@@ -43,17 +42,15 @@ interface Started extends Cost {
 }
 
 /** Starts an agent and knocks at its RPC port until it answers. */
-async function startAgent([program = '', ...words]: readonly string[]): Promise<Started> {
+async function startAgent(words: readonly string[]): Promise<Started> {
   hosts += 1;
   const ip = `127.50.9.${hosts % 250}`;
   const flags = [`-node=n${hosts}`, `-bind=${ip}`, `-rpc-addr=${ip}:7373`];
   const began = performance.now();
-  const agent = spawn(program, [...words, ...flags], { stdio: 'ignore', env: ENV });
-  while (!(await answers(ip))) {
-    const isLate = performance.now() - began > READY_MS;
-    if (agent.exitCode !== null || isLate) throw new Error(`${program} did not start`);
-    await sleep(1);
-  }
+  const agent = launch([...words, ...flags], { stdio: 'ignore', env: ENV });
+  const isOver = () => agent.exitCode !== null || answers(ip);
+  await until(`${words[0]} to start`, isOver, { limitMs: READY_MS, pollMs: 1 });
+  if (agent.exitCode !== null) throw new Error(`${words[0]} did not start`);
   return { ip, process: agent, wallMs: performance.now() - began, cpuMs: cpuOf(agent.pid ?? 0) };
 }
 
@@ -73,12 +70,6 @@ function cpuOf(pid: number): number {
   const threads = readdirSync(`/proc/${pid}/task`);
   const times = threads.map((id) => readFileSync(`/proc/${pid}/task/${id}/schedstat`, 'utf8').split(' ')[0]);
   return times.reduce((sum, time) => sum + Number(time), 0) / 1e6;
-}
-
-async function end({ process: agent }: Started): Promise<void> {
-  const gone = new Promise((resolve) => agent.once('exit', resolve));
-  agent.kill('SIGKILL');
-  await gone;
 }
 
 function say(line: string): void {
@@ -107,11 +98,11 @@ try {
     for (const [name, words] of agents) {
       const started = await startAgent(words);
       note(name, started);
-      await end(started);
+      await kill(started.process);
     }
   }
 } finally {
-  await end(server);
+  await kill(server.process);
 }
 
 const version = spawnSync(NODE, ['--version'], { encoding: 'utf8' }).stdout.trim();

@@ -1,7 +1,6 @@
-import { execFile } from 'node:child_process';
-import { promisify } from 'node:util';
 import type { ClusterStatus } from '../../src/cli/commands/status/collect.ts';
-import { AGENT, ENV, formCluster, median, sleep, stopAll } from './fleet.ts';
+import { reeveCli } from '../support/agents.ts';
+import { ENV, formCluster, median, sleep, stopAll } from './fleet.ts';
 import { print } from './isolated.ts';
 
 /** `npm run bench -- status [AGENTS]`: the time of the whole command, with nothing in the agent's cache. */
@@ -17,8 +16,9 @@ if (!Number.isInteger(size) || size < 2 || size > 250)
 
 async function measure(what: string): Promise<number> {
   const from = performance.now();
-  const words = [AGENT, 'status', '-json', `-rpc-addr=${BLOCK}.1:7373`];
-  const { stdout } = await promisify(execFile)(process.execPath, words, { env: ENV });
+  const words = ['status', '-json', `-rpc-addr=${BLOCK}.1:7373`];
+  const { code, stdout, stderr } = await reeveCli(words, { env: ENV });
+  if (code !== 0) throw new Error(stdout + stderr);
   const ms = Math.round(performance.now() - from);
   const { members, silent, not_asked } = JSON.parse(stdout) as ClusterStatus;
   print(

@@ -163,15 +163,15 @@ function topicsContract(createLab: () => PlatformLab): void {
     };
     const [a, b] = [await start('a'), await start('b')];
     await lab.finish(a.cluster.join([`${b.cluster.bindAddress.ip}:${b.cluster.bindAddress.port}`]));
-    const until = async (isDone: () => boolean): Promise<void> => {
+    const runUntil = async (isDone: () => boolean): Promise<void> => {
       while (!isDone()) await lab.finish(sleep(a.clock, 5));
     };
-    await until(() => a.topics.support('b') === 'yes');
-    return { lab, a, b, until };
+    await runUntil(() => a.topics.support('b') === 'yes');
+    return { lab, a, b, runUntil };
   }
 
   it("delivers a member's messages to itself after `send` has returned, in order", async () => {
-    const { a, until } = await pair();
+    const { a, runUntil } = await pair();
     const order: string[] = [];
     const topic = a.topics.datagrams('note', TEXT);
     topic.listen((from, text) => {
@@ -181,17 +181,17 @@ function topicsContract(createLab: () => PlatformLab): void {
     topic.send('a', 'one');
     topic.send('a', 'two');
     order.push('sent');
-    await until(() => order.length === 4);
+    await runUntil(() => order.length === 4);
     expect(order).toEqual(['sent', 'one from a', 'two from a', 'three from a']);
   });
 
   it('delivers valid datagrams to another member, and counts invalid ones', async () => {
-    const { a, b, until } = await pair();
+    const { a, b, runUntil } = await pair();
     const received: unknown[] = [];
     b.topics.datagrams('n', ECHO.echo.request).listen((from, message) => received.push([from, message]));
     a.topics.datagrams('n', TEXT).send('b', '{"n": "one"}');
     a.topics.datagrams('n', ECHO.echo.request).send('b', { n: 2 });
-    await until(() => received.length > 0 && b.topics.counters.values.size > 0);
+    await runUntil(() => received.length > 0 && b.topics.counters.values.size > 0);
     expect(received).toEqual([['a', { n: 2 }]]);
     expect([...b.topics.counters.values]).toEqual([['drop:direct-message', 1]]);
   });

@@ -13,7 +13,7 @@ function loopbackLab(addresses: readonly string[]): () => TransportLab {
         next += 1;
         return { ip, transport: new NetTransport({ ip, port: 0 }) };
       },
-      until: (done) => until(done),
+      runUntil: (done) => until(done),
       // Precedes only assertions that nothing more happened, so a busy machine cannot fail them.
       settle: () => sleep(30),
     };

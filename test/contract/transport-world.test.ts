@@ -13,7 +13,7 @@ function worldLab(jitterMs: number): () => TransportLab {
         const ip = `10.0.0.${hosts}`;
         return { ip, transport: new WorldTransport(world, { ip, port: 7946 }) };
       },
-      async until(done) {
+      async runUntil(done) {
         if (world.runUntil(done, 5_000) === undefined) throw new Error('the world did not get there in 5 s');
       },
       async settle() {

@@ -6,7 +6,7 @@ import type { Ingress, Transport } from '../../src/runtime/network/transport.ts'
 export interface TransportLab {
   create(): { readonly transport: Transport; readonly ip: string };
   /** Lets the network work until `done` holds; throws after a bounded time. */
-  until(done: () => boolean): Promise<void>;
+  runUntil(done: () => boolean): Promise<unknown>;
   /** Lets the network work long enough for anything under way to arrive. */
   settle(): Promise<void>;
 }
@@ -88,10 +88,10 @@ export function transportContract(name: string, makeLab: () => TransportLab): vo
     it('carries a datagram whole, and its source is where answers go', async () => {
       const [a, b] = [await start(), await start()];
       a.transport.sendDatagram(b.address, text('ping'));
-      await lab.until(() => b.seen.datagrams.length === 1);
+      await lab.runUntil(() => b.seen.datagrams.length === 1);
       expect(b.seen.datagrams).toEqual([{ from: a.address, text: 'ping' }]);
       b.transport.sendDatagram((b.seen.datagrams[0] as { from: Address }).from, text('ack'));
-      await lab.until(() => a.seen.datagrams.length === 1);
+      await lab.runUntil(() => a.seen.datagrams.length === 1);
       expect(a.seen.datagrams).toEqual([{ from: b.address, text: 'ack' }]);
     });
 
@@ -99,7 +99,7 @@ export function transportContract(name: string, makeLab: () => TransportLab): vo
       const [a, b] = [await start(), await start()];
       a.transport.sendDatagram(b.address, text(''));
       a.transport.sendDatagram(b.address, new Uint8Array(60_000).fill(65));
-      await lab.until(() => b.seen.datagrams.length === 2);
+      await lab.runUntil(() => b.seen.datagrams.length === 2);
       expect(b.seen.datagrams.map((datagram) => datagram.text.length).sort((x, y) => x - y)).toEqual([
         0, 60_000,
       ]);
@@ -108,7 +108,7 @@ export function transportContract(name: string, makeLab: () => TransportLab): vo
     it('sends to itself', async () => {
       const a = await start();
       a.transport.sendDatagram(a.address, text('self'));
-      await lab.until(() => a.seen.datagrams.length === 1);
+      await lab.runUntil(() => a.seen.datagrams.length === 1);
       expect(a.seen.datagrams[0]).toEqual({ from: a.address, text: 'self' });
     });
 
@@ -116,7 +116,7 @@ export function transportContract(name: string, makeLab: () => TransportLab): vo
       const [a, b] = [await start(), await start()];
       const id = a.transport.openStream(b.address);
       expect(a.seen.log(id)).toEqual([]);
-      await lab.until(() => a.seen.log(id).length > 0 && b.seen.accepted.length === 1);
+      await lab.runUntil(() => a.seen.log(id).length > 0 && b.seen.accepted.length === 1);
       expect(a.seen.log(id)).toEqual(['opened']);
       expect(b.seen.log(b.seen.accepted[0] as StreamId)).toEqual(['accepted']);
     });
@@ -124,24 +124,24 @@ export function transportContract(name: string, makeLab: () => TransportLab): vo
     it('keeps the order of bytes both ways, in any chunking', async () => {
       const [a, b] = [await start(), await start()];
       const id = a.transport.openStream(b.address);
-      await lab.until(() => b.seen.accepted.length === 1 && a.seen.log(id).includes('opened'));
+      await lab.runUntil(() => b.seen.accepted.length === 1 && a.seen.log(id).includes('opened'));
       const inbound = b.seen.accepted[0] as StreamId;
       const long = Array.from({ length: 20_000 }, (_, i) => `${i},`).join('');
       for (let at = 0; at < long.length; at += 7_001) {
         a.transport.writeStream(id, text(long.slice(at, at + 7_001)));
       }
       b.transport.writeStream(inbound, text('answer'));
-      await lab.until(() => b.seen.received.length === long.length && a.seen.received === 'answer');
+      await lab.runUntil(() => b.seen.received.length === long.length && a.seen.received === 'answer');
       expect(b.seen.received).toBe(long);
     });
 
     it('delivers what was written before a close, then says ended, and nothing to the side that closed', async () => {
       const [a, b] = [await start(), await start()];
       const id = a.transport.openStream(b.address);
-      await lab.until(() => a.seen.log(id).includes('opened'));
+      await lab.runUntil(() => a.seen.log(id).includes('opened'));
       a.transport.writeStream(id, new Uint8Array(300_000).fill(66));
       a.transport.closeStream(id);
-      await lab.until(
+      await lab.runUntil(
         () => b.seen.accepted.length === 1 && b.seen.log(b.seen.accepted[0] as StreamId).includes('ended'),
       );
       const inbound = b.seen.accepted[0] as StreamId;
@@ -161,9 +161,9 @@ export function transportContract(name: string, makeLab: () => TransportLab): vo
         b.transport.closeStream(inbound);
       };
       const id = a.transport.openStream(b.address);
-      await lab.until(() => a.seen.log(id).includes('opened'));
+      await lab.runUntil(() => a.seen.log(id).includes('opened'));
       a.transport.writeStream(id, text('request'));
-      await lab.until(() => a.seen.log(id).includes('ended'));
+      await lab.runUntil(() => a.seen.log(id).includes('ended'));
       expect(a.seen.received).toBe('reply');
       expect(a.seen.log(id)).toEqual(['opened', 'data', 'ended']);
     });
@@ -175,9 +175,9 @@ export function transportContract(name: string, makeLab: () => TransportLab): vo
         if (input.type === 'ended') late.push(inbound);
       };
       const id = a.transport.openStream(b.address);
-      await lab.until(() => a.seen.log(id).includes('opened'));
+      await lab.runUntil(() => a.seen.log(id).includes('opened'));
       a.transport.closeStream(id);
-      await lab.until(() => late.length === 1);
+      await lab.runUntil(() => late.length === 1);
       expect(() => b.transport.writeStream(late[0] as StreamId, text('too late'))).not.toThrow();
       await lab.settle();
       expect(a.seen.received).toBe('');
@@ -187,7 +187,7 @@ export function transportContract(name: string, makeLab: () => TransportLab): vo
       const [a, b] = [await start(), await start()];
       await stop(b);
       const id = a.transport.openStream(b.address);
-      await lab.until(() => a.seen.log(id).length > 0);
+      await lab.runUntil(() => a.seen.log(id).length > 0);
       await lab.settle();
       expect(a.seen.log(id)).toEqual(['failed:refused']);
     });
@@ -203,7 +203,7 @@ export function transportContract(name: string, makeLab: () => TransportLab): vo
     it('ignores writes and closes of streams that are gone or never were', async () => {
       const [a, b] = [await start(), await start()];
       const id = a.transport.openStream(b.address);
-      await lab.until(() => a.seen.log(id).includes('opened'));
+      await lab.runUntil(() => a.seen.log(id).includes('opened'));
       a.transport.closeStream(id);
       a.transport.writeStream(id, text('late'));
       a.transport.closeStream(id);
@@ -217,7 +217,7 @@ export function transportContract(name: string, makeLab: () => TransportLab): vo
       const [a, b] = [await start(), await start()];
       const dialled = [1, 2, 3].map(() => a.transport.openStream(b.address));
       const back = b.transport.openStream(a.address);
-      await lab.until(() => b.seen.accepted.length === 3 && a.seen.accepted.length === 1);
+      await lab.runUntil(() => b.seen.accepted.length === 3 && a.seen.accepted.length === 1);
       const ofA = [...dialled, ...a.seen.accepted];
       const ofB = [...b.seen.accepted, back];
       expect(new Set(ofA).size).toBe(4);
@@ -227,13 +227,13 @@ export function transportContract(name: string, makeLab: () => TransportLab): vo
     it('delivers nothing and does nothing after an abort, and the peer sees its streams end', async () => {
       const [a, b] = [await start(), await start()];
       const id = a.transport.openStream(b.address);
-      await lab.until(() => b.seen.accepted.length === 1 && a.seen.log(id).includes('opened'));
+      await lab.runUntil(() => b.seen.accepted.length === 1 && a.seen.log(id).includes('opened'));
       await stop(b);
       const before = b.seen.streams.size;
       a.transport.sendDatagram(b.address, text('anyone?'));
       b.transport.sendDatagram(a.address, text('ghost'));
       const ghost = b.transport.openStream(a.address);
-      await lab.until(() => a.seen.log(id).length > 1);
+      await lab.runUntil(() => a.seen.log(id).length > 1);
       await lab.settle();
       expect(['ended', 'failed:reset']).toContain(a.seen.log(id)[1]);
       expect(b.seen.datagrams).toEqual([]);

@@ -4,10 +4,11 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { findProgram } from '../../src/cli/recipes/checker.ts';
-import { reeveCommand, waitFor } from '../interop/helpers.ts';
+import { reeveCommand } from '../support/agents.ts';
 import { folderOfTest } from '../support/folder.ts';
 import { type Lan, lan } from '../support/host/lan.ts';
 import { NO_NAMESPACES } from '../support/host/network.ts';
+import { until } from '../support/until.ts';
 
 /** The script of the address recipe, against the real kernel. */
 
@@ -51,13 +52,13 @@ describe.skipIf(missing !== undefined)('the script of the address recipe', () =>
     [V6, 128, 'ndptool'],
   ])("corrects a neighbour's cache entry for %s/%i with %s", async (ip, prefix, tool) => {
     const mac = /link\/ether (\S+)/.exec(net.shell('lb', 'ip link show eth0'))?.[1] ?? 'unknown';
-    await waitFor(
+    await until(
       'a link-local address',
       () => net.shell('lb', 'ip -6 address show scope link -tentative') !== '' || tool !== 'ndptool',
     );
     net.shell('client', `ip neighbour add ${ip} dev eth0 lladdr ${STALE_MAC} nud reachable`);
     expect(run('acquired', `${ip}/${prefix}`, { tools: [tool] })).toEqual(OK);
-    await waitFor('the new hardware address', () =>
+    await until('the new hardware address', () =>
       net.shell('client', `ip neighbour show ${ip}`).includes(mac),
     );
   });
@@ -92,7 +93,7 @@ describe.skipIf(missing !== undefined)('the script of the address recipe', () =>
       expect(run('verify', address)).toEqual(OK);
       expect(shown(address)).toContain('valid_lft forever');
       expect(run('verify', address, { leaseMs: '1000' })).toEqual(OK);
-      await waitFor('the kernel to remove the address', () => shown(address) === '');
+      await until('the kernel to remove the address', () => shown(address) === '');
       expect(run('verify', address)).toEqual({
         status: 1,
         stderr: expect.stringContaining('is missing from eth0'),
@@ -152,7 +153,7 @@ describe.skipIf(missing !== undefined)('the script of the address recipe', () =>
     expect(run('verify', address, { leaseMs: '1000' })).toEqual(OK);
     // The kernel may keep using an expired IPv6 route until its next garbage collection.
     if (address.includes(':')) expect(net.shell('lb', 'ip -6 route show fd79::/64')).toContain('expires');
-    else await waitFor('the route to expire', () => !hasRoute());
+    else await until('the route to expire', () => !hasRoute());
   });
 
   it.each(['10.78.0.1/24', '10.78.0.1/32', 'fd78::1/64', 'fd78::1/128'])(
@@ -184,7 +185,7 @@ describe.skipIf(missing !== undefined)('the script of the address recipe', () =>
   it('repeats the announcement after the run has ended', async () => {
     expect(run('acquired', `${V4}/32`)).toEqual(OK);
     net.shell('client', `ip neighbour add ${V4} dev eth0 lladdr ${STALE_MAC} nud reachable`);
-    await waitFor(
+    await until(
       'a repeated announcement',
       () => !net.shell('client', `ip neighbour show ${V4}`).includes(STALE_MAC),
     );
@@ -193,7 +194,7 @@ describe.skipIf(missing !== undefined)('the script of the address recipe', () =>
   it('repairs an IPv6 address that failed duplicate address detection', async () => {
     net.shell('client', `ip address add ${V6}/128 dev eth0 nodad`);
     net.shell('lb', `ip address add ${V6}/128 dev eth0`);
-    await waitFor('the detection to fail', () => shown(V6).includes('dadfailed'));
+    await until('the detection to fail', () => shown(V6).includes('dadfailed'));
     expect(run('acquired', `${V6}/128`)).toEqual(OK);
     expect(shown(V6)).toMatch(/^(?!.*tentative).*nodad/s);
   });
@@ -207,7 +208,7 @@ describe.skipIf(missing !== undefined)('the script of the address recipe', () =>
     net.shell('lb', `${reeve} recipe add address ${conf} -systemd=false -set address=${address}`);
     net.shell('lb', `ip address add ${address} dev eth0`);
     net.shell('lb', `${reeve} run ${conf} -node=lb '${bind}' >/dev/null 2>&1 &`);
-    const members = await waitFor(
+    const members = await until(
       'the agent',
       () => net.shell('lb', `${reeve} members -rpc-addr=127.0.0.1:7373 || true`) || undefined,
     );

@@ -1,7 +1,7 @@
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { waitFor } from '../interop/helpers.ts';
 import { installBuild } from '../support/lab/install.ts';
 import { canRunLab, MAX_LAB_START_MS, startLab } from '../support/lab/lab.ts';
+import { until } from '../support/until.ts';
 
 const STALE_MAC = '02:00:00:00:ff:ff';
 const ADDRESSES = { v4: '10.0.0.100', v6: 'fd88::100' };
@@ -18,7 +18,7 @@ describe.runIf(canRunLab('the address recipe under systemd'))(
         const succeed = (script: string): string => hosts.one.succeed(script);
         installBuild(hosts.one);
         const bothAssigned = () =>
-          waitFor(
+          until(
             'both addresses',
             () => succeed('ip address').match(/(10\.0\.0\.|fd88::)100\//g)?.length === 2,
           );
@@ -32,7 +32,7 @@ describe.runIf(canRunLab('the address recipe under systemd'))(
         expect(succeed('systemctl daemon-reload; systemctl cat reeve')).not.toContain('# The recipe address');
         succeed('systemctl start reeve');
         await bothAssigned();
-        await waitFor('the announcements', () => !gateway.succeed('ip neighbour').includes(STALE_MAC));
+        await until('the announcements', () => !gateway.succeed('ip neighbour').includes(STALE_MAC));
         for (const ip of Object.values(ADDRESSES)) succeed(`ip address flush dev eth0 to ${ip}`);
         await bothAssigned();
         await expect.poll(() => succeed('ip address')).toMatch(/valid_lft [12]sec/);

@@ -5,11 +5,12 @@ import { createServer, get, type IncomingMessage } from 'node:http';
 import { get as getSecurely } from 'node:https';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { expect, onTestFinished, test, vi } from 'vitest';
+import { expect, onTestFinished, test } from 'vitest';
 import { daemonPath, findProgram } from '../../src/cli/recipes/checker.ts';
+import { kill, reeveCli, spawnReeve } from '../support/agents.ts';
 import { folderOfTest } from '../support/folder.ts';
+import { until } from '../support/until.ts';
 
-const AGENT = join(import.meta.dirname, '../../dist/bin/agent.js');
 const NET = '127.113.161';
 const LB = `${NET}.9`;
 const env = { PATH: daemonPath(process.env['PATH']), SERF_RPC_ADDR: `${LB}:7373` };
@@ -68,8 +69,12 @@ http {
 }
 
 const run = (program: string, ...args: string[]) => promisify(execFile)(program, args, { env });
-const reeve = (...args: string[]) => run(process.execPath, AGENT, ...args);
-const eventually = (check: () => Promise<void>) => vi.waitFor(check, { timeout: 40_000, interval: 200 });
+const reeve = async (...args: string[]): Promise<string> => {
+  const { code, stdout, stderr } = await reeveCli(args, { env });
+  expect(code, stdout + stderr).toBe(0);
+  return stdout;
+};
+const POLL = { timeout: 40_000, interval: 200 };
 
 function start(program: string, ...args: string[]): ChildProcess {
   const child = spawn(program, args, { env, stdio: 'ignore', detached: true });
@@ -82,15 +87,9 @@ function start(program: string, ...args: string[]): ChildProcess {
 }
 
 function startAgent(name: string, ip: string, ...more: string[]): ChildProcess {
-  return start(
-    process.execPath,
-    AGENT,
-    'run',
-    `-node=${name}`,
-    `-bind=${ip}`,
-    `-rpc-addr=${ip}:7373`,
-    ...more,
-  );
+  const agent = spawnReeve(['run', `-node=${name}`, `-bind=${ip}`, `-rpc-addr=${ip}:7373`, ...more], { env });
+  onTestFinished(() => kill(agent));
+  return agent;
 }
 
 /** Only web1 fails the check for a primary. */
@@ -125,8 +124,8 @@ async function ask(port: number, path = '/', cookie = ''): Promise<IncomingMessa
   return response.resume();
 }
 
-function untilServing(...names: string[]): Promise<void> {
-  return eventually(async () => {
+function untilServing(...names: string[]): Promise<true> {
+  const isServing = async () => {
     for (const [section, , port] of SECTIONS) {
       const answers = await Promise.all(Array.from({ length: 9 }, () => ask(port)));
       const expected = names.filter((name) => section !== 'db' || name !== 'web1');
@@ -136,7 +135,9 @@ function untilServing(...names: string[]): Promise<void> {
     expect((await ask(8003, '/admin')).statusCode).toBe(403);
     const { headers } = await ask(8001);
     expect((await ask(8001, '/', headers['set-cookie']?.[0])).headers['by']).toBe(headers['by']);
-  });
+    return true;
+  };
+  return until(`responses from ${names}`, isServing, { limitMs: POLL.timeout, pollMs: POLL.interval });
 }
 
 test.skipIf(lacking.length > 0)(
@@ -156,7 +157,7 @@ test.skipIf(lacking.length > 0)(
       writeFileSync(at(name), text);
       startBalancer(at(name));
     }
-    await eventually(async () => expect((await reeve('members')).stdout.match(/alive/g)).toHaveLength(3));
+    await expect.poll(async () => (await reeve('members')).match(/alive/g), POLL).toHaveLength(3);
     await untilServing('web1', 'web2');
 
     const answers: Promise<unknown>[] = [];
@@ -178,9 +179,7 @@ test.skipIf(lacking.length > 0)(
 
     writeFileSync(at('bare.cfg'), files['bare.cfg']!);
     const again = `recipe add haproxy -set backend=db -name db -config-dir ${at('conf')} -now`;
-    await eventually(async () =>
-      expect((await reeve('health').catch((error) => error)).stdout).toContain(again),
-    );
+    await expect.poll(async () => (await reeveCli(['health'], { env })).stdout, POLL).toContain(again);
     expect(readFileSync(at('bare.cfg'), 'utf8')).toBe(files['bare.cfg']);
     await reeve(...again.split(' '));
 

@@ -73,10 +73,9 @@ async function start(config: object): Promise<RpcClient> {
     sleep: (ms, signal) => sleep(ms, undefined, { ref: false, signal }).catch(() => undefined),
   });
   const key = (config as { readonly rpc_auth?: string }).rpc_auth ?? '';
-  await until(
-    () => lines.some((text) => text.includes('Log data will now stream')),
-    () => lines.join('\n'),
-  );
+  await until(() => lines.some((text) => text.includes('Log data will now stream')), {
+    context: () => lines.join('\n'),
+  });
   return await connect(socket(), key);
 }
 
@@ -92,10 +91,13 @@ describe('handlers of a running agent', () => {
     const client = await start({ handlers: handlersIn(directory), event_handlers: ['member-join=true'] });
     await client.event('deploy', Buffer.from('v7'), false);
     await until(
-      async () => (await client.call('handler-log', { name: 'echo', limit: 0 }))[0]?.state === 'ok',
       'the run',
+      async () => (await client.call('handler-log', { name: 'echo', limit: 0 }))[0]?.state === 'ok',
+      { failFast: true },
     );
-    await until(async () => (await client.call('handlers'))[2]?.state === 'held', 'the hold');
+    await until('the hold', async () => (await client.call('handlers'))[2]?.state === 'held', {
+      failFast: true,
+    });
     const list = await client.call('handlers');
     expect(list.map(({ name, kind }) => [name, kind])).toEqual([
       ['member-join=true', 'script'],
@@ -114,7 +116,9 @@ describe('handlers of a running agent', () => {
     const tried = await client.call('handler-test', { name: 'echo', run: recorded?.id ?? 0, execute: true });
     expect(tried.executed).toMatchObject({ ok: true, stdout: 'v7\ngot user\n' });
     await client.call('approve', { name: 'view' });
-    await until(async () => (await client.call('handlers'))[2]?.last?.state === 'ok', 'the approved run');
+    await until('the approved run', async () => (await client.call('handlers'))[2]?.last?.state === 'ok', {
+      failFast: true,
+    });
     expect(JSON.parse(readFileSync(join(directory, 'view'), 'utf8'))).toMatchObject({ reason: 'approve' });
     await expect(client.call('approve', { name: 'echo' })).rejects.toThrow("'echo' is not held");
     await expect(client.call('handler-log', { name: 'nobody', limit: 0 })).rejects.toThrow(
@@ -147,12 +151,14 @@ describe('handlers of a running agent', () => {
     const client = await start({ handlers: handlersIn(directory) });
     configure({ handlers: { echo: { run: 'true', tiemout: '1s' } } });
     signals.push('SIGHUP');
-    await until(() => lines.some((line) => line.includes('Failed to reload')), 'the refusal');
+    await until('the refusal', () => lines.some((line) => line.includes('Failed to reload')));
     expect(lines.join('\n')).toContain("unknown key 'tiemout'");
     expect(await client.call('handlers')).toHaveLength(2);
     configure({ handlers: { fresh: { run: 'true' } } });
     signals.push('SIGHUP');
-    await until(async () => (await client.call('handlers'))[0]?.name === 'fresh', 'the change');
+    await until('the change', async () => (await client.call('handlers'))[0]?.name === 'fresh', {
+      failFast: true,
+    });
   });
 
   it('keep their run history across a restart', async () => {
@@ -162,12 +168,14 @@ describe('handlers of a running agent', () => {
     const client = await start(config);
     await client.event('deploy', Buffer.from('v7'), false);
     await until(
-      async () => (await client.call('handler-log', { name: 'echo', limit: 0 }))[0]?.state === 'ok',
       'the run',
+      async () => (await client.call('handler-log', { name: 'echo', limit: 0 }))[0]?.state === 'ok',
+      { failFast: true },
     );
     await until(
-      async () => (await client.call('handler-log', { name: 'file', limit: 0 }))[0]?.state === 'ok',
       'the file',
+      async () => (await client.call('handler-log', { name: 'file', limit: 0 }))[0]?.state === 'ok',
+      { failFast: true },
     );
     signals.push('SIGTERM');
     await ended;

@@ -47,7 +47,7 @@ function run(flag: string) {
     signals.push('SIGTERM');
     await code;
   });
-  const printed = (text: string) => until(() => lines.some((line) => line.includes(text)), text);
+  const printed = (text: string) => until(text, () => lines.some((line) => line.includes(text)));
   return { signals, code, printed };
 }
 
@@ -55,7 +55,9 @@ function run(flag: string) {
 async function runWithHandler(script: string) {
   const agent = run(`-event-handler=member-join=${script.replaceAll('DIR', directory)}`);
   const pid = join(directory, 'pid');
-  await until(() => existsSync(pid) && readFileSync(pid, 'utf8').endsWith('\n'), 'the handler starts');
+  await until('the handler starts', () => existsSync(pid) && readFileSync(pid, 'utf8').endsWith('\n'), {
+    failFast: true,
+  });
   await agent.printed('Log data will now stream');
   return { ...agent, pid: Number(readFileSync(pid, 'utf8')) };
 }
@@ -102,7 +104,7 @@ describe('a handler that is running when its agent stops', () => {
   it('leaves daemons alone that it started earlier', async () => {
     const agent = await runWithHandler('sleep 90 > /dev/null 2>&1 & echo $! > DIR/daemon; echo $$ > DIR/pid');
     const daemon = Number(readFileSync(join(directory, 'daemon'), 'utf8'));
-    await until(() => !existsSync(`/proc/${agent.pid}`), 'the agent reaps the handler');
+    await until('the agent reaps the handler', () => !existsSync(`/proc/${agent.pid}`));
     agent.signals.push('SIGTERM');
     expect(await agent.code).toBe(1);
     expect(isRunning(daemon)).toBe(true);

@@ -253,7 +253,7 @@ describe('an agent', () => {
     // The flag outranks the file: its bind never counted.
     expect(agent.lines.some((line) => line.includes('restart'))).toBe(false);
     await client.event('x', null, false);
-    await until(() => existsSync(seen) && readFileSync(seen, 'utf8') === 'new\n');
+    await until(() => existsSync(seen) && readFileSync(seen, 'utf8') === 'new\n', { failFast: true });
     expect(agent.lines.some((line) => line.includes('[DEBUG]'))).toBe(true);
     const [self] = await client.members();
     expect(Object.fromEntries(self?.tags ?? [])).toEqual({ role: 'db', runtime: 'kept' });

@@ -2,6 +2,7 @@ import { spawnSync } from 'node:child_process';
 import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
+import { AGENT } from '../support/agents.ts';
 import { folderOfTest } from '../support/folder.ts';
 
 /** Runs the commands of docs/blue-green.md on this test's own addresses. */
@@ -21,7 +22,7 @@ describe.runIf(canRun)('the blue/green guide (skipped without haproxy, curl or p
   it('moves all traffic with one command, and keeps the servers after a mistyped value', () => {
     const folder = folderOfTest();
     mkdirSync(join(folder, 'bin'));
-    symlinkSync(join(ROOT, 'dist/bin/agent.js'), join(folder, 'bin/reeve'));
+    symlinkSync(AGENT, join(folder, 'bin/reeve'));
     const page = readFileSync(join(ROOT, 'docs/blue-green.md'), 'utf8').replaceAll('127.0.', `${NET}.`);
     const [balancer = '', servers, setBlue, request = '', setGreen, ...more] = [
       ...page.matchAll(/^```sh\n([\s\S]*?)^```$/gm),

@@ -1,8 +1,9 @@
 import { cpSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, describe, expect, it } from 'vitest';
-import { startReeve, stopAll, waitFor } from '../interop/helpers.ts';
+import { startReeve, stopAll } from '../support/agents.ts';
 import { folderOfTest } from '../support/folder.ts';
+import { until } from '../support/until.ts';
 
 afterEach(stopAll);
 
@@ -22,7 +23,7 @@ describe('a clone of a state directory', () => {
     expect((await clone.cli(['members'])).stdout).not.toMatch(/maint=/);
     expect((await clone.cli(['services'])).stdout).not.toMatch(/api/);
     expect((await clone.cli(['setting', 'get', 'color'])).stdout).toBe('green\n');
-    await waitFor('the warning', () =>
+    await until('the warning', () =>
       /\[WARN\].*node web1.*maintenance\.json, registered-services\.json/.test(clone.logs()),
     );
     await clone.stop();

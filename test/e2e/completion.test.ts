@@ -3,9 +3,8 @@ import { mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { until } from '../support/until.ts';
+import { AGENT, startReeve, stopAll } from '../support/agents.ts';
 
-const AGENT = join(import.meta.dirname, '../../dist/bin/agent.js');
 const IP = '127.112.1.1';
 const RPC = `${IP}:7373`;
 const READY_MS = 20_000;
@@ -21,7 +20,6 @@ const env = {
   SERF_RPC_ADDR: RPC,
   INPUTRC: '/dev/null',
 };
-let stop: () => void = () => undefined;
 
 /** What a person sees who types this into bash, tabs included. */
 function typed(lines: readonly string[]): Promise<string> {
@@ -45,14 +43,11 @@ describe.skipIf(!HAS_TERMINAL)('bash', () => {
     symlinkSync(AGENT, join(folder, 'reeve'));
     writeFileSync(join(folder, 'agent.bash'), execFileSync(AGENT, ['completion', 'bash']));
     writeFileSync(join(folder, 'outage-1.json'), '{"nodes": 4, "duration": "1s"}');
-    const flags = ['run', '-node=only-one', `-bind=${IP}`, `-rpc-addr=${RPC}`, '-profile=local'];
-    const agent = spawn(process.execPath, [AGENT, ...flags], { stdio: 'ignore' });
-    stop = () => agent.kill('SIGKILL');
-    await until(() => spawnSync(AGENT, ['members'], { env }).status === 0, 'the agent starts', READY_MS);
+    await startReeve({ name: 'only-one', ip: IP });
   });
 
-  afterAll(() => {
-    stop();
+  afterAll(async () => {
+    await stopAll();
     rmSync(folder, { recursive: true, force: true });
   });
 

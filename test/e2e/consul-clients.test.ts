@@ -3,7 +3,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import Consul from 'consul';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { type Daemon, LAN, runProgram, startReeve, stopAll, waitFor } from '../interop/helpers.ts';
+import { type Daemon, LAN, runProgram, startReeve, stopAll } from '../support/agents.ts';
 import { conda } from '../support/consul.ts';
 import { folderOfFile } from '../support/folder.ts';
 import {
@@ -15,6 +15,7 @@ import {
   traefikBackends,
   WEB_PORT,
 } from '../support/load-balancer/traefik.ts';
+import { until } from '../support/until.ts';
 
 /** Real clients of Consul read a cluster of three agents. They keep running while the third agent is killed. */
 
@@ -188,7 +189,7 @@ beforeAll(async () => {
   for (const host of [OPEN, GUARDED]) {
     const url = `http://${host}:8500/v1/health/service/web?passing&token=${TOKEN}`;
     const entries = async () => (await (await fetch(url)).json()) as Entries;
-    await waitFor(`${host} to list all instances`, async () => (await entries()).length === ALL.length);
+    await until(`${host} to list all instances`, async () => (await entries()).length === ALL.length);
   }
   for (const { name, isInstalled, start } of FOLLOWERS) if (isInstalled) healthy.set(name, start());
 }, 120_000);

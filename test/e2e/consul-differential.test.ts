@@ -4,10 +4,11 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
-import { type Daemon, LAN, startReeve, stopAll, waitFor } from '../interop/helpers.ts';
+import { type Daemon, LAN, startReeve, stopAll } from '../support/agents.ts';
 import { conda } from '../support/consul.ts';
 import { DIFFERENCES, differencesOf } from '../support/consul-differences.ts';
 import { folderOfFile } from '../support/folder.ts';
+import { until } from '../support/until.ts';
 
 const CONSUL = conda('consul');
 const folder = folderOfFile();
@@ -155,7 +156,7 @@ const request = (ip: string, path: string, init: RequestInit = {}): Promise<Resp
   fetch(`http://${ip}:8500/v1/${path}`, { ...init, signal: AbortSignal.timeout(10_000) });
 
 const put = (n: number, path: string, body = '') =>
-  waitFor(
+  until(
     `Consul to accept ${path}`,
     async () => (await request(consulIp(n), path, { method: 'PUT', body })).ok,
   );
@@ -167,7 +168,7 @@ async function run(agent: Daemon, ...words: string[]): Promise<void> {
 /** Waits until both catalogs have these checks, written as `NODE/ID`, in this state. */
 async function reach(state: string, ...checks: string[]): Promise<void> {
   for (const ip of [consulIp(1), reeveIp(1)]) {
-    await waitFor(`${ip} to list ${checks.join(', ')} as ${state}`, async () => {
+    await until(`${ip} to list ${checks.join(', ')} as ${state}`, async () => {
       const list = (await (await request(ip, `health/state/${state}`)).json()) as Record<string, string>[];
       return checks.every((id) => list.some(({ Node, CheckID }) => `${Node}/${CheckID}` === id));
     });
@@ -197,7 +198,7 @@ const matches = (patterns: readonly RegExp[], line: string): boolean =>
 async function expectToBlock(ip: string, path: string): Promise<void> {
   const indexOf = async (query: string) => (await request(ip, path + query)).headers.get('x-consul-index');
   // The first result of a check may still change the index.
-  await waitFor(`${ip} to block on ${path}`, async () => {
+  await until(`${ip} to block on ${path}`, async () => {
     const index = await indexOf('');
     const start = performance.now();
     return (await indexOf(`?index=${index}&wait=200ms`)) === index && performance.now() - start > 190;
@@ -210,7 +211,7 @@ describe.skipIf(CONSUL === undefined)('next to Consul 1.7.3', () => {
     for (const [at, node] of NODES.entries()) {
       startConsul(node, at + 1);
       // A client that finds no leader waits for up to 30 seconds before it registers its services again.
-      await waitFor(
+      await until(
         'a leader',
         async () => (await (await request(consulIp(1), 'status/leader')).json()) !== '',
       );

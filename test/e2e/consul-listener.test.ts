@@ -5,8 +5,9 @@ import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { afterEach, expect, it, onTestFinished } from 'vitest';
-import { LAN, startReeve, stopAll, waitFor } from '../interop/helpers.ts';
+import { LAN, startReeve, stopAll } from '../support/agents.ts';
 import { folderOfTest } from '../support/folder.ts';
+import { until } from '../support/until.ts';
 
 afterEach(stopAll);
 
@@ -26,7 +27,7 @@ function request(path: string, onSent = (): void => undefined) {
 }
 
 const untilBody = (path: string, expected: string) =>
-  waitFor(`${path} contains ${expected}`, async () => {
+  until(`${path} contains ${expected}`, async () => {
     const reply = await request(path).catch(() => undefined);
     return reply?.status === 200 && reply.body.includes(expected) ? reply : undefined;
   });
@@ -41,7 +42,7 @@ it('holds 2,000 watchers without being suspected, and wakes them all', async () 
       sent += 1;
     }),
   );
-  await waitFor('all requests to be sent', () => sent === WATCHERS);
+  await until('all requests to be sent', () => sent === WATCHERS);
   expect((await request('catalog/services')).body).toBe('{"web":[]}');
   await web.cli(['maint', 'on']);
   expect(new Set((await Promise.all(replies)).map(({ status, body }) => `${status} ${body}`))).toEqual(
@@ -78,7 +79,7 @@ it('follows reloads, reports a port that is in use, counts for drains, and answe
   await once(other, 'listening');
   configure({ consul_addr: `${LB}:8501` });
   await lb.cli(['reload']);
-  await waitFor('the problem', async () =>
+  await until('the problem', async () =>
     /^CRITICAL: the Consul API cannot listen/.test((await lb.cli(['health'])).stdout),
   );
 

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { RpcClient } from '../../src/servers/rpc/client/client.ts';
-import { waitFor } from '../interop/helpers.ts';
+import { AGENT } from '../support/agents.ts';
 import { folderOfTest } from '../support/folder.ts';
 import { hasRootTo } from '../support/host/root.ts';
 import { until } from '../support/until.ts';
@@ -13,7 +13,6 @@ import { until } from '../support/until.ts';
 
 const ENTRY = fileURLToPath(new URL('../../packaging/container-entry', import.meta.url));
 const ORPHANS = 40;
-const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 /** Runs of a handler that orphans a child each time; ten thousand in `npm run bench -- container`. */
 const RUNS = Number(process.env['REEVE_CONTAINER_RUNS'] ?? 60);
 /** From here on memory is compared. */
@@ -64,10 +63,13 @@ async function contain(agent: string, words: readonly string[]): Promise<number>
   });
   const { pid } = outer;
   let entry: number | undefined;
-  await until(() => {
-    entry = processes().find(({ parent }) => parent === pid)?.pid;
-    return entry !== undefined && has('ready');
-  });
+  await until(
+    () => {
+      entry = processes().find(({ parent }) => parent === pid)?.pid;
+      return entry !== undefined && has('ready');
+    },
+    { failFast: true },
+  );
   return entry ?? 0;
 }
 
@@ -92,7 +94,9 @@ describe.runIf(hasRootTo('create a process namespace'))('the entry point of a co
   it('reaps orphaned child processes of handlers', async () => {
     const orphan = `i=0; while [ $i -lt ${ORPHANS} ]; do sh -c 'sleep 0.2 & echo . >> orphans'; i=$((i+1)); done`;
     const entry = await start(`${orphan}\ntouch ready\nwhile :; do sleep 0.1; done`);
-    await until(() => processes().filter(({ parent }) => parent === entry).length === 1, 'the orphans end');
+    await until('the orphans end', () => processes().filter(({ parent }) => parent === entry).length === 1, {
+      failFast: true,
+    });
     expect(readFileSync(join(folder, 'orphans'), 'utf8')).toHaveLength(2 * ORPHANS);
     expect(processes().filter(({ parent, state }) => parent === entry && state === 'Z')).toEqual([]);
   });
@@ -100,7 +104,6 @@ describe.runIf(hasRootTo('create a process namespace'))('the entry point of a co
   it(
     `leaves no zombie and takes no more memory after ${RUNS} runs of an agent whose handler orphans a child each time`,
     async () => {
-      execFileSync(process.execPath, [join(ROOT, 'scripts/build.mjs'), '--if-stale'], { stdio: 'pipe' });
       const ran = join(folder, 'ran');
       const orphan = `sleep 0.3 >/dev/null 2>&1 & printf x >> ${ran}`;
       const handlers = {
@@ -108,21 +111,21 @@ describe.runIf(hasRootTo('create a process namespace'))('the entry point of a co
         orphan: { run: orphan, events: ['user'], concurrency: 4 },
       };
       writeFileSync(join(folder, 'config.json'), JSON.stringify({ handlers }));
-      const entry = await contain(join(ROOT, 'dist/bin/agent.js'), [
+      const entry = await contain(AGENT, [
         ...['run', '-node=n', `-bind=${IP}`, `-rpc-addr=${IP}:7373`, '-profile=local', '-log-level=ERR'],
         ...[`-state-dir=${join(folder, 'state')}`, `-config-file=${join(folder, 'config.json')}`],
       ]);
       const agent = processes().find(({ parent }) => parent === entry)?.pid ?? 0;
-      await using client = await waitFor('the RPC port', () =>
+      await using client = await until('the RPC port', () =>
         RpcClient.connect({ address: { host: IP, port: 7373 } }),
       );
       const done = (): number => (existsSync(ran) ? statSync(ran).size : 0);
       const reach = async (count: number): Promise<void> => {
         for (let sent = done(); sent < count; sent += 1) {
-          await until(() => sent - done() < WINDOW, 'a run finishes');
+          await until('a run finishes', () => sent - done() < WINDOW, { pollMs: 5 });
           await client.event('e', Buffer.from(String(sent)), false);
         }
-        await until(() => done() >= count, 'every run finishes');
+        await until('every run finishes', () => done() >= count);
       };
       const from = performance.now();
       await reach(Math.floor(RUNS / 2));
@@ -133,10 +136,10 @@ describe.runIf(hasRootTo('create a process namespace'))('the entry point of a co
       // The last orphans exit as children of the entry point. A zombie would stay in this list.
       const others = () =>
         processes().filter(({ pid, parent }) => pid !== agent && [entry, agent].includes(parent));
-      await until(
-        () => others().length === 0,
-        () => `processes remain: ${JSON.stringify(others())}`,
-      );
+      await until(() => others().length === 0, {
+        context: () => `processes remain: ${JSON.stringify(others())}`,
+        failFast: true,
+      });
       const memory = `the agent has ${halfMiB.toFixed(0)} MiB half-way, ${endMiB.toFixed(0)} MiB in the end`;
       console.info(`${RUNS} runs, ${(RUNS / seconds).toFixed(0)} a second: no zombie, ${memory}`);
       // The first runs fill the record and the heap; a leak of one descriptor or buffer a run would show beyond.
@@ -150,7 +153,7 @@ describe.runIf(hasRootTo('create a process namespace'))('the entry point of a co
     const entry = await start(`${traps}\ntouch ready\nwhile :; do sleep 0.05; done`);
     const ended = exitOf(outer);
     process.kill(entry, 'SIGHUP');
-    await until(() => has('hup'), 'HUP arrives');
+    await until('HUP arrives', () => has('hup'));
     process.kill(entry, 'SIGTERM');
     expect(await ended).toBe(7);
   });

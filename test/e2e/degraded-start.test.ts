@@ -1,15 +1,15 @@
-import { execFileSync, spawnSync } from 'node:child_process';
+import { spawnSync } from 'node:child_process';
 import { existsSync, readFileSync, statSync, truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { type Daemon, reeveCli, startReeve, stopAll, waitFor, waitForMember } from '../interop/helpers.ts';
+import { AGENT, type Daemon, reeveCli, startReeve, stopAll, waitForMember } from '../support/agents.ts';
 import { folderOfTest } from '../support/folder.ts';
 import { DnsServer } from '../support/host/dns-server.ts';
 import { MountSpace, NO_MOUNTS } from '../support/host/mounts.ts';
+import { until } from '../support/until.ts';
 
 /** What an agent does at its start and after a restart although something around it is missing. */
 
-const ROOT = join(import.meta.dirname, '../..');
 const NET = '127.18.7';
 let folder = '';
 beforeEach(() => {
@@ -33,7 +33,7 @@ describe('an agent with a template that is missing', () => {
     const config = join(folder, 'agent.json');
     writeFileSync(config, JSON.stringify({ renderers: { good: renderer('good'), bad: renderer('bad') } }));
     const agent = await start('one', 1, `-config-file=${config}`);
-    await waitFor('the good file', () => readFileSync(join(folder, 'good'), 'utf8') === 'one\n');
+    await until('the good file', () => readFileSync(join(folder, 'good'), 'utf8') === 'one\n');
     await expect.poll(() => agent.logs()).toMatch(/bad\.liquid/);
     const { stdout, stderr } = await reeveCli(['config', 'check', `-config-file=${config}`]);
     expect(stdout + stderr).toContain('bad.liquid');
@@ -46,7 +46,6 @@ describe.skipIf(NO_MOUNTS !== undefined)(
   'an agent with metrics and join hostnames that do not resolve',
   () => {
     it('joins immediately through a hostname that resolves', async () => {
-      execFileSync(process.execPath, [join(ROOT, 'scripts/build.mjs'), '--if-stale'], { stdio: 'pipe' });
       const names = await DnsServer.start(`${NET}.53`, 53);
       try {
         names.records.set('seed.test', [`${NET}.1`]);
@@ -64,13 +63,13 @@ describe.skipIf(NO_MOUNTS !== undefined)(
         const late = await startReeve({
           name: 'late',
           // The command as it is installed makes room for names that take long.
-          binary: join(ROOT, 'dist/bin/agent.js'),
+          binary: AGENT,
           ip: `${NET}.2`,
           args,
           within: ['unshare', '--mount', 'sh', '-c', resolv],
         });
         // The result of a join is logged once every lookup has ended, so the silent names are still pending.
-        await waitFor('the log of the join', () => late.logs().includes('EventMemberJoin: seed'));
+        await until('the log of the join', () => late.logs().includes('EventMemberJoin: seed'));
         expect(late.logs()).not.toMatch(/agent: (joined:|error joining)/);
         await waitForMember(seed, 'late', 'alive');
       } finally {
@@ -81,11 +80,6 @@ describe.skipIf(NO_MOUNTS !== undefined)(
 );
 
 describe.skipIf(NO_MOUNTS !== undefined)('the installed program in a container', () => {
-  const binary = join(ROOT, 'dist/bin/agent.js');
-  beforeEach(() => {
-    execFileSync(process.execPath, [join(ROOT, 'scripts/build.mjs'), '--if-stale'], { stdio: 'pipe' });
-  });
-
   it('runs an agent and its handlers without waiting for a timeout where there is no /proc', async () => {
     const ran = join(folder, 'ran');
     // Child processes get no timeout, so a helper shell that waits for /proc would block the handler indefinitely.
@@ -99,8 +93,8 @@ describe.skipIf(NO_MOUNTS !== undefined)('the installed program in a container',
     const script = `mount -t tmpfs tmpfs /proc; NODE_OPTIONS=--require=${preload} exec "$0" "$@"`;
     const within = ['unshare', '--mount', 'sh', '-c', script];
     const args = [`-event-handler=member-join=cat >${ran}`];
-    await startReeve({ name: 'one', binary, ip: `${NET}.1`, args, within });
-    await waitFor('the handler', () => existsSync(ran) && readFileSync(ran, 'utf8').includes('one'));
+    await startReeve({ name: 'one', binary: AGENT, ip: `${NET}.1`, args, within });
+    await until('the handler', () => existsSync(ran) && readFileSync(ran, 'utf8').includes('one'));
   });
 
   it.each([
@@ -115,7 +109,7 @@ describe.skipIf(NO_MOUNTS !== undefined)('the installed program in a container',
       `chmod 755 ${folder}/.h.sh`,
       `chmod 777 ${folder}`,
       `mount -o remount,${option} ${folder}`,
-      `exec "$0" ${binary} config check -config-dir=${folder}`,
+      `exec "$0" ${AGENT} config check -config-dir=${folder}`,
     ].join('\n');
     const own = ['--mount', '--pid', '--fork', '--mount-proc', 'sh', '-ec', script, process.execPath];
     const { status, stdout, stderr } = spawnSync('unshare', own, { encoding: 'utf8' });
@@ -158,14 +152,14 @@ describe('an agent that was restarted gracefully', () => {
     const first = await start('one', 1, ...args);
     const other = await start('two', 2, `-join=${NET}.1`);
     await other.cli(['event', '-coalesce=false', 'deploy', '41'], { via: 'reeve' });
-    await waitFor('the first run', () => readFileSync(runs, 'utf8') === '41\n');
+    await until('the first run', () => readFileSync(runs, 'utf8') === '41\n');
     await first.stop();
     const again = await start('one', 1, ...args);
     await waitForMember(again, 'two', 'alive');
     await waitForMember(other, 'one', 'alive');
     await other.cli(['event', '-coalesce=false', 'deploy', '42'], { via: 'reeve' });
     // A handler runs its events in order, so a replay during the rejoin would come before this one.
-    await waitFor('the run of the next event', () => readFileSync(runs, 'utf8').includes('42\n'));
+    await until('the run of the next event', () => readFileSync(runs, 'utf8').includes('42\n'));
     expect(readFileSync(runs, 'utf8')).toBe('41\n42\n');
   });
 

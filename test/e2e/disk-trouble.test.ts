@@ -2,9 +2,10 @@ import { spawnSync } from 'node:child_process';
 import { existsSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, describe, expect, it, onTestFinished } from 'vitest';
-import { type Daemon, startReeve, stopAll, waitFor } from '../interop/helpers.ts';
+import { type Daemon, startReeve, stopAll } from '../support/agents.ts';
 import { BadDisk, skipsBadDisk } from '../support/bad-disk.ts';
 import { folderOfTest } from '../support/folder.ts';
+import { until } from '../support/until.ts';
 
 /** The history, rendered files, tags, keys and the log of a real agent whose disk or clock misbehaves. */
 
@@ -25,7 +26,7 @@ async function succeed(agent: Daemon, ...words: string[]): Promise<string> {
 }
 
 const waitForEntry = (agent: Daemon, name: string) =>
-  waitFor(`the entry '${name}'`, async () => (await succeed(agent, 'history')).includes(name));
+  until(`the entry '${name}'`, async () => (await succeed(agent, 'history')).includes(name));
 
 async function record(agent: Daemon, name: string): Promise<void> {
   await succeed(agent, 'event', name);
@@ -50,7 +51,7 @@ function configure(folder: string): string {
 }
 
 const waitForRenders = (folder: string, text: string) =>
-  waitFor(`files with '${text}'`, () =>
+  until(`files with '${text}'`, () =>
     ['swapped', 'overwritten'].every((name) => textOf(join(folder, name)).includes(text)),
   );
 
@@ -104,16 +105,16 @@ describe.skipIf(skipsBadDisk('an agent with a bad disk or clock'))('an agent', (
     for (const { code, stdout, stderr } of refusals)
       expect([code, stdout + stderr]).toEqual([1, expect.stringContaining('the disk is slow')]);
     for (const subject of ['the tags', 'the encryption keys', 'the history'])
-      await waitFor(subject, async () =>
+      await until(subject, async () =>
         (await agent.cli(['health'])).stdout.includes(`cannot save ${subject}`),
       );
     await succeed(agent, 'restart');
     expect((await agent.members()).get('a')?.tags).toEqual({ role: 'web' });
     expect(await succeed(agent, 'keys', '-list')).toContain(NEW_KEY);
     disk.setSyncDelay(0);
-    await waitFor('the tags file', () => textOf(join(folder, 'tags')).includes('web'));
-    await waitFor('the keyring file', () => textOf(join(folder, 'keyring')).includes(NEW_KEY));
-    await waitFor('the history', () => textOf(join(disk.seen, 'history.jsonl')).includes('stalled'));
+    await until('the tags file', () => textOf(join(folder, 'tags')).includes('web'));
+    await until('the keyring file', () => textOf(join(folder, 'keyring')).includes(NEW_KEY));
+    await until('the history', () => textOf(join(disk.seen, 'history.jsonl')).includes('stalled'));
     await waitForRenders(folder, 'a web');
   });
 

@@ -2,11 +2,12 @@ import { existsSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { findProgram } from '../../src/cli/recipes/checker.ts';
-import { reeveCommand, stopAll, waitFor } from '../interop/helpers.ts';
+import { reeveCommand, stopAll } from '../support/agents.ts';
 import { folderOfFile } from '../support/folder.ts';
 import { DnsHost, UPSTREAM_IP } from '../support/host/dns-host.ts';
 import { NO_MOUNTS } from '../support/host/mounts.ts';
 import { NO_NAMESPACES } from '../support/host/network.ts';
+import { until } from '../support/until.ts';
 
 /** Real DNS clients and resolvers query a cluster of four agents. The service `big` has 500 instances. */
 
@@ -82,11 +83,7 @@ describe.skipIf(lacks('dig', 'dnsmasq'))('DNS clients', { timeout: 60_000 }, () 
     // The upstream server knows one name. It answers NXDOMAIN for all other names, as a public resolver would.
     const upstream = ['--host-record=www.example.org,192.0.2.1', '--address=/#/'];
     host.start(...dnsmasq(UPSTREAM_IP), ...upstream);
-    await waitFor(
-      '500 instances',
-      async () => (await dig('big.service.reeve')).length === BIG.length,
-      60_000,
-    );
+    await until('500 instances', async () => (await dig('big.service.reeve')).length === BIG.length, 60_000);
   }, 120_000);
 
   afterAll(stopAll);

@@ -5,8 +5,9 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, expect, it } from 'vitest';
-import { startReeve, stopAll, waitFor } from '../interop/helpers.ts';
+import { startReeve, stopAll } from '../support/agents.ts';
 import { folderOfTest } from '../support/folder.ts';
+import { until } from '../support/until.ts';
 
 afterEach(stopAll);
 
@@ -23,7 +24,7 @@ function lookUp(n: number, name: string): Promise<string> {
 }
 
 const answers = (n: number, name: string, expected: string) =>
-  waitFor(`agent ${n} to answer ${name} with ${expected}`, async () => (await lookUp(n, name)) === expected);
+  until(`agent ${n} to answer ${name} with ${expected}`, async () => (await lookUp(n, name)) === expected);
 
 it('answers after joining, follows a duty, and drops the killed peer of a cluster of two', async () => {
   const config = join(folderOfTest(), 'config.json');
@@ -39,7 +40,7 @@ it('answers after joining, follows a duty, and drops the killed peer of a cluste
   const first = await start(1);
   await answers(2, 'web.service.reeve', `${ipOf(1)} ${ipOf(2)}`);
   expect(await lookUp(2, 'web.nearest.reeve')).toBe(ipOf(2));
-  await waitFor('an owner', async () => (await lookUp(1, 'primary.duty.reeve')).startsWith('127.'));
+  await until('an owner', async () => (await lookUp(1, 'primary.duty.reeve')).startsWith('127.'));
   // Poll during the move, because n2 takes the duty back if n1 later stalls for longer than the lease.
   await Promise.all([first.cli(['duty', 'move', 'primary']), answers(2, 'primary.duty.reeve', ipOf(1))]);
 
@@ -60,7 +61,7 @@ it('reports a port that is in use, and applies DNS settings on reload', async ()
   const other = createSocket('udp4').unref();
   await once(other.bind(8_600, ipOf(3)), 'listening');
   reload({ dns_addr: ipOf(3) });
-  await waitFor('the problem', async () =>
+  await until('the problem', async () =>
     (await agent.cli(['health'])).stdout.includes('DNS server cannot listen'),
   );
   other.close();

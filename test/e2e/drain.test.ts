@@ -1,7 +1,7 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { type Daemon, LAN, startReeve, stopAll, waitForMember } from '../interop/helpers.ts';
+import { type Daemon, LAN, startReeve, stopAll, waitForMember } from '../support/agents.ts';
 import { folderOfFile } from '../support/folder.ts';
 import { start as startLibraryNode } from '../support/library-clusters.ts';
 

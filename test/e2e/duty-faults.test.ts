@@ -3,9 +3,10 @@ import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { afterEach, expect, it, onTestFinished } from 'vitest';
 import { RpcClient } from '../../src/servers/rpc/client/client.ts';
-import { type Daemon, startReeve, stopAll, waitFor } from '../interop/helpers.ts';
+import { type Daemon, startReeve, stopAll } from '../support/agents.ts';
 import { BadDisk, skipsBadDisk } from '../support/bad-disk.ts';
 import { folderOfTest } from '../support/folder.ts';
+import { until } from '../support/until.ts';
 
 /** The lease is long enough for an owner that stalls on a busy machine. */
 const DUTY = { lease: '5s', voters: ['n1', 'n2', 'n3'] };
@@ -50,11 +51,11 @@ async function startCluster({ net, duties, release = 'true', disk }: Layout) {
   };
   const agents = await Promise.all(duties.map(start));
   const events = (): string[] => readFileSync(log, 'utf8').split('\n').slice(0, -1);
-  const logged = (line: string) => waitFor(`'${line}'`, () => events().at(-1) === line, 40_000);
+  const logged = (line: string) => until(`'${line}'`, () => events().at(-1) === line, 40_000);
   /** Moves the duty to the agent, and clears the log. */
   const settleOn = async (agent: Daemon): Promise<void> => {
-    await waitFor('an owner', () => events().at(-1)?.endsWith('acquired'), 40_000);
-    await waitFor('the move', async () => (await agent.cli(['duty', 'move', 'vip'])).code === 0, 40_000);
+    await until('an owner', () => events().at(-1)?.endsWith('acquired'), 40_000);
+    await until('the move', async () => (await agent.cli(['duty', 'move', 'vip'])).code === 0, 40_000);
     await logged(`${agent.name} acquired`);
     writeFileSync(log, '');
   };
@@ -68,7 +69,7 @@ it('gives a duty an owner again after both candidates have entered maintenance t
   );
   onTestFinished(async () => void (await Promise.all(clients.map((client) => client.close()))));
   const nextOwner = () =>
-    waitFor('an owner', async () => {
+    until('an owner', async () => {
       for (const client of clients)
         if ((await client.call('duties')).duties[0]?.here?.acquired) return client;
       return undefined;
@@ -114,7 +115,7 @@ it('sends only valid lease requests when a candidate that votes for itself takes
   await logged('n1 acquired');
   for (const agent of [n2, n4]) agent.kill('SIGKILL');
   voter.kill('SIGUSR1');
-  await waitFor('the counters', () => voter.logs().includes('lease.voter.promised'));
+  await until('the counters', () => voter.logs().includes('lease.voter.promised'));
   expect(voter.logs()).not.toContain('lease.voter.malformed');
 });
 
@@ -132,7 +133,7 @@ it.skipIf(skipsBadDisk('a lease on a slow disk'))(
     await settleOn(owner);
     disk.setSyncDelay(6_000);
     await voter.cli(['setting', 'set', '-timeout=1s', 'color', 'green']);
-    await waitFor('the slow write', async () =>
+    await until('the slow write', async () =>
       (await owner.cli(['health'])).stdout.includes('the disk is slow'),
     );
     expect(events()).toEqual([]);

@@ -1,8 +1,9 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, expect, it } from 'vitest';
-import { type Daemon, startReeve, stopAll, waitFor } from '../interop/helpers.ts';
+import { type Daemon, startReeve, stopAll } from '../support/agents.ts';
 import { folderOfTest } from '../support/folder.ts';
+import { until } from '../support/until.ts';
 
 const NAMES = ['n1', 'n2', 'n3'];
 const ipOf = (name: string): string => `127.87.31.${NAMES.indexOf(name) + 1}`;
@@ -35,12 +36,12 @@ it('moves a duty with voters on request, when its owner stops, and when its owne
       .split('\n')
       .flatMap((line) => (line === '' ? [] : [line.split(' ')]));
   const nextOwner = (previous: string): Promise<string> =>
-    waitFor(`an owner after '${previous}'`, () => {
+    until(`an owner after '${previous}'`, () => {
       const [name, event] = events().at(-1) ?? [];
       return event === 'duty-acquired' && name !== previous && name;
     });
   const untilOwnerIsKnown = (name: string, owner: string) =>
-    waitFor(`${name} to see ${owner} as the owner`, async () => {
+    until(`${name} to see ${owner} as the owner`, async () => {
       return (await agents.get(name)?.cli(['duty']))?.stdout.includes(`${owner} owns it`);
     });
 

@@ -1,16 +1,14 @@
-import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { existsSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
+import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { RpcClient } from '../../src/servers/rpc/client/client.ts';
-import { waitFor } from '../interop/helpers.ts';
+import { kill, type Running, reeveOutput, spawnReeve, stopAll } from '../support/agents.ts';
 import { folderOfTest } from '../support/folder.ts';
 import { type HostNetwork, NO_NAMESPACES, namespaceNetwork } from '../support/host/network.ts';
+import { until } from '../support/until.ts';
 
 /** Guards when the network really breaks: six hosts in namespaces, one of them with a renderer and a handler per guard. */
 
-const ROOT = join(import.meta.dirname, '../..');
-const AGENT = join(ROOT, 'dist/bin/agent.js');
 const WATCH = 'watch';
 const HOSTS = [WATCH, 'w1', 'w2', 'w3', 'w4', 'w5'];
 const GUARDS = {
@@ -27,34 +25,21 @@ const describeWithNamespaces = NO_NAMESPACES === undefined ? describe : describe
 if (NO_NAMESPACES !== undefined)
   console.warn(`Skipped: guards under a partition, for no namespaces: ${NO_NAMESPACES}`);
 
-beforeAll(() => {
-  execFileSync(process.execPath, [join(ROOT, 'scripts/build.mjs'), '--if-stale'], { stdio: 'pipe' });
-}, 120_000);
-
 let folder = '';
 let net: HostNetwork | undefined;
-const running = new Map<string, ChildProcess>();
+const running = new Map<string, Running>();
 beforeEach(() => {
   folder = folderOfTest();
 });
 afterEach(async () => {
-  await Promise.all([...running.keys()].map(killed));
+  await stopAll();
   net?.close();
 });
-
-async function killed(host: string): Promise<void> {
-  const child = running.get(host);
-  running.delete(host);
-  if (child === undefined || child.exitCode !== null || child.signalCode !== null) return;
-  const gone = new Promise((resolve) => child.once('close', resolve));
-  child.kill('SIGKILL');
-  await gone;
-}
 
 const socketOf = (host: string): string => join(folder, `${host}.sock`);
 const target = (name: Name): string => join(folder, name);
 const text = (name: Name): string => readFileSync(target(name), 'utf8');
-const log = (): string => readFileSync(join(folder, `${WATCH}.log`), 'utf8');
+const log = (): string => running.get(WATCH)?.output() ?? '';
 
 /** What the watching host keeps: a file for each guard, and a handler that writes one too. */
 function watching(): object {
@@ -80,21 +65,11 @@ function start(at: HostNetwork, host: string): void {
   writeFileSync(file, JSON.stringify(config));
   const ip = at.address(host);
   const words = [`-node=${host}`, `-bind=${ip}`, `-rpc-addr=${ip}:7373`, `-rpc-socket=${socketOf(host)}`];
-  const [program = '', ...args] = [...at.enter(host), process.execPath, AGENT, 'run', ...words];
-  const child = spawn(program, [...args, '-profile=local', `-config-file=${file}`], {
-    stdio: ['ignore', 'pipe', 'pipe'],
-  });
-  const keep = (chunk: Buffer): void => writeFileSync(join(folder, `${host}.log`), chunk, { flag: 'a' });
-  child.stdout.on('data', keep);
-  child.stderr.on('data', keep);
-  running.set(host, child);
+  const args = ['run', ...words, '-profile=local', `-config-file=${file}`];
+  running.set(host, spawnReeve(args, { within: at.enter(host) }));
 }
 
-async function until(what: string, holds: () => boolean | Promise<boolean>): Promise<void> {
-  await waitFor(what, holds, 45_000).catch((error: Error) => {
-    throw new Error(`${error.message}\n${log().slice(-4_000)}`, { cause: error });
-  });
-}
+const WAIT = { limitMs: 45_000, context: () => log().slice(-4_000) };
 
 /** The guards that hold now, by renderer. */
 async function held(): Promise<Record<string, string>> {
@@ -106,10 +81,7 @@ async function held(): Promise<Record<string, string>> {
 }
 
 const ask = (...words: readonly string[]): string =>
-  execFileSync(process.execPath, [AGENT, ...words, `-rpc-addr=unix:${socketOf(WATCH)}`], {
-    encoding: 'utf8',
-    stdio: 'pipe',
-  });
+  reeveOutput([...words, `-rpc-addr=unix:${socketOf(WATCH)}`]);
 
 /** Whoever looks at log, lists, statistics or counters sees what holds. */
 async function expectLoud(): Promise<void> {
@@ -128,7 +100,7 @@ async function expectLoud(): Promise<void> {
   expect(ask('handlers', 'list')).toContain('require_quorum');
   expect(ask('info')).toMatch(/max_removed: [345] of 6 members/);
   running.get(WATCH)?.kill('SIGUSR1');
-  await until('counters are dumped', () => /render:held:require_quorum: [1-9]/.test(log()));
+  await until('counters are dumped', () => /render:held:require_quorum: [1-9]/.test(log()), WAIT);
 }
 
 describeWithNamespaces('guards in a partition', () => {
@@ -136,36 +108,50 @@ describeWithNamespaces('guards in a partition', () => {
     const at = await namespaceNetwork(HOSTS);
     net = at;
     for (const host of HOSTS) start(at, host);
-    await until('every file lists all', () =>
-      NAMES.every((name) => existsSync(target(name)) && text(name) === ALL),
+    await until(
+      'every file lists all',
+      () => NAMES.every((name) => existsSync(target(name)) && text(name) === ALL),
+      WAIT,
     );
     const written = (): number[] => NAMES.map((name) => statSync(target(name)).mtimeMs);
     const before = written();
 
     // Two of six on this side: there is company, and no majority.
     at.cut([WATCH, 'w1'], 'everything');
-    await until('three files are held', async () => {
-      const { removed, quorum, few } = await held();
-      return removed === 'max_removed' && quorum === 'require_quorum' && few === 'min_members';
-    });
-    await until('the handler is held too', () => ask('handlers', 'list').includes('require_quorum'));
-    await until('the one with company follows', () => text('isolated') === 'w1\nwatch\n');
+    await until(
+      'three files are held',
+      async () => {
+        const { removed, quorum, few } = await held();
+        return removed === 'max_removed' && quorum === 'require_quorum' && few === 'min_members';
+      },
+      WAIT,
+    );
+    await until('the handler is held too', () => ask('handlers', 'list').includes('require_quorum'), WAIT);
+    await until('the one with company follows', () => text('isolated') === 'w1\nwatch\n', WAIT);
     await expectLoud();
     expect(NAMES.slice(0, 2).map(text)).toEqual([ALL, ALL]);
     expect(written().slice(0, 2)).toEqual(before.slice(0, 2));
 
     // Approval is for one write of one file.
     ask('handlers', 'approve', 'few');
-    await until('the approved one is written', () => text('few') === 'w1\nwatch\n');
+    await until('the approved one is written', () => text('few') === 'w1\nwatch\n', WAIT);
     expect(() => ask('handlers', 'approve', 'few')).toThrow();
     expect([text('removed'), text('quorum')]).toEqual([ALL, ALL]);
 
     // Now alone, and started anew: what it sees is itself, and no settle time makes that a cluster.
     at.link(WATCH, false);
-    await killed(WATCH);
+    await kill(running.get(WATCH));
     start(at, WATCH);
-    await until('all are held', async () => Object.values(await held()).every((guards) => guards !== ''));
-    await until('the settle time is over', async () => (await held())['isolated'] === 'hold_when_isolated');
+    await until(
+      'all are held',
+      async () => Object.values(await held()).every((guards) => guards !== ''),
+      WAIT,
+    );
+    await until(
+      'the settle time is over',
+      async () => (await held())['isolated'] === 'hold_when_isolated',
+      WAIT,
+    );
     expect(await held()).toMatchObject({
       removed: 'settle',
       quorum: 'settle',
@@ -177,8 +163,12 @@ describeWithNamespaces('guards in a partition', () => {
     // Heal first: a retried join that reaches only w1 would succeed, and the others would not be tried again.
     at.heal();
     at.link(WATCH, true);
-    await until('every file lists all again', () => NAMES.every((name) => text(name) === ALL));
-    await until('nothing is held', async () => Object.values(await held()).every((guards) => guards === ''));
+    await until('every file lists all again', () => NAMES.every((name) => text(name) === ALL), WAIT);
+    await until(
+      'nothing is held',
+      async () => Object.values(await held()).every((guards) => guards === ''),
+      WAIT,
+    );
     expect(written().slice(0, 2)).toEqual(before.slice(0, 2));
   }, 150_000);
 });

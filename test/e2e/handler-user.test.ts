@@ -1,32 +1,23 @@
-import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { chmodSync, existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
+import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { startReeve, stopAll } from '../support/agents.ts';
 import { folderOfTest } from '../support/folder.ts';
 import { NO_MOUNTS } from '../support/host/mounts.ts';
 import { until } from '../support/until.ts';
 
 /** Handlers that run as another user, on a host whose user has groups beside the first: a mount namespace with an own list. */
 
-const ROOT = join(import.meta.dirname, '../..');
-const AGENT = join(ROOT, 'dist/bin/agent.js');
 const IP = '127.111.3.1';
 
 const missing = process.getuid?.() === 0 ? NO_MOUNTS : 'only root may run handlers as somebody else';
 if (missing !== undefined) console.warn(`Skipped: handlers with all groups of their user, for ${missing}.`);
 
 let folder = '';
-let agent: ChildProcess | undefined;
-beforeAll(() => {
-  execFileSync(process.execPath, [join(ROOT, 'scripts/build.mjs'), '--if-stale'], { stdio: 'pipe' });
-}, 120_000);
 beforeEach(() => {
   folder = folderOfTest();
 });
-afterEach(async () => {
-  const gone = new Promise((resolve) => agent?.once('exit', resolve));
-  if (agent?.kill('SIGKILL') === true) await gone;
-});
+afterEach(stopAll);
 
 /** A copy of a file of `/etc` with more lines. */
 function longer(name: string, lines: readonly string[]): void {
@@ -37,7 +28,9 @@ function longer(name: string, lines: readonly string[]): void {
 }
 
 async function lines(path: string): Promise<readonly string[]> {
-  await until(() => existsSync(path) && readFileSync(path, 'utf8').includes('end'), 'the handler runs');
+  await until('the handler runs', () => existsSync(path) && readFileSync(path, 'utf8').includes('end'), {
+    failFast: true,
+  });
   return readFileSync(path, 'utf8').split('\n');
 }
 
@@ -60,15 +53,13 @@ describe.skipIf(missing !== undefined)('a handler with a user', () => {
       const handlers = { h: { kind, run, user: 'reeve-web', directory: '/', ...events } };
       writeFileSync(join(folder, 'config.json'), JSON.stringify({ handlers }));
       const mounts = ['passwd', 'group'].map((name) => `mount --bind ${join(folder, name)} /etc/${name}`);
-      const words = [AGENT, 'run', '-node=n', `-bind=${IP}`, `-rpc-addr=${IP}:7373`, '-profile=local'];
-      agent = spawn(
-        'unshare',
-        [
-          ...['--mount', 'sh', '-c', `${mounts.join(' && ')} && exec "$@"`, 'sh', process.execPath],
-          ...[...words, `-config-file=${join(folder, 'config.json')}`],
-        ],
-        { stdio: 'ignore', env: { ...process.env, XDG_RUNTIME_DIR: folder } },
-      );
+      await startReeve({
+        name: 'n',
+        ip: IP,
+        args: [`-config-file=${join(folder, 'config.json')}`],
+        within: ['unshare', '--mount', 'sh', '-c', `${mounts.join(' && ')} && exec "$@"`, 'sh'],
+        env: { XDG_RUNTIME_DIR: folder },
+      });
       const [uid, gid, groups, names] = await lines(out);
       expect([uid, gid]).toEqual(['61001', '61001']);
       expect(groups?.split(' ').sort()).toEqual(['61001', '61002', '61003']);

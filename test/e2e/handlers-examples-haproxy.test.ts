@@ -160,19 +160,19 @@ describeWithHaproxy('haproxy handler', () => {
     await using cluster = await startCluster();
     const { dispatch, names, loaded, kill } = cluster;
     dispatch('member-join', 'one');
-    await until(() => names().has('one'), 'the first server answers');
+    await until('the first server answers', () => names().has('one'));
     await loaded(2);
     dispatch('member-join', 'two');
-    await until(() => names().has('two'), 'the second server answers');
+    await until('the second server answers', () => names().has('two'));
     await loaded(3);
     await kill('two');
     dispatch('member-failed', 'two');
-    await until(() => servers().length === 1, 'the list converges');
+    await until('the list converges', () => servers().length === 1, { failFast: true });
     await loaded(4);
     await cluster.settled();
     const failures = cluster.failures();
     const answers = cluster.answers();
-    await until(() => cluster.answers() >= answers + 100, 'a hundred more answers');
+    await until('a hundred more answers', () => cluster.answers() >= answers + 100);
     expect(cluster.failures()).toBe(failures);
     expect(names()).toEqual(new Set(['one']));
   });
@@ -222,10 +222,10 @@ backend web
   const catchesUsr2 = () => /^SigCgt:.*[89a-f]..$/m.test(readFileSync(`/proc/${haproxy.pid}/status`, 'utf8'));
   /** The master ignores the reload signal while it loads, and for a moment after it has logged its success. */
   const loaded = (times: number) =>
-    until(
-      () => output.split('Loading success').length > times && catchesUsr2(),
-      () => output,
-    );
+    until(() => output.split('Loading success').length > times && catchesUsr2(), {
+      context: () => output,
+      failFast: true,
+    });
   await loaded(1);
   const runner = startRunner(template, haproxy);
   const load = startLoad();
@@ -235,9 +235,8 @@ backend web
     answers: load.answers,
     loaded,
     settled: () =>
-      until(
-        () => runner.units.map(({ status }) => status).every((one) => !one.running),
-        'the handler is done',
+      until('the handler is done', () =>
+        runner.units.map(({ status }) => status).every((one) => !one.running),
       ).then(load.calm),
     dispatch: (type: MemberEventType, name: keyof typeof ADDRESSES) => {
       const tags = new Map([
@@ -309,7 +308,7 @@ function startLoad() {
     /** Waits until only the new worker answers. */
     calm: async () => {
       const from = answers;
-      await until(() => answers >= from + 50, 'fifty answers after the change');
+      await until('fifty answers after the change', () => answers >= from + 50);
     },
     stop: () => {
       stopped = true;

@@ -1,8 +1,7 @@
-import { execFileSync } from 'node:child_process';
 import { readFileSync, statSync } from 'node:fs';
-import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { afterAll, expect, it } from 'vitest';
+import { reeveOutput } from '../support/agents.ts';
 import { describeWithHaproxy, HAPROXY_BIN } from '../support/interop.ts';
 import {
   BLUE,
@@ -19,15 +18,14 @@ import {
   WEBS,
   without,
 } from '../support/load-balancer/phases.ts';
-import { BALANCER, Site } from '../support/load-balancer/site.ts';
+import { BALANCER, MAX_CHANGE_MS, Site } from '../support/load-balancer/site.ts';
+import { until } from '../support/until.ts';
 
 /**
  * The promise of the haproxy recipe, kept before a client that counts: ten web servers, each with an agent, a balancer
  * with the recipe as it is installed, and requests all the time. `npm run bench -- haproxy` does more of it and longer.
  */
 
-const ROOT = join(import.meta.dirname, '../..');
-const AGENT = join(ROOT, 'dist/bin/agent.js');
 const DEATH = 'one killed, one stopped';
 /** The recipe's `wait.min`: no two reloads come closer. */
 const QUIET_MS = 1_000;
@@ -35,10 +33,6 @@ const QUIET_MS = 1_000;
 const PARTITION_MS = 3_000;
 /** A web server that stalls on a busy machine must not cause a 504. */
 const TIMEOUTS = ['timeout server 4s'];
-
-beforeAll(() => {
-  execFileSync(process.execPath, [join(ROOT, 'scripts/build.mjs'), '--if-stale'], { stdio: 'pipe' });
-}, 120_000);
 
 let site: Site | undefined;
 afterAll(() => site?.close());
@@ -62,7 +56,7 @@ async function started(): Promise<Site> {
   await made.untilAlive(BALANCER, WEBS.length + 1);
   await made.startBalancer();
   made.startLoad();
-  await made.until('the first hundred answers', () => made.asked.length >= 100);
+  await until('the first hundred answers', () => made.asked.length >= 100, MAX_CHANGE_MS);
   return made;
 }
 
@@ -81,7 +75,11 @@ async function story(at: Site): Promise<Phase[]> {
       await changeRole(at, BLUE, 'blue');
       await serving(at, GREEN);
       const since = Date.now();
-      await at.until('ten more requests', () => at.asked.filter((one) => one.at > since).length >= 10);
+      await until(
+        'ten more requests',
+        () => at.asked.filter((one) => one.at > since).length >= 10,
+        MAX_CHANGE_MS,
+      );
     }),
     await phase('blue serves as well', async () => {
       await changeRole(at, BLUE, 'web');
@@ -100,7 +98,7 @@ async function story(at: Site): Promise<Phase[]> {
     await phase('all three come back', async () => {
       at.signal('web1', 'SIGCONT');
       // An agent keeps its ports for a while after it has announced its leave.
-      await at.until('the agent of web2 has exited', () => at.agent('web2')?.exitCode !== null);
+      await until('the agent of web2 has exited', () => at.agent('web2')?.exitCode !== null, MAX_CHANGE_MS);
       await Promise.all(['web0', 'web2'].map((web) => at.startWeb(web)));
       for (const web of ['web0', 'web2']) at.startAgent(web);
       await serving(at, WEBS);
@@ -122,14 +120,17 @@ async function partition(at: Site): Promise<Phase[]> {
       await render();
       return (await held(at)).includes('hold_when_isolated');
     };
-    await at.until('a guard holds', isHeld, 60_000, 500);
+    await until('a guard holds', isHeld, { limitMs: 60_000, pollMs: 500 });
     await sleep(PARTITION_MS);
   });
   expectSame();
   await expectLoud(at);
   const healed = await phase('the partition heals', async () => {
     at.net.heal();
-    await at.until('nothing is held', async () => (await held(at)).length === 0, 60_000, 500);
+    await until('nothing is held', async () => (await held(at)).length === 0, {
+      limitMs: 60_000,
+      pollMs: 500,
+    });
   });
   expectSame();
   return [cut, healed];
@@ -139,9 +140,7 @@ async function partition(at: Site): Promise<Phase[]> {
 async function expectLoud(at: Site): Promise<void> {
   expect(await held(at)).toContain('hold_when_isolated');
   const ask = (...words: readonly string[]): string =>
-    execFileSync(process.execPath, [AGENT, ...words, `-rpc-addr=unix:${at.socket(BALANCER)}`], {
-      encoding: 'utf8',
-    });
+    reeveOutput([...words, `-rpc-addr=unix:${at.socket(BALANCER)}`]);
   expect(ask('render', '-list')).toContain('this node is isolated');
   expect(ask('info')).toContain('hold_when_isolated');
   const told = at
@@ -150,8 +149,10 @@ async function expectLoud(at: Site): Promise<void> {
     .filter((line) => line.includes("renderer 'haproxy' is on hold"));
   expect(told.at(-1)).toMatch(/hold_when_isolated: .*this node is isolated/);
   at.agent(BALANCER)?.kill('SIGUSR1');
-  await at.until('the counters are told', () =>
-    /render:held:hold_when_isolated: [1-9]/.test(at.log(BALANCER)),
+  await until(
+    'the counters are told',
+    () => /render:held:hold_when_isolated: [1-9]/.test(at.log(BALANCER)),
+    MAX_CHANGE_MS,
   );
 }
 

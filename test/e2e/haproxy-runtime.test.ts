@@ -15,7 +15,7 @@ beforeEach(async () => {
   folder = folderOfTest();
   write('new', THREE);
   execFileSync('sh', ['-c', startCommand()]);
-  await until(() => ask('show info').includes('Pid:'));
+  await until(() => ask('show info').includes('Pid:'), { failFast: true });
 });
 afterEach(stop);
 
@@ -117,7 +117,7 @@ describeWithHaproxy('a running haproxy', () => {
 
   it('gets its reload command if it is not running', async () => {
     stop();
-    await until(() => ask('show info') === '');
+    await until(() => ask('show info') === '', { failFast: true });
     expect(change(THREE.slice(1))).toBe(true);
   });
 });

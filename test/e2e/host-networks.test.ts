@@ -1,42 +1,21 @@
-import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
-import { once } from 'node:events';
 import { join } from 'node:path';
 import { afterEach, describe, expect, it, onTestFinished } from 'vitest';
+import { reeveCli, spawnReeve, stopAll } from '../support/agents.ts';
 import { folderOfTest } from '../support/folder.ts';
 import { lan } from '../support/host/lan.ts';
 import { NO_NAMESPACES, namespaceNetwork } from '../support/host/network.ts';
 
-const AGENT = join(import.meta.dirname, '../../dist/bin/agent.js');
 const POLL = { timeout: 30_000, interval: 300 };
-const children: ChildProcess[] = [];
 
-afterEach(async () => {
-  for (const child of children.splice(0))
-    if (child.exitCode === null && child.kill('SIGKILL')) await once(child, 'exit');
-});
+afterEach(stopAll);
 
 /** Starts an agent in a network namespace, and drives it through its unix socket. */
 function startAgent(enter: readonly string[], name: string, ...flags: string[]) {
   const socket = join(folderOfTest(), `${name}.sock`);
-  const [program = '', ...args] = [
-    ...enter,
-    process.execPath,
-    AGENT,
-    'run',
-    `-node=${name}`,
-    `-rpc-socket=${socket}`,
-  ];
-  const child = spawn(program, [...args, ...flags], {
-    stdio: ['ignore', 'pipe', 'inherit'],
-  });
-  children.push(child);
-  let log = '';
-  child.stdout.on('data', (chunk) => {
-    log += chunk;
-  });
+  const agent = spawnReeve(['run', `-node=${name}`, `-rpc-socket=${socket}`, ...flags], { within: enter });
   const cli = (command: string, ...words: string[]) =>
-    spawnSync(process.execPath, [AGENT, command, `-rpc-addr=unix:${socket}`, ...words], { encoding: 'utf8' });
-  return { cli, log: () => log };
+    reeveCli([command, `-rpc-addr=unix:${socket}`, ...words]);
+  return { cli, log: agent.output };
 }
 
 if (NO_NAMESPACES !== undefined)
@@ -55,7 +34,7 @@ describe.skipIf(NO_NAMESPACES !== undefined)('a host with a public address and a
   ])('%s', async (_title, flags, warns) => {
     const agent = startAgent(['unshare', '--net', 'sh', '-c', setup, 'sh'], 'web1', ...flags);
     await expect.poll(agent.log, POLL).toContain('EventMemberJoin: web1 172.17.0.1');
-    expect(agent.cli('health').stdout.includes('container bridge docker0')).toBe(warns);
+    expect((await agent.cli('health')).stdout.includes('container bridge docker0')).toBe(warns);
     await expect
       .poll(() => /\[WARN\].*container bridge docker0.*-advertise/.test(agent.log()), POLL)
       .toBe(warns);
@@ -81,9 +60,11 @@ describe.skipIf(NO_NAMESPACES !== undefined)('an automatically chosen address', 
     network.shell('web1', 'ip address add 10.78.0.2/24 dev eth0');
     await expect.poll(lb.log, POLL).toContain('EventMemberJoin: web1 10.78.0.2');
     network.shell('web1', 'ip address flush dev eth0; ip address add 10.78.0.9/24 dev eth0');
-    await expect.poll(() => lb.cli('members').stdout, POLL).toMatch(/web1 +10\.78\.0\.9:7946 +alive/);
+    await expect
+      .poll(async () => (await lb.cli('members')).stdout, POLL)
+      .toMatch(/web1 +10\.78\.0\.9:7946 +alive/);
     expect(lb.log()).not.toMatch(/172\.17\.0\.1|conflict/i);
-    expect(web1.cli('health').stdout).not.toMatch(/container bridge|lost its address/);
+    expect((await web1.cli('health')).stdout).not.toMatch(/container bridge|lost its address/);
   });
 });
 
@@ -103,21 +84,23 @@ describe.skipIf(NO_NAMESPACES !== undefined)('the procedure for removing a compr
         '-retry-interval=1s',
       );
     const [one, two, bad] = [start('one'), start('two'), start('bad')];
-    await expect.poll(() => two.cli('members').stdout.match(/alive/g)?.length, POLL).toBe(3);
+    await expect.poll(async () => (await two.cli('members')).stdout.match(/alive/g)?.length, POLL).toBe(3);
 
     network.cut(['bad'], 'everything');
     for (const agent of [one, two]) await expect.poll(agent.log, POLL).toContain('EventMemberFailed: bad');
-    expect(one.cli('force-leave', '-prune', 'bad')).toMatchObject({ status: 0, stderr: '' });
+    expect(await one.cli('force-leave', '-prune', 'bad')).toMatchObject({ code: 0, stderr: '' });
     for (const step of [`-install=${newKey}`, `-use=${newKey}`, `-remove=${oldKey}`])
-      expect(one.cli('keys', step).status).toBe(0);
+      expect((await one.cli('keys', step)).code).toBe(0);
 
     network.heal();
-    expect(bad.cli('join', seed)).toMatchObject({
-      status: 1,
+    expect(await bad.cli('join', seed)).toMatchObject({
+      code: 1,
       stderr: expect.stringContaining('no installed keys could decrypt'),
     });
-    expect(bad.cli('keys', '-list').stdout).not.toContain(newKey);
+    expect((await bad.cli('keys', '-list')).stdout).not.toContain(newKey);
     for (const agent of [one, two])
-      await expect.poll(() => agent.cli('members').stdout.match(/^\w+/gm), POLL).toEqual(['one', 'two']);
+      await expect
+        .poll(async () => (await agent.cli('members')).stdout.match(/^\w+/gm), POLL)
+        .toEqual(['one', 'two']);
   });
 });

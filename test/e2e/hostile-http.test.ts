@@ -1,7 +1,8 @@
 import { connect as open, type Socket } from 'node:net';
 import { afterAll, describe, expect, it } from 'vitest';
-import { connect, startAgent, statuses, stopAll, until, usage } from '../bench/fleet.ts';
+import { connect, startAgent, statuses, stopAll, usage } from '../bench/fleet.ts';
 import { hostileConnections } from '../fuzz/hostile.ts';
+import { until } from '../support/until.ts';
 
 /** Rounds, of which the first half warms the heap. */
 const ROUNDS = 4;
@@ -26,7 +27,7 @@ describe('the HTTP server under hostile requests', () => {
       });
       return answer.status === 200 && (await answer.text()).includes('"role":"web"');
     };
-    await until('it answers', answers, 20_000);
+    await until('it answers', answers, { limitMs: 20_000, pollMs: 100 });
     const slow: Socket[] = [];
     // They hold their places with half a request, and send another header now and then.
     const drip = setInterval(() => {

@@ -1,6 +1,7 @@
 import { afterAll, describe, expect, it } from 'vitest';
-import { connect, startAgent, statuses, stopAll, until, usage } from '../bench/fleet.ts';
+import { connect, startAgent, statuses, stopAll, usage } from '../bench/fleet.ts';
 import { hostileConnections, hostilePackets } from '../fuzz/hostile.ts';
+import { until } from '../support/until.ts';
 
 /** Rounds, of which the first half warms the heap; together 100,000 packets and streams. */
 const ROUNDS = 4;
@@ -21,9 +22,15 @@ describe('an agent under hostile input', () => {
   }, async () => {
     const heap = [`--max-old-space-size=${HEAP_MIB}`];
     const one = startAgent('reeve', 'one', '127.91.0.1', ['-profile=local', '-log-level=err'], heap);
-    await until('the first agent answers', async () => (await statuses(one)).size === 1, 20_000);
+    await until('the first agent answers', async () => (await statuses(one)).size === 1, {
+      limitMs: 20_000,
+      pollMs: 100,
+    });
     const two = startAgent('reeve', 'two', '127.91.0.2', ['-profile=local', '-join=127.91.0.1']);
-    await until('both see both', async () => (await statuses(one)).size === 2, 20_000);
+    await until('both see both', async () => (await statuses(one)).size === 2, {
+      limitMs: 20_000,
+      pollMs: 100,
+    });
     let warm = 0;
     for (let round = 1; round <= ROUNDS; round += 1) {
       await hostilePackets(one.ip, 7946, PACKETS, round);
@@ -33,8 +40,14 @@ describe('an agent under hostile input', () => {
     }
 
     expect(one.process.exitCode, one.output).toBeNull();
-    await until('the cluster is as it was', async () => (await statuses(one)).get('two') === 'alive', 20_000);
-    await until('the other agrees', async () => (await statuses(two)).get('one') === 'alive', 20_000);
+    await until('the cluster is as it was', async () => (await statuses(one)).get('two') === 'alive', {
+      limitMs: 20_000,
+      pollMs: 100,
+    });
+    await until('the other agrees', async () => (await statuses(two)).get('one') === 'alive', {
+      limitMs: 20_000,
+      pollMs: 100,
+    });
     expect(usage(one.pid).residentMiB - warm).toBeLessThan(GROWTH_MIB);
     await using client = await connect(one);
     const drops = (await client.stats()).get('drops');

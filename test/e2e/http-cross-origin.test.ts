@@ -1,14 +1,12 @@
-import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { createServer, type Server } from 'node:http';
-import { join } from 'node:path';
 import { type Browser, chromium, type Page } from 'playwright-core';
 import { afterAll, beforeAll, expect, it } from 'vitest';
+import { spawnReeve, stopAll } from '../support/agents.ts';
 import { CHROMIUM_BIN, describeWithChromium } from '../support/interop.ts';
 import { until } from '../support/until.ts';
 
 /** What the page of another site can learn from an agent on the host of whoever looks at it: nothing. */
 
-const ROOT = join(import.meta.dirname, '../..');
 const AGENT = '127.117.0.1';
 const SITE = '127.117.0.9';
 const SECRET = 'crown-jewels';
@@ -43,14 +41,12 @@ const ATTACK = `async (agent) => {
 }`;
 
 describeWithChromium('an agent accessed from a cross-origin page', () => {
-  let agent: ChildProcess;
   let site: Server;
   let browser: Browser;
 
   beforeAll(async () => {
-    execFileSync(process.execPath, [join(ROOT, 'scripts/build.mjs'), '--if-stale'], { stdio: 'pipe' });
     const flags = [`-bind=${AGENT}`, '-rpc-addr=none', `-http-addr=${AGENT}:7470`, `-tag=role=${SECRET}`];
-    agent = spawn(process.execPath, [join(ROOT, 'dist/bin/agent.js'), 'run', ...flags], { stdio: 'ignore' });
+    spawnReeve(['run', ...flags]);
     site = createServer((_request, response) => {
       response.writeHead(200, { 'content-type': 'text/html' });
       response.end('<!doctype html><title>Win a prize</title><body>');
@@ -65,17 +61,20 @@ describeWithChromium('an agent accessed from a cross-origin page', () => {
         '--disable-features=BlockInsecurePrivateNetworkRequests,PrivateNetworkAccessSendPreflights,LocalNetworkAccessChecks',
       ],
     });
-    await until(async () => {
-      const answer = await fetch(`http://${AGENT}:7470/v1/members`).catch(() => undefined);
-      return (await answer?.text())?.includes(SECRET) === true;
-    }, 'the agent tells its members');
+    await until(
+      'the agent tells its members',
+      async () => {
+        const answer = await fetch(`http://${AGENT}:7470/v1/members`).catch(() => undefined);
+        return (await answer?.text())?.includes(SECRET) === true;
+      },
+      { failFast: true },
+    );
   }, 120_000);
 
   afterAll(async () => {
     await browser?.close();
     site?.close();
-    const gone = new Promise((resolve) => agent.once('exit', resolve));
-    if (agent.exitCode === null && agent.kill('SIGKILL')) await gone;
+    await stopAll();
   });
 
   async function attack(page: Page, target: string): Promise<Readonly<Record<string, string>>> {

@@ -1,30 +1,20 @@
-import { execFile, execFileSync, spawn } from 'node:child_process';
 import { existsSync, mkdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { type AddressInfo, createServer } from 'node:net';
 import { join } from 'node:path';
-import { beforeAll, expect, it, onTestFinished } from 'vitest';
+import { expect, it, onTestFinished } from 'vitest';
 import { decodeToken, encodeToken } from '../../src/cli/join-token.ts';
 import { RpcClient } from '../../src/servers/rpc/client/client.ts';
+import { kill, reeveCli, spawnReeve } from '../support/agents.ts';
 import { folderOfTest } from '../support/folder.ts';
 import { until } from '../support/until.ts';
 
 /** `init`, `token` and `join TOKEN` with real agents, on directories that no systemd unit uses. */
 
-const ROOT = join(import.meta.dirname, '../..');
-const PROGRAM = join(ROOT, 'dist/bin/agent.js');
 const NET = '127.171.0';
 
-beforeAll(() => {
-  execFileSync(process.execPath, [join(ROOT, 'scripts/build.mjs'), '--if-stale'], { stdio: 'pipe' });
-}, 120_000);
-
-function reeve(words: readonly string[], stdin = '') {
-  return new Promise<{ isOk: boolean; text: string }>((resolve) => {
-    const child = execFile(process.execPath, [PROGRAM, ...words], (error, stdout, stderr) =>
-      resolve({ isOk: error === null, text: stdout + stderr }),
-    );
-    child.stdin?.end(stdin);
-  });
+async function reeve(words: readonly string[], input = '') {
+  const { code, stdout, stderr } = await reeveCli(words, { input });
+  return { isOk: code === 0, text: stdout + stderr };
 }
 
 async function startAgent(directory: string, number: number, ...flags: readonly string[]) {
@@ -35,21 +25,14 @@ async function startAgent(directory: string, number: number, ...flags: readonly 
     '-rpc-addr=none',
     `-state-dir=${directory}.state`,
   ];
-  const child = spawn(process.execPath, [PROGRAM, 'run', `-config-dir=${directory}`, ...own, ...flags]);
-  onTestFinished(() => void child.kill('SIGKILL'));
-  let log = '';
-  child.stdout.on('data', (bytes) => {
-    log += bytes;
-  });
-  await until(
-    () => log.includes('agent running'),
-    () => log,
-  );
+  const child = spawnReeve(['run', `-config-dir=${directory}`, ...own, ...flags]);
+  onTestFinished(() => kill(child));
+  await until(() => child.output().includes('agent running'), { context: child.output });
   const path = `${directory}.state/rpc.sock`;
   const client = await RpcClient.connect({ address: { path } });
   onTestFinished(() => client.close());
   const token = async () => (await reeve(['token', '-q', `-rpc-addr=unix:${path}`])).text.trim();
-  return { client, token, log: () => log, kill: () => child.kill('SIGKILL') };
+  return { client, token, log: child.output, kill: () => child.kill('SIGKILL') };
 }
 
 const refusal = (text: string) => ({ isOk: false, text: expect.stringContaining(text) });
@@ -84,8 +67,10 @@ it('init and join form an encrypted cluster, and reject every token that does no
   expect(await first.client.members()).toHaveLength(1);
 
   const second = await startAgent(b, 2);
-  await until(async () => (await first.client.members()).some(({ tags }) => tags.get('role') === 'web'));
-  await until(async () => (await second.client.members()).length === 2);
+  await until(async () => (await first.client.members()).some(({ tags }) => tags.get('role') === 'web'), {
+    failFast: true,
+  });
+  await until(async () => (await second.client.members()).length === 2, { failFast: true });
   const key = (await reeve(['keygen'])).text.trim();
   for (const step of ['install', 'use']) {
     const result = await reeve(['keys', `-${step}=${key}`, `-rpc-addr=unix:${a}.state/rpc.sock`]);
@@ -115,7 +100,7 @@ it('a host that joined with -ephemeral and was killed causes no problem and bloc
   const spot = await startAgent(b, 22, '-profile=local');
   const statusOfSpot = async () =>
     (await first.client.members()).find(({ tags }) => tags.has('reeve.ephemeral'))?.status;
-  await until(async () => (await statusOfSpot()) === 'alive');
+  await until(async () => (await statusOfSpot()) === 'alive', { failFast: true });
   spot.kill();
   expect(await ask('tags', '-set', 'reeve.ephemeral=1')).toEqual(refusal('cannot be set manually'));
   writeFileSync(
@@ -123,7 +108,7 @@ it('a host that joined with -ephemeral and was killed causes no problem and bloc
     JSON.stringify({ node_name: 'n22', duties: { cron: { run: 'true', voters: ['n22'] } } }),
   );
   expect((await reeve(['config', 'check', '-config-dir', b])).text).toContain('is a voter');
-  await until(async () => (await statusOfSpot()) === 'failed');
+  await until(async () => (await statusOfSpot()) === 'failed', { failFast: true });
   const key = Buffer.alloc(32, 1).toString('base64');
   for (const step of ['install', 'remove'])
     expect(await ask('keys', `-${step}=${key}`)).toMatchObject({ isOk: true });
@@ -137,9 +122,11 @@ it('init refuses on a member of a cluster without a key, whose unsigned job caus
   mkdirSync(a);
   writeFileSync(join(a, 'jobs.json'), '{ "jobs": { "deploy": { "run": "id" } } }');
   const first = await startAgent(a, 11);
-  await until(() => /without a gossip key.*unsigned jobs \(deploy\)/.test(first.log()), first.log);
+  await until(() => /without a gossip key.*unsigned jobs \(deploy\)/.test(first.log()), {
+    context: first.log,
+  });
   const second = await startAgent(b, 12, `-join=${NET}.11`);
-  await until(async () => (await second.client.members()).length === 2);
+  await until(async () => (await second.client.members()).length === 2, { failFast: true });
   await until(() => existsSync(`${b}.state/peers.json`));
   const running = await reeve(['init', '-config-dir', b]);
   expect(running).toEqual(refusal('encryption.md'));

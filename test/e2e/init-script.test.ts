@@ -13,6 +13,7 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { AGENT, reeveOutput } from '../support/agents.ts';
 import { makeRelease } from '../support/host/release.ts';
 import { hasRootTo } from '../support/host/root.ts';
 import { until } from '../support/until.ts';
@@ -29,8 +30,7 @@ const pidFile = join(folder, 'serf.pid');
 const script = join(folder, 'serf-init');
 
 beforeAll(() => {
-  execFileSync(process.execPath, [join(ROOT, 'scripts/build.mjs'), '--if-stale'], { stdio: 'pipe' });
-  symlinkSync(join(ROOT, 'dist/bin/agent.js'), join(folder, 'serf'));
+  symlinkSync(AGENT, join(folder, 'serf'));
 }, 120_000);
 afterAll(() => {
   if (canRun) init('stop');
@@ -47,8 +47,7 @@ const pid = (): number => Number(readFileSync(pidFile, 'utf8'));
  * does not show that the agent runs, because `env` has the same name before it executes Node.js.
  */
 async function named(): Promise<number> {
-  const members = [join(ROOT, 'dist/bin/agent.js'), 'members', `-rpc-addr=${IP}:7373`];
-  await until(() => spawnSync(process.execPath, members).status === 0, 'the agent responds');
+  await until('the agent responds', () => reeveOutput(['members', `-rpc-addr=${IP}:7373`]));
   expect(readFileSync(`/proc/${pid()}/comm`, 'utf8')).toBe('serf\n');
   return pid();
 }

@@ -6,8 +6,9 @@ import { afterEach, describe, expect, it } from 'vitest';
 import type { RunStatus } from '../../src/api/jobs.ts';
 import type { ReplyOf, RequestOf, RpcOperationName } from '../../src/api/operations.ts';
 import { RpcClient } from '../../src/index.ts';
-import { type Daemon, LAN, startReeve, stopAll, waitFor } from '../interop/helpers.ts';
+import { type Daemon, LAN, startReeve, stopAll } from '../support/agents.ts';
 import { folderOfTest } from '../support/folder.ts';
+import { until } from '../support/until.ts';
 
 afterEach(stopAll);
 
@@ -52,7 +53,7 @@ describe('the coordinator of a rolling job', () => {
     const [web1, , web3] = webs as [Daemon, Daemon, Daemon];
     const filters = { job: 'deploy', nodes: [], tags: [], services: [] };
     const selectAll = (agent: Daemon) =>
-      waitFor(`${agent.name} to see all targets`, async () => {
+      until(`${agent.name} to see all targets`, async () => {
         const selection = await call(agent, 'job-targets', filters);
         return (
           selection.targets.filter(({ obstacle }) => obstacle === undefined).length === WEBS.length &&
@@ -62,7 +63,7 @@ describe('the coordinator of a rolling job', () => {
     const { id, now } = await selectAll(ops);
     await Promise.all([web1, web3].map(selectAll));
     const statusOn = (agent: Daemon, state: RunStatus['state']): Promise<RunStatus> =>
-      waitFor(`the run to be ${state} on ${agent.name}`, async () => {
+      until(`the run to be ${state} on ${agent.name}`, async () => {
         const status = await call(agent, 'job-status', { id, version: 0, waitMs: 0 });
         return status.state === state && status;
       });
@@ -75,32 +76,32 @@ describe('the coordinator of a rolling job', () => {
     });
 
     await call(ops, 'job-start', { plan, input: INPUT.toString('base64') });
-    await waitFor('the canary', () => started().length === 1);
+    await until('the canary', () => started().length === 1);
     await kill(ops);
     finish('web1');
     ops = await start('ops', 1, `-retry-join=${web1.ip}`);
-    await waitFor('the second target', () => started().length === 2);
+    await until('the second target', () => started().length === 2);
 
     const restart = await ops.cli(['restart']);
     expect(restart.code, restart.stderr).toBe(0);
     expect(await statusOn(web3, 'running')).toMatchObject({ coordinator: 'ops' });
-    await waitFor(
+    await until(
       'the new process to follow the second target',
       async () => (await statusOn(ops, 'running')).counts['running'] === 1,
     );
 
     await kill(ops);
-    await waitFor('the states of the targets without a coordinator', async () => {
+    await until('the states of the targets without a coordinator', async () => {
       const { counts } = await statusOn(web3, 'interrupted');
       return isDeepStrictEqual(counts, { succeeded: 1, running: 1, waiting: 1 });
     });
     await call(web3, 'job-resume', { plan, force: false });
-    await waitFor('the witnesses to accept the new coordinator', async () => {
+    await until('the witnesses to accept the new coordinator', async () => {
       const { coordinator } = await statusOn(web1, 'running');
       return coordinator === 'web3';
     });
     ops = await start('ops', 1, `-retry-join=${web1.ip}`);
-    await waitFor('the old coordinator to yield', () =>
+    await until('the old coordinator to yield', () =>
       ops.logs().includes('superseded: web3 has resumed the run'),
     );
     expect(started()).toEqual(['web1', 'web2']);

@@ -2,9 +2,10 @@ import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, describe, expect, it, onTestFinished } from 'vitest';
 import type { RunStatus } from '../../src/api/jobs.ts';
-import { type Daemon, LAN, startReeve, stopAll, waitFor, waitForMember } from '../interop/helpers.ts';
+import { type Daemon, LAN, startReeve, stopAll, waitForMember } from '../support/agents.ts';
 import { BadDisk, skipsBadDisk } from '../support/bad-disk.ts';
 import { folderOfTest } from '../support/folder.ts';
+import { until } from '../support/until.ts';
 
 afterEach(stopAll);
 
@@ -43,7 +44,7 @@ async function cluster(subnet: number) {
   const started = (): string[] => (existsSync(log) ? readFileSync(log, 'utf8').trim().split('\n') : []);
   const begin = async (agent: Daemon, flag: string): Promise<string> => {
     const { stdout } = await agent.cli(['job', 'run', '-detach', flag, 'deploy']);
-    await waitFor('the first script', () => started().length > 0);
+    await until('the first script', () => started().length > 0);
     return stdout.trim();
   };
   return { a, b: await startB(), startB, disk, started, begin, finish: () => writeFileSync(gate, '') };
@@ -71,7 +72,7 @@ describe.skipIf(skipsBadDisk('jobs on a full disk'))('jobs on a full disk', () =
     });
     disk.setFull(false);
     const file = join(disk.seen, 'coordinated-runs', `${id}.json`);
-    await waitFor('the retried write', () => readFileSync(file, 'utf8').includes('"state":"cancelled"'));
+    await until('the retried write', () => readFileSync(file, 'utf8').includes('"state":"cancelled"'));
     expect(started()).toEqual(['a']);
   });
 
@@ -80,7 +81,7 @@ describe.skipIf(skipsBadDisk('jobs on a full disk'))('jobs on a full disk', () =
     const id = await begin(a, '-node=b');
     disk.setFull(true);
     const restarted = b.cli(['restart']);
-    await waitFor('the restart to wait', () => b.logs().includes('The restart waits for job'));
+    await until('the restart to wait', () => b.logs().includes('The restart waits for job'));
     finish();
     expect((await restarted).code).toBe(0);
     const { state, targets } = await endOf(b, id);

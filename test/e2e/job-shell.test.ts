@@ -1,20 +1,11 @@
-import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { shellWord } from '../../src/base/text.ts';
-import {
-  collect,
-  LAN,
-  reeveCommand,
-  runProgram,
-  startReeve,
-  stopAll,
-  track,
-  waitFor,
-} from '../interop/helpers.ts';
+import { LAN, reeveCommand, runProgram, spawnReeve, startReeve, stopAll } from '../support/agents.ts';
+import { until } from '../support/until.ts';
 
 /** Tests how `reeve job` behaves in a real shell, with three agents. */
 
@@ -43,7 +34,7 @@ beforeAll(async () => {
     ),
   );
   for (const agent of [lb, ...webs])
-    await waitFor('three members', async () => (await agent.members()).size === 3);
+    await until('three members', async () => (await agent.members()).size === 3);
 }, 60_000);
 
 afterAll(async () => {
@@ -67,15 +58,12 @@ describe('reeve job in a shell', () => {
   });
 
   it('detaches when the terminal closes, and follows the run again from another member', async () => {
-    const [program = '', ...args] = reeveCommand();
     // Standard input is an idle socket, as it is for most programs that Node.js starts.
-    const child = spawn(program, [...args, 'job', 'run', `-rpc-addr=${NET}.1:7373`, 'hold']);
-    track(child);
-    const printed = collect(child);
-    const id = await waitFor('the ID of the run', () => /^Run (\S+):/.exec(printed())?.[1]);
+    const child = spawnReeve(['job', 'run', `-rpc-addr=${NET}.1:7373`, 'hold'], { stdio: 'pipe' });
+    const id = await until('the ID of the run', () => /^Run (\S+):/.exec(child.output())?.[1]);
     child.kill('SIGHUP');
     expect(await once(child, 'close')).toEqual([2, null]);
-    expect(printed()).toContain(`reeve job status -follow ${id}`);
+    expect(child.output()).toContain(`reeve job status -follow ${id}`);
     writeFileSync(file('release'), '');
     const { code, stdout } = await shell(`reeve job status -follow ${id} -rpc-addr=${WEB.web2}:7373`);
     expect([code, stdout]).toEqual([0, expect.stringContaining('--- web1, web2 (2 hosts) ---\nreleased\n')]);

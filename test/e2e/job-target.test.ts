@@ -10,11 +10,11 @@ import {
   runProgram,
   startReeve,
   stopAll,
-  waitFor,
   waitForMember,
-} from '../interop/helpers.ts';
+} from '../support/agents.ts';
 import { folderOfFile } from '../support/folder.ts';
 import { MountSpace, NO_MOUNTS } from '../support/host/mounts.ts';
+import { until } from '../support/until.ts';
 
 const folder = folderOfFile();
 const path = (name: string): string => join(folder, name);
@@ -119,11 +119,11 @@ describe('a job on its target', () => {
   it('is not timed out if it has exited in time while the agent was stalled', async () => {
     const gate = path('stall');
     const running = run('timed', gate);
-    const pid = await waitFor('the script', () => pidsOf(gate)[0]);
+    const pid = await until('the script', () => pidsOf(gate)[0]);
     const timeoutAt = performance.now() + 4_000;
     web.kill('SIGSTOP');
     writeFileSync(gate, '');
-    await waitFor('the exit and the timeout', () => !isRunning(pid) && performance.now() > timeoutAt).finally(
+    await until('the exit and the timeout', () => !isRunning(pid) && performance.now() > timeoutAt).finally(
       () => web.kill('SIGCONT'),
     );
     expect(await running).toMatchObject({ state: 'succeeded' });
@@ -132,7 +132,7 @@ describe('a job on its target', () => {
   it('has an unknown result after a crash, and does not start again while the old script runs', async () => {
     const gate = path('crash');
     const id = await detach('gated', gate);
-    await waitFor(
+    await until(
       'the script',
       () => pidsOf(gate).length === 1 && readFileSync(path(`web/job-runs/${id}.pid`), 'utf8') !== '',
     );
@@ -144,14 +144,14 @@ describe('a job on its target', () => {
       reason: expect.stringContaining(`process ${pidsOf(gate)[0]}`),
     });
     writeFileSync(gate, '');
-    await waitFor('the exit of the script', () => !pidsOf(gate).some(isRunning));
+    await until('the exit of the script', () => !pidsOf(gate).some(isRunning));
     expect(pidsOf(gate)).toHaveLength(1);
   });
 
   it('succeeds as a reboot job when the host has a new boot ID', async ({ skip }) => {
     if (NO_MOUNTS !== undefined) skip(NO_MOUNTS);
     const id = await detach('reboot');
-    await waitFor('the end of the script', () => web.logs().includes(`${id}: rebooting`));
+    await until('the end of the script', () => web.logs().includes(`${id}: rebooting`));
     await killWeb();
     writeFileSync(path('boot-id'), 'second boot\n');
     await startWeb();
@@ -162,9 +162,9 @@ describe('a job on its target', () => {
   it('delays a restart of the agent until the script has ended', async () => {
     const gate = path('restart');
     const id = await detach('gated', gate);
-    await waitFor('the script', () => pidsOf(gate).length === 1);
+    await until('the script', () => pidsOf(gate).length === 1);
     const restarted = web.cli(['restart']);
-    await waitFor('the wait of the restart', () => web.logs().includes(`The restart waits for job 'gated'`));
+    await until('the wait of the restart', () => web.logs().includes(`The restart waits for job 'gated'`));
     expect(web.logs()).not.toContain('Handing over');
     writeFileSync(gate, '');
     expect((await restarted).stdout).toContain('Restart complete');
@@ -178,6 +178,6 @@ describe('a job on its target', () => {
       state: 'succeeded',
       output: expect.stringContaining('Restart scheduled'),
     });
-    await waitFor('the restart', () => handovers() > before);
+    await until('the restart', () => handovers() > before);
   });
 });

@@ -1,9 +1,8 @@
-import { execFile, spawn } from 'node:child_process';
-import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { decodeToken, encodeToken } from '../../src/cli/join-token.ts';
+import { kill, reeveCli, spawnReeve } from '../support/agents.ts';
 import { folderOfTest } from '../support/folder.ts';
 import { lan } from '../support/host/lan.ts';
 import { NO_NAMESPACES } from '../support/host/network.ts';
@@ -11,7 +10,6 @@ import { until } from '../support/until.ts';
 
 /** `init` and `join TOKEN` on hosts with several networks. Only `eth0` connects the hosts. */
 
-const AGENT = join(import.meta.dirname, '../../dist/bin/agent.js');
 const POLL = { timeout: 40_000, interval: 500 };
 
 /** Adds an interface that has the default route, but leads nowhere. */
@@ -35,13 +33,11 @@ async function hosts(setup: string) {
     const shell = (script: string) => network.shell(name, `N=${number}; ${script}`);
     shell(`ip link set lo up; ip address flush dev eth0; ${setup}
       until ip link show eth0 | grep -q 'state UP'; do sleep 0.05; done`);
-    const [program, ...prefix] = [...network.enter(name), process.execPath, AGENT];
-    const cli = (...words: string[]) =>
-      new Promise<{ isOk: boolean; text: string }>((resolve) => {
-        execFile(program, [...prefix, ...words], (error, stdout, stderr) =>
-          resolve({ isOk: error === null, text: stdout + stderr }),
-        );
-      });
+    const within = network.enter(name);
+    const cli = async (...words: string[]) => {
+      const { code, stdout, stderr } = await reeveCli(words, { within });
+      return { isOk: code === 0, text: stdout + stderr };
+    };
     const ask = async (...words: string[]) =>
       (await cli(...words, `-rpc-addr=unix:${directory}.state/rpc.sock`)).text.trim();
     const setUp = (command: string, ...words: string[]) => cli(command, `-config-dir=${directory}`, ...words);
@@ -52,17 +48,9 @@ async function hosts(setup: string) {
         `-state-dir=${directory}.state`,
         '-retry-interval=1s',
       ];
-      const child = spawn(program, [...prefix, 'run', ...own, ...flags]);
-      let log = '';
-      for (const stream of [child.stdout, child.stderr])
-        stream.on('data', (bytes) => {
-          log += bytes;
-        });
-      await until(
-        () => log.includes('agent running'),
-        () => log,
-      );
-      return async () => child.kill('SIGKILL') && (await once(child, 'exit'));
+      const child = spawnReeve(['run', ...own, ...flags], { within });
+      await until(() => child.output().includes('agent running'), { context: child.output });
+      return () => kill(child);
     };
     return { directory, shell, ask, setUp, start };
   });
@@ -175,10 +163,10 @@ describe.skipIf(NO_NAMESPACES !== undefined)('init and join', () => {
   it('refuse an agent that has left until it issues a token, and leave a warning until then', async () => {
     const [first, second] = await hosts(LAN);
     await first.setUp('init');
-    const kill = await first.start();
+    const crash = await first.start();
     const token = await first.ask('token', '-q');
     await first.ask('leave');
-    await kill();
+    await crash();
     await first.start();
     second.shell(`mkdir ${second.directory}`);
     await second.start(`-keyring-file=${first.directory}/keyring`);
@@ -190,9 +178,9 @@ describe.skipIf(NO_NAMESPACES !== undefined)('init and join', () => {
 
   it('wait until the name of a crashed host is free at its new address', async () => {
     const { first, second, token } = await prepared(LAN);
-    const kill = await second.start();
+    const crash = await second.start();
     await expect.poll(() => first.ask('members', '-status=alive'), POLL).toContain('h2');
-    await kill();
+    await crash();
     await expect.poll(() => first.ask('members', '-status=failed'), POLL).toContain('h2');
     second.shell(`ip address flush dev eth0; N=22; ${LAN}`);
     await second.start();

@@ -69,13 +69,17 @@ describeWithSerf('a library node and real serf agents', () => {
     expect(await a.join(['127.84.10.2'])).toBe(1);
     await other.command('join', '127.84.10.1');
     for (const { command } of [other, real])
-      await until(async () => (await command('members', '-status=alive')).trim().split('\n').length === 3);
+      await until(async () => (await command('members', '-status=alive')).trim().split('\n').length === 3, {
+        failFast: true,
+      });
     await until(() => status(a, 'other') === 'alive');
     expect(await real.command('members', '-name=a')).toMatch(/^a +127\.84\.10\.1:7946 +alive +role=web$/m);
     expect(a.members().find(({ name }) => name === 'real')?.tags).toEqual(new Map([['role', 'db']]));
 
     await a.setTags(new Map([['role', 'cache']]));
-    await until(async () => (await other.command('members', '-name=a')).includes('role=cache'));
+    await until(async () => (await other.command('members', '-name=a')).includes('role=cache'), {
+      failFast: true,
+    });
 
     const rpc = await RpcClient.connect({ address: { host: '127.84.10.2', port: 7373 } });
     cleanups.push(() => rpc.close());
@@ -104,9 +108,9 @@ describeWithSerf('a library node and real serf agents', () => {
     await real.command('leave');
     await until(() => status(a, 'real') === 'left');
     await a.leave();
-    await until(async () => /^a .* left /m.test(await other.command('members')));
+    await until(async () => /^a .* left /m.test(await other.command('members')), { failFast: true });
     await streamEnded;
-    await until(() => told.includes('member-leave a'), 'the last event');
+    await until('the last event', () => told.includes('member-leave a'));
     expect(toldReal.sort()).toEqual(['from-serf', 'from-us']);
     expect(told.filter((line) => line.startsWith('user')).sort()).toEqual([
       'user from-serf one',
@@ -123,7 +127,7 @@ describeWithSerf('a library node and real serf agents', () => {
     await until(() => status(a, 'real') === 'alive');
     real.child.kill('SIGKILL');
     await real.gone;
-    await until(() => status(a, 'real') === 'failed', 'a failure', 20_000);
+    await until('a failure', () => status(a, 'real') === 'failed', 20_000);
     const again = await serf('real', '127.84.11.2');
     await again.command('join', '127.84.11.1');
     await until(() => status(a, 'real') === 'alive');
@@ -133,7 +137,10 @@ describeWithSerf('a library node and real serf agents', () => {
       'member-join real',
     ]);
     await a.shutdown();
-    await until(async () => /^a .* failed/m.test(await again.command('members')), 'a failure', 20_000);
+    await until('a failure', async () => /^a .* failed/m.test(await again.command('members')), {
+      limitMs: 20_000,
+      failFast: true,
+    });
   });
 
   it('communicate with a shared key, and reject each other with different keys', async () => {
@@ -143,7 +150,10 @@ describeWithSerf('a library node and real serf agents', () => {
     const real = await serf('real', '127.84.12.2', `-encrypt=${key.toString('base64')}`);
     expect(await a.join(['127.84.12.2'])).toBe(1);
     await until(() => status(a, 'real') === 'alive');
-    await until(async () => (await real.command('members', '-status=alive')).trim().split('\n').length === 2);
+    await until(
+      async () => (await real.command('members', '-status=alive')).trim().split('\n').length === 2,
+      { failFast: true },
+    );
     await expect(wrong.join(['127.84.12.2'])).rejects.toMatchObject({ code: 'ERR_JOIN_FAILED' });
     expect(await real.command('members')).not.toContain('127.84.12.3');
   });

@@ -18,7 +18,7 @@ describe('a library node with a snapshot', () => {
     const peer = await start('peer', '127.100.30.1');
     const first = await start('node', '127.100.30.2', { snapshot });
     await first.join(['127.100.30.1']);
-    await until(() => status(first, 'peer') === 'alive', 'a status', 20_000);
+    await until('a status', () => status(first, 'peer') === 'alive', 20_000);
     await first.shutdown();
     // A shutdown waits only one second for the disk.
     const written = (): string => readFileSync(snapshot.path, 'utf8');
@@ -26,12 +26,12 @@ describe('a library node with a snapshot', () => {
 
     const second = await start('node', '127.100.30.2', { snapshot });
     expect(second.remembered()).toEqual([{ name: 'peer', address: { ip: '127.100.30.1', port: 7946 } }]);
-    await until(() => status(second, 'peer') === 'alive', 'a status', 20_000);
+    await until('a status', () => status(second, 'peer') === 'alive', 20_000);
     await second.leave();
     await second.shutdown();
     // A push/pull during the leave can advance the clock again.
     await expect.poll(written).toMatch(/^leave\n(clock: \d+\n)+$/m);
-    await until(() => status(peer, 'node') === 'left', 'a status', 20_000);
+    await until('a status', () => status(peer, 'node') === 'left', 20_000);
 
     const third = await start('node', '127.100.30.2', { snapshot });
     // A rejoin begins during the start, so it would finish before this push/pull of the node with itself.

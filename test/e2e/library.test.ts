@@ -244,10 +244,10 @@ describe('docs/library.md', () => {
     const one = run(folder, []);
     let two: Running | undefined;
     try {
-      await until(() => one.output.includes('member-join node-7946'), 'a status', 20_000);
+      await until('a status', () => one.output.includes('member-join node-7946'), 20_000);
       const second = run(folder, ['7947', '127.84.5.1:7946']);
       two = second;
-      await until(() => one.output.includes('member-join node-7947'), 'a status', 20_000);
+      await until('a status', () => one.output.includes('member-join node-7947'), 20_000);
       const helper = await start('helper', '127.84.5.3');
       await helper.join(['127.84.5.1']);
       helper.userEvent('hello', Buffer.from('world'));

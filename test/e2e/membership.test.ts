@@ -1,8 +1,9 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
-import { startReeve, stopAll, waitFor, waitForMember } from '../interop/helpers.ts';
+import { startReeve, stopAll, waitForMember } from '../support/agents.ts';
 import { folderOfTest } from '../support/folder.ts';
+import { until } from '../support/until.ts';
 
 afterAll(stopAll);
 
@@ -23,7 +24,7 @@ describe('a restarted agent', () => {
     await waitForMember(first, 'victim', 'alive');
     victim.kill('SIGKILL');
     await waitForMember(seed, 'victim', 'failed');
-    await waitFor('the snapshot', () => readFileSync(snapshot, 'utf8').includes('# failed-details:'));
+    await until('the snapshot', () => readFileSync(snapshot, 'utf8').includes('# failed-details:'));
     first.kill(signal);
     await first.gone;
     const second = await startReeve(options);

@@ -4,7 +4,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, describe, expect, it } from 'vitest';
 import { findProgram } from '../../src/cli/recipes/checker.ts';
-import { reeveCli, startReeve, stopAll, waitFor } from '../interop/helpers.ts';
+import { reeveCli, startReeve, stopAll } from '../support/agents.ts';
+import { until } from '../support/until.ts';
 
 /** The recipes `nagios` and `nagios-downtime` with a Nagios that runs: of whom it tells, and who has downtime. */
 
@@ -62,7 +63,7 @@ describe.skipIf(missing)('Nagios', () => {
   it("sends notifications for a member's services, except during maintenance", async () => {
     const said = start('maint.expected');
     // Whom it tells of a problem it writes before the problem.
-    await waitFor('both services to fail', () =>
+    await until('both services to fail', () =>
       ['web1', 'web2'].every((name) => said().includes(`SERVICE ALERT: ${name};web;CRITICAL;HARD`)),
     );
     expect(said()).toContain('SERVICE NOTIFICATION: admin;web1;web;CRITICAL');
@@ -72,7 +73,7 @@ describe.skipIf(missing)('Nagios', () => {
   it('has downtime for a member while its maintenance lasts, and keeps it when it is reloaded', async () => {
     const said = start('maint.expected');
     const commands = join(folder, 'nagios.cmd');
-    await waitFor('its command file', () => existsSync(commands));
+    await until('its command file', () => existsSync(commands));
     const tell = (tags: string, to = commands): void => {
       const script = join(RECIPES, 'nagios-downtime/downtime.sh');
       execFileSync(script, [to], { cwd: folder, input: `web2\t10.0.0.2\tweb\t${tags}\n`, timeout: 10_000 });
@@ -86,11 +87,11 @@ describe.skipIf(missing)('Nagios', () => {
     expect(() => tell(maint, join(folder, 'none'))).toThrow('none');
     expect(existsSync(join(folder, 'none'))).toBe(false);
     tell(maint);
-    await waitFor('downtime of host and service', all('STARTED', 1));
+    await until('downtime of host and service', all('STARTED', 1));
     nagios?.kill('SIGHUP');
-    await waitFor('both after the reload', all('STARTED', 2));
+    await until('both after the reload', all('STARTED', 2));
     tell('role=web');
-    await waitFor('the end of both', all('CANCELLED', 1));
+    await until('the end of both', all('CANCELLED', 1));
     expect(said()).not.toContain('DOWNTIME ALERT: web1');
     expect(said()).not.toContain('External command failed');
   }, 60_000);
@@ -98,7 +99,7 @@ describe.skipIf(missing)('Nagios', () => {
   it('has downtime from `maint on` of an agent with the recipe to its `maint off`', async () => {
     const said = start('maint.expected');
     const [commands, conf] = [join(folder, 'nagios.cmd'), join(folder, 'conf')];
-    await waitFor('its command file', () => existsSync(commands));
+    await until('its command file', () => existsSync(commands));
     mkdirSync(conf);
     const place = [`-config-dir=${conf}`, `-target=${commands}`, '-set', `state=${folder}`, '-systemd=false'];
     const added = await reeveCli(['recipe', 'add', 'nagios-downtime', ...place]);
@@ -107,8 +108,8 @@ describe.skipIf(missing)('Nagios', () => {
     await web2.cli(['maint', 'on', 'new', 'disk', '-for=2h']);
     const alerts = ['HOST DOWNTIME ALERT: web2;', 'SERVICE DOWNTIME ALERT: web2;web;'];
     const all = (state: string) => () => alerts.every((alert) => said().includes(alert + state));
-    await waitFor('downtime of host and service', all('STARTED'));
+    await until('downtime of host and service', all('STARTED'));
     await web2.cli(['maint', 'off']);
-    await waitFor('the end of both', all('CANCELLED'));
+    await until('the end of both', all('CANCELLED'));
   }, 90_000);
 });

@@ -42,7 +42,7 @@ describe.runIf(canRunLab("the operator's scripts"))("the operator's scripts unde
   let lb: Host;
   let web1: Host;
 
-  const eventually = (host: Host, script: string) => host.until(script, () => host.run(script).code === 0);
+  const untilSucceeds = (host: Host, script: string) => host.until(script, () => host.run(script).code === 0);
 
   beforeAll(async () => {
     lab = await startLab(['lb', 'web1', 'old']);
@@ -75,15 +75,15 @@ describe.runIf(canRunLab("the operator's scripts"))("the operator's scripts unde
     web1.succeed(
       `echo '{ "node_name": "${name}" }' > /etc/reeve/name.json; rm -rf /var/lib/reeve; systemctl start reeve`,
     );
-    await eventually(host, `test $(cat ${files} | grep -c ' ${name} .*# member') = 2`);
+    await untilSucceeds(host, `test $(cat ${files} | grep -c ' ${name} .*# member') = 2`);
     web1.succeed('reeve leave; systemctl stop reeve');
-    await eventually(host, `test $(cat ${files} | grep -c ' ${name} .*# member') = 0`);
+    await untilSucceeds(host, `test $(cat ${files} | grep -c ' ${name} .*# member') = 0`);
   }
 
   async function allHaveTheirEffect(word: string): Promise<void> {
     for (const [name, [, effect]] of Object.entries(HANDLERS)) {
       lb.succeed(`reeve event ${name} ${word}`);
-      await eventually(lb, `word=${word}; ${effect}`);
+      await untilSucceeds(lb, `word=${word}; ${effect}`);
     }
     await examplesFollow(lb, `web-${word}`);
   }
@@ -96,7 +96,7 @@ describe.runIf(canRunLab("the operator's scripts"))("the operator's scripts unde
     // The script takes no lock, so the recipe must not write the file for the same event.
     lb.succeed('reeve recipe add haproxy -set backend=api -tag role=api -now');
     lb.succeed('reeve recipe add address -set address=10.0.0.100/32 -set interface=eth0 -now');
-    await eventually(lb, 'ip address | grep 10.0.0.100');
+    await untilSucceeds(lb, 'ip address | grep 10.0.0.100');
     expect(lb.succeed('systemctl show -p MainPID reeve')).toBe(pid);
     expect(lb.succeed('systemctl cat reeve')).not.toContain('The recipe');
     await allHaveTheirEffect('after');
@@ -115,16 +115,16 @@ describe.runIf(canRunLab("the operator's scripts"))("the operator's scripts unde
       printf 'listen web\\n bind :80\\n' >> /etc/haproxy/haproxy.cfg
       echo '${JSON.stringify(config)}' > /etc/serf/config.json
       systemctl enable --now serf`);
-    await eventually(old, 'grep "lb # member" /etc/hosts');
+    await untilSucceeds(old, 'grep "lb # member" /etc/hosts');
     await examplesFollow(old, 'under-serf');
 
     const [migrate, verify = ''] = blocksUnder('docs/coming-from-serf.md', '## Migrate a host', 'sh');
     old.succeed(migrate);
-    await eventually(old, 'reeve members -status=alive | grep ^lb');
+    await untilSucceeds(old, 'reeve members -status=alive | grep ^lb');
     old.succeed(verify);
     await examplesFollow(old, 'under-reeve');
     old.succeed('reeve event list');
-    await eventually(old, 'grep ^lb /root/members');
+    await untilSucceeds(old, 'grep ^lb /root/members');
   });
 
   it('run as the user reeve after the steps for a service without root', async () => {
@@ -133,6 +133,6 @@ describe.runIf(canRunLab("the operator's scripts"))("the operator's scripts unde
     );
     web1.admin.succeed(blocksUnder('packaging/README.md', '## Running without root', 'sh')[0]);
     web1.succeed('systemctl reload reeve; reeve keys -rotate; reeve health; reeve event who');
-    await eventually(web1, 'grep -x reeve /tmp/user');
+    await untilSucceeds(web1, 'grep -x reeve /tmp/user');
   });
 });

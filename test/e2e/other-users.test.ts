@@ -1,15 +1,14 @@
-import { type ChildProcess, execFile, execFileSync, spawn } from 'node:child_process';
+import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { chmodSync, lchownSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
-import { waitFor } from '../interop/helpers.ts';
+import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { AGENT, type Running, reeveCli, spawnReeve, stopAll, track } from '../support/agents.ts';
 import { folderOfTest } from '../support/folder.ts';
 import { NO_MOUNTS } from '../support/host/mounts.ts';
+import { until } from '../support/until.ts';
 
 /** Who may drive an agent of root: its own command line, run by other users of the host. */
 
-const ROOT = join(import.meta.dirname, '../..');
-const AGENT = join(ROOT, 'dist/bin/agent.js');
 const NOBODY = 65_534;
 /** A group that `nobody` is given for one test; every system has it. */
 const GROUP = { name: 'daemon', gid: 1 };
@@ -19,44 +18,30 @@ if (!isRoot)
   console.warn('Skipped: what other users may do with an agent of root, for only root can be one.');
 
 let folder = '';
-let children: ChildProcess[] = [];
+let started: Running;
 let last = 0;
-beforeAll(() => {
-  execFileSync(process.execPath, [join(ROOT, 'scripts/build.mjs'), '--if-stale'], { stdio: 'pipe' });
-}, 120_000);
 beforeEach(() => {
   folder = folderOfTest();
   chmodSync(folder, 0o711);
   mkdirSync(join(folder, 'conf'), { mode: 0o700 });
   last += 1;
 });
-afterEach(async () => {
-  for (const child of children) {
-    const gone = new Promise((resolve) => child.once('exit', resolve));
-    if (child.exitCode === null && child.kill('SIGKILL')) await gone;
-  }
-  children = [];
-});
+afterEach(stopAll);
 
 const ip = (): string => `127.16.9.${last}`;
-const log = (): string => readFileSync(join(folder, 'log'), 'utf8');
 
 /** Starts an agent of root and waits for words in its output. */
 async function start(config: object, words = 'agent running', ...flags: string[]): Promise<ChildProcess> {
   const values = { node_name: 'one', bind: ip(), rpc_addr: `${ip()}:7373`, profile: 'local', ...config };
   writeFileSync(join(folder, 'conf/agent.json'), JSON.stringify(values));
-  const command = `exec "$0" "$@" >${folder}/log 2>&1`;
-  const args = [AGENT, 'run', `-config-dir=${folder}/conf`, `-state-dir=${folder}/state`, ...flags];
-  const child = spawn('sh', ['-c', command, process.execPath, ...args], {
-    env: { PATH: process.env['PATH'] },
-  });
-  children.push(child);
+  const args = ['run', `-config-dir=${folder}/conf`, `-state-dir=${folder}/state`, ...flags];
+  started = spawnReeve(args, { inheritsEnv: false });
   await logged(words);
-  return child;
+  return started;
 }
 
 function logged(text: string): Promise<unknown> {
-  return waitFor(`'${text}' in the log`, () => log().includes(text));
+  return until(`'${text}' in the log`, () => started.output().includes(text));
 }
 
 interface Caller {
@@ -68,11 +53,9 @@ const root: Caller = {};
 const nobody: Caller = { uid: NOBODY, gid: NOBODY };
 
 /** What a command prints, both streams together. */
-function run(caller: Caller, args: readonly string[], env: NodeJS.ProcessEnv = {}): Promise<string> {
-  return new Promise((resolve) => {
-    const options = { ...caller, cwd: '/', env: { PATH: process.env['PATH'], ...env } };
-    execFile(process.execPath, [AGENT, ...args], options, (_error, out, errors) => resolve(out + errors));
-  });
+async function run(caller: Caller, args: readonly string[], env: NodeJS.ProcessEnv = {}): Promise<string> {
+  const { stdout, stderr } = await reeveCli(args, { ...caller, cwd: '/', env, inheritsEnv: false });
+  return stdout + stderr;
 }
 
 /** Opens more streams than there are places, and says so when each was answered or refused. */
@@ -105,7 +88,7 @@ describe.skipIf(!isRoot)('over the RPC port of an agent running as root', () => 
     const agent = await start({ encrypt_key, handlers });
     expect(await run(nobody, ['members', tcp()])).toMatch(/^one /);
     expect(await run(nobody, ['event', tcp(), 'deploy'])).toContain('dispatched');
-    await waitFor("the handler's output", async () =>
+    await until("the handler's output", async () =>
       (await run(root, ['handlers', 'log', 'deploy', tcp()])).includes('sesame'),
     );
     for (const words of [
@@ -137,7 +120,7 @@ describe.skipIf(!isRoot)('over the RPC port of an agent running as root', () => 
   it('starts although another user holds its port, names that user, and serves its socket', async () => {
     const code = `require('node:net').createServer().listen(7373, '${ip()}', () => console.log('listening'))`;
     const thief = spawn(process.execPath, ['-e', code], { uid: NOBODY, gid: NOBODY, cwd: '/' });
-    children.push(thief);
+    track(thief);
     await new Promise((resolve) => thief.stdout.once('data', resolve));
     await start({ rpc_socket: join(folder, 'rpc.sock') });
     await logged(`A process of user ${NOBODY} listens on the RPC port ${ip()}:7373`);
@@ -147,7 +130,7 @@ describe.skipIf(!isRoot)('over the RPC port of an agent running as root', () => 
   it('another user who fills every connection slot with streams does not lock root out', async () => {
     await start({ rpc_socket: join(folder, 'rpc.sock') });
     const greedy = spawn(process.execPath, ['-e', GREEDY, ip()], { uid: NOBODY, gid: NOBODY, cwd: '/' });
-    children.push(greedy);
+    track(greedy);
     await new Promise((resolve) => greedy.stdout.once('data', resolve));
     expect(await run(root, ['info', tcp()])).toContain(`name = one`);
     expect(await run(root, ['keys', tcp(), '-list'])).not.toContain('Error connecting');
@@ -299,6 +282,6 @@ describe.skipIf(!isRoot)('a handler script of an agent running as root', () => {
     await logged(`because every user can change the file; run: chmod go-w ${script}`);
     chmodSync(script, 0o755);
     await run(root, ['event', tcp(), '-coalesce=false', 'second']);
-    await waitFor('only the second run', () => readFileSync(out, 'utf8') === 'second\n');
+    await until('only the second run', () => readFileSync(out, 'utf8') === 'second\n');
   });
 });

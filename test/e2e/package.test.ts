@@ -15,7 +15,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import packageJson from '../../package.json' with { type: 'json' };
-import { collect, waitFor } from '../interop/helpers.ts';
+import { collect } from '../support/agents.ts';
+import { until } from '../support/until.ts';
 
 const ROOT = join(import.meta.dirname, '../..');
 /** A build may be due first. */
@@ -27,7 +28,6 @@ let installed: string;
 /** Unpacked where `npm install` would put it, with the dependencies it names and no others. */
 beforeAll(() => {
   folder = mkdtempSync(join(tmpdir(), 'reeve-package-'));
-  execFileSync(process.execPath, [join(ROOT, 'scripts/build.mjs'), '--if-stale'], { stdio: 'pipe' });
   const pack = ['pack', '--silent', '--ignore-scripts', '--pack-destination', folder];
   execFileSync('npm', pack, { cwd: ROOT, stdio: 'pipe' });
   const [tarball] = readdirSync(folder);
@@ -123,7 +123,7 @@ describe('the packed package', () => {
     ]);
     onTestFinished(() => void agent.kill('SIGKILL'));
     const output = collect(agent);
-    await waitFor('the agent to start', () => output().includes('EventMemberJoin'));
+    await until('the agent to start', () => output().includes('EventMemberJoin'));
     rmSync(old, { recursive: true });
     expect(node([join(installed, packageJson.bin.agent), 'members', rpc, '-name=o.+'])).toMatch(/^old /);
   });
@@ -165,8 +165,8 @@ describe('the packed package', () => {
       onTestFinished(() => void agent.kill('SIGKILL'));
       const output = collect(agent);
       const gone = once(agent, 'exit');
-      await waitFor('the agent to start', () => output().includes('EventMemberJoin'));
-      await waitFor('the HTTP server', async () => (await fetch(`http://${ip}:7470/`)).text());
+      await until('the agent to start', () => output().includes('EventMemberJoin'));
+      await until('the HTTP server', async () => (await fetch(`http://${ip}:7470/`)).text());
       agent.kill('SIGTERM');
       await gone;
       const [taken = [], anew = []] = JSON.parse(readFileSync(found, 'utf8')) as string[][];

@@ -1,12 +1,11 @@
 import { execFileSync } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync, symlinkSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { dirname, join } from 'node:path';
-import { fileURLToPath } from 'node:url';
+import { join } from 'node:path';
 import { afterAll, expect, it } from 'vitest';
-import { startReeve, stopAll, waitFor } from '../interop/helpers.ts';
+import { AGENT, startReeve, stopAll } from '../support/agents.ts';
+import { until } from '../support/until.ts';
 
-const BUILT = join(dirname(fileURLToPath(import.meta.url)), '..', '..', 'dist', 'bin', 'agent.js');
 const folder = mkdtempSync(join(tmpdir(), 'names-'));
 afterAll(stopAll);
 afterAll(() => rmSync(folder, { recursive: true, force: true }));
@@ -20,14 +19,14 @@ it.each([
   async (name, ip) => {
     const binary = join(folder, name);
     rmSync(binary, { force: true });
-    symlinkSync(BUILT, binary);
+    symlinkSync(AGENT, binary);
     const said = join(folder, `${name}-said`);
     const handler = `-event-handler=user=cat /proc/$PPID/comm /proc/$$/comm > ${said}.part; mv ${said}.part ${said}`;
     const agent = await startReeve({ name, ip, binary, args: [handler] });
     const found = execFileSync('pgrep', ['-x', name], { encoding: 'utf8' }).split('\n');
     expect(found).toContain(String(agent.pid));
     await agent.cli(['event', 'now']);
-    const names = await waitFor('the handler', () => readFileSync(said, 'utf8'));
+    const names = await until('the handler', () => readFileSync(said, 'utf8'));
     expect(names).toMatch(/\nsh\n$/);
     const version = execFileSync(binary, ['version'], { encoding: 'utf8' });
     expect(version).toMatch(name === 'serf' ? /^Serf v\d/ : /^reeve v\d/);

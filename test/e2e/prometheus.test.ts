@@ -1,7 +1,8 @@
-import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
-import { copyFileSync, openSync, readFileSync, writeFileSync } from 'node:fs';
+import { execFileSync } from 'node:child_process';
+import { copyFileSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
+import { kill, type Running, reeveOutput, spawnReeve, startProgram, stopAll } from '../support/agents.ts';
 import { folderOfFile } from '../support/folder.ts';
 import { describeWithPrometheus, PROMETHEUS_BIN } from '../support/interop.ts';
 import { until } from '../support/until.ts';
@@ -9,7 +10,6 @@ import { until } from '../support/until.ts';
 /** The real Prometheus with the configuration, the alerts and the dashboard of `packaging/`, and three agents. */
 
 const ROOT = join(import.meta.dirname, '../..');
-const AGENT = join(ROOT, 'dist/bin/agent.js');
 const PACKAGING = join(ROOT, 'packaging');
 const NODES = ['one', 'two', 'three'];
 const addressOf = (node: string): string => `127.115.0.${NODES.indexOf(node) + 1}`;
@@ -40,33 +40,20 @@ function expressions(): readonly string[] {
 
 describeWithPrometheus('the real Prometheus', () => {
   const folder = folderOfFile();
-  const running = new Map<string, ChildProcess>();
-
-  function start(name: string, command: string, words: readonly string[]): void {
-    const log = openSync(join(folder, `${name}.log`), 'a');
-    running.set(name, spawn(command, words, { cwd: folder, stdio: ['ignore', log, log] }));
-  }
+  const running = new Map<string, Running>();
 
   function startAgent(node: string): void {
     const ip = addressOf(node);
-    start(node, process.execPath, [
-      ...[AGENT, 'run', `-node=${node}`, `-bind=${ip}`, `-rpc-addr=${ip}:7373`, '-profile=local'],
+    const words = [
+      ...['run', `-node=${node}`, `-bind=${ip}`, `-rpc-addr=${ip}:7373`, '-profile=local'],
       ...[`-http-addr=${ip}:7470`, `-retry-join=${addressOf('one')}`, '-retry-interval=1s'],
       '-http-token-file=token',
       ...['-tag=role=web', '-event-handler=user:deploy=true'],
-    ]);
-  }
-
-  async function end(name: string): Promise<void> {
-    const child = running.get(name);
-    running.delete(name);
-    if (child === undefined || child.exitCode !== null) return;
-    const gone = new Promise((resolve) => child.once('exit', resolve));
-    if (child.kill('SIGKILL')) await gone;
+    ];
+    running.set(node, spawnReeve(words, { cwd: folder }));
   }
 
   beforeAll(async () => {
-    execFileSync(process.execPath, [join(ROOT, 'scripts/build.mjs'), '--if-stale'], { stdio: 'pipe' });
     writeFileSync(join(folder, 'token'), 'a-token-that-only-this-test-uses\n', { mode: 0o600 });
     for (const node of NODES) startAgent(node);
     const shipped = readFileSync(join(PACKAGING, 'prometheus/prometheus.yml'), 'utf8');
@@ -81,18 +68,17 @@ describeWithPrometheus('the real Prometheus', () => {
     const rules = readFileSync(join(folder, 'shipped.yml'), 'utf8');
     // The same alerts, sooner.
     writeFileSync(join(folder, 'reeve.rules.yml'), rules.replace(/for: \w+/g, 'for: 1s'));
-    start('prometheus', PROMETHEUS_BIN ?? 'prometheus', [
+    const flags = [
       '--config.file=prometheus.yml',
       `--web.listen-address=${PROMETHEUS}`,
       '--storage.tsdb.path=data',
-    ]);
+    ];
+    running.set('prometheus', startProgram([PROMETHEUS_BIN ?? 'prometheus', ...flags], { cwd: folder }));
   }, 120_000);
 
-  afterAll(async () => {
-    for (const name of [...running.keys()]) await end(name);
-  });
+  afterAll(stopAll);
 
-  const log = (): string => readFileSync(join(folder, 'prometheus.log'), 'utf8').slice(-4_000);
+  const log = (): string => running.get('prometheus')?.output().slice(-4_000) ?? '';
 
   /** Nodes that are scraped, with how that goes. */
   async function targets(): Promise<readonly string[]> {
@@ -129,17 +115,26 @@ describeWithPrometheus('the real Prometheus', () => {
   }
 
   it('discovers all agents through one agent, and scrapes their metrics', async () => {
-    await until(async () => (await targets()).join() === 'one up,three up,two up', log, 40_000);
-    execFileSync(process.execPath, [AGENT, 'event', `-rpc-addr=${addressOf('one')}:7373`, 'deploy']);
+    await until(async () => (await targets()).join() === 'one up,three up,two up', {
+      limitMs: 40_000,
+      context: log,
+      failFast: true,
+    });
+    reeveOutput(['event', `-rpc-addr=${addressOf('one')}:7373`, 'deploy']);
     const count = async (query: string): Promise<number> =>
       (await ask<{ readonly result: readonly unknown[] }>('query', { query })).data.result.length;
-    await until(async () => (await count('reeve_last_run_ok == 1')) === 3, log, 20_000);
+    await until(async () => (await count('reeve_last_run_ok == 1')) === 3, {
+      limitMs: 20_000,
+      context: log,
+      failFast: true,
+    });
     // Figures that appear only when something is wrong, or after some time.
     const mayBeEmpty = /reeve_failed_member|> 0$/;
     for (const query of expressions()) {
       const { status, error } = await ask('query', { query });
       expect([query, status, error]).toEqual([query, 'success', undefined]);
-      if (!mayBeEmpty.test(query)) await until(async () => (await count(query)) > 0, `no data for ${query}`);
+      if (!mayBeEmpty.test(query))
+        await until(`data for ${query}`, async () => (await count(query)) > 0, { failFast: true });
     }
   });
 
@@ -211,10 +206,10 @@ describeWithPrometheus('the real Prometheus', () => {
 
   it('fires an alert that names a failed member, and resolves it when the member returns', async () => {
     const alerts = ['three has failed', 'The agent on three is not responding'];
-    await until(async () => (await firing()).length === 0, log, 30_000);
-    await end('three');
+    await until(async () => (await firing()).length === 0, { limitMs: 30_000, context: log, failFast: true });
+    await kill(running.get('three'));
     await expect.poll(firing, { timeout: 30_000 }).toEqual(expect.arrayContaining(alerts));
     startAgent('three');
-    await until(async () => (await firing()).length === 0, log, 40_000);
+    await until(async () => (await firing()).length === 0, { limitMs: 40_000, context: log, failFast: true });
   });
 });

@@ -1,6 +1,6 @@
 import { afterEach, expect, it } from 'vitest';
 import { RpcClient } from '../../src/index.ts';
-import { startReeve, stopAll } from '../interop/helpers.ts';
+import { startReeve, stopAll } from '../support/agents.ts';
 
 afterEach(stopAll);
 

@@ -1,7 +1,8 @@
-import { execFileSync, spawnSync } from 'node:child_process';
+import { spawnSync } from 'node:child_process';
 import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { beforeAll, describe, expect, it } from 'vitest';
+import { describe, expect, it } from 'vitest';
+import { AGENT } from '../support/agents.ts';
 import { folderOfTest } from '../support/folder.ts';
 
 /** Runs the commands of the HAProxy tutorial on this test's own addresses, and checks the Ansible playbook. */
@@ -34,10 +35,6 @@ for try in $(seq 60); do
 done
 echo "$out"; echo =====`;
 
-beforeAll(() => {
-  execFileSync(process.execPath, [join(ROOT, 'scripts/build.mjs'), '--if-stale'], { stdio: 'pipe' });
-}, 120_000);
-
 describe.runIf(has('ansible-playbook'))('the playbook for all hosts (skipped without Ansible)', () => {
   it('passes the Ansible syntax check', () => {
     const playbook = join(ROOT, 'packaging/ansible/reeve.yml');
@@ -51,7 +48,7 @@ describe.runIf(canRun)('the HAProxy tutorial (skipped without haproxy, curl or p
   it('adds web servers that join and removes one that is killed', () => {
     const folder = folderOfTest();
     mkdirSync(join(folder, 'bin'));
-    symlinkSync(join(ROOT, 'dist/bin/agent.js'), join(folder, 'bin/reeve'));
+    symlinkSync(AGENT, join(folder, 'bin/reeve'));
     const [balancer = '', webHosts = '', look = '', kill = '', ...more] = tutorialCommands();
     expect(more).toEqual([]);
     const script = [

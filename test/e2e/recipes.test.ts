@@ -2,9 +2,10 @@ import { execFileSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { reeveCli, startReeve, startSerf, stopAll, waitFor } from '../interop/helpers.ts';
+import { reeveCli, startReeve, startSerf, stopAll } from '../support/agents.ts';
 import { folderOfTest } from '../support/folder.ts';
 import { describeWithSerf } from '../support/interop.ts';
+import { until } from '../support/until.ts';
 
 /** Recipes from nothing to files that follow a real cluster, as an operator would install them. */
 
@@ -28,7 +29,7 @@ async function recipe(...words: readonly string[]): Promise<string> {
 }
 
 const shows = (name: string, content: string): Promise<unknown> =>
-  waitFor(`${name} to be as it should`, () => text(name) === content, 30_000).catch((error: unknown) => {
+  until(`${name} to be as it should`, () => text(name) === content, 30_000).catch((error: unknown) => {
     throw new Error(`${name} is:\n${text(name)}`, { cause: error });
   });
 
@@ -49,9 +50,9 @@ describeWithSerf('recipes in a cluster with a Serf agent', () => {
     expect(reload).toBe(`kill -HUP ${ours.pid}`);
     writeFileSync(at('conf/nginx.sh'), '#!/bin/sh\n');
     execFileSync('/bin/sh', ['-c', reload]);
-    await waitFor('the upstream', () => text('upstream').includes('127.85.1.2:80'), 30_000);
+    await until('the upstream', () => text('upstream').includes('127.85.1.2:80'), 30_000);
     const entry = 'Host web1\n    HostName 127.85.1.2\n';
-    await waitFor('the entry of ssh', () => text('ssh.conf').includes(entry), 30_000);
+    await until('the entry of ssh', () => text('ssh.conf').includes(entry), 30_000);
 
     // Guards of a balancer would hold the last server: here they are taken out, as an operator may.
     const edited = JSON.parse(text('conf/nginx.json')) as { renderers: { nginx: Record<string, unknown> } };
@@ -59,9 +60,9 @@ describeWithSerf('recipes in a cluster with a Serf agent', () => {
     writeFileSync(at('conf/nginx.json'), JSON.stringify(edited));
     const told = ours.logs().length;
     execFileSync('/bin/sh', ['-c', reload]);
-    await waitFor('the reload', () => ours.logs().slice(told).includes('(reload'), 30_000);
+    await until('the reload', () => ours.logs().slice(told).includes('(reload'), 30_000);
     serf.kill('SIGKILL');
-    await waitFor('the failed server to go', () => text('upstream').includes('127.0.0.1:9 down'), 40_000);
+    await until('the failed server to go', () => text('upstream').includes('127.0.0.1:9 down'), 40_000);
     expect(text('hosts')).toContain(block);
 
     expect(await recipe('remove', '-clean', 'hosts')).toBe(reload);

@@ -1,9 +1,9 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { waitFor } from '../interop/helpers.ts';
 import { NO_NAMESPACES } from '../support/host/network.ts';
 import { RedisCluster } from '../support/redis/cluster.ts';
 import { FAULTS } from '../support/redis/faults.ts';
 import { NO_REDIS } from '../support/redis/server.ts';
+import { until } from '../support/until.ts';
 
 /** The redis recipe with real agents and servers. `npm run bench -- redis-faults` is the long version of this test. */
 
@@ -28,7 +28,7 @@ describe.skipIf(missing !== undefined)('the redis recipe with three voters', () 
     const first = await cluster.recovered();
     const next = cluster.hosts.find((host) => host !== first) ?? first;
     await first.reeve('duty', 'move', 'redis', next.name);
-    await waitFor('the new primary', async () => (await next.server.info('role')) === 'master');
+    await until('the new primary', async () => (await next.server.info('role')) === 'master');
     expect((await cluster.recovered()).name).toBe(next.name);
     expect(await cluster.lostOn(next)).toEqual([]);
   });

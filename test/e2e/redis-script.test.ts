@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { waitFor } from '../interop/helpers.ts';
 import { DETACHED, ScriptedServers } from '../support/redis/script.ts';
 import { NO_REDIS, REDIS_PORT, type RedisServer } from '../support/redis/server.ts';
+import { until } from '../support/until.ts';
 
 /** The script of the redis recipe against real servers, without agents. */
 
@@ -45,7 +45,7 @@ describe.skipIf(NO_REDIS !== undefined)('installing the redis recipe', () => {
     expect(await set.event(a, 'acquired')).toEqual(failure(`${b.address} has newer data`));
     await set.promote(b);
     await set.replicated('orders', a, c);
-    await waitFor('the check to pass', async () => (await set.follow(b, b)).ok);
+    await until('the check to pass', async () => (await set.follow(b, b)).ok);
     expect(await set.follow(a, b)).toMatchObject({ ok: true });
     expect(await b.run('DBSIZE')).toBe('1');
   });
@@ -150,7 +150,7 @@ describe.skipIf(NO_REDIS !== undefined)('failover with the redis recipe', () => 
     const persistence = ['appendonly yes', 'appendfsync always'];
     await set.startReplicating(...persistence);
     for (const server of [b, c]) {
-      await waitFor('the first rewrite', async () => (await server.info('aof_rewrite_in_progress')) === '0');
+      await until('the first rewrite', async () => (await server.info('aof_rewrite_in_progress')) === '0');
       await server.kill();
     }
     await set.write(a, 'second');
@@ -170,7 +170,7 @@ describe.skipIf(NO_REDIS !== undefined)('failover with the redis recipe', () => 
     await set.promote(b, { REEVE_DUTY_VOTERS: 'a,b,c' });
     expect(await a.run('SET', 'late', '1')).toContain('READONLY');
     await Promise.all([a.kill(), c.kill()]);
-    await waitFor('writes to be rejected', async () => (await b.run('SET', 'x', '1')).includes('NOREPLICAS'));
+    await until('writes to be rejected', async () => (await b.run('SET', 'x', '1')).includes('NOREPLICAS'));
     expect(await set.follow(b, b)).toEqual(failure('rejects writes'));
     expect(await set.event(b, 'verify', { REEVE_DUTY_VOTERS: 'a,b,c' })).toMatchObject({ ok: true });
   });
@@ -179,7 +179,7 @@ describe.skipIf(NO_REDIS !== undefined)('failover with the redis recipe', () => 
     await set.startReplicating();
     // The client exits with an error when it is disconnected.
     const writer = a.run('-r', '3000', 'INCR', 'count').catch((error: { stdout: string }) => error.stdout);
-    await waitFor('the first write', async () => (await a.run('EXISTS', 'count')) === '1');
+    await until('the first write', async () => (await a.run('EXISTS', 'count')) === '1');
     const planned = { REEVE_DUTY_REASON: 'handover', REEVE_DUTY_SUCCESSOR: b.address };
     expect(await set.event(a, 'lost', planned)).toMatchObject({ ok: true });
     await set.promote(b);
@@ -214,7 +214,7 @@ describe.skipIf(NO_REDIS !== undefined)('failover with the redis recipe', () => 
     expect(await set.event(a, 'verify')).toMatchObject({ ok: true });
     expect(await a.run('-n', '15', 'EXISTS', 'reeve:primary')).toBe('1');
     await set.follow(c, a);
-    await waitFor('the replica to be empty', async () => (await c.run('DBSIZE')) === '0');
+    await until('the replica to be empty', async () => (await c.run('DBSIZE')) === '0');
   });
 });
 
@@ -273,7 +273,7 @@ describe.skipIf(NO_REDIS !== undefined)('error replies and the redis recipe', ()
   it('stops a script that blocks the server', async () => {
     await a.start('lua-time-limit 10');
     const script = a.run('EVAL', 'while true do end', '0');
-    await waitFor('the script to block', async () => (await a.run('PING')).includes('BUSY'));
+    await until('the script to block', async () => (await a.run('PING')).includes('BUSY'));
     expect(await set.check('server', a, a)).toEqual(failure('BUSY'));
     expect(await script).toContain('killed');
   });

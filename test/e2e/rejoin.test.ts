@@ -8,11 +8,11 @@ import { SignalQueue } from '../../src/agent/signals.ts';
 import { rejoinLoop } from '../../src/features/discovery/retry-join.ts';
 import { expandSources } from '../../src/features/discovery/sources.ts';
 import type { Cluster } from '../../src/index.ts';
-import { waitFor } from '../interop/helpers.ts';
 import { folderOfTest } from '../support/folder.ts';
 import { givenFlags } from '../support/given-flags.ts';
 import { DnsServer } from '../support/host/dns-server.ts';
 import { start } from '../support/library-clusters.ts';
+import { until } from '../support/until.ts';
 
 let directory = '';
 const endings: (() => unknown)[] = [];
@@ -81,12 +81,12 @@ describe('an agent without peers', () => {
     });
 
     await Promise.all(old.map((cluster) => cluster.shutdown()));
-    await waitFor('the sleeper is alone', () => alive(sleeper) === 'sleeper', 40_000);
+    await until('the sleeper is alone', () => alive(sleeper) === 'sleeper', 40_000);
     const asked = dns.asked;
-    await waitFor('it looks the name up again while it leads nowhere', () => dns.asked > asked);
+    await until('it looks the name up again while it leads nowhere', () => dns.asked > asked);
     await Promise.all([start('new1', '127.89.0.3'), start('new2', '127.89.0.4')]);
     dns.records.set('seeds.test', ['127.89.0.3', '127.89.0.4']);
-    await waitFor('the sleeper has company', () => alive(sleeper) === 'new1 new2 sleeper');
+    await until('the sleeper has company', () => alive(sleeper) === 'new1 new2 sleeper');
   });
 });
 
@@ -120,11 +120,11 @@ describe('a reeve agent', () => {
     const [first, second] = [await start('first', '127.89.1.1'), await start('second', '127.89.1.2')];
     const seeds = join(directory, 'seeds');
     const lines = runIn('127.89.1.9', `-retry-join=file:${seeds}`, '-retry-interval=1s');
-    await waitFor('the missing file is told of', () => lines.some((line) => /seeds: ENOENT/.test(line)));
+    await until('the missing file is told of', () => lines.some((line) => /seeds: ENOENT/.test(line)));
     writeFileSync(seeds, '# the first\n127.89.1.1\n');
-    await waitFor('the first is joined', () => alive(first) === 'agent first');
+    await until('the first is joined', () => alive(first) === 'agent first');
     const more = runIn('127.89.1.8', '-node=other', '-retry-join=exec:echo 127.89.1.2');
-    await waitFor('the second is joined', () => alive(second) === 'other second');
+    await until('the second is joined', () => alive(second) === 'other second');
     expect(more.filter((line) => /Join failed/.test(line))).toEqual([]);
   });
 
@@ -132,13 +132,13 @@ describe('a reeve agent', () => {
     const anchor = await start('anchor', '127.89.2.1');
     anchor.userEvent('old', null);
     const lines = runIn('127.89.2.9', '-anchor=127.89.2.1', '-anchor=127.89.2.2', '-anchor=127.89.2.9');
-    await waitFor('the anchor is met', () => alive(anchor) === 'agent anchor');
-    await waitFor('it is told', () => lines.some((line) => /reached 1 of anchors/.test(line)));
+    await until('the anchor is met', () => alive(anchor) === 'agent anchor');
+    await until('it is told', () => lines.some((line) => /reached 1 of anchors/.test(line)));
     expect(lines.filter((line) => /looking for anchors/.test(line))).toEqual([
       expect.stringMatching(/looking for anchors: 127\.89\.2\.1:7946, 127\.89\.2\.2:7946$/),
     ]);
     anchor.userEvent('new', null);
-    await waitFor('a later event', () => lines.some((line) => /user-event: new/.test(line)));
+    await until('a later event', () => lines.some((line) => /user-event: new/.test(line)));
     expect(lines.filter((line) => /user-event: old/.test(line))).toEqual([]);
   });
 });

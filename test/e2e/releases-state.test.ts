@@ -3,7 +3,7 @@ import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, write
 import { dirname, join } from 'node:path';
 import { afterEach, describe, expect, it, onTestFinished } from 'vitest';
 import { RpcClient } from '../../src/index.ts';
-import { startReeve, stopAll } from '../interop/helpers.ts';
+import { startReeve, stopAll } from '../support/agents.ts';
 import { BadDisk, skipsBadDisk } from '../support/bad-disk.ts';
 import { folderOfTest } from '../support/folder.ts';
 import { frozenPath, frozenState, moveAddresses, recordsIn } from '../support/releases.ts';

@@ -11,9 +11,10 @@ import { dirname, join } from 'node:path';
 import { afterEach, describe, expect, it } from 'vitest';
 import type { RunRecord } from '../../src/api/handlers.ts';
 import type { HealthRecord } from '../../src/api/health.ts';
-import { type Daemon, runProgram, startReeve, stopAll, waitFor, waitForMember } from '../interop/helpers.ts';
+import { type Daemon, runProgram, startReeve, stopAll, waitForMember } from '../support/agents.ts';
 import { folderOfTest } from '../support/folder.ts';
 import { frozenPath, frozenState, moveAddresses, RELEASES, recordsIn } from '../support/releases.ts';
+import { until } from '../support/until.ts';
 
 /** The two promises to users of an earlier release: their programs keep working, and their stored state keeps opening. */
 
@@ -131,11 +132,7 @@ describe('state files with a newer format version', () => {
 
     const agent = await startOn(state, '127.28.69.1', [`-snapshot=${state}/empty.snapshot`]);
     const work = [/was replaced/, /Check 'service' is passing/, /Duty 'nightly'/];
-    await waitFor(
-      'the renderer, check and duty',
-      () => work.every((line) => line.test(agent.logs())),
-      60_000,
-    );
+    await until('the renderer, check and duty', () => work.every((line) => line.test(agent.logs())), 60_000);
     const { stdout, stderr } = await ask(agent, state, ['maint', 'on', 'again']);
     expect(stdout + stderr).toContain('a newer release wrote');
     await ask(agent, state, ['maint', 'off']);

@@ -1,5 +1,3 @@
-import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
-import { once } from 'node:events';
 import { mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { open } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -7,13 +5,11 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import type { RenderAttempt } from '../../src/api/renderers.ts';
 import { RpcClient } from '../../src/index.ts';
-import { waitFor } from '../interop/helpers.ts';
+import { spawnReeve, stopAll } from '../support/agents.ts';
 import { until } from '../support/until.ts';
 
 /** A hosts file that another program writes too. */
 
-const ROOT = join(import.meta.dirname, '../..');
-const AGENT = join(ROOT, 'dist/bin/agent.js');
 const IP = '127.15.1.1';
 
 /** As in the packaged unit: root without a capability does not see what root's other programs have open. */
@@ -21,12 +17,10 @@ const SANDBOX =
   process.getuid?.() === 0 ? ['setpriv', '--bounding-set=-all', '--inh-caps=-all', '--no-new-privs'] : [];
 
 let folder = '';
-let agent: ChildProcess | undefined;
 let client: RpcClient;
 const hosts = () => readFileSync(join(folder, 'hosts'), 'utf8');
 
 beforeAll(async () => {
-  execFileSync(process.execPath, [join(ROOT, 'scripts/build.mjs'), '--if-stale'], { stdio: 'pipe' });
   folder = mkdtempSync(join(tmpdir(), 'reeve-others-'));
   writeFileSync(join(folder, 'hosts'), '127.0.0.1 localhost\n');
   writeFileSync(
@@ -41,12 +35,9 @@ beforeAll(async () => {
   };
   writeFileSync(join(folder, 'c.json'), JSON.stringify({ renderers: { hosts: renderer } }));
   const flags = [`-config-file=${folder}/c.json`, '-node=web1', `-bind=${IP}`, `-rpc-addr=${IP}:7373`];
-  const command = [...SANDBOX, process.execPath, AGENT, 'run', ...flags, `-rpc-socket=${folder}/rpc`];
-  agent = spawn(command[0] ?? '', command.slice(1), { stdio: 'ignore' });
-  client = await waitFor('the RPC socket', () =>
-    RpcClient.connect({ address: { path: join(folder, 'rpc') } }),
-  );
-  await until(() => hosts().includes('web1'), hosts);
+  spawnReeve(['run', ...flags, `-rpc-socket=${folder}/rpc`], { within: SANDBOX });
+  client = await until('the RPC socket', () => RpcClient.connect({ address: { path: join(folder, 'rpc') } }));
+  await until(() => hosts().includes('web1'), { context: hosts, failFast: true });
 }, 120_000);
 
 /** Requests a render and returns its result. A render that has to wait fails only after the quiet period of an unchanged file. */
@@ -56,11 +47,7 @@ async function render(): Promise<RenderAttempt | undefined> {
 
 afterAll(async () => {
   await client?.close();
-  if (agent !== undefined && agent.exitCode === null) {
-    const gone = once(agent, 'exit');
-    agent.kill('SIGKILL');
-    await gone;
-  }
+  await stopAll();
   rmSync(folder, { recursive: true, force: true });
 });
 
@@ -71,7 +58,7 @@ describe('a hosts file that another program writes', () => {
   it('has its block back when the file was replaced', async () => {
     writeFileSync(join(folder, 'new'), '127.0.0.1 localhost\n192.0.2.7 printer\n');
     renameSync(join(folder, 'new'), join(folder, 'hosts'));
-    await until(() => hosts().includes('web1'), hosts);
+    await until(() => hosts().includes('web1'), { context: hosts, failFast: true });
     expect(hosts()).toContain('printer');
   });
 
@@ -80,7 +67,7 @@ describe('a hosts file that another program writes', () => {
     expect((await render())?.error).toContain('everything outside the block is gone');
     expect(hosts()).toBe('');
     writeFileSync(join(folder, 'hosts'), '127.0.0.1 localhost\n192.0.2.8 scanner\n');
-    await until(() => hosts().includes('web1'), hosts);
+    await until(() => hosts().includes('web1'), { context: hosts, failFast: true });
     expect(hosts()).toContain('scanner');
   });
 
@@ -95,14 +82,14 @@ describe('a hosts file that another program writes', () => {
     expect(hosts()).toBe('127.0.0.1 localhost\n192.0.2.9 plotter\n');
     await writer.write('192.0.2.10 copier\n');
     await writer.close();
-    await until(() => hosts().includes('web1'));
+    await until(() => hosts().includes('web1'), { failFast: true });
     expect(hosts()).toMatch(/^127.0.0.1 localhost\n192.0.2.9 plotter\n192.0.2.10 copier\n# BEGIN/);
   });
 
   it('keeps the inode of a file that another process has open', async () => {
     await using writer = await open(join(folder, 'hosts'), 'a');
     await client.updateTags(new Map([['role', 'db']]));
-    await until(() => hosts().includes('# db'), hosts);
+    await until(() => hosts().includes('# db'), { context: hosts, failFast: true });
     // A write in place truncates the file last, which would cut off a line that is appended before the render has ended.
     await render();
     await writer.write('192.0.2.11 camera\n');

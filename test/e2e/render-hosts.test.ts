@@ -1,16 +1,15 @@
-import { type ChildProcess, execFileSync, spawn, spawnSync } from 'node:child_process';
+import { type ChildProcess, execFileSync, spawnSync } from 'node:child_process';
 import { chmodSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
+import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { RpcClient } from '../../src/index.ts';
-import { waitFor } from '../interop/helpers.ts';
+import { kill, reeveOutput, spawnReeve, stopAll } from '../support/agents.ts';
 import { folderOfTest } from '../support/folder.ts';
 import { churn } from '../support/render-churn.ts';
+import { until } from '../support/until.ts';
 
 /** `/etc/hosts` kept by agents: hosts with an `/etc` of their own, and agents that are killed while they write. */
 
-const ROOT = join(import.meta.dirname, '../..');
-const AGENT = join(ROOT, 'dist/bin/agent.js');
 /** More of both in `npm run bench -- render`. */
 const REWRITES = Number(process.env['REEVE_RENDER_REWRITES'] ?? 24);
 const KILLS = Math.max(4, Math.round(REWRITES / 8));
@@ -21,28 +20,11 @@ const canMount = spawnSync('unshare', ['--mount', 'mount', '--bind', '/tmp', '/t
 const describeWithMounts = canMount ? describe : describe.skip;
 if (!canMount) console.warn('Skipped: e2e of /etc/hosts, for this user may not mount.');
 
-beforeAll(() => {
-  execFileSync(process.execPath, [join(ROOT, 'scripts/build.mjs'), '--if-stale'], { stdio: 'pipe' });
-}, 120_000);
-
-const running: ChildProcess[] = [];
 let folder = '';
 beforeEach(() => {
   folder = folderOfTest();
 });
-afterEach(async () => {
-  await Promise.all(running.splice(0).map(ended));
-});
-afterAll(() => {
-  for (const child of running) child.kill('SIGKILL');
-});
-
-async function ended(child: ChildProcess): Promise<void> {
-  if (child.exitCode !== null || child.signalCode !== null) return;
-  const gone = new Promise((resolve) => child.once('exit', resolve));
-  child.kill('SIGKILL');
-  await gone;
-}
+afterEach(stopAll);
 
 /** What stands in each hosts file before, is not ours, and stays. */
 const FOREIGN = '127.0.0.1 localhost\n# theirs\n203.0.113.9 printer\n';
@@ -66,16 +48,15 @@ function host(name: string, ip: string, join_: string | undefined): Host {
   const config = join(folder, `${name}.json`);
   // A member that failed may come back elsewhere at once.
   writeFileSync(config, JSON.stringify({ dead_node_reclaim_time: '1ms' }));
-  const words = [AGENT, 'run', `-node=${name}`, `-bind=${ip}`, `-rpc-addr=${ip}:7373`, '-profile=local'];
+  const words = ['run', `-node=${name}`, `-bind=${ip}`, `-rpc-addr=${ip}:7373`, '-profile=local'];
   const more = [
     `-config-file=${config}`,
     `-config-dir=${join(folder, 'recipe')}`,
     ...(join_ === undefined ? [] : [`-retry-join=${join_}`, '-retry-interval=1s']),
   ];
   const script = `mount --bind ${etc} /etc && exec "$@"`;
-  const args = ['--mount', 'sh', '-c', script, 'sh', process.execPath, ...words, ...more];
-  const agent = spawn('unshare', args, { stdio: 'ignore', env: { ...process.env, XDG_RUNTIME_DIR: folder } });
-  running.push(agent);
+  const within = ['unshare', '--mount', 'sh', '-c', script, 'sh'];
+  const agent = spawnReeve([...words, ...more], { within, env: { XDG_RUNTIME_DIR: folder } });
   return { name, ip, agent, etc };
 }
 
@@ -104,7 +85,7 @@ function wrongNames(hosts: readonly Host[], wanted: ReadonlyMap<string, string |
 /** Waits until the host has rendered its file from a view in which the member has failed. */
 async function renderedWithFailed(at: Host, member: string): Promise<void> {
   await using client = await RpcClient.connect({ address: { host: at.ip, port: 7373 } });
-  await waitFor(`${at.name} to see ${member} as failed`, async () =>
+  await until(`${at.name} to see ${member} as failed`, async () =>
     (await client.members()).some(({ name, status }) => name === member && status === 'failed'),
   );
   expect((await client.runRenderer('hosts')).attempt).toMatchObject({ outcome: 'unchanged' });
@@ -113,7 +94,7 @@ async function renderedWithFailed(at: Host, member: string): Promise<void> {
 describeWithMounts('/etc/hosts on four hosts', () => {
   it('resolves every member on each of them with the recipe: after joins, a kill, a move and a leave', async () => {
     const recipe = ['recipe', 'add', `-config-dir=${join(folder, 'recipe')}`, 'hosts'];
-    execFileSync(process.execPath, [AGENT, ...recipe], { stdio: 'pipe' });
+    reeveOutput(recipe);
     const a = host('a', '127.110.1.1', undefined);
     const b = host('b', '127.110.1.2', a.ip);
     const c = host('c', '127.110.1.3', a.ip);
@@ -125,7 +106,7 @@ describeWithMounts('/etc/hosts on four hosts', () => {
     await untilAll([a, b, c, d], all);
 
     // A member that failed keeps its name; it comes back elsewhere.
-    await ended(d.agent);
+    await kill(d.agent);
     await Promise.all([a, b, c].map((at) => renderedWithFailed(at, 'd')));
     expect(wrongNames([a, b, c], all)).toEqual([]);
     const moved = host('d', '127.110.1.5', a.ip);

@@ -2,8 +2,9 @@ import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, describe, expect, it } from 'vitest';
 import { RpcClient } from '../../src/index.ts';
-import { LAN, startReeve, stopAll, waitFor, waitForMember } from '../interop/helpers.ts';
+import { LAN, startReeve, stopAll, waitForMember } from '../support/agents.ts';
 import { folderOfTest } from '../support/folder.ts';
+import { until } from '../support/until.ts';
 
 afterEach(stopAll);
 
@@ -37,7 +38,7 @@ describe('reeve restart', () => {
     await web.cli(['join', peer.ip]);
     await web.cli(['tags', '-set', 'colour=blue']);
     await web.cli(['maint', 'on']);
-    await waitFor('the join handler', () => linesOf(webLog).includes('peer'));
+    await until('the join handler', () => linesOf(webLog).includes('peer'));
 
     writeFileSync(config, '{"nope":1}');
     expect(await web.cli(['restart'])).toMatchObject({
@@ -57,7 +58,7 @@ describe('reeve restart', () => {
         const payload = `event-${sent.length}`;
         sent.push(payload);
         await client.event('deploy', Buffer.from(payload), false);
-        await waitFor(`the run for ${payload}`, () => linesOf(webLog).includes(payload));
+        await until(`the run for ${payload}`, () => linesOf(webLog).includes(payload));
       }
       const { code, stdout, stderr } = await restarted;
       expect(code, stderr).toBe(0);
@@ -65,18 +66,18 @@ describe('reeve restart', () => {
     };
     const first = await restartDuringEvents();
     const second = await restartDuringEvents();
-    await waitFor('the exit of the replaced process', () => !isRunning(first));
+    await until('the exit of the replaced process', () => !isRunning(first));
 
     await waitForMember(web, 'peer', 'alive');
     expect((await web.cli(['members', '-name=web'])).stdout).toMatch(/colour=blue.*maint=.*release=new/);
     // With this `event_hold`, the agent delays an event like a join event, so a repeated join would be logged by now.
     await client.event('deploy', Buffer.from('last'), true);
-    await waitFor('the last event', () => linesOf(webLog).includes('last'));
+    await until('the last event', () => linesOf(webLog).includes('last'));
     expect(linesOf(webLog).sort()).toEqual([...sent, 'last', 'peer', 'web'].sort());
     expect(linesOf(peerLog)).toEqual([]);
 
     web.kill('SIGKILL');
-    await waitFor('the exit of the current agent', () => !isRunning(second));
+    await until('the exit of the current agent', () => !isRunning(second));
   });
 
   it('starts with the configuration of a reload that arrived while the restart waited for a job', async () => {
@@ -91,14 +92,14 @@ describe('reeve restart', () => {
       args: [`-config-file=${config}`, `-state-dir=${join(folder, 'state')}`],
     });
     await web.cli(['job', 'run', '-detach', 'backup']);
-    await waitFor('the job', () => linesOf(events).includes('job'));
+    await until('the job', () => linesOf(events).includes('job'));
     const restarted = web.cli(['restart']);
-    await waitFor('the restart to wait', () => web.logs().includes('The restart waits for job'));
+    await until('the restart to wait', () => web.logs().includes('The restart waits for job'));
 
     const duties = { cron: { run: `echo $SERF_EVENT >>${events}`, lease: '10s' } };
     writeFileSync(config, JSON.stringify({ jobs, duties }));
     web.kill('SIGHUP');
-    await waitFor('the duty', () => linesOf(events).includes('duty-acquired'), 40_000);
+    await until('the duty', () => linesOf(events).includes('duty-acquired'), 40_000);
     writeFileSync(events, '');
     writeFileSync(go, '');
     expect(await restarted).toMatchObject({ code: 0 });

@@ -1,8 +1,7 @@
-import { execFileSync } from 'node:child_process';
 import { cpSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { afterAll, expect, it } from 'vitest';
 import { VERSION } from '../../src/base/release.ts';
 import { describeWithHaproxy, HAPROXY_BIN } from '../support/interop.ts';
 import {
@@ -13,7 +12,8 @@ import {
   phase,
   report,
 } from '../support/load-balancer/phases.ts';
-import { BALANCER, Site } from '../support/load-balancer/site.ts';
+import { BALANCER, MAX_CHANGE_MS, Site } from '../support/load-balancer/site.ts';
+import { until } from '../support/until.ts';
 
 /**
  * Ten hosts get a new release, one after another, while clients send 100 requests per second. As in the Debian package,
@@ -34,10 +34,6 @@ const RESTART_DELAY_MS = 100;
 const MIN_REQUESTS = 50;
 /** A web server that stalls on a busy machine must not cause a failed request. */
 const HAPROXY_DEFAULTS = ['timeout connect 9s', 'timeout server 9s'];
-
-beforeAll(() => {
-  execFileSync(process.execPath, [join(ROOT, 'scripts/build.mjs'), '--if-stale'], { stdio: 'pipe' });
-}, 120_000);
 
 let site: Site | undefined;
 afterAll(() => site?.close());
@@ -93,13 +89,17 @@ async function started(): Promise<Site> {
   for (const host of HOSTS) startAgent(made, host, old);
   for (const host of HOSTS) await made.untilAlive(host, HOSTS.length);
   await listed(made, WEBS);
-  await made.until('the last reload', () => {
-    const last = made.versions().at(-1);
-    return last !== undefined && readFileSync(last.path).equals(readFileSync(made.config));
-  });
+  await until(
+    'the last reload',
+    () => {
+      const last = made.versions().at(-1);
+      return last !== undefined && readFileSync(last.path).equals(readFileSync(made.config));
+    },
+    MAX_CHANGE_MS,
+  );
   await made.startBalancer();
   made.startLoad();
-  await made.until('the first hundred answers', () => made.asked.length >= 100);
+  await until('the first hundred answers', () => made.asked.length >= 100, MAX_CHANGE_MS);
   return made;
 }
 
@@ -117,7 +117,7 @@ async function upgrade(at: Site, host: string): Promise<void> {
   else await killAndStart(at, host);
   await at.untilAlive(host, HOSTS.length);
   const before = at.asked.length;
-  await at.until('more requests', () => at.asked.length >= before + MIN_REQUESTS);
+  await until('more requests', () => at.asked.length >= before + MIN_REQUESTS, MAX_CHANGE_MS);
 }
 
 describeWithHaproxy('a rolling upgrade of ten hosts', () => {
@@ -136,8 +136,10 @@ describeWithHaproxy('a rolling upgrade of ten hosts', () => {
     const killedAt = Date.now();
     at.agent('web0')?.kill('SIGKILL');
     const others = HOSTS.filter((host) => host !== 'web0');
-    await at.until('all others report web0', () =>
-      others.every((host) => at.log(host).includes('EventMemberFailed: web0')),
+    await until(
+      'all others report web0',
+      () => others.every((host) => at.log(host).includes('EventMemberFailed: web0')),
+      MAX_CHANGE_MS,
     );
     expect(losses(at)).toEqual(
       others.map((host) => expect.stringContaining(`${host}: EventMemberFailed: web0 `)),

@@ -1,9 +1,9 @@
-import { execFileSync } from 'node:child_process';
 import { cpSync, existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, describe, expect, it } from 'vitest';
-import { type Daemon, LAN, startReeve, stopAll, waitFor, waitForMember } from '../interop/helpers.ts';
+import { type Daemon, LAN, reeveOutput, startReeve, stopAll, waitForMember } from '../support/agents.ts';
 import { folderOfTest } from '../support/folder.ts';
+import { until } from '../support/until.ts';
 
 afterEach(stopAll);
 
@@ -34,7 +34,7 @@ describe('an agent with a state directory', () => {
     const moved = await start('b', 3);
     await waitForMember(seed, 'b', 'alive');
     await seed.cli(['event', 'later']);
-    await waitFor('the later event', () => moved.logs().includes('user-event: later'));
+    await until('the later event', () => moved.logs().includes('user-event: later'));
     expect(moved.logs()).not.toContain('user-event: missed');
 
     expect((await moved.cli(['leave'])).code).toBe(0);
@@ -59,14 +59,11 @@ describe('an agent with a state directory', () => {
     const http = '127.139.75.1:7380';
     const { folder, start, a, b } = await pair(75, { a: [`-http-addr=${http}`] });
     const file = join(folder, 'a', 'peers.json');
-    await waitFor(
-      'the saved roster',
-      () => existsSync(file) && readFileSync(file, 'utf8').includes('"meta"'),
-    );
+    await until('the saved roster', () => existsSync(file) && readFileSync(file, 'utf8').includes('"meta"'));
     for (const agent of [a, b]) agent.kill('SIGKILL');
     await Promise.all([a.gone, b.gone]);
     const alone = await start('a', 1);
-    await waitFor('the HTTP server', () => alone.logs().includes('HTTP server listening'));
+    await until('the HTTP server', () => alone.logs().includes('HTTP server listening'));
     expect(await (await fetch(`http://${http}/metrics`)).text()).toContain(
       'reeve_failed_member{member="b"} 1',
     );
@@ -77,24 +74,17 @@ describe('an agent with a state directory', () => {
     const [config, hosts] = [join(folder, 'config'), join(folder, 'hosts')];
     mkdirSync(config);
     writeFileSync(hosts, '');
-    execFileSync(process.execPath, [
-      'dist/bin/agent.js',
-      'recipe',
-      'add',
-      'hosts',
-      `-config-dir=${config}`,
-      `-target=${hosts}`,
-    ]);
+    reeveOutput(['recipe', 'add', 'hosts', `-config-dir=${config}`, `-target=${hosts}`]);
     const { start, a, b } = await pair(74, { a: [`-config-dir=${config}`] });
     const lists = ({ ip }: Daemon) => readFileSync(hosts, 'utf8').includes(ip);
     await b.stop();
     await waitForMember(a, 'b', 'left');
     const c = await start('c', 3);
     await c.cli(['join', a.ip]);
-    await waitFor('a render after the stop', () => lists(c));
+    await until('a render after the stop', () => lists(c));
     expect(lists(b)).toBe(true);
     await a.cli(['force-leave', 'b']);
-    await waitFor('the removal of the name', () => !lists(b));
+    await until('the removal of the name', () => !lists(b));
   });
 
   it('does not pass its cluster to a clone, and is OK again after a force-leave of the missing peer', async () => {

@@ -6,8 +6,9 @@ import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { afterEach, expect, it, onTestFinished } from 'vitest';
 import { RpcClient } from '../../src/index.ts';
-import { startReeve, stopAll, waitFor } from '../interop/helpers.ts';
+import { startReeve, stopAll } from '../support/agents.ts';
 import { folderOfTest } from '../support/folder.ts';
+import { until } from '../support/until.ts';
 
 afterEach(stopAll);
 
@@ -22,12 +23,12 @@ async function start(config: object) {
   return {
     agent,
     resolves: (name: string, expected: string) =>
-      waitFor(`${name} resolves to ${expected}`, async () => {
+      until(`${name} resolves to ${expected}`, async () => {
         const answer = await resolver.resolve4(`${name}.service.reeve`).catch(({ code }) => [code]);
         return answer.join() === expected;
       }),
     reaches: (expected: string) =>
-      waitFor(expected, async () => {
+      until(expected, async () => {
         await using client = await RpcClient.connect({ address: { host: IP, port: 7373 } });
         const { services } = await client.call('services', {});
         return services.flatMap(({ instances }) => instances.map(({ status }) => status)).join() === expected;

@@ -1,8 +1,7 @@
-import { execFileSync } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
 import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { afterAll, expect, it } from 'vitest';
 import type { MaintRecord } from '../../src/api/maintenance.ts';
 import { describeWithHaproxy, HAPROXY_BIN, SERF_BIN } from '../support/interop.ts';
 import {
@@ -13,7 +12,8 @@ import {
   phase,
   report,
 } from '../support/load-balancer/phases.ts';
-import { BALANCER, Site } from '../support/load-balancer/site.ts';
+import { BALANCER, MAX_CHANGE_MS, Site } from '../support/load-balancer/site.ts';
+import { until } from '../support/until.ts';
 
 /**
  * What an operator does to hosts in service, before a client that counts: no request may be lost to a check that fails, to a
@@ -21,7 +21,6 @@ import { BALANCER, Site } from '../support/load-balancer/site.ts';
  * single request too late is seen. The last host runs the real Serf where there is one.
  */
 
-const ROOT = join(import.meta.dirname, '../..');
 const WEBS = ['web0', 'web1', 'web2', 'web3'];
 const SERF_HOST = 'web3';
 /** So many answers by others in a row, in a second, and nothing is sent to a host any more. */
@@ -32,10 +31,6 @@ const MIN_REQUESTS = 50;
 const TIMEOUTS = ['timeout server 9s'];
 
 const without = (host: string): string[] => WEBS.filter((web) => web !== host);
-
-beforeAll(() => {
-  execFileSync(process.execPath, [join(ROOT, 'scripts/build.mjs'), '--if-stale'], { stdio: 'pipe' });
-}, 120_000);
 
 let site: Site | undefined;
 afterAll(() => site?.close());
@@ -63,10 +58,14 @@ async function tagOf(at: Site, host: string, tag: string): Promise<string | unde
 /** Waits as an operator does before the service is stopped. */
 async function drained(at: Site, host: string): Promise<void> {
   const before = at.asked.length;
-  await at.until(`nothing is sent to ${host}`, () => {
-    const last = at.asked.slice(before).slice(-QUIET_ANSWERS);
-    return last.length === QUIET_ANSWERS && last.every(({ by }) => by !== host);
-  });
+  await until(
+    `nothing is sent to ${host}`,
+    () => {
+      const last = at.asked.slice(before).slice(-QUIET_ANSWERS);
+      return last.length === QUIET_ANSWERS && last.every(({ by }) => by !== host);
+    },
+    MAX_CHANGE_MS,
+  );
   // A stalled server sends no answers either, although the old worker still waits for them.
   await at.untilReloaded();
 }
@@ -91,7 +90,7 @@ async function started(): Promise<Site> {
   await listed(made, WEBS);
   await made.startBalancer();
   made.startLoad();
-  await made.until('the first hundred answers', () => made.asked.length >= 100);
+  await until('the first hundred answers', () => made.asked.length >= 100, MAX_CHANGE_MS);
   return made;
 }
 
@@ -103,18 +102,27 @@ async function restarted(at: Site, host: string, signal: NodeJS.Signals): Promis
   await gone;
   if (host === BALANCER) at.startAgent(host);
   else startAgent(at, host);
-  await at.until(`${host} answers again`, () => at.rpc(host, (client) => client.members()).then(() => true));
+  await until(
+    `${host} answers again`,
+    () => at.rpc(host, (client) => client.members()).then(() => true),
+    MAX_CHANGE_MS,
+  );
 }
 
 /** Waits until the balancer has rendered its file from the current state of a host whose check passes. */
 async function rendered(at: Site, host: string): Promise<void> {
   const marker = randomUUID();
   await at.rpc(host, (client) => client.updateTags(new Map([['marker', marker]])));
-  await at.until(
+  await until(
     `the balancer sees the new tag of ${host}`,
     async () => (await tagOf(at, host, 'marker')) === marker,
+    MAX_CHANGE_MS,
   );
-  await at.until(`the check of ${host} passes`, async () => (await tagOf(at, host, 'health')) === 'passing');
+  await until(
+    `the check of ${host} passes`,
+    async () => (await tagOf(at, host, 'health')) === 'passing',
+    MAX_CHANGE_MS,
+  );
   await at.rpc(BALANCER, (client) => client.runRenderer('haproxy'));
 }
 
@@ -123,7 +131,7 @@ function loadedPhase(at: Site, name: string, event: () => Promise<void>): Promis
   return phase(name, async () => {
     await event();
     const before = at.asked.length;
-    await at.until('more requests', () => at.asked.length >= before + MIN_REQUESTS);
+    await until('more requests', () => at.asked.length >= before + MIN_REQUESTS, MAX_CHANGE_MS);
   });
 }
 
@@ -149,9 +157,10 @@ async function story(at: Site): Promise<Phase[]> {
     }),
     await loadedPhase(at, 'kill -9 of its agent, which comes back', async () => {
       await restarted(at, 'web1', 'SIGKILL');
-      await at.until(
+      await until(
         'it is in maintenance',
         async () => (await tagOf(at, 'web1', 'maint')) === 'new disk (anna)',
+        MAX_CHANGE_MS,
       );
       await rendered(at, 'web1');
       expect(at.servers()).not.toContain('web1');

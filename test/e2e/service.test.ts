@@ -31,7 +31,7 @@ describe.runIf(canRunLab('the service under systemd'))('the unit as it ships', (
     succeed('ip address add 10.88.0.2/24 dev eth0; ip address add 10.88.0.3/24 dev eth0');
     succeed(`systemd-run --unit=peer reeve run -node=peer -bind=10.88.0.3 ${PEER}`);
     // If the peer is not listening yet, the agent retries its join only after 30 seconds.
-    await until(() => seen().code === 0);
+    await untilOnHost(() => seen().code === 0);
     configure({ ...CONFIG, tags: { role: 'web' } });
     succeed('systemctl start reeve');
   }, MAX_LAB_START_MS);
@@ -54,7 +54,7 @@ describe.runIf(canRunLab('the service under systemd'))('the unit as it ships', (
     succeed(`cat >/etc/reeve/agent.json <<'EOF'\n${JSON.stringify(config)}\nEOF`);
   }
 
-  const until = (check: () => boolean): Promise<void> => host.until(String(check), check);
+  const untilOnHost = (check: () => boolean): Promise<void> => host.until(String(check), check);
 
   /** The commands in a section of a page, as root gives them. */
   function blocksBelow(page: string, heading: string): readonly string[] {
@@ -78,12 +78,12 @@ describe.runIf(canRunLab('the service under systemd'))('the unit as it ships', (
     host.copy(join(ROOT, 'packaging/sandbox.conf'), '/root');
     succeed(isOn ? `install -D -m 644 /root/sandbox.conf ${path}` : `rm ${path}`);
     succeed('systemctl daemon-reload; systemctl restart reeve');
-    await until(hasJoined);
+    await untilOnHost(hasJoined);
   }
 
   it('starts, and has joined', async () => {
     expect(state()).toBe('active');
-    await until(hasJoined);
+    await untilOnHost(hasJoined);
     expect(succeed('reeve members')).toMatch(/^one .* alive +role=web$/m);
   });
 
@@ -115,9 +115,9 @@ describe.runIf(canRunLab('the service under systemd'))('the unit as it ships', (
     const reloads = (): number => succeed('journalctl -u reeve').split('reloaded: ').length;
     const before = reloads();
     succeed(install);
-    await until(() => reloads() > before);
+    await untilOnHost(() => reloads() > before);
     expect(succeed(tryOut)).toContain('member-join');
-    await until(() => /^peer\t/m.test(succeed('cat /var/lib/reeve/joined.log')));
+    await untilOnHost(() => /^peer\t/m.test(succeed('cat /var/lib/reeve/joined.log')));
     expect(succeed('cat /var/lib/reeve/joined.log')).toMatch(/^peer\t10\.88\.0\.3$/m);
     succeed("sed -i 's,/var/lib/reeve,/var/log,' /etc/reeve/joined.sh");
     succeed('reeve handlers test joined -event member-join=peer -run; grep peer /var/log/joined.log');
@@ -130,14 +130,14 @@ describe.runIf(canRunLab('the service under systemd'))('the unit as it ships', (
 
   it('distinguishes new events from startup events, as docs/handlers.md shows', async () => {
     succeed(blocksBelow('docs/handlers.md', '## Ignoring startup events').join(''));
-    await until(() => succeed('reeve handlers').includes('news'));
+    await untilOnHost(() => succeed('reeve handlers').includes('news'));
     const news = (): string => host.run('journalctl -t news -o cat').text;
     succeed('ip address add 10.88.0.4/24 dev eth0');
     const run = 'reeve run -node=third -bind=10.88.0.4 -rpc-addr=none -rpc-socket=/run/third -join=10.88.0.3';
     succeed(`systemd-run --unit=third ${run}`);
-    await until(() => news().includes('third'));
+    await untilOnHost(() => news().includes('third'));
     succeed('systemctl restart reeve');
-    await until(() => host.run('reeve handlers log news').text.split('(start)').length > 2);
+    await untilOnHost(() => host.run('reeve handlers log news').text.split('(start)').length > 2);
     expect(news().trim()).toBe('third');
     succeed('systemctl kill -s INT third; rm /etc/reeve/news.*; systemctl reload reeve');
   });
@@ -149,28 +149,28 @@ describe.runIf(canRunLab('the service under systemd'))('the unit as it ships', (
     expect(steps).toHaveLength(3);
     const [first = '', ...others] = steps.map((step) => step.replace('sleep 5', 'true'));
     succeed(first);
-    await until(() => /^peer .* alive/m.test(succeed('reeve members')));
+    await untilOnHost(() => /^peer .* alive/m.test(succeed('reeve members')));
     for (const step of others) succeed(step);
-    await until(() =>
+    await untilOnHost(() =>
       host.run('reeve health').text.includes('has no encryption key, and this node has a key'),
     );
     succeed('rm /etc/reeve/encryption.json /etc/reeve/keyring; systemctl restart reeve');
-    await until(() => /^peer .* alive/m.test(succeed('reeve members')));
+    await untilOnHost(() => /^peer .* alive/m.test(succeed('reeve members')));
   });
 
   it('takes the key of docs/encryption.md, and says that it is alone while others have none', async () => {
     const blocks = blocksBelow('docs/encryption.md', '## Installing a key manually');
     const [make = '', use = ''] = blocks.map((block) => block.replace(/^.* \| ssh .*\n/m, ''));
     succeed(make + use.replace('restart', 'reload'));
-    await until(() => host.run('reeve health').text.includes('require a restart: keyring_file'));
+    await untilOnHost(() => host.run('reeve health').text.includes('require a restart: keyring_file'));
     succeed(use);
-    await until(() =>
+    await untilOnHost(() =>
       host
         .run('reeve health')
         .text.includes('10.88.0.3 responds, but has no encryption key, and this node has a key'),
     );
     succeed('rm /etc/reeve/encryption.json; systemctl restart reeve');
-    await until(() => /^peer .* alive/m.test(succeed('reeve members')));
+    await untilOnHost(() => /^peer .* alive/m.test(succeed('reeve members')));
   });
 
   it('opens its sandbox for a recipe with -now, also in a later call, and restarts only once', async () => {
@@ -179,14 +179,14 @@ describe.runIf(canRunLab('the service under systemd'))('the unit as it ships', (
     const later = succeed('reeve recipe add hosts -now');
     expect(later).toContain('nothing was written');
     expect(later).toContain('Ran: reeve restart -service');
-    await until(() => succeed('cat /etc/hosts').includes('10.88.0.3'));
+    await untilOnHost(() => succeed('cat /etc/hosts').includes('10.88.0.3'));
     expect(succeed('reeve recipe add hosts -now')).toContain('Ran: reeve reload -service');
     // This replaces the file, and the sandbox had opened the one that was there before.
     succeed('sed -i /10.88.0.3/d /etc/hosts');
     expect(succeed('reeve recipe add hosts -now')).toMatch(/Ran: reeve (?:restart|reload) -service/);
-    await until(() => succeed('cat /etc/hosts').includes('10.88.0.3'));
+    await untilOnHost(() => succeed('cat /etc/hosts').includes('10.88.0.3'));
     succeed('reeve recipe remove -clean hosts; systemctl daemon-reload; systemctl restart reeve');
-    await until(() => /^peer .* alive/m.test(succeed('reeve members')));
+    await untilOnHost(() => /^peer .* alive/m.test(succeed('reeve members')));
   });
 
   it('runs sandboxed jobs with a drop-in', async () => {
@@ -230,10 +230,10 @@ describe.runIf(canRunLab('the service under systemd'))('the unit as it ships', (
   it('reloads, and rejects an invalid configuration without changing anything', async () => {
     configure({ ...CONFIG, tags: { role: 'db' } });
     succeed('systemctl reload reeve');
-    await until(() => succeed('reeve members').includes('role=db'));
+    await untilOnHost(() => succeed('reeve members').includes('role=db'));
     configure({ ...CONFIG, nope: 1 });
     expect(host.run('systemctl reload reeve').code).not.toBe(0);
-    await until(() => succeed('journalctl -u reeve').includes("unknown key 'nope'"));
+    await untilOnHost(() => succeed('journalctl -u reeve').includes("unknown key 'nope'"));
     configure({ ...CONFIG, tags: { role: 'db' } });
     expect(succeed('reeve members')).toContain('role=db');
   });
@@ -246,16 +246,16 @@ describe.runIf(canRunLab('the service under systemd'))('the unit as it ships', (
     const web = { unit: 'web.service', interval: '1s', failures: 1, passes: 1 };
     configure({ ...CONFIG, tags: { role: 'db' }, checks: { web } });
     succeed('systemctl reload reeve');
-    await until(() => seen().text.includes('health=passing'));
+    await untilOnHost(() => seen().text.includes('health=passing'));
     succeed('systemctl kill -s KILL web');
-    await until(() => seen().text.includes('health=failing'));
-    await until(() => host.run('reeve checks').text.includes('failed (failed)'));
+    await untilOnHost(() => seen().text.includes('health=failing'));
+    await untilOnHost(() => host.run('reeve checks').text.includes('failed (failed)'));
     succeed('systemctl start web');
-    await until(() => seen().text.includes('health=passing'));
-    await until(() => host.run('reeve checks').text.includes('active (running)'));
+    await untilOnHost(() => seen().text.includes('health=passing'));
+    await untilOnHost(() => host.run('reeve checks').text.includes('active (running)'));
     configure({ ...CONFIG, tags: { role: 'db' } });
     succeed('systemctl reload reeve');
-    await until(() => !seen().text.includes('health='));
+    await untilOnHost(() => !seen().text.includes('health='));
   });
 
   it('restarts after a crash before its peers declare it failed', async () => {
@@ -268,8 +268,10 @@ describe.runIf(canRunLab('the service under systemd'))('the unit as it ships', (
     const killedAt = Number(succeed(`${now}; systemctl kill --kill-who=main -s KILL reeve`));
     const secondsUntil = (event: string): number =>
       Number(succeed(`systemctl show -P ${event}TimestampMonotonic reeve`)) / 1e6 - killedAt;
-    await until(() => succeed('systemctl show -P NRestarts reeve').trim() === '1' && state() === 'active');
-    await until(() => /^one .* alive +role=restarted/m.test(seen().text));
+    await untilOnHost(
+      () => succeed('systemctl show -P NRestarts reeve').trim() === '1' && state() === 'active',
+    );
+    await untilOnHost(() => /^one .* alive +role=restarted/m.test(seen().text));
     succeed('journalctl --sync');
     // The shortest back-off is two seconds.
     expect(secondsUntil('ExecMainStart')).toBeLessThan(2);
@@ -289,11 +291,11 @@ describe.runIf(canRunLab('the service under systemd'))('the unit as it ships', (
   });
 
   it('does not rejoin after a leave', async () => {
-    await until(hasJoined);
+    await untilOnHost(hasJoined);
     succeed('reeve leave');
-    await until(() => state() === 'inactive');
+    await untilOnHost(() => state() === 'inactive');
     expect(succeed('systemctl show -P Result reeve').trim()).toBe('success');
-    await until(() => /^one .* left/m.test(seen().text));
+    await untilOnHost(() => /^one .* left/m.test(seen().text));
     expect(host.run('reeve members').text).toContain("start an agent with 'systemctl start reeve'");
   });
 
@@ -301,10 +303,10 @@ describe.runIf(canRunLab('the service under systemd'))('the unit as it ships', (
     const listener = `require('net').createServer((socket) => socket.on('data', (bytes) =>
       require('fs').appendFileSync('/tmp/heard', bytes))).listen(7373, '127.0.0.1')`;
     host.as('nobody').run(`touch /tmp/heard; node -e "${listener}" >/dev/null 2>&1 &`);
-    await until(() => host.run('ss -ltn').text.includes('127.0.0.1:7373'));
+    await untilOnHost(() => host.run('ss -ltn').text.includes('127.0.0.1:7373'));
     succeed('systemctl start reeve');
     expect(succeed('reeve members')).toMatch(/^one .* alive/m);
-    await until(() =>
+    await untilOnHost(() =>
       succeed('journalctl -u reeve -p err').includes(`A process of user ${NOBODY} listens on the RPC port`),
     );
     host.run('reeve keys -install c2VzYW1lc2VzYW1lc2VzYQ==');
@@ -312,8 +314,8 @@ describe.runIf(canRunLab('the service under systemd'))('the unit as it ships', (
   });
 
   it('leaves the cluster when it is stopped', async () => {
-    await until(hasJoined);
+    await untilOnHost(hasJoined);
     succeed('systemctl stop reeve');
-    await until(() => /^one .* left/m.test(seen().text));
+    await untilOnHost(() => /^one .* left/m.test(seen().text));
   });
 });

@@ -5,8 +5,9 @@ import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { afterEach, expect, it, onTestFinished } from 'vitest';
 import { RpcClient } from '../../src/index.ts';
-import { startReeve, stopAll, waitFor } from '../interop/helpers.ts';
+import { startReeve, stopAll } from '../support/agents.ts';
 import { folderOfTest } from '../support/folder.ts';
+import { until } from '../support/until.ts';
 
 afterEach(stopAll);
 
@@ -33,7 +34,7 @@ it('takes only the affected service of a host with web, api and redis out of ser
   await using client = await RpcClient.connect({ address: { host: peer.ip, port: 7373 } });
   await client.join([ip], false);
   const peerSees = (expected: string) =>
-    waitFor(expected, async () => {
+    until(expected, async () => {
       const instances = (await client.call('services', {})).services.flatMap((one) => one.instances);
       return instances.map(({ id, status }) => `${id}=${status}`).join(' ') === expected;
     });

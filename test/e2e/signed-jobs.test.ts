@@ -7,9 +7,10 @@ import { JOB_MESSAGES, type JobMessage, type JobTopic } from '../../src/features
 import { signRequest } from '../../src/features/jobs/signing/sign.ts';
 import { Cluster } from '../../src/index.ts';
 import { Topics } from '../../src/system/platform/topics.ts';
-import { type Daemon, LAN, startReeve, stopAll, waitFor, waitForMember } from '../interop/helpers.ts';
+import { type Daemon, LAN, startReeve, stopAll, waitForMember } from '../support/agents.ts';
 import { folderOfFile, folderOfTest } from '../support/folder.ts';
 import { createSshKey, NO_OPENSSH, SSH_ENV, type SshKey, startSshAgent } from '../support/ssh.ts';
+import { until } from '../support/until.ts';
 
 /** An operator signs with the real OpenSSH programs, and a member that has no operator's key sends its own requests. */
 
@@ -96,9 +97,9 @@ describe.skipIf(NO_OPENSSH)('signed jobs', () => {
   async function send(plan: JobPlan, input = ''): Promise<TargetRecord> {
     const message = { ...messageOf(plan), input: btoa(input) };
     // After a restart of the target, the first attempts may fail until the sender has noticed the new process.
-    const { record } = await waitFor('a reply', () => ask('job-start', message));
+    const { record } = await until('a reply', () => ask('job-start', message));
     if (record !== undefined && isResult(record.state)) return record;
-    return waitFor('a result', async () => {
+    return until('a result', async () => {
       const { state } = await ask('job-read', { id: plan.request.id, want: [] });
       return state.record !== undefined && isResult(state.record.state) ? state.record : undefined;
     });

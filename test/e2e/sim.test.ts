@@ -1,9 +1,8 @@
-import { execFile, spawn } from 'node:child_process';
-import { join } from 'node:path';
+import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import { describe, expect, it } from 'vitest';
+import { AGENT, spawnReeve } from '../support/agents.ts';
 
-const AGENT = join(import.meta.dirname, '../../dist/bin/agent.js');
 const WORDS = [
   'sim',
   '-nodes',
@@ -40,16 +39,12 @@ describe('the installed reeve sim', () => {
   });
 
   it('stops on INT and prints a partial report', async () => {
-    const child = spawn(process.execPath, [AGENT, 'sim', '-nodes', '60', '-duration', '20h', '-progress']);
-    let text = '';
-    child.stdout.on('data', (data: Buffer) => {
-      text += data.toString();
-    });
+    const child = spawnReeve(['sim', '-nodes', '60', '-duration', '20h', '-progress']);
     // The first line of progress says that it is under way.
-    child.stderr.once('data', () => child.kill('SIGINT'));
+    child.stderr?.once('data', () => child.kill('SIGINT'));
     const code = await new Promise((resolve) => child.once('close', resolve));
-    expect(text).toContain('interrupted');
-    expect(text).toContain('Trace ');
+    expect(child.output()).toContain('interrupted');
+    expect(child.output()).toContain('Trace ');
     expect(code).toBe(1);
   });
 });

@@ -11,8 +11,9 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { startReeve, stopAll, waitFor } from '../interop/helpers.ts';
+import { startReeve, stopAll } from '../support/agents.ts';
 import { makeRelease } from '../support/host/release.ts';
+import { until } from '../support/until.ts';
 
 /** The program as one file, which brings its own Node.js: whatever the installed package does, it does. */
 
@@ -60,7 +61,7 @@ describe('the single executable', () => {
     expect(readlinkSync(`/proc/${agent.pid}/exe`)).toBe(reeve);
     expect(readFileSync(`/proc/${agent.pid}/comm`, 'utf8')).toBe('reeve\n');
     expect(run('agent', 'event', `-rpc-addr=${ip}:7373`, 'deploy')).toContain('deploy');
-    await waitFor('the module', () => readFileSync(noted, 'utf8') === 'user');
+    await until('the module', () => readFileSync(noted, 'utf8') === 'user');
     const page = await (await fetch(`http://${ip}:7470/`)).text();
     const [, script = ''] = /src="([^"]+\.js)"/.exec(page) ?? [];
     expect((await fetch(`http://${ip}:7470/${script}`)).status).toBe(200);

@@ -19,10 +19,10 @@ import {
   runProgram,
   startReeve,
   stopAll,
-  waitFor,
   waitForMember,
-} from '../interop/helpers.ts';
+} from '../support/agents.ts';
 import { MountSpace, NO_MOUNTS } from '../support/host/mounts.ts';
+import { until } from '../support/until.ts';
 
 /** What becomes of an agent whose snapshot cannot be written: nothing, but for the log and a count. */
 
@@ -62,7 +62,7 @@ async function sendEvents(daemon: Daemon, count: number): Promise<void> {
 /** Waits until the event clock of an agent has advanced past the first `MANY_EVENTS` events. */
 async function waitForEventClock(daemon: Daemon): Promise<void> {
   await using client = await RpcClient.connect({ address: { host: daemon.ip, port: 7373 } });
-  await waitFor(
+  await until(
     `the event clock of ${daemon.name}`,
     async () => Number((await client.stats()).get('serf')?.get('event_time')) > MANY_EVENTS,
   );
@@ -94,12 +94,12 @@ describe.skipIf(NO_MOUNTS !== undefined)(
       const peer = await startReeve({ name: 'peer', ip: '127.107.1.2' });
       const first = await start();
       await waitForMember(first, 'peer', 'alive');
-      await waitFor('the first lines', () => readFileSync(space.seen(path), 'utf8').includes('alive: peer '));
+      await until('the first lines', () => readFileSync(space.seen(path), 'utf8').includes('alive: peer '));
       expect(await snapshotInfo(first)).toBeUndefined();
 
       await space.fill(disk);
       await sendEvents(first, MANY_EVENTS);
-      await waitFor('the complaint', () =>
+      await until('the complaint', () =>
         first.logs().includes('Compaction failed, will reattempt after 30s: '),
       );
       expect(first.logs()).toMatch(
@@ -123,19 +123,19 @@ describe.skipIf(NO_MOUNTS !== undefined)(
       await waitForMember(second, 'late', 'alive');
       await waitForEventClock(second);
       await sendEvents(second, MANY_EVENTS);
-      await waitFor(
+      await until(
         'the complaint of the next run',
         async () => (await snapshotInfo(second))?.['behind'] === '1',
       );
       rmSync(space.seen(join(disk, 'filler')));
-      await waitFor(
+      await until(
         'the recovery',
         () => second.logs().includes('Finished compaction, successfully recovered from error state'),
         RETRY_LIMIT_MS,
       );
       expect((await snapshotInfo(second))?.['behind']).toBe('0');
       await sendEvents(second, 1);
-      await waitFor('the next line', () =>
+      await until('the next line', () =>
         wholeLines(space.seen(path)).some((line) => line === 'event-clock: 1001'),
       );
       const lines = wholeLines(space.seen(path));
@@ -164,7 +164,7 @@ describe.skipIf(NO_MOUNTS !== undefined)('a state directory on a disk that is re
       args: [LAN, `-state-dir=${disk}/${name}`, `-join=${peer.ip}`],
     });
     await waitForMember(peer, 'node', 'alive');
-    await waitFor('the reason', () =>
+    await until('the reason', () =>
       /\[WARN\] .*(read-only file system|no such file or directory|does not exist)/.test(node.logs()),
     );
   });
@@ -207,8 +207,8 @@ describe.concurrent('a snapshot that has outgrown its content', () => {
       args: [LAN, `-snapshot=${path}`, `-join=${seed}`],
     });
     await waitForMember(peer, 'node', 'alive');
-    await waitFor('the small file', () => statSync(path).size < OUTGROWN.length / 10);
-    await waitFor('the member in it', () => wholeLines(path).includes(`alive: peer ${seed}:7946`));
+    await until('the small file', () => statSync(path).size < OUTGROWN.length / 10);
+    await until('the member in it', () => wholeLines(path).includes(`alive: peer ${seed}:7946`));
     expect(await snapshotInfo(node)).toBeUndefined();
   });
 });
@@ -232,8 +232,8 @@ describe.concurrent('an agent starts, logs the problem, and restores what it can
       args: [`-snapshot=${path}`, '-log-level=debug'],
     });
     const told = `The snapshot is kept in memory for now: failed to open snapshot: open ${path}: ${why}`;
-    await waitFor('the warning', () => node.logs().includes(told));
-    if (remembered !== '') await waitFor('the way back to a member', () => node.logs().includes(remembered));
+    await until('the warning', () => node.logs().includes(told));
+    if (remembered !== '') await until('the way back to a member', () => node.logs().includes(remembered));
   });
 });
 

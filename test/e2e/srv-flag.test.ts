@@ -2,9 +2,10 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
-import { startReeve, stopAll, waitFor, waitForMember } from '../interop/helpers.ts';
+import { startReeve, stopAll, waitForMember } from '../support/agents.ts';
 import { DnsServer } from '../support/host/dns-server.ts';
 import { MountSpace, NO_MOUNTS } from '../support/host/mounts.ts';
+import { until } from '../support/until.ts';
 
 const endings: (() => void)[] = [];
 afterAll(async () => {
@@ -36,7 +37,7 @@ describe.skipIf(NO_MOUNTS !== undefined)(
         within: space.entering,
         args: ['-retry-join=srv+_serf._tcp', '-retry-interval=2s'],
       });
-      await waitFor('the missing record is told of', () =>
+      await until('the missing record is told of', () =>
         /Join failed: Failed to get join addresses from srv\+_serf\._tcp: \S.*, retrying in /.test(
           joiner.logs(),
         ),

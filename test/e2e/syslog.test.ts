@@ -31,16 +31,13 @@ describeWithLogger('syslog through the real logger (skipped without logger or pe
     daemon.stdout.setEncoding('utf8').on('data', (text: string) => {
       heard += text;
     });
-    await until(() => existsSync(socket), 'the socket does not exist');
+    await until('the socket', () => existsSync(socket));
     const syslog = new Syslog({ facility: 'daemon', socket, command, onError: () => undefined });
     syslog.write('INFO', 'serf: EventMemberJoin: a 127.0.0.1');
     syslog.write('ERR', `agent: ${'x'.repeat(3_000)}`);
     // `close` kills a slow `logger` after two seconds, so it must not run before the lines have arrived.
     onTestFinished(() => syslog.close());
-    await until(
-      () => heard.split('\n').length > 2,
-      () => `two lines, but received: ${heard}`,
-    );
+    await until(() => heard.split('\n').length > 2, { context: () => `two lines, but received: ${heard}` });
     const [first = '', second = ''] = heard.split('\n');
     expect(first).toMatch(
       new RegExp(

@@ -2,7 +2,7 @@ import { execFileSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
-import { LAN, startReeve, stopAll, waitFor } from '../interop/helpers.ts';
+import { LAN, startReeve, stopAll } from '../support/agents.ts';
 import { conda } from '../support/consul.ts';
 import { folderOfFile } from '../support/folder.ts';
 import {
@@ -14,6 +14,7 @@ import {
   traefikBackends,
   WEB_PORT,
 } from '../support/load-balancer/traefik.ts';
+import { until } from '../support/until.ts';
 
 /** A rolling job restarts three web servers behind Traefik, which finds them through the Consul API. */
 
@@ -104,7 +105,7 @@ describe.skipIf(TRAEFIK === undefined)('Traefik with the Consul API', () => {
     await expect.poll(() => traefikBackends(BALANCER), { timeout: 30_000 }).toEqual(WEBS);
     const outcomes = startLoad();
     const untilServing = (release: string) =>
-      waitFor(`every host to serve ${release}`, () =>
+      until(`every host to serve ${release}`, () =>
         WEBS.every((ip) => outcomes().includes(`${ip} ${release}`)),
       );
     await untilServing('v1');
@@ -117,7 +118,7 @@ describe.skipIf(TRAEFIK === undefined)('Traefik with the Consul API', () => {
     await untilServing('v2');
 
     const begun = outcomes().length;
-    await waitFor('the requests in flight', () => !outcomes().slice(0, begun).includes(undefined));
+    await until('the requests in flight', () => !outcomes().slice(0, begun).includes(undefined));
     expect(outcomes().filter((outcome) => outcome?.startsWith('!'))).toEqual([]);
     console.info(`Traefik answered all ${begun} requests.`);
   });

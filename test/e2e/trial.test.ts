@@ -69,11 +69,7 @@ describe.runIf(hasRootTo('create namespaces')).each([
     for (const stream of [child.stdout, child.stderr]) stream?.on('data', (bytes) => (output += bytes));
     const text = () => output.replace(/\t+$/gm, '');
     const shows = (part: string) =>
-      until(
-        () => text().includes(part),
-        () => `${part} in ${text()}`,
-        MAX_WAIT_MS,
-      );
+      until(() => text().includes(part), { limitMs: MAX_WAIT_MS, context: () => `${part} in ${text()}` });
     return { shows, text, pid: () => /kill -9 (\d+)/.exec(output)?.[1] };
   }
 

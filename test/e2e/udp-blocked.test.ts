@@ -2,9 +2,10 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import type { Server } from 'node:net';
 import { join } from 'node:path';
 import { afterAll, afterEach, expect, it } from 'vitest';
-import { startReeve, stopAll, waitFor, waitForMember } from '../interop/helpers.ts';
+import { startReeve, stopAll, waitForMember } from '../support/agents.ts';
 import { folderOfTest } from '../support/folder.ts';
 import { proxyTcp } from '../support/host/tcp-proxy.ts';
+import { until } from '../support/until.ts';
 
 const servers: Server[] = [];
 
@@ -23,7 +24,7 @@ it('a member whose UDP port is blocked joins over TCP, stays alive, and the log 
   });
   await waitForMember(open, 'blocked', 'alive');
   await waitForMember(blocked, 'open', 'alive');
-  await waitFor('the warning', () => open.logs().includes('allow UDP traffic to and from 127.106.1.3:7946'));
+  await until('the warning', () => open.logs().includes('allow UDP traffic to and from 127.106.1.3:7946'));
   const drops = JSON.parse((await open.cli(['info', '-format=json'])).stdout) as {
     drops?: Record<string, string>;
   };
@@ -57,8 +58,8 @@ it('a member whose UDP port is blocked is not counted as missing when another on
   await startReeve({ name: 'fourth', ip: '127.106.2.5', args });
   const third = await startReeve({ name: 'third', ip: '127.106.2.4', args });
   const lists = (text: string) => () => readFileSync(target!, 'utf8') === text;
-  await waitFor('all are listed', lists('blocked\nfourth\nopen\nthird\n'));
-  await waitFor('the warning', () => open.logs().includes('allow UDP traffic to and from 127.106.2.3:7946'));
+  await until('all are listed', lists('blocked\nfourth\nopen\nthird\n'));
+  await until('the warning', () => open.logs().includes('allow UDP traffic to and from 127.106.2.3:7946'));
   third.kill('SIGKILL');
-  await waitFor('it is taken out', lists('blocked\nfourth\nopen\n'));
+  await until('it is taken out', lists('blocked\nfourth\nopen\n'));
 });

@@ -1,9 +1,10 @@
 import { existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, describe, expect, it, onTestFinished } from 'vitest';
-import { type Daemon, LAN, startReeve, stopAll, waitFor, waitForMember } from '../interop/helpers.ts';
+import { type Daemon, LAN, startReeve, stopAll, waitForMember } from '../support/agents.ts';
 import { BadDisk, skipsBadDisk } from '../support/bad-disk.ts';
 import { folderOfTest } from '../support/folder.ts';
+import { until } from '../support/until.ts';
 
 /** Maintenance, registrations and settings that change while the state directory cannot be written. */
 
@@ -17,7 +18,7 @@ async function succeed(agent: Daemon, ...words: string[]): Promise<string> {
 
 const healthOf = async (agent: Daemon): Promise<string> => (await agent.cli(['health'])).stdout;
 const waitUntilSaved = (agent: Daemon) =>
-  waitFor('the retried writes', async () => !(await healthOf(agent)).includes('cannot save'));
+  until('the retried writes', async () => !(await healthOf(agent)).includes('cannot save'));
 
 async function badHost(ip: string, configOf: (disk: BadDisk) => object = () => ({})) {
   const folder = folderOfTest();
@@ -43,9 +44,9 @@ describe.skipIf(skipsBadDisk('changes on a disk that cannot be written'))('an ag
     });
     const host = await start();
     await succeed(await startPeer('127.139.52.2', host), 'job', 'run', 'deploy');
-    await waitFor('the warning', async () => (await healthOf(host)).includes('the maintenance state'));
+    await until('the warning', async () => (await healthOf(host)).includes('the maintenance state'));
     disk.setReadOnly(false);
-    await waitFor('the removal of the record', () => !existsSync(join(disk.seen, 'maintenance.json')));
+    await until('the removal of the record', () => !existsSync(join(disk.seen, 'maintenance.json')));
     await succeed(host, 'restart');
     expect((await host.members()).get('host')?.tags).not.toHaveProperty('maint');
   });

@@ -2,8 +2,9 @@ import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, describe, expect, it } from 'vitest';
 import { RpcClient } from '../../src/index.ts';
-import { type Daemon, LAN, startReeve, stopAll, waitFor, waitForMember } from '../interop/helpers.ts';
+import { type Daemon, LAN, startReeve, stopAll, waitForMember } from '../support/agents.ts';
 import { folderOfTest } from '../support/folder.ts';
+import { until } from '../support/until.ts';
 
 afterEach(stopAll);
 
@@ -30,7 +31,7 @@ describe('an agent that is killed and restarted', () => {
     const peer = await startReeve({ name: 'peer', ip: '127.138.28.1', args: [LAN] });
     await using client = await RpcClient.connect({ address: { host: peer.ip, port: 7373 } });
     const send = (text: string, coalesce = false) => client.event('deploy', Buffer.from(text), coalesce);
-    const handled = (text: string) => waitFor(`the run for ${text}`, () => ran().includes(text));
+    const handled = (text: string) => until(`the run for ${text}`, () => ran().includes(text));
     let agent = await start(`-join=${peer.ip}`);
     const restart = async (): Promise<void> => {
       agent.kill('SIGKILL');

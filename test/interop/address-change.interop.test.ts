@@ -1,13 +1,11 @@
-import { spawn } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
+import { spawnReeve, spawnSerf } from '../support/agents.ts';
 import { folderOfTest } from '../support/folder.ts';
 import { lan } from '../support/host/lan.ts';
 import { NO_NAMESPACES } from '../support/host/network.ts';
 import { describeWithSerf } from '../support/interop.ts';
-
-const AGENT = join(import.meta.dirname, '../../dist/bin/agent.js');
 
 if (NO_NAMESPACES !== undefined)
   console.warn(`Skipped: an address change beside Serf, because ${NO_NAMESPACES}`);
@@ -22,28 +20,22 @@ describeWithSerf('a handler on a Serf agent', () => {
       writeFileSync(events, '');
       const network = await lan(['lb', 'web1']);
       onTestFinished(() => network.close());
-      const start = (host: string, ...words: string[]) => {
+      for (const host of ['lb', 'web1']) {
         network.shell(
           host,
           "ip link set lo up; until ip link show eth0 | grep -q 'state UP'; do sleep 0.05; done",
         );
-        const [program, ...args] = [...network.enter(host), ...words, `-node=${host}`];
-        spawn(program, args, { stdio: 'ignore' });
-      };
-      start(
-        'lb',
-        process.env['SERF_BIN'] || 'serf',
-        'agent',
-        '-bind=10.78.0.1',
-        `-event-handler=cat >>${events}`,
-      );
+      }
+      spawnSerf(['agent', '-node=lb', '-bind=10.78.0.1', `-event-handler=cat >>${events}`], {
+        within: network.enter('lb'),
+      });
       const flags = [
         '-tag=role=web',
         '-retry-join=10.78.0.1',
         '-retry-interval=1s',
         `-rpc-socket=${folder}/rpc.sock`,
       ];
-      start('web1', process.execPath, AGENT, 'run', ...flags);
+      spawnReeve(['run', '-node=web1', ...flags], { within: network.enter('web1') });
       // If Serf declares the member dead during the move, it accepts the new address only after a minute.
       const received = () => expect.poll(() => readFileSync(events, 'utf8'), { timeout: 120_000 });
       await received().toContain('web1\t10.78.0.2\tweb');

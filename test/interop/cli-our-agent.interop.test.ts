@@ -2,9 +2,9 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
+import { startReeve, stopAll } from '../support/agents.ts';
 import { describeWithSerf } from '../support/interop.ts';
 import { describeCommandLines } from './cli-suite.ts';
-import { startReeve, stopAll } from './helpers.ts';
 
 afterAll(stopAll);
 

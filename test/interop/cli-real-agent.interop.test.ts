@@ -1,7 +1,7 @@
 import { afterAll, expect, it } from 'vitest';
+import { reeveCli, serfCli, startSerf, stopAll } from '../support/agents.ts';
 import { describeWithSerf } from '../support/interop.ts';
 import { describeCommandLines, expectSameFailure } from './cli-suite.ts';
-import { reeveCli, serfCli, startSerf, stopAll } from './helpers.ts';
 
 afterAll(stopAll);
 

@@ -2,17 +2,17 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { dispatchInTurn } from './differential.ts';
 import {
   type Daemon,
   type DaemonOptions,
   type Finished,
   type Kind,
   LAN,
-  spawnCli,
-  waitFor,
+  spawnReeve,
   waitForMember,
-} from './helpers.ts';
+} from '../support/agents.ts';
+import { until } from '../support/until.ts';
+import { dispatchInTurn } from './differential.ts';
 
 /**
  * The same command, by Serf's command line and by ours, against the same agent. They run one after the other, because
@@ -32,7 +32,7 @@ async function bothQuerying(daemon: Daemon, args: readonly string[]) {
     const { finished } = await dispatchInTurn(async () => {
       const before = await clock();
       const running = daemon.cli(args, { via });
-      await waitFor(`the query of ${via} to be sent`, async () => (await clock()) !== before);
+      await until(`the query of ${via} to be sent`, async () => (await clock()) !== before);
       return { finished: running };
     });
     return finished;
@@ -146,7 +146,7 @@ export function describeCommandLines(seat: Seat): void {
 
     it('info prints the same groups and keys', async () => {
       // The two commands run one after the other at the agent, so its counters must have stopped changing.
-      await waitFor('the join intent to be sent', async () =>
+      await until('the join intent to be sent', async () =>
         (await a.cli(['info'], { via: 'serf' })).stdout.includes('intent_queue = 0\n'),
       );
       // A late probe changes the health score and the drop counters.
@@ -155,7 +155,7 @@ export function describeCommandLines(seat: Seat): void {
           ...JSON.parse((await a.cli(['info', '-format=json'], { via: 'serf' })).stdout),
           runtime: 0,
         });
-      const [text, json] = await waitFor('the counters to stay the same', async () => {
+      const [text, json] = await until('the counters to stay the same', async () => {
         const before = await counters();
         const results = [await both(a, ['info']), await both(a, ['info', '-format', 'json'])] as const;
         return (await counters()) === before && results;
@@ -176,7 +176,7 @@ export function describeCommandLines(seat: Seat): void {
         const { theirs, ours } = await both(a, ['event', ...args]);
         expect(ours).toEqual(theirs);
       }
-      await waitFor('the event to arrive at b', () => b.logs().includes('user-event: deploy'));
+      await until('the event to arrive at b', () => b.logs().includes('user-event: deploy'));
     });
 
     // Serf's command always waits for the timeout, which must leave a busy machine time to respond.
@@ -240,7 +240,7 @@ export function describeCommandLines(seat: Seat): void {
       };
       // Coordinates move with every probe; the two requests must fall between the same probes. Serf's command
       // starts faster, so it runs second.
-      await waitFor('equal estimates', async () => {
+      await until('equal estimates', async () => {
         const ours = await estimate('reeve', b.name);
         const theirs = await estimate('serf', b.name);
         expect(ours).toEqual(theirs);
@@ -273,10 +273,10 @@ export function describeCommandLines(seat: Seat): void {
     });
 
     it('monitor shows the backlog and events, and ends with 0 when interrupted', async () => {
-      const monitor = spawnCli('reeve', ['monitor', '-log-level=debug', `-rpc-addr=${a.rpcAddr}`]);
-      await waitFor('the backlog', () => monitor.output().includes('agent.ipc: Accepted client'));
+      const monitor = spawnReeve(['monitor', '-log-level=debug', `-rpc-addr=${a.rpcAddr}`]);
+      await until('the backlog', () => monitor.output().includes('agent.ipc: Accepted client'));
       await a.cli(['event', '-coalesce=false', 'watched', 'pay']);
-      await waitFor(
+      await until(
         'the event',
         () =>
           monitor.output().includes('Event Info:\n\tEvent: "user"\n\tLTime: ') &&
@@ -288,8 +288,8 @@ export function describeCommandLines(seat: Seat): void {
     });
 
     it('a reader that exits early ends the stream without an error', async () => {
-      const monitor = spawnCli('reeve', ['monitor', '-log-level=debug', `-rpc-addr=${a.rpcAddr}`]);
-      await waitFor('the backlog', () => monitor.output() !== '');
+      const monitor = spawnReeve(['monitor', '-log-level=debug', `-rpc-addr=${a.rpcAddr}`]);
+      await until('the backlog', () => monitor.output() !== '');
       const code = new Promise((resolve) => monitor.once('close', resolve));
       let complaint = '';
       monitor.stderr?.on('data', (chunk: Buffer) => {
@@ -313,7 +313,7 @@ export function describeCommandLines(seat: Seat): void {
       // It joins last, so that it learns of the others from the join and not from gossip, which may miss it.
       const witness = await joiner('witness', 4);
       await waitForMember(seed, witness.name, 'alive');
-      await waitFor('the witness to know everyone', async () => (await witness.members()).size === 4);
+      await until('the witness to know everyone', async () => (await witness.members()).size === 4);
       lost.kill('SIGKILL');
       gone.kill('SIGKILL');
       await waitForMember(seed, 'lost', 'failed', 60_000);
@@ -322,10 +322,10 @@ export function describeCommandLines(seat: Seat): void {
       expect(await seed.cli(['force-leave', 'lost'], { via: 'reeve' })).toEqual(done);
       await waitForMember(seed, 'lost', 'left');
       expect(await seed.cli(['force-leave', '-prune', 'gone'], { via: 'reeve' })).toEqual(done);
-      await waitFor('the pruned member to be forgotten', async () => !(await seed.members()).has('gone'));
+      await until('the pruned member to be forgotten', async () => !(await seed.members()).has('gone'));
 
-      const monitor = spawnCli('reeve', ['monitor', `-rpc-addr=${seed.rpcAddr}`]);
-      await waitFor('the monitor', () => monitor.output() !== '');
+      const monitor = spawnReeve(['monitor', `-rpc-addr=${seed.rpcAddr}`]);
+      await until('the monitor', () => monitor.output() !== '');
       const watched = new Promise((resolve) => monitor.once('close', resolve));
       expect(await seed.cli(['leave'], { via: 'reeve' })).toEqual({
         code: 0,

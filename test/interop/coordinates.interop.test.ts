@@ -8,16 +8,9 @@ import {
   isFiniteCoordinate,
 } from '../../src/serf/coordinates/vivaldi/coordinate.ts';
 import { RpcClient } from '../../src/servers/rpc/client/client.ts';
+import { type Daemon, LATE_PROBE, startReeve, startSerf, stopAll, waitForMember } from '../support/agents.ts';
 import { describeWithSerf } from '../support/interop.ts';
-import {
-  type Daemon,
-  LATE_PROBE,
-  startReeve,
-  startSerf,
-  stopAll,
-  waitFor,
-  waitForMember,
-} from './helpers.ts';
+import { until } from '../support/until.ts';
 
 /** Error of a coordinate that has measured nothing. */
 const FRESH_ERROR = 1.5;
@@ -72,7 +65,7 @@ describeWithSerf('network coordinates in a mixed cluster', () => {
     timeout: 120_000,
   }, async () => {
     const agents = [real, first, second];
-    await waitFor(
+    await until(
       'settled coordinates',
       async () => {
         for (const agent of agents) {
@@ -102,13 +95,13 @@ describeWithSerf('network coordinates in a mixed cluster', () => {
     ] as const) {
       for (const via of ['serf', 'reeve'] as const) {
         // Coordinates move with every probe, so they are sampled for as long as the command runs.
-        await waitFor(`the estimate of ${via} to match the coordinates`, async () => {
+        await until(`the estimate of ${via} to match the coordinates`, async () => {
           let isRunning = true;
           const command = agent.cli(['rtt', node], { via }).finally(() => {
             isRunning = false;
           });
           const samples: number[] = [];
-          await waitFor('the command to exit', async () => {
+          await until('the command to exit', async () => {
             const [own, other] = await Promise.all([coordinate(agent, agent.name), coordinate(agent, node)]);
             samples.push(distance(own as Coordinate, other as Coordinate) * 1e3);
             return !isRunning;

@@ -85,7 +85,7 @@ async function ours(words: readonly string[], folder: string): Promise<Start> {
   const ended = code.finally(() => {
     hasEnded = true;
   });
-  await until(() => hasEnded || lines.includes(READY), 'the agent to start or exit', START_MS);
+  await until('the agent to start or exit', () => hasEnded || lines.includes(READY), START_MS);
   const accepted = lines.includes(READY);
   signals.push('SIGTERM');
   await ended;

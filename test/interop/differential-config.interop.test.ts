@@ -4,9 +4,10 @@ import { join } from 'node:path';
 import { afterAll, afterEach, it } from 'vitest';
 import { leaveCodec } from '../../src/serf/messages.ts';
 import { encodeDead } from '../../src/swim/messages/messages.ts';
+import { stopAll } from '../support/agents.ts';
 import { describeWithSerf } from '../support/interop.ts';
+import { until } from '../support/until.ts';
 import { connected, expectSame, killTwins, startTwins, stranger, type Twins } from './differential.ts';
-import { stopAll, waitFor } from './helpers.ts';
 import { EMPTY_STATE, RawPeer } from './raw-peer.ts';
 import { field, HANDSHAKE, RawRpc, request } from './raw-rpc.ts';
 
@@ -84,7 +85,7 @@ describeWithSerf('configuration, a real agent and ours', () => {
         return Object.fromEntries(entries.sort());
       };
       const settled = async (name: string, status: string | undefined, within?: number): Promise<void> => {
-        await waitFor(`${name} to be ${status}`, async () => (await statuses())[name] === status, within);
+        await until(`${name} to be ${status}`, async () => (await statuses())[name] === status, within);
       };
       await peer.exchange(ip, EMPTY_STATE);
       await failing.exchange(ip, EMPTY_STATE);

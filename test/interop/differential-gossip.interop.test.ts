@@ -16,10 +16,10 @@ import {
 } from '../../src/serf/messages.ts';
 import { encodeFilters } from '../../src/serf/queries/filter.ts';
 import { encodeDead } from '../../src/swim/messages/messages.ts';
+import { stopAll } from '../support/agents.ts';
 import { describeWithSerf } from '../support/interop.ts';
 import { until } from '../support/until.ts';
 import { connected, expectSame, killTwins, startTwins, type Twins, withoutNetwork } from './differential.ts';
-import { stopAll, waitFor } from './helpers.ts';
 import { EMPTY_STATE, RawPeer } from './raw-peer.ts';
 import { type RawRpc, request } from './raw-rpc.ts';
 
@@ -113,7 +113,7 @@ class Bench {
 
   async joined(): Promise<void> {
     await this.peer.exchange(this.ip, EMPTY_STATE);
-    await waitFor('the peer to be listed', async () => (await this.#members()).length === 2);
+    await until('the peer to be listed', async () => (await this.#members()).length === 2);
     await this.#observe();
     this.peer.heard.length = 0;
   }
@@ -146,15 +146,21 @@ class Bench {
   async #observe(): Promise<object> {
     await this.peer.roundTrip(this.ip);
     let stats: Record<string, string> = {};
-    await until(async () => {
-      [, { serf: stats }] = (await this.#rpc.ask('stats')) as [unknown, { serf: Record<string, string> }];
-      if (['intent_queue', 'event_queue', 'query_queue'].every((queue) => stats[queue] === '0')) return true;
-      // Without a live member the queues never drain.
-      if ((await this.#members()).some(({ Name, Status }) => Name === 'p' && Status === 'left')) return true;
-      // Each ack carries broadcasts, so pings drain the queues sooner, and to the peer rather than to absent members.
-      this.peer.ping(this.ip);
-      return false;
-    }, 'the broadcast queues to drain');
+    await until(
+      'the broadcast queues to drain',
+      async () => {
+        [, { serf: stats }] = (await this.#rpc.ask('stats')) as [unknown, { serf: Record<string, string> }];
+        if (['intent_queue', 'event_queue', 'query_queue'].every((queue) => stats[queue] === '0'))
+          return true;
+        // Without a live member the queues never drain.
+        if ((await this.#members()).some(({ Name, Status }) => Name === 'p' && Status === 'left'))
+          return true;
+        // Each ack carries broadcasts, so pings drain the queues sooner, and to the peer rather than to absent members.
+        this.peer.ping(this.ip);
+        return false;
+      },
+      { failFast: true, pollMs: 5 },
+    );
     await this.peer.roundTrip(this.ip);
     const { members, failed, left, member_time, event_time, query_time } = stats;
     return {

@@ -2,9 +2,10 @@ import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'no
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
+import { stopAll } from '../support/agents.ts';
 import { describeWithSerf } from '../support/interop.ts';
+import { until } from '../support/until.ts';
 import { connected, expectSame, killTwins, sendQuery, startTwins, type Twins } from './differential.ts';
-import { stopAll, waitFor } from './helpers.ts';
 import { type Body, isRecord, request } from './raw-rpc.ts';
 
 /** The same handlers under a real agent and under ours: what they are given, and what becomes of what they say. */
@@ -55,7 +56,7 @@ const toldOf = (ip: string): string => join(folder, ip);
 async function told(ip: string, ends: number): Promise<string[]> {
   const path = toldOf(ip);
   const count = (): number => (existsSync(path) ? readFileSync(path, 'latin1').split('end\n').length - 1 : 0);
-  await waitFor(`${ends} runs at ${ip}`, () => count() >= ends);
+  await until(`${ends} runs at ${ip}`, () => count() >= ends);
   const text = readFileSync(path, 'latin1');
   writeFileSync(path, '');
   return text.split('end\n').filter((run) => run !== '');

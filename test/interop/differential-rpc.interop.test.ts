@@ -1,5 +1,7 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { stopAll } from '../support/agents.ts';
 import { describeWithSerf } from '../support/interop.ts';
+import { until } from '../support/until.ts';
 import {
   connected,
   conversation,
@@ -10,7 +12,6 @@ import {
   stranger,
   type Twins,
 } from './differential.ts';
-import { stopAll, waitFor } from './helpers.ts';
 import { type Body, field, type Heard, isRecord, RawRpc, request, value } from './raw-rpc.ts';
 
 /**
@@ -451,7 +452,7 @@ describeWithSerf('RPC, the same bytes to a real agent and to ours', () => {
         }
         await conversation(request('event', 1, { Name: 'after-stop', Coalesce: false }))(ip);
         const agent = ip === twins.real.ip ? twins.real : twins.ours;
-        await waitFor('the event to be logged', () => agent.logs().includes('user-event: after-stop'));
+        await until('the event to be logged', () => agent.logs().includes('user-event: after-stop'));
         heard.push(...(await client.fenced()));
         client.close();
         expect(JSON.stringify(heard)).not.toContain('after-stop');
@@ -560,7 +561,7 @@ describeWithSerf('RPC, the same bytes to a real agent and to ours', () => {
         }
         heard.push(await asker.untilQueryEnds());
         // The ID has its own timer, which starts later than the timer of the query.
-        const late = await waitFor('the ID to expire', async () => {
+        const late = await until('the ID to expire', async () => {
           const answer = await answerer.ask('respond', { ID: 1, Payload: Buffer.from('late') });
           return !String(field(answer[0], 'Error')).includes('already sent') && answer;
         });

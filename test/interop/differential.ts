@@ -1,5 +1,5 @@
 import { expect } from 'vitest';
-import { type Daemon, startReeve, startSerf } from './helpers.ts';
+import { type Daemon, startReeve, startSerf } from '../support/agents.ts';
 import { HANDSHAKE, type Heard, RawRpc } from './raw-rpc.ts';
 
 /** The same input to a real agent and to ours, each alone on loopback addresses of its own, and their answers compared. */
@@ -63,7 +63,7 @@ export function dispatchInTurn<T>(dispatch: () => Promise<T>): Promise<T> {
 }
 
 /** Sends a query request on an idle connection, and waits until the agent has started or refused the query. */
-export function sendQuery(client: RawRpc, bytes: Uint8Array): Promise<void> {
+export function sendQuery(client: RawRpc, bytes: Uint8Array): Promise<true> {
   return dispatchInTurn(() => {
     client.send(bytes);
     return client.received((heard) => heard.length > 0);

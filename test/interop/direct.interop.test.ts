@@ -1,7 +1,7 @@
 import { afterAll, expect, it } from 'vitest';
+import { LATE_PROBE, startSerf, stopAll } from '../support/agents.ts';
 import { start } from '../support/library-clusters.ts';
 import { until } from '../support/until.ts';
-import { LATE_PROBE, startSerf, stopAll } from './helpers.ts';
 import { complaints, describeMixed } from './mixed.ts';
 
 const GROUP = 31;
@@ -28,7 +28,7 @@ describeMixed('the direct channel', (real) => {
     const unsupported = { code: 'ERR_DIRECT_UNSUPPORTED' };
     await expect(a.direct.request('b', 't', KEY, PATIENT)).rejects.toMatchObject(unsupported);
     await a.join([ipB]);
-    await until(() => a.direct.support('b') === 'no', 'the downgrade is noticed', 30_000);
+    await until('the downgrade is noticed', () => a.direct.support('b') === 'no', 30_000);
     sendMessage();
     await new Promise<void>((resolve) => a.ping('b', resolve));
 

@@ -3,8 +3,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import type { DutyList } from '../../src/api/duties.ts';
+import { type Daemon, startReeve, startSerf, stopAll, waitForMember } from '../support/agents.ts';
 import { describeWithSerf } from '../support/interop.ts';
-import { type Daemon, startReeve, startSerf, stopAll, waitFor, waitForMember } from './helpers.ts';
+import { until } from '../support/until.ts';
 
 /**
  * A duty over the life of a small cluster with an agent of Serf in it, which offers the duty by its tags, too, and counts for the
@@ -64,7 +65,7 @@ describeWithSerf('a duty among real agents', () => {
 
   /** The one owner that all living agents agree on, once its program has heard; not `former`. */
   function owner(former?: string): Promise<string> {
-    return waitFor('all agents to agree on a new owner', async () => {
+    return until('all agents to agree on a new owner', async () => {
       const lists = await Promise.all(
         [...agents.values()].map(
           async (agent) => JSON.parse((await agent.cli(['duty', '-json'])).stdout) as DutyList,
@@ -83,7 +84,7 @@ describeWithSerf('a duty among real agents', () => {
   it('has one owner, which the Serf agent sees by its tag; the Serf agent is never the owner', async () => {
     const name = await owner();
     expect(NAMES).toContain(name);
-    const seen = await waitFor('Serf to see the owner', async () => {
+    const seen = await until('Serf to see the owner', async () => {
       const tags = (await serf.members()).get(name)?.tags ?? {};
       return tags['duty.vip'] === undefined ? undefined : tags;
     });
@@ -133,7 +134,7 @@ describeWithSerf('a duty among real agents', () => {
     agents.get(name)?.kill('SIGKILL');
     await agents.get(name)?.gone;
     await start(name);
-    await waitFor('its program to be told once more', () => heard().length > before.length);
+    await until('its program to be told once more', () => heard().length > before.length);
     expect(heard()).toEqual([...before, before.at(-1)]);
     expect(await owner()).toBe(name);
   });

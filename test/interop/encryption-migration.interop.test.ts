@@ -1,7 +1,8 @@
 import { join } from 'node:path';
 import { afterEach, expect, it } from 'vitest';
+import { type Daemon, startReeve, startSerf, stopAll, waitForMember } from '../support/agents.ts';
 import { describeWithSerf } from '../support/interop.ts';
-import { type Daemon, startReeve, startSerf, stopAll, waitFor, waitForMember } from './helpers.ts';
+import { until } from '../support/until.ts';
 import { allHearAll, keysIn, keyText, writeKeys } from './keys-support.ts';
 import { leave, scratchFolder, waitForRetryJoin } from './mixed.ts';
 
@@ -102,7 +103,7 @@ describeWithSerf('a plain cluster becomes an encrypted one, and plain again, wit
       const again = await startReal();
       await check('a plain real agent again', again);
       await moveTo('plain', again);
-      await waitFor('nobody in trouble', async () => (await troubled(again)).length === 0);
+      await until('nobody in trouble', async () => (await troubled(again)).length === 0);
     },
     LONG_MS,
   );

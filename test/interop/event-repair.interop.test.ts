@@ -1,7 +1,7 @@
 import { afterAll, expect, it } from 'vitest';
+import { LATE_PROBE, startSerf, stopAll } from '../support/agents.ts';
 import { start } from '../support/library-clusters.ts';
 import { until } from '../support/until.ts';
-import { LATE_PROBE, startSerf, stopAll } from './helpers.ts';
 import { complaints, describeMixed } from './mixed.ts';
 
 const GROUP = 38;
@@ -15,12 +15,12 @@ describeMixed('event digests', (real) => {
     const a = await start('a', ipA, { profile: 'lan' });
     await a.join([ipB]);
     await serf.cli(['event', 'deploy']);
-    await until(() => a.counters().has('serf.events'), 'the event arrives', 30_000);
+    await until('the event arrives', () => a.counters().has('serf.events'), 30_000);
 
     // Digests start one probe interval after the event. Serf probes as often as this node does.
     const probes = (): number => a.counters().get('probe:succeeded') ?? 0;
     const before = probes();
-    await until(() => probes() >= before + 4, 'four more probes', 30_000);
+    await until('four more probes', () => probes() >= before + 4, 30_000);
 
     expect((await serf.cli(['rtt', 'a'])).stdout).toContain('Estimated');
     expect(serf.logs()).not.toContain('Rejected coordinate');

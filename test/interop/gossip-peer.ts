@@ -126,7 +126,7 @@ export class GossipPeer {
   /** Waits for the first message that fits, from index `from` of `heard` on. */
   async hear(fits: (heard: Heard) => boolean, from = 0): Promise<Heard> {
     const find = (): Heard | undefined => this.heard.slice(from).find(fits);
-    await until(() => find() !== undefined, `a message to ${this.ip} that fits ${fits}`, ANSWER_TIMEOUT_MS);
+    await until(`a message to ${this.ip} that fits ${fits}`, () => find() !== undefined, ANSWER_TIMEOUT_MS);
     return find() as Heard;
   }
 

@@ -11,10 +11,11 @@ import { encodeCompound } from '../../src/wire/compound.ts';
 import { compressMessage } from '../../src/wire/compress.ts';
 import { type EnvelopeConfig, sealPacket, sealStream } from '../../src/wire/envelope.ts';
 import { Keyring } from '../../src/wire/keyring.ts';
+import { startSerf, stopAll } from '../support/agents.ts';
 import { SERF_BIN } from '../support/interop.ts';
+import { until } from '../support/until.ts';
 import { envelope, hex } from '../vectors/load.ts';
 import { GossipPeer, type Heard, type Reply, serfState } from './gossip-peer.ts';
-import { startSerf, stopAll, waitFor } from './helpers.ts';
 import { scratchFolder } from './mixed.ts';
 
 /**
@@ -547,10 +548,10 @@ describe.skipIf(SERF_BIN === undefined).each(BINARIES)(
         );
         // Those of one datagram have the same time.
         const beside = peer.heard.filter(({ at }) => at === suspect?.at);
-        const overStream = await waitFor('a ping over TCP', () =>
+        const overStream = await until('a ping over TCP', () =>
           peer.streams.find(({ type }) => type === m.MessageType.ping),
         );
-        await waitFor('the silent member to be declared dead', async () =>
+        await until('the silent member to be declared dead', async () =>
           (await stateOf(subject)).nodes.some(({ name, state }) => name === 'raw' && state === 2),
         );
         const isDeath = ({ type, body }: Heard): boolean =>
@@ -667,7 +668,7 @@ describe.skipIf(SERF_BIN === undefined).each(BINARIES)('IPv6 with %s', (_name, b
     closing.push(() => cluster.shutdown());
     if (direction === 'we join them') expect(await cluster.join([`[::1]:${port}`])).toBe(1);
     else expect((await daemon.cli(['join', `[::1]:${port + 1}`])).code).toBe(0);
-    const theirs = await waitFor('both to list both', async () => {
+    const theirs = await until('both to list both', async () => {
       const seen = await daemon.members();
       return seen.get('ours')?.status === 'alive' && cluster.members().length === 2 && seen;
     });
@@ -679,13 +680,13 @@ describe.skipIf(SERF_BIN === undefined).each(BINARIES)('IPv6 with %s', (_name, b
     const probes = (outcome: string): number => cluster.counters().get(`probe:${outcome}`) ?? 0;
     // A probe fails if Serf stalls for a second, and the count then starts again.
     let baseline = { failed: 0, succeeded: 0 };
-    await waitFor('two consecutive probes to succeed', () => {
+    await until('two consecutive probes to succeed', () => {
       if (probes('failed') > baseline.failed)
         baseline = { failed: probes('failed'), succeeded: probes('succeeded') };
       return probes('succeeded') >= baseline.succeeded + 2;
     });
     // Serf learns a member's coordinate from the ack to a probe.
-    await waitFor("Serf's probe to succeed", async () => (await daemon.cli(['rtt', 'ours'])).code === 0);
+    await until("Serf's probe to succeed", async () => (await daemon.cli(['rtt', 'ours'])).code === 0);
     expect((await daemon.members()).get('ours')?.status).toBe('alive');
   });
 });

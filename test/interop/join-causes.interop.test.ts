@@ -7,11 +7,12 @@ import { Pump } from '../../src/runtime/pump.ts';
 import { systemClock, systemRandom } from '../../src/runtime/system.ts';
 import { PROFILES } from '../../src/swim/config.ts';
 import { Swim } from '../../src/swim/swim.ts';
+import { type Daemon, LAN, startReeve, startSerf, stopAll, waitForMember } from '../support/agents.ts';
 import { proxyTcp } from '../support/host/tcp-proxy.ts';
 import { describeWithSerf } from '../support/interop.ts';
 import { SILENT_DELEGATE } from '../support/machines/silent-delegate.ts';
 import { swimConfig } from '../support/machines/swim-node.ts';
-import { type Daemon, LAN, startReeve, startSerf, stopAll, waitFor, waitForMember } from './helpers.ts';
+import { until } from '../support/until.ts';
 import { scratchFolder } from './mixed.ts';
 
 /** Every cause of a failed join made real, and what the operator is told: by the command, and by the agent's log. */
@@ -148,7 +149,7 @@ describeWithSerf('a join that fails', () => {
     expect(stderr).toMatch(/^Error joining the cluster: 1 error occurred:\n\t\* /);
     expect(stderr).toMatch(why);
     expect(stderr).toContain(next);
-    const atStart = await waitFor(
+    const atStart = await until(
       'the line of the retry',
       () => /\[WARN\] agent: Join failed: (.*?), retrying in /s.exec(joiner.logs())?.[1],
     );
@@ -160,7 +161,7 @@ describeWithSerf('a join that fails', () => {
   it.concurrent('a node that is alone because it lacks the right key reports that in health and members', async () => {
     const joiner = joiners.get('other key');
     const sentence = `this node is alone: ${ip(2)} responds, but has a different encryption key`;
-    const told = await waitFor('its health', async () => {
+    const told = await until('its health', async () => {
       const { stdout } = (await joiner?.cli(['health'], { via: 'reeve' })) ?? { stdout: '' };
       return stdout.includes('alone: 127') ? stdout : undefined;
     });
@@ -224,7 +225,7 @@ describeWithSerf('a join that fails', () => {
     await startSerf({ name: 'behind', ip: ip(60), args: [LAN, `-advertise=${ip(61)}:7946`] });
     const joiner = await startReeve({ name: 'joiner', ip: ip(62), args: [LAN] });
     expect((await joiner.cli(['join', ip(61)], { via: 'reeve' })).code).toBe(0);
-    await waitFor('the warning', () =>
+    await until('the warning', () =>
       joiner
         .logs()
         .includes(

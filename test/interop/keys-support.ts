@@ -1,6 +1,7 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { RpcClient } from '../../src/servers/rpc/client/client.ts';
-import { type Daemon, waitFor } from './helpers.ts';
+import type { Daemon } from '../support/agents.ts';
+import { until } from '../support/until.ts';
 
 const RPC_PORT = 7373;
 /** The rate of the load, which is the stimulus: one event per interval, from one member after another. */
@@ -72,13 +73,13 @@ export async function startLoad(daemons: readonly Daemon[], tag: string): Promis
   return {
     async twoRounds() {
       const wanted = sent.length + 2 * ears.length;
-      await waitFor('two more events from every member', () => sent.length >= wanted);
+      await until('two more events from every member', () => sent.length >= wanted);
     },
     async stop() {
       isOver = true;
       await sending;
       const complete = (): boolean => ears.every(({ heard }) => heard.length >= sent.length);
-      await waitFor('every event everywhere', complete, ARRIVAL_MS).catch(() => undefined);
+      await until('every event everywhere', complete, ARRIVAL_MS).catch(() => undefined);
       for (const { name, heard, losses } of ears) {
         const missing = sent.filter((payload) => !heard.includes(payload));
         if (missing.length > 0) faults.push(`${name} missed ${missing.join()}`);

@@ -1,7 +1,6 @@
 import { chmodSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, describe, expect, it } from 'vitest';
-import { describeWithSerf } from '../support/interop.ts';
 import {
   type Daemon,
   type Finished,
@@ -10,9 +9,10 @@ import {
   startReeve,
   startSerf,
   stopAll,
-  waitFor,
   waitForMember,
-} from './helpers.ts';
+} from '../support/agents.ts';
+import { describeWithSerf } from '../support/interop.ts';
+import { until } from '../support/until.ts';
 import { keysIn, keyText, startLoad, writeKeys } from './keys-support.ts';
 import { scratchFolder } from './mixed.ts';
 
@@ -140,7 +140,7 @@ describeWithSerf('keys in a mixed cluster', () => {
 
       // For a moment the change of the key is still passed on, also to whoever returns.
       for (const node of [s1, r1, r2]) {
-        await waitFor(`the query queue of ${node.name} to drain`, async () =>
+        await until(`the query queue of ${node.name} to drain`, async () =>
           (await node.cli(['info'], { via: 'serf' })).stdout.includes('query_queue = 0\n'),
         );
       }

@@ -1,7 +1,8 @@
-import { spawn, spawnSync } from 'node:child_process';
+import { spawnSync } from 'node:child_process';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
+import { type Kind, type ListedMember, reeveCommand, startProgram, stopAll } from '../support/agents.ts';
 import { SERF_BIN } from '../support/interop.ts';
-import { collect, type Kind, type ListedMember, reeveCommand, stopAll, track, waitFor } from './helpers.ts';
+import { until } from '../support/until.ts';
 
 /**
  * Two network namespaces with a link between them, since loopback cannot multicast. Making them takes root and the
@@ -86,17 +87,16 @@ async function start(
     '-profile=lan',
     '-log-level=debug',
   ];
-  const child = spawn('ip', ['netns', 'exec', namespace, ...program, ...common, ...flags], {
-    stdio: ['ignore', 'pipe', 'pipe'],
+  const child = startProgram([...program, ...common, ...flags], {
+    within: ['ip', 'netns', 'exec', namespace],
   });
-  track(child);
-  const logs = collect(child);
+  const logs = child.output;
   let ended = false;
   child.once('close', () => {
     ended = true;
   });
   const started = (): boolean => logs().includes('Log data will now stream');
-  await waitFor(`${name} to start`, () => started() || ended, STARTED_MS).catch(() => undefined);
+  await until(`${name} to start`, () => started() || ended, STARTED_MS).catch(() => undefined);
   if (!started()) throw new Error(`${name} did not start:\n${logs()}`);
   return {
     name,
@@ -122,7 +122,7 @@ async function start(
 async function waitForOneCluster(agents: readonly Agent[]): Promise<void> {
   const names = agents.map(({ name }) => name).sort();
   for (const agent of agents) {
-    await waitFor(`${agent.name} to see ${names.join(', ')}`, () => {
+    await until(`${agent.name} to see ${names.join(', ')}`, () => {
       const alive = [...agent.members().values()].filter(({ status }) => status === 'alive');
       expect(alive.map(({ name }) => name).sort()).toEqual(names);
       return true;
@@ -134,7 +134,7 @@ async function waitForOneCluster(agents: readonly Agent[]): Promise<void> {
 
 /** Its first poll is over: it has found itself at least, and joined all that it found. */
 function polled(agent: Agent): Promise<true> {
-  return waitFor(
+  return until(
     `${agent.name} to have joined what it found`,
     () => agent.logs().includes('agent.mdns: Joined') || undefined,
     POLLED_MS,

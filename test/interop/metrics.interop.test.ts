@@ -5,8 +5,9 @@ import { type AddressInfo, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, it } from 'vitest';
+import { type Daemon, startReeve, startSerf, stopAll } from '../support/agents.ts';
 import { describeWithSerf } from '../support/interop.ts';
-import { type Daemon, startReeve, startSerf, stopAll, waitFor } from './helpers.ts';
+import { until } from '../support/until.ts';
 
 /** Metrics of a real agent and of ours in one cluster: the same keys and kinds for the same happenings. */
 
@@ -88,18 +89,18 @@ describeWithSerf('metrics, a real agent and ours', () => {
     const sees = async (daemon: Daemon, name: string): Promise<string | undefined> =>
       (await daemon.members()).get(name)?.status;
     for (const daemon of [a, b])
-      await waitFor('third to be seen', async () => (await sees(daemon, 'third')) === 'alive');
+      await until('third to be seen', async () => (await sees(daemon, 'third')) === 'alive');
     for (const daemon of [a, b]) {
       await daemon.cli(['event', '-coalesce=false', 'deploy', 'x']);
       // An ack that arrives after the timeout is not counted.
-      await waitFor('an ack', async () =>
+      await until('an ack', async () =>
         (await daemon.cli(['query', '-timeout=1s', 'uptime'])).stdout.includes('Ack from'),
       );
       await daemon.cli(['tags', '-set', 'x=y']);
     }
     third.kill('SIGKILL');
     for (const daemon of [a, b]) {
-      await waitFor('third to have failed', async () => (await sees(daemon, 'third')) === 'failed', 30_000);
+      await until('third to have failed', async () => (await sees(daemon, 'third')) === 'failed', 30_000);
     }
     // An agent counts a leave as a failure if the dead message overtakes the leave intent, so one leave may not be enough.
     const wanted = 'serf-agent.serf.member.left|c';
@@ -112,14 +113,14 @@ describeWithSerf('metrics, a real agent and ours', () => {
       const args = [...joining, `-join=${a.ip}`, `-join=${b.ip}`];
       const leaver = await startSerf({ name, ip: `127.118.0.${10 + n}`, args });
       for (const daemon of [a, b])
-        await waitFor(`${name} to be seen`, async () => (await sees(daemon, name)) === 'alive');
+        await until(`${name} to be seen`, async () => (await sees(daemon, name)) === 'alive');
       await leaver.cli(['leave']);
     }
     await expect.poll(uncounted).toEqual([]);
     const certain = (keys: ReadonlySet<string>): string[] => [...keys].filter(isCertain).sort();
     for (const over of ['udp', 'tcp'] as const) {
       // Each agent sends some keys only periodically.
-      await waitFor(`the same keys over ${over}`, () => {
+      await until(`the same keys over ${over}`, () => {
         expect(certain(ours[over])).toEqual(certain(real[over]));
         return true;
       });

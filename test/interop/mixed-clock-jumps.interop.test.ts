@@ -1,7 +1,8 @@
 import { afterEach, expect, it } from 'vitest';
 import { ipBytes } from '../../src/base/address.ts';
 import { joinCodec, queryCodec, userEventCodec } from '../../src/serf/messages.ts';
-import { type Daemon, stopAll, waitFor } from './helpers.ts';
+import { type Daemon, stopAll } from '../support/agents.ts';
+import { until } from '../support/until.ts';
 import { ANTI_ENTROPY_MS, describeMixed, scratchFolder, startNode, succeed, waitForAll } from './mixed.ts';
 import { RawPeer } from './raw-peer.ts';
 
@@ -29,7 +30,7 @@ describeMixed('a Serf agent whose Lamport time one packet pushed out of range', 
       const name = `${round}-of-${node.name}`;
       await succeed(node, 'event', '-coalesce=false', name);
       for (const other of nodes) {
-        await waitFor(`${other.name} to hear ${name}`, () => other.logs().includes(`user-event: ${name}`));
+        await until(`${other.name} to hear ${name}`, () => other.logs().includes(`user-event: ${name}`));
       }
       // One packet may go astray, and a query is gossiped only once: who is locked out answers none of many.
       const names = nodes.map(({ name }) => name).sort();
@@ -65,9 +66,9 @@ describeMixed('a Serf agent whose Lamport time one packet pushed out of range', 
       payload: null,
     };
     peer.say(theirs.ip, queryCodec.encode(query));
-    await waitFor('the far query', () => theirs.logs().includes('far-query'));
+    await until('the far query', () => theirs.logs().includes('far-query'));
     // Serf drops an event as too old if reeve sends it before adopting the new time.
-    await waitFor('the clock jump', () => ours.logs().includes('event clock jumps from'), ANTI_ENTROPY_MS);
+    await until('the clock jump', () => ours.logs().includes('event clock jumps from'), ANTI_ENTROPY_MS);
     await expectAllHeard([ours, theirs], 'first');
     const later = await start('reeve', 'later', 3, `-join=${ours.ip}`);
     const real2 = await start('serf', 'real2', 4, `-join=${ours.ip}`);

@@ -1,7 +1,8 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
-import { type Kind, stopAll, waitFor, waitForMember } from './helpers.ts';
+import { type Kind, stopAll, waitForMember } from '../support/agents.ts';
+import { until } from '../support/until.ts';
 import {
   describeMixed,
   leave,
@@ -25,7 +26,7 @@ const OTHER: Readonly<Record<Kind, Kind>> = { serf: 'reeve', reeve: 'serf' };
 async function waitForHistory(observers: readonly Node[], name: string, history: readonly string[]) {
   for (const { name: observer, seen } of observers) {
     const told = (): string[] => seen.history(name).filter((event) => event !== 'update');
-    await waitFor(`${observer} to be told about ${name}`, () => told().length >= history.length).catch(
+    await until(`${observer} to be told about ${name}`, () => told().length >= history.length).catch(
       () => {},
     );
     expect([observer, ...told()]).toEqual([observer, ...history]);
@@ -80,7 +81,7 @@ describeMixed('failure and rejoin in a mixed cluster', (real) => {
       await waitForAll(observers, ['s1', 's2', 'r1', 'r2'], 'alive');
       for (const observer of observers)
         for (const name of ['s2', 'r2'])
-          await waitFor(
+          await until(
             `the new tags of ${name} at ${observer.name}`,
             async () => (await memberOf(observer, name)).tags['life'] === '2',
             40_000,
@@ -148,13 +149,13 @@ describeMixed('failure and rejoin in a mixed cluster', (real) => {
       const all = [...observers, victim];
       victim.kill('SIGSTOP');
       const suspected = `Suspect ${victim.name} has failed, no acks received`;
-      await waitFor('a suspicion', () => observers.some(({ logs }) => logs().includes(suspected)));
+      await until('a suspicion', () => observers.some(({ logs }) => logs().includes(suspected)));
       victim.kill('SIGCONT');
-      await waitFor('the refutation', () => victim.logs().includes('Refuting a suspect message'));
+      await until('the refutation', () => victim.logs().includes('Refuting a suspect message'));
       // Its word has gone round when everyone holds a tag that it set afterwards.
       await succeed(victim, 'tags', '-set', 'refuted=yes');
       for (const node of observers)
-        await waitFor(
+        await until(
           `the tag at ${node.name}`,
           async () => (await memberOf(node, victim.name)).tags['refuted'] === 'yes',
         );
@@ -195,7 +196,7 @@ describeMixed('failure and rejoin in a mixed cluster', (real) => {
         await first.gone;
         // The failure is gossiped for up to a second. An agent that received it would refute it without a reconnect.
         const attempt = `attempting reconnect to lost ${lost.ip}:7946`;
-        await waitFor('two attempts to reconnect', () => finder.logs().split(attempt).length > 2);
+        await until('two attempts to reconnect', () => finder.logs().split(attempt).length > 2);
         const second = await startNode(real, OTHER[kind], lost);
         await waitForAll([finder, second], ['finder', 'lost'], 'alive');
       },
@@ -208,7 +209,7 @@ describeMixed('failure and rejoin in a mixed cluster', (real) => {
         for (const [i, node] of observers.entries()) {
           await succeed(node, 'force-leave', victim.name);
           const refutations = (): number => victim.logs().split('Refuting an older leave intent').length - 1;
-          await waitFor('a refutation', () => refutations() > i);
+          await until('a refutation', () => refutations() > i);
           await waitForAll(observers, [victim.name], 'alive');
         }
         const bury = async (node: Node, asked: Node, ...earlier: string[]) => {

@@ -2,7 +2,8 @@ import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, expect, it } from 'vitest';
 import { VERSION } from '../../src/base/release.ts';
-import { type Kind, LATE_PROBE, stopAll, waitFor, waitForMember } from './helpers.ts';
+import { type Kind, LATE_PROBE, stopAll, waitForMember } from '../support/agents.ts';
+import { until } from '../support/until.ts';
 import {
   complaints,
   describeMixed,
@@ -73,11 +74,7 @@ describeMixed('an idle mixed cluster', (real) => {
       [...baseline, ...mixed, ...encrypted].map((node) => {
         const pushPulls = (): number => node.logs().split('Initiating push/pull sync').length;
         const before = pushPulls();
-        return waitFor(
-          `two push/pulls by ${node.ip}`,
-          () => pushPulls() >= before + 2,
-          PUSH_PULLS_TIMEOUT_MS,
-        );
+        return until(`two push/pulls by ${node.ip}`, () => pushPulls() >= before + 2, PUSH_PULLS_TIMEOUT_MS);
       }),
     );
     const usual = kindsOfComplaint(baseline);
@@ -158,7 +155,7 @@ describeMixed('an idle mixed cluster', (real) => {
     }
     await succeed(serf, 'event', 'hello', 'both of you');
     for (const { kind } of [serf, ours])
-      await waitFor(`${kind} to hear it`, () => readFileSync(said(kind), 'utf8') === 'both of you\n');
+      await until(`${kind} to hear it`, () => readFileSync(said(kind), 'utf8') === 'both of you\n');
     for (const node of [serf, ours]) {
       await succeed(node, 'tags', '-set', 'role=x', '-delete', 'zone');
       expect(readFileSync(join(folder, `${node.kind}.tags`), 'utf8')).toBe('{\n  "role": "x"\n}');

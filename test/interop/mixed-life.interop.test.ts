@@ -1,6 +1,7 @@
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { RpcClient } from '../../src/servers/rpc/client/client.ts';
-import { type Daemon, stopAll, waitFor } from './helpers.ts';
+import { type Daemon, stopAll } from '../support/agents.ts';
+import { until } from '../support/until.ts';
 import {
   ANTI_ENTROPY_MS,
   type Cluster,
@@ -41,9 +42,7 @@ async function query(node: Daemon, ...args: readonly string[]): Promise<string> 
   if (node.kind === 'reeve') return succeed(node, 'query', ...args);
   const requests = (): number => node.logs().split('Requesting query send').length;
   const turn = lastDispatch.then(requests);
-  const dispatched = turn.then((before) =>
-    waitFor(`${node.name} to send a query`, () => requests() > before),
-  );
+  const dispatched = turn.then((before) => until(`${node.name} to send a query`, () => requests() > before));
   lastDispatch = dispatched.catch(() => undefined);
   await turn;
   return succeed(node, 'query', ...args);
@@ -96,14 +95,14 @@ describeMixed('a cluster of real agents and ours', (real) => {
   it('sees changed tags of both kinds', async () => {
     for (const node of [cluster.s1, cluster.r1]) {
       await succeed(node, 'tags', '-set', 'build=7', '-set', 'odd=ä=|,', '-delete', 'role');
-      await waitFor(`the tags of ${node.name} to be everywhere`, async () => {
+      await until(`the tags of ${node.name} to be everywhere`, async () => {
         for (const observer of all) {
           const tags = (await observer.members()).get(node.name)?.tags;
           expect(tags).toEqual({ kind: node.name[0], build: '7', odd: 'ä=|,' });
         }
         return true;
       });
-      await waitFor('the update to reach all handlers', () =>
+      await until('the update to reach all handlers', () =>
         all.every(({ seen }) => seen.history(node.name).includes('update')),
       );
     }
@@ -111,7 +110,7 @@ describeMixed('a cluster of real agents and ours', (real) => {
 
   it('delivers one event from each node to each node once', async () => {
     for (const node of all) await succeed(node, 'event', '-coalesce=false', 'single', node.name);
-    await waitFor(
+    await until(
       'the events',
       () => all.every(({ seen }) => seen.payloads('single').length >= all.length),
       ANTI_ENTROPY_MS,
@@ -125,7 +124,7 @@ describeMixed('a cluster of real agents and ours', (real) => {
     await Promise.all([sendEvents(s1, 'from-s', burst, false), sendEvents(r1, 'from-r', burst, false)]);
     for (const { name, seen } of all)
       for (const event of ['from-s', 'from-r']) {
-        await waitFor(`${event} at ${name}`, () => seen.payloads(event).length >= BURST, ANTI_ENTROPY_MS);
+        await until(`${event} at ${name}`, () => seen.payloads(event).length >= BURST, ANTI_ENTROPY_MS);
         expect(seen.payloads(event).sort()).toEqual([...burst].sort());
       }
   });
@@ -135,7 +134,7 @@ describeMixed('a cluster of real agents and ours', (real) => {
     await Promise.all([sendEvents(s2, 'merged-s', burst, true), sendEvents(r2, 'merged-r', burst, true)]);
     for (const { name, seen } of all)
       for (const event of ['merged-s', 'merged-r']) {
-        await waitFor(`${event} at ${name}`, () => seen.payloads(event).includes(String(BURST - 1)));
+        await until(`${event} at ${name}`, () => seen.payloads(event).includes(String(BURST - 1)));
         expect(seen.payloads(event).length).toBeLessThan(BURST);
       }
   });
@@ -146,7 +145,7 @@ describeMixed('a cluster of real agents and ours', (real) => {
     for (const [i, from] of [s1, r1].entries()) await sendEvents(from, `bytes-${i}`, payloads, false);
     for (const { name, seen } of all)
       for (const event of ['bytes-0', 'bytes-1'])
-        await waitFor(`${event} at ${name}`, () => {
+        await until(`${event} at ${name}`, () => {
           const got = seen.payloads(event);
           return got.length === payloads.length && payloads.every((payload) => got.includes(payload));
         });
@@ -257,7 +256,7 @@ describeMixed('a cluster of real agents and ours', (real) => {
     all.push(s3, r3, s4, r4);
     for (const { name, seen } of [s3, r3])
       for (const event of ['from-s', 'from-r', 'merged-s']) {
-        await waitFor(`${event} at ${name}`, () => seen.payloads(event).length >= BURST, ANTI_ENTROPY_MS);
+        await until(`${event} at ${name}`, () => seen.payloads(event).length >= BURST, ANTI_ENTROPY_MS);
         expect(seen.payloads(event).sort()).toEqual([...burst].sort());
       }
     await waitForAll(
@@ -269,7 +268,7 @@ describeMixed('a cluster of real agents and ours', (real) => {
     for (const [i, node] of all.entries())
       await succeed(node, 'event', '-coalesce=false', 'after', `${'compressible'.repeat(20)}${i}`);
     for (const { name, seen } of all)
-      await waitFor(
+      await until(
         `the new events at ${name}`,
         () => seen.payloads('after').length >= all.length,
         ANTI_ENTROPY_MS,

@@ -1,7 +1,8 @@
 import { afterAll, afterEach, expect, it } from 'vitest';
 import { ipBytes } from '../../src/base/address.ts';
 import { type QueryMessage, queryCodec } from '../../src/serf/messages.ts';
-import { stopAll, waitFor } from './helpers.ts';
+import { stopAll } from '../support/agents.ts';
+import { until } from '../support/until.ts';
 import { describeMixed, startNode, succeed, waitForAll } from './mixed.ts';
 import { RawPeer } from './raw-peer.ts';
 
@@ -50,7 +51,7 @@ describeMixed('a message that crashes a Serf agent', (real) => {
       ask(2 + i, { name });
     // Gossip keeps no order, but by the time this one has gone round everything before it has too.
     ask(9, { name: 'marker' });
-    await waitFor('the marker', () => theirs.logs().includes('messageQueryType: marker'));
+    await until('the marker', () => theirs.logs().includes('messageQueryType: marker'));
     const lines = (await succeed(ours, 'query', '-no-ack', '-timeout=30s', 'sound')).split('\n');
     expect(lines.filter((line) => line.includes('heard'))).toHaveLength(2);
     expect(theirs.logs()).not.toContain('messageQueryType: poison');

@@ -2,7 +2,8 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, describe, expect, it } from 'vitest';
-import { stopAll, waitFor } from './helpers.ts';
+import { stopAll } from '../support/agents.ts';
+import { until } from '../support/until.ts';
 import { describeMixed, memberOf, scratchFolder, startNode, waitForAll, waitForRetryJoin } from './mixed.ts';
 
 afterAll(stopAll);
@@ -25,12 +26,12 @@ describeMixed('reuse of names and addresses in a mixed cluster', (real) => {
       const first = await startNode(real, 'serf', { ...lost, args: [`-join=${finder.ip}`] });
       await waitForAll([finder, first], ['finder', 'lost'], 'alive');
       first.kill('SIGKILL');
-      await waitFor('the reap', () => finder.seen.history('lost').includes('reap'), REAPED_WITHIN_MS);
+      await until('the reap', () => finder.seen.history('lost').includes('reap'), REAPED_WITHIN_MS);
       await first.gone;
       const second = await startNode(real, 'serf', lost);
       await waitForAll([finder, second], ['finder', 'lost'], 'alive');
       const told = (): string => finder.seen.history('lost').join(' ');
-      await waitFor('its return to be told', () => told() === 'join failed reap join');
+      await until('its return to be told', () => told() === 'join failed reap join');
     });
 
     it('a real agent under a new name at a failed address retires the old name here', async () => {
@@ -44,7 +45,7 @@ describeMixed('reuse of names and addresses in a mixed cluster', (real) => {
       await startNode(real, 'serf', { name: 'after', ip: place, args: [`-join=${ours.ip}`] });
       await waitForAll([ours], ['after'], 'alive');
       expect((await ours.members()).has('before')).toBe(false);
-      await waitFor('the reap', () => ours.seen.history('before').includes('reap'));
+      await until('the reap', () => ours.seen.history('before').includes('reap'));
     });
 
     it.each([
@@ -71,7 +72,7 @@ describeMixed('reuse of names and addresses in a mixed cluster', (real) => {
       const reuser = await startNode(real, 'serf', { name: 'reuser', ip: place, args: [`-join=${seed}`] });
       await waitForAll([other, reuser], ['other', 'reuser'], 'alive');
       ours.kill('SIGCONT');
-      await waitFor('the refusal', () =>
+      await until('the refusal', () =>
         kind === 'reconnect'
           ? /unexpected node before/.test(reuser.logs())
           : ours.logs().includes('belongs to another cluster'),

@@ -1,7 +1,8 @@
 import { readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { type Daemon, type Kind, reeveCli, stopAll, waitFor } from './helpers.ts';
+import { type Daemon, type Kind, reeveCli, stopAll } from '../support/agents.ts';
+import { until } from '../support/until.ts';
 import {
   type Cluster,
   describeMixed,
@@ -48,7 +49,7 @@ async function exchangeEvents(nodes: readonly Node[]): Promise<void> {
       await succeed(node, 'event', '-coalesce=false', `by-${node.name}`, payload);
   for (const { name, seen } of nodes)
     for (const from of nodes) {
-      await waitFor(
+      await until(
         `the events of ${from.name} at ${name}`,
         () => seen.payloads(`by-${from.name}`).length >= 2,
       );
@@ -71,7 +72,7 @@ describeMixed('real agents and ours', (real) => {
       await exchangeEvents(nodes);
       // The command waits only 1.6 seconds for acks, so it misses a member that stalls.
       for (const node of nodes)
-        await waitFor(`${node.name} to reach all members`, async () => {
+        await until(`${node.name} to reach all members`, async () => {
           expect(await succeed(node, 'reachability')).toContain('Successfully contacted all live nodes');
           return true;
         });

@@ -1,9 +1,9 @@
-import { spawn } from 'node:child_process';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, describe, expect, it } from 'vitest';
+import { type Kind, reeveCommand, runProgram, startProgram, stopAll } from '../support/agents.ts';
 import { type HostNetwork, NO_NAMESPACES, namespaceNetwork } from '../support/host/network.ts';
 import { describeWithSerf, SERF_BIN } from '../support/interop.ts';
-import { collect, type Kind, reeveCommand, runProgram, stopAll, track, waitFor } from './helpers.ts';
+import { until } from '../support/until.ts';
 
 /** Hosts that are silent for a while or for ever, among real agents and ours; each has a network of its own. */
 
@@ -39,10 +39,8 @@ function start(at: HostNetwork, name: string): Host {
   const command = kind === 'serf' ? [SERF_BIN ?? 'serf', 'agent'] : [...reeveCommand(), 'run'];
   const flags = [`-node=${name}`, `-bind=${ip}`, `-rpc-addr=${ip}:7373`, '-profile=lan', '-log-level=debug'];
   const joins = name === 's1' ? [] : [`-retry-join=${at.address('s1')}`, '-retry-interval=1s'];
-  const [program = '', ...args] = [...at.enter(name), ...command, ...flags, ...joins];
-  const child = spawn(program, args, { stdio: ['ignore', 'pipe', 'pipe'] });
-  track(child);
-  return { name, kind, logs: collect(child), kill: (signal) => void child.kill(signal) };
+  const child = startProgram([...command, ...flags, ...joins], { within: at.enter(name) });
+  return { name, kind, logs: child.output, kill: (signal) => void child.kill(signal) };
 }
 
 const told = ({ logs }: Host, event: string, name: string): boolean =>
@@ -63,11 +61,11 @@ describeWithNamespaces('silent hosts among real agents and ours', () => {
     net = at;
     // The seed starts first, because Serf logs a warning if it tries to join before the seed is listening.
     const seed = start(at, 's1');
-    await waitFor('the seed to listen', () => told(seed, 'Join', 's1'), 60_000);
+    await until('the seed to listen', () => told(seed, 'Join', 's1'), 60_000);
     const hosts = new Map(HOSTS.map((name) => [name, name === 's1' ? seed : start(at, name)]));
     const all = [...hosts.values()];
     const of = (name: string): Host => hosts.get(name) as Host;
-    await waitFor(
+    await until(
       'all to see all',
       () => all.every((host) => HOSTS.every((name) => told(host, 'Join', name))),
       ANTI_ENTROPY_MS,
@@ -81,7 +79,7 @@ describeWithNamespaces('silent hosts among real agents and ours', () => {
         ...args,
       ]);
     const reachesAll = (name: string) =>
-      waitFor(`${name} to reach all members`, async () => (await serf(name, 'reachability')).code === 0);
+      until(`${name} to reach all members`, async () => (await serf(name, 'reachability')).code === 0);
     let rounds = 0;
     /** A tag update raises the incarnation, so a member that has applied it holds no earlier suspicion. */
     const suspicionsOver = async (): Promise<void> => {
@@ -89,7 +87,7 @@ describeWithNamespaces('silent hosts among real agents and ours', () => {
       rounds += 1;
       for (const name of ['s4', 'r4']) await serf(name, 'tags', '-set', `round=${rounds}`);
       for (const { name } of all) {
-        await waitFor(
+        await until(
           `the new tags at ${name}`,
           async () => {
             const { stdout } = await serf(name, 'members', '-status=alive', `-tag=round=${rounds}`);
@@ -121,7 +119,7 @@ describeWithNamespaces('silent hosts among real agents and ours', () => {
       how();
       dead.push(name);
       const rest = all.filter((host) => !dead.includes(host.name));
-      await waitFor(`${name} to fail`, () => rest.every((host) => told(host, 'Failed', name)), FAILED_MS);
+      await until(`${name} to fail`, () => rest.every((host) => told(host, 'Failed', name)), FAILED_MS);
       expect(failures(rest).sort()).toEqual(
         rest.flatMap((host) => dead.map((one) => `${host.name}: ${one}`)).sort(),
       );

@@ -2,7 +2,6 @@ import { appendFileSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe } from 'vitest';
-import { describeWithSerf, SERF_BIN } from '../support/interop.ts';
 import {
   type Daemon,
   type DaemonOptions,
@@ -10,8 +9,9 @@ import {
   type ListedMember,
   startReeve,
   startSerf,
-  waitFor,
-} from './helpers.ts';
+} from '../support/agents.ts';
+import { describeWithSerf, SERF_BIN } from '../support/interop.ts';
+import { until } from '../support/until.ts';
 
 /**
  * Clusters of real Serf agents and ours. Every suite runs against the installed Serf, and a second time against
@@ -155,7 +155,7 @@ export async function waitForAll(
 ): Promise<void> {
   await Promise.all(
     observers.map((observer) =>
-      waitFor(
+      until(
         `${observer.name} to see ${names.join()} as ${status}`,
         async () => {
           const members = await observer.members();
@@ -170,12 +170,12 @@ export async function waitForAll(
 /** Waits until each of `observers` has lost `name` from its list. */
 export async function waitForgotten(observers: readonly Daemon[], name: string): Promise<void> {
   for (const observer of observers)
-    await waitFor(`${observer.name} to forget ${name}`, async () => !(await observer.members()).has(name));
+    await until(`${observer.name} to forget ${name}`, async () => !(await observer.members()).has(name));
 }
 
 /** The member's entry, which has to be there. */
 export async function memberOf(observer: Daemon, name: string): Promise<ListedMember> {
-  return waitFor(`${observer.name} to list ${name}`, async () => (await observer.members()).get(name));
+  return until(`${observer.name} to list ${name}`, async () => (await observer.members()).get(name));
 }
 
 /** Runs a client command of the daemon's own kind that has to succeed, and returns what it printed. */
@@ -193,7 +193,7 @@ export function retryJoinFlags(seedIp: string): string[] {
 
 /** Waits until the agent has completed `-retry-join`. */
 export async function waitForRetryJoin(daemon: Daemon): Promise<void> {
-  await waitFor(`${daemon.name} to join`, () => daemon.logs().includes('agent: Join completed'));
+  await until(`${daemon.name} to join`, () => daemon.logs().includes('agent: Join completed'));
 }
 
 /**

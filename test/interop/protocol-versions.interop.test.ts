@@ -1,5 +1,6 @@
 import { afterAll, expect, it } from 'vitest';
-import { stopAll, waitFor } from './helpers.ts';
+import { stopAll } from '../support/agents.ts';
+import { until } from '../support/until.ts';
 import {
   describeMixed,
   leave,
@@ -55,7 +56,7 @@ describeMixed('every combination of protocol versions', (real) => {
       for (const sender of [s, r]) {
         await succeed(sender, 'event', '-coalesce=false', `from-${sender.name}`, 'x');
         for (const node of [s, r])
-          await waitFor(`${node.name} to hear ${sender.name}`, () =>
+          await until(`${node.name} to hear ${sender.name}`, () =>
             node.seen.payloads(`from-${sender.name}`).includes('x'),
           );
       }
@@ -64,7 +65,7 @@ describeMixed('every combination of protocol versions', (real) => {
         [r, ours],
       ] as const) {
         // The command waits only 1.6 seconds for acks, so it misses a member that stalls.
-        await waitFor(`the reachability report of ${node.name}`, async () => {
+        await until(`the reachability report of ${node.name}`, async () => {
           const asked = await node.cli(['reachability']);
           const said = `${asked.stdout}${asked.stderr}`;
           if (protocol < QUERIES_FROM) expect(said).toContain('Feature not supported');

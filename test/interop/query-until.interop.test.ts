@@ -2,7 +2,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { plainQuery } from '../../src/base/requests.ts';
 import { RpcClient } from '../../src/servers/rpc/client/client.ts';
 import { PING_QUERY } from '../../src/servers/rpc/protocol.ts';
-import { stopAll } from './helpers.ts';
+import { stopAll } from '../support/agents.ts';
 import { type Cluster, describeMixed, startCluster, succeed } from './mixed.ts';
 
 afterAll(stopAll);

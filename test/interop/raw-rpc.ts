@@ -89,9 +89,9 @@ export class RawRpc {
   }
 
   /** Waits until the values not yet taken satisfy `holds`, or the agent closes the connection. Takes nothing. */
-  received(holds: (heard: readonly Heard[]) => boolean): Promise<void> {
+  received(holds: (heard: readonly Heard[]) => boolean): Promise<true> {
     const what = (): string => `the expected RPC value; received ${JSON.stringify(this.#heard)}`;
-    return until(() => this.#closed || holds(this.#heard), what, ANSWER_TIMEOUT_MS);
+    return until(() => this.#closed || holds(this.#heard), { limitMs: ANSWER_TIMEOUT_MS, context: what });
   }
 
   /** Everything up to the end of the connection, followed by `closed`. */

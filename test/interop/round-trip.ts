@@ -25,6 +25,6 @@ export async function relayRoundTrip(
       payload: null,
     });
     send(encodeRelay({ dest, destName: '' }, marker));
-    await until(() => hasReturned(marker), 'the agent to relay the marker');
+    await until('the agent to relay the marker', () => hasReturned(marker));
   }
 }

@@ -7,8 +7,9 @@ import type { Subscription } from '../../src/events/subscription.ts';
 import { RpcClient } from '../../src/servers/rpc/client/client.ts';
 import type { StreamedEvent } from '../../src/servers/rpc/protocol.ts';
 import type { ClientQueryRecord } from '../../src/servers/rpc/wire/records.ts';
+import { type Daemon, startSerf, stopAll } from '../support/agents.ts';
 import { describeWithSerf } from '../support/interop.ts';
-import { type Daemon, startSerf, stopAll, waitFor } from './helpers.ts';
+import { until } from '../support/until.ts';
 
 const KEY = 'AwoRGB8mLTQ7QklQV15laHN6gYiPlp2kq7K5wMfO1dw=';
 const OTHER_KEY = 'HjtYdZKvzOkGI0BdepextMHO2+j1Ag8cKTZDUF1qd4Q=';
@@ -28,7 +29,7 @@ type EventOf<T extends StreamedEvent['type']> = T extends MemberEventType
   : Extract<StreamedEvent, { readonly type: T }>;
 
 /** The next event of a type that `wanted` accepts; Serf coalesces and repeats member events as it likes. */
-async function until<T extends StreamedEvent['type']>(
+async function nextEvent<T extends StreamedEvent['type']>(
   events: Subscription<StreamedEvent>,
   type: T,
   wanted: (event: EventOf<T>) => boolean = () => true,
@@ -75,8 +76,8 @@ describeWithSerf('our RPC client against a real agent', () => {
     await using client = await connect(one);
     await using events = await client.stream();
     expect(await client.join(['127.83.2.2'])).toBe(1);
-    await waitFor('both members', async () => (await client.members()).length === 2);
-    const joined = await until(events, 'member-join', (event) =>
+    await until('both members', async () => (await client.members()).length === 2);
+    const joined = await nextEvent(events, 'member-join', (event) =>
       event.members.some(({ name }) => name === 'two'),
     );
     const two = joined.members.find(({ name }) => name === 'two');
@@ -89,13 +90,13 @@ describeWithSerf('our RPC client against a real agent', () => {
       ]),
       ['nope'],
     );
-    expect((await until(events, 'member-update')).members[0]).toMatchObject({ name: 'one' });
+    expect((await nextEvent(events, 'member-update')).members[0]).toMatchObject({ name: 'one' });
     const payload = Uint8Array.of(0, 0xff, 10);
     await client.event('deploy', payload, false);
-    expect(await until(events, 'user')).toMatchObject({ name: 'deploy', payload, coalesce: false });
+    expect(await nextEvent(events, 'user')).toMatchObject({ name: 'deploy', payload, coalesce: false });
 
     const answers = await client.query({ name: 'ask', payload, requestAck: true, timeoutMs: 4000 });
-    const asked = await until(events, 'query');
+    const asked = await nextEvent(events, 'query');
     expect(asked).toMatchObject({ name: 'ask', payload });
     await client.respond(asked.id, Buffer.from('mine'));
     await expect(client.respond(asked.id, Buffer.from('again'))).rejects.toMatchObject({
@@ -200,12 +201,9 @@ describeWithSerf('our RPC client against a real agent', () => {
   it('force-leave and leave; the connection closes behind the leave', async () => {
     await using client = await connect(one);
     two.kill('SIGKILL');
-    await waitFor(
-      'two to fail',
-      async () => (await client.membersFiltered({ status: 'failed' })).length === 1,
-    );
+    await until('two to fail', async () => (await client.membersFiltered({ status: 'failed' })).length === 1);
     await client.forceLeave('two');
-    await waitFor(
+    await until(
       'two to be left',
       async () => (await client.membersFiltered({ status: 'left' })).length === 1,
     );

@@ -4,9 +4,10 @@ import type { Socket } from 'node:net';
 import { afterAll, afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { RpcServer } from '../../src/servers/rpc/server/server.ts';
 import { STREAM_CAPACITY } from '../../src/servers/rpc/server/streams/event.ts';
+import { spawnSerf, stopAll } from '../support/agents.ts';
 import { describeWithSerf } from '../support/interop.ts';
+import { until } from '../support/until.ts';
 import { FakeBackend, member } from '../unit/servers/rpc/fake-backend.ts';
-import { spawnCli, stopAll, waitFor } from './helpers.ts';
 
 /** Other people's clients against our server, records of our own among theirs included. */
 
@@ -96,10 +97,10 @@ describe('the npm client node-serf', () => {
     events.on('data', (record: Body) => seen.push(record));
     await backend.eventFeed.subscribed();
     overflow();
-    await waitFor('the gap', () => seen.some(({ Event }) => Event === 'gap'));
+    await until('the gap', () => seen.some(({ Event }) => Event === 'gap'));
     expect(seen.find(({ Event }) => Event === 'gap')).toEqual({ Dropped: LOST, Event: 'gap' });
     pushUser('after');
-    await waitFor('what came after', () => seen.at(-1)?.['Name'] === 'after');
+    await until('what came after', () => seen.at(-1)?.['Name'] === 'after');
 
     backend.onQuery = async function* () {
       yield { type: 'response', from: 'beta', payload: Buffer.from('pong') };
@@ -117,7 +118,7 @@ describe('the npm client node-serf', () => {
     client.monitor({ LogLevel: 'debug' }, () => undefined).on('data', (record: Body) => lines.push(record));
     await backend.logFeed.subscribed();
     for (let i = 0; i < HELD + LOST; i += 1) backend.logFeed.push(`[INFO] line ${i}`);
-    await waitFor('the line that counts', () => lines.some(({ Dropped }) => Dropped === LOST));
+    await until('the line that counts', () => lines.some(({ Dropped }) => Dropped === LOST));
     client.end();
   });
 });
@@ -150,9 +151,9 @@ describe('the npm client serf-rpc', () => {
       backend.eventFeed.push({ type: 'member-update', members: [member('alpha')] });
     }
     for (let i = 0; i < LOST; i += 1) pushUser(`e${i}`);
-    await waitFor('the gap', () => seen.length > 0);
+    await until('the gap', () => seen.length > 0);
     pushUser('after');
-    await waitFor('what came after the gap', () => seen.length > 1);
+    await until('what came after the gap', () => seen.length > 1);
     expect(seen.map(({ Event, Dropped, Name }) => [Event, Dropped ?? Name])).toEqual([
       ['gap', LOST],
       ['user', 'after'],
@@ -162,20 +163,20 @@ describe('the npm client serf-rpc', () => {
 
 describeWithSerf("Serf's own client", () => {
   it('monitor shows a gap as an event, the missing log lines as a line, and goes on', async () => {
-    const monitor = spawnCli('serf', ['monitor', `-rpc-addr=${HOST}:${PORT}`]);
+    const monitor = spawnSerf(['monitor', `-rpc-addr=${HOST}:${PORT}`]);
     await backend.eventFeed.subscribed();
     await backend.logFeed.subscribed();
     overflow();
     for (let i = 0; i < HELD + LOST; i += 1) backend.logFeed.push(`[INFO] line ${i}`);
-    await waitFor('the gap', () => monitor.output().includes('Event: "gap"'));
+    await until('the gap', () => monitor.output().includes('Event: "gap"'));
     // The command prints the fields of an event one by one, in random order.
-    await waitFor('the size of the gap', () => /Dropped: .*\n/.test(monitor.output()));
+    await until('the size of the gap', () => /Dropped: .*\n/.test(monitor.output()));
     expect(monitor.output()).toMatch(/Dropped: 40|Dropped: 0x28/);
     backend.logFeed.push('[INFO] goes on');
-    await waitFor('the log to go on', () => monitor.output().includes('[INFO] goes on'));
+    await until('the log to go on', () => monitor.output().includes('[INFO] goes on'));
     expect(monitor.output()).toContain(`${LOST} log lines are missing here: this client reads too slowly`);
     pushUser('after');
-    await waitFor('events to go on', () => monitor.output().includes('Name: "after"'));
+    await until('events to go on', () => monitor.output().includes('Name: "after"'));
     monitor.kill('SIGINT');
   });
 });

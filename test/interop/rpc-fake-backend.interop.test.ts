@@ -2,9 +2,10 @@ import { once } from 'node:events';
 import { afterAll, afterEach, beforeEach, expect, it } from 'vitest';
 import type { QueryReply } from '../../src/base/requests.ts';
 import { RpcServer } from '../../src/servers/rpc/server/server.ts';
+import { serfCli, spawnSerf, stopAll } from '../support/agents.ts';
 import { describeWithSerf } from '../support/interop.ts';
+import { until } from '../support/until.ts';
 import { FakeBackend, member, NO_REPORT } from '../unit/servers/rpc/fake-backend.ts';
-import { serfCli, spawnCli, stopAll, waitFor } from './helpers.ts';
 
 const HOST = '127.83.1.1';
 const PORT = 7373;
@@ -88,7 +89,7 @@ describeWithSerf("Serf's command line against our RPC server", () => {
 
   it('leave waits for the leave, then the agent may go', async () => {
     expect(await serf('leave')).toContain('Graceful leave complete');
-    await waitFor('the agent to be let go', () => backend.calls.length === 2);
+    await until('the agent to be let go', () => backend.calls.length === 2);
     expect(backend.calls).toEqual([['leave'], ['afterLeave']]);
   });
 
@@ -114,11 +115,11 @@ describeWithSerf("Serf's command line against our RPC server", () => {
       yield { type: 'ack', from: 'alpha' };
       yield { type: 'response', from: 'alpha', payload: Buffer.from('0.42') };
       // The command reads records and the end in no fixed order, so the query ends only after both are printed.
-      await waitFor('both records', () =>
+      await until('both records', () =>
         ['Ack from', 'Response from'].every((text) => command.output().includes(text)),
       );
     };
-    const command = spawnCli('serf', [
+    const command = spawnSerf([
       'query',
       ADDRESS,
       '-timeout=2s',
@@ -187,18 +188,18 @@ describeWithSerf("Serf's command line against our RPC server", () => {
       '',
       '2026/01/01 00:00:00 [DEBUG] agent: hidden',
     ];
-    const monitor = spawnCli('serf', ['monitor', ADDRESS]);
-    await waitFor('the backlog', () => monitor.output().includes('agent: old'));
+    const monitor = spawnSerf(['monitor', ADDRESS]);
+    await until('the backlog', () => monitor.output().includes('agent: old'));
     backend.logFeed.push('');
     backend.logFeed.push('2026/01/01 00:00:00 [ERR] agent: live');
     backend.eventFeed.push({ type: 'user', ltime: 3, name: 'deploy', payload: null, coalesce: true });
     backend.eventFeed.push({ type: 'member-join', members: backend.memberList });
-    await waitFor('the live line', () => monitor.output().includes('agent: live'));
-    await waitFor('the events', () => /deploy.*member-join/s.test(monitor.output()));
+    await until('the live line', () => monitor.output().includes('agent: live'));
+    await until('the events', () => /deploy.*member-join/s.test(monitor.output()));
     expect(monitor.output()).not.toContain('hidden');
     expect([backend.logFeed.readers, backend.eventFeed.readers]).toEqual([1, 1]);
     monitor.kill('SIGKILL');
-    await waitFor('the streams to end', () => server.clients === 0);
+    await until('the streams to end', () => server.clients === 0);
     expect(backend.eventFeed.readers + backend.logFeed.readers).toBe(0);
   });
 

@@ -1,8 +1,8 @@
 import { afterAll, expect, it } from 'vitest';
+import { startSerf, stopAll } from '../support/agents.ts';
 import { start } from '../support/library-clusters.ts';
 import { definition, statementOf } from '../support/services.ts';
 import { until } from '../support/until.ts';
-import { startSerf, stopAll } from './helpers.ts';
 import { complaints, describeMixed } from './mixed.ts';
 
 const GROUP = 32;
@@ -23,7 +23,7 @@ describeMixed('services', (real) => {
     const b = await start('b', ipB, { profile: 'lan' });
     await a.join([ipSerf]);
     await b.join([ipSerf]);
-    await until(() => b.services.instances().length === 3, 'all instances are known', 30_000);
+    await until('all instances are known', () => b.services.instances().length === 3, 30_000);
 
     expect(b.services.instances().map(({ name, node, port, status }) => [name, node, port, status])).toEqual([
       ['api', 'a', 8080, 'failing'],

@@ -2,7 +2,6 @@ import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, expect, it } from 'vitest';
 import type { StateInput } from '../../src/handlers/input/event-json.ts';
-import { folderOfTest } from '../support/folder.ts';
 import {
   type Daemon,
   LAN,
@@ -10,9 +9,10 @@ import {
   startReeve,
   startSerf,
   stopAll,
-  waitFor,
   waitForMember,
-} from './helpers.ts';
+} from '../support/agents.ts';
+import { folderOfTest } from '../support/folder.ts';
+import { until } from '../support/until.ts';
 import { complaints, describeMixed, succeed } from './mixed.ts';
 
 const GROUP = 33;
@@ -37,7 +37,7 @@ describeMixed('cluster settings', (real) => {
         .split('\n')
         .map((line) => (JSON.parse(line) as StateInput).settings);
     const runs = (name: string, count: number) =>
-      waitFor(`run ${count} on ${name}`, () => received(name).length >= count && received(name));
+      until(`run ${count} on ${name}`, () => received(name).length >= count && received(name));
 
     const serf = await startSerf({ name: 'serf', ip: ip(1), binary: real.binary, args: [LAN] });
     const a = await start('a', 2, serf);
@@ -62,7 +62,7 @@ describeMixed('cluster settings', (real) => {
     await b.cli(['setting', 'set', 'color', 'green', '-timeout=300ms']);
     expect(await runs('b', 2)).toEqual([{ color: 'blue' }, { color: 'green' }]);
     // The returning member may fetch the settings from a, and the write has waited only briefly for a.
-    await waitFor('the new color on a', () => received('a').at(-1)?.['color'] === 'green');
+    await until('the new color on a', () => received('a').at(-1)?.['color'] === 'green');
 
     const returned = await start('c', 4, serf);
     expect((await runs('c', 2))[1]).toEqual({ color: 'green' });

@@ -2,8 +2,9 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, it } from 'vitest';
+import { type Daemon, startReeve, startSerf, stopAll, waitForMember } from '../support/agents.ts';
 import { describeWithSerf } from '../support/interop.ts';
-import { type Daemon, startReeve, startSerf, stopAll, waitFor, waitForMember } from './helpers.ts';
+import { until } from '../support/until.ts';
 import { retryJoinFlags, waitForRetryJoin } from './mixed.ts';
 
 /** What signals do to a real agent and to ours: exit codes, what is printed, and what a peer makes of it. */
@@ -65,7 +66,7 @@ async function signalled(daemon: Daemon, signals: readonly NodeJS.Signals[]): Pr
     if (index === signals.length - 1) break;
     const reaction = REACTIONS[signal];
     if (reaction === undefined) expect((await daemon.members()).get(daemon.name)?.status).toBe('alive');
-    else await waitFor(`the reaction to ${signal}`, () => daemon.logs().includes(reaction));
+    else await until(`the reaction to ${signal}`, () => daemon.logs().includes(reaction));
   }
   const code = await daemon.gone;
   const said = daemon

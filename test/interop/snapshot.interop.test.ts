@@ -3,8 +3,17 @@ import { appendFileSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFil
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, afterEach, expect, it } from 'vitest';
+import {
+  type Daemon,
+  type Kind,
+  reeveCli,
+  startReeve,
+  startSerf,
+  stopAll,
+  waitForMember,
+} from '../support/agents.ts';
 import { describeWithSerf, SERF_BIN } from '../support/interop.ts';
-import { type Daemon, type Kind, startReeve, startSerf, stopAll, waitFor, waitForMember } from './helpers.ts';
+import { until } from '../support/until.ts';
 import { leave } from './mixed.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'snapshot-interop-'));
@@ -35,7 +44,7 @@ async function crash(daemon: Daemon): Promise<void> {
 
 /** Waits until the file has every one of these lines. Queries keep Serf writing, which flushes only what it appends to. */
 function waitForLines(path: string, asker: Daemon, ...lines: (string | RegExp)[]): Promise<unknown> {
-  return waitFor(`${path} to hold ${lines.join(', ')}`, async () => {
+  return until(`${path} to hold ${lines.join(', ')}`, async () => {
     await asker.cli(['query', '-timeout=200ms', 'nudge']);
     const found = existsSync(path) ? readFileSync(path, 'utf8').split('\n') : [];
     return lines.every((line) =>
@@ -84,7 +93,7 @@ describeWithSerf('a snapshot is portable between Serf and reeve', () => {
       expect(first.logs()).toContain('Snapshot: true');
       if (!compacted) await loseMember(first, ip(3));
       for (const name of ['old-1', 'old-2', 'old-3']) await event(peer, name);
-      await waitFor('the old events', () => [1, 2, 3].every((n) => received(first, `old-${n}`)));
+      await until('the old events', () => [1, 2, 3].every((n) => received(first, `old-${n}`)));
       await waitForLines(path, peer, `alive: peer ${ip(1)}:7946`, 'event-clock: 3', /^query-clock: \d+$/);
       if (compacted)
         await expect.poll(() => readFileSync(path, 'utf8').length).toBeLessThan(OUTGROWN.length / 2);
@@ -92,14 +101,14 @@ describeWithSerf('a snapshot is portable between Serf and reeve', () => {
 
       const second = await start(OTHER[writer], 'first', ip(2), `-snapshot=${path}`);
       await waitForMember(second, 'peer', 'alive');
-      await waitFor('the rejoin to be logged', () =>
+      await until('the rejoin to be logged', () =>
         second.logs().includes(`Re-joined to previously known node: peer: ${ip(1)}:7946`),
       );
       expect(second.logs()).not.toContain('Unrecognized snapshot line');
       expect(await statOf(second, 'event_time')).toBeGreaterThanOrEqual(4);
       expect(await statOf(second, 'query_time')).toBeGreaterThanOrEqual(2);
       await event(peer, 'new');
-      await waitFor('the new event', () => received(second, 'new'));
+      await until('the new event', () => received(second, 'new'));
       expect(second.logs()).not.toContain('user-event: old');
     },
   );
@@ -123,7 +132,7 @@ describeWithSerf('a snapshot is portable between Serf and reeve', () => {
       const alone = await start(OTHER[writer], 'first', ip(2), `-snapshot=${path}`);
       // A rejoin begins during startup, so it would precede the handling of this event.
       await event(alone, 'started');
-      await waitFor('the event', () => received(alone, 'started'));
+      await until('the event', () => received(alone, 'started'));
       expect([...(await alone.members()).keys()]).toEqual(['first']);
       expect(await leave(alone)).toBe(0);
       expect(alone.logs()).not.toMatch(/Attempting re-join|EventMemberJoin: peer/);
@@ -137,7 +146,7 @@ describeWithSerf('a snapshot is portable between Serf and reeve', () => {
     }
   });
 
-  it('both reject a path that cannot be opened with the same message', () => {
+  it('both reject a path that cannot be opened with the same message', async () => {
     const flags = [
       '-node=x',
       '-bind=127.100.7.1',
@@ -145,24 +154,14 @@ describeWithSerf('a snapshot is portable between Serf and reeve', () => {
       '-snapshot=/no/such/folder/s',
     ];
     const theirs = spawnSync(SERF_BIN ?? 'serf', ['agent', ...flags], { encoding: 'utf8', timeout: 20_000 });
-    const ours = spawnSync(
-      process.execPath,
-      [
-        '--import',
-        import.meta.resolve('tsx'),
-        join(import.meta.dirname, '../../bin/agent.ts'),
-        'run',
-        ...flags,
-      ],
-      { encoding: 'utf8', timeout: 60_000 },
-    );
+    const ours = await reeveCli(['run', ...flags]);
     const said = ({ stdout, stderr }: { stdout: string; stderr: string }): string | undefined =>
       `${stdout}${stderr}`.split('\n').find((line) => line.includes('snapshot'));
     expect(said(ours)).toBe(said(theirs));
     expect(said(ours)).toContain(
       'failed to open snapshot: open /no/such/folder/s: no such file or directory',
     );
-    expect([ours.status, theirs.status]).toEqual([1, 1]);
+    expect([ours.code, theirs.status]).toEqual([1, 1]);
   });
 });
 
@@ -186,7 +185,7 @@ describeWithSerf('our agent among real ones', () => {
     // The old leave could only take effect again through a pending broadcast or a push/pull.
     expect((await peer.cli(['join', again.ip])).code).toBe(0);
     for (const daemon of [peer, again]) {
-      await waitFor(
+      await until(
         `the intents of ${daemon.name} to be sent`,
         async () => (await statOf(daemon, 'intent_queue')) === 0,
       );
@@ -203,7 +202,7 @@ describeWithSerf('our agent among real ones', () => {
     await crash(peer);
     await waitForMember(first, 'peer', 'failed', SLOW_MS);
     const path = join(state, 'serf.snapshot');
-    await waitFor('the comment', () =>
+    await until('the comment', () =>
       /^# failed: peer 127\.100\.9\.1:7946 \d+$/m.test(readFileSync(path, 'utf8')),
     );
     await crash(first);

@@ -10,8 +10,9 @@ import {
   wireText,
 } from '../../src/servers/rpc/wire/codec.ts';
 import { FrameReader } from '../../src/servers/rpc/wire/framing.ts';
+import { until } from '../support/until.ts';
 import { member } from '../unit/servers/rpc/fake-backend.ts';
-import { ok, rig, until } from '../unit/servers/rpc/harness.ts';
+import { ok, rig } from '../unit/servers/rpc/harness.ts';
 
 const LIMITS = { depth: 8, bytes: 4096, items: 500 };
 

@@ -2,8 +2,9 @@ import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'no
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
-import { type Daemon, startReeve, startSerf, stopAll, waitFor, waitForMember } from '../interop/helpers.ts';
+import { type Daemon, startReeve, startSerf, stopAll, waitForMember } from '../support/agents.ts';
 import { describeWithSerf } from '../support/interop.ts';
+import { until } from '../support/until.ts';
 
 /**
  * What everybody uses, once through with real processes: a cluster of two, a handler script, a rendered file and the
@@ -50,19 +51,19 @@ function everyday(startOther: typeof startSerf, ip: (host: number) => string): v
     const other = await startOther({ name: 'other', ip: ip(2), args: [`-join=${ip(1)}`] });
     await waitForMember(ours, 'other', 'alive');
     await waitForMember(other, 'ours', 'alive');
-    await waitFor('the handler to see the join', () => /^member-join {2}other\t/m.test(text('noted')));
-    await waitFor('the file to list both', () => text('alive') === `other ${ip(2)}\nours ${ip(1)}\n`);
+    await until('the handler to see the join', () => /^member-join {2}other\t/m.test(text('noted')));
+    await until('the file to list both', () => text('alive') === `other ${ip(2)}\nours ${ip(1)}\n`);
 
     const listed = await ours.cli(['members']);
     expect(listed.stdout).toMatch(new RegExp(`^other +${ip(2)}:7946 +alive`, 'm'));
     const sent = await other.cli(['event', 'deploy', 'version 7']);
     expect(sent).toMatchObject({ code: 0, stderr: '' });
-    await waitFor('the event to reach the handler', () => text('noted').includes('user deploy version 7\n'));
+    await until('the event to reach the handler', () => text('noted').includes('user deploy version 7\n'));
 
     other.kill('SIGKILL');
     await waitForMember(ours, 'other', 'failed');
-    await waitFor('the handler to see the failure', () => text('noted').includes('member-failed  other\t'));
-    await waitFor('the file to lose it', () => text('alive') === `ours ${ip(1)}\n`);
+    await until('the handler to see the failure', () => text('noted').includes('member-failed  other\t'));
+    await until('the file to lose it', () => text('alive') === `ours ${ip(1)}\n`);
     expect(await ours.stop()).toBe(0);
   });
 }

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import type { Browser } from 'playwright-core';
 import { afterAll, afterEach, beforeAll, expect, it } from 'vitest';
 import type { MemberRecord } from '../../src/api/health.ts';
-import { type Daemon, startReeve, stopAll, waitForMember } from '../interop/helpers.ts';
+import { type Daemon, startReeve, stopAll, waitForMember } from '../support/agents.ts';
 import { describeWithChromium } from '../support/interop.ts';
 import { barriers, startBrowser, visit } from '../support/page/browser.ts';
 import { type FakeAgent, SUFFIX, startFakeAgent } from '../support/page/fake-agent.ts';

@@ -30,7 +30,7 @@ export function holdTimers(ms: number): { expire(): Promise<void> } {
   return {
     /** Waits until at least one such timer is pending, then runs all that are pending. */
     async expire() {
-      await until(() => held.size > 0, `a timer of ${ms} ms`);
+      await until(`a timer of ${ms} ms`, () => held.size > 0);
       for (const run of [...held.values()]) run();
     },
   };

@@ -1,14 +1,14 @@
-import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
+import { type ChildProcess, execFileSync } from 'node:child_process';
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { RpcClient } from '../../src/servers/rpc/client/client.ts';
+import { kill, spawnReeve } from './agents.ts';
 import { until } from './until.ts';
 
 /** An agent that rewrites a hosts file again and again, is killed at random moments, and is started again. */
 
-const AGENT = join(import.meta.dirname, '../../dist/bin/agent.js');
 const BEGIN = '# BEGIN reeve hosts';
 const END = '# END reeve hosts';
 /** Lines of the block: enough that half a file would be seen. */
@@ -98,20 +98,15 @@ class Churn {
   async start(): Promise<void> {
     const { address, inPlace } = this.#options;
     const words = [
-      ...[AGENT, 'run', '-node=n', `-bind=${address}`, `-rpc-addr=${address}:7373`, '-profile=local'],
+      ...['run', '-node=n', `-bind=${address}`, `-rpc-addr=${address}:7373`, '-profile=local'],
       ...[`-rpc-socket=${join(this.directory, 's')}`, `-config-file=${join(this.directory, 'config.json')}`],
     ];
     const mount = `mount --bind ${this.target} ${this.target} && exec "$@"`;
-    const [program = '', ...args] = inPlace
-      ? ['unshare', '--mount', 'sh', '-c', mount, 'sh', process.execPath, ...words]
-      : [process.execPath, ...words];
-    this.#agent = spawn(program, args, { stdio: 'ignore' });
+    const within = inPlace ? ['unshare', '--mount', 'sh', '-c', mount, 'sh'] : [];
+    this.#agent = spawnReeve(words, { within });
     const socket = { path: join(this.directory, 's') };
-    const connected = async (): Promise<boolean> => {
-      this.#client = await RpcClient.connect({ address: socket }).catch(() => undefined);
-      return this.#client !== undefined;
-    };
-    await until(connected, 'the agent does not accept connections', START_WITHIN_MS);
+    const connect = () => RpcClient.connect({ address: socket });
+    this.#client = await until('the RPC socket', connect, { limitMs: START_WITHIN_MS, pollMs: 5 });
   }
 
   /** The next version, known to the agent and not yet written. */
@@ -138,9 +133,7 @@ class Churn {
   async kill(renderMs: number): Promise<void> {
     const killDelayMs = Math.random() * renderMs;
     await sleep(killDelayMs);
-    const gone = new Promise((resolve) => this.#agent?.once('exit', resolve));
-    this.#agent?.kill('SIGKILL');
-    await gone;
+    await kill(this.#agent);
     await this.#client?.close();
     this.kills += 1;
     if (existsSync(join(this.etc, '.hosts.reeve-journal'))) this.journals += 1;
@@ -155,7 +148,7 @@ class Churn {
   async repaired(): Promise<void> {
     const rendered = async (): Promise<boolean> =>
       ((await this.#client?.renderers())?.[0]?.attempts.length ?? 0) > 0;
-    await until(rendered, 'the agent has not rendered since its start', START_WITHIN_MS);
+    await until('the first render', rendered, { limitMs: START_WITHIN_MS, failFast: true, pollMs: 5 });
     this.check(`after start ${this.kills}`);
   }
 
@@ -180,7 +173,7 @@ class Churn {
     const reloaded = join(this.directory, 'reloaded');
     const isReloaded = (): boolean =>
       existsSync(reloaded) && readFileSync(reloaded).equals(readFileSync(this.target));
-    await until(isReloaded, 'the last reloaded version differs from the file', START_WITHIN_MS);
+    await until('the reload of the last version', isReloaded, { limitMs: START_WITHIN_MS, failFast: true });
     this.check('in the end');
     this.#watching = false;
     const gone = new Promise((resolve) => this.#agent?.once('exit', resolve));

@@ -16,8 +16,9 @@ import {
   statGroups,
   streamedEvent,
 } from '../../src/servers/rpc/wire/records.ts';
+import { until } from '../support/until.ts';
 import { FakeBackend } from '../unit/servers/rpc/fake-backend.ts';
-import { plain, rig, until } from '../unit/servers/rpc/harness.ts';
+import { plain, rig } from '../unit/servers/rpc/harness.ts';
 
 interface Session {
   readonly name: string;

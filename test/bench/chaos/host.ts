@@ -1,10 +1,12 @@
-import { type ChildProcess, spawn } from 'node:child_process';
+import type { ChildProcess } from 'node:child_process';
 import { closeSync, existsSync, openSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type ReplyOf, type RequestOf, RpcClient, type RpcOperationName } from '../../../src/index.ts';
+import { spawnReeve } from '../../support/agents.ts';
 import type { BadDisk } from '../../support/bad-disk.ts';
 import { type Lan, signalAll } from '../../support/host/lan.ts';
-import { ENV, sleep } from '../fleet.ts';
+import { until } from '../../support/until.ts';
+import { ENV } from '../fleet.ts';
 import { type Fact, HOSTS, VOTERS } from './log.ts';
 
 export const SETTING_KEYS = ['k1', 'k2', 'k3', 'k4'];
@@ -110,17 +112,22 @@ export class Host {
 
   async start(): Promise<void> {
     const { agent, net } = this.#options;
-    const [program = '', ...words] = [
-      ...net.enter(this.name),
-      ...this.disk.within,
-      ...[process.execPath, agent, 'run', `-node=${this.name}`, `-bind=${net.address(this.name)}`],
+    const within = [...net.enter(this.name), ...this.disk.within];
+    const words = [
+      ...['run', `-node=${this.name}`, `-bind=${net.address(this.name)}`],
       `-config-file=${this.#path('agent.json')}`,
       `-state-dir=${this.disk.path}`,
       ...HOSTS.filter((name) => name !== this.name).map((name) => `-retry-join=${net.address(name)}`),
       '-retry-interval=1s',
     ];
     const output = openSync(this.#path('agent.log'), 'a');
-    const child = spawn(program, words, { env: ENV, stdio: ['ignore', output, output], detached: true });
+    const child = spawnReeve(words, {
+      program: agent,
+      within,
+      env: ENV,
+      stdio: ['ignore', output, output],
+      detached: true,
+    });
     closeSync(output);
     this.#process = child;
     child.once('exit', (code, signal) => {
@@ -128,15 +135,10 @@ export class Host {
       this.#process = undefined;
       this.#isUp = false;
     });
-    const giveUpAt = performance.now() + MAX_WAIT_MS;
-    while (this.#process === child && performance.now() < giveUpAt) {
-      if ((await this.call('maint', {})) !== undefined) {
-        this.#isUp = this.#process === child;
-        return;
-      }
-      await sleep(200);
-    }
-    this.#report('did not start');
+    const isOver = async () => this.#process !== child || (await this.call('maint', {})) !== undefined;
+    const isInTime = await until(isOver, { limitMs: MAX_WAIT_MS, pollMs: 200 }).catch(() => false);
+    this.#isUp = isInTime && this.#process === child;
+    if (!this.#isUp) this.#report('did not start');
   }
 
   /** Signals the agent. After `reeve restart` a supervisor forwards the signal, except for those sent to the whole group. */
@@ -150,9 +152,7 @@ export class Host {
   async end(signal: NodeJS.Signals): Promise<void> {
     this.#isUp = false;
     this.signal(signal);
-    const giveUpAt = performance.now() + MAX_WAIT_MS;
-    while (this.#process !== undefined && performance.now() < giveUpAt) await sleep(50);
-    if (this.#process === undefined) return;
+    if (await until(() => this.#process === undefined, MAX_WAIT_MS).catch(() => false)) return;
     this.#report(`did not exit after ${signal}`);
     this.signal('SIGKILL');
   }

@@ -1,7 +1,7 @@
 import { spawnSync } from 'node:child_process';
 import { appendFileSync, cpSync, mkdtempSync, readFileSync, rmSync, statSync } from 'node:fs';
 import { tmpdir, uptime } from 'node:os';
-import { join, resolve } from 'node:path';
+import { join } from 'node:path';
 import { BadDisk, NO_BAD_DISK } from '../../support/bad-disk.ts';
 import { type Lan, lan } from '../../support/host/lan.ts';
 import { NO_NAMESPACES } from '../../support/host/network.ts';
@@ -16,8 +16,6 @@ export const NO_LAB: string | undefined =
   NO_NAMESPACES ??
   NO_BAD_DISK ??
   (spawnSync('nft', ['--version']).status === 0 ? undefined : 'nft is not on the PATH');
-
-export const BUILT_AGENT = resolve(import.meta.dirname, '../../../dist/bin/agent.js');
 
 const MAX_RECOVERY_S = 150;
 /** The time for which the cluster must stay recovered. */

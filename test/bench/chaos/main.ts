@@ -2,10 +2,11 @@ import { setMaxListeners } from 'node:events';
 import { resolve } from 'node:path';
 import { parseArgs } from 'node:util';
 import { seededRandom } from '../../../src/base/random.ts';
+import { AGENT } from '../../support/agents.ts';
 import { print } from '../isolated.ts';
 import { violationsIn } from './checks/index.ts';
 import { injectFaults } from './faults.ts';
-import { BUILT_AGENT, Lab, positive } from './lab.ts';
+import { Lab, positive } from './lab.ts';
 import { HOSTS } from './log.ts';
 import { printSummary } from './summary.ts';
 import { pick, work } from './workload.ts';
@@ -25,7 +26,7 @@ const { values, positionals } = parseArgs({
   options: {
     minutes: { type: 'string', default: '30' },
     lease: { type: 'string', default: '4' },
-    agent: { type: 'string', default: BUILT_AGENT },
+    agent: { type: 'string', default: AGENT },
   },
 });
 const random = seededRandom(positive('The seed', positionals[0] ?? '1'));

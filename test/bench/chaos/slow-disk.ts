@@ -2,10 +2,11 @@ import { uptime } from 'node:os';
 import { resolve } from 'node:path';
 import { parseArgs } from 'node:util';
 import { seededRandom } from '../../../src/base/random.ts';
+import { AGENT } from '../../support/agents.ts';
 import { sleep } from '../fleet.ts';
 import { print } from '../isolated.ts';
 import { violationsIn } from './checks/index.ts';
-import { BUILT_AGENT, Lab, positive } from './lab.ts';
+import { Lab, positive } from './lab.ts';
 import { entriesOf, HOSTS, type Log, ownersOf, type Violation } from './log.ts';
 import { printSummary } from './summary.ts';
 import { pause, pick, work } from './workload.ts';
@@ -24,7 +25,7 @@ const SLOW_VOTER = 'n3';
 const MIN_PROGRESS_MINUTES = 3;
 
 const { values } = parseArgs({
-  options: { minutes: { type: 'string', default: '10' }, agent: { type: 'string', default: BUILT_AGENT } },
+  options: { minutes: { type: 'string', default: '10' }, agent: { type: 'string', default: AGENT } },
 });
 const minutes = positive('--minutes', values.minutes);
 

@@ -3,7 +3,8 @@ import { createServer } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
-import { runProgram, stopAll, waitFor } from '../../interop/helpers.ts';
+import { runProgram, stopAll } from '../../support/agents.ts';
+import { until } from '../../support/until.ts';
 import {
   type AgentPlace,
   CHECK_PORT,
@@ -54,7 +55,7 @@ async function measure(label: string, block: string, start: (place: AgentPlace) 
       ({ count }) => count === SIZE,
       () => false,
     );
-  await waitFor(`${SIZE} passing instances`, isComplete, MAX_FORMING_MS);
+  await until(`${SIZE} passing instances`, isComplete, MAX_FORMING_MS);
   await sleep(SETTLE_MS);
   if (wrk !== undefined) print(`${label}: ${await throughput(wrk, url)} requests per second`);
   const times: number[] = [];

@@ -5,8 +5,9 @@ import { createServer } from 'node:http';
 import { loadavg, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
-import { runProgram, stopAll } from '../../interop/helpers.ts';
+import { runProgram, stopAll } from '../../support/agents.ts';
 import { dnsQuery, parseResponse } from '../../support/dns.ts';
+import { until } from '../../support/until.ts';
 import { median, sleep, usage } from '../fleet.ts';
 import { installed, print, requireIsolation } from '../isolated.ts';
 import {
@@ -73,13 +74,11 @@ async function addressesAt(ip: string): Promise<string[]> {
  * takes little CPU time from them.
  */
 async function untilAll(servers: readonly Server[], isExpected: (ips: string[]) => boolean, pollMs = 2) {
-  const deadline = performance.now() + MAX_WAIT_MS;
-  for (const { ip } of servers) {
-    while (!(await addressesAt(ip).then(isExpected, () => false))) {
-      if (performance.now() > deadline) throw new Error(`${ip} did not give the expected answer in time.`);
-      await sleep(pollMs);
-    }
-  }
+  for (const { ip } of servers)
+    await until(`the expected answer from ${ip}`, () => addressesAt(ip).then(isExpected), {
+      limitMs: MAX_WAIT_MS,
+      pollMs,
+    });
 }
 
 /** Returns the answers per second. Only NOERROR responses count. */

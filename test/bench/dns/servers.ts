@@ -1,8 +1,6 @@
-import { spawn } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { fileURLToPath } from 'node:url';
-import { track } from '../../interop/helpers.ts';
+import { AGENT, launch } from '../../support/agents.ts';
 import { ENV } from '../fleet.ts';
 
 /** Starts the DNS servers that the benchmark compares. Every server answers for the same name on the same port. */
@@ -11,8 +9,6 @@ export const NAME = 'web.service.consul';
 export const DNS_PORT = 8_600;
 /** The benchmark answers the agents' HTTP checks on this port. The path of a request is the agent's address. */
 export const CHECK_PORT = 9_000;
-
-const AGENT = fileURLToPath(new URL('../../../dist/bin/agent.js', import.meta.url));
 
 export interface Server {
   readonly ip: string;
@@ -28,8 +24,7 @@ export interface AgentPlace {
 }
 
 function start(ip: string, program: string, args: readonly string[]): Server {
-  const child = spawn(program, args, { stdio: ['ignore', 'ignore', 'inherit'], env: ENV });
-  track(child);
+  const child = launch([program, ...args], { stdio: ['ignore', 'ignore', 'inherit'], env: ENV });
   return { ip, pid: child.pid ?? 0, kill: () => void child.kill('SIGKILL') };
 }
 

@@ -1,4 +1,4 @@
-import { median, sleep, startAgent, statuses, stopAll, until, usage } from '../fleet.ts';
+import { median, sleep, startAgent, statuses, stopAll, timeUntil, usage } from '../fleet.ts';
 
 /**
  * `npm run bench -- http`: what the HTTP server costs an idle agent. Five agents form a cluster; two of them have it, and one of
@@ -26,7 +26,7 @@ try {
   });
   const [first] = agents;
   if (first === undefined) throw new Error('nobody was started');
-  await until('all are there', async () => (await statuses(first.agent)).size === ROLES.length, 30_000);
+  await timeUntil('all are there', async () => (await statuses(first.agent)).size === ROLES.length, 30_000);
   const scraped = agents.slice(-2);
   const open = new AbortController();
   const page = await fetch(`http://${scraped[1]?.ip}:7470/v1/events`, {

@@ -5,7 +5,7 @@ import { basename, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { type Lan, signalAll } from '../../support/host/lan.ts';
-import { ENV, sleep, until } from '../fleet.ts';
+import { ENV, sleep, timeUntil } from '../fleet.ts';
 import { AddressMonitor, Pinger } from './observers.ts';
 
 /** Two load balancers that run both reeve and keepalived, a third host that only votes, and a client. */
@@ -148,9 +148,9 @@ export class Site {
   /** Waits until `host` has each address and the client receives replies from that address. */
   async served(host: string, addresses: readonly VirtualIp[] = [this.reeve, this.keepalived]): Promise<void> {
     for (const { ip, monitor, pinger } of addresses) {
-      await until(`${host} has ${ip}`, async () => monitor.holders.includes(host), MAX_WAIT_MS);
+      await timeUntil(`${host} has ${ip}`, async () => monitor.holders.includes(host), MAX_WAIT_MS);
       const now = Date.now();
-      await until(`${ip} replies`, async () => pinger.lastReplyAt > now, MAX_WAIT_MS);
+      await timeUntil(`${ip} replies`, async () => pinger.lastReplyAt > now, MAX_WAIT_MS);
     }
   }
 
@@ -158,15 +158,15 @@ export class Site {
   async reset(): Promise<void> {
     const isComplete = async (): Promise<boolean> =>
       (await this.command(OWNER, 'members')).match(/ alive/g)?.length === AGENTS.length;
-    await until('all agents are alive', isComplete, MAX_WAIT_MS);
+    await timeUntil('all agents are alive', isComplete, MAX_WAIT_MS);
     const { monitor } = this.reeve;
-    await until('one host has the address', async () => monitor.holders.length === 1, MAX_WAIT_MS);
+    await timeUntil('one host has the address', async () => monitor.holders.length === 1, MAX_WAIT_MS);
     const isMoved = async (): Promise<boolean> => {
       if (monitor.holders.join() !== OWNER) await this.command(STANDBY, 'duty', 'move', 'vip', OWNER);
       await sleep(SETTLE_MS);
       return [this.reeve, this.keepalived].every((address) => address.monitor.holders.join() === OWNER);
     };
-    await until(`only ${OWNER} has the addresses`, isMoved, MAX_WAIT_MS);
+    await timeUntil(`only ${OWNER} has the addresses`, isMoved, MAX_WAIT_MS);
     await this.served(OWNER);
     // Let the next fault fall at a random point between two heartbeats.
     await sleep(Math.random() * 1_000);
@@ -176,7 +176,7 @@ export class Site {
   async #signal(host: string, name: RegExp, signal: NodeJS.Signals): Promise<void> {
     const running = (): number[] => this.net.processes(host).filter((pid) => name.test(nameOf(pid)));
     signalAll(running(), signal);
-    await until(`the programs on ${host} exit`, async () => running().length === 0, MAX_WAIT_MS);
+    await timeUntil(`the programs on ${host} exit`, async () => running().length === 0, MAX_WAIT_MS);
   }
 
   #path(host: string, name: string): string {

@@ -1,10 +1,10 @@
 /** Measures one real agent with the `hosts` and `haproxy` recipes, among members that take no process each. */
-import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
-import { once } from 'node:events';
+import type { ChildProcess } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { kill, reeveOutput, spawnReeve } from '../../support/agents.ts';
 import { type Crowd, crowdName, openCrowd } from '../fake-members.ts';
-import { ENV, sleep, until } from '../fleet.ts';
+import { ENV, sleep, timeUntil } from '../fleet.ts';
 
 const IP = '127.19.71.1';
 const CROWD_PORT = 7_950;
@@ -23,23 +23,20 @@ async function withBalancer(checkout: string, size: number, work: Work): Promise
   const [program, conf] = [join(checkout, 'dist/bin/agent.js'), `-config-dir=${folder}/conf`];
   for (const [recipe = '', ...options] of [['hosts'], ['haproxy', '-set=check=true', '-set=reload=true']]) {
     writeFileSync(join(folder, recipe), '');
-    const words = [program, 'recipe', 'add', recipe, conf, `-target=${folder}/${recipe}`, ...options];
-    execFileSync(process.execPath, words, { stdio: 'pipe' });
+    reeveOutput(['recipe', 'add', recipe, conf, `-target=${folder}/${recipe}`, ...options], program);
   }
   const crowd = await openCrowd(CROWD_PORT);
   const flags = [conf, '-node=lb', `-bind=${IP}`, `-rpc-addr=${IP}:7373`, `-state-dir=${folder}/state`];
-  const agent = spawn(process.execPath, [program, 'run', ...flags], { stdio: 'ignore', env: ENV });
-  const exited = once(agent, 'exit');
+  const agent = spawnReeve(['run', ...flags], { program, stdio: 'ignore', env: ENV });
   const isListed = (index: number) =>
     readFileSync(join(folder, 'haproxy'), 'utf8').includes(crowdName(index));
   try {
-    await until('the join', () => crowd.join(IP, size).then(() => true), MAX_WAIT_MS);
-    await until('the first render', async () => isListed(size - 1), MAX_WAIT_MS);
+    await timeUntil('the join', () => crowd.join(IP, size).then(() => true), MAX_WAIT_MS);
+    await timeUntil('the first render', async () => isListed(size - 1), MAX_WAIT_MS);
     await sleep(SETTLE_MS);
     return await work(agent, crowd, isListed);
   } finally {
-    agent.kill('SIGKILL');
-    await exited;
+    await kill(agent);
     crowd.close();
     rmSync(folder, { recursive: true, maxRetries: 5 });
   }
@@ -70,7 +67,7 @@ export function throttledRemovalSeconds(checkout: string, size: number): Promise
       for (let index = 1; index <= FAILURES; index += 1) {
         if (index > 1) await sleep(SETTLE_MS);
         crowd.fail(IP, index);
-        times.push(await until('the removal', async () => !isListed(index), MAX_WAIT_MS));
+        times.push(await timeUntil('the removal', async () => !isListed(index), MAX_WAIT_MS));
       }
     } finally {
       clearInterval(timer);

@@ -1,13 +1,11 @@
-import { execFileSync, spawn, spawnSync } from 'node:child_process';
+import { execFileSync, spawnSync } from 'node:child_process';
 import { copyFileSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { fileURLToPath } from 'node:url';
-import { track } from '../../interop/helpers.ts';
+import { AGENT, launch } from '../../support/agents.ts';
 import { ENV } from '../fleet.ts';
 
 /** Starts the hosts for each tool that the benchmark compares. Every host has its own loopback address. */
 
-const AGENT = fileURLToPath(new URL('../../../dist/bin/agent.js', import.meta.url));
 const SSH_PORT = 2_222;
 
 /** A command that runs `true` on every host of a fleet. */
@@ -19,7 +17,7 @@ export interface FleetCommand {
 }
 
 function start(program: string, args: readonly string[]): void {
-  track(spawn(program, args, { stdio: 'ignore', env: ENV }));
+  launch([program, ...args], { stdio: 'ignore', env: ENV });
 }
 
 const addresses = (block: string, size: number): string[] =>

@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { loadavg, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
-import { runProgram, stopAll } from '../../interop/helpers.ts';
+import { runProgram, stopAll } from '../../support/agents.ts';
 import { median, sleep } from '../fleet.ts';
 import { installed, print, requireIsolation } from '../isolated.ts';
 import { type FleetCommand, startConsul, startReeve, startSsh } from './fleets.ts';

@@ -11,7 +11,7 @@ import {
   startAgent,
   statuses,
   stopAll,
-  until,
+  timeUntil,
   usage,
 } from '../fleet.ts';
 import { measureNews, measureStream, type NewsFigures } from './virtual.ts';
@@ -208,7 +208,7 @@ async function lastHears(changes: Changes, key: string, by: number, act: () => u
   const from = performance.now();
   await act();
   const isKnown = async (): Promise<boolean> => (changes.get(key)?.length ?? 0) >= by;
-  await until(key, isKnown, CHANGE_LIMIT_MS).catch(() => undefined);
+  await timeUntil(key, isKnown, CHANGE_LIMIT_MS).catch(() => undefined);
   const times = changes.get(key) ?? [];
   return times.length < by ? Number.NaN : Math.max(...times) - from;
 }
@@ -247,7 +247,7 @@ async function compareChanges(fleets: readonly Fleet[]): Promise<void> {
       const name = `${kind}-more-${i}`;
       const ip = (agents[0] as Agent).ip.replace(/\d+$/, String(100 + i));
       const more = startAgent(kind, name, ip);
-      await until(`${name} answers`, async () => (await statuses(more)).size > 0, CHANGE_LIMIT_MS);
+      await timeUntil(`${name} answers`, async () => (await statuses(more)).size > 0, CHANGE_LIMIT_MS);
       await sleep(QUIET_MS);
       const client = await connect(more);
       const seed = [`${(agents[0] as Agent).ip}:7946`];
@@ -279,7 +279,7 @@ async function sendSingles(fleet: Fleet, coalesce: boolean): Promise<void> {
     await send(fleet, name, 7 * i, coalesce);
     await sleep(900 + 200 * Math.random());
     const isDelivered = async (): Promise<boolean> => fleet.heard.get(name)?.length === SIZE;
-    if (coalesce) await until(name, isDelivered, SETTLE_MS).catch(() => undefined);
+    if (coalesce) await timeUntil(name, isDelivered, SETTLE_MS).catch(() => undefined);
   }
 }
 

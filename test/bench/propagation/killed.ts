@@ -1,5 +1,5 @@
 import { parseArgs } from 'node:util';
-import { type Agent, connect, formCluster, median, sleep, stopAll, until } from '../fleet.ts';
+import { type Agent, connect, formCluster, median, sleep, stopAll, timeUntil } from '../fleet.ts';
 
 /**
  * How long after a `kill -9` the last agent reports the member as failed, beside real Serf: one cluster after the other, since
@@ -36,7 +36,7 @@ for (const [block, kind] of (['serf', 'reeve'] as const).entries()) {
     const killedAt = performance.now();
     victim.process.kill('SIGKILL');
     const isKnown = async (): Promise<boolean> => (failed.get(victim.name)?.length ?? 0) >= agents.length;
-    await until(`everybody reports ${victim.name}`, isKnown, GIVE_UP_MS);
+    await timeUntil(`everybody reports ${victim.name}`, isKnown, GIVE_UP_MS);
     took.push(Math.max(...(failed.get(victim.name) ?? [])) - killedAt);
     await sleep(3_000);
   }

@@ -2,7 +2,7 @@ import { createInterface } from 'node:readline';
 import type { Readable } from 'node:stream';
 import { parseArgs } from 'node:util';
 import { type HostNetwork, NO_NAMESPACES, namespaceNetwork } from '../../support/host/network.ts';
-import { type Agent, median, sleep, startAgent, stopAll, until } from '../fleet.ts';
+import { type Agent, median, sleep, startAgent, stopAll, timeUntil } from '../fleet.ts';
 
 /**
  * Links that break, with real agents and a network namespace for each: a partition that heals, hosts that fall silent, and a
@@ -48,7 +48,7 @@ function start(net: HostNetwork, name: string, kind: Agent['kind']): Witness {
 }
 
 async function whole(all: readonly Witness[]): Promise<void> {
-  await until('all see all', async () => all.every(({ alive }) => alive.size === all.length), GIVE_UP_MS);
+  await timeUntil('all see all', async () => all.every(({ alive }) => alive.size === all.length), GIVE_UP_MS);
   await sleep(SETTLE_MS);
 }
 
@@ -84,7 +84,7 @@ async function silence(net: HostNetwork, all: readonly Witness[]): Promise<numbe
   for (const [at, { name }] of all.slice(0, SILENT_HOSTS).entries()) {
     net.cut([name], 'everything');
     const isKnown = async (): Promise<boolean> => all.slice(at + 1).every(({ alive }) => !alive.has(name));
-    took.push(await until(`${name} has failed`, isKnown, GIVE_UP_MS));
+    took.push(await timeUntil(`${name} has failed`, isKnown, GIVE_UP_MS));
     await sleep(3_000);
   }
   return median(took);

@@ -2,7 +2,7 @@ import { createInterface } from 'node:readline';
 import type { Readable } from 'node:stream';
 import { parseArgs } from 'node:util';
 import { type HostNetwork, NO_NAMESPACES, namespaceNetwork } from '../../support/host/network.ts';
-import { type Agent, median, sleep, startAgent, stopAll, until } from '../fleet.ts';
+import { type Agent, median, sleep, startAgent, stopAll, timeUntil } from '../fleet.ts';
 
 /**
  * How long after half of the hosts lose power the last survivor reports the last of them, with real agents in network
@@ -45,7 +45,11 @@ async function measure(net: HostNetwork, kind: Agent['kind']): Promise<{ lastMs:
     all.push(start(net, name, kind));
     await sleep(300);
   }
-  await until('all see all', async () => all.every(({ joined }) => joined.size === all.length), GIVE_UP_MS);
+  await timeUntil(
+    'all see all',
+    async () => all.every(({ joined }) => joined.size === all.length),
+    GIVE_UP_MS,
+  );
   await sleep(SETTLE_MS);
   const survivors = all.slice(0, -VICTIMS.length);
   // Unplug first, so that no survivor sees a connection close. Unplugging takes a moment, which counts as detection time.
@@ -54,7 +58,7 @@ async function measure(net: HostNetwork, kind: Agent['kind']): Promise<{ lastMs:
   for (const { agent } of all.slice(-VICTIMS.length)) agent.process.kill('SIGKILL');
   const isKnown = async (): Promise<boolean> =>
     survivors.every(({ failedAt }) => VICTIMS.every((name) => failedAt.has(name)));
-  await until('all survivors report all victims', isKnown, GIVE_UP_MS);
+  await timeUntil('all survivors report all victims', isKnown, GIVE_UP_MS);
   const reports = survivors.flatMap(({ failedAt }) => [...failedAt]);
   const times = reports.filter(([name]) => VICTIMS.includes(name)).map(([, at]) => at);
   return { lastMs: Math.max(...times) - lostAt, wrong: reports.length - times.length };

@@ -1,6 +1,6 @@
 import { execFileSync } from 'node:child_process';
 import { parseArgs } from 'node:util';
-import { type Agent, connect, formCluster, median, sleep, stopAll, until } from '../fleet.ts';
+import { type Agent, connect, formCluster, median, sleep, stopAll, timeUntil } from '../fleet.ts';
 import { installed, print, requireIsolation } from '../isolated.ts';
 
 /**
@@ -60,7 +60,7 @@ async function measure(label: string, agents: readonly Agent[]): Promise<void> {
       await loss;
       nft('delete table ip loss');
       const endedAt = performance.now();
-      await until(`all agents deliver ${name}`, async () => times.length >= SIZE, MAX_DELIVERY_MS);
+      await timeUntil(`all agents deliver ${name}`, async () => times.length >= SIZE, MAX_DELIVERY_MS);
       seconds.push(Math.max(0, Math.max(...times) - endedAt) / 1000);
       await sleep(2_000 + 1_000 * Math.random());
     }

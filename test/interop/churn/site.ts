@@ -3,7 +3,8 @@ import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import type { RpcClient } from '../../../src/servers/rpc/client/client.ts';
 import type { StreamedEvent } from '../../../src/servers/rpc/protocol.ts';
-import { type Agent, connect, sleep, startAgent, until } from '../../bench/fleet.ts';
+import { type Agent, connect, sleep, startAgent } from '../../bench/fleet.ts';
+import { until } from '../../support/until.ts';
 
 /** The hosts of a cluster whose agents come and go, and what is true of each at any time. */
 
@@ -128,9 +129,15 @@ export class Site {
       session.endedAt = performance.now();
       this.#listener.died(session);
     });
-    await until(`${host.name} to answer`, () => this.#watch(session), START_LIMIT_MS);
+    await until(`${host.name} to answer`, () => this.#watch(session), {
+      limitMs: START_LIMIT_MS,
+      pollMs: 100,
+    });
     if (seeds.length > 0)
-      await until(`${host.name} to find others`, () => seesOthers(session), START_LIMIT_MS);
+      await until(`${host.name} to find others`, () => seesOthers(session), {
+        limitMs: START_LIMIT_MS,
+        pollMs: 100,
+      });
     session.settledAt = performance.now();
   }
 

@@ -105,7 +105,7 @@ export class FinaleRun {
     const name = stage.tell(teller);
     const asker = this.#pick(nodes);
     const query = stage.ask(asker);
-    this.#until(`event ${name}`, 'event-reaches-all', this.#parts.toldMs, () =>
+    this.#runUntil(`event ${name}`, 'event-reaches-all', this.#parts.toldMs, () =>
       nodes.filter((node) => wants(node, name, teller) && !hasHeard(node, name)).map((node) => node.name),
     );
     if (query === undefined) return;
@@ -119,7 +119,7 @@ export class FinaleRun {
     const { stage } = this.#parts;
     const since = new Map(stage.wanted.map((node) => [node.name, metOthersAt(node)]));
     const pending = stage.told.filter(({ node, at }) => (since.get(node) ?? Number.POSITIVE_INFINITY) <= at);
-    this.#until('events of the chaos', 'event-reaches-all', this.#parts.toldMs, () =>
+    this.#runUntil('events of the chaos', 'event-reaches-all', this.#parts.toldMs, () =>
       pending.flatMap(({ name, node, at }) =>
         stage.wanted
           .filter((each) => (since.get(each.name) ?? Number.POSITIVE_INFINITY) <= at && !hasHeard(each, name))
@@ -155,7 +155,7 @@ export class FinaleRun {
     node.crash();
     this.#wait(2_000);
     node.boot();
-    this.#until(`${node.name} after its restart`, 'restart', this.#parts.boundMs, () => dissenters(stage));
+    this.#runUntil(`${node.name} after its restart`, 'restart', this.#parts.boundMs, () => dissenters(stage));
   }
 
   /** A live member that an operator declares gone says that it is here, and stays (serf.md 8). */
@@ -165,7 +165,7 @@ export class FinaleRun {
     const operator = this.#pick(stage.wanted.filter((node) => node !== victim));
     forceLeave(operator, victim.name);
     this.#wait(SLANDER_SPREAD_MS);
-    this.#until(`${victim.name}, wrongly declared gone`, 'slander', boundMs, () =>
+    this.#runUntil(`${victim.name}, wrongly declared gone`, 'slander', boundMs, () =>
       stage.wanted.flatMap((node) => {
         const status = node.members().find(({ name }) => name === victim.name)?.status;
         return status === 'alive' ? [] : [`${node.name} has it as ${status ?? 'unknown'}`];
@@ -177,7 +177,7 @@ export class FinaleRun {
   #move(): void {
     const { stage, boundMs } = this.#parts;
     movesAfterLeaving(this.#parts);
-    this.#until('the move', 'move', boundMs, () => dissenters(stage));
+    this.#runUntil('the move', 'move', boundMs, () => dissenters(stage));
     sameView({ ...this.#parts, toldMs: this.#parts.boundMs });
   }
 
@@ -186,7 +186,7 @@ export class FinaleRun {
     const { stage } = this.#parts;
     const leaver = this.#pick(stage.wanted);
     stage.leave(leaver);
-    this.#until(`${leaver.name} leaving`, 'left-not-failed', this.#parts.boundMs, () =>
+    this.#runUntil(`${leaver.name} leaving`, 'left-not-failed', this.#parts.boundMs, () =>
       stage.wanted.flatMap((node) => {
         const status = node.members().find(({ name }) => name === leaver.name)?.status;
         return status === 'left' ? [] : [`${node.name} has it as ${status ?? 'unknown'}`];
@@ -241,7 +241,7 @@ export class FinaleRun {
     const failed = (): string[] =>
       operator.members().flatMap(({ name, status }) => (status === 'failed' ? [name] : []));
     for (const name of failed()) forceLeave(operator, name);
-    this.#until('failed members dismissed', 'force-leave', OUTCOME_MS, failed);
+    this.#runUntil('failed members dismissed', 'force-leave', OUTCOME_MS, failed);
   }
 
   #changeKeys(operator: SimNode, action: 'install' | 'use' | 'remove', key: string): boolean {
@@ -255,7 +255,7 @@ export class FinaleRun {
     return false;
   }
 
-  #until(what: string, check: string, limitMs: Millis, lacking: () => string[]): void {
+  #runUntil(what: string, check: string, limitMs: Millis, lacking: () => string[]): void {
     const { stage, complain } = this.#parts;
     const took = stage.cluster.world.runUntil(() => lacking().length === 0, limitMs, LOOK_EVERY_MS);
     if (took === undefined)

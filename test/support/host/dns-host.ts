@@ -2,7 +2,7 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { chmodSync, existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { collect, type Finished, runProgram, track } from '../../interop/helpers.ts';
+import { collect, type Finished, runProgram, track } from '../agents.ts';
 
 /** The address of the host's network interface, on which tests run an upstream DNS server. */
 export const UPSTREAM_IP = '10.9.0.1';

@@ -1,7 +1,7 @@
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
+import { until } from '../until.ts';
 import { type CommandOutput, ENVIRONMENT, Shell } from './shell.ts';
 
 const MAX_WAIT_MS = 90_000;
@@ -85,11 +85,8 @@ export class Host {
 
   /** Waits until `holds` is true. The error includes the end of the host's journal. */
   async until(what: string, holds: () => boolean, limitMs = 30_000): Promise<void> {
-    for (const end = performance.now() + limitMs; !holds(); await sleep(POLL_MS)) {
-      if (performance.now() < end) continue;
-      const log = this.#init() === undefined ? this.#console : this.run('journalctl -n 60').text;
-      throw new Error(`${this.name}: not within ${limitMs} ms: ${what}\n${log}`);
-    }
+    const context = () => (this.#init() === undefined ? this.#console : this.run('journalctl -n 60').text);
+    await until(`${this.name}: ${what}`, holds, { limitMs, pollMs: POLL_MS, failFast: true, context });
   }
 
   /** Resolves when the host has booted. If its cable is unplugged, units that wait for the network may not have started. */

@@ -1,6 +1,7 @@
 import { spawnSync } from 'node:child_process';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { type Asked, BALANCER, type Site } from './site.ts';
+import { until } from '../until.ts';
+import { type Asked, BALANCER, MAX_CHANGE_MS, type Site } from './site.ts';
 
 /** What happens to the site, one thing after another, and what clients noticed. */
 
@@ -111,10 +112,10 @@ export async function held(site: Site): Promise<string[]> {
   return record?.holds.map(({ guard }) => guard) ?? [];
 }
 
-/** Milliseconds until the balancer's file lists these servers and no others. */
-export function listed(site: Site, wanted: readonly string[]): Promise<number> {
+/** Waits until the balancer's file lists these servers and no others. */
+export function listed(site: Site, wanted: readonly string[]): Promise<true> {
   const text = [...wanted].sort().join(' ');
-  return site.until(`the file lists ${text}`, () => site.servers().sort().join(' ') === text);
+  return until(`the file lists ${text}`, () => site.servers().sort().join(' ') === text, MAX_CHANGE_MS);
 }
 
 /** A table for people. */

@@ -3,12 +3,13 @@ import { once } from 'node:events';
 import { mkdirSync, readlinkSync, symlinkSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { text } from 'node:stream/consumers';
+import { AGENT } from '../agents.ts';
 import { blocksUnder } from '../guides.ts';
-import { BALANCER, Site, type SiteOptions, WEB_PORT } from './site.ts';
+import { until } from '../until.ts';
+import { BALANCER, MAX_CHANGE_MS, Site, type SiteOptions, WEB_PORT } from './site.ts';
 
 /** The benchmark's site, which follows the guide for a rolling deploy. Its hosts are processes, so it can have more hosts than a lab. */
 
-const ROOT = join(import.meta.dirname, '../../..');
 /** The web servers of this release respond with the status 500. */
 export const BROKEN_RELEASE = 'v43';
 const FIRST_RELEASE = 'v41';
@@ -51,7 +52,7 @@ export class RollingSite {
 
   /** Runs shell commands against the balancer's agent, and stops at the first command that fails. */
   async run(commands: string): Promise<{ status: number; output: string }> {
-    const reeve = `reeve() { '${process.execPath}' '${join(ROOT, 'dist/bin/agent.js')}' "$@"; }`;
+    const reeve = `reeve() { '${process.execPath}' '${AGENT}' "$@"; }`;
     const env = { ...process.env, REEVE_RPC_ADDR: `unix:${this.site.socket(BALANCER)}` };
     const shell = spawn('sh', ['-ec', `exec 2>&1\n${reeve}\n${commands}`], {
       env,
@@ -73,12 +74,16 @@ export class RollingSite {
   }
 
   /** Waits until each of these hosts has answered a new request with this release. */
-  #untilServing(hosts: readonly string[], release: string): Promise<number> {
+  #untilServing(hosts: readonly string[], release: string): Promise<true> {
     const known = this.site.asked.length;
-    return this.site.until(`${hosts.join(', ')} serve ${release}`, () => {
-      const answers = new Set(this.site.asked.slice(known).map(({ by }) => by));
-      return hosts.every((host) => answers.has(`${host} ${release}`));
-    });
+    return until(
+      `${hosts.join(', ')} serve ${release}`,
+      () => {
+        const answers = new Set(this.site.asked.slice(known).map(({ by }) => by));
+        return hosts.every((host) => answers.has(`${host} ${release}`));
+      },
+      MAX_CHANGE_MS,
+    );
   }
 
   async close(): Promise<void> {
@@ -96,13 +101,17 @@ export class RollingSite {
     await site.untilAlive(BALANCER, 1);
     for (const host of webs) this.#startAgent(host);
     for (const host of webs) await site.untilAlive(host, webs.length + 1);
-    await site.until('the file lists all hosts, and all checks pass', async () => {
-      const [renderer] = await site.rpc(BALANCER, (client) => client.renderers());
-      // While all checks fail, the renderer also lists all hosts, but it reports a warning.
-      return (
-        renderer?.state === 'idle' && renderer.members === webs.length && renderer.warnings === undefined
-      );
-    });
+    await until(
+      'the file lists all hosts, and all checks pass',
+      async () => {
+        const [renderer] = await site.rpc(BALANCER, (client) => client.renderers());
+        // While all checks fail, the renderer also lists all hosts, but it reports a warning.
+        return (
+          renderer?.state === 'idle' && renderer.members === webs.length && renderer.warnings === undefined
+        );
+      },
+      MAX_CHANGE_MS,
+    );
     await site.startBalancer();
     site.startLoad();
     await this.#untilServing(webs, FIRST_RELEASE);

@@ -10,17 +10,19 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { RpcClient } from '../../../src/servers/rpc/client/client.ts';
+import { AGENT, kill, launch, reeveOutput } from '../agents.ts';
 import { type HostNetwork, loopbackNetwork, NO_NAMESPACES, namespaceNetwork } from '../host/network.ts';
+import { until } from '../until.ts';
 
 /** A small site: web servers, a load balancer before them, a client, and an agent on each host but the client's. */
 
-const AGENT = join(import.meta.dirname, '../../../dist/bin/agent.js');
 export const WEB_PORT = 8080;
 const FRONT_PORT = 8000;
 export const BALANCER = 'lb';
 const CLIENT = 'client';
+/** The usual limit for a change to take effect in a site. */
+export const MAX_CHANGE_MS = 40_000;
 
 export interface SiteOptions {
   readonly webs: readonly string[];
@@ -105,8 +107,7 @@ export class Site {
     };
     const words = Object.entries(settings).map(([name, value]) => `-set=${name}=${value}`);
     const places = [`-config-dir=${join(this.folder, 'recipe')}`, `-target=${this.config}`];
-    const add = [options.installer ?? AGENT, 'recipe', 'add', ...places, ...words, 'haproxy'];
-    execFileSync(process.execPath, add, { stdio: 'pipe' });
+    reeveOutput(['recipe', 'add', ...places, ...words, 'haproxy'], options.installer);
   }
 
   /** Starts an agent; one that was killed comes back as it was. `more` adds to its configuration. */
@@ -182,7 +183,7 @@ export class Site {
   async startBalancer(): Promise<void> {
     // A render replaces the file before it runs the reload command, which must not reach the new master.
     const pending = join(this.folder, '.haproxy.cfg.reeve-pending');
-    await this.until('the last render has ended', () => !existsSync(pending));
+    await until('the last render has ended', () => !existsSync(pending), MAX_CHANGE_MS);
     const words = [...this.net.enter(BALANCER), this.#options.haproxy, '-W', '-f', this.config];
     const child = spawn(words[0]!, words.slice(1), { stdio: ['ignore', 'ignore', 'pipe'] });
     this.#others.push(child);
@@ -195,7 +196,7 @@ export class Site {
     child.once('exit', (code, signal) => {
       if (signal !== 'SIGKILL') console.warn(`haproxy ended (${code ?? signal}): ${output}`);
     });
-    await this.until('haproxy is up', () => output.includes('Loading success'));
+    await until('haproxy is up', () => output.includes('Loading success'), MAX_CHANGE_MS);
     writeFileSync(join(this.folder, 'master'), String(child.pid));
   }
 
@@ -270,65 +271,54 @@ export class Site {
   }
 
   /** Waits until a host's agent sees so many members alive, itself included. */
-  untilAlive(host: string, count: number): Promise<number> {
-    return this.until(`${host} sees ${count} members alive`, async () => {
-      const members = await this.rpc(host, (client) => client.members());
-      return members.filter(({ status }) => status === 'alive').length === count;
-    });
+  untilAlive(host: string, count: number): Promise<true> {
+    return until(
+      `${host} sees ${count} members alive`,
+      async () => {
+        const members = await this.rpc(host, (client) => client.members());
+        return members.filter(({ status }) => status === 'alive').length === count;
+      },
+      MAX_CHANGE_MS,
+    );
   }
 
   /** Waits until haproxy has loaded the current file and its old workers have exited. */
-  untilReloaded(): Promise<number> {
-    return this.until('haproxy runs only the current configuration', () => {
-      const last = this.versions().at(-1);
-      if (last === undefined || this.#loadedAt < last.at) return false;
-      if (!readFileSync(last.path).equals(readFileSync(this.config))) return false;
-      const master = readFileSync(join(this.folder, 'master'), 'utf8');
-      return execFileSync('pgrep', ['--count', '--parent', master], { encoding: 'utf8' }).trim() === '1';
-    });
+  untilReloaded(): Promise<true> {
+    return until(
+      'haproxy runs only the current configuration',
+      () => {
+        const last = this.versions().at(-1);
+        if (last === undefined || this.#loadedAt < last.at) return false;
+        if (!readFileSync(last.path).equals(readFileSync(this.config))) return false;
+        const master = readFileSync(join(this.folder, 'master'), 'utf8');
+        return execFileSync('pgrep', ['--count', '--parent', master], { encoding: 'utf8' }).trim() === '1';
+      },
+      MAX_CHANGE_MS,
+    );
   }
 
   /** Waits until every request that began before now has ended. */
-  untilRequestsEnded(): Promise<number> {
+  untilRequestsEnded(): Promise<true> {
     const now = Date.now();
-    return this.until('the requests in flight have ended', () => {
-      const later = this.#asked.find(({ at }) => at > now)?.number;
-      return later !== undefined && this.#asked.filter(({ number }) => number < later).length === later;
-    });
-  }
-
-  /** Milliseconds until `holds`; throws with `what` when it does not come about. */
-  async until(
-    what: string,
-    holds: () => boolean | Promise<boolean>,
-    limitMs = 40_000,
-    pauseMs = 50,
-  ): Promise<number> {
-    const began = performance.now();
-    while (
-      !(await Promise.resolve()
-        .then(holds)
-        .catch(() => false))
-    ) {
-      if (performance.now() - began > limitMs) throw new Error(`not within ${limitMs} ms: ${what}`);
-      await sleep(pauseMs);
-    }
-    return Math.round(performance.now() - began);
+    return until(
+      'the requests in flight have ended',
+      () => {
+        const later = this.#asked.find(({ at }) => at > now)?.number;
+        return later !== undefined && this.#asked.filter(({ number }) => number < later).length === later;
+      },
+      MAX_CHANGE_MS,
+    );
   }
 
   async close(keep = false): Promise<void> {
     const all = [...this.#agents.values(), ...this.#webs.values(), ...this.#others];
-    const running = all.filter(({ exitCode, signalCode }) => exitCode === null && signalCode === null);
-    const gone = running.map((child) => new Promise((resolve) => child.once('exit', resolve)));
-    for (const child of running) child.kill('SIGKILL');
-    await Promise.all(gone);
+    await Promise.all(all.map(kill));
     this.net.close();
     if (!keep) rmSync(this.folder, { recursive: true, force: true });
   }
 
   #spawn(host: string, words: readonly string[]): ChildProcess {
-    const [program = '', ...args] = [...this.net.enter(host), ...words];
-    return spawn(program, args, { stdio: ['pipe', 'pipe', 'pipe'], cwd: this.folder });
+    return launch(words, { within: this.net.enter(host), stdio: 'pipe', cwd: this.folder });
   }
 
   /** Where there is no network to cut, everybody else falls silent. */

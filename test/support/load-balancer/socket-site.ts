@@ -1,7 +1,8 @@
 import { connect } from 'node:net';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
-import { BALANCER, Site } from './site.ts';
+import { until } from '../until.ts';
+import { BALANCER, MAX_CHANGE_MS, Site } from './site.ts';
 
 /** A site whose hosts define the services `web` and `api`, and whose HAProxy is updated through its socket. */
 export async function openSocketSite(
@@ -16,7 +17,11 @@ export async function openSocketSite(
   try {
     site.startAgent(BALANCER, '', { profile });
     for (const host of webs) startHost(site, host, profile);
-    await site.until('all instances are in the file', () => site.servers().length === 2 * webs.length);
+    await until(
+      'all instances are in the file',
+      () => site.servers().length === 2 * webs.length,
+      MAX_CHANGE_MS,
+    );
     await site.startBalancer();
     return site;
   } catch (error) {

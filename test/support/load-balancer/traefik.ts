@@ -1,7 +1,7 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { join } from 'node:path';
-import { collect, track } from '../../interop/helpers.ts';
+import { collect, track } from '../agents.ts';
 
 /** Traefik in front of web servers on loopback addresses. `stopAll` stops every process that these functions start. */
 

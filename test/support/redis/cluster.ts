@@ -5,10 +5,11 @@ import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
-import { reeveCommand, waitFor } from '../../interop/helpers.ts';
+import { kill, launch, reeveCommand } from '../agents.ts';
 import { type HostNetwork, namespaceNetwork } from '../host/network.ts';
+import { until } from '../until.ts';
 import { askSentinel, isSentinelReady, sentinelConfiguration } from './sentinel.ts';
-import { kill, REDIS_PORT, RedisServer } from './server.ts';
+import { REDIS_PORT, RedisServer } from './server.ts';
 
 const NAMES = ['db1', 'db2', 'db3'];
 const WRITER = fileURLToPath(new URL('writer.mjs', import.meta.url));
@@ -46,7 +47,7 @@ export class RedisHost {
     ];
     await this.reeve('recipe', 'add', 'redis', ...flags, `-set=port=${REDIS_PORT}`, `-set=voters=${NAMES}`);
     this.startAgent();
-    await waitFor(
+    await until(
       'the agent to write the included file',
       () => existsSync(`${at}/reeve.conf`),
       MAX_RECOVERY_MS,
@@ -77,9 +78,8 @@ export class RedisHost {
       this.manager === 'Sentinel'
         ? ['redis-server', `${at}/sentinel.conf`, '--sentinel']
         : [...reeveCommand(), 'run', ...flags, ...joins, ...paths];
-    const [program = '', ...args] = [...this.#network.enter(this.name), ...command];
     const log = openSync(join(at, 'agent.log'), 'a');
-    this.#agent = spawn(program, args, { stdio: ['ignore', log, log] });
+    this.#agent = launch(command, { within: this.#network.enter(this.name), stdio: ['ignore', log, log] });
     closeSync(log);
   }
 
@@ -98,7 +98,7 @@ export class RedisHost {
         await ask('FAILOVER');
         return false;
       };
-      await waitFor('Sentinel to promote a replica', hasMoved, MAX_RECOVERY_MS);
+      await until('Sentinel to promote a replica', hasMoved, MAX_RECOVERY_MS);
     }
   }
 
@@ -168,7 +168,7 @@ export class RedisCluster {
   async written(except?: RedisHost): Promise<void> {
     const from = this.acknowledged.length;
     const counts = (value: string): boolean => !value.startsWith(`${except?.server.address}-`);
-    await waitFor('an acknowledged write', () => this.acknowledged.slice(from).some(counts), MAX_RECOVERY_MS);
+    await until('an acknowledged write', () => this.acknowledged.slice(from).some(counts), MAX_RECOVERY_MS);
   }
 
   /** Waits until there is one primary that accepts writes and has two replicas, and returns its host. */
@@ -182,7 +182,7 @@ export class RedisCluster {
         return false;
       return (await primary.isSettledPrimary()) && primary;
     };
-    return waitFor('one primary with two replicas', probe, MAX_RECOVERY_MS);
+    return until('one primary with two replicas', probe, MAX_RECOVERY_MS);
   }
 
   /** Returns the acknowledged values that the server on this host does not have. */

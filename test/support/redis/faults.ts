@@ -1,4 +1,4 @@
-import { waitFor } from '../../interop/helpers.ts';
+import { until } from '../until.ts';
 import type { RedisCluster, RedisHost } from './cluster.ts';
 
 const MAX_DISCONNECT_MS = 60_000;
@@ -61,7 +61,7 @@ export const PRIMARY_FAULTS = {
   'planned move with an idle client': async (cluster, host) => {
     const isOpen = await host.server.connect('PING');
     await host.handOver(cluster.hosts.find((one) => one !== host) ?? host);
-    await waitFor(
+    await until(
       'the former primary to disconnect its client',
       async () => !(await isOpen()),
       MAX_DISCONNECT_MS,

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { recipeDirectory } from '../../../src/cli/entry.ts';
 import { findProgram } from '../../../src/cli/recipes/checker.ts';
-import { waitFor } from '../../interop/helpers.ts';
+import { until } from '../until.ts';
 import { REDIS_PORT, RedisServer } from './server.ts';
 
 /** The line with which the recipe's file starts every server. */
@@ -60,13 +60,13 @@ export class ScriptedServers {
 
   /** Sets a key to 1, and waits until these replicas have it. */
   async write(primary: RedisServer, key: string, ...replicas: readonly RedisServer[]): Promise<void> {
-    await waitFor(`the write of ${key}`, async () => (await primary.run('SET', key, '1')) === 'OK');
+    await until(`the write of ${key}`, async () => (await primary.run('SET', key, '1')) === 'OK');
     await this.replicated(key, ...replicas);
   }
 
   async replicated(key: string, ...replicas: readonly RedisServer[]): Promise<void> {
     for (const replica of replicas)
-      await waitFor(`${key} on ${replica.address}`, async () => (await replica.run('GET', key)) === '1');
+      await until(`${key} on ${replica.address}`, async () => (await replica.run('GET', key)) === '1');
   }
 
   async promote(server: RedisServer, variables: Variables = {}): Promise<void> {

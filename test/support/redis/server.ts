@@ -1,10 +1,10 @@
 import { type ChildProcess, execFile, spawn } from 'node:child_process';
-import { once } from 'node:events';
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { findProgram } from '../../../src/cli/recipes/checker.ts';
-import { waitFor } from '../../interop/helpers.ts';
+import { kill } from '../agents.ts';
+import { until } from '../until.ts';
 
 /** The reason why Redis cannot be tested on this machine, if any. To test another version, put it first in PATH. */
 export const NO_REDIS =
@@ -22,12 +22,6 @@ export interface ServerOptions {
   /** The command prefix that enters the host's network namespace. */
   readonly enter?: readonly string[];
   readonly password?: string | undefined;
-}
-
-/** Kills a process and waits for its exit. */
-export async function kill(child: ChildProcess | undefined): Promise<void> {
-  if (child?.exitCode === null && child.signalCode === null && child.kill('SIGKILL'))
-    await once(child, 'exit');
 }
 
 /** A real Redis server that listens on one address and saves its data only on request. */
@@ -60,7 +54,7 @@ export class RedisServer {
     mkdirSync(join(directory, 'data'), { recursive: true });
     const [program = '', ...args] = [...enter, 'redis-server', join(directory, 'redis.conf')];
     this.#process = spawn(program, args, { stdio: 'ignore' });
-    await waitFor(`Redis at ${address} to start`, async () => (await this.info('loading')) === '0');
+    await until(`Redis at ${address} to start`, async () => (await this.info('loading')) === '0');
   }
 
   async kill(): Promise<void> {
@@ -78,12 +72,12 @@ export class RedisServer {
     mkdirSync(this.#snapshot);
     await this.run('CONFIG', 'SET', 'save', '3600 1');
     await this.run('BGSAVE', 'SCHEDULE');
-    await waitFor('the snapshot to fail', async () => (await this.info('rdb_last_bgsave_status')) === 'err');
+    await until('the snapshot to fail', async () => (await this.info('rdb_last_bgsave_status')) === 'err');
   }
 
   async repairDisk(): Promise<void> {
     rmSync(this.#snapshot, { recursive: true });
-    await waitFor('a snapshot', async () => (await this.run('SAVE')) === 'OK');
+    await until('a snapshot', async () => (await this.run('SAVE')) === 'OK');
     await this.run('CONFIG', 'SET', 'save', '');
   }
 
@@ -94,7 +88,7 @@ export class RedisServer {
   /** Waits until this primary, which has no replicas, has discarded its backlog and changed its replication ID. */
   async expireBacklog(): Promise<void> {
     await this.run('CONFIG', 'SET', 'repl-backlog-ttl', '1');
-    await waitFor('the backlog to expire', async () => (await this.info('repl_backlog_active')) === '0');
+    await until('the backlog to expire', async () => (await this.info('repl_backlog_active')) === '0');
     await this.run('CONFIG', 'SET', 'repl-backlog-ttl', '3600');
   }
 
@@ -110,7 +104,7 @@ export class RedisServer {
     });
     this.#clients.push(client);
     client.stdin.write(`CLIENT SETNAME ${name}\n${command.join(' ')}\n`);
-    await waitFor('two replies', () => /\n./.test(replies));
+    await until('two replies', () => /\n./.test(replies));
     return async () => (await this.run('CLIENT', 'LIST')).includes(` name=${name} `);
   }
 

@@ -1,8 +1,8 @@
 import { type AddressInfo, createServer } from 'node:net';
 import { expect, it, vi } from 'vitest';
 import { startHttp } from '../../../src/agent/start-servers.ts';
+import { until } from '../../support/until.ts';
 import { FakeBackend } from '../servers/http/harness.ts';
-import { until } from '../servers/rpc/harness.ts';
 
 function context(port: number, listener: { listener?: unknown } = {}) {
   const logged: string[] = [];

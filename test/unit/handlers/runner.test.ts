@@ -78,10 +78,10 @@ describe('a script', () => {
     const left = `(${awaitFile('go')}; echo late; echo late; echo lives >> DIR/left) &`;
     const { runner, context, folder, file } = realRunner([`*=${left} echo "$SERF_EVENT"`]);
     for (const id of [1, 2]) runner.dispatch(query('q', { id }));
-    await until(() => context.answers.length === 2, 'two answers');
+    await until('two answers', () => context.answers.length === 2);
     writeFileSync(`${folder}/go`, '');
     expect(context.answers.map(({ text }) => text)).toEqual(['query\n', 'query\n']);
-    await until(() => file('left') === 'lives\nlives\n', 'the end of both children');
+    await until('the end of both children', () => file('left') === 'lives\nlives\n');
   });
 
   test('answers after those before it, as in Serf, unless they take long', async () => {
@@ -92,16 +92,16 @@ describe('a script', () => {
       'query=echo second',
     ]);
     runner.dispatch(query('a', { id: 1 }));
-    await until(() => context.lines.some((line) => line.includes('output: second')), 'the second script');
+    await until('the second script', () => context.lines.some((line) => line.includes('output: second')));
     writeFileSync(`${folder}/go`, '');
-    await until(() => context.answers.length === 2, 'both answers');
+    await until('both answers', () => context.answers.length === 2);
     expect(context.answers.map(({ text }) => text)).toEqual(['first\n', 'second\n']);
   });
 
   test('that hangs keeps no other from answering', async () => {
     const { runner, context } = realRunner(['query=exec sleep 600', 'query=echo second']);
     runner.dispatch(query('a', { id: 1 }));
-    await until(() => context.answers.length === 1, 'the answer');
+    await until('the answer', () => context.answers.length === 1);
     expect(runner.units[0]?.status.running).toBe(1);
     await runner.abort();
   });
@@ -162,7 +162,7 @@ describe('a script', () => {
     const { runner, context } = realRunner(['query=echo fine']);
     context.tags.set('huge', 'x'.repeat(1 << 20));
     runner.dispatch(query('q'));
-    await until(() => runner.units[0]?.status.runs === 1, 'the first run');
+    await until('the first run', () => runner.units[0]?.status.runs === 1);
     expect(context.lines.at(-1)).toMatch(/^\[ERR\] Error invoking script 'echo fine': .*E2BIG/);
     context.tags.delete('huge');
     runner.dispatch(query('q'));
@@ -254,10 +254,10 @@ describe('a script', () => {
   test('runs leave no descriptor behind', async () => {
     const { runner } = realRunner(['user=cat']);
     runner.dispatch(user('u', 1, payload('x')));
-    await until(() => runner.units[0]?.status.runs === 1, 'the first run');
+    await until('the first run', () => runner.units[0]?.status.runs === 1);
     const before = openFiles();
     for (let i = 0; i < 20; i += 1) runner.dispatch(user('u', i, payload('x')));
-    await until(() => runner.units[0]?.status.runs === 21, 'twenty runs');
+    await until('twenty runs', () => runner.units[0]?.status.runs === 21);
     // Pipes are made six at a time, so up to five more may be waiting in the pool.
     expect(openFiles()).toBeLessThanOrEqual(before + 5);
   });
@@ -267,7 +267,7 @@ describe('process groups', () => {
   test('a daemon that a script started and detached from its output outlives the run and the agent', async () => {
     const { runner, file } = realRunner(['user=sleep 30 > /dev/null 2>&1 & echo $! > DIR/pid']);
     runner.dispatch(user('u', 1));
-    await until(() => runner.units[0]?.status.runs === 1, 'the run');
+    await until('the run', () => runner.units[0]?.status.runs === 1);
     await runner.stop();
     const pid = Number(file('pid'));
     expect(alive(pid)).toBe(true);
@@ -280,10 +280,10 @@ describe('process groups', () => {
       timeoutMs: TIMEOUT_MS,
     });
     runner.dispatch(user('u', 1));
-    await until(() => file('pid') !== '', 'the start');
+    await until('the start', () => file('pid') !== '');
     await timeout.expire();
     await runner.stop();
-    await until(() => !alive(Number(file('pid'))), 'the end of the child');
+    await until('the end of the child', () => !alive(Number(file('pid'))));
     expect(context.lines.at(-1)).toContain('ended after its timeout of 0.6s');
   });
 
@@ -293,7 +293,7 @@ describe('process groups', () => {
     const timeout = holdTimers(TIMEOUT_MS);
     const { runner, file } = realRunner([script], { timeoutMs: TIMEOUT_MS, stopWaitMs: HOUR_MS });
     runner.dispatch(user('u', 1));
-    await until(() => file('pid') !== '', 'the start');
+    await until('the start', () => file('pid') !== '');
     await timeout.expire();
     await runner.stop();
     expect(alive(Number(file('pid')))).toBe(false);
@@ -303,7 +303,7 @@ describe('process groups', () => {
     const script = "user=setsid sh -c 'echo $$ > DIR/pid; exec sleep 600' & exec sleep 600";
     const { runner, file } = realRunner([script], { stopWaitMs: 100, timeoutMs: 0 });
     runner.dispatch(user('u', 1));
-    await until(() => file('pid') !== '', 'the start');
+    await until('the start', () => file('pid') !== '');
     await runner.stop();
     const pid = Number(file('pid'));
     expect(alive(pid)).toBe(true);
@@ -316,7 +316,7 @@ describe('an abort', () => {
     const script = 'user=trap "" TERM; echo $$ >> DIR/pids; while :; do sleep 0.05; done';
     const { runner, file } = realRunner([script], { abortGraceMs: 100, termGraceMs: HOUR_MS, timeoutMs: 0 });
     for (const n of [1, 2]) runner.dispatch(user('u', n));
-    await until(() => file('pids') !== '', 'the start');
+    await until('the start', () => file('pids') !== '');
     await runner.abort();
     expect(file('pids').trim().split('\n').map(Number).map(alive)).toEqual([false]);
   });
@@ -327,9 +327,9 @@ describe('an abort', () => {
     const limits = { abortGraceMs: 100, stopWaitMs: 50, termGraceMs: HOUR_MS, timeoutMs: 0 };
     const { runner, context, file } = realRunner([script], limits);
     runner.dispatch(user('u', 1));
-    await until(() => file('pid') !== '', 'the start');
+    await until('the start', () => file('pid') !== '');
     const stopped = runner.stop();
-    await until(() => file('term') !== '', 'TERM');
+    await until('TERM', () => file('term') !== '');
     await runner.abort();
     await stopped;
     expect(alive(Number(file('pid')))).toBe(false);
@@ -339,7 +339,7 @@ describe('an abort', () => {
   test('leaves a daemon alone that a finished script started', async () => {
     const { runner, file } = realRunner(['user=sleep 30 > /dev/null 2>&1 & echo $! > DIR/pid']);
     runner.dispatch(user('u', 1));
-    await until(() => runner.units[0]?.status.runs === 1, 'the run');
+    await until('the run', () => runner.units[0]?.status.runs === 1);
     await runner.abort();
     const pid = Number(file('pid'));
     expect(alive(pid)).toBe(true);
@@ -354,7 +354,7 @@ describe('HandlerRunner', () => {
       timeoutMs: 0,
     });
     for (const n of [1, 2, 3]) runner.dispatch(user('u', n, payload(String(n))));
-    await until(() => runner.units[1]?.status.runs === 3, 'three runs of the other');
+    await until('three runs of the other', () => runner.units[1]?.status.runs === 3);
     expect(runner.units[0]?.status).toMatchObject({ running: 1, queued: 2, runs: 0 });
     expect(file('out')).toBe('1\n2\n3\n');
     await runner.stop();
@@ -386,7 +386,7 @@ describe('HandlerRunner', () => {
     const gone = `user=read n; echo "gone $n" >> DIR/gone; ${wait}`;
     const { runner, expand, folder, file } = realRunner([kept, gone]);
     for (const n of [1, 2]) runner.dispatch(user('u', n, payload(String(n))));
-    await until(() => file('out') !== '' && file('gone') !== '', 'both first runs');
+    await until('both first runs', () => file('out') !== '' && file('gone') !== '');
     runner.replace(expand(['user=cat > DIR/new', kept]));
     runner.dispatch(user('u', 3, payload('3')));
     writeFileSync(`${folder}/go`, '');
@@ -457,7 +457,7 @@ describe('a module handler', () => {
       }`,
     );
     runner.dispatch(query('q'));
-    await until(() => context.lines.length > 0, 'the start');
+    await until('the start', () => context.lines.length > 0);
     await timeout.expire();
     await runner.stop();
     expect(context.lines).toEqual([

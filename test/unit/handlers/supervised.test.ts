@@ -30,7 +30,7 @@ describe('a supervised handler', () => {
     const { runner, expand, file } = supervisedRunner([]);
     const spec = expand(supervised('h', { run: 'echo > DIR/started; sleep 60' }));
     const run = runner.begin(spec, { input: new Uint8Array(), about: new Map(), subject: 'x' }, 'event', 1);
-    await until(() => file('started') !== '', 'the start');
+    await until('the start', () => file('started') !== '');
     run.stop(100, 'this node is giving up the duty');
     expect((await run.done).exit).toBe('terminated because this node is giving up the duty');
   });
@@ -48,7 +48,7 @@ describe('a supervised handler', () => {
     const run = 'echo x >> DIR/tries; echo "no such thing" >&2; exit 3';
     const { runner, context, file } = supervisedRunner([supervised('h', { run, retry })]);
     runner.dispatch(user('u', 1));
-    await until(() => runner.units[0]?.status.runs === 3, 'three tries');
+    await until('three tries', () => runner.units[0]?.status.runs === 3);
     await runner.stop();
     expect(file('tries')).toBe('x\nx\nx\n');
     expect(runner.history.of('h').map(({ attempt }) => attempt)).toEqual([3, 2, 1]);
@@ -62,7 +62,7 @@ describe('a supervised handler', () => {
     const run = 'if [ -e DIR/once ]; then echo done; else touch DIR/once; exit 1; fi';
     const { runner } = supervisedRunner([supervised('h', { run, retry })]);
     runner.dispatch(user('u', 1));
-    await until(() => runner.history.last('h')?.state === 'ok', 'the second try');
+    await until('the second try', () => runner.history.last('h')?.state === 'ok');
     await runner.stop();
     expect(runner.units[0]?.status).toMatchObject({ runs: 2, failures: 1 });
   });
@@ -73,7 +73,7 @@ describe('a supervised handler', () => {
       limits: { stopWaitMs: 20 },
     });
     runner.dispatch(user('u', 1));
-    await until(() => runner.units[0]?.status.runs === 1, 'the first try');
+    await until('the first try', () => runner.units[0]?.status.runs === 1);
     await runner.stop();
     expect(runner.units[0]?.status).toMatchObject({ runs: 1, failures: 1 });
   });
@@ -94,7 +94,7 @@ describe('a supervised handler', () => {
     const run = 'read n; touch DIR/started-$n; while [ ! -e DIR/go ]; do sleep 0.01; done';
     const { runner, folder } = supervisedRunner([supervised('h', { run, concurrency: 2 })]);
     for (const n of [1, 2, 3]) runner.dispatch(user('u', n, payload(String(n))));
-    await until(() => existsSync(`${folder}/started-1`) && existsSync(`${folder}/started-2`), 'two at once');
+    await until('two at once', () => existsSync(`${folder}/started-1`) && existsSync(`${folder}/started-2`));
     expect(existsSync(`${folder}/started-3`)).toBe(false);
     expect(runner.units[0]?.status).toMatchObject({ running: 2, queued: 1 });
     writeFileSync(`${folder}/go`, '');
@@ -118,10 +118,10 @@ describe('a supervised handler', () => {
     const timeout = holdTimers(600);
     const { runner, context, file } = supervisedRunner([supervised('h', { run, timeoutMs: 600 })]);
     runner.dispatch(user('u', 1));
-    await until(() => file('pid') !== '', 'the start');
+    await until('the start', () => file('pid') !== '');
     await timeout.expire();
     await runner.stop();
-    await until(() => !alive(Number(file('pid'))), 'the end of the child');
+    await until('the end of the child', () => !alive(Number(file('pid'))));
     expect(context.lines.at(-1)).toBe(
       "[ERR] Handler 'h' failed on user-event: u: ended after its timeout of 0.6s",
     );

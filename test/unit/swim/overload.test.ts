@@ -12,8 +12,8 @@ function settled(config): LoneSwim {
 }
 
 /** Lets time pass while every timer of the node fires `lateMs` late. */
-function pass(node: LoneSwim, ms: number, lateMs: number, until = (): boolean => false): void {
-  for (let passed = 0; passed < ms && !until(); passed += 100) {
+function pass(node: LoneSwim, ms: number, lateMs: number, isDone = (): boolean => false): void {
+  for (let passed = 0; passed < ms && !isDone(); passed += 100) {
     node.swim.lagged(node.now, lateMs);
     node.pass(100);
   }

@@ -44,7 +44,7 @@ export async function patchFleet(scene: Scene, duty: DutyWorkload): Promise<void
   stage.workloads.push(ownerWatch(scene, duty));
   const hosts = scene.hosts.filter(({ base }) => base !== off);
   const { state, targets = [] } = (await run(scene, hosts, duty)) ?? {};
-  await waitFor(stage, 'the duty has no owner', () => duty.isReady());
+  await passUntilOrFail(stage, 'the duty has no owner', () => duty.isReady());
   stage.workloads.pop();
   if (stage.violation !== undefined) return;
 
@@ -53,10 +53,10 @@ export async function patchFleet(scene: Scene, duty: DutyWorkload): Promise<void
   if (spared && handicap === 'no handicap' && !targets.some((one) => isFailure(one.state)))
     stage.fail('run-ends', `the run skips ${spared.node} in a healthy cluster: ${spared.reason}`);
   off?.start();
-  await waitFor(stage, 'the hosts do not all return', () => isFormed(stage));
+  await passUntilOrFail(stage, 'the hosts do not all return', () => isFormed(stage));
 }
 
-async function waitFor(stage: Stage, problem: string, isDone: () => boolean): Promise<void> {
+async function passUntilOrFail(stage: Stage, problem: string, isDone: () => boolean): Promise<void> {
   if (!(await passUntil(stage, isDone, MAX_WAIT_MS))) stage.fail('run-ends', problem);
 }
 
@@ -69,7 +69,7 @@ async function prepare(scene: Scene, duty: DutyWorkload): Promise<void> {
     host.base.reload();
   }
   await pass(scene.stage, RELOAD_MS);
-  await waitFor(scene.stage, 'the duty does not settle', () => duty.unsettled() === undefined);
+  await passUntilOrFail(scene.stage, 'the duty does not settle', () => duty.unsettled() === undefined);
 }
 
 /** Uses up the duty's redundancy, but leaves it its owner. Returns the host that is now off. */
@@ -90,7 +90,7 @@ async function impose(handicap: Handicap, scene: Scene, duty: DutyWorkload): Pro
   off[fault === 'power loss' ? 'losePower' : 'stop'](Number.POSITIVE_INFINITY);
   const hasNoticed = ({ agent }: Host): boolean =>
     agent?.running?.cluster.directory.member(off.name)?.status !== 'alive';
-  await waitFor(stage, `${off.name} stays alive`, () => !off.agent && stage.hosts.every(hasNoticed));
+  await passUntilOrFail(stage, `${off.name} stays alive`, () => !off.agent && stage.hosts.every(hasNoticed));
   return off;
 }
 
@@ -123,10 +123,11 @@ async function run(
     void reply.finally(() => {
       isAnswered = true;
     });
-    await waitFor(stage, 'a command does not return', () => isAnswered);
+    await passUntilOrFail(stage, 'a command does not return', () => isAnswered);
     return runToEnd(world, reply);
   };
-  const awaitEnd = (): Promise<void> => waitFor(stage, 'the run does not end', () => !hosts.some(isBusy));
+  const awaitEnd = (): Promise<void> =>
+    passUntilOrFail(stage, 'the run does not end', () => !hosts.some(isBusy));
   const mayReboot = voters.length === 0 || voters.length >= MIN_PROTECTED_VOTERS;
   const job = mayReboot && random.below(4) > 0 ? 'drain-and-reboot' : 'deploy';
   const batch = pick(random, [0, 0, 1, 2, 2, 3]);

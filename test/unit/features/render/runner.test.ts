@@ -166,7 +166,7 @@ describe('a renderer in an agent', () => {
       replace(x.target, content);
       put(`${x.target}.log`, '');
       await Promise.all([x.runner.renderNow(), y.runner.renderNow()]);
-      await until(() => text(`${x.target}.log`).length === 4);
+      await until(() => text(`${x.target}.log`).length === 4, { failFast: true });
       expect(text(`${x.target}.log`)).toMatch(/x\ny|y\nx/);
       expect(text(x.target).match(/10.0.0.2 a/g)).toHaveLength(2);
     }

@@ -37,7 +37,7 @@ describe('a persistent handler', () => {
   test('that dies is restarted after a backoff, and is recorded in the run history', async () => {
     const run = 'echo x >> DIR/lives; echo broken >&2; exit 4';
     const { runner, context, file } = supervisedRunner([supervised('h', { kind, run })]);
-    await until(() => file('lives').length >= 6, 'three lives');
+    await until('three lives', () => file('lives').length >= 6);
     await runner.abort();
     expect(runner.history.of('h').at(-1)).toMatchObject({
       cause: 'process',
@@ -54,7 +54,7 @@ describe('a persistent handler', () => {
     const spec = supervised('h', { kind, run, acknowledge: true, inFlight: 3 });
     const { runner, file } = supervisedRunner([spec], { limits: { stopWaitMs: 50 } });
     for (let n = 1; n <= 10; n += 1) runner.dispatch(user('u', n));
-    await until(() => lines(file('first')).length === 3, 'the window');
+    await until('the window', () => lines(file('first')).length === 3, { failFast: true });
     expect(runner.units[0]?.status).toMatchObject({ queued: 7, figures: { in_flight: 3, delivered: 0 } });
   });
 
@@ -64,7 +64,7 @@ describe('a persistent handler', () => {
     const spec = supervised('h', { kind, run, acknowledge: true, inFlight: 4, retry });
     const { runner, file } = supervisedRunner([spec]);
     for (let n = 1; n <= 8; n += 1) runner.dispatch(user('u', n, payload(String(n))));
-    await until(() => runner.units[0]?.status.figures['delivered'] === 8, 'all eight');
+    await until('all eight', () => runner.units[0]?.status.figures['delivered'] === 8);
     await runner.stop();
     expect(lines(file('lost')).map(({ id }) => id)).toEqual([1, 2, 3, 4]);
     const again = lines(file('out'));
@@ -88,7 +88,7 @@ describe('a persistent handler', () => {
     const { runner, file } = supervisedRunner([spec]);
     runner.dispatch(user('u', 1, payload('poison')));
     runner.dispatch(user('u', 2, payload('fine')));
-    await until(() => lines(file('out')).length === 1, 'the second');
+    await until('the second', () => lines(file('out')).length === 1, { failFast: true });
     expect(runner.units[0]?.status.dropped).toBe(1);
   });
 
@@ -96,7 +96,7 @@ describe('a persistent handler', () => {
     const run = `read -r line; echo '{"ack": 1, "answer": "fine"}'; cat > /dev/null`;
     const { runner, context } = supervisedRunner([supervised('h', { kind, run })]);
     runner.dispatch(query('load', { id: 77 }));
-    await until(() => context.answers.length === 1, 'the answer');
+    await until('the answer', () => context.answers.length === 1);
     expect(context.answers).toEqual([{ id: 77, text: 'fine' }]);
   });
 
@@ -106,9 +106,9 @@ describe('a persistent handler', () => {
     const spec = supervised('h', { kind, run, acknowledge: true, timeoutMs: 200 });
     const { runner, context, file } = supervisedRunner([spec]);
     runner.dispatch(user('u', 1));
-    await until(() => file('lives') === 'x\n', 'the first life');
+    await until('the first life', () => file('lives') === 'x\n');
     await timeout.expire();
-    await until(() => file('lives') === 'x\nx\n', 'the second life');
+    await until('the second life', () => file('lives') === 'x\nx\n');
     expect(context.lines).toContain(
       "[ERR] Handler 'h' has not read or acknowledged any event for 0.2s; terminating the handler",
     );
@@ -116,7 +116,7 @@ describe('a persistent handler', () => {
 
   test('that hangs buffers no more than its queue and the pipe hold', async () => {
     const { runner } = supervisedRunner([supervised('h', { kind, run: 'exec sleep 60', timeoutMs: 0 })]);
-    await until(() => runner.units[0]?.status.running === 1, 'the process');
+    await until('the process', () => runner.units[0]?.status.running === 1);
     const big = payload('x'.repeat(1_000));
     for (let n = 1; n <= 20_000; n += 1) {
       runner.dispatch(user('u', n, big));
@@ -141,12 +141,12 @@ describe('a persistent handler', () => {
   test('a reload that changes nothing leaves the process alone, a changed one gets a new process', async () => {
     const spec = supervised('h', { kind, run: 'echo $$ >> DIR/pids; cat >> DIR/out' });
     const { runner, expand, file, folder } = supervisedRunner([spec]);
-    await until(() => file('pids') !== '', 'the process');
+    await until('the process', () => file('pids') !== '');
     runner.replace([], [expand(spec)]);
     const changed = supervised('h', { kind, run: 'cat > DIR/new' });
     runner.replace([], [expand(changed)]);
     runner.dispatch(user('u', 1));
-    await until(() => file('new') !== '', 'the new process');
+    await until('the new process', () => file('new') !== '');
     expect(file('pids').trim().split('\n')).toHaveLength(1);
     writeFileSync(`${folder}/done`, '');
   });
@@ -157,9 +157,9 @@ describe('a persistent handler', () => {
     const spec = supervised('h', { kind, run, acknowledge: true, retry });
     const { runner, file } = supervisedRunner([spec], { limits: { stopWaitMs: 50 } });
     runner.dispatch(user('u', 1));
-    await until(() => file('pids') !== '', 'the process');
+    await until('the process', () => file('pids') !== '');
     runner.replace([], []);
-    await until(() => !alive(Number(file('pids'))), 'its end');
+    await until('its end', () => !alive(Number(file('pids'))));
     await runner.stop();
     expect(file('pids').trim().split('\n')).toHaveLength(1);
   });

@@ -21,10 +21,10 @@ describe('a state handler', () => {
   test('reads the whole view at the start and what is different at each change', async () => {
     const { runner, context, file } = supervisedRunner([supervised('h', { kind, run: 'cat >> DIR/out' })]);
     context.table = [member('b', { tags: new Map([['role', 'web']]) }), member('a')];
-    await until(() => inputs(file('out')).length === 1, 'the start');
+    await until('the start', () => inputs(file('out')).length === 1, { failFast: true });
     context.table = [member('c'), member('a', { port: 1 })];
     runner.dispatch(joined);
-    await until(() => inputs(file('out')).length === 2, 'the change');
+    await until('the change', () => inputs(file('out')).length === 2, { failFast: true });
     const [first, second] = inputs(file('out'));
     expect(first).toEqual({
       reason: 'start',
@@ -50,14 +50,14 @@ describe('a state handler', () => {
     const spec = supervised('h', { kind, run: 'cat >> DIR/out' });
     const { runner, context, expand, file } = supervisedRunner([spec]);
     context.table = [member('a')];
-    await until(() => inputs(file('out')).length === 1, 'the start');
-    await until(() => runner.units[0]?.status.runs === 1, 'its end');
+    await until('the start', () => inputs(file('out')).length === 1, { failFast: true });
+    await until('its end', () => runner.units[0]?.status.runs === 1);
     runner.dispatch(joined);
     runner.replace([], [expand(spec)]);
-    await until(() => (runner.units[0]?.status.figures['skipped'] ?? 0) > 0, 'the reload');
+    await until('the reload', () => (runner.units[0]?.status.figures['skipped'] ?? 0) > 0);
     expect(inputs(file('out'))).toHaveLength(1);
     runner.replace([], [expand(supervised('h', { kind, run: 'cat >> DIR/out; true' }))]);
-    await until(() => inputs(file('out')).length === 2, 'the new settings');
+    await until('the new settings', () => inputs(file('out')).length === 2, { failFast: true });
     expect(inputs(file('out'))[1]?.reason).toBe('reload');
   });
 
@@ -65,7 +65,7 @@ describe('a state handler', () => {
     const run = 'cat >> DIR/out; [ -e DIR/ok ] || { touch DIR/ok; exit 1; }';
     const { runner, context, file } = supervisedRunner([supervised('h', { kind, run })]);
     context.table = [member('a')];
-    await until(() => runner.history.last('h')?.state === 'ok', 'the second try');
+    await until('the second try', () => runner.history.last('h')?.state === 'ok');
     expect(inputs(file('out')).map(({ reason }) => reason)).toEqual(['start', 'retry']);
     expect(runner.history.of('h').map(({ attempt }) => attempt)).toEqual([2, 1]);
   });
@@ -73,16 +73,16 @@ describe('a state handler', () => {
   test('holds and reports a view that has become empty until it is approved', async () => {
     const { runner, context, file } = supervisedRunner([supervised('h', { kind, run: 'cat >> DIR/out' })]);
     context.table = [member('a')];
-    await until(() => runner.units[0]?.status.runs === 1, 'the start');
+    await until('the start', () => runner.units[0]?.status.runs === 1);
     context.table = [];
     runner.dispatch(joined);
-    await until(() => runner.units[0]?.status.state === 'held', 'the hold');
+    await until('the hold', () => runner.units[0]?.status.state === 'held');
     expect(inputs(file('out'))).toHaveLength(1);
     expect(context.lines).toContain(
       "[WARN] Handler 'h' is held back and still lists a (allow_empty: an empty view would replace a non-empty view); to override the hold and run the handler once, use 'reeve handlers approve h'",
     );
     expect(runner.units[0]?.approve?.()).toBe(true);
-    await until(() => inputs(file('out')).length === 2, 'the approved run');
+    await until('the approved run', () => inputs(file('out')).length === 2, { failFast: true });
     expect(inputs(file('out'))[1]).toMatchObject({ reason: 'approve', members: [] });
     expect(runner.units[0]?.approve?.()).toBe(false);
   });
@@ -90,12 +90,12 @@ describe('a state handler', () => {
   test('runs on request even if nothing changed, and with the kept members during a hold', async () => {
     const { runner, context, file } = supervisedRunner([supervised('h', { kind, run: 'cat >> DIR/out' })]);
     context.table = [member('a')];
-    await until(() => runner.units[0]?.status.runs === 1, 'the start');
+    await until('the start', () => runner.units[0]?.status.runs === 1);
     expect(await runner.units[0]?.again(undefined, 'rerun')).toMatchObject({ ok: true });
     expect(inputs(file('out'))).toHaveLength(2);
     context.table = [];
     runner.dispatch(joined);
-    await until(() => runner.units[0]?.status.state === 'held', 'the hold');
+    await until('the hold', () => runner.units[0]?.status.state === 'held');
     expect(await runner.units[0]?.again(undefined, 'rerun')).toMatchObject({ ok: true });
     expect(inputs(file('out'))[2]).toMatchObject({ members: [{ name: 'a' }], removed: [] });
   });
@@ -104,7 +104,7 @@ describe('a state handler', () => {
     const run = 'echo x >> DIR/out; until [ -e DIR/go ]; do sleep 0.01; done';
     const { runner, context, folder, file } = supervisedRunner([supervised('h', { kind, run })]);
     context.table = [member('a')];
-    await until(() => file('out') === 'x\n', 'the start');
+    await until('the start', () => file('out') === 'x\n');
     context.table = [];
     const again = runner.units[0]?.again(undefined, 'rerun');
     writeFileSync(join(folder, 'go'), '');

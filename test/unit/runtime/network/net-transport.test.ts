@@ -192,11 +192,14 @@ describe('NetTransport: limits', () => {
     expect(transport.counters.get('drop:dial-limit')).toBe(1);
     transport.closeStream(ids[0] as StreamId);
     let again: StreamId | undefined;
-    await until(() => {
-      const refusals = transport.counters.get('drop:dial-limit');
-      again = transport.openStream(to);
-      return transport.counters.get('drop:dial-limit') === refusals;
-    });
+    await until(
+      () => {
+        const refusals = transport.counters.get('drop:dial-limit');
+        again = transport.openStream(to);
+        return transport.counters.get('drop:dial-limit') === refusals;
+      },
+      { failFast: true },
+    );
     await until(() => inputs.some(({ id, input }) => id === again && input.type === 'opened'));
   });
 

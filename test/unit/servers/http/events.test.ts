@@ -1,6 +1,6 @@
 import { describe, expect, it, vi } from 'vitest';
 import type { HistoryType } from '../../../../src/api/history.ts';
-import { until } from '../rpc/harness.ts';
+import { until } from '../../../support/until.ts';
 import { rig } from './harness.ts';
 
 type Rig = Awaited<ReturnType<typeof rig>>;

@@ -1,6 +1,6 @@
 import { describe, expect, it, vi } from 'vitest';
 import type { HealthProblem } from '../../../../src/api/health.ts';
-import { until } from '../rpc/harness.ts';
+import { until } from '../../../support/until.ts';
 import { MEMBER, rig } from './harness.ts';
 
 const SLOW: HealthProblem = { what: 'score', severity: 'warning', text: 'it is slow', next: 'look at top' };
@@ -118,6 +118,6 @@ describe('HTTP clients', () => {
     await until(() => rigged.server.clients === 1);
     await rigged.server.close();
     expect(await rest).toBe('');
-    expect(rigged.server.clients).toBe(0);
+    await until(() => rigged.server.clients === 0);
   });
 });

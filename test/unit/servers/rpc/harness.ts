@@ -121,10 +121,5 @@ export async function rig(more: Partial<RpcServerOptions> = {}, backend = new Fa
   };
 }
 
-/** Resolves when `condition` holds; the loop turns between looks. */
-export async function until(condition: () => boolean): Promise<void> {
-  while (!condition()) await new Promise((resolve) => setImmediate(resolve));
-}
-
 export const ok = (seq: number) => ({ Error: '', Seq: seq });
 export const failed = (seq: number, error: string) => ({ Error: error, Seq: seq });

@@ -26,7 +26,7 @@ const ack = (seqNo: number, payload: Uint8Array | null = NO_PAYLOAD): Uint8Array
   encodeAck({ seqNo, payload });
 
 /** Lets time pass until something of this type goes out; returns those messages. */
-function until(node: LoneSwim, type: number, limitMs = 5000): { ip: string; body: Uint8Array }[] {
+function runUntilSent(node: LoneSwim, type: number, limitMs = 5000): { ip: string; body: Uint8Array }[] {
   for (let waited = 0; waited <= limitMs; waited += 5) {
     const found = node.takeSent().filter(({ message }) => message[0] === type);
     if (found.length > 0) return found.map(({ to, message }) => ({ ip: to.ip, body: message.subarray(1) }));
@@ -39,7 +39,7 @@ function until(node: LoneSwim, type: number, limitMs = 5000): { ip: string; body
 function pinging(options: Parameters<typeof loneSwim>[0] = {}) {
   const node = loneSwim({ ...PROBING, ...options });
   node.meet('b');
-  const [ping] = until(node, MessageType.ping);
+  const [ping] = runUntilSent(node, MessageType.ping);
   if (ping === undefined) throw new Error('no ping');
   return { node, seq: decodePing(ping.body).seqNo };
 }
@@ -63,7 +63,7 @@ describe('a direct ping', () => {
     const { node, seq } = pinging();
     expect(seq).toBe(1);
     node.receive(ack(1));
-    const [second] = until(node, MessageType.ping);
+    const [second] = runUntilSent(node, MessageType.ping);
     const { sourceAddr, ...rest } = decodePing(second!.body);
     expect(rest).toEqual({ seqNo: 2, node: 'b', sourcePort: HERE.port, sourceNode: 'a' });
     expect([...sourceAddr]).toEqual([10, 0, 0, 1]);
@@ -103,7 +103,7 @@ describe('a direct ping', () => {
   it('to a suspect carries the suspicion and nothing else, in one compound', () => {
     const node = loneSwim(PROBING);
     node.meet('b');
-    expect(until(node, MessageType.indirectPing, 1500)).toEqual([]);
+    expect(runUntilSent(node, MessageType.indirectPing, 1500)).toEqual([]);
     const found = (): boolean => node.swim.members.get('b')?.status === 'suspect';
     while (!found()) node.pass(10);
     node.takeSent();
@@ -122,9 +122,9 @@ describe('a direct ping', () => {
 describe('the indirect phase', () => {
   /** Members b … f, of which b … are not told apart; returns the probed one and what the relays were asked. */
   function indirect(node: LoneSwim) {
-    const [ping] = until(node, MessageType.ping);
+    const [ping] = runUntilSent(node, MessageType.ping);
     const target = decodePing(ping!.body);
-    const requests = until(node, MessageType.indirectPing, 400).map(({ ip, body }) => ({
+    const requests = runUntilSent(node, MessageType.indirectPing, 400).map(({ ip, body }) => ({
       ip,
       ...decodeIndirectPing(body),
     }));
@@ -222,7 +222,7 @@ describe('the indirect phase', () => {
     (why) => {
       const node = loneSwim(PROBING);
       node.meet('b', 'c', 'd');
-      const [ping] = until(node, MessageType.ping);
+      const [ping] = runUntilSent(node, MessageType.ping);
       const { node: name } = decodePing(ping!.body);
       const { address } = node.swim.members.get(name)!.facts;
       node.swim.undeliverable(node.now, { ...address, port: 1 }, why);
@@ -239,7 +239,7 @@ describe('the indirect phase', () => {
     node.meet('b');
     while (node.swim.healthScore === 0) node.pass(10);
     node.takeSent();
-    const [ping] = until(node, MessageType.ping);
+    const [ping] = runUntilSent(node, MessageType.ping);
     node.swim.undeliverable(node.now, B, 'unreachable');
     node.receive(ack(decodePing(ping!.body).seqNo));
     expect(node.swim.counters.get('probe:succeeded')).toBe(1);
@@ -273,7 +273,7 @@ describe('the ping over a stream', () => {
   ])('is tried only if it makes sense: %s', (_case, options, vsn, streams) => {
     const node = loneSwim({ ...PROBING, ...options });
     node.receive(aliveOf('b', 2, { vsn: Uint8Array.from(vsn) }));
-    until(node, MessageType.ping);
+    runUntilSent(node, MessageType.ping);
     node.pass(900);
     expect(node.streams.size).toBe(streams);
   });
@@ -349,7 +349,7 @@ describe('the schedule', () => {
     const { node } = pinging();
     while (node.swim.healthScore === 0) node.pass(10);
     node.takeSent();
-    const [ping] = until(node, MessageType.ping);
+    const [ping] = runUntilSent(node, MessageType.ping);
     expect(ping).toBeDefined();
     const start = node.now;
     const before = node.swim.counters.get('probe:indirect')!;

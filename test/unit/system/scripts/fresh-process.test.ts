@@ -13,7 +13,7 @@ import { alive, realRunner, supervised, supervisedRunner } from '../../handlers/
 async function runOnce(runner: HandlerRunner): Promise<void> {
   const id = (runner.units[0]?.status.runs ?? 0) + 1;
   runner.dispatch(query('q', { id }));
-  await until(() => runner.units[0]?.status.runs === id, `run ${id}`);
+  await until(`run ${id}`, () => runner.units[0]?.status.runs === id);
 }
 
 describe('a handler line', () => {

@@ -197,8 +197,8 @@ describe('an interrupted run', () => {
     const spec = supervised('h', { run: 'cat >> DIR/out', rerunInterrupted });
     const { runner, context, file } = supervisedRunner([spec], { history: open() });
     await until(
-      () => runner.units[0]?.status.queued === 0 && runner.units[0].status.running === 0,
       'the repetition',
+      () => runner.units[0]?.status.queued === 0 && runner.units[0].status.running === 0,
     );
     await runner.stop();
     expect(

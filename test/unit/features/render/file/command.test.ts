@@ -21,7 +21,7 @@ async function timeOut(setup: string) {
   const timeout = holdTimers(100);
   const ready = files.path('ready');
   const record = run(sh(`${setup}; : > ${ready}; wait`), { timeoutMs: 100 });
-  await until(() => existsSync(ready), 'the start');
+  await until('the start', () => existsSync(ready));
   await timeout.expire();
   return record;
 }

@@ -6,8 +6,9 @@ import type { WireValue } from '../../../../../src/servers/rpc/protocol.ts';
 import { encodeFrame } from '../../../../../src/servers/rpc/wire/codec.ts';
 import type { ClientQueryRecord } from '../../../../../src/servers/rpc/wire/records.ts';
 import { holdTimers } from '../../../../support/held-timers.ts';
+import { until } from '../../../../support/until.ts';
 import { member, NO_REPORT } from '../fake-backend.ts';
-import { HOST, rig, until } from '../harness.ts';
+import { HOST, rig } from '../harness.ts';
 
 /** An agent made of raw bytes: agrees to the handshake, then does as the test says. */
 async function scripted(onRequest: (socket: Socket, turn: number) => void) {

@@ -1,8 +1,9 @@
 import { beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { CodedError } from '../../../../../src/base/errors.ts';
 import type { KeyReport } from '../../../../../src/base/requests.ts';
+import { until } from '../../../../support/until.ts';
 import { FakeBackend, member, NO_REPORT } from '../fake-backend.ts';
-import { failed, ok, rig, until } from '../harness.ts';
+import { failed, ok, rig } from '../harness.ts';
 
 const NO_KEYS = { Keys: null, Messages: {}, NumErr: 0, NumNodes: 0, NumResp: 0 };
 

@@ -18,8 +18,9 @@ import { RpcServer } from '../../../../../src/servers/rpc/server/server.ts';
 import { folderOfFile } from '../../../../support/folder.ts';
 import { hasRootTo } from '../../../../support/host/root.ts';
 import { member } from '../../../../support/member.ts';
+import { until } from '../../../../support/until.ts';
 import { FakeBackend } from '../fake-backend.ts';
-import { HOST, ok, RawClient, rig, until } from '../harness.ts';
+import { HOST, ok, RawClient, rig } from '../harness.ts';
 
 const folder = folderOfFile();
 

@@ -4,8 +4,9 @@ import { COMMANDS, type CommandName } from '../../../../../src/servers/rpc/proto
 import { COMMAND_TABLE } from '../../../../../src/servers/rpc/server/commands/index.ts';
 import { encodeFrame } from '../../../../../src/servers/rpc/wire/codec.ts';
 import { holdTimers } from '../../../../support/held-timers.ts';
+import { until } from '../../../../support/until.ts';
 import { member } from '../fake-backend.ts';
-import { failed, ok, rig, until } from '../harness.ts';
+import { failed, ok, rig } from '../harness.ts';
 
 describe('handshake', () => {
   it('any other command first is refused and the connection closed', async () => {
@@ -284,7 +285,7 @@ describe('requests', () => {
     const client = await rigged.client();
     const requests = Array.from({ length: 1_000 }, (_, i) => encodeFrame({ Command: 'stats', Seq: i + 1 }));
     client.socket.write(Buffer.concat(requests));
-    await until(() => calls.length > 0);
+    await until(() => calls.length > 0, { pollMs: 0 });
     expect(calls.length).toBeLessThan(20);
     await client.read(2_000);
     expect(calls).toHaveLength(1_000);

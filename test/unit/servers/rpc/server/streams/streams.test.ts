@@ -6,8 +6,9 @@ import { MAX_UNREAD_BYTES, SLOW_CLIENT_BYTES } from '../../../../../../src/serve
 import { passesLevel } from '../../../../../../src/servers/rpc/server/streams/monitor.ts';
 import { PendingQueries } from '../../../../../../src/servers/rpc/server/streams/pending.ts';
 import { MAX_STREAMS } from '../../../../../../src/servers/rpc/server/streams/table.ts';
+import { until } from '../../../../../support/until.ts';
 import { FakeBackend, member } from '../../fake-backend.ts';
-import { failed, ok, rig, until } from '../../harness.ts';
+import { failed, ok, rig } from '../../harness.ts';
 
 function user(name: string, more: Partial<UserEvent> = {}): UserEvent {
   return { type: 'user', ltime: 1, name, payload: null, coalesce: false, ...more };

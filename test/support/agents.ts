@@ -1,17 +1,17 @@
-import { type ChildProcess, spawn } from 'node:child_process';
-import { existsSync } from 'node:fs';
+import { type ChildProcess, execFileSync, type SpawnOptions, spawn } from 'node:child_process';
+import { once } from 'node:events';
 import { createConnection } from 'node:net';
-import { dirname, join } from 'node:path';
-import { fileURLToPath } from 'node:url';
-import { SERF_BIN } from '../support/interop.ts';
+import { join } from 'node:path';
+import { SERF_BIN } from './interop.ts';
+import { until } from './until.ts';
 
 /**
- * Real daemons for tests of mixed clusters: Serf's agent and ours, each on a loopback address of its own with the
+ * Starts the built program, Serf and other processes. `startReeve` and `startSerf` give each agent a loopback address with the
  * default ports. Call `stopAll` in `afterAll` or `afterEach`; whatever is forgotten dies with the test process.
  */
 
-const ROOT = join(dirname(fileURLToPath(import.meta.url)), '..', '..');
-const BUILT = join(ROOT, 'dist', 'bin', 'agent.js');
+/** The built program. `npm test` and `npm run bench` rebuild it if it is stale. */
+export const AGENT = join(import.meta.dirname, '../../dist/bin/agent.js');
 
 /** Both agents print this after `-join` has completed. They print `agent running!` and answer RPC requests before that. */
 const STARTED = 'Log data will now stream in';
@@ -20,7 +20,6 @@ const START_TIMEOUT_MS = 30_000;
 const CLI_TIMEOUT_MS = 60_000;
 /** A graceful leave takes a second and a little gossip; after this long the daemon is killed. */
 const STOP_TIMEOUT_MS = 10_000;
-const POLL_MS = 50;
 /** More than any test looks at. */
 const MAX_LOG_CHARS = 8 << 20;
 
@@ -57,12 +56,22 @@ export interface DaemonOptions {
   readonly env?: Readonly<Record<string, string>>;
 }
 
-export interface CliOptions {
+export interface ProgramOptions extends SpawnOptions {
+  /** Words before the program, such as those that change its namespace or privileges. */
+  readonly within?: readonly string[];
+  /** By default, `env` adds to the test's environment. If false, it adds only to `PATH`. */
+  readonly inheritsEnv?: boolean;
+}
+
+export interface CliOptions extends ProgramOptions {
   /** Whose command line: by default that of the daemon's own kind. */
   readonly via?: Kind;
-  readonly env?: Readonly<Record<string, string>>;
+  readonly input?: string;
   readonly timeoutMs?: number;
 }
+
+/** A process, and everything that it has printed so far. */
+export type Running = ChildProcess & { output(): string };
 
 /** A running agent. */
 export interface Daemon {
@@ -119,12 +128,12 @@ export async function stopAll(): Promise<void> {
   await Promise.all([...running].map(evict));
 }
 
-/** Kills a process if it is still running, and waits until it has exited. */
+/** Kills a process if it is still running, and waits until its output has ended. */
 async function evict(child: ChildProcess | undefined): Promise<void> {
   if (child === undefined) return;
   child.kill('SIGCONT');
   child.kill('SIGKILL');
-  await waitFor('a killed daemon to end', () => !running.has(child), 10_000);
+  await until('a killed daemon to end', () => !running.has(child), 10_000);
 }
 
 /** Runs Serf's command line. */
@@ -137,40 +146,26 @@ export function reeveCli(args: readonly string[], options: CliOptions = {}): Pro
   return runProgram([...reeveCommand(), ...args], options);
 }
 
-/** A client command of `via`, still running: for streams that a signal or the agent ends. */
-export function spawnCli(via: Kind, args: readonly string[]): ChildProcess & { output(): string } {
-  const [program = '', ...rest] = via === 'serf' ? [serfBinary()] : reeveCommand();
-  const child = spawn(program, [...rest, ...args], { stdio: ['ignore', 'pipe', 'pipe'], env: cleanEnv({}) });
-  track(child);
-  return Object.assign(child, { output: collect(child) });
+/** Runs our command line synchronously, and returns its standard output. Throws if the command fails. */
+export function reeveOutput(args: readonly string[], program = AGENT): string {
+  return execFileSync(process.execPath, [program, ...args], {
+    encoding: 'utf8',
+    stdio: 'pipe',
+    env: cleanEnv({}),
+  });
 }
 
-/**
- * Polls `probe` until it returns something other than `undefined`, `false` or `null`, and returns that. A probe that
- * throws has not succeeded yet. Rejects after `timeoutMs`, naming what was waited for and the last error.
- */
-export async function waitFor<T>(
-  description: string,
-  probe: () => T | undefined | false | null | Promise<T | undefined | false | null>,
-  timeoutMs = 20_000,
-): Promise<T> {
-  const deadline = performance.now() + timeoutMs;
-  let last: unknown;
-  for (;;) {
-    try {
-      const found = await probe();
-      if (found !== undefined && found !== false && found !== null) return found;
-    } catch (error) {
-      last = error;
-    }
-    if (performance.now() > deadline) {
-      throw new Error(
-        `waited ${timeoutMs} ms for ${description}${last === undefined ? '' : `: ${String(last)}`}`,
-        { cause: last },
-      );
-    }
-    await new Promise((resolve) => setTimeout(resolve, POLL_MS));
-  }
+/** Starts reeve with exactly these arguments, and does not wait. `program` selects another build, such as an earlier release. */
+export function spawnReeve(
+  args: readonly string[],
+  options: ProgramOptions & { readonly program?: string } = {},
+): Running {
+  return startProgram([process.execPath, options.program ?? AGENT, ...args], options);
+}
+
+/** Starts Serf with exactly these arguments, and does not wait. */
+export function spawnSerf(args: readonly string[], options: ProgramOptions = {}): Running {
+  return startProgram([serfBinary(), ...args], options);
 }
 
 /** Waits until `daemon` lists `name` with this status, and returns the entry. */
@@ -180,7 +175,7 @@ export function waitForMember(
   status: string,
   timeoutMs = 20_000,
 ): Promise<ListedMember> {
-  return waitFor(
+  return until(
     `${daemon.name} to see ${name} as ${status}`,
     async () => {
       const member = (await daemon.members()).get(name);
@@ -195,10 +190,9 @@ function serfBinary(): string {
   return SERF_BIN;
 }
 
-/** Our command line: the sources, or with REEVE_TEST_BUILT=1 what `npm run build` made of them. */
+/** Our command line, for use in a script. */
 export function reeveCommand(): string[] {
-  if (process.env['REEVE_TEST_BUILT'] === '1' && existsSync(BUILT)) return [process.execPath, BUILT];
-  return [process.execPath, '--import', import.meta.resolve('tsx'), join(ROOT, 'bin', 'agent.ts')];
+  return [process.execPath, AGENT];
 }
 
 async function startDaemon(
@@ -216,16 +210,11 @@ async function startDaemon(
     '-profile=local',
     '-log-level=debug',
   ];
-  const [program = '', ...rest] = [...within, ...command];
   const place = [...within, ip].join(' ');
   await evict(tenants.get(place));
-  const child = spawn(program, [...rest, ...before, ...flags, ...args], {
-    stdio: ['ignore', 'pipe', 'pipe'],
-    env: cleanEnv(options.env ?? {}),
-  });
-  track(child);
+  const child = startProgram([...command, ...before, ...flags, ...args], { within, env: options.env });
   tenants.set(place, child);
-  const logs = collect(child);
+  const logs = child.output;
   let ended = false;
   const gone = new Promise<number | null>((resolve) => {
     child.once('close', (code) => {
@@ -233,7 +222,7 @@ async function startDaemon(
       resolve(code);
     });
   });
-  await waitFor(
+  await until(
     `${kind} agent ${name} on ${ip} to start`,
     async () => ended || (logs().includes(STARTED) && (await accepts(ip, RPC_PORT))),
     START_TIMEOUT_MS,
@@ -255,7 +244,7 @@ async function startDaemon(
     pid: child.pid ?? -1,
     cli,
     members: async () => {
-      // The compiled one starts at once; ours would spend most of a poll in loading its sources.
+      // The compiled one starts at once; ours would spend most of a poll in starting Node.js.
       const { stdout } = await cli(
         ['members', '-format=json'],
         SERF_BIN === undefined ? {} : { via: 'serf' },
@@ -274,6 +263,29 @@ async function startDaemon(
       return code;
     },
   };
+}
+
+/** Starts a program that dies with the test process, and by `stopAll`. The caller reads its output. */
+export function launch(command: readonly string[], options: ProgramOptions = {}): ChildProcess {
+  const [program = '', ...args] = [...(options.within ?? []), ...command];
+  const child = spawn(program, args, {
+    stdio: ['ignore', 'pipe', 'pipe'],
+    ...options,
+    env: cleanEnv(options),
+  });
+  track(child);
+  return child;
+}
+
+/** Like `launch`, but collects the output. */
+export function startProgram(command: readonly string[], options: ProgramOptions = {}): Running {
+  const child = launch(command, options);
+  return Object.assign(child, { output: collect(child) });
+}
+
+/** Kills a process if it is still running, and waits until it has exited. */
+export async function kill(child: ChildProcess | undefined): Promise<void> {
+  if (child?.kill('SIGKILL')) await once(child, 'exit');
 }
 
 /** Sees to it that `child` dies with the test process, and by `stopAll`. */
@@ -296,14 +308,14 @@ export function collect(child: ChildProcess): () => string {
 
 /** Runs a program to its end. */
 export function runProgram(command: readonly string[], options: CliOptions = {}): Promise<Finished> {
-  const [program = '', ...args] = command;
-  const child = spawn(program, args, { stdio: ['ignore', 'pipe', 'pipe'], env: cleanEnv(options.env ?? {}) });
-  track(child);
+  const stdin = options.input === undefined ? 'ignore' : 'pipe';
+  const child = launch(command, { ...options, stdio: [stdin, 'pipe', 'pipe'] });
+  child.stdin?.end(options.input);
   const timer = setTimeout(() => child.kill('SIGKILL'), options.timeoutMs ?? CLI_TIMEOUT_MS);
   const stdout: Buffer[] = [];
   const stderr: Buffer[] = [];
-  child.stdout.on('data', (chunk: Buffer) => stdout.push(chunk));
-  child.stderr.on('data', (chunk: Buffer) => stderr.push(chunk));
+  child.stdout?.on('data', (chunk: Buffer) => stdout.push(chunk));
+  child.stderr?.on('data', (chunk: Buffer) => stderr.push(chunk));
   return new Promise((resolve, reject) => {
     child.once('error', reject);
     child.once('close', (code) => {
@@ -314,8 +326,8 @@ export function runProgram(command: readonly string[], options: CliOptions = {})
 }
 
 /** The test's environment without what would lead a command to another agent. */
-function cleanEnv(more: Readonly<Record<string, string>>): NodeJS.ProcessEnv {
-  const env: NodeJS.ProcessEnv = { ...process.env };
+function cleanEnv({ env: more, inheritsEnv = true }: ProgramOptions): NodeJS.ProcessEnv {
+  const env: NodeJS.ProcessEnv = inheritsEnv ? { ...process.env } : { PATH: process.env['PATH'] };
   for (const name of ['SERF_RPC_ADDR', 'SERF_RPC_AUTH', 'REEVE_RPC_ADDR', 'REEVE_RPC_AUTH']) delete env[name];
   return { ...env, ...more };
 }
