@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { type Running, reeveCli, spawnReeve, stopAll } from '../support/agents.ts';
 import { type HostNetwork, NO_NAMESPACES, namespaceNetwork } from '../support/host/network.ts';
+import { until } from '../support/until.ts';
 
 /** What a person is told on a host that is cut off: that it is this host, and not all the others. */
 
@@ -27,9 +28,15 @@ describe.skipIf(NO_NAMESPACES !== undefined)('a host that is isolated from the n
       const words = ['run', ...flags, join, '-retry-interval=1s', socket(host)];
       agents.push(spawnReeve(words, { within: network.enter(host) }));
     }
-    await expect.poll(async () => (await members()).stdout.match(/alive/g)?.length, POLL).toBe(2);
+    await until(async () => (await members()).stdout.match(/alive/g)?.length === 2, {
+      limitMs: POLL.timeout,
+      pollMs: POLL.interval,
+    });
     // An agent reports silence only after its first gossip, which the other host sends when its join completes.
-    await expect.poll(agents[1].output, POLL).toContain('Join completed');
+    await until(() => agents[1].output().includes('Join completed'), {
+      limitMs: POLL.timeout,
+      context: agents[1].output,
+    });
   }, 120_000);
 
   afterAll(async () => {

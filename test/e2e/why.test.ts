@@ -6,6 +6,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { HistoryPage } from '../../src/api/history.ts';
 import { kill, reeveOutput, spawnReeve, stopAll } from '../support/agents.ts';
 import { type HostNetwork, NO_NAMESPACES, namespaceNetwork } from '../support/host/network.ts';
+import { until } from '../support/until.ts';
 
 /** What `reeve why` says of real faults on real hosts. Many more, in virtual time: test/unit/features/why. */
 
@@ -24,7 +25,10 @@ describe.skipIf(NO_NAMESPACES !== undefined)('reeve why', () => {
     network = await namespaceNetwork(HOSTS);
     for (const host of HOSTS) start(host);
     for (const host of HOSTS)
-      await expect.poll(() => agent(host, 'members').match(/alive/g)?.length, POLL).toBe(HOSTS.length);
+      await until(() => agent(host, 'members').match(/alive/g)?.length === HOSTS.length, {
+        limitMs: POLL.timeout,
+        pollMs: POLL.interval,
+      });
   }, 120_000);
 
   afterAll(async () => {
