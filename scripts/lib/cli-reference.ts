@@ -1,6 +1,6 @@
 import type { Command } from '../../src/cli/command.ts';
 import { COMMANDS } from '../../src/cli/commands/index.ts';
-import type { Flag } from '../../src/cli/flags.ts';
+import { type Flag, type FlagTable, FORMAT_FLAGS, RPC_FLAGS } from '../../src/cli/flags.ts';
 import { usageOf } from '../../src/cli/program.ts';
 
 /** Generates the command reference in docs/cli.md from the command definitions. */
@@ -8,6 +8,10 @@ import { usageOf } from '../../src/cli/program.ts';
 /** Markers around the generated part of the page. */
 const START = '<!-- Made from the source by npm run docs; edit the commands, not these lines. -->';
 const END = '<!-- End of what is made from the source. -->';
+
+const SHARED_FLAGS: FlagTable = { ...FORMAT_FLAGS, ...RPC_FLAGS };
+
+type NamedFlag = readonly [name: string, flag: Flag];
 
 /** Returns `page` with its reference regenerated. */
 export async function withReference(page: string): Promise<string> {
@@ -26,7 +30,12 @@ async function reference(): Promise<string> {
   for (const [name, [describe, load]] of entries) {
     sections.push(section(name, describe, (await load()).command, run));
   }
-  return ['| Command | |\n| --- | --- |', ...rows, '', ...sections].join('\n');
+  const shared = [
+    '### Shared flags\n',
+    "Each command's section names the shared flags that the command accepts.\n",
+    ...flagTable(Object.entries(SHARED_FLAGS)),
+  ];
+  return ['| Command | |\n| --- | --- |', ...rows, '', ...shared, ...sections].join('\n');
 }
 
 function section(name: string, summary: string, command: Command, run: Command): string {
@@ -47,17 +56,26 @@ function section(name: string, summary: string, command: Command, run: Command):
 
 /**
  * Renders a command's options table. A command that accepts every option of `run` links to the options table
- * of `run` instead.
+ * of `run` instead. A shared flag is only named, unless the command gives it another meaning.
  */
 function options(command: Command, run: Command): string[] {
   const shown = Object.entries(command.builder);
   const inherits =
     command !== run && Object.keys(run.builder).every((name) => Object.hasOwn(command.builder, name));
   const flags = inherits ? shown.filter(([name]) => !Object.hasOwn(run.builder, name)) : shown;
+  const isShared = ([name, flag]: NamedFlag): boolean => SHARED_FLAGS[name] === flag;
+  const shared = flags.filter(isShared).map(([name]) => `\`-${name}\``);
+  return [
+    ...(inherits ? ['All of [run](#reeve-run), and:\n'] : []),
+    ...flagTable(flags.filter((flag) => !isShared(flag))),
+    ...(shared.length === 0 ? [] : [`[Shared flags](#shared-flags): ${shared.join(', ')}.\n`]),
+  ];
+}
+
+function flagTable(flags: readonly NamedFlag[]): string[] {
   if (flags.length === 0) return [];
   const rows = flags.map(([name, flag]) => `| \`-${name}${valueWord(flag)}\` | ${escaped(flag.describe)} |`);
-  const all = inherits ? ['All of [run](#reeve-run), and:\n'] : [];
-  return [...all, '| Option | |\n| --- | --- |', ...rows, ''];
+  return ['| Option | |\n| --- | --- |', ...rows, ''];
 }
 
 function valueWord({ type, value = 'value' }: Flag): string {

@@ -102,7 +102,7 @@ These rules apply to configuration files, templates, key and token files, keyrin
 lists and recipes:
 
 - A file must be encoded in UTF-8 or UTF-16, with or without a byte order mark. Any other encoding, or a NUL byte, causes a warning
-  in a configuration file, template, key, token or tags file, is accepted in a seed list, and is an error elsewhere. An invalid byte
+  in a configuration file, template, key, token or tags file, is accepted in a seed list, and is an error elsewhere. UTF-32 and damaged UTF-16 are always errors. An invalid byte
   is read as U+FFFD, except in a template, which copies it. The message names the file, the line and the likely encoding. To convert a file, run \`iconv -f WINDOWS-1252 -t UTF-8 FILE\`.
 - Lines may end in LF, CRLF or CR. A template's line endings are copied to its output.
 
@@ -157,7 +157,7 @@ function fieldRows(fields: BlockFields, prefix: string): readonly string[] {
     const type =
       field.type === 'string' && field.choices !== undefined
         ? field.choices.join(', ')
-        : TYPE_LABELS[field.type];
+        : (field.typeText ?? TYPE_LABELS[field.type]);
     return [`| \`${prefix}${name}\` | ${type} | ${fieldDefault(field)} | ${field.doc} |`, ...inner];
   });
 }

@@ -27,6 +27,8 @@ export type BlockField = Exclude<ValueType, { readonly type: 'blocks' }> & {
   readonly default?: string | number | boolean | readonly string[];
   /** The text that the reference page shows as the default. Used if the default is computed or absent. */
   readonly defaultText?: string;
+  /** The text that the reference page shows as the type. Used if the field accepts only some values of `type`. */
+  readonly typeText?: string;
   /** Marks a nested block as optional. The block's value is undefined unless the block is configured. */
   readonly optional?: true;
 };

@@ -61,14 +61,14 @@ export const RPC_FLAGS = {
     ifEmpty: 'Error connecting to Serf agent: dial tcp: missing address; the value of -rpc-addr is empty',
     value: 'address',
     describe:
-      'RPC address of the agent: host:port or unix:path. Default: SERF_RPC_ADDR, then the local socket, then 127.0.0.1:7373.',
+      'RPC address of the agent: host:port or unix:path. Default: REEVE_RPC_ADDR, SERF_RPC_ADDR, the local socket, then 127.0.0.1:7373.',
   },
   'rpc-auth': {
     type: 'string',
     group: 'Agent:',
     value: 'key',
     describe:
-      'RPC auth key of the agent. Default: SERF_RPC_AUTH. Prefer the environment variable, because other users of this host can see command-line flags.',
+      'RPC auth key of the agent. Default: REEVE_RPC_AUTH, then SERF_RPC_AUTH. Prefer the environment variables, because other users of this host can see command-line flags.',
   },
 } as const satisfies FlagTable;
 

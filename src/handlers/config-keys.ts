@@ -34,7 +34,10 @@ export const HANDLER_FIELDS = {
     defaultText: 'all',
     doc: 'For `state` handlers: the keys of the [cluster settings](settings.md) that the handler receives. Changes to other keys do not trigger the handler. An empty list selects no settings.',
   },
-  timeout: PROGRAM_FIELDS.timeout,
+  timeout: {
+    ...PROGRAM_FIELDS.timeout,
+    doc: 'Maximum run time of the handler. For a `persistent` handler, the timeout is instead the time that the handler may take to acknowledge an event or to read its input. 0 disables the limit.',
+  },
   stop_grace: PROGRAM_FIELDS.stop_grace,
   queue: {
     type: 'block',
@@ -89,7 +92,7 @@ export const HANDLER_FIELDS = {
   rerun_interrupted: {
     type: 'bool',
     default: false,
-    doc: 'If the agent dies during a run, repeat that run once when the agent starts again. Only for `classic` handlers. Requires a state directory.',
+    doc: 'If the agent crashes or is killed during a run, repeat that run once when the agent starts again. Only for `classic` handlers. Requires a state directory.',
   },
   ...ofStateHandlers(POLICY_FIELDS),
   acknowledge: {

@@ -10,12 +10,12 @@ export const command = defineCommand({
   offers: ['members'],
   examples: [
     ['db3', 'Stop reconnecting to the failed member db3'],
-    ['-prune db3', 'Also remove db3 from the member list immediately'],
+    ['-prune db3', 'Also reap db3 immediately'],
   ],
   describe:
-    'Forces a member into the "left" state. Use this command for failed members that will not return; otherwise the cluster lists them as failed for a day. A member that is still alive rejoins automatically.',
+    'Forces a member into the "left" state. Use this command for failed or stopped members that will not return; otherwise they are expected back for a day. A member that is still alive rejoins automatically.',
   builder: {
-    prune: { type: 'boolean', describe: 'Remove the member from the member list.' },
+    prune: { type: 'boolean', describe: 'Reap the member: delete it from the member list.' },
     ...RPC_FLAGS,
   },
   handler: async ({ _: args, ...flags }, context) => {

@@ -46,7 +46,7 @@ export const command = defineCommand({
   ],
   describe: [
     'With a token, makes this host a member of an encrypted cluster. Verifies the token against a member, saves the key, enables and starts the reeve service, and waits until a member has reached this host. The command is idempotent, and replaces a different key only with -force. If no systemd unit uses the configuration directory, it only writes the files and prints the command that starts the agent.',
-    'Addresses after the token find members if the hosts in the token are gone. They take every form of retry_join, such as a DNS name, srv+ or exec:, and are saved there. The configured retry_join is tried too.',
+    'Addresses after the token find members if the hosts in the token no longer exist. They take every form of retry_join, such as a DNS name, srv+ or exec:, and are saved there. The configured retry_join is tried too.',
     "The token is a secret, and sudo's log and ps show arguments. To avoid that, use - or -token-file. The flags -tag, -ephemeral, -force, -iface, -advertise, -timeout, -config-dir and -token-file apply only to a token.",
     'Without a token, joins the running agent to a cluster through at least one existing member. Each address is a host name or an IP address, with an optional gossip port. The default is the gossip port that the local agent listens on.',
   ].join('\n\n'),

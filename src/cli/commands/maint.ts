@@ -43,7 +43,7 @@ export const command = defineCommand({
   command: 'maint [on|off] [reason..]',
   offers: [['on', 'off']],
   examples: [
-    ['', 'List members and services in maintenance mode, with the start time and reason'],
+    ['', 'List members and services in maintenance, with the start time and reason'],
     ['on new disk -for=2h', 'Take this host out of service for two hours, with the reason "new disk"'],
     ['on -wait', 'Take this host out of service, and wait until the load balancers have confirmed'],
     ['off', 'Return this host to service'],
@@ -51,8 +51,8 @@ export const command = defineCommand({
     ['on -node=web3 kernel', 'Take web3 out of service (web3 must set remote_maint)'],
   ],
   describe: [
-    'Turns maintenance mode on or off. A host in maintenance mode remains a member, but load balancers managed by reeve send no new traffic to the host. All members can see who started the maintenance and why. Maintenance mode persists across restarts of the agent or the host. With -for, maintenance mode ends automatically.',
-    'With -service, maintenance mode applies to one service, and the other services of the host keep receiving traffic. Other hosts cannot see why a service is in maintenance mode.',
+    'Turns maintenance on or off. A host in maintenance remains a member, but load balancers managed by reeve send no new traffic to the host. All members can see who started the maintenance and why. Maintenance persists across restarts of the agent or the host. With -for, maintenance ends automatically.',
+    'With -service, maintenance applies to one service, and the other services of the host keep receiving traffic. Other hosts cannot see why a service is in maintenance.',
     "Before you stop a service, use -wait so that load balancers can drain the host. When the host powers off or reboots, reeve-drain.service runs 'reeve maint shutdown', which drains the host until its checks pass after the boot.",
   ].join('\n\n'),
   flagsAnywhere: true,
@@ -60,13 +60,13 @@ export const command = defineCommand({
     for: {
       type: 'string',
       value: 'duration',
-      describe: 'End maintenance mode automatically after this duration, such as 2h or 30m.',
+      describe: 'End maintenance automatically after this duration, such as 2h or 30m.',
     },
     node: {
       type: 'string',
       value: 'name',
       offer: 'members',
-      describe: 'Turn maintenance mode on or off on another member. That member must enable remote_maint.',
+      describe: 'Turn maintenance on or off on another member. That member must enable remote_maint.',
     },
     service: {
       type: 'string',
@@ -79,7 +79,7 @@ export const command = defineCommand({
     wait: {
       type: 'boolean',
       describe:
-        'Wait until the load balancers have removed this host. Exit with 1 if one of them does not confirm.',
+        'Wait until the load balancers have removed this host. Exit with 1 if one of them does not confirm. A balancer that has failed or is in maintenance causes only a warning.',
     },
     timeout: {
       type: 'string',

@@ -28,7 +28,7 @@ export const command = defineCommand({
     ['-config-file=/etc/reeve.json', 'Read settings from a file; flags override the file'],
   ],
   describe: [
-    'Runs an agent until it is interrupted. Each agent is one node of a cluster. On the first interrupt, the agent leaves the cluster gracefully. On SIGHUP, the agent reloads its configuration.',
+    'Runs an agent until it is interrupted. Each agent is one node of a cluster. On the first interrupt, the agent stops gracefully. On SIGHUP, the agent reloads its configuration.',
     'An event handler is a shell command. By default, a handler runs for all events. To run a handler for only some events, write the handler as FILTER=SCRIPT, such as member-join,member-leave=SCRIPT, user:NAME=SCRIPT or query:NAME=SCRIPT.',
   ].join('\n\n'),
   builder: runFlags(),

@@ -40,8 +40,9 @@ export const DUTY_FIELDS = {
   },
   quorum: {
     type: 'amount',
+    typeText: 'percentage',
     defaultText: 'none',
-    doc: 'To keep the duty, an owner must be able to reach more than this percentage of the members. The percentage is based on the highest number of members during the last hour. Must be the same on all members.',
+    doc: 'To keep the duty, an owner must be able to reach more than this percentage of the members, such as `"50%"`. The percentage is based on the highest number of members during the last hour, without ephemeral hosts. Must be the same on all members.',
   },
   grace: {
     type: 'duration',
@@ -49,7 +50,7 @@ export const DUTY_FIELDS = {
     // release its duties.
     min: 2 * POLL_INTERVAL_MS,
     defaultText: '10 probe intervals: `10s`, or `50s` with the `wan` profile',
-    doc: 'Time between the failure of the owner and the failover. The delay gives a partitioned owner time to detect the partition. For a duty with a lease, `lease` sets the delay instead. Must be the same on all members.',
+    doc: 'Time between the failure of the owner and the failover, at least `2s`. The delay gives a partitioned owner time to detect the partition. For a duty with a lease, `lease` sets the delay instead. Must be the same on all members.',
   },
   lease: {
     type: 'duration',

@@ -37,7 +37,7 @@ const JOB_FIELDS = {
   drain: {
     type: 'bool',
     default: false,
-    doc: 'Enter maintenance mode and wait for the load balancers before the job runs. Leave maintenance mode when the job has succeeded and the checks pass.',
+    doc: 'Enter maintenance and wait for the load balancers before the job runs. Leave maintenance when the job has succeeded and the checks pass.',
   },
   drain_wait: {
     type: 'duration',
@@ -79,7 +79,7 @@ const JOB_FIELDS = {
   writable: {
     type: 'strings',
     defaultText: 'none',
-    doc: 'Has no effect. The key is accepted so that older configurations stay valid.',
+    doc: 'Deprecated: has no effect.',
   },
 } as const satisfies BlockFields;
 
@@ -90,7 +90,7 @@ export interface JobSpec extends ProgramSpec {
   readonly usesArguments: boolean;
   readonly drain: boolean;
   readonly reboot: boolean;
-  /** True if the job must run as a child of the agent, and never in a unit of its own. */
+  /** True if the job must run in the systemd sandbox. */
   readonly sandbox: boolean;
   /** The path of the `allowed_signers` file. Undefined if the job does not require a signature. */
   readonly signers: string | undefined;

@@ -5,7 +5,7 @@ export const MAINTENANCE_KEYS = {
     ...SWITCH,
     own: true,
     reloadable: true,
-    doc: 'Allow any other member to turn maintenance mode on or off for this node (`reeve maint on -node=…`).',
+    doc: 'Allow any other member to turn maintenance on or off for this node (`reeve maint on -node=…`).',
   },
   drain_on_shutdown: {
     ...SWITCHED_ON,

@@ -52,18 +52,19 @@ const GUARD_FIELDS = {
     type: 'int',
     min: 0,
     default: 0,
-    doc: 'Remove no entry while fewer than this number are live. The first update also waits for this number.',
+    doc: 'Keep entries while fewer than this number are selected. The first update also waits for this number.',
   },
   max_removed: {
     type: 'amount',
     defaultText: 'no limit',
-    doc: 'Keep lost entries while the list would shrink by more than this number or percentage, compared with the most entries that were live together within `max_removed_window`. With `members.provides`, the limit applies to the instances of each service separately.',
+    doc: 'Keep entries while the list would shrink by more than this number or percentage, compared with the most entries that were selected together within `max_removed_window`. With `members.provides`, the limit applies to the instances of each service separately.',
   },
   max_removed_window: { type: 'duration', default: '5m', doc: 'Time window for `max_removed`.' },
   require_quorum: {
     type: 'amount',
+    typeText: 'percentage',
     defaultText: 'none',
-    doc: 'Keep lost entries unless this percentage of the members is alive and not suspected. The percentage is based on the most members that were alive together within `quorum_window`, without those that left or stopped.',
+    doc: 'Keep entries unless this percentage of the members, such as `"50%"`, is alive and not suspect. The percentage is based on the most members that were alive together within `quorum_window`, without those that left or stopped.',
   },
   quorum_window: {
     type: 'duration',
@@ -73,7 +74,7 @@ const GUARD_FIELDS = {
   hold_when_isolated: {
     type: 'bool',
     default: false,
-    doc: 'Keep lost entries while this node is isolated. The node is isolated if all other members are down or suspected, or if no traffic arrives from them.',
+    doc: 'Keep entries while this node is isolated. The node is isolated if all other members are absent or suspect, or if no traffic arrives from them.',
   },
   flap: {
     type: 'block',
@@ -92,7 +93,7 @@ export const POLICY_FIELDS = {
   guards: {
     type: 'block',
     fields: GUARD_FIELDS,
-    doc: 'Safety rules. A violated rule keeps lost entries listed: those whose member failed, whose agent stopped, or whose tags no longer match. Additions are still applied.',
+    doc: 'Safety rules. A violated rule keeps the entries whose member has failed or stopped, or whose tags no longer match. Additions are still applied.',
   },
   wait: {
     type: 'block',
@@ -105,7 +106,7 @@ export const POLICY_FIELDS = {
       },
       max: {
         type: 'duration',
-        defaultText: '`10s`',
+        defaultText: '`10s`, or `wait.min` if that is longer',
         doc: 'Maximum time that a change is delayed while further changes keep arriving.',
       },
       addition: {
@@ -203,7 +204,7 @@ export const MEMBER_FIELDS = {
     type: 'string',
     choices: SERVICE_RULES,
     defaultText: '`any`, or `in` if `provides` is set',
-    doc: 'For `state` handlers: set to `in` to select only members that are in service. Members in maintenance mode or with failing checks are then excluded.',
+    doc: 'For `state` handlers: set to `in` to select only members that are in service. Members in maintenance or with failing checks are then excluded.',
   },
   provides: {
     type: 'string',

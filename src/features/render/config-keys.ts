@@ -68,7 +68,7 @@ export const RENDERER_FIELDS = {
       },
       service: {
         ...MEMBER_FIELDS.service,
-        doc: 'Set to `in` to select only members that are in service. Members in maintenance mode or with failing checks are then excluded.',
+        doc: 'Set to `in` to select only members that are in service. Members in maintenance or with failing checks are then excluded.',
       },
       provides: {
         ...MEMBER_FIELDS.provides,

@@ -13,14 +13,14 @@ export const PROGRAM_FIELDS = {
   timeout: {
     type: 'duration',
     defaultText: '`handler_timeout`',
-    doc: 'Maximum run time of the handler. For a `persistent` handler, the timeout is instead the time that the handler may take to acknowledge an event or to read its input. 0 disables the limit.',
+    doc: 'Maximum run time of the program. 0 disables the limit.',
   },
   stop_grace: { type: 'duration', default: '5s', doc: 'Time to wait after SIGTERM before sending SIGKILL.' },
   user: { type: 'string', doc: "User to run as, with all of that user's groups. Requires `setpriv`." },
   directory: { type: 'string', defaultText: "the agent's working directory", doc: 'Working directory.' },
   environment: {
     type: 'block',
-    doc: "Environment variables for the handler, in addition to the variables that Serf sets. The agent's secrets are never passed to the handler.",
+    doc: "Environment variables for the program, in addition to those that the agent sets. The agent's secrets are never passed to the program.",
     fields: {
       inherit: {
         type: 'strings',

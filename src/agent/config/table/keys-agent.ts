@@ -21,7 +21,7 @@ export const EVENT_KEYS = {
     merge: 'last',
     flag: 'handler-timeout',
     own: true,
-    doc: 'Maximum run time of an event handler. A handler that runs longer is terminated. 0 disables the limit.',
+    doc: 'Maximum run time of an event handler. A handler that runs longer is terminated. 0 disables the limit. Also the default timeout of jobs and duty scripts.',
   },
 } as const satisfies Readonly<Record<string, KeySpec>>;
 
@@ -40,7 +40,7 @@ export const RPC_KEYS = {
     own: true,
     choices: OTHERS_MAY,
     hint: 'what',
-    doc: "Level of access that other users have on the RPC port. 'none' allows nothing; 'read' allows reading the cluster state; 'use' also allows sending events, sending queries and joining; 'all' allows everything that Serf allows. This setting does not apply to root or the agent's user, and is ignored if an RPC key is set.",
+    doc: "Level of access that other users have on the RPC port. 'none' allows nothing; 'read' allows reading the cluster state; 'use' also allows sending events, sending queries and joining; 'all' allows everything that Serf allows. This setting does not apply to root or the agent's user, and is ignored if an RPC key is set. The systemd unit sets 'read'.",
   },
   rpc_socket: {
     ...TEXT,
@@ -150,7 +150,7 @@ export const LIFE_KEYS = {
     flag: 'state-dir',
     own: true,
     hint: 'path',
-    doc: "Directory for the agent's lock file, RPC socket and snapshot. An agent with a state directory rejoins its cluster after a stop or a reboot. If this setting is empty, no state is stored on disk.",
+    doc: "Directory for the agent's RPC socket and its state, such as peers, cluster settings, history and job runs. An agent with a state directory rejoins its cluster after a stop or a reboot. The systemd unit sets /var/lib/reeve.",
   },
   snapshot_path: {
     ...TEXT,
@@ -168,16 +168,16 @@ export const LIFE_KEYS = {
     ...SWITCH,
     own: true,
     reloadable: true,
-    doc: 'This host is never expected back, like a spot instance. Its absence is not a problem, and the other members remove it five minutes after it stops or fails.',
+    doc: 'This host is never expected back, like a spot instance. Its absence is not a problem, and the other members reap it five minutes after it stops or fails.',
   },
   leave_on_terminate: {
     ...SWITCH,
     reloadable: true,
-    doc: 'Leave the cluster gracefully on SIGTERM.',
+    doc: 'Stop gracefully on SIGTERM. Otherwise the other members list this member as failed.',
   },
   skip_leave_on_interrupt: {
     ...SWITCH,
     reloadable: true,
-    doc: 'Do not leave the cluster on SIGINT.',
+    doc: 'Do not stop gracefully on SIGINT. The other members then list this member as failed.',
   },
 } as const satisfies Readonly<Record<string, KeySpec>>;

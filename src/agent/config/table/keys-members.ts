@@ -29,7 +29,7 @@ export const JOIN_KEYS = {
     ...PERIOD,
     default: 30 * SECOND,
     flag: 'retry-interval',
-    doc: "Interval between 'retry_join' attempts; at least 1s.",
+    doc: "Interval between 'retry_join' attempts; at least 1s. With a file:, exec: or srv+ entry, the interval starts at 1s and grows to this value.",
   },
   retry_max_attempts: {
     ...NUMBER,
@@ -72,17 +72,17 @@ export const MEMBER_KEYS = {
   reconnect_interval: {
     ...PERIOD,
     default: 30 * SECOND,
-    doc: 'Interval between attempts to reconnect to a failed member.',
+    doc: 'Interval between attempts to reconnect to a failed member over TCP. The agent also pings failed members every 15 s.',
   },
   reconnect_timeout: {
     ...PERIOD,
     default: 24 * HOUR,
-    doc: 'How long to keep trying to reconnect to a failed member. After this time, the member is removed from the member list.',
+    doc: 'How long a failed member stays listed and expected back. It is then reaped, but the agent tries to reconnect for another week; see [join.md](join.md#automatic-rejoin).',
   },
   tombstone_timeout: {
     ...PERIOD,
     default: 24 * HOUR,
-    doc: 'How long a member stays in the member list after leaving the cluster.',
+    doc: 'How long a member that has stopped or left stays listed. It is then reaped.',
   },
   dead_node_reclaim_time: {
     type: 'duration',

@@ -103,6 +103,7 @@ export const NETWORK_KEYS = {
     ...PERIOD,
     merge: 'last',
     default: 100,
+    own: true,
     doc: 'How long a lone user event waits for a newer event with the same name before it is delivered; see [coalescing](events.md#coalescing). From 0s to 1s. With 1s, events are coalesced exactly as in Serf.',
   },
   user_event_size_limit: {

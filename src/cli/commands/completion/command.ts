@@ -11,7 +11,7 @@ export const command = defineCommand({
     ['bash -- keys -', "List the completions of 'keys -'"],
   ],
   describe: [
-    'Prints a shell completion script for commands, options, option values, files and recipes. Member and renderer names are also completed if an agent responds within half a second.',
+    'Prints a shell completion script for commands, options, option values, files and recipes. The names of members, services, renderers, jobs and runs are also completed if an agent responds within half a second.',
     'The bash script has no dependencies. If the bash-completion package is installed, that package loads the script from /etc/bash_completion.d.',
     'The completion scripts call "reeve completion -- WORD...", where WORD... is the command line typed so far. This command prints the candidates for the last word, one per line; for zsh and fish, each candidate is followed by a tab and a description. If the command prints ":files" or ":directories", the shell completes the paths itself. Names that contain shell metacharacters are omitted.',
   ].join('\n\n'),

@@ -30,7 +30,7 @@ export const command = defineCommand({
     ['--json db2', 'Print the explanation as JSON'],
   ],
   describe:
-    "Explains a member's status: how this agent and others tried to reach the member, which members confirmed a failure, how long detection took, and what to check next. If you give a name that does not belong to a member, the exit code is 1. If you give the name of a service, the command explains that service. Without a name, the command explains up to ten failed members, all duty problems and up to ten unhealthy services. The JSON output includes only the failed members, not the duty problems or the services. Each agent knows only what it observed, so also run this command on other hosts.",
+    "Explains a member's status: how this agent and others tried to reach the member, which members confirmed a failure, how long detection took, and what to check next. If you give the name of a service, the command explains that service. The exit code is 1 for any name that does not belong to a member, including a service. Without a name, the command explains up to ten failed members, all duty problems and up to ten unhealthy services. The JSON output includes only the failed members, not the duty problems or the services. Each agent knows only what it observed, so also run this command on other hosts.",
   flagsAnywhere: true,
   builder: { ...FORMAT_FLAGS, ...RPC_FLAGS },
   handler: async ({ _: args, ...flags }, context) => {

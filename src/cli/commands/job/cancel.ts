@@ -23,7 +23,7 @@ export const command = defineCommand({
     kill: {
       type: 'boolean',
       describe:
-        'Terminate the running jobs. The affected targets count as failed. Any of these targets that were drained stay in maintenance mode.',
+        'Terminate the running jobs. The affected targets count as failed. Any of these targets that were drained stay in maintenance.',
     },
     ...REPORT_FLAGS,
   },

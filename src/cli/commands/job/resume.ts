@@ -16,7 +16,7 @@ export const command = defineCommand({
     ['-max-failures=1 20261226-060102-k3x9qa', 'Continue despite one failure'],
   ],
   describe: [
-    'Continues a run with the same targets, arguments and input. This agent becomes the coordinator, so the command also works if the previous coordinator is lost. The job runs on each target that has not started the job yet, including targets that were unreachable and targets that refused the job. A target that has already run the job does not run the job again, unless you give -retry-failed.',
+    'Continues a run with the same targets, arguments and input. This agent becomes the coordinator, so the command also works if the previous coordinator has failed. The job runs on each target that has not started the job yet, including targets that were unreachable and targets that refused the job. A target that has already run the job does not run the job again, unless you give -retry-failed.',
     "If you omit a rollout option, the run keeps its current value for that option. A signed run is signed again if its signature has expired, or if you give -retry-failed, -key or -expires. The output and the exit codes are the same as for 'reeve job run'.",
   ].join('\n\n'),
   flagsAnywhere: true,

@@ -60,7 +60,7 @@ export const command = defineCommand({
     ['-json -node=db1 load-schema < schema.sql', 'Pass a file as input, and print the results as JSON'],
   ],
   describe: [
-    "Runs a job on the members that declare it under 'jobs' in their configuration, and reports each target's result and output. Exits 0 only if every target has succeeded.",
+    "Runs a job on the members that declare it under 'jobs' in their configuration, and reports each target's result and output. Without -detach or -dry-run, exits 0 only if every target has succeeded.",
     "Options go before the job's name. Everything after the name reaches the job unchanged, and is never interpreted by a shell. If one of the job's arguments looks like an option of this command, put -- before the name. The job receives up to 1 MiB of standard input.",
     "The agent coordinates the run. If you press Ctrl-C or close the terminal, this command exits 2, but the run continues. To stop a run, use 'reeve job cancel'.",
   ].join('\n\n'),

@@ -28,14 +28,14 @@ export const command = defineCommand({
       default: 'INFO',
       value: 'level',
       offer: [...TRACE_LEVELS, 'none'],
-      describe: 'Log level: TRACE, DEBUG, INFO, WARN or ERR. Use none to hide the log.',
+      describe: 'Log level: TRACE, DEBUG, INFO, WARN or ERR. Use none to hide the log. Default: INFO.',
     },
     events: {
       type: 'string',
       default: '*',
       value: 'filter',
       describe:
-        'Events to show, such as member-join,user:deploy. The syntax is the same as for event handlers. Use none to hide all events.',
+        'Events to show, such as member-join,user:deploy. The syntax is the same as for event handlers. Use none to hide all events. Default: *.',
     },
     ...FORMAT_FLAGS,
     format: {

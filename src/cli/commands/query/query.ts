@@ -36,7 +36,7 @@ export const command = defineCommand({
   describe: [
     'Sends a query to the cluster. Each node runs its handlers for that query name and returns their standard output. The query ends when every targeted live member has responded or the timeout expires. On a terminal, members that did not respond are listed.',
     'With --strict, members that did not respond are always listed on standard error. The exit code is 0 if all targets responded, 3 if a response reports failure, or 4 if a response is missing. A node named with -node counts as a target even if the node is not a live member. Standard error also lists the failed members that match the filters. A failed member affects the exit code only if you name that member with -node.',
-    'A response counts as a failure if its first line starts with ERROR, FAIL, FAILED, FAILURE or CRITICAL, followed by a colon, " - " or the end of the line. A response also counts as a failure if it is a JSON object that has "ok": false or an "error" field.',
+    'A response counts as a failure if its first line starts with ERROR, FAIL, FAILED, FAILURE or CRITICAL, followed by a colon, " - " or the end of the line. A response also counts as a failure if it is a JSON object that has "ok": false or a non-empty "error".',
   ].join('\n\n'),
   builder: {
     format: {

@@ -37,7 +37,7 @@ export const command = defineCommand({
   ],
   describe: [
     'Tests recipes against their fixtures. A fixture consists of a member list and the output file that is expected for that list. The template is rendered with each member list, and the result is compared with the expected file. If the program that reads the file (such as HAProxy) is installed, that program also validates the output.',
-    'An installed recipe is tested with the options that it was installed with, and with any edits that you have made. The template must render, the program that reads the file must accept the output, and the output must not list members that the recipe excludes. If a recipe was installed by an older release and you have not edited the recipe, the test passes. The test then shows how to update that recipe. Exits 1 if any test fails. Nothing is written outside a temporary directory.',
+    'An installed recipe is tested with the options that it was installed with, and with any edits that you have made. The template must render, the program that reads the file must accept the output, and the output must not list members that the recipe excludes. An outdated copy that you have not edited passes, and the test shows how to update it. Exits 1 if any test fails. Nothing is written outside a temporary directory.',
   ].join('\n\n'),
   builder: {
     ...RECIPE_FLAGS,

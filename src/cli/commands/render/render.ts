@@ -63,7 +63,7 @@ const FLAGS = {
     type: 'array',
     value: 'path',
     offer: 'directories',
-    describe: "With -members: directory that contains '*.json' configuration files.",
+    describe: 'With -members: directory of configuration files.',
   },
   self: {
     type: 'string',
@@ -86,7 +86,7 @@ export const command = defineCommand({
   ],
   describe: [
     'Lists, previews or runs renderers. A renderer keeps a file in sync with cluster membership. On each update, the renderer fills in a template, checks the result, replaces the file, reloads the service and verifies the service. If the reload or the verification fails, the change is rolled back. See docs/renderers.md.',
-    "Rendering runs programs and changes files, so it requires the agent's unix socket or an RPC key. A dry run does not run programs or change files.",
+    'Without -members, the command requires full access to the agent. A dry run does not run programs or change files.',
   ].join('\n\n'),
   builder: FLAGS,
   flagsAnywhere: true,

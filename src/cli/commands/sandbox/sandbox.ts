@@ -23,8 +23,8 @@ export const command = defineCommand({
     ['off', 'Let scripts do what they can do under cron'],
   ],
   describe: [
-    "Shows or switches the systemd sandbox of reeve.service. In the sandbox, the agent and its scripts have no capabilities, and can write only to reeve's directories and to the paths that drop-ins allow.",
-    "Switching needs root. It writes or removes the drop-in 00-sandbox.conf, regenerates the recipes' drop-ins, and restarts a running service as 'restart -service' does: the host stays in the cluster, and hands its duties over. If the service does not start, the change is rolled back and the command exits 1. The command names your own drop-ins that restrict the service.",
+    "Shows or switches the systemd sandbox of reeve.service, which is off on a new installation. In the sandbox, the agent and its scripts have no capabilities, and can write only to reeve's directories and to the paths that drop-ins allow.",
+    "Switching needs root. It writes or removes the drop-in 00-sandbox.conf, regenerates the recipes' drop-ins, and restarts a running service as 'restart -service' does: the host stays in the cluster, and its duties may move. If the service does not start, the change is rolled back and the command exits 1. The command names your own drop-ins that restrict the service.",
   ].join('\n\n'),
   builder: {},
   flagsAnywhere: true,

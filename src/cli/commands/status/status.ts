@@ -13,7 +13,7 @@ export const command = defineCommand({
   ],
   describe: [
     'Summarises the cluster as this agent sees it: members by status; services with their numbers of healthy and total instances; duties with their owners; job runs that are active, were interrupted or failed recently; and the problems of all members. Lists are shortened to fit on one screen, with unhealthy entries first. The JSON output is complete.',
-    "The exit code is 0 whenever the agent answers. For monitoring, use 'reeve health -all'. A Serf agent or an older reeve agent has no service catalog. With those agents, the command counts services from the members' 'role' tags.",
+    "The exit code is 0 whenever the agent answers. For monitoring, use 'reeve health -all'. If the agent has no service catalog, as with Serf, the command counts services from the members' 'role' tags.",
   ].join('\n\n'),
   builder: { ...FORMAT_FLAGS, ...RPC_FLAGS },
   handler: async (flags, context) => {

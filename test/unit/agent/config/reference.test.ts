@@ -1,7 +1,8 @@
 import { readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
 import { configReference } from '../../../../scripts/lib/config-reference.ts';
-import { CONFIG_KEYS } from '../../../../src/agent/config/table/table.ts';
+import { readConfig } from '../../../../src/agent/config/read/decode.ts';
+import { CONFIG_KEYS, CONFIG_TABLE } from '../../../../src/agent/config/table/table.ts';
 
 it('docs/configuration.md matches what npm run docs generates from the table', () => {
   const page = readFileSync(new URL('../../../../docs/configuration.md', import.meta.url), 'utf8');
@@ -11,4 +12,16 @@ it('docs/configuration.md matches what npm run docs generates from the table', (
 it('the reference names every key', () => {
   const page = configReference();
   for (const key of CONFIG_KEYS) expect(page).toContain(`\`${key}\``);
+});
+
+it.each([
+  ['guards.max_removed', { handlers: { h: { kind: 'state', run: 'true', guards: { max_removed: 3 } } } }],
+  [
+    'guards.require_quorum',
+    { handlers: { h: { kind: 'state', run: 'true', guards: { require_quorum: 3 } } } },
+  ],
+  ['quorum', { duties: { d: { quorum: 3 } } }],
+])('the reference offers a count for %s only if the agent accepts one', (field, config) => {
+  const isAccepted = 'layer' in readConfig(CONFIG_TABLE, 'c.json', JSON.stringify(config));
+  expect(configReference()).toContain(`| \`${field}\` | ${isAccepted ? 'count or ' : ''}percentage |`);
 });
