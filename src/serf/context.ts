@@ -124,7 +124,7 @@ export interface SwimPort extends Machine {
   shutdown(now: Millis): void;
   loads(): QueueUsage[];
   readonly direct: Direct;
-  readonly mover: Mover;
+  readonly mover: Pick<Mover, 'moved' | 'hasMoved' | 'move' | 'announce'>;
   readonly members: MemberView;
   readonly detours: ReadonlyMap<string, Detour>;
   readonly self: SwimMember;

@@ -135,7 +135,7 @@ function diskContract(createLab: () => PlatformLab): void {
       ...report,
       file: 'n.json',
       restartKey: 'n',
-      parse: (json) => json,
+      parse: (json: unknown) => json,
       current: () => ({ n }),
     };
     const openStore = () => new Stores({ clock, disk, inherited: undefined, warn() {} }).open(spec);

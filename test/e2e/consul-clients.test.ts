@@ -157,7 +157,7 @@ const FOLLOWERS: readonly Follower[] = [
       const client = new Consul({ host: OPEN });
       const watch = client.watch({
         method: client.health.service,
-        options: { service: 'web', passing: true },
+        options: { service: 'web', passing: 'true' },
       });
       let latest: Entries = [];
       watch.on('change', (entries: Entries) => {

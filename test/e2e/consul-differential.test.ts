@@ -16,8 +16,18 @@ const consulIp = (n: number): string => `127.87.93.${n}`;
 const reeveIp = (n: number): string => `127.87.93.1${n}`;
 const TARGET = '127.87.93.20';
 
-/** `checks` has the HTTP status that each check of the service gets. */
-const NODES = [
+interface Service {
+  readonly id: string;
+  readonly name: string;
+  readonly port: number;
+  readonly tags: readonly string[];
+  /** The HTTP status that each check of the service gets. */
+  readonly checks: readonly number[];
+  readonly address?: string;
+  readonly weight?: number;
+}
+
+const NODES: readonly { meta: Record<string, string>; services: readonly Service[] }[] = [
   {
     meta: { rack: 'a', zone: 'east' },
     services: [

@@ -77,11 +77,11 @@ it('gives a duty an owner again after both candidates have entered maintenance t
   for (let round = 0; round < 5; round += 1) {
     const owner = await nextOwner();
     for (const client of [owner, ...clients.filter((one) => one !== owner)])
-      await client.call('maint-set', { on: true });
+      await client.call('maint-set', { on: true, reason: '', by: '', forMs: 0 });
     // The owner hands over now, before it learns that its successor is in maintenance too.
     await owner.call('duties');
     await delay(500);
-    for (const client of clients) await client.call('maint-set', { on: false });
+    for (const client of clients) await client.call('maint-set', { on: false, reason: '', by: '', forMs: 0 });
   }
   expect((await (await nextOwner()).call('duties')).duties[0]?.state).toBe('owned');
 });

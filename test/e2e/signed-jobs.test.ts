@@ -3,10 +3,10 @@ import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { isResult, type JobPlan, type JobRequest, type TargetRecord } from '../../src/api/jobs.ts';
-import { JOB_MESSAGES, type JobMessage, type JobTopic } from '../../src/features/jobs/core/messages.ts';
+import { JOB_MESSAGES, type JobTopic } from '../../src/features/jobs/core/messages.ts';
 import { signRequest } from '../../src/features/jobs/signing/sign.ts';
 import { Cluster } from '../../src/index.ts';
-import { Topics } from '../../src/system/platform/topics.ts';
+import { type MessageOf, Topics } from '../../src/system/platform/topics.ts';
 import { type Daemon, LAN, startReeve, stopAll, waitForMember } from '../support/agents.ts';
 import { folderOfFile, folderOfTest } from '../support/folder.ts';
 import { createSshKey, NO_OPENSSH, SSH_ENV, type SshKey, startSshAgent } from '../support/ssh.ts';
@@ -90,7 +90,7 @@ describe.skipIf(NO_OPENSSH)('signed jobs', () => {
     };
   }
 
-  const ask = <T extends JobTopic>(topic: T, message: JobMessage<T>) =>
+  const ask = <T extends JobTopic>(topic: T, message: MessageOf<(typeof JOB_MESSAGES)[T]['request']>) =>
     new Topics(stolen.direct).requests(JOB_MESSAGES).ask('web', topic, message, { timeoutMs: 10_000 });
 
   /** Sends a request directly to the target, and returns the target's result. */

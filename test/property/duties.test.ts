@@ -67,8 +67,9 @@ describe('owners of a duty', () => {
           host(node, Object.fromEntries(dutyTags(new Map([['vip', weight]]), epochs(epoch)))),
         );
         const cluster = { alive: all.length, suspected: 0, failed: 0, silent: false, largest: all.length };
+        const suspects = new Set<string>();
         const views = all.map(({ name: self, epoch }) => {
-          const around = { now: 0, wall: 0, self, members: infos, cluster, failedAt: () => undefined };
+          const around = { now: 0, wall: 0, self, members: infos, cluster, suspects, failedAt: () => undefined };
           return ownershipOf(rule({ count, sticky }), around, epoch).wanted;
         });
         for (const wanted of views) expect(wanted).toEqual(views[0]);

@@ -77,6 +77,7 @@ test('every member transition is emitted once, in order, and within the coalesce
           quiescentPeriodMs: 1000,
           userCoalescePeriodMs: 0,
           userQuiescentPeriodMs: 0,
+          userEventHoldMs: 0,
         },
         (event) => taken.push({ window, event }),
       );
@@ -123,6 +124,7 @@ test('a flush never lists a member twice in one event, nor emits more events tha
           quiescentPeriodMs: 1e9,
           userCoalescePeriodMs: 0,
           userQuiescentPeriodMs: 0,
+          userEventHoldMs: 0,
         },
         (event) => taken.push(event),
       );

@@ -109,6 +109,10 @@ class World {
     const policy = { guards, wait: { minMs: 1_000, maxMs: 5_000 }, splayMs: 500, resyncMs: RESYNC_MS };
     const clock = {
       now: () => this.now,
+      wall: () => this.now,
+      hostNow: () => this.now,
+      uptime: () => this.now,
+      soon: queueMicrotask,
       after: (ms: number, wake: () => void) => {
         const entry = { at: this.now + ms, wake };
         this.#wakes.push(entry);

@@ -50,7 +50,7 @@ const twoWrites = (first: number, second?: number) => [
   ...write(5, 'k1', 'b', second),
 ];
 
-const VIOLATIONS: readonly (readonly [invariant: string, condition: string, ...Entries[]])[] = [
+const VIOLATIONS: readonly [invariant: string, condition: string, ...Entries[]][] = [
   ['one-owner', 'a second host acquires the duty', takeover],
   ['one-owner', 'the owner only has a slow disk', fault('slow-disk', 'n1', 5, 20), takeover],
   ['one-owner', 'the owner stops without running its script', fault('stop', 'n1', 5, 20), takeover],
@@ -131,7 +131,7 @@ const VIOLATIONS: readonly (readonly [invariant: string, condition: string, ...E
   ['agent-runs', 'an agent exits', one(1, 'n2', { type: 'broken', text: 'exited with 1' })],
 ];
 
-const ALLOWED: readonly (readonly [condition: string, ...Entries[]])[] = [
+const ALLOWED: readonly [condition: string, ...Entries[]][] = [
   ['a handover', lost(5, 'n1'), takeover, checkpoint()],
   ['an owner that repeats its script', acquired(5, 'n1', 10)],
   ['a takeover from a killed owner', fault('kill', 'n1', 5, 20), takeover, lost(21, 'n1'), checkpoint()],

@@ -47,7 +47,7 @@ describe('simulated features', () => {
   });
 
   it('would be found out if they did, as the scripts of jobs are', () => {
-    const scripts = productSources().find(({ path }) => path === 'src/features/jobs/target/scripts.ts');
-    expect(bypasses(scripts)).not.toEqual([]);
+    const scripts = productSources().filter(({ path }) => path === 'src/features/jobs/target/scripts.ts');
+    expect(scripts.flatMap(bypasses)).not.toEqual([]);
   });
 });

@@ -19,7 +19,7 @@ export type Format<T> = Schema<T> | Codec<T>;
 export const RAW: Codec<Uint8Array> = { encode: (bytes) => bytes, decode: (bytes) => bytes };
 export const TEXT: Codec<string> = { encode: bytesOfText, decode: textOfBytes };
 
-type MessageOf<F> = F extends Codec<infer T> ? T : F extends Schema<infer T> ? T : never;
+export type MessageOf<F> = F extends Codec<infer T> ? T : F extends Schema<infer T> ? T : never;
 type RequestTable = Readonly<Record<string, Readonly<Record<'request' | 'reply', Format<unknown>>>>>;
 
 /** Sends and serves the requests of one table of topics. */

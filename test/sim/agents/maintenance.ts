@@ -45,13 +45,14 @@ export function maintenanceWorkload(stage: Stage): Workload {
       // Other workloads also turn maintenance mode on and off.
       const { operations } = agent.features;
       const perform = operations['maint-set'];
-      operations['maint-set'] = async (request) => {
+      const recorded: typeof perform = async (request) => {
         const saved = ledger.change(KEY, request.on ? `on (${request.reason})` : undefined, request.forMs);
         const record = await perform(request);
         if (isSaved(record)) saved();
         else stage.count('maintenance change that is not saved yet');
         return record;
       };
+      Object.assign(operations, { 'maint-set': recorded });
       // The other workloads must first see the agent as it has started.
       agent.process.later(0, () => finishWork(agent.host));
     },

@@ -5,12 +5,15 @@ import type { Agent } from './agent.ts';
 import { shippedHandlers } from './handlers.ts';
 import { fakeRunner } from './programs.ts';
 
+/** Each fake takes the real arguments, but returns only the members that a simulated agent uses. */
+type Fakes = { [Name in keyof Surroundings]: (...args: Parameters<Surroundings[Name]>) => unknown };
+
 const nothing = async (): Promise<void> => undefined;
 
 /** Gives an agent the simulated platform and fake scripts. It has no servers, because the simulation calls it directly. */
 export function simulatedSurroundings(agent: Agent): Surroundings {
   const { workloads } = agent.host;
-  const surroundings = {
+  const surroundings: Fakes = {
     createSettings: SYSTEM_SURROUNDINGS.createSettings,
     platform: () => agent.process,
     lockStateDirectory: async () => ({ release() {} }),

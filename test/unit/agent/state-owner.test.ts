@@ -20,12 +20,12 @@ describe('ownDisk', () => {
     const { host, disk, claim } = directoryOf(owner);
     if (claim !== undefined) await host.finish(claim(LIVE));
     expect(STATE.filter((name) => disk.read(name) === undefined)).toEqual([]);
-    expect([host.disk.durableJson('node.json')?.name, host.warnings]).toEqual(['web2', []]);
+    expect([host.disk.durableJson('node.json'), host.warnings]).toMatchObject([{ name: 'web2' }, []]);
   });
 
   it("sets another node's state aside, keeps the cluster settings, and logs the files", async () => {
     const { host, claim } = directoryOf('web1');
-    await host.finish(claim(LIVE));
+    await host.finish(claim!(LIVE));
     const aside = ['job-runs/a.json', 'maintenance.json', 'votes.json'].map(
       (name) => `set-aside/20260501T000000Z/${name}`,
     );

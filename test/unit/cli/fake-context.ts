@@ -43,6 +43,13 @@ const PIPE: Screen = {
 
 /** Runs `agent ...words`. */
 export async function run(words: readonly string[], world: FakeWorld = {}): Promise<Outcome> {
+  const { context, outcome } = fakeContext(world);
+  const code = await main(words, context);
+  return { code, ...outcome() };
+}
+
+/** For a test that calls a part of a command directly. */
+export function fakeContext(world: FakeWorld = {}) {
   const stdout: Uint8Array[] = [];
   const stderr: Uint8Array[] = [];
   let closed = 0;
@@ -70,6 +77,7 @@ export async function run(words: readonly string[], world: FakeWorld = {}): Prom
     renderers: unexpected,
     respond: unexpected,
     runRenderer: unexpected,
+    services: unexpected,
     stats: unexpected,
     stream: unexpected,
     updateTags: unexpected,
@@ -93,8 +101,7 @@ export async function run(words: readonly string[], world: FakeWorld = {}): Prom
     complete: (shell, typed) => answerShell(shell, typed, context),
     interrupted: () => world.interrupted ?? new AbortController().signal,
   };
-  const code = await main(words, context);
-  return { code, stdout: text(stdout), stderr: text(stderr), closed };
+  return { context, client, outcome: () => ({ stdout: text(stdout), stderr: text(stderr), closed }) };
 }
 
 function text(parts: readonly Uint8Array[]): string {

@@ -1,11 +1,11 @@
 import { describe, expect, test } from 'vitest';
-import { Coalescer, type CoalescerOptions } from '../../../src/events/coalesce.ts';
+import { Coalescer, type CoalesceConfig } from '../../../src/events/coalesce.ts';
 import { MAX_HELD_TRANSITIONS } from '../../../src/events/coalesce-members.ts';
 import { MAX_HELD_USER_EVENTS } from '../../../src/events/coalesce-users.ts';
 import type { ClusterEvent, MemberEventType, MemberInfo } from '../../../src/events/event.ts';
 import { member, query, user } from './samples.ts';
 
-function setup(more: Partial<CoalescerOptions> = {}) {
+function setup(more: Partial<CoalesceConfig> = {}) {
   const out: ClusterEvent[] = [];
   const coalescer = new Coalescer(
     {

@@ -59,13 +59,15 @@ function node(settings: SerfOverrides = {}) {
     update: (_now, operation) => void asked.push(`update ${operation}`),
     addTombstone() {},
     contact() {},
-    mover: { moved: undefined, hasMoved: () => false },
+    mover: { moved: undefined, hasMoved: () => false, move() {}, announce() {} },
     sendUser: (to, payload, peer) => void sent.push({ to, payload, peer }),
     shutdown: () => void asked.push('shutdown'),
     detours: new Map(),
     direct: { requests: { serve() {} } } as unknown as SwimPort['direct'],
     members: {
       heardAt: undefined,
+      visibility: { joinedAt: undefined, udpAt: undefined, tcpAt: undefined, listedAt: undefined, isUnlisted: false },
+      keyMismatches: { recent: () => [] },
       pick: () => [],
       get size() {
         return 1 + up.size;

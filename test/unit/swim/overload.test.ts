@@ -1,9 +1,10 @@
+import type { SwimConfig } from '../../../src/swim/config.ts';
 import { describe, expect, it } from 'vitest';
 import { encodeSuspect, MessageType } from '../../../src/swim/messages/messages.ts';
 import { aliveOf, type LoneSwim, loneSwim, STILL } from '../../support/machines/lone-swim.ts';
 
 /** A node with four peers whose own announcements have all been sent. */
-function settled(config): LoneSwim {
+function settled(config: Partial<SwimConfig>): LoneSwim {
   const node = loneSwim({ ...STILL, ...config });
   node.meet('b', 'c', 'd', 'e');
   node.pass(20_000);

@@ -14,15 +14,17 @@ const MAX_OTHER_EARLIER_RUNS = 256;
 const MAX_TIE_WAIT_MS = 10_000;
 const TIE_POLL_MS = 25;
 
+type PeerSource = Pick<Peers, 'members' | 'clusterFor' | 'isAlive' | 'ask'>;
+
 /** Keeps a guarded run from overlapping with another run of the same job (docs/protocol/jobs.md). */
 export class OverlapGuard {
   readonly #host: Pick<CoordinatorHost, 'self' | 'clock'>;
-  readonly #peers: Peers;
-  readonly #own: OwnRuns;
+  readonly #peers: PeerSource;
+  readonly #own: Pick<OwnRuns, 'summaries'>;
   /** The runs for which a survey is in progress. */
   readonly #starting = new Set<JobPlan>();
 
-  constructor(host: Pick<CoordinatorHost, 'self' | 'clock'>, peers: Peers, own: OwnRuns) {
+  constructor(host: Pick<CoordinatorHost, 'self' | 'clock'>, peers: PeerSource, own: Pick<OwnRuns, 'summaries'>) {
     this.#host = host;
     this.#peers = peers;
     this.#own = own;

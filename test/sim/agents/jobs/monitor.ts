@@ -325,7 +325,7 @@ export class Monitor {
   agentExits(host: Host, isRestart: boolean): void {
     const history = this.#of(host);
     history.exitedAt = this.#world.now;
-    history.mayStayDrained ||= !isRestart && history.wasEndedByOperator;
+    history.mayStayDrained ||= !isRestart && history.wasEndedByOperator === true;
     for (const [id, run] of this.runs) {
       const isAtRisk =
         !isRestart && host.node?.stores.files.isPending(`coordinated-runs/${id}.json`) === true;

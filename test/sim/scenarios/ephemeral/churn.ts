@@ -75,7 +75,7 @@ function startMember(anchor: Host, number: number, profile: ProfileName, isEphem
   const config = serfConfig(`n${number}`, address, {
     tags: isEphemeral ? { [EPHEMERAL_TAG]: '1' } : {},
     swim: PROFILES[profile],
-    peerStore: { initial: [], awaited: [], willReturn: true, met() {}, save() {} },
+    peerStore: { initial: [], awaited: [], willReturn: true, isDetached: false, met() {}, save() {} },
   });
   const serf = world.add(
     address,

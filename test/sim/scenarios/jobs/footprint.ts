@@ -127,6 +127,8 @@ function startCoordinator(names: readonly string[], link: Link, stores: Stores):
       onChange: () => none,
     },
     survey: unused,
+    unlistedServices: unused,
+    duties: unused,
     members: () => members,
     warn: (text) => unused(text),
     record: none,

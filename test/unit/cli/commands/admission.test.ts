@@ -1,21 +1,26 @@
+import type { AgentClient } from '../../../../src/cli/command.ts';
+import { messageOf } from '../../../../src/base/errors.ts';
+import { fakeContext, member } from '../fake-context.ts';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import { Admission } from '../../../../src/cli/commands/setup/admission.ts';
 import { warnOfBadEntries } from '../../../../src/cli/commands/setup/find-member.ts';
-import { probe } from '../../../../src/cli/commands/setup/probe.ts';
+import { type Answer, probe } from '../../../../src/cli/commands/setup/probe.ts';
 
 vi.mock('../../../../src/cli/commands/setup/probe.ts');
 beforeEach(() => void vi.useFakeTimers());
 afterEach(() => void vi.useRealTimers());
 
-const addressOf = (n) => ({ ip: `10.0.0.${n}`, port: 7946 });
+const addressOf = (n: number) => ({ ip: `10.0.0.${n}`, port: 7946 });
 
-/** n3 joins through n1, which has just stopped. `returning` answers after `downMs`. Resolves to the last message. */
-async function join(returning, downMs, timeoutMs = 0) {
+/** n3 joins through n1, which has just stopped. `returning` answers after `downMs`. Resolves to the output or the error. */
+async function join(returning: number, downMs: number, timeoutMs = 0) {
   const upAt = performance.now() + downMs;
-  const isUp = (address) => address.startsWith(addressOf(returning).ip) && performance.now() >= upAt;
+  const isUp = (address: string) => address.startsWith(addressOf(returning).ip) && performance.now() >= upAt;
   let hasJoined = false;
-  const answerOf = (n) => ({
+  const answerOf = (n: number): Answer => ({
     address: addressOf(n),
+    localIp: undefined,
+    addresses: new Map(),
     members: new Map(
       (hasJoined ? [1, 2, 3] : [1, 2]).map((m) => [`n${m}`, { address: addressOf(m), state: 'alive' }]),
     ),
@@ -23,27 +28,23 @@ async function join(returning, downMs, timeoutMs = 0) {
   vi.mocked(probe).mockImplementation(async ({ addresses }) =>
     addresses.some(({ ip }) => isUp(ip)) ? answerOf(returning) : [],
   );
-  const client = {
+  const answers: Partial<AgentClient> = {
     stats: async () => new Map([['agent', new Map([['name', 'n3']])]]),
     members: async () =>
-      (hasJoined ? [1, 2, 3] : [3]).map((n) => ({
-        name: `n${n}`,
-        status: 'alive',
-        addr: Uint8Array.of(10, 0, 0, n),
-        port: 7946,
-      })),
-    call: async () => ({ reachedOver: ['udp'] }),
+      (hasJoined ? [1, 2, 3] : [3]).map((n) => member(`n${n}`, { addr: Uint8Array.of(10, 0, 0, n) })),
+    call: vi.fn().mockResolvedValue({ reachedOver: ['udp'] }),
     async join([address]) {
       if (!isUp(address)) throw new Error('connection refused');
       hasJoined = true;
+      return 1;
     },
   };
-  const lines = [];
-  new Admission({}, answerOf(1), { out: { line: (text) => lines.push(text) } })
+  const { context, client, outcome } = fakeContext({ client: answers });
+  const result = new Admission({ key: new Uint8Array(32), label: '', addresses: [] }, answerOf(1), context)
     .awaitMembership(client, timeoutMs)
-    .catch(({ message }) => lines.push(message));
+    .then(() => outcome().stdout, messageOf);
   await vi.advanceTimersByTimeAsync(120_000);
-  return lines.at(-1);
+  return result;
 }
 
 it.each([1, 2])('joins through n%i if no member answers for a few seconds', async (returning) => {
@@ -57,7 +58,7 @@ it('gives up during a long outage, unless -timeout covers it', async () => {
 
 it('warns about a join address that gives no member', async () => {
   vi.useRealTimers();
-  const error = vi.fn();
-  await warnOfBadEntries(['127.0.0.1', 'exec:false', 'file:/nonexistent/peers'], { env: {}, out: { error } });
-  expect(error.mock.calls).toEqual([[expect.stringMatching(/^Warning: .*nonexistent/)]]);
+  const { context, outcome } = fakeContext();
+  await warnOfBadEntries(['127.0.0.1', 'exec:false', 'file:/nonexistent/peers'], context);
+  expect(outcome().stderr).toMatch(/^Warning: .*nonexistent.*\n$/);
 });

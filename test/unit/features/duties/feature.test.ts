@@ -26,7 +26,6 @@ function rig(given: Record<string, string>, duties = [{ rule: rule(), program: u
     clock: FAKE_CLOCK,
     tags: new Map(Object.entries(given)),
     protocolVersion: 5,
-    file: '',
     warn: (text) => void log.push(text),
   });
   const self = () => host('me', Object.fromEntries(tags.current));
@@ -47,7 +46,7 @@ function rig(given: Record<string, string>, duties = [{ rule: rule(), program: u
     },
     topics: new Topics({ onRequest: () => undefined, onMessage: () => undefined } as never),
     reachability: reachabilitySweep(),
-  } as unknown as FeatureHost;
+  } as unknown as FeatureHost<AgentConfig>;
   const keeper = new DutyManager(context);
   keeper.start({
     host: context,

@@ -4,7 +4,7 @@ import type { DutySpec } from '../../../../src/features/duties/config.ts';
 import { Duties } from '../../../../src/features/duties/core/duties.ts';
 import type { Duty } from '../../../../src/features/duties/core/duty.ts';
 import { DutyPrograms, type DutyRunner } from '../../../../src/features/duties/programs.ts';
-import type { SupervisedSpec } from '../../../../src/handlers/supervised.ts';
+import type { NamedProgram } from '../../../../src/system/scripts/spec.ts';
 import type { ScriptResult } from '../../../../src/system/programs/running-program.ts';
 import { plainOutcome } from '../../../../src/system/scripts/outcome.ts';
 import { sleep } from '../../../../src/system/timers.ts';
@@ -14,7 +14,7 @@ import { FAKE_CLOCK, host, rule } from './samples.ts';
 beforeEach(() => void vi.useFakeTimers());
 afterEach(() => void vi.useRealTimers());
 
-const program = (name: string) => ({ name, command: [], fingerprint: name }) as unknown as SupervisedSpec;
+const program = (name: string) => ({ name, command: [], fingerprint: name }) as unknown as NamedProgram;
 const VERIFIED = { program: program('run'), verify: { program: program('verify'), intervalMs: 1_000 } };
 const pass = (ms: number) => vi.advanceTimersByTimeAsync(ms);
 
@@ -24,7 +24,7 @@ function rig(spec: Omit<DutySpec, 'rule'>) {
   const runs: string[] = [];
   const recorded: unknown[] = [];
   const environments: Record<string, string>[] = [];
-  const begin = ({ name }: SupervisedSpec, about: ReadonlyMap<string, string>): boolean => {
+  const begin = ({ name }: NamedProgram, about: ReadonlyMap<string, string>): boolean => {
     runs.push(`${name} ${about.get('SERF_EVENT')}`);
     environments.push(Object.fromEntries(about));
     return !state.failing.includes(name);

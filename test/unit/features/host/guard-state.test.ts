@@ -1,17 +1,20 @@
+import { member } from '../../../support/member.ts';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { GuardStateFile } from '../../../../src/features/host/guard-state.ts';
 import type { RestartState } from '../../../../src/system/platform/stores.ts';
 import { virtualHost } from '../../../support/platform.ts';
 
+/** The fields of a member that are saved. */
 const ENTRY = {
   name: 'a',
   addr: Uint8Array.of(10, 0, 0, 1),
   port: 7946,
   status: 'alive',
   tags: new Map([['role', 'web']]),
-};
+} as const;
 const SPAN = { name: 'a', node: 'a', service: '', place: '10.0.0.1 7946', from: 2, until: 3, endedAt: -5 };
-const STATE = { entries: [ENTRY], alive: [SPAN], live: [SPAN], agoMs: 0 };
+const SAVED = { entries: [ENTRY], alive: [SPAN], live: [SPAN], agoMs: 0 };
+const STATE = { ...SAVED, entries: [member('a', ENTRY)] };
 
 let host: ReturnType<typeof virtualHost>;
 beforeEach(() => {
@@ -32,7 +35,7 @@ describe('the saved state of guards', () => {
     const foreign = { target: '/etc/hosts', lines: 3 };
     start().guards.keep('lb', { ...STATE, foreign });
     await host.pass(1_000);
-    expect(start().guards.restore('lb')).toMatchObject({ ...STATE, agoMs: 1_000, foreign });
+    expect(start().guards.restore('lb')).toMatchObject({ ...SAVED, agoMs: 1_000, foreign });
     expect([...host.disk.files.keys()]).toEqual(['guards/renderer-lb.json']);
   });
 
@@ -40,7 +43,7 @@ describe('the saved state of guards', () => {
     start().guards.keep('lb', STATE);
     await host.pass(10);
     host.machine.wallErrorMs = -500_000;
-    expect(start().guards.restore('lb')).toMatchObject(STATE);
+    expect(start().guards.restore('lb')).toMatchObject(SAVED);
   });
 
   it('is empty before the first success', async () => {
@@ -56,7 +59,7 @@ describe('the saved state of guards', () => {
       const { guards, stores } = start({ hasDirectory });
       guards.keep('lb', STATE);
       expect(start({ hasDirectory, inherited: stores.restartState() }).guards.restore('lb')).toMatchObject(
-        STATE,
+        SAVED,
       );
     },
   );

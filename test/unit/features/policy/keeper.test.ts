@@ -21,7 +21,7 @@ const named = (prefix: string, count: number) => Array.from({ length: count }, (
 const OLD = named('w', 10);
 const NEW = named('n', 10);
 
-const services: ClusterFacts['services'] = {
+const services: NonNullable<ClusterFacts['services']> = {
   pending: () => [],
   instancesOf: ({ name: node, tags }) => {
     const name = tags.get('role') ?? 'none';
@@ -78,7 +78,7 @@ describe.each([
     }
 
     /** A restarted agent knows only the alive members. */
-    restart(convert = (json) => json) {
+    restart(convert = (json: Record<string, unknown> & { seen: unknown[][] }) => json) {
       const json = JSON.parse(JSON.stringify(stateJson(this.watch.subject.savedState()!, 0)));
       const { file } = this.watch;
       this.watch = new Watch(GUARDS, parseState(convert(json), SECOND), { ...PACING, filter });

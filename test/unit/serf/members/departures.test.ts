@@ -1,14 +1,13 @@
 import { describe, expect, it } from 'vitest';
-import type { SerfConfig } from '../../../../src/serf/config.ts';
 import { MAX_DEPARTURES } from '../../../../src/serf/members/departures.ts';
 import { World } from '../../../../src/sim/world/world.ts';
-import { addSerf } from '../../../support/machines/serf-node.ts';
+import { addSerf, type SerfOverrides } from '../../../support/machines/serf-node.ts';
 
 type Node = ReturnType<typeof addSerf>;
 
 const peerStore = { initial: [], awaited: [], willReturn: true, isDetached: false, met() {}, save() {} };
 
-function cluster(config: Partial<SerfConfig> = { peerStore }) {
+function cluster(config: SerfOverrides = { peerStore }) {
   const world = new World(1);
   const lb = addSerf(world, 'lb', 1, config);
   const add = (name: string, host: number): Node => {

@@ -1,3 +1,4 @@
+import * as s from '../../../../src/api/schema.ts';
 import { describe, expect, it } from 'vitest';
 import { bytesOfText, textOfBytes } from '../../../../src/base/bytes.ts';
 import { virtualHost } from '../../../support/platform.ts';
@@ -7,6 +8,8 @@ const CANNOT_SAVE = "cannot save the color in '/state/color.json'";
 
 type Host = ReturnType<typeof virtualHost>;
 
+const colorOf = (json: unknown) => s.parse(s.object({ color: s.text }), json)?.color;
+
 /** Starts a process that stores one color. */
 function start(host: Host, options?: Parameters<Host['spawn']>[0]) {
   const { stores, process } = host.spawn(options);
@@ -15,7 +18,7 @@ function start(host: Host, options?: Parameters<Host['spawn']>[0]) {
     ...REPORT,
     file: 'color.json',
     restartKey: 'color',
-    parse: (json) => json?.color,
+    parse: colorOf,
     current: () => (color === undefined ? undefined : { color }),
     ifUnreadable: 'The agent starts without a color.',
   });
@@ -36,7 +39,7 @@ function start(host: Host, options?: Parameters<Host['spawn']>[0]) {
   };
 }
 
-const onDisk = (host: Host) => host.disk.durableJson('color.json')?.color;
+const onDisk = (host: Host) => colorOf(host.disk.durableJson('color.json'));
 const plant = (host: Host, text: string) => host.disk.replace(new Map([['color.json', bytesOfText(text)]]));
 
 describe('a store', () => {
@@ -44,7 +47,7 @@ describe('a store', () => {
     const host = virtualHost();
     const agent = start(host);
     const written: unknown[] = [];
-    host.disk.onChange = (_name, bytes) => written.push(JSON.parse(textOfBytes(bytes)).color);
+    host.disk.onChange = (_name, bytes) => written.push(bytes && JSON.parse(textOfBytes(bytes)).color);
     host.disk.syncMs = 3_000;
     void agent.set('red');
     await host.pass(10);
@@ -57,7 +60,7 @@ describe('a store', () => {
   it.each([
     ['a change', 'blue', 'isFull', 'no space left on device'],
     ['a removal', undefined, 'isReadOnly', 'read-only file system'],
-  ])(
+  ] as const)(
     'retries %s until it succeeds, and reports the failure meanwhile',
     async (_what, value, fault, reason) => {
       const host = virtualHost();
@@ -179,7 +182,7 @@ describe('named files', () => {
     old.close();
     const next = host.spawn({ inherited: old.restartState() }).stores;
     for (const { files } of [old, next])
-      expect([files.list('runs'), files.read('runs/a'), [...files.read('runs/b')]]).toEqual([
+      expect([files.list('runs'), files.read('runs/a'), [...files.read('runs/b')!]]).toEqual([
         ['b'],
         undefined,
         [0, 255],
@@ -196,6 +199,6 @@ describe('named files', () => {
     await Promise.resolve();
     void files.write('a', bytesOfText('two'), REPORT);
     await host.finish(first);
-    expect(textOfBytes(files.read('a'))).toBe('two');
+    expect(textOfBytes(files.read('a')!)).toBe('two');
   });
 });

@@ -11,7 +11,7 @@ it('keeps output that is read only after a stall has used up the grace period', 
   const exited = Promise.resolve({ type: 'code', code: 0 } as const);
   const { done } = new RunningProgram({
     channels: {
-      spawn: () => ({ exited, group: undefined, outputs: [output], input: undefined }),
+      spawn: () => ({ exited, group: undefined, outputs: [output], pipes: [], input: undefined }),
       release() {},
     },
     timeoutMs: 0,

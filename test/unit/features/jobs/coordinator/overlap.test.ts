@@ -1,3 +1,5 @@
+import { Rig } from '../core/coordinator/rig.ts';
+import { SYSTEM_CLOCK } from '../../../../../src/runtime/platform.ts';
 import { expect, it } from 'vitest';
 import { CodedError } from '../../../../../src/base/errors.ts';
 import { OverlapGuard } from '../../../../../src/features/jobs/coordinator/overlap.ts';
@@ -8,10 +10,11 @@ it.each([
 ])('a guarded run whose survey fails with %s ends as: %s', async (code, expected) => {
   const peers = {
     members: new Map(),
-    clusterFor: () => ({}),
+    clusterFor: () => ({ self: 'a', send() {}, member: () => undefined }),
+    isAlive: () => true,
     ask: async () => new CodedError(code, 'failed'),
   };
-  const guard = new OverlapGuard({ self: 'a' }, peers, { summaries: () => [] });
-  const admitted = guard.admit({ request: { id: 'x', job: 'deploy', targets: ['a'] } }, async () => 'begun');
+  const guard = new OverlapGuard({ self: 'a', clock: SYSTEM_CLOCK }, peers, { summaries: () => [] });
+  const admitted = guard.admit(new Rig(['a']).plan, async () => 'begun');
   expect(await admitted.catch((error) => error.code)).toBe(expected);
 });

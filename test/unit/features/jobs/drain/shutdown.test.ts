@@ -39,6 +39,7 @@ function boot(cluster: Record<string, object | string> = {}, host = virtualHost(
     self: 'web1',
     signal: new AbortController().signal,
     members: () => Object.keys(cluster).map((name) => member(name)),
+    expectedBack: () => [],
     maintenanceTag: () => tags.current.get('maint') ?? '',
     duties: { held: () => [], handovers: () => state.handovers },
     checks: {

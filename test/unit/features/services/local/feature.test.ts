@@ -54,7 +54,6 @@ async function start(given: object, verdicts: object = {}, inherited: RestartSta
     clock: SYSTEM_CLOCK,
     tags: config.tags,
     protocolVersion: 5,
-    file: '',
     warn: () => {},
   });
   const publish = (services: readonly LocalService[]): void => {

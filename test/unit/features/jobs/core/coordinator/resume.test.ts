@@ -50,7 +50,7 @@ describe('a restarted coordinator', () => {
 
   it('does not report a started target as unreachable while it waits for the ledger', () => {
     const rig = abandoned();
-    const saved = rig.disks.get('a');
+    const saved = rig.disks.get('a')!;
     rig.disks.set('a', { ...saved, targets: saved.targets.with(1, { node: 'web2', state: 'unreachable' }) });
     for (const name of saved.run.witnesses) rig.host(name).isReachable = false;
     expect(statesOf(rig.restart())[1]).toBe('waiting');
