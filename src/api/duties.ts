@@ -143,13 +143,6 @@ export function dutyStatusesOf({ tags, agent }: Tagged): ReadonlyMap<string, Dut
   return statuses;
 }
 
-/** The duties for which a member is eligible, with their weights. A Serf agent offers none, regardless of its tags. */
-export function offersOf(member: Tagged): ReadonlyMap<string, number> {
-  const offers = new Map<string, number>();
-  for (const [name, { weight }] of dutyStatusesOf(member)) if (weight > 0) offers.set(name, weight);
-  return offers;
-}
-
 /** The duties that a member claims to own, with their epochs. */
 export function ownedBy({ tags, agent }: Tagged): ReadonlyMap<string, number> {
   const owned = new Map<string, number>();

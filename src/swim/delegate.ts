@@ -83,9 +83,7 @@ export type SwimOutcome =
   | { readonly type: 'joined'; readonly contacted: number; readonly failures: readonly JoinFailure[] }
   /** A leave or update broadcast completed all its retransmissions, or there was no peer to send it to. */
   | { readonly type: 'sent' }
-  | { readonly type: 'timeout' }
-  /** A stream message could not be written. `text` is a complete sentence. */
-  | { readonly type: 'undelivered'; readonly code: string; readonly text: string };
+  | { readonly type: 'timeout' };
 
 export interface StateSource {
   readonly address: Address;

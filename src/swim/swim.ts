@@ -19,7 +19,7 @@ import { Direct } from './direct/direct.ts';
 import { Dialer } from './exchange/dialer.ts';
 import { type ExchangeFailure, Joins } from './exchange/joins.ts';
 import { AntiEntropy, StateExchange } from './exchange/push-pull.ts';
-import { inboundRole, messageRole, pingRole, tcpProbeRole } from './exchange/stream-roles.ts';
+import { inboundRole, pingRole, tcpProbeRole } from './exchange/stream-roles.ts';
 import { Streams } from './exchange/streams.ts';
 import { Gossiper } from './gossiper.ts';
 import { ownFacts } from './members/claims.ts';
@@ -293,17 +293,6 @@ export class Swim implements Machine {
   sendUser(to: Address, payload: Uint8Array, peer?: string): void {
     const known = peer === undefined ? undefined : this.#context.members.get(peer);
     this.#sender.send(to, frameUser(payload), known === undefined ? undefined : protocolMax(known.facts.vsn));
-  }
-
-  /**
-   * Sends one user message over a stream. The operation's outcome is `sent` once the message is written, and
-   * `undelivered` if the message cannot be written.
-   */
-  sendUserReliably(now: Millis, operation: OperationId, to: Address, payload: Uint8Array): void {
-    const role = messageRole(this.#context, payload, (at, outcome) =>
-      this.#context.delegate.settled(at, operation, outcome),
-    );
-    this.#streams.open(to, role, now + this.#context.config.tcpTimeoutMs);
   }
 
   /** Stops immediately without notifying peers; later inputs are ignored. */

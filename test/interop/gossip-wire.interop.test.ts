@@ -1,3 +1,4 @@
+import { encodeUserStream } from '../support/user-stream.ts';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
@@ -509,7 +510,7 @@ describe.skipIf(SERF_BIN === undefined).each(BINARIES)('plain gossip with %s', (
       await tell(subject, Uint8Array.of(m.MessageType.user, ...event('by-datagram', 100)));
       const { closed, bytes } = await subject.peer.exchange(
         subject.ip,
-        m.encodeUserStream(event('by-stream', 101)),
+        encodeUserStream(event('by-stream', 101)),
       );
       await tell(subject, Uint8Array.of(m.MessageType.user));
       const state = serfState((await stateOf(subject)).userState) as { events: unknown; eventLTime: number };

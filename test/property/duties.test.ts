@@ -4,7 +4,6 @@ import {
   dutyStatusesOf,
   dutyTags,
   INELIGIBLE_REASONS,
-  offersOf,
   ownedBy,
   votersDigestOf,
 } from '../../src/api/duties.ts';
@@ -84,7 +83,7 @@ describe('owners of a duty', () => {
         const offers = new Map(all.map((one) => [one.name, one.weight]));
         const owned = new Map(all.slice(1).map((one) => [one.name, epoch]));
         const member = { tags: dutyTags(offers, owned), agent: 'reeve' };
-        expect(offersOf(member)).toEqual(offers);
+        expect(new Map([...dutyStatusesOf(member)].map(([duty, { weight }]) => [duty, weight]))).toEqual(offers);
         expect(ownedBy(member)).toEqual(owned);
       }),
     );

@@ -1,3 +1,4 @@
+import { encodeUserStream } from '../support/user-stream.ts';
 import fc from 'fast-check';
 import { Packr, Unpackr } from 'msgpackr';
 import { describe, expect, it } from 'vitest';
@@ -77,7 +78,7 @@ describe('every message round-trips', () => {
     m.encodePushPull,
     m.decodePushPull,
   );
-  roundTrips('stream user message', payload, m.encodeUserStream, m.decodeUserStream);
+  roundTrips('stream user message', payload, encodeUserStream, m.decodeUserStream);
 });
 
 describe('every layer round-trips', () => {

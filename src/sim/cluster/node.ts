@@ -195,11 +195,6 @@ export class SimNode {
     return operation;
   }
 
-  /** Sets the tags with which the next process starts. */
-  setBootTags(tags: Readonly<Record<string, string>>): void {
-    this.#tags = new Map(Object.entries(tags));
-  }
-
   /** Runs an arbitrary command on the state machine. Watchers receive the outcome under the operation's ID. */
   run(call: (now: Millis, operation: OperationId) => void): OperationId {
     const operation = this.#cluster.nextOperation();

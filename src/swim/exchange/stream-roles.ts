@@ -4,7 +4,6 @@ import { WireError } from '../../base/errors.ts';
 import type { Address, Millis } from '../../base/machine.ts';
 import { labelHeader, sealStream } from '../../wire/envelope.ts';
 import type { SwimContext } from '../context.ts';
-import type { SwimOutcome } from '../delegate.ts';
 import { carriesFrame } from '../direct/frames.ts';
 import {
   decodeAck,
@@ -15,7 +14,6 @@ import {
   encodeErrorReply,
   encodePing,
   encodePushPull,
-  encodeUserStream,
   MessageType,
 } from '../messages/messages.ts';
 import { pingFor } from '../probe/pings.ts';
@@ -186,31 +184,6 @@ export function pingRole(context: SwimContext, node: string, seq: number, ping: 
       ping.failed?.(now, false);
     },
     broken: (now, _stream, error) => ping.failed?.(now, error.type === 'refused', error),
-  };
-}
-
-/**
- * Sends a user message over a stream. The peer sends no ack, so success means only that the message was written
- * (memberlist.md 2.4).
- */
-export function messageRole(
-  context: SwimContext,
-  payload: Uint8Array,
-  done: (now: Millis, outcome: SwimOutcome) => void,
-): StreamRole {
-  return {
-    opened(now, stream) {
-      writeFirstMessage(context, stream, encodeUserStream(payload));
-      stream.close();
-      done(now, { type: 'sent' });
-    },
-    message(now, stream) {
-      stream.close();
-      done(now, { type: 'sent' });
-    },
-    broken(now, stream, error) {
-      done(now, { type: 'undelivered', ...explainStreamError(stream.peer, error) });
-    },
   };
 }
 

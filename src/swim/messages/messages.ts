@@ -270,11 +270,6 @@ export function encodePushPull(message: PushPull): Uint8Array {
   });
 }
 
-/** Encodes a user message for a stream. A user message has a header on a stream, but not in a datagram. */
-export function encodeUserStream(payload: Uint8Array): Uint8Array {
-  return encode(userHeaderKind, { userMsgLen: payload.length }, MessageType.user, payload);
-}
-
 /** The offset at which a push/pull's header ends, and a description of the data that follows the header. */
 export interface PushPullExtent extends PushPullHeader {
   /** The offset at which the first node starts, counted from the start of the body. */

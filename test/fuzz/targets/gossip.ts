@@ -1,3 +1,4 @@
+import { encodeUserStream } from '../../support/user-stream.ts';
 import { isDeepStrictEqual } from 'node:util';
 import { Counters } from '../../../src/base/counters.ts';
 import type { WireError } from '../../../src/base/errors.ts';
@@ -103,7 +104,7 @@ export const GOSSIP_TARGETS: readonly Target[] = [
   swimTarget('swim-dead', MessageType.dead, swim.decodeDead, swim.encodeDead),
   swimTarget('swim-alive', MessageType.alive, swim.decodeAlive, swim.encodeAlive),
   swimTarget('swim-push-pull', MessageType.pushPull, swim.decodePushPull, swim.encodePushPull),
-  swimTarget('swim-user-stream', MessageType.user, swim.decodeUserStream, swim.encodeUserStream),
+  swimTarget('swim-user-stream', MessageType.user, swim.decodeUserStream, encodeUserStream),
   {
     name: 'swim-state',
     seeds: () =>

@@ -1,10 +1,11 @@
+import { runAtOnce } from '../../../src/system/time-slices.ts';
 import { mkdtempSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { readKeyringFile } from '../../../src/agent/config/files/keyring-file.ts';
 import { readConfig } from '../../../src/agent/config/read/decode.ts';
-import { parseJson, parseWholeJson } from '../../../src/agent/config/read/json.ts';
+import { parseJsonSteps, parseWholeJson } from '../../../src/agent/config/read/json.ts';
 import { JSON_SYNTAX } from '../../../src/agent/config/read/syntax.ts';
 import { parseYaml } from '../../../src/agent/config/read/yaml.ts';
 import { CONFIG_TABLE } from '../../../src/agent/config/table/table.ts';
@@ -81,7 +82,7 @@ export const TEXT_TARGETS: readonly Target[] = [
     seeds: () => bytes(CONFIG, '[1,-2.5e3,true,null,"\\u00e9\\n"]'),
     run: (input) => {
       const source = text(input);
-      refusable(() => parseJson(source));
+      refusable(() => runAtOnce(parseJsonSteps(source)));
       const ours = refusable(() => parseWholeJson(source)) !== undefined;
       let theirs = true;
       try {

@@ -1,4 +1,4 @@
-import { offersOf } from '../../../src/api/duties.ts';
+import { dutyStatusesOf } from '../../../src/api/duties.ts';
 import { outOfService } from '../../../src/api/service.ts';
 import type { FeatureHost } from '../../../src/features/host/host.ts';
 import type { SavedRun } from '../../../src/features/jobs/core/messages.ts';
@@ -147,7 +147,7 @@ export function handoverWorkload(stage: Stage): Workload {
       .members()
       .filter(
         (member) =>
-          member.name !== host.name && outOfService(member) === undefined && offersOf(member).has(DUTY),
+          member.name !== host.name && outOfService(member) === undefined && (dutyStatusesOf(member).get(DUTY)?.weight ?? 0) > 0,
       )
       .map(({ name }) => name);
   const update = (drain: WatchedDrain, host: Host): void => {

@@ -1,3 +1,6 @@
+import { seededRandom } from '../../../src/base/random.ts';
+import { labelHeader, sealStream } from '../../../src/wire/envelope.ts';
+import { encodeUserStream } from '../../support/user-stream.ts';
 import { describe, expect, it } from 'vitest';
 import { ipBytes } from '../../../src/base/address.ts';
 import {
@@ -12,7 +15,6 @@ import {
   encodePing,
   encodePushPull,
   encodeSuspect,
-  encodeUserStream,
   MessageType,
   type PushPullNode,
 } from '../../../src/swim/messages/messages.ts';
@@ -310,6 +312,28 @@ describe('streams we accept', () => {
     expect(node.accept(encodeUserStream(Buffer.from('hello')))).toMatchObject({ closed: true, written: [] });
     expect(node.accept(encodeUserStream(NOTHING))).toMatchObject({ closed: true, written: [] });
     expect(node.received).toEqual(['hello']);
+  });
+
+  it.each([
+    ['plain', {}],
+    ['labelled', { label: Buffer.from('blue') }],
+    ['encrypted', { keyring: new Keyring([], Buffer.from('0123456789abcdef')) }],
+  ])('a user message larger than any datagram is delivered once and whole (%s)', (_case, options) => {
+    const node = loneSwim({ ...STILL, ...options });
+    const envelope = {
+      label: NOTHING,
+      skipInboundLabelCheck: false,
+      keyring: undefined,
+      verifyIncoming: true,
+      verifyOutgoing: true,
+      compression: true,
+      protocolVersion: 2,
+      ...options,
+    };
+    const large = 'x'.repeat(200_000);
+    const sealed = sealStream(encodeUserStream(Buffer.from(large)), envelope, seededRandom(1));
+    node.accept(Buffer.concat([labelHeader(envelope), sealed]));
+    expect(node.received).toEqual([large]);
   });
 
   it('an empty user message in a datagram is delivered', () => {

@@ -42,11 +42,7 @@ export function inOrder(diagnostics: readonly Diagnostic[]): readonly Diagnostic
 /** Matches one token: a string, or the characters up to the next JSON punctuation or whitespace. */
 const TOKEN = /"[^"\\\n]*(?:\\.[^"\\\n]*)*"?|[^\s,:[\]{}]+|[\s\S]|$/uy;
 
-export function positionAt(path: string, text: string, offset: number): SourcePosition {
-  return placeFinder(path, text)(offset);
-}
-
-/** Returns a function that works like `positionAt`, for looking up many offsets in one file. */
+/** Returns a function that converts an offset in the file to a position. */
 export function placeFinder(path: string, text: string): (offset: number) => SourcePosition {
   const lineAt = lineFinder(text);
   return (offset) => {

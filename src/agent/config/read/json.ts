@@ -47,10 +47,6 @@ const PLAIN_STRING = /"[^"\\\p{Cc}]*"/uy;
  * is `null`, as in YAML.
  * @throws JsonError `ERR_JSON` with Go's error text, the line and the column
  */
-export function parseJson(text: string): JsonNode {
-  return runAtOnce(parseJsonSteps(text));
-}
-
 export function parseJsonSteps(text: string): Steps<JsonNode> {
   return new JsonReader(text, true).root();
 }
@@ -60,7 +56,7 @@ export interface IgnoredInput {
   readonly text: string;
 }
 
-/** Finds the input that `parseJson` and Serf silently ignore: duplicate keys, and anything after the first value. */
+/** Finds the input that `parseJsonSteps` and Serf silently ignore: duplicate keys, and anything after the first value. */
 export function ignoredInputIn(text: string): readonly IgnoredInput[] {
   const reader = new JsonReader(text, true);
   const found = [...repeatedKeys(runAtOnce(reader.root()))];

@@ -1,3 +1,4 @@
+import { encodeUserStream } from '../../../support/user-stream.ts';
 import { describe, expect, it } from 'vitest';
 import { WireError } from '../../../../src/base/errors.ts';
 import { seededRandom } from '../../../../src/base/random.ts';
@@ -31,7 +32,7 @@ const node: m.PushPullNode = {
   vsn: Uint8Array.of(1, 5, 2, 2, 5, 5),
 };
 const state = m.encodePushPull({ join: true, nodes: [node, node, node], userState: random.bytes(500) });
-const user = m.encodeUserStream(random.bytes(70));
+const user = encodeUserStream(random.bytes(70));
 
 function whole(config: EnvelopeConfig, message: Uint8Array): Uint8Array {
   return Buffer.concat([labelHeader(config), sealStream(message, config, random)]);
@@ -63,7 +64,7 @@ describe('a stream decoder finds the message', () => {
       ['ping', ping],
       ['push/pull', state],
       ['user message', user],
-      ['empty user message', m.encodeUserStream(new Uint8Array(0))],
+      ['empty user message', encodeUserStream(new Uint8Array(0))],
     ])(`${name} %s, at the very byte it is whole, in any chunks`, (_, message) => {
       const bytes = whole(config, message);
       for (const size of [1, 5, bytes.length]) {

@@ -1,3 +1,4 @@
+import { encodeUserStream } from '../../../support/user-stream.ts';
 import { describe, expect, it } from 'vitest';
 import { textOfBytes } from '../../../../src/base/bytes.ts';
 import * as m from '../../../../src/swim/messages/messages.ts';
@@ -125,11 +126,6 @@ describe('messages have the bytes Go gives them', () => {
   ])('the stream user header %s%s', (start, end, length) => {
     const header = unhex(start + end);
     expect(m.userStreamExtent(header)).toEqual({ start: header.length, end: header.length + length });
-  });
-
-  it('a user message on a stream is written in the old form', () => {
-    expect(hex(m.encodeUserStream(new Uint8Array(5)))).toBe('0881aa557365724d73674c656e050000000000');
-    expect(hex(m.encodeUserStream(new Uint8Array(200)))).toMatch(/^0881aa557365724d73674c656eccc8(00){200}$/);
   });
 
   it.each([

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { excerpt, positionAt, positionText } from '../../../../../src/agent/config/read/diagnostic.ts';
+import { excerpt, placeFinder, positionText } from '../../../../../src/agent/config/read/diagnostic.ts';
 
-const at = (text: string, needle: string) => positionAt('c.json', text, text.indexOf(needle));
+const at = (text: string, needle: string) => placeFinder('c.json', text)(text.indexOf(needle));
 
 describe('a place in a file', () => {
   it('counts lines and characters from 1 and covers one token', () => {
@@ -13,8 +13,8 @@ describe('a place in a file', () => {
   });
 
   it('may be the end of a file, empty or not', () => {
-    expect(positionAt('c.json', '', 0)).toMatchObject({ line: 1, column: 1, length: 1 });
-    expect(positionAt('c.json', 'a\n', 2)).toMatchObject({ line: 2, column: 1, length: 1 });
+    expect(placeFinder('c.json', '')(0)).toMatchObject({ line: 1, column: 1, length: 1 });
+    expect(placeFinder('c.json', 'a\n')(2)).toMatchObject({ line: 2, column: 1, length: 1 });
   });
 });
 

@@ -1,5 +1,6 @@
+import { runAtOnce } from '../../../../../src/system/time-slices.ts';
 import { describe, expect, it } from 'vitest';
-import { lineAt, parseJson } from '../../../../../src/agent/config/read/json.ts';
+import { lineAt, parseJsonSteps } from '../../../../../src/agent/config/read/json.ts';
 import { type DecodeError, decodeValue } from '../../../../../src/agent/config/read/value.ts';
 import type { Block, BlocksFacts } from '../../../../../src/base/config-spec.ts';
 
@@ -22,7 +23,7 @@ const FACTS = {
 
 function decode(text: string) {
   const mistakes: DecodeError[] = [];
-  const value = decodeValue('things', { type: 'blocks', blocks: FACTS }, parseJson(text), mistakes);
+  const value = decodeValue('things', { type: 'blocks', blocks: FACTS }, runAtOnce(parseJsonSteps(text)), mistakes);
   return { value: value as ReadonlyMap<string, Block> | undefined, mistakes };
 }
 

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { readConfig } from '../../../../../src/agent/config/read/decode.ts';
-import { excerpt, positionAt } from '../../../../../src/agent/config/read/diagnostic.ts';
+import { excerpt, placeFinder } from '../../../../../src/agent/config/read/diagnostic.ts';
 import { syntaxOf } from '../../../../../src/agent/config/read/syntax.ts';
 import { CONFIG_TABLE } from '../../../../../src/agent/config/table/table.ts';
 
@@ -175,7 +175,7 @@ describe('YAML anchors', () => {
 describe('an excerpt of YAML', () => {
   it('shows no secret, however it is written', () => {
     const text = 'encrypt_key: hunter2\n"rpc_auth": hunter2 x\ntoken: |\n  hunter2\n  hunter2\nhere: @';
-    const shown = (file: string) => excerpt(text, { ...positionAt(file, text, text.indexOf('@')), line: 6 });
+    const shown = (file: string) => excerpt(text, { ...placeFinder(file, text)(text.indexOf('@')), line: 6 });
     expect(shown('c.yaml').join('\n')).not.toContain('hunter2');
     for (const line of [1, 2, 4, 5]) {
       expect(excerpt(text, { path: 'c.yml', line, column: 1, length: 1 }).join('\n')).not.toContain(
