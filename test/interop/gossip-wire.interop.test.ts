@@ -1,4 +1,3 @@
-import { encodeUserStream } from '../support/user-stream.ts';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
@@ -15,6 +14,7 @@ import { Keyring } from '../../src/wire/keyring.ts';
 import { startSerf, stopAll } from '../support/agents.ts';
 import { SERF_BIN } from '../support/interop.ts';
 import { until } from '../support/until.ts';
+import { encodeUserStream } from '../support/user-stream.ts';
 import { envelope, hex } from '../vectors/load.ts';
 import { GossipPeer, type Heard, type Reply, serfState } from './gossip-peer.ts';
 import { scratchFolder } from './mixed.ts';

@@ -68,7 +68,15 @@ describe('owners of a duty', () => {
         const cluster = { alive: all.length, suspected: 0, failed: 0, silent: false, largest: all.length };
         const suspects = new Set<string>();
         const views = all.map(({ name: self, epoch }) => {
-          const around = { now: 0, wall: 0, self, members: infos, cluster, suspects, failedAt: () => undefined };
+          const around = {
+            now: 0,
+            wall: 0,
+            self,
+            members: infos,
+            cluster,
+            suspects,
+            failedAt: () => undefined,
+          };
           return ownershipOf(rule({ count, sticky }), around, epoch).wanted;
         });
         for (const wanted of views) expect(wanted).toEqual(views[0]);
@@ -83,7 +91,9 @@ describe('owners of a duty', () => {
         const offers = new Map(all.map((one) => [one.name, one.weight]));
         const owned = new Map(all.slice(1).map((one) => [one.name, epoch]));
         const member = { tags: dutyTags(offers, owned), agent: 'reeve' };
-        expect(new Map([...dutyStatusesOf(member)].map(([duty, { weight }]) => [duty, weight]))).toEqual(offers);
+        expect(new Map([...dutyStatusesOf(member)].map(([duty, { weight }]) => [duty, weight]))).toEqual(
+          offers,
+        );
         expect(ownedBy(member)).toEqual(owned);
       }),
     );

@@ -1,4 +1,3 @@
-import { encodeUserStream } from '../support/user-stream.ts';
 import fc from 'fast-check';
 import { Packr, Unpackr } from 'msgpackr';
 import { describe, expect, it } from 'vitest';
@@ -15,6 +14,7 @@ import { lzwDecode, lzwEncode } from '../../src/wire/lzw.ts';
 import * as k from '../../src/wire/msgpack.ts';
 import { ValueScan } from '../../src/wire/scan.ts';
 import { unpackMessage } from '../../src/wire/unpack.ts';
+import { encodeUserStream } from '../support/user-stream.ts';
 import { envelope, hex } from '../vectors/load.ts';
 
 const bytes = fc.uint8Array({ maxLength: 300 });

@@ -48,6 +48,6 @@ describe('simulated features', () => {
 
   it('would be found out if they did, as the scripts of jobs are', () => {
     const scripts = productSources().filter(({ path }) => path === 'src/features/jobs/target/scripts.ts');
-    expect(scripts.flatMap(bypasses)).not.toEqual([]);
+    expect(scripts.flatMap((source) => bypasses(source))).not.toEqual([]);
   });
 });

@@ -1,4 +1,3 @@
-import { encodeUserStream } from '../../support/user-stream.ts';
 import { isDeepStrictEqual } from 'node:util';
 import { Counters } from '../../../src/base/counters.ts';
 import type { WireError } from '../../../src/base/errors.ts';
@@ -11,6 +10,7 @@ import { decodeState } from '../../../src/swim/exchange/state-codec.ts';
 import * as swim from '../../../src/swim/messages/messages.ts';
 import { openPacket } from '../../../src/wire/envelope.ts';
 import { unpackMessage } from '../../../src/wire/unpack.ts';
+import { encodeUserStream } from '../../support/user-stream.ts';
 import { envelope, loadVectors, unhex } from '../../vectors/load.ts';
 import { hold, refusable, type Target } from '../target.ts';
 

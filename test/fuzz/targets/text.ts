@@ -1,4 +1,3 @@
-import { runAtOnce } from '../../../src/system/time-slices.ts';
 import { mkdtempSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -22,6 +21,7 @@ import { parseJoinEntry } from '../../../src/runtime/network/resolve.ts';
 import { LineReader } from '../../../src/serf/snapshot/line-reader.ts';
 import { MAX_SNAPSHOT_LINE_BYTES, Snapshot } from '../../../src/serf/snapshot/snapshot.ts';
 import { readScenario } from '../../../src/sim/plan/read-scenario.ts';
+import { runAtOnce } from '../../../src/system/time-slices.ts';
 import { unhex } from '../../vectors/load.ts';
 import { hold, refusable, type Target } from '../target.ts';
 

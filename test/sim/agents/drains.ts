@@ -147,7 +147,9 @@ export function handoverWorkload(stage: Stage): Workload {
       .members()
       .filter(
         (member) =>
-          member.name !== host.name && outOfService(member) === undefined && (dutyStatusesOf(member).get(DUTY)?.weight ?? 0) > 0,
+          member.name !== host.name &&
+          outOfService(member) === undefined &&
+          (dutyStatusesOf(member).get(DUTY)?.weight ?? 0) > 0,
       )
       .map(({ name }) => name);
   const update = (drain: WatchedDrain, host: Host): void => {

@@ -17,7 +17,7 @@ export function simulatedSurroundings(agent: Agent): Surroundings {
     createSettings: SYSTEM_SURROUNDINGS.createSettings,
     platform: () => agent.process,
     lockStateDirectory: async () => ({ release() {} }),
-    createHistory: (parts) => new HistoryRecorder({ ...parts, stores: undefined }),
+    createHistory: ({ stores: _stores, ...parts }) => new HistoryRecorder(parts),
     createHostFeatures: (host, sources) => {
       agent.problems = sources.problems;
       const idle = { operations: {} };

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { Coalescer, type CoalesceConfig } from '../../../src/events/coalesce.ts';
+import { type CoalesceConfig, Coalescer } from '../../../src/events/coalesce.ts';
 import { MAX_HELD_TRANSITIONS } from '../../../src/events/coalesce-members.ts';
 import { MAX_HELD_USER_EVENTS } from '../../../src/events/coalesce-users.ts';
 import type { ClusterEvent, MemberEventType, MemberInfo } from '../../../src/events/event.ts';

@@ -66,7 +66,13 @@ function node(settings: SerfOverrides = {}) {
     direct: { requests: { serve() {} } } as unknown as SwimPort['direct'],
     members: {
       heardAt: undefined,
-      visibility: { joinedAt: undefined, udpAt: undefined, tcpAt: undefined, listedAt: undefined, isUnlisted: false },
+      visibility: {
+        joinedAt: undefined,
+        udpAt: undefined,
+        tcpAt: undefined,
+        listedAt: undefined,
+        isUnlisted: false,
+      },
       keyMismatches: { recent: () => [] },
       pick: () => [],
       get size() {

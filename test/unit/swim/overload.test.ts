@@ -1,5 +1,5 @@
-import type { SwimConfig } from '../../../src/swim/config.ts';
 import { describe, expect, it } from 'vitest';
+import type { SwimConfig } from '../../../src/swim/config.ts';
 import { encodeSuspect, MessageType } from '../../../src/swim/messages/messages.ts';
 import { aliveOf, type LoneSwim, loneSwim, STILL } from '../../support/machines/lone-swim.ts';
 

@@ -1,8 +1,6 @@
-import { seededRandom } from '../../../src/base/random.ts';
-import { labelHeader, sealStream } from '../../../src/wire/envelope.ts';
-import { encodeUserStream } from '../../support/user-stream.ts';
 import { describe, expect, it } from 'vitest';
 import { ipBytes } from '../../../src/base/address.ts';
+import { seededRandom } from '../../../src/base/random.ts';
 import {
   decodeAck,
   decodeErrorReply,
@@ -20,6 +18,7 @@ import {
 } from '../../../src/swim/messages/messages.ts';
 import { MAX_HANDOFF_DEPTH } from '../../../src/swim/receiver.ts';
 import { encodeCompound } from '../../../src/wire/compound.ts';
+import { labelHeader, sealStream } from '../../../src/wire/envelope.ts';
 import { Keyring } from '../../../src/wire/keyring.ts';
 import {
   aliveOf,
@@ -31,6 +30,7 @@ import {
   THERE,
   VSN,
 } from '../../support/machines/lone-swim.ts';
+import { encodeUserStream } from '../../support/user-stream.ts';
 
 const NOWHERE = { sourceAddr: new Uint8Array(0), sourcePort: 0, sourceNode: '' };
 const NOTHING = new Uint8Array(0);

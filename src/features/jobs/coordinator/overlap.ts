@@ -24,7 +24,11 @@ export class OverlapGuard {
   /** The runs for which a survey is in progress. */
   readonly #starting = new Set<JobPlan>();
 
-  constructor(host: Pick<CoordinatorHost, 'self' | 'clock'>, peers: PeerSource, own: Pick<OwnRuns, 'summaries'>) {
+  constructor(
+    host: Pick<CoordinatorHost, 'self' | 'clock'>,
+    peers: PeerSource,
+    own: Pick<OwnRuns, 'summaries'>,
+  ) {
     this.#host = host;
     this.#peers = peers;
     this.#own = own;

@@ -1,11 +1,14 @@
-import type { ConfigKey } from '../../../../src/agent/config/table/table.ts';
 import { expect, it } from 'vitest';
 import { shownValue } from '../../../../src/agent/config/shown.ts';
+import type { ConfigKey } from '../../../../src/agent/config/table/table.ts';
 import { decodeConfig } from '../../../support/decode-config.ts';
 
 const shown = (object: unknown) =>
   Object.fromEntries(
-    decodeConfig('c.json', JSON.stringify(object)).map(({ key, value }) => [key, shownValue(key as ConfigKey, value)]),
+    decodeConfig('c.json', JSON.stringify(object)).map(({ key, value }) => [
+      key,
+      shownValue(key as ConfigKey, value),
+    ]),
   );
 
 it('values are shown as a file would state them', () => {

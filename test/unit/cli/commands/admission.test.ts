@@ -1,10 +1,10 @@
-import type { AgentClient } from '../../../../src/cli/command.ts';
-import { messageOf } from '../../../../src/base/errors.ts';
-import { fakeContext, member } from '../fake-context.ts';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
+import { messageOf } from '../../../../src/base/errors.ts';
+import type { AgentClient } from '../../../../src/cli/command.ts';
 import { Admission } from '../../../../src/cli/commands/setup/admission.ts';
 import { warnOfBadEntries } from '../../../../src/cli/commands/setup/find-member.ts';
 import { type Answer, probe } from '../../../../src/cli/commands/setup/probe.ts';
+import { fakeContext, member } from '../fake-context.ts';
 
 vi.mock('../../../../src/cli/commands/setup/probe.ts');
 beforeEach(() => void vi.useFakeTimers());

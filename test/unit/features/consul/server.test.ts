@@ -98,7 +98,10 @@ async function serve(
     state,
     port: listener.port,
     get,
-    nodes: async (path: string) => JSON.parse((await get(path)).text).map(({ Node }: { Node: string | { Node: string } }) => typeof Node === 'string' ? Node : Node.Node),
+    nodes: async (path: string) =>
+      JSON.parse((await get(path)).text).map(({ Node }: { Node: string | { Node: string } }) =>
+        typeof Node === 'string' ? Node : Node.Node,
+      ),
     problems: () => answers.problems().map(({ text }) => text),
     change(name: string, more: Partial<MemberInfo>): void {
       members = members.map((one) => (one.name === name ? { ...one, ...more } : one));

@@ -1,7 +1,7 @@
-import { member } from '../../../support/member.ts';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { GuardStateFile } from '../../../../src/features/host/guard-state.ts';
 import type { RestartState } from '../../../../src/system/platform/stores.ts';
+import { member } from '../../../support/member.ts';
 import { virtualHost } from '../../../support/platform.ts';
 
 /** The fields of a member that are saved. */

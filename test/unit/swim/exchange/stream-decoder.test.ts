@@ -1,4 +1,3 @@
-import { encodeUserStream } from '../../../support/user-stream.ts';
 import { describe, expect, it } from 'vitest';
 import { WireError } from '../../../../src/base/errors.ts';
 import { seededRandom } from '../../../../src/base/random.ts';
@@ -10,6 +9,7 @@ import {
 import * as m from '../../../../src/swim/messages/messages.ts';
 import { compressMessage, MAX_STREAM_PLAINTEXT } from '../../../../src/wire/compress.ts';
 import { type EnvelopeConfig, labelHeader, sealStream } from '../../../../src/wire/envelope.ts';
+import { encodeUserStream } from '../../../support/user-stream.ts';
 import { envelope, hex, ring, unhex } from '../../../vectors/load.ts';
 
 const random = seededRandom(5);

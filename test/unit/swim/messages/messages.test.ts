@@ -1,4 +1,3 @@
-import { encodeUserStream } from '../../../support/user-stream.ts';
 import { describe, expect, it } from 'vitest';
 import { textOfBytes } from '../../../../src/base/bytes.ts';
 import * as m from '../../../../src/swim/messages/messages.ts';

@@ -1,5 +1,5 @@
-import * as s from '../../../../src/api/schema.ts';
 import { describe, expect, it } from 'vitest';
+import * as s from '../../../../src/api/schema.ts';
 import { bytesOfText, textOfBytes } from '../../../../src/base/bytes.ts';
 import { virtualHost } from '../../../support/platform.ts';
 

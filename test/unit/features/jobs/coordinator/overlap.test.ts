@@ -1,8 +1,8 @@
-import { Rig } from '../core/coordinator/rig.ts';
-import { SYSTEM_CLOCK } from '../../../../../src/runtime/platform.ts';
 import { expect, it } from 'vitest';
 import { CodedError } from '../../../../../src/base/errors.ts';
 import { OverlapGuard } from '../../../../../src/features/jobs/coordinator/overlap.ts';
+import { SYSTEM_CLOCK } from '../../../../../src/runtime/platform.ts';
+import { Rig } from '../core/coordinator/rig.ts';
 
 it.each([
   ['ERR_DIRECT_ABORTED', 'begun'],
