@@ -12,7 +12,6 @@ import { VERDICTS } from './service.ts';
 
 /** The last run of a handler or renderer. */
 export const LAST_RUN = s.object({ at: s.time, ok: s.flag, duration_ms: s.optional(s.number) });
-export type LastRun = s.Infer<typeof LAST_RUN>;
 
 /** Fields shared by handlers and renderers. */
 const SHOWN_RECORD_FIELDS = {

@@ -1,4 +1,4 @@
-/** A bounded first-in-first-out buffer. A full buffer drops its oldest entry. Dropped entries are counted. */
+/** A bounded first-in-first-out buffer. A full buffer drops its oldest entry. */
 export class Ring<T> {
   readonly #capacity: number;
   readonly #items: T[] = [];
@@ -7,7 +7,6 @@ export class Ring<T> {
    * which is cheaper than removing them one by one.
    */
   #taken = 0;
-  #dropped = 0;
 
   /**
    * @param capacity the maximum number of entries, at least 1; `Infinity` if other code limits the number of entries
@@ -20,16 +19,10 @@ export class Ring<T> {
     return this.#items.length - this.#taken;
   }
 
-  /** The total number of entries that were dropped because the buffer was full. */
-  get dropped(): number {
-    return this.#dropped;
-  }
-
   /** Appends an item and returns the evicted entry, if any. */
   push(item: T): T | undefined {
     this.#items.push(item);
     if (this.size <= this.#capacity) return undefined;
-    this.#dropped += 1;
     return this.shift();
   }
 

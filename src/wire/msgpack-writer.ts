@@ -25,10 +25,6 @@ export class Writer {
     if (this.#buffer.length > KEPT_CAPACITY) this.#buffer = Buffer.allocUnsafe(FIRST_CAPACITY);
   }
 
-  get length(): number {
-    return this.#at;
-  }
-
   result(): Uint8Array {
     return copyBytes(this.#buffer, 0, this.#at);
   }

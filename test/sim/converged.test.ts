@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { SimCluster } from '../../src/sim/cluster/cluster.ts';
-import { formConverged } from './converged.ts';
+import { formConverged, hasConverged } from './converged.ts';
 import { historyOf, keepHistory } from './randomized/history.ts';
 
 const SIZE = 20;
@@ -10,14 +10,14 @@ describe('a world that begins converged', () => {
     const cluster = new SimCluster({ seed: 3 });
     keepHistory(cluster);
     const nodes = formConverged(cluster, SIZE);
-    expect(cluster.hasConverged()).toBe(true);
+    expect(hasConverged(cluster)).toBe(true);
     for (const node of nodes) {
       expect(node.swim.members.liveCount).toBe(SIZE);
       // Of itself every machine tells; of the others nobody does.
       expect(historyOf(node).map(({ event }) => event.type)).toEqual(['member-join']);
     }
     cluster.world.run(60_000);
-    expect(cluster.hasConverged()).toBe(true);
+    expect(hasConverged(cluster)).toBe(true);
     const sent = nodes.map(({ traffic }) => traffic.datagramsOut);
     // A ping of our own and an ack of another's each second, and at first the news of ourselves.
     for (const datagrams of sent) expect(datagrams).toBeLessThan(60 * 2 + 30);
@@ -36,7 +36,7 @@ describe('a world that begins converged', () => {
     const nodes = formConverged(cluster, SIZE);
     nodes[7]!.crash();
     cluster.add('late').join([nodes[0]!]);
-    expect(cluster.world.runUntil(() => cluster.hasConverged(), 60_000, 1_000)).toBeDefined();
+    expect(cluster.world.runUntil(() => hasConverged(cluster), 60_000, 1_000)).toBeDefined();
     for (const node of cluster.running) {
       if (node.name !== 'late')
         expect(node.members().find(({ name }) => name === 'n8')?.status).toBe('failed');

@@ -23,3 +23,12 @@ export function formConverged(
   for (const { address, serf } of made) cluster.world.command(address, (now) => serf.preload(now, known));
   return made;
 }
+
+/** True if every running node considers all running nodes alive, and considers no other node alive. */
+export function hasConverged({ running }: SimCluster): boolean {
+  const names = new Set(running.map((node) => node.name));
+  return running.every((node) => {
+    const alive = node.alive();
+    return alive.length === names.size && alive.every((name) => names.has(name));
+  });
+}

@@ -57,11 +57,6 @@ export class StreamTable {
     this.#counters = counters;
   }
 
-  /** The number of open sockets, including those that are still flushing. */
-  get size(): number {
-    return this.#entries.size;
-  }
-
   accept(socket: Socket): void {
     const { remoteAddress, remotePort } = socket;
     if (remoteAddress === undefined || remotePort === undefined) {

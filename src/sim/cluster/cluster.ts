@@ -70,16 +70,6 @@ export class SimCluster {
     node.boot();
     return node;
   }
-
-  /** True if every running node considers all running nodes alive, and considers no other node alive. */
-  hasConverged(): boolean {
-    const { running } = this;
-    const names = new Set(running.map((node) => node.name));
-    return running.every((node) => {
-      const alive = node.alive();
-      return alive.length === names.size && alive.every((name) => names.has(name));
-    });
-  }
 }
 
 /** The address of the `n`-th node. Node 1 is 10.0.0.1. */

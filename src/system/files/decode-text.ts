@@ -6,14 +6,10 @@ import { CodedError } from '../../base/errors.ts';
  * Thrown if the bytes of a file are not text in a supported encoding. The caller adds the file's name to the message.
  */
 export class EncodingError extends CodedError {
-  /** The number of the line with the problem, starting at 1. */
-  readonly line: number;
-
   /** @param before the text that precedes the problem */
   constructor(before: string, problem: string) {
     const line = before.split(/\r\n?|\n/).length;
     super('ERR_ENCODING', `line ${line} ${problem}; save the file as UTF-8`);
-    this.line = line;
   }
 }
 

@@ -79,7 +79,6 @@ export class Syslog implements LogTap {
   readonly #held = new Ring<string>(QUEUE_LINES);
   readonly #facility: number;
   #child: ChildProcess | undefined;
-  #lost = 0;
   /** Lost lines that have not been reported yet. */
   #unreported = 0;
   #failures = 0;
@@ -93,11 +92,6 @@ export class Syslog implements LogTap {
     this.#options = options;
     this.#facility = Math.max(0, FACILITY_CODES.indexOf(options.facility));
     this.#start();
-  }
-
-  /** Lines lost so far because syslog was slow or unavailable. */
-  get lost(): number {
-    return this.#lost;
   }
 
   write(level: TraceLevel, text: string): void {
@@ -126,9 +120,7 @@ export class Syslog implements LogTap {
   }
 
   #hold(line: string): void {
-    if (this.#held.push(line) === undefined) return;
-    this.#lost += 1;
-    this.#unreported += 1;
+    if (this.#held.push(line) !== undefined) this.#unreported += 1;
   }
 
   #drain(): void {

@@ -1,7 +1,7 @@
 import { seededRandom, shuffle } from '../../../src/base/random.ts';
 import { SimCluster } from '../../../src/sim/cluster/cluster.ts';
 import type { SimNode } from '../../../src/sim/cluster/node.ts';
-import { formConverged } from '../../sim/converged.ts';
+import { formConverged, hasConverged } from '../../sim/converged.ts';
 import { type Arm, armOf, settingsOf } from './arms.ts';
 
 /** Anomalies of one run: `c` members stop for `d` milliseconds and run for `i`, in step, again and again. */
@@ -163,7 +163,7 @@ function formed(arm: Arm, members: number, seed: number): SimCluster {
 }
 
 function converge(cluster: SimCluster): void {
-  const took = cluster.world.runUntil(() => cluster.hasConverged(), REJOIN_LIMIT_MS, 500);
+  const took = cluster.world.runUntil(() => hasConverged(cluster), REJOIN_LIMIT_MS, 500);
   if (took === undefined) throw new Error(`${cluster.nodes.length} nodes were not one cluster in 2 minutes`);
   cluster.world.run(SETTLE_MS);
 }

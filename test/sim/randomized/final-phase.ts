@@ -5,6 +5,7 @@ import { Snapshot } from '../../../src/serf/snapshot/snapshot.ts';
 import type { SimNode } from '../../../src/sim/cluster/node.ts';
 import type { Complain } from '../checks/check.ts';
 import type { QueryCheck } from '../checks/messages.ts';
+import { hasConverged } from '../converged.ts';
 import { historyOf } from './history.ts';
 import { keyOf } from './keys.ts';
 import { changeKeys, forceLeave } from './operators.ts';
@@ -273,7 +274,7 @@ export class FinaleRun {
 
 /** What everybody sees while not all agree, or somebody lost a vote over its name and is down for a while; else empty. */
 function dissenters({ wanted, cluster }: Stage): string[] {
-  if (wanted.every((node) => node.isRunning) && cluster.hasConverged()) return [];
+  if (wanted.every((node) => node.isRunning) && hasConverged(cluster)) return [];
   return wanted.map((node) => `${node.name}: ${node.isRunning ? node.alive().join(' ') : 'down'}`);
 }
 

@@ -7,6 +7,7 @@ import { PROFILES, SWIM_DEFAULTS } from '../../../src/swim/config.ts';
 import type { Violation } from '../checks/check.ts';
 import { QueryCheck } from '../checks/messages.ts';
 import { CHECKS, Violations, watchWith } from '../checks/watch.ts';
+import { hasConverged } from '../converged.ts';
 import { boundMs, convergenceBound } from './bound.ts';
 import { FinaleRun, type Reached } from './final-phase.ts';
 import { nodesOf, type Scenario } from './scenario.ts';
@@ -63,7 +64,7 @@ export function runScenario(scenario: Scenario, options: RunOptions = {}): RunRe
   let reached: Reached = { asked: 0, answered: 0 };
   const limit = boundMs(bound);
   const agree = (name: string): Millis | undefined => {
-    const took = world.runUntil(() => hasConverged(stage), limit, ASK_EVERY_MS);
+    const took = world.runUntil(() => hasRecovered(stage), limit, ASK_EVERY_MS);
     if (took === undefined) complain('convergence')(`${name}: ${viewsOf(stage)}`);
     return took;
   };
@@ -119,7 +120,7 @@ function hasMoves({ steps }: Scenario): boolean {
 }
 
 /** Whoever shall run does, all agree on exactly these, and nobody is under suspicion. */
-function hasConverged(stage: Stage): boolean {
+function hasRecovered(stage: Stage): boolean {
   if (!isAgreed(stage)) return false;
   return stage.wanted.every((node) =>
     [...node.swim.members.values()].every(({ status }) => status !== 'suspect'),
@@ -129,7 +130,7 @@ function hasConverged(stage: Stage): boolean {
 /** Whoever shall run does, and all agree on exactly these. */
 function isAgreed({ wanted, cluster }: Stage): boolean {
   if (wanted.some((node) => !node.isRunning)) return false;
-  return cluster.running.length === wanted.length && cluster.hasConverged();
+  return cluster.running.length === wanted.length && hasConverged(cluster);
 }
 
 /** What everybody believes, in one line. */

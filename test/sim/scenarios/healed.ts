@@ -4,7 +4,7 @@ import type { SimNode } from '../../../src/sim/cluster/node.ts';
 import type { SimNodeConfig } from '../../../src/sim/cluster/node-config.ts';
 import { separate } from '../../../src/sim/world/network/conditions.ts';
 import { MEMBERLIST_ONLY } from '../../support/machines/memberlist-only.ts';
-import { formConverged } from '../converged.ts';
+import { formConverged, hasConverged } from '../converged.ts';
 
 const SECOND = 1_000;
 
@@ -42,7 +42,7 @@ export function healed({ members, cut, forMs, seed, plain }: Cut): {
   world.partition(separate(nodes.slice(0, cut).map(({ address }) => address)));
   world.run(forMs);
   world.heal();
-  const wholeMs = world.runUntil(() => cluster.hasConverged(), 60 * SECOND, SECOND / 4);
+  const wholeMs = world.runUntil(() => hasConverged(cluster), 60 * SECOND, SECOND / 4);
   world.run(20 * SECOND);
   return { wrong, wholeMs };
 }

@@ -2,6 +2,7 @@ import { SimCluster } from '../../../src/sim/cluster/cluster.ts';
 import type { SimNode } from '../../../src/sim/cluster/node.ts';
 import type { SimNodeConfig } from '../../../src/sim/cluster/node-config.ts';
 import type { RequestHandler } from '../../../src/swim/direct/requests.ts';
+import { hasConverged } from '../../sim/converged.ts';
 
 export const KEY = new Uint8Array(16).fill(7);
 
@@ -11,7 +12,7 @@ export function threeNodes(config: SimNodeConfig = {}, seed = 1) {
   const [a, b, c] = [cluster.add('a'), cluster.add('b'), cluster.add('c')];
   b.join([a]);
   c.join([a]);
-  cluster.world.runUntil(() => cluster.hasConverged(), 5_000);
+  cluster.world.runUntil(() => hasConverged(cluster), 5_000);
   return { cluster, world: cluster.world, a, b, c };
 }
 

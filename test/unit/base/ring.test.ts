@@ -9,11 +9,11 @@ describe('ring', () => {
     expect([ring.shift(), ring.shift(), ring.shift(), ring.shift()]).toEqual([1, 2, 3, undefined]);
   });
 
-  it('drops its oldest entry when full, hands it back and counts it', () => {
+  it('drops its oldest entry when full, and returns it', () => {
     const ring = new Ring<number>(2);
     const lost = [1, 2, 3, 4].map((item) => ring.push(item));
     expect(lost).toEqual([undefined, undefined, 1, 2]);
-    expect([[...ring], ring.size, ring.dropped]).toEqual([[3, 4], 2, 2]);
+    expect([[...ring], ring.size]).toEqual([[3, 4], 2]);
   });
 
   it('keeps its order over many wraps', () => {

@@ -63,7 +63,6 @@ export interface Template {
    * Renders the template with these values, and returns the resulting text.
    * @throws CodedError `ERR_TEMPLATE` with line and column
    */
-  render(values: TemplateValues): string;
   renderInSteps(values: TemplateValues): Steps<string>;
   /** Returns the keys of the cluster settings that the template reads, or undefined if the template may read any key. */
   settingKeys(vars: ReadonlyMap<string, string>): readonly string[] | undefined;
@@ -107,7 +106,6 @@ export function* compileInSteps(name: string, text: string): Steps<Template> {
   }
   return {
     renderInSteps,
-    render: (values) => runAtOnce(renderInSteps(values)),
     settingKeys: (vars) => (settings === undefined ? [] : keysRead(settings, vars)),
   };
 }

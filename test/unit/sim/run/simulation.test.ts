@@ -6,6 +6,7 @@ import { resultsPage, resultsPicture } from '../../../../src/sim/report/page.ts'
 import { resultsOf } from '../../../../src/sim/report/results.ts';
 import { resultsText } from '../../../../src/sim/report/text.ts';
 import { Simulation } from '../../../../src/sim/run/simulation.ts';
+import { hasConverged } from '../../../sim/converged.ts';
 
 const plain = (text: string): string => text;
 const PAINT = { bold: plain, dim: plain, red: plain, green: plain, yellow: plain };
@@ -33,7 +34,7 @@ describe('a simulation', () => {
     ]);
     const results = resultsOf(rehearsal, true);
     expect(results.converged).toBe(true);
-    expect(rehearsal.cluster.hasConverged()).toBe(true);
+    expect(hasConverged(rehearsal.cluster)).toBe(true);
     expect(results.nodes_at_end).toBe(11);
     expect(results.detection).toMatchObject({ count: 2, unknown_to_some: 0, each: { count: 2 * 10 } });
     expect(results.detection.first.p50_ms).toBeGreaterThan(0);

@@ -120,10 +120,9 @@ describe('syslog', () => {
     const syslog = start(command('sleep 0.2'));
     const line = `agent: ${'x'.repeat(1_000)}`;
     for (let i = 0; i < 3_000; i += 1) syslog.write('INFO', line);
-    expect(syslog.lost).toBeGreaterThan(1_000);
     await syslog.close();
     const lines = read('lines').split('\n');
-    expect(lines.length - 1).toBeLessThan(3_000);
+    expect(lines.length - 1).toBeLessThan(2_000);
     expect(read('lines')).not.toContain('undefined');
   });
 });

@@ -51,18 +51,22 @@ describe('a long template', () => {
 
   it('is accepted at exactly the limit when it has lines with only a tag', () => {
     const text = '{% assign x = 1 %}\n'.padEnd(MAX_TEMPLATE_LENGTH, 'x');
-    expect(compileTemplate('t', text).render(VALUES)).toHaveLength(MAX_TEMPLATE_LENGTH - 19);
+    expect(runAtOnce(compileTemplate('t', text).renderInSteps(VALUES))).toHaveLength(
+      MAX_TEMPLATE_LENGTH - 19,
+    );
   });
 
   it('may nest blocks up to the limit', () => {
     const nested = (depth: number): string =>
       `${'{% if true %}'.repeat(depth)}x${'{% endif %}'.repeat(depth)}`;
-    expect(compileTemplate('t', nested(MAX_NESTING)).render(VALUES)).toBe('x');
+    expect(runAtOnce(compileTemplate('t', nested(MAX_NESTING)).renderInSteps(VALUES))).toBe('x');
     expect(() => compileTemplate('t', nested(MAX_NESTING + 1))).toThrow('nested more than 5000 levels');
   });
 
   it('may have a long string but not a long expression', () => {
-    expect(compileTemplate('t', `{{ "${'x'.repeat(100_000)}" | size }}`).render(VALUES)).toBe('100000');
+    expect(
+      runAtOnce(compileTemplate('t', `{{ "${'x'.repeat(100_000)}" | size }}`).renderInSteps(VALUES)),
+    ).toBe('100000');
     expect(() => compileTemplate('t', `{{ 1${'|abs'.repeat(20_000)} }}`)).toThrow('expression is longer');
   });
 });

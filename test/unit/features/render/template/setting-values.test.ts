@@ -2,20 +2,23 @@ import { describe, expect, it } from 'vitest';
 import { fieldRules } from '../../../../../src/features/render/template/grammar.ts';
 import { compileTemplate } from '../../../../../src/features/render/template/template.ts';
 import { templateValues } from '../../../../../src/features/render/template/values.ts';
+import { runAtOnce } from '../../../../../src/system/time-slices.ts';
 import { host } from '../samples.ts';
 
 const vars = new Map([['switch', 'color']]);
 const members = [host('a', 1, { color: 'blue' }), host('b', 2, { color: 'green' }), host('c', 3)];
 
 function rendered(text: string, settings: Record<string, string>, fields: Record<string, string> = {}) {
-  return compileTemplate('test', text).render(
-    templateValues({
-      self: host('a', 1),
-      members,
-      vars,
-      settings: new Map(Object.entries(settings)),
-      settingRules: fieldRules(new Map(Object.entries(fields))),
-    }),
+  return runAtOnce(
+    compileTemplate('test', text).renderInSteps(
+      templateValues({
+        self: host('a', 1),
+        members,
+        vars,
+        settings: new Map(Object.entries(settings)),
+        settingRules: fieldRules(new Map(Object.entries(fields))),
+      }),
+    ),
   );
 }
 
@@ -43,8 +46,10 @@ describe('cluster settings in a template', () => {
       const template = compileTemplate('test', text);
       const withKey = (name: string) => {
         const map = new Map([[name, 'x']]);
-        return template.render(
-          templateValues({ self: { ...host('a', 1), tags: map }, members, vars: map, settings: map }),
+        return runAtOnce(
+          template.renderInSteps(
+            templateValues({ self: { ...host('a', 1), tags: map }, members, vars: map, settings: map }),
+          ),
         );
       };
       expect(rendered('{{ settings | size }}', { [key]: '7' })).toBe('1');

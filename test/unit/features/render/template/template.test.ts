@@ -5,6 +5,7 @@ import {
   MAX_TEMPLATE_LENGTH,
 } from '../../../../../src/features/render/template/template.ts';
 import { templateValues } from '../../../../../src/features/render/template/values.ts';
+import { runAtOnce } from '../../../../../src/system/time-slices.ts';
 import { member } from '../../policy/samples.ts';
 import { host } from '../samples.ts';
 
@@ -17,7 +18,9 @@ const MEMBERS = [
 
 function rendered(text: string, members: readonly MemberInfo[] = MEMBERS): string {
   const vars = new Map([['domain', 'example.net']]);
-  return compileTemplate('test', text).render(templateValues({ self: host('a', 10), members, vars }));
+  return runAtOnce(
+    compileTemplate('test', text).renderInSteps(templateValues({ self: host('a', 10), members, vars })),
+  );
 }
 
 /** A loop over a filtered list that prints names. */
