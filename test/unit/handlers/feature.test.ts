@@ -1,0 +1,174 @@
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { describe, expect, it, onTestFinished } from 'vitest';
+import { runAgent } from '../../../src/agent/agent.ts';
+import { systemHost } from '../../../src/agent/config/host.ts';
+import { SignalQueue } from '../../../src/agent/signals.ts';
+import { RpcClient } from '../../../src/servers/rpc/client/client.ts';
+import { sleep } from '../../../src/system/timers.ts';
+import { folderOfTest } from '../../support/folder.ts';
+import { until } from '../../support/until.ts';
+import { memoryWriter } from '../agent/fakes.ts';
+import { run } from '../cli/fake-context.ts';
+
+const DEPLOY = { run: 'cat', events: ['user:deploy'] };
+const LIST = { kind: 'state', run: 'cat', members: { tags: { role: 'web' } }, wait: { min: '1ms' } };
+
+/** Runs the lone agent `web1` in this process, on a free loopback port. */
+async function startAgent(config: object) {
+  const folder = folderOfTest();
+  const [file, path] = [join(folder, 'agent.json'), join(folder, 'rpc.sock')];
+  const base = {
+    node_name: 'web1',
+    tags: { role: 'web' },
+    bind: '127.0.0.1:0',
+    rpc_addr: 'none',
+    rpc_socket: path,
+  };
+  const configure = (more: object): void =>
+    writeFileSync(file, JSON.stringify({ ...base, ...more }), { mode: 0o600 });
+  configure(config);
+  const out = memoryWriter();
+  const log = (): string => out.lines.join('\n');
+  const signals = new SignalQueue();
+  const ended = runAgent([{ name: 'config-file', value: file }], {
+    env: {},
+    uid: process.getuid?.() ?? -1,
+    out,
+    err: out,
+    host: systemHost,
+    now: () => new Date(),
+    signals: () => signals,
+    sleep: (ms, signal) => sleep(ms, { signal, ref: false }),
+  });
+  onTestFinished(async () => {
+    signals.push('SIGQUIT');
+    await ended;
+  });
+  await until(() => log().includes('Log data will now stream in'), log);
+  const connect = () => RpcClient.connect({ address: { path } });
+  const reeve = (line: string) => run(line.split(' '), { connect });
+  const json = async (line: string) => JSON.parse((await reeve(`${line} -format=json`)).stdout);
+  /** Waits until the first handler's entry in `reeve handlers` has these fields. */
+  const reaches = (fields: object) =>
+    expect.poll(async () => (await json('handlers')).handlers[0], { interval: 5 }).toMatchObject(fields);
+  return { reeve, json, reaches, configure, log };
+}
+
+describe('handlers log and rerun', () => {
+  it('list the newest run first, and repeat the last real event or a chosen run', async () => {
+    const { reeve, json, reaches } = await startAgent({ handlers: { deploy: DEPLOY } });
+    for (const version of ['v1', 'v2']) await reeve(`event -coalesce=false deploy ${version}`);
+    await reaches({ runs: 2 });
+    const { runs } = await json('handlers log deploy');
+    expect(runs).toMatchObject([{ stdout: 'v2\n' }, { stdout: 'v1\n' }]);
+    await reeve('handlers test deploy -event user:deploy=trial -run');
+    expect(await json('handlers rerun deploy')).toMatchObject({ ok: true, stdout: 'v2\n' });
+    expect(await json(`handlers rerun deploy -id ${runs[1].id}`)).toMatchObject({ stdout: 'v1\n' });
+    expect((await json('handlers log deploy -limit 1')).runs).toMatchObject([{ cause: 'rerun' }]);
+  });
+
+  it('keep the runs of a handler that a reload has removed, but do not repeat them', async () => {
+    const { reeve, json, configure } = await startAgent({ handlers: { deploy: DEPLOY } });
+    await reeve('handlers test deploy -event user:deploy=v1 -run');
+    configure({});
+    expect(await reeve('reload')).toMatchObject({ code: 0 });
+    expect((await json('handlers log deploy')).runs).toMatchObject([{ stdout: 'v1\n' }]);
+    expect((await reeve('handlers rerun deploy')).stderr).toContain('this agent has none');
+  });
+
+  it('start a new process if the handler is persistent', async () => {
+    const stream = { ...DEPLOY, kind: 'persistent', retry: { backoff: '10ms' } };
+    const { reeve, reaches } = await startAgent({ handlers: { stream } });
+    await reaches({ runs: 1, running: 1 });
+    expect((await reeve('handlers rerun stream')).stdout).toBe('ok: the process is started again\n');
+    await reaches({ runs: 2, running: 1 });
+  });
+});
+
+describe('handlers test', () => {
+  it('shows the environment and the input, and runs nothing without -run', async () => {
+    const { json } = await startAgent({ event_handlers: ['member-failed=cat'] });
+    expect(await json('handlers test member-failed=cat -event member-failed=web1')).toMatchObject({
+      verdict: 'would run once',
+      environment: { SERF_EVENT: 'member-failed', SERF_SELF_NAME: 'web1' },
+      stdin: 'web1\t127.0.0.1\tweb\trole=web\n',
+    });
+    expect(await json('handlers log member-failed=cat')).toEqual({ runs: [] });
+  });
+
+  it('runs nothing if the filters reject the event, even with -run', async () => {
+    const { json } = await startAgent({ handlers: { deploy: DEPLOY } });
+    expect(await json('handlers test deploy -event user:other -run')).toMatchObject({
+      verdict: expect.stringContaining('its filters do not select'),
+      executed: null,
+    });
+  });
+
+  it('exits with 1 and shows the error output if the script fails', async () => {
+    const { reeve } = await startAgent({
+      handlers: { deploy: { ...DEPLOY, run: 'echo no space >&2; exit 3' } },
+    });
+    const { code, stdout } = await reeve('handlers test deploy -event user:deploy -run');
+    expect([code, stdout]).toEqual([1, expect.stringMatching(/failed: .*3.*\n +stderr \| no space\n$/)]);
+  });
+});
+
+it('exits with 1 and names the cause if a request does not fit the handlers', async () => {
+  const { reeve } = await startAgent({ handlers: { deploy: DEPLOY } });
+  for (const [line, error] of [
+    ['log depoly', "No handler 'depoly'; this agent has 'deploy'"],
+    ['rerun deploy', 'has no recorded run'],
+    ['rerun deploy -id 7', 'has no run 7'],
+    ['test deploy', 'Specify an event'],
+    ['test deploy -event {}', 'Not a valid event: {}'],
+    ['test deploy -event member-join=db1', "No member 'db1' is known"],
+    ['approve deploy', 'there is nothing to approve'],
+  ])
+    expect(await reeve(`handlers ${line}`)).toMatchObject({
+      code: 1,
+      stderr: expect.stringContaining(error),
+    });
+});
+
+it('keeps the handlers if a reload has an invalid one', async () => {
+  const { reeve, json, configure } = await startAgent({ handlers: { deploy: DEPLOY } });
+  configure({ handlers: { deploy: { run: 'true', events: ['member-jion'] } } });
+  expect(await reeve('reload')).toMatchObject({ code: 1, stderr: expect.stringContaining('member-jion') });
+  expect((await json('handlers')).handlers).toMatchObject([{ name: 'deploy', command: 'cat' }]);
+});
+
+it('logs why the answer to a query is not sent if it is too large', async () => {
+  const { reeve, log } = await startAgent({ event_handlers: ['query=printf %2000s x'] });
+  // The command ends when the agent stops.
+  void reeve('query -timeout=1m load');
+  await expect
+    .poll(log, { interval: 5 })
+    .toMatch(/Failed to respond to query .*load.*exceeds limit of 1024 bytes/);
+});
+
+describe('a state handler', () => {
+  it('reports a hold in health when its last member disappears, until the change is approved', async () => {
+    const { reeve, json, reaches } = await startAgent({ handlers: { list: LIST } });
+    await reaches({ runs: 1 });
+    expect(await json('handlers test list')).toMatchObject({ would_run: false });
+    await reeve('tags -delete role');
+    await reaches({ state: 'held', running: 0 });
+    expect((await reeve('health')).stdout).toContain("handler 'list' is held: allow_empty");
+    expect(await reeve('handlers approve list')).toMatchObject({ code: 0 });
+    await reaches({ last: { state: 'ok', stdout: expect.stringContaining('"members":[]') } });
+    expect((await reeve('health')).stdout).not.toContain('held');
+  });
+
+  it('cannot be rerun while a guard blocks its first run', async () => {
+    const { reeve, json, reaches } = await startAgent({
+      handlers: { list: { ...LIST, guards: { min_members: 2 } } },
+    });
+    await reaches({ state: 'held' });
+    expect((await json('handlers test list')).verdict).toMatch(/^is held back/);
+    expect(await reeve('handlers rerun list')).toMatchObject({
+      code: 1,
+      stderr: expect.stringContaining("use 'reeve handlers approve list'"),
+    });
+  });
+});
