@@ -54,6 +54,7 @@ const jsonReport: ['json', { outputFile: string }][] =
 
 export default defineConfig({
   test: {
+    coverage: { include: ['src/**/*.{ts,tsx}'], reporter: ['html', 'json-summary'] },
     teardownTimeout: 20_000,
     reporters: ['default', new InteropReporter(), ...jsonReport],
     projects: [

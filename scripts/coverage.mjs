@@ -1,0 +1,43 @@
+/**
+ * `npm run coverage`: runs the fast suites, prints their coverage of src/ by folder, and writes an HTML report. Takes
+ * the arguments of `npm test`. Other suites would add little, because their agents run in separate processes.
+ */
+import { readFileSync } from 'node:fs';
+import { join, relative } from 'node:path';
+import { main, ROOT, run } from './lib/project.mjs';
+
+const REPORT = join(ROOT, 'coverage');
+const MEASURES = ['functions', 'lines', 'branches'];
+/** The part of a file's path that names its row: the layer, or the feature. */
+const FOLDER = /^src\/(?:features\/)?[^/]+(?=\/)/;
+
+function row(name, cells) {
+  return name.padEnd(26) + cells.map((cell) => cell.padStart(15)).join('');
+}
+
+function percentages(files) {
+  return MEASURES.map((measure) => {
+    const sum = (field) => files.reduce((count, file) => count + file[measure][field], 0);
+    return sum('total') === 0 ? '-' : ((100 * sum('covered')) / sum('total')).toFixed(1);
+  });
+}
+
+function table({ total, ...files }) {
+  const folders = new Map();
+  for (const path of Object.keys(files).sort()) {
+    const [folder] = FOLDER.exec(relative(ROOT, path)) ?? [];
+    if (folder !== undefined && files[path].lines.total > 0)
+      folders.set(folder, [...(folders.get(folder) ?? []), files[path]]);
+  }
+  const headings = MEASURES.map((measure) => `${measure} (%)`);
+  const rows = [...folders, ['all', [total]]].map(([name, parts]) => row(name, percentages(parts)));
+  return [row('folder', headings), ...rows].join('\n');
+}
+
+await main(async () => {
+  const args = ['--coverage.enabled', '--project=fast', '--project=mocking', ...process.argv.slice(2)];
+  const code = await run(process.execPath, [join(ROOT, 'scripts/test.mjs'), ...args]);
+  if (code !== 0) return code;
+  const summary = JSON.parse(readFileSync(join(REPORT, 'coverage-summary.json'), 'utf8'));
+  process.stdout.write(`${table(summary)}\n\nReport by file and line: ${join(REPORT, 'index.html')}\n`);
+});
