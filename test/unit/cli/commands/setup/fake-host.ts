@@ -57,7 +57,11 @@ export class FakeHost {
       vi.resetAllMocks();
       vi.restoreAllMocks();
     });
-    vi.mocked(sleep).mockImplementation(async (ms) => void vi.advanceTimersByTime(ms));
+    vi.mocked(sleep).mockImplementation(async (ms, { signal } = {}) => {
+      // A sleep with a signal is the time limit of other work, which always finishes first here.
+      if (signal === undefined) vi.advanceTimersByTime(ms);
+      else if (!signal.aborted) await once(signal, 'abort');
+    });
     vi.mocked(hasServiceUnit).mockReturnValue(false);
     vi.mocked(processesHere).mockReturnValue([]);
     vi.mocked(probe).mockImplementation(async (token) => this.#probe(token));
