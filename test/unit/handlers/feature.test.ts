@@ -45,7 +45,7 @@ async function startAgent(config: object) {
     signals.push('SIGQUIT');
     await ended;
   });
-  await until(() => log().includes('Log data will now stream in'), log);
+  await until(() => log().includes('Log data will now stream in'), { context: log });
   const connect = () => RpcClient.connect({ address: { path } });
   const reeve = (line: string) => run(line.split(' '), { connect });
   const json = async (line: string) => JSON.parse((await reeve(`${line} -format=json`)).stdout);

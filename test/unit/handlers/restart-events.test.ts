@@ -63,7 +63,7 @@ it('stops waiting after 30 seconds if a persistent handler acknowledges nothing'
     acknowledge: true,
   });
   restart.dispatch(user('deploy', 1));
-  await until(() => runner.units[0].status.figures['in_flight'] === 1, 'the delivery');
+  await until(() => runner.units[0].status.figures['in_flight'] === 1);
   const drained = restart.drain();
   await pass(29_000);
   expect(warnings).toEqual([]);
