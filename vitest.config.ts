@@ -3,6 +3,7 @@ import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
 import { defineConfig } from 'vitest/config';
 import { InteropReporter } from './test/support/interop-reporter.ts';
+import { SlowestReporter } from './test/support/slowest-reporter.ts';
 
 /** Suites that touch nothing but memory, and small ones that open loopback sockets for an instant. */
 const FAST = ['unit', 'property', 'vectors', 'sim', 'contract', 'tidy'];
@@ -56,7 +57,7 @@ export default defineConfig({
   test: {
     coverage: { include: ['src/**/*.{ts,tsx}'], reporter: ['html', 'json-summary'] },
     teardownTimeout: 20_000,
-    reporters: ['default', new InteropReporter(), ...jsonReport],
+    reporters: ['default', new InteropReporter(), ...(report ? [new SlowestReporter()] : []), ...jsonReport],
     projects: [
       // The files of one worker share their imports, because loading the imports takes longer than most tests.
       {
