@@ -85,6 +85,8 @@ describeWithSerf('a library node and real serf agents', () => {
     cleanups.push(() => rpc.close());
     const toldReal: string[] = [];
     const stream = await rpc.stream('user');
+    // Serf confirms a stream before it registers it.
+    await rpc.members();
     // The stream breaks when the agent leaves, further down.
     const streamEnded = (async () => {
       for await (const event of stream) if (event.type === 'user') toldReal.push(event.name);

@@ -34,6 +34,8 @@ interface Ear {
 async function listen(daemon: Daemon): Promise<Ear> {
   const client = await RpcClient.connect({ address: { host: daemon.ip, port: RPC_PORT } });
   const events = await client.stream('user:load,member-failed,member-leave,member-reap');
+  // Serf confirms a stream before it registers it. Its reply to the next request comes after the registration.
+  await client.members();
   const ear: Ear = { name: daemon.name, client, heard: [], losses: [] };
   void (async () => {
     for await (const event of events) {

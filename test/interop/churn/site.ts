@@ -159,6 +159,8 @@ export class Site {
   async #watch(session: Session): Promise<boolean> {
     const client = await connect(session.agent);
     const events = await client.stream('*');
+    // Serf confirms a stream before it registers it.
+    await client.members();
     session.client = client;
     void (async () => {
       for await (const event of events) this.#listener.event(session, event);
