@@ -128,14 +128,14 @@ export function addRecord({ plan, choice, written, change, fit, missing, next }:
   return goJson(record);
 }
 
-/** Formats the output of a dry run as unified diffs. */
+/** Formats a dry run as unified diffs. An adoption only names new files, so that the target's diff stands out. */
 export function planText({ plan, change, fit }: AddReport): string {
   return plan.files
-    .map(({ path, bytes, present, standing }) =>
-      standing === 'same'
-        ? `# ${path} would not change`
-        : unifiedDiff(path, present?.toString(), bytes?.toString() ?? ''),
-    )
+    .map(({ path, what, bytes, present, standing }) => {
+      if (standing === 'same') return `# ${path} would not change`;
+      if (standing === 'new' && fit.adopted) return `# ${path} would be created (${what})`;
+      return unifiedDiff(path, present?.toString(), bytes?.toString() ?? '');
+    })
     .concat(changeLines(change), fit.notes.map(printable))
     .join('\n');
 }

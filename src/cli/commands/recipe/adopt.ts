@@ -73,7 +73,10 @@ export async function fitToTarget(
     candidates: () => candidatesOf(spec.policy.filter, directory, context),
     resolve: resolveHost,
   });
-  if (adoption === undefined) return generated;
+  if (adoption === undefined)
+    return bind !== '' || isEveryService
+      ? generated
+      : { ...generated, notes: newSectionNotes(program, text, section) };
   if (bind !== '') {
     throw refusal(
       `${path} already has the backend '${section}', so reeve would manage only its servers and create no frontend`,
@@ -98,6 +101,16 @@ export async function fitToTarget(
     ],
     adopted: { path, before: Buffer.from(text, 'latin1'), after: Buffer.from(adoption.text, 'latin1') },
   };
+}
+
+/** Names the file's sections, because a misspelt name generates a new section instead of adopting one. */
+function newSectionNotes(program: keyof typeof PROGRAMS, text: string, wanted: string): readonly string[] {
+  const { option, sections } = PROGRAMS[program];
+  const names = sections(text).map(({ words }) => unquoted(words[1]));
+  if (names.length === 0 || names.includes(wanted)) return [];
+  return [
+    `The file has no ${option} '${wanted}', so the recipe creates one. It does not manage the existing ones (${names.join(', ')}); -set ${option}=NAME adopts one.`,
+  ];
 }
 
 function fitGenerated(

@@ -74,7 +74,9 @@ export function backendFindings(text: string, section: Section, taken: readonly 
     ...(setting(directives, 'timeout connect') === '' ? ["'timeout connect 5s'"] : []),
   ];
   if (advice.length > 0)
-    notes.push(`To retry a failed connection on another server, add to the section: ${advice.join(', ')}.`);
+    notes.push(
+      `To send every retry of a failed connection to another server, add to the section: ${advice.join(', ')}.`,
+    );
   return { vars, notes };
 }
 

@@ -3,6 +3,9 @@ import { joinWords, quoted, refusal, type ServerLine } from './section.ts';
 
 /** Derives one port and one set of options from the server lines that reeve takes over. */
 
+const TAG_CONDITION =
+  'A tag affects every backend that selects the member by role; if this is the only one, you can instead run';
+
 /** Returns the port for members that have none of their own. Refuses if the port of a server would change. */
 export function learnPort(taken: readonly Match[], chosen: string | undefined): string | undefined {
   const port = chosen ?? (taken.find(({ server }) => server?.port === undefined) ?? taken[0])?.line.port;
@@ -26,7 +29,7 @@ export function learnPort(taken: readonly Match[], chosen: string | undefined): 
     throw refusal(
       `the port of ${quoted(line)} would change from ${line.port} to ${next}`,
       server?.port === undefined
-        ? `Run 'reeve tags -set port=${line.port}' on ${server?.node ?? 'that host'}, or use -set port=${line.port} if all servers have that port`
+        ? `Define a service with each host's port and use -set provides=SERVICE, or use -set port=${line.port} if all servers have that port. ${TAG_CONDITION} 'reeve tags -set port=${line.port}' on ${server?.node ?? 'that host'}`
         : `Correct the 'port' tag of ${server.node}, or define a service on port ${line.port} and use -set provides=SERVICE`,
     );
   }
@@ -58,7 +61,7 @@ export function learnOptions(taken: readonly Match[], weightPrefix: string): str
     );
     throw refusal(
       `the weights differ, so the weight of ${changed.map(({ line }) => quoted(line)).join(', ')} would change`,
-      `Run ${steps.join(', ')} (for a service, set its weight), ${override}`,
+      `Define a service with each host's weight and use -set provides=SERVICE, ${override}. ${TAG_CONDITION} ${steps.join(', ')}`,
     );
   }
   return joinWords([...first.options, ...(weight === undefined ? [] : [weightPrefix + weight])]);

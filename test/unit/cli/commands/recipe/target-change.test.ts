@@ -42,6 +42,28 @@ describe('recipe add with an existing target', () => {
     expect((await add('nginx')).stderr).toContain('-set upstream=NAME');
   });
 
+  it('names the existing backends if it creates another, and says how to undo that', async () => {
+    const shop = 'backend shop\n server a a:80\n';
+    files.put('file', shop);
+    expect((await add('haproxy', '-set', 'backend=app', '-set', 'check=true')).stdout).toMatch(
+      /no backend 'app'.*\(shop\)/,
+    );
+    files.put('file', `${shop}# BEGIN reeve haproxy\nbackend app\n# END reeve haproxy\n`);
+    expect((await add('haproxy', '-dry-run')).stdout).not.toContain('no backend');
+    expect((await add('haproxy', '-set', 'backend=shop')).stderr).toContain(
+      'recipe remove -now -clean haproxy',
+    );
+    await recipe('remove', 'haproxy', '-clean');
+    expect(files.text('file')).toBe(shop);
+  });
+
+  it("previews an adoption with only the target's diff", async () => {
+    files.put('file', 'backend web\n# BEGIN reeve haproxy\n server a 10.0.0.1:80\n# END reeve haproxy\n');
+    const { stdout } = await add('haproxy', '-set', 'check=true', '-dry-run');
+    expect(stdout.match(/^\+\+\+ .*/gm)).toEqual([expect.stringContaining(files.path('file'))]);
+    expect(stdout).toContain('haproxy.json would be created');
+  });
+
   it('shows the block that it adds, and names the copy', async () => {
     files.put('file', '127.0.0.1 localhost\n');
     expect((await add('hosts')).stdout).toMatch(/\n\+# BEGIN reeve hosts\n.*hosts\.original-/s);
