@@ -13,6 +13,11 @@ const SMOKE = ['smoke'];
 const LIVE = ['interop', 'e2e'];
 /** Tests of any suite that take long: seed bands, large simulated clusters, other vendors' programs. They run with LIVE. */
 const SLOW = 'test/**/*.slow.test.ts';
+/** Live files that mostly wait for timeouts, and use less than 30% of a core. Six of them run at a time. */
+const WAITING = [
+  'test/e2e/{disk-trouble,join-networks,rejoin,releases-state,render-concurrent-writers,snapshot-errors}.test.ts',
+  'test/interop/{differential-rpc,encryption-migration,mixed-idle,mixed-silent,snapshot}.interop.test.ts',
+];
 
 function files(suites: readonly string[]): string[] {
   return suites.map((suite) => `test/${suite}/**/*.test.ts`);
@@ -71,7 +76,16 @@ export default defineConfig({
       },
       { test: { name: 'mocking', ...IN_MEMORY, include: MOCKING } },
       { test: { name: 'smoke', include: files(SMOKE), ...DAEMONS, sequence: { groupOrder: 1 } } },
-      { test: { name: 'live', include: [...files(LIVE), SLOW], ...DAEMONS, sequence: { groupOrder: 2 } } },
+      { test: { name: 'waiting', include: WAITING, ...DAEMONS, maxWorkers: 6, sequence: { groupOrder: 2 } } },
+      {
+        test: {
+          name: 'live',
+          include: [...files(LIVE), SLOW],
+          exclude: WAITING,
+          ...DAEMONS,
+          sequence: { groupOrder: 3 },
+        },
+      },
     ],
   },
 });

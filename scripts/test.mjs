@@ -16,9 +16,10 @@ await main(async () => {
   const args = process.argv.slice(2).filter((word) => word !== '--all');
   const isChosen = args.some((word) => word.startsWith('--project') || existsSync(join(ROOT, word)));
   const isAll = process.argv.includes('--all');
-  return run(
-    process.execPath,
-    [join(ROOT, 'node_modules/vitest/vitest.mjs'), 'run', ...(isAll || isChosen ? [] : QUICK), ...args],
-    { env: { ...process.env, REEVE_TEST_BUILT: '1' } },
-  );
+  return run(process.execPath, [
+    join(ROOT, 'node_modules/vitest/vitest.mjs'),
+    'run',
+    ...(isAll || isChosen ? [] : QUICK),
+    ...args,
+  ]);
 });

@@ -1,14 +1,13 @@
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { runAgent } from '../../src/agent/agent.ts';
-import { systemHost } from '../../src/agent/config/host.ts';
 import { SignalQueue } from '../../src/agent/signals.ts';
 import { RpcClient } from '../../src/servers/rpc/client/client.ts';
 import type { RpcAddress } from '../../src/servers/rpc/protocol.ts';
 import { folderOfTest } from '../support/folder.ts';
 import { givenFlags } from '../support/given-flags.ts';
+import { processHost } from '../support/process-host.ts';
 import { until } from '../support/until.ts';
 
 /** What operators can see and do about handlers, through a running agent. */
@@ -62,16 +61,10 @@ async function start(config: object): Promise<RpcClient> {
   ];
   const own = signals;
   lines = [];
-  ended = runAgent(givenFlags(words), {
-    env: { XDG_RUNTIME_DIR: directory },
-    uid: process.getuid?.() ?? -1,
-    out,
-    err: out,
-    host: systemHost,
-    now: () => new Date(),
-    signals: () => own,
-    sleep: (ms, signal) => sleep(ms, undefined, { ref: false, signal }).catch(() => undefined),
-  });
+  ended = runAgent(
+    givenFlags(words),
+    processHost({ env: { XDG_RUNTIME_DIR: directory }, out, signals: () => own }),
+  );
   const key = (config as { readonly rpc_auth?: string }).rpc_auth ?? '';
   await until(() => lines.some((text) => text.includes('Log data will now stream')), {
     context: () => lines.join('\n'),

@@ -5,10 +5,10 @@ import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { runAgent } from '../../src/agent/agent.ts';
-import { systemHost } from '../../src/agent/config/host.ts';
 import { SignalQueue } from '../../src/agent/signals.ts';
 import { folderOfTest } from '../support/folder.ts';
 import { givenFlags } from '../support/given-flags.ts';
+import { processHost } from '../support/process-host.ts';
 import { until } from '../support/until.ts';
 
 /** What becomes of handlers when the agent that runs them ends. */
@@ -32,17 +32,16 @@ function run(flag: string) {
   const lines: string[] = [];
   const out = { line: (text: string) => lines.push(text) > 0, flush: () => Promise.resolve() };
   const words = ['-node=n', `-bind=${IP}`, `-rpc-addr=${IP}:7373`, '-profile=local', flag];
-  const code = runAgent(givenFlags(words), {
-    env: { XDG_RUNTIME_DIR: directory },
-    uid: process.getuid?.() ?? -1,
-    out,
-    err: out,
-    host: systemHost,
-    now: () => new Date(),
-    signals: () => signals,
-    // The leave never times out.
-    sleep: () => new Promise(() => undefined),
-  });
+  const code = runAgent(
+    givenFlags(words),
+    processHost({
+      env: { XDG_RUNTIME_DIR: directory },
+      out,
+      signals: () => signals,
+      // The leave never times out.
+      sleep: () => new Promise(() => undefined),
+    }),
+  );
   onTestFinished(async () => {
     signals.push('SIGTERM');
     await code;

@@ -1,13 +1,12 @@
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { runAgent } from '../../src/agent/agent.ts';
-import { systemHost } from '../../src/agent/config/host.ts';
 import { SignalQueue } from '../../src/agent/signals.ts';
 import { RpcClient } from '../../src/servers/rpc/client/client.ts';
 import { folderOfTest } from '../support/folder.ts';
 import { givenFlags } from '../support/given-flags.ts';
+import { processHost } from '../support/process-host.ts';
 import { until } from '../support/until.ts';
 
 const A = '127.86.0.1';
@@ -34,16 +33,16 @@ function run(ip: string, ...words: string[]) {
     flush: () => Promise.resolve(),
   });
   const usual = ['-node=n', `-bind=${ip}`, `-rpc-addr=${ip}:7373`, '-profile=local'];
-  const code = runAgent(givenFlags([...usual, ...words]), {
-    env: { XDG_RUNTIME_DIR: directory },
-    uid: process.getuid?.() ?? -1,
-    out: keep(lines),
-    err: keep(errors),
-    host: systemHost,
-    now: () => new Date(2026, 10, 20, 20, 17, 46),
-    signals: () => signals,
-    sleep: (ms, until) => sleep(ms, undefined, { ref: false, signal: until }).catch(() => undefined),
-  });
+  const code = runAgent(
+    givenFlags([...usual, ...words]),
+    processHost({
+      env: { XDG_RUNTIME_DIR: directory },
+      out: keep(lines),
+      err: keep(errors),
+      now: () => new Date(2026, 10, 20, 20, 17, 46),
+      signals: () => signals,
+    }),
+  );
   const end = async () => {
     signals.push('SIGTERM');
     await code;

@@ -3,7 +3,6 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { runAgent } from '../../src/agent/agent.ts';
-import { systemHost } from '../../src/agent/config/host.ts';
 import { SignalQueue } from '../../src/agent/signals.ts';
 import { rejoinLoop } from '../../src/features/discovery/retry-join.ts';
 import { expandSources } from '../../src/features/discovery/sources.ts';
@@ -12,6 +11,7 @@ import { folderOfTest } from '../support/folder.ts';
 import { givenFlags } from '../support/given-flags.ts';
 import { DnsServer } from '../support/host/dns-server.ts';
 import { start } from '../support/library-clusters.ts';
+import { processHost } from '../support/process-host.ts';
 import { until } from '../support/until.ts';
 
 let directory = '';
@@ -31,16 +31,15 @@ function runIn(ip: string, ...words: string[]): string[] {
   const signals = new SignalQueue();
   const keep = { line: (text: string) => lines.push(text) > 0, flush: () => Promise.resolve() };
   const usual = ['-node=agent', `-bind=${ip}`, `-rpc-addr=${ip}:7373`];
-  const code = runAgent(givenFlags([...usual, ...words]), {
-    env: { ...process.env, XDG_RUNTIME_DIR: directory },
-    uid: process.getuid?.() ?? -1,
-    out: keep,
-    err: keep,
-    host: systemHost,
-    now: () => new Date(2026, 10, 20, 20, 17, 46),
-    signals: () => signals,
-    sleep: (ms, until) => sleep(ms, undefined, { ref: false, signal: until }).catch(() => undefined),
-  });
+  const code = runAgent(
+    givenFlags([...usual, ...words]),
+    processHost({
+      env: { ...process.env, XDG_RUNTIME_DIR: directory },
+      out: keep,
+      now: () => new Date(2026, 10, 20, 20, 17, 46),
+      signals: () => signals,
+    }),
+  );
   endings.push(async () => {
     signals.push('SIGTERM');
     await code;

@@ -1,14 +1,13 @@
 import { spawn } from 'node:child_process';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { describe, expect, it } from 'vitest';
 import { runAgent } from '../../src/agent/agent.ts';
-import { systemHost } from '../../src/agent/config/host.ts';
 import { SignalQueue } from '../../src/agent/signals.ts';
 import { folderOfFile } from '../support/folder.ts';
 import { givenFlags } from '../support/given-flags.ts';
 import { describeWithSerf, SERF_BIN } from '../support/interop.ts';
+import { processHost } from '../support/process-host.ts';
 import { until } from '../support/until.ts';
 
 /** The same configuration to a real agent and to ours: accepted or refused alike, with the same words and effect. */
@@ -71,16 +70,10 @@ async function ours(words: readonly string[], folder: string): Promise<Start> {
   const lines: string[] = [];
   const signals = new SignalQueue();
   const writer = { line: (text: string) => lines.push(text) > 0, flush: () => Promise.resolve() };
-  const code = runAgent(givenFlags(usual(OURS, words, folder)), {
-    env: { XDG_RUNTIME_DIR: folder },
-    uid: process.getuid?.() ?? -1,
-    out: writer,
-    err: writer,
-    host: systemHost,
-    now: () => new Date(),
-    signals: () => signals,
-    sleep: (ms, signal) => sleep(ms, undefined, { ref: false, signal }).catch(() => undefined),
-  });
+  const code = runAgent(
+    givenFlags(usual(OURS, words, folder)),
+    processHost({ env: { XDG_RUNTIME_DIR: folder }, out: writer, signals: () => signals }),
+  );
   let hasEnded = false;
   const ended = code.finally(() => {
     hasEnded = true;

@@ -13,12 +13,9 @@ function told({ violations }: RunResult): string[] {
 
 describe('chaos, then calm', () => {
   // The full band of seeds is in randomized.slow.test.ts.
-  it.each([1, 2, 3, 4, 5])('seed %i violates no invariant', (seed) => {
-    expect(told(runScenario(scenarioOf(seed))), `npm run sim -- --seed ${seed}`).toEqual([]);
-  });
-
-  it('a seed reproduces the same run byte for byte', () => {
+  it('a seed violates no invariant, and reproduces the same run byte for byte', () => {
     const first = runScenario(scenarioOf(7));
+    expect(told(first), 'npm run sim -- --seed 7').toEqual([]);
     expect(runScenario(scenarioOf(7)).hash).toBe(first.hash);
     expect(runScenario(scenarioOf(8)).hash).not.toBe(first.hash);
   });

@@ -60,9 +60,14 @@ export interface ModuleReference {
   readonly lazy: boolean;
 }
 
-/** Every module a source names. */
-export function modulesOf(source: Source): ModuleReference[] {
+const modules = new WeakMap<Source, readonly ModuleReference[]>();
+
+/** Every module a source names. The result is cached, because many rules need it. */
+export function modulesOf(source: Source): readonly ModuleReference[] {
+  const known = modules.get(source);
+  if (known !== undefined) return known;
   const found: ModuleReference[] = [];
+  modules.set(source, found);
   const add = (node: ts.Node, literal: ts.Node | undefined, typeOnly: boolean, lazy: boolean): void => {
     if (literal === undefined || !ts.isStringLiteralLike(literal)) return;
     found.push({ specifier: literal.text, node, typeOnly, lazy });

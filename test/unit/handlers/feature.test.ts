@@ -2,11 +2,10 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { runAgent } from '../../../src/agent/agent.ts';
-import { systemHost } from '../../../src/agent/config/host.ts';
 import { SignalQueue } from '../../../src/agent/signals.ts';
 import { RpcClient } from '../../../src/servers/rpc/client/client.ts';
-import { sleep } from '../../../src/system/timers.ts';
 import { folderOfTest } from '../../support/folder.ts';
+import { processHost } from '../../support/process-host.ts';
 import { until } from '../../support/until.ts';
 import { memoryWriter } from '../agent/fakes.ts';
 import { run } from '../cli/fake-context.ts';
@@ -31,16 +30,10 @@ async function startAgent(config: object) {
   const out = memoryWriter();
   const log = (): string => out.lines.join('\n');
   const signals = new SignalQueue();
-  const ended = runAgent([{ name: 'config-file', value: file }], {
-    env: {},
-    uid: process.getuid?.() ?? -1,
-    out,
-    err: out,
-    host: systemHost,
-    now: () => new Date(),
-    signals: () => signals,
-    sleep: (ms, signal) => sleep(ms, { signal, ref: false }),
-  });
+  const ended = runAgent(
+    [{ name: 'config-file', value: file }],
+    processHost({ env: {}, out, signals: () => signals }),
+  );
   onTestFinished(async () => {
     signals.push('SIGQUIT');
     await ended;
