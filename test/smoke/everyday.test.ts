@@ -1,8 +1,8 @@
-import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, describe, expect, it } from 'vitest';
 import { type Daemon, startReeve, startSerf, stopAll, waitForMember } from '../support/agents.ts';
+import { folderOfFile } from '../support/folder.ts';
 import { describeWithSerf } from '../support/interop.ts';
 import { until } from '../support/until.ts';
 
@@ -11,15 +11,10 @@ import { until } from '../support/until.ts';
  * command line. The suites `interop` and `e2e` go into each of them.
  */
 
-let folder = '';
-beforeAll(() => {
-  folder = mkdtempSync(join(tmpdir(), 'reeve-everyday-'));
-});
-afterEach(stopAll);
-afterAll(() => rmSync(folder, { recursive: true, force: true }));
+afterAll(stopAll);
 
 /** Ours, with a handler that notes what happens and a renderer that lists who is alive. */
-function startOurs(ip: string): Promise<Daemon> {
+function startOurs(folder: string, ip: string): Promise<Daemon> {
   const at = (name: string): string => join(folder, name);
   writeFileSync(at('alive.liquid'), '{% for m in members %}\n{{ m.name }} {{ m.addr }}\n{% endfor %}\n');
   const config = {
@@ -39,15 +34,11 @@ function startOurs(ip: string): Promise<Daemon> {
   return startReeve({ name: 'ours', ip, args: [`-config-file=${at('agent.json')}`] });
 }
 
-function text(name: string): string {
-  const path = join(folder, name);
-  return existsSync(path) ? readFileSync(path, 'utf8') : '';
-}
-
 function everyday(startOther: typeof startSerf, ip: (host: number) => string): void {
+  const folder = folderOfFile();
+  const text = (name: string): string => readFileSync(join(folder, name), 'utf8');
   it('members join, a handler runs, a file is rendered, and the CLI reports the state', async () => {
-    for (const name of ['noted', 'alive']) rmSync(join(folder, name), { force: true });
-    const ours = await startOurs(ip(1));
+    const ours = await startOurs(folder, ip(1));
     const other = await startOther({ name: 'other', ip: ip(2), args: [`-join=${ip(1)}`] });
     await waitForMember(ours, 'other', 'alive');
     await waitForMember(other, 'ours', 'alive');
@@ -68,10 +59,12 @@ function everyday(startOther: typeof startSerf, ip: (host: number) => string): v
   });
 }
 
-describeWithSerf('a cluster with a real Serf agent', () => {
-  everyday(startSerf, (host) => `127.18.1.${host}`);
-});
+describe.concurrent('everyday use', () => {
+  describeWithSerf('a cluster with a real Serf agent', () => {
+    everyday(startSerf, (host) => `127.18.1.${host}`);
+  });
 
-describe('a cluster of our own agents', () => {
-  everyday(startReeve, (host) => `127.18.2.${host}`);
+  describe('a cluster of our own agents', () => {
+    everyday(startReeve, (host) => `127.18.2.${host}`);
+  });
 });
