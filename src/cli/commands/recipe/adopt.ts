@@ -73,10 +73,7 @@ export async function fitToTarget(
     candidates: () => candidatesOf(spec.policy.filter, directory, context),
     resolve: resolveHost,
   });
-  if (adoption === undefined)
-    return bind !== '' || isEveryService
-      ? generated
-      : { ...generated, notes: newSectionNotes(program, text, section) };
+  if (adoption === undefined) return generated;
   if (bind !== '') {
     throw refusal(
       `${path} already has the backend '${section}', so reeve would manage only its servers and create no frontend`,
@@ -103,41 +100,43 @@ export async function fitToTarget(
   };
 }
 
-/** Names the file's sections, because a misspelt name generates a new section instead of adopting one. */
-function newSectionNotes(program: keyof typeof PROGRAMS, text: string, wanted: string): readonly string[] {
-  const { option, sections } = PROGRAMS[program];
-  const names = sections(text).map(({ words }) => unquoted(words[1]));
-  if (names.length === 0 || names.includes(wanted)) return [];
-  return [
-    `The file has no ${option} '${wanted}', so the recipe creates one. It does not manage the existing ones (${names.join(', ')}); -set ${option}=NAME adopts one.`,
-  ];
-}
-
 function fitGenerated(
   choice: Choice,
   { name, target, commands, vars: options }: RendererSpec,
   text: string,
   bind: string,
 ): Fit {
-  const { before, after } = splitAtBlock(target, text, markersOf(name));
+  const { before, inside, after } = splitAtBlock(target, text, markersOf(name));
   const { check = [] } = commands;
   const others = companionFiles(target, check, processesHere());
   const textOf = (paths: readonly string[]): string =>
     paths.map((path) => (path === target ? '' : `${readableText(path)}\n`)).join('');
   if (bind !== '') refuseBoundPort(withVariables(textOf(others) + before + after, check), bind);
-  if (options.get('provides') !== '*') refuseBackendIn(others, options.get('backend'));
+  const backend = options.get('provides') === '*' ? undefined : options.get('backend');
+  if (backend !== undefined) refuseBackendIn(others, backend);
   const vars = generatedVars(textOf(loadedFiles(check.slice(0, check.indexOf('{staged}')))) + before);
   return {
     choice: { ...choice, learned: new Map(Object.entries(vars)) },
-    notes: [],
+    notes: backend !== undefined && inside === undefined && bind === '' ? newBackendNotes(text, backend) : [],
     checkAdvice: checkAdvice(text),
   };
 }
 
-function refuseBackendIn(paths: readonly string[], backend: string | undefined): void {
-  const path = paths.find((one) =>
-    PROGRAMS.haproxy.sections(readableText(one)).some(({ words }) => unquoted(words[1]) === backend),
-  );
+function backendsIn(text: string): readonly string[] {
+  return PROGRAMS.haproxy.sections(text).map(({ words }) => unquoted(words[1]));
+}
+
+/** Names the file's backends, because a misspelt name generates a new backend instead of adopting one. */
+function newBackendNotes(text: string, backend: string): readonly string[] {
+  const names = backendsIn(text).join(', ');
+  if (names === '') return [];
+  return [
+    `The file has no backend '${backend}', so the recipe creates one. It does not manage the existing ones (${names}); -set backend=NAME adopts one.`,
+  ];
+}
+
+function refuseBackendIn(paths: readonly string[], backend: string): void {
+  const path = paths.find((one) => backendsIn(readableText(one)).includes(backend));
   if (path === undefined) return;
   throw refusal(
     `the backend '${backend}' is in ${path}, and HAProxy would reject a second one`,

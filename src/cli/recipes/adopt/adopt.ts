@@ -172,7 +172,7 @@ function findSection(
   if (section !== marked || isMarked(section.end)) {
     throw refusal(
       `the markers of '${name}' in ${path} are not inside ${quoted(section)}`,
-      `To manage both sections, use another -name for this one. If the other section was a mistake, run 'reeve recipe remove -now -clean ${name}' first`,
+      `Use another -name for this section, or move the markers around its server lines. If you added '${name}' for the wrong ${option}, run 'reeve recipe remove -now -clean ${name}' first`,
     );
   }
   const other = section.body.find(({ at, words }) => isMarked(at) && words[0] !== 'server');
