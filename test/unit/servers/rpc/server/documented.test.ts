@@ -8,8 +8,9 @@ import { MAX_STREAMS } from '../../../../../src/servers/rpc/server/streams/table
 describe('docs/rpc.md', () => {
   const page = readFileSync(new URL('../../../../../docs/rpc.md', import.meta.url), 'utf8');
 
-  it('names every command', () => {
-    expect(Object.keys(COMMANDS).filter((name) => !page.includes(`\`${name}\``))).toEqual([]);
+  it('lists every command in a table', () => {
+    const firstCells = page.match(/^\| [^|]+/gm)!.join();
+    expect(Object.keys(COMMANDS).filter((name) => !firstCells.includes(`\`${name}\``))).toEqual([]);
   });
 
   it('names every error text', () => {
