@@ -1,6 +1,7 @@
-import { existsSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdtempSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { removeFolder } from '../support/remove-folder.ts';
 import { type Agent, sleep, startAgent, statuses, timeUntil } from './fleet.ts';
 
 /** What the parts of the benchmark of handlers share: a folder, agents, printed lines, and what counts as a failure. */
@@ -13,7 +14,7 @@ let failed = 0;
 export const failures = (): number => failed;
 
 export function cleanUp(): void {
-  rmSync(folder, { recursive: true, force: true });
+  removeFolder(folder);
 }
 
 export function line(label: string, text: string): void {

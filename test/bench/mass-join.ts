@@ -1,7 +1,8 @@
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
+import { removeFolder } from '../support/remove-folder.ts';
 import { type Agent, median, sleep, startAgent, stopAll, usage } from './fleet.ts';
 import { measureOperations } from './fleet-operations.ts';
 import { installed, print } from './isolated.ts';
@@ -103,5 +104,5 @@ try {
   if (reeve !== undefined && reeve.failures > 0) process.exitCode = 1;
 } finally {
   await stopAll();
-  rmSync(folder, { recursive: true });
+  removeFolder(folder);
 }

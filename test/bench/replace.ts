@@ -1,8 +1,9 @@
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readFileSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { reeveOutput } from '../support/agents.ts';
 import { HAPROXY_BIN, SERF_BIN } from '../support/interop.ts';
+import { removeFolder } from '../support/remove-folder.ts';
 import { until } from '../support/until.ts';
 import { type Agent, connect, median, sleep, startAgent, statuses, stopAll, timeUntil } from './fleet.ts';
 import { print } from './isolated.ts';
@@ -170,5 +171,5 @@ try {
   }
 } finally {
   await stopAll();
-  rmSync(root, { recursive: true, force: true });
+  removeFolder(root);
 }

@@ -1,9 +1,10 @@
 import { execFileSync, spawn, spawnSync } from 'node:child_process';
-import { mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { AGENT, startReeve, stopAll } from '../support/agents.ts';
+import { removeFolder } from '../support/remove-folder.ts';
 
 const IP = '127.112.1.1';
 const RPC = `${IP}:7373`;
@@ -48,7 +49,7 @@ describe.skipIf(!HAS_TERMINAL)('bash', () => {
 
   afterAll(async () => {
     await stopAll();
-    rmSync(folder, { recursive: true, force: true });
+    removeFolder(folder);
   });
 
   it('completes a command and its flag', async () => {

@@ -1,10 +1,11 @@
 import { spawnSync } from 'node:child_process';
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { mkdtempSync, readFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { debianTree, NO_DEBIAN } from '../support/host/debian.ts';
 import { makeRelease } from '../support/host/release.ts';
+import { removeFolder } from '../support/remove-folder.ts';
 
 /** The steps of packaging/Dockerfile, carried out in a tree of their own as a container engine would, and what comes of them. */
 
@@ -56,7 +57,7 @@ describe.skipIf(NO_DEBIAN !== undefined)('the container image', () => {
     tree = debianTree();
     release = makeRelease(folder);
   }, PREPARE_MS);
-  afterAll(() => rmSync(folder, { recursive: true, force: true }));
+  afterAll(() => removeFolder(folder));
 
   it('runs a healthy agent as an unprivileged user, which leaves when the container is stopped', () => {
     const steps = stepsOf(readFileSync(join(ROOT, 'packaging/Dockerfile'), 'utf8'));

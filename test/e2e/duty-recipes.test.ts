@@ -1,10 +1,11 @@
 import { execFileSync } from 'node:child_process';
-import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
+import { mkdirSync, mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { reeveCommand, spawnReeve, stopAll } from '../support/agents.ts';
 import { type HostNetwork, NO_NAMESPACES, namespaceNetwork } from '../support/host/network.ts';
+import { removeFolder } from '../support/remove-folder.ts';
 import { until } from '../support/until.ts';
 
 /** The address recipe without a lease, on hosts in separate network namespaces. */
@@ -49,7 +50,7 @@ describe.skipIf(missing !== undefined)('duty recipes', () => {
   afterAll(async () => {
     await stopAll();
     network?.close();
-    rmSync(folder, { recursive: true, force: true });
+    removeFolder(folder);
   });
 
   const hasAddress = (host: string): boolean => on(host, 'ip', 'address', 'show').includes(`inet ${SHARED}/`);

@@ -6,7 +6,6 @@ import {
   mkdirSync,
   mkdtempSync,
   readFileSync,
-  rmSync,
   symlinkSync,
   writeFileSync,
 } from 'node:fs';
@@ -16,6 +15,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { AGENT, reeveOutput } from '../support/agents.ts';
 import { makeRelease } from '../support/host/release.ts';
 import { hasRootTo } from '../support/host/root.ts';
+import { removeFolder } from '../support/remove-folder.ts';
 import { until } from '../support/until.ts';
 
 /** Debian's own init script for serf drives our agent, changed as docs/coming-from-serf.md says. */
@@ -34,7 +34,7 @@ beforeAll(() => {
 }, 120_000);
 afterAll(() => {
   if (canRun) init('stop');
-  rmSync(folder, { recursive: true, force: true });
+  removeFolder(folder);
 });
 
 function init(verb: string): number | null {

@@ -1,10 +1,11 @@
 import { once } from 'node:events';
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { shellWord } from '../../src/base/text.ts';
 import { LAN, reeveCommand, runProgram, spawnReeve, startReeve, stopAll } from '../support/agents.ts';
+import { removeFolder } from '../support/remove-folder.ts';
 import { until } from '../support/until.ts';
 
 /** Tests how `reeve job` behaves in a real shell, with three agents. */
@@ -40,7 +41,7 @@ beforeAll(async () => {
 afterAll(async () => {
   writeFileSync(file('release'), '');
   await stopAll();
-  rmSync(folder, { recursive: true, force: true });
+  removeFolder(folder);
 });
 
 describe('reeve job in a shell', () => {

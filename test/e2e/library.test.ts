@@ -1,12 +1,13 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
+import { mkdir, mkdtemp, readFile, writeFile } from 'node:fs/promises';
 import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import type { Cluster, ClusterEvent } from '../../src/index.ts';
 import { start } from '../support/library-clusters.ts';
+import { removeFolder } from '../support/remove-folder.ts';
 import { until } from '../support/until.ts';
 
 const ROOT = join(import.meta.dirname, '../..');
@@ -262,7 +263,7 @@ describe('docs/library.md', () => {
     } finally {
       one.child.kill('SIGKILL');
       two?.child.kill('SIGKILL');
-      await rm(folder, { recursive: true });
+      removeFolder(folder);
     }
   });
 });

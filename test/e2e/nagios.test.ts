@@ -1,10 +1,11 @@
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
-import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, describe, expect, it } from 'vitest';
 import { findProgram } from '../../src/cli/recipes/checker.ts';
 import { reeveCli, startReeve, stopAll } from '../support/agents.ts';
+import { removeFolder } from '../support/remove-folder.ts';
 import { until } from '../support/until.ts';
 
 /** The recipes `nagios` and `nagios-downtime` with a Nagios that runs: of whom it tells, and who has downtime. */
@@ -41,7 +42,7 @@ describe.skipIf(missing)('Nagios', () => {
     await stopAll();
     const gone = new Promise((resolve) => nagios?.once('exit', resolve));
     if (nagios?.exitCode === null && nagios.kill('SIGTERM')) await gone;
-    rmSync(folder, { recursive: true, force: true });
+    removeFolder(folder);
   });
 
   /** Starts one with these members, and returns what reads its log. */

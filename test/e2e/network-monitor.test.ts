@@ -1,10 +1,11 @@
 import { execFileSync } from 'node:child_process';
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { type Running, reeveCli, spawnReeve, stopAll } from '../support/agents.ts';
 import { type HostNetwork, NO_NAMESPACES, namespaceNetwork } from '../support/host/network.ts';
+import { removeFolder } from '../support/remove-folder.ts';
 import { until } from '../support/until.ts';
 
 /** What a person is told on a host that is cut off: that it is this host, and not all the others. */
@@ -42,7 +43,7 @@ describe.skipIf(NO_NAMESPACES !== undefined)('a host that is isolated from the n
   afterAll(async () => {
     await stopAll();
     network?.close();
-    rmSync(folder, { recursive: true, force: true });
+    removeFolder(folder);
   });
 
   // Also after a test that failed.

@@ -1,4 +1,4 @@
-import { mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { open } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -6,6 +6,7 @@ import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import type { RenderAttempt } from '../../src/api/renderers.ts';
 import { RpcClient } from '../../src/index.ts';
 import { spawnReeve, stopAll } from '../support/agents.ts';
+import { removeFolder } from '../support/remove-folder.ts';
 import { until } from '../support/until.ts';
 
 /** A hosts file that another program writes too. */
@@ -48,7 +49,7 @@ async function render(): Promise<RenderAttempt | undefined> {
 afterAll(async () => {
   await client?.close();
   await stopAll();
-  rmSync(folder, { recursive: true, force: true });
+  removeFolder(folder);
 });
 
 describe('a hosts file that another program writes', () => {

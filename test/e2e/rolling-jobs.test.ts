@@ -1,5 +1,5 @@
 import { execFileSync } from 'node:child_process';
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
@@ -8,6 +8,7 @@ import type { Host } from '../support/lab/host.ts';
 import { debianPackage } from '../support/lab/install.ts';
 import { canRunLab, type Lab, MAX_LAB_START_MS, startLab } from '../support/lab/lab.ts';
 import { Load } from '../support/lab/load.ts';
+import { removeFolder } from '../support/remove-folder.ts';
 
 /**
  * Follows the guides for deploys, reboots and upgrades on systemd hosts with the Debian package, while a client sends
@@ -94,7 +95,7 @@ describe.runIf(canRunLab('rolling jobs'))('rolling jobs behind HAProxy', { timeo
   }, MAX_LAB_START_MS);
   afterAll(async () => {
     await lab?.close();
-    rmSync(work, { recursive: true, force: true });
+    removeFolder(work);
   });
 
   const releases = (): string[] =>

@@ -1,4 +1,4 @@
-import { cpSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, expect, it } from 'vitest';
@@ -13,6 +13,7 @@ import {
   report,
 } from '../support/load-balancer/phases.ts';
 import { BALANCER, MAX_CHANGE_MS, Site } from '../support/load-balancer/site.ts';
+import { removeFolder } from '../support/remove-folder.ts';
 import { until } from '../support/until.ts';
 
 /**
@@ -40,7 +41,7 @@ afterAll(() => site?.close());
 
 /** Copies this release's program. The code caches contain the version, so they are neither copied nor kept. */
 function install(folder: string): void {
-  rmSync(folder, { recursive: true, force: true });
+  removeFolder(folder);
   cpSync(join(ROOT, 'dist/bin'), folder, { recursive: true, filter: (path) => !/\.js\.\w+-v/.test(path) });
 }
 

@@ -1,10 +1,11 @@
 import { execFileSync, spawnSync } from 'node:child_process';
-import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
+import { mkdtempSync, readdirSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, it } from 'vitest';
 import { debianTree, NO_DEBIAN } from '../support/host/debian.ts';
 import { makeRelease } from '../support/host/release.ts';
+import { removeFolder } from '../support/remove-folder.ts';
 
 /** The RPM in a root of its own. That is Debian's smallest tree, so what the package asks of Fedora's cannot be checked. */
 
@@ -33,7 +34,7 @@ on_root --erase reeve
 find usr etc -name '*reeve*'`;
 
 const folder = mkdtempSync(join(tmpdir(), 'reeve-rpm-'));
-afterAll(() => rmSync(folder, { recursive: true, force: true }));
+afterAll(() => removeFolder(folder));
 
 it.skipIf(LACK !== undefined)(
   'the RPM installs, keeps a changed configuration on upgrade, and disables the unit on removal',

@@ -1,4 +1,4 @@
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
@@ -7,6 +7,7 @@ import type { Host } from '../support/lab/host.ts';
 import { copyDebianPackage, installBuild } from '../support/lab/install.ts';
 import { canRunLab, type Lab, MAX_LAB_START_MS, startLab } from '../support/lab/lab.ts';
 import { Load } from '../support/lab/load.ts';
+import { removeFolder } from '../support/remove-folder.ts';
 
 /** 0.4.0, the last release whose unit has the sandbox built in. */
 const RELEASE = '5403d9bd';
@@ -64,7 +65,7 @@ describe.runIf(canRunLab(WHAT) && hasCommit(RELEASE, WHAT))(
     }, MAX_BUILD_MS + MAX_LAB_START_MS);
     afterAll(async () => {
       await lab?.close();
-      rmSync(work, { recursive: true, force: true });
+      removeFolder(work);
     });
 
     it('is still confined after the upgrade, and after a failed start of the new unit', async () => {

@@ -1,18 +1,11 @@
 import { execFileSync, spawn, spawnSync } from 'node:child_process';
-import {
-  copyFileSync,
-  mkdtempSync,
-  readFileSync,
-  readlinkSync,
-  rmSync,
-  symlinkSync,
-  writeFileSync,
-} from 'node:fs';
+import { copyFileSync, mkdtempSync, readFileSync, readlinkSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { startReeve, stopAll } from '../support/agents.ts';
 import { makeRelease } from '../support/host/release.ts';
+import { removeFolder } from '../support/remove-folder.ts';
 import { until } from '../support/until.ts';
 
 /** The program as one file, which brings its own Node.js: whatever the installed package does, it does. */
@@ -33,7 +26,7 @@ beforeAll(() => {
   for (const name of ['agent', 'serf']) symlinkSync('reeve', join(folder, name));
 }, PACKAGE_MS);
 afterAll(stopAll);
-afterAll(() => rmSync(folder, { recursive: true, force: true }));
+afterAll(() => removeFolder(folder));
 
 const run = (program: string, ...args: readonly string[]): string =>
   execFileSync(join(folder, program), args, { env, encoding: 'utf8' });

@@ -22,6 +22,7 @@ import {
   waitForMember,
 } from '../support/agents.ts';
 import { MountSpace, NO_MOUNTS } from '../support/host/mounts.ts';
+import { removeFolder } from '../support/remove-folder.ts';
 import { until } from '../support/until.ts';
 
 /** What becomes of an agent whose snapshot cannot be written: nothing, but for the log and a count. */
@@ -31,7 +32,7 @@ const spaces: MountSpace[] = [];
 afterAll(async () => {
   await stopAll();
   for (const space of spaces) space.close();
-  rmSync(folder, { recursive: true, force: true });
+  removeFolder(folder);
 });
 
 /** Every line a whole snapshot may hold; anything else is a torn or mixed-up one. */

@@ -1,10 +1,11 @@
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
 import { startReeve, stopAll, waitForMember } from '../support/agents.ts';
 import { DnsServer } from '../support/host/dns-server.ts';
 import { MountSpace, NO_MOUNTS } from '../support/host/mounts.ts';
+import { removeFolder } from '../support/remove-folder.ts';
 import { until } from '../support/until.ts';
 
 const endings: (() => void)[] = [];
@@ -20,7 +21,7 @@ describe.skipIf(NO_MOUNTS !== undefined)(
   () => {
     it('joins an SRV name that the search list completes, and repeats the lookup until the record exists', async () => {
       const folder = mkdtempSync(join(tmpdir(), 'srv-'));
-      endings.push(() => rmSync(folder, { recursive: true, force: true }));
+      endings.push(() => removeFolder(folder));
       const resolv = join(folder, 'resolv.conf');
       writeFileSync(
         resolv,

@@ -1,11 +1,12 @@
 import type { ChildProcess } from 'node:child_process';
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { mkdtempSync, readFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { HistoryPage } from '../../src/api/history.ts';
 import { kill, reeveOutput, spawnReeve, stopAll } from '../support/agents.ts';
 import { type HostNetwork, NO_NAMESPACES, namespaceNetwork } from '../support/host/network.ts';
+import { removeFolder } from '../support/remove-folder.ts';
 import { until } from '../support/until.ts';
 
 /** What `reeve why` says of real faults on real hosts. Many more, in virtual time: test/unit/features/why. */
@@ -34,7 +35,7 @@ describe.skipIf(NO_NAMESPACES !== undefined)('reeve why', () => {
   afterAll(async () => {
     await stopAll();
     network?.close();
-    rmSync(folder, { recursive: true, force: true });
+    removeFolder(folder);
   });
 
   function start(host: string): void {

@@ -1,9 +1,10 @@
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
 import { startReeve, stopAll } from '../support/agents.ts';
 import { describeWithSerf } from '../support/interop.ts';
+import { removeFolder } from '../support/remove-folder.ts';
 import { describeCommandLines } from './cli-suite.ts';
 
 afterAll(stopAll);
@@ -25,7 +26,7 @@ describe('our command line and the unix socket', () => {
       expect(gone.code).toBe(1);
       expect(gone.stderr).toMatch(/^Error connecting to Serf agent: dial unix .*rpc\.sock: connect: /);
     } finally {
-      rmSync(folder, { recursive: true });
+      removeFolder(folder);
     }
   });
 });

@@ -1,4 +1,4 @@
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
@@ -11,6 +11,7 @@ import {
   spawnReeve,
   waitForMember,
 } from '../support/agents.ts';
+import { removeFolder } from '../support/remove-folder.ts';
 import { until } from '../support/until.ts';
 import { dispatchInTurn } from './differential.ts';
 
@@ -117,7 +118,7 @@ export function describeCommandLines(seat: Seat): void {
       });
       await waitForMember(a, b.name, 'alive');
     });
-    afterAll(() => rmSync(folder, { recursive: true }));
+    afterAll(() => removeFolder(folder));
 
     it.each([
       [[]],
@@ -373,7 +374,7 @@ export function describeCommandLines(seat: Seat): void {
 
   describe('authentication', () => {
     const folder = mkdtempSync(join(tmpdir(), 'reeve-interop-'));
-    afterAll(() => rmSync(folder, { recursive: true }));
+    afterAll(() => removeFolder(folder));
 
     it('gives the key by flag or environment, and says when it is missing or wrong', async () => {
       const file = join(folder, 'auth.json');

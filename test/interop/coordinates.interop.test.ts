@@ -1,4 +1,4 @@
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
@@ -10,6 +10,7 @@ import {
 import { RpcClient } from '../../src/servers/rpc/client/client.ts';
 import { type Daemon, LATE_PROBE, startReeve, startSerf, stopAll, waitForMember } from '../support/agents.ts';
 import { describeWithSerf } from '../support/interop.ts';
+import { removeFolder } from '../support/remove-folder.ts';
 import { until } from '../support/until.ts';
 
 /** Error of a coordinate that has measured nothing. */
@@ -23,7 +24,7 @@ const folder = mkdtempSync(join(tmpdir(), 'reeve-coordinates-'));
 
 afterAll(async () => {
   await stopAll();
-  rmSync(folder, { recursive: true });
+  removeFolder(folder);
 });
 
 describeWithSerf('network coordinates in a mixed cluster', () => {

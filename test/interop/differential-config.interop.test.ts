@@ -1,4 +1,4 @@
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, afterEach, it } from 'vitest';
@@ -6,6 +6,7 @@ import { leaveCodec } from '../../src/serf/messages.ts';
 import { encodeDead } from '../../src/swim/messages/messages.ts';
 import { stopAll } from '../support/agents.ts';
 import { describeWithSerf } from '../support/interop.ts';
+import { removeFolder } from '../support/remove-folder.ts';
 import { until } from '../support/until.ts';
 import { connected, expectSame, killTwins, startTwins, stranger, type Twins } from './differential.ts';
 import { EMPTY_STATE, RawPeer } from './raw-peer.ts';
@@ -30,7 +31,7 @@ async function configured(config: object): Promise<Twins> {
 afterEach(() => killTwins(twins));
 afterAll(async () => {
   await stopAll();
-  rmSync(folder, { recursive: true });
+  removeFolder(folder);
 });
 
 describeWithSerf('configuration, a real agent and ours', () => {

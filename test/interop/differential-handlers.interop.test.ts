@@ -1,9 +1,10 @@
-import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdtempSync, readFileSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { stopAll } from '../support/agents.ts';
 import { describeWithSerf } from '../support/interop.ts';
+import { removeFolder } from '../support/remove-folder.ts';
 import { until } from '../support/until.ts';
 import { connected, expectSame, killTwins, sendQuery, startTwins, type Twins } from './differential.ts';
 import { type Body, isRecord, request } from './raw-rpc.ts';
@@ -78,7 +79,7 @@ function split(run: string): [variables: string[], dump: string] {
 
 afterAll(async () => {
   await stopAll();
-  rmSync(folder, { recursive: true });
+  removeFolder(folder);
 });
 
 describeWithSerf('handlers, under a real agent and under ours', () => {

@@ -1,10 +1,11 @@
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readFileSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import type { DutyList } from '../../src/api/duties.ts';
 import { type Daemon, startReeve, startSerf, stopAll, waitForMember } from '../support/agents.ts';
 import { describeWithSerf } from '../support/interop.ts';
+import { removeFolder } from '../support/remove-folder.ts';
 import { until } from '../support/until.ts';
 
 /**
@@ -57,7 +58,7 @@ describeWithSerf('a duty among real agents', () => {
 
   afterAll(async () => {
     await stopAll();
-    rmSync(folder, { recursive: true, force: true });
+    removeFolder(folder);
   });
 
   /** What the program heard, each line as `one duty-acquired EPOCH`. */

@@ -1,12 +1,13 @@
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, writeFileSync } from 'node:fs';
 import { type AddressInfo, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, it } from 'vitest';
 import { type Daemon, startReeve, startSerf, stopAll } from '../support/agents.ts';
 import { describeWithSerf } from '../support/interop.ts';
+import { removeFolder } from '../support/remove-folder.ts';
 import { until } from '../support/until.ts';
 
 /** Metrics of a real agent and of ours in one cluster: the same keys and kinds for the same happenings. */
@@ -14,7 +15,7 @@ import { until } from '../support/until.ts';
 const folder = mkdtempSync(join(tmpdir(), 'metrics-'));
 afterAll(async () => {
   await stopAll();
-  rmSync(folder, { recursive: true });
+  removeFolder(folder);
 });
 
 /** Keys with their kinds, as `KEY|KIND`, that came over UDP and over TCP. */

@@ -1,4 +1,4 @@
-import { appendFileSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { appendFileSync, mkdtempSync, readFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe } from 'vitest';
@@ -11,6 +11,7 @@ import {
   startSerf,
 } from '../support/agents.ts';
 import { describeWithSerf, SERF_BIN } from '../support/interop.ts';
+import { removeFolder } from '../support/remove-folder.ts';
 import { until } from '../support/until.ts';
 
 /**
@@ -54,7 +55,7 @@ export interface Recorder {
 }
 
 const folder = mkdtempSync(join(tmpdir(), 'reeve-mixed-'));
-process.once('exit', () => rmSync(folder, { recursive: true, force: true }));
+process.once('exit', () => removeFolder(folder));
 let recorders = 0;
 
 /** A folder that vanishes with the test process. */

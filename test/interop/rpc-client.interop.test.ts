@@ -1,4 +1,4 @@
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
@@ -9,6 +9,7 @@ import type { StreamedEvent } from '../../src/servers/rpc/protocol.ts';
 import type { ClientQueryRecord } from '../../src/servers/rpc/wire/records.ts';
 import { type Daemon, startSerf, stopAll } from '../support/agents.ts';
 import { describeWithSerf } from '../support/interop.ts';
+import { removeFolder } from '../support/remove-folder.ts';
 import { until } from '../support/until.ts';
 
 const KEY = 'AwoRGB8mLTQ7QklQV15laHN6gYiPlp2kq7K5wMfO1dw=';
@@ -21,7 +22,7 @@ writeFileSync(AUTH_FILE, JSON.stringify({ rpc_auth: AUTH }));
 
 afterAll(async () => {
   await stopAll();
-  rmSync(folder, { recursive: true, force: true });
+  removeFolder(folder);
 });
 
 type EventOf<T extends StreamedEvent['type']> = T extends MemberEventType

@@ -1,9 +1,10 @@
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, it } from 'vitest';
 import { type Daemon, startReeve, startSerf, stopAll, waitForMember } from '../support/agents.ts';
 import { describeWithSerf } from '../support/interop.ts';
+import { removeFolder } from '../support/remove-folder.ts';
 import { until } from '../support/until.ts';
 import { retryJoinFlags, waitForRetryJoin } from './mixed.ts';
 
@@ -12,7 +13,7 @@ import { retryJoinFlags, waitForRetryJoin } from './mixed.ts';
 const folder = mkdtempSync(join(tmpdir(), 'signals-'));
 afterAll(async () => {
   await stopAll();
-  rmSync(folder, { recursive: true });
+  removeFolder(folder);
 });
 
 interface Case {

@@ -1,5 +1,5 @@
 import { spawnSync } from 'node:child_process';
-import { appendFileSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { appendFileSync, existsSync, mkdtempSync, readFileSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, afterEach, expect, it } from 'vitest';
@@ -13,6 +13,7 @@ import {
   waitForMember,
 } from '../support/agents.ts';
 import { describeWithSerf, SERF_BIN } from '../support/interop.ts';
+import { removeFolder } from '../support/remove-folder.ts';
 import { until } from '../support/until.ts';
 import { leave } from './mixed.ts';
 
@@ -25,7 +26,7 @@ const SLOW_MS = 60_000;
 const OUTGROWN = 'clock: 1\n'.repeat(14_600);
 
 afterEach(stopAll);
-afterAll(() => rmSync(folder, { recursive: true, force: true }));
+afterAll(() => removeFolder(folder));
 
 function newPath(): string {
   files += 1;

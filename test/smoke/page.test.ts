@@ -1,10 +1,11 @@
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, expect, it, onTestFinished } from 'vitest';
 import { type Daemon, startReeve, stopAll, waitForMember } from '../support/agents.ts';
 import { describeWithChromium } from '../support/interop.ts';
 import { barriers, startBrowser, visit } from '../support/page/browser.ts';
+import { removeFolder } from '../support/remove-folder.ts';
 
 afterEach(stopAll);
 
@@ -19,7 +20,7 @@ describeWithChromium('the page, with real agents', () => {
     writeFileSync(join(folder, 'token'), 'wall-token-of-the-test', { mode: 0o600 });
     const http = [`-http-addr=${ip(1)}:7470`, `-http-token-file=${join(folder, 'token')}`];
     const one = await startReeve({ name: 'one', ip: ip(1), args: http });
-    rmSync(folder, { recursive: true });
+    removeFolder(folder);
     const [two, three] = await Promise.all([start('two', 2), start('three', 3)]);
     const { page, errors: complaints } = await visit(browser, `http://${ip(1)}:7470/`);
     const shows = (name: string, status: string): Promise<void> =>

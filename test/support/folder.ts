@@ -1,19 +1,8 @@
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, onTestFinished } from 'vitest';
-
-const MAX_REMOVALS = 10;
-
-/** An agent that is still running may write a file during the removal, which then has to start again. */
-function removeFolder(folder: string, attempt = 1): void {
-  try {
-    rmSync(folder, { recursive: true, force: true });
-  } catch (error) {
-    if (attempt === MAX_REMOVALS) throw error;
-    removeFolder(folder, attempt + 1);
-  }
-}
+import { removeFolder } from './remove-folder.ts';
 
 function newFolder(): readonly [folder: string, remove: () => void] {
   const folder = mkdtempSync(join(tmpdir(), 'reeve-test-'));

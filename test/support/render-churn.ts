@@ -1,10 +1,11 @@
 import { type ChildProcess, execFileSync } from 'node:child_process';
-import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { RpcClient } from '../../src/servers/rpc/client/client.ts';
 import { kill, spawnReeve } from './agents.ts';
+import { removeFolder } from './remove-folder.ts';
 import { until } from './until.ts';
 
 /** An agent that rewrites a hosts file again and again, is killed at random moments, and is started again. */
@@ -185,7 +186,7 @@ class Churn {
   remove(): void {
     this.#watching = false;
     this.#agent?.kill('SIGKILL');
-    rmSync(this.directory, { recursive: true, force: true });
+    removeFolder(this.directory);
   }
 }
 

@@ -1,10 +1,11 @@
 import { spawnSync } from 'node:child_process';
-import { appendFileSync, cpSync, mkdtempSync, readFileSync, rmSync, statSync } from 'node:fs';
+import { appendFileSync, cpSync, mkdtempSync, readFileSync, statSync } from 'node:fs';
 import { tmpdir, uptime } from 'node:os';
 import { join } from 'node:path';
 import { BadDisk, NO_BAD_DISK } from '../../support/bad-disk.ts';
 import { type Lan, lan } from '../../support/host/lan.ts';
 import { NO_NAMESPACES } from '../../support/host/network.ts';
+import { removeFolder } from '../../support/remove-folder.ts';
 import { sleep } from '../fleet.ts';
 import { print } from '../isolated.ts';
 import { drainedWithReason, unrecovered } from './checks/recovery.ts';
@@ -56,7 +57,7 @@ export class Lab {
     await Promise.all(lab.hosts.map((host) => host.end('SIGKILL')));
     for (const { invariant, at, text } of violations) print(`VIOLATION ${invariant} at ${at}: ${text}`);
     print(`${violations.length} violations`);
-    if (violations.length === 0) rmSync(lab.folder, { recursive: true, maxRetries: 3 });
+    if (violations.length === 0) removeFolder(lab.folder);
     else
       for (const { disk } of lab.hosts)
         cpSync(disk.seen, `${disk.path}-copy`, { recursive: true, filter: isCopyable });

@@ -1,9 +1,10 @@
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync } from 'node:fs';
 import { createServer } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { runProgram, stopAll } from '../../support/agents.ts';
+import { removeFolder } from '../../support/remove-folder.ts';
 import { until } from '../../support/until.ts';
 import {
   type AgentPlace,
@@ -83,5 +84,5 @@ try {
 } finally {
   await stopAll();
   checks.close().closeAllConnections();
-  rmSync(folder, { recursive: true, force: true });
+  removeFolder(folder);
 }

@@ -1,12 +1,13 @@
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import { loadavg, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { runProgram, stopAll } from '../../support/agents.ts';
 import { dnsQuery, parseResponse } from '../../support/dns.ts';
+import { removeFolder } from '../../support/remove-folder.ts';
 import { until } from '../../support/until.ts';
 import { median, sleep, usage } from '../fleet.ts';
 import { installed, print, requireIsolation } from '../isolated.ts';
@@ -160,5 +161,5 @@ try {
 } finally {
   await stopAll();
   checks.close().closeAllConnections();
-  rmSync(folder, { recursive: true, force: true });
+  removeFolder(folder);
 }

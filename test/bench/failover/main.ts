@@ -1,10 +1,11 @@
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync } from 'node:fs';
 import { loadavg, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { exitWithUsage, readArguments, wholeNumber } from '../../../scripts/lib/arguments.ts';
 import { findProgram } from '../../../src/cli/recipes/checker.ts';
 import { lan } from '../../support/host/lan.ts';
 import { NO_NAMESPACES } from '../../support/host/network.ts';
+import { removeFolder } from '../../support/remove-folder.ts';
 import { median, sleep } from '../fleet.ts';
 import { ROWS, type Row } from './rows.ts';
 import { AGENTS, CLIENT, Site } from './site.ts';
@@ -80,7 +81,7 @@ for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.once(sign
 process.once('exit', (code) => {
   net.close();
   if (code !== 0 || values.keep) print(`The logs are in ${folder}.`);
-  else rmSync(folder, { recursive: true, force: true, maxRetries: 3 });
+  else removeFolder(folder);
 });
 const site = new Site(net, folder, {
   family: values.ipv6 ? 6 : 4,

@@ -1,8 +1,9 @@
 /** Measures one real agent with the `hosts` and `haproxy` recipes, among members that take no process each. */
 import type { ChildProcess } from 'node:child_process';
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { kill, reeveOutput, spawnReeve } from '../../support/agents.ts';
+import { removeFolder } from '../../support/remove-folder.ts';
 import { type Crowd, crowdName, openCrowd } from '../fake-members.ts';
 import { ENV, sleep, timeUntil } from '../fleet.ts';
 
@@ -38,7 +39,7 @@ async function withBalancer(checkout: string, size: number, work: Work): Promise
   } finally {
     await kill(agent);
     crowd.close();
-    rmSync(folder, { recursive: true, maxRetries: 5 });
+    removeFolder(folder);
   }
 }
 

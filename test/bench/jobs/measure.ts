@@ -1,8 +1,9 @@
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync } from 'node:fs';
 import { loadavg, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { runProgram, stopAll } from '../../support/agents.ts';
+import { removeFolder } from '../../support/remove-folder.ts';
 import { median, sleep } from '../fleet.ts';
 import { installed, print, requireIsolation } from '../isolated.ts';
 import { type FleetCommand, startConsul, startReeve, startSsh } from './fleets.ts';
@@ -79,5 +80,5 @@ try {
   print(`Finished after ${Math.round(process.uptime())} s; load average ${loadavg()[0]?.toFixed(1)}`);
 } finally {
   await stopAll();
-  rmSync(folder, { recursive: true, force: true });
+  removeFolder(folder);
 }

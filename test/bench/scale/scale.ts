@@ -1,8 +1,9 @@
 import { spawnSync } from 'node:child_process';
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { build } from 'esbuild';
+import { removeFolder } from '../../support/remove-folder.ts';
 import type { KillResult, QuietResult } from './run.ts';
 
 /**
@@ -123,5 +124,5 @@ try {
     experiment();
   }
 } finally {
-  rmSync(folder, { recursive: true });
+  removeFolder(folder);
 }

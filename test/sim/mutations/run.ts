@@ -1,9 +1,10 @@
 import { spawn } from 'node:child_process';
-import { cpSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdtempSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { readArguments, wholeNumber } from '../../../scripts/lib/arguments.ts';
+import { removeFolder } from '../../support/remove-folder.ts';
 import { changesOf, type Mutation, mutate } from './mutation.ts';
 import { MUTATIONS } from './table.ts';
 
@@ -95,7 +96,7 @@ async function hunt(mutation: Mutation | undefined, seeds: number): Promise<Find
     const found = JSON.parse(out) as { seed: number; check: string; text: string } | null;
     return { ...about, check: found?.check, seed: found?.seed, text: found?.text ?? '' };
   } finally {
-    rmSync(folder, { recursive: true, force: true });
+    removeFolder(folder);
   }
 }
 

@@ -1,7 +1,8 @@
 import { spawnSync } from 'node:child_process';
-import { chmodSync, mkdtempSync, rmSync } from 'node:fs';
+import { chmodSync, mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { removeFolder } from '../remove-folder.ts';
 
 /** Directories that even this process cannot write in: root is stopped by the flag of chattr(1), others by the mode. */
 
@@ -21,6 +22,6 @@ export const NO_READ_ONLY: string | undefined = (() => {
   const directory = mkdtempSync(join(tmpdir(), 'reeve-read-only-'));
   const done = setWritable(directory, false);
   setWritable(directory, true);
-  rmSync(directory, { recursive: true });
+  removeFolder(directory);
   return done ? undefined : 'root can write everywhere, and chattr +i does not work here';
 })();

@@ -1,8 +1,9 @@
 import { execFileSync } from 'node:child_process';
-import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
+import { mkdtempSync, readdirSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { makeRelease } from '../host/release.ts';
+import { removeFolder } from '../remove-folder.ts';
 import type { Host } from './host.ts';
 
 const ROOT = join(import.meta.dirname, '../../..');
@@ -39,6 +40,6 @@ export function copyDebianPackage(hosts: readonly Host[], folder: string): void 
     const deb = debianPackage(work);
     for (const host of hosts) host.copy(deb, folder);
   } finally {
-    rmSync(work, { recursive: true, force: true });
+    removeFolder(work);
   }
 }

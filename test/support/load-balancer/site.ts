@@ -1,18 +1,11 @@
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
-import {
-  existsSync,
-  mkdirSync,
-  mkdtempSync,
-  readdirSync,
-  readFileSync,
-  rmSync,
-  writeFileSync,
-} from 'node:fs';
+import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { RpcClient } from '../../../src/servers/rpc/client/client.ts';
 import { AGENT, kill, launch, reeveOutput } from '../agents.ts';
 import { type HostNetwork, loopbackNetwork, NO_NAMESPACES, namespaceNetwork } from '../host/network.ts';
+import { removeFolder } from '../remove-folder.ts';
 import { until } from '../until.ts';
 
 /** A small site: web servers, a load balancer before them, a client, and an agent on each host but the client's. */
@@ -314,7 +307,7 @@ export class Site {
     const all = [...this.#agents.values(), ...this.#webs.values(), ...this.#others];
     await Promise.all(all.map(kill));
     this.net.close();
-    if (!keep) rmSync(this.folder, { recursive: true, force: true });
+    if (!keep) removeFolder(this.folder);
   }
 
   #spawn(host: string, words: readonly string[]): ChildProcess {

@@ -1,5 +1,5 @@
 import { type ChildProcess, execFile, spawn } from 'node:child_process';
-import { closeSync, existsSync, mkdirSync, mkdtempSync, openSync, rmSync, writeFileSync } from 'node:fs';
+import { closeSync, existsSync, mkdirSync, mkdtempSync, openSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
@@ -7,6 +7,7 @@ import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { kill, launch, reeveCommand } from '../agents.ts';
 import { type HostNetwork, namespaceNetwork } from '../host/network.ts';
+import { removeFolder } from '../remove-folder.ts';
 import { until } from '../until.ts';
 import { askSentinel, isSentinelReady, sentinelConfiguration } from './sentinel.ts';
 import { REDIS_PORT, RedisServer } from './server.ts';
@@ -199,6 +200,6 @@ export class RedisCluster {
   }
 
   removeFiles(): void {
-    rmSync(this.folder, { recursive: true, force: true, maxRetries: 3 });
+    removeFolder(this.folder);
   }
 }

@@ -1,9 +1,10 @@
 import { execFile } from 'node:child_process';
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { recipeDirectory } from '../../../src/cli/entry.ts';
 import { findProgram } from '../../../src/cli/recipes/checker.ts';
+import { removeFolder } from '../remove-folder.ts';
 import { until } from '../until.ts';
 import { REDIS_PORT, RedisServer } from './server.ts';
 
@@ -95,7 +96,7 @@ export class ScriptedServers {
 
   async close(): Promise<void> {
     await Promise.all([this.a, this.b, this.c].map((server) => server.kill()));
-    rmSync(this.#folder, { recursive: true, force: true });
+    removeFolder(this.#folder);
   }
 
   #targetOf({ address }: RedisServer): string {

@@ -1,10 +1,11 @@
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync } from 'node:fs';
 import { createServer, type Server } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, describe, expect, it } from 'vitest';
 import { connectToAgent, parseRpcAddress } from '../../../src/cli/connect.ts';
 import { networkNamespace } from '../../../src/servers/rpc/socket-path.ts';
+import { removeFolder } from '../../support/remove-folder.ts';
 
 describe('the RPC address', () => {
   it.each([
@@ -36,7 +37,7 @@ describe('connecting', () => {
   const folders: string[] = [];
   afterEach(() => {
     for (const server of servers.splice(0)) server.close();
-    for (const folder of folders.splice(0)) rmSync(folder, { recursive: true });
+    for (const folder of folders.splice(0)) removeFolder(folder);
   });
 
   /** Hangs up on whoever comes, and remembers that somebody did. */

@@ -1,4 +1,4 @@
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { mkdtempSync, readFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { onTestFinished } from 'vitest';
@@ -12,6 +12,7 @@ import { SYSTEM_CLOCK } from '../../../src/runtime/platform.ts';
 import { systemRandom } from '../../../src/runtime/system.ts';
 import type { RunHistory } from '../../../src/system/scripts/history.ts';
 import { clusterFacts } from '../../support/member.ts';
+import { removeFolder } from '../../support/remove-folder.ts';
 import { DEFAULT_GUARDS } from '../features/policy/samples.ts';
 
 /** A context that remembers what handlers did. */
@@ -58,7 +59,7 @@ export function realRunner(specs: readonly string[], limits: Partial<HandlerLimi
   });
   onTestFinished(async () => {
     await runner.stop();
-    rmSync(folder, { recursive: true, force: true });
+    removeFolder(folder);
   });
   return {
     runner,
@@ -120,7 +121,7 @@ export function supervisedRunner(
   });
   onTestFinished(async () => {
     await runner.abort();
-    rmSync(folder, { recursive: true, force: true });
+    removeFolder(folder);
   });
   return { runner, context, folder, expand, file: (name: string) => textOf(join(folder, name)) };
 }

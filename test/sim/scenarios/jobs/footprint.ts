@@ -1,4 +1,4 @@
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { JOBS_TAG, type JobPlan, MAX_JOB_OUTPUT_BYTES, type RunState } from '../../../../src/api/jobs.ts';
@@ -18,6 +18,7 @@ import type { Stores } from '../../../../src/system/platform/stores.ts';
 import { type Requests, Topics } from '../../../../src/system/platform/topics.ts';
 import { member } from '../../../support/member.ts';
 import { testStores } from '../../../support/platform.ts';
+import { removeFolder } from '../../../support/remove-folder.ts';
 import { usedBytes } from '../services/footprint.ts';
 
 /**
@@ -86,7 +87,7 @@ export async function measureCoordinator(count: number): Promise<Footprint> {
     service.own.stop();
     await stores.flush(60_000);
     stores.close();
-    rmSync(directory, { recursive: true, force: true });
+    removeFolder(directory);
   }
 }
 

@@ -1,4 +1,4 @@
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { mkdtempSync, readFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
@@ -9,6 +9,7 @@ import { SYSTEM_CLOCK } from '../../../../src/runtime/platform.ts';
 import { type RestartState, Stores } from '../../../../src/system/platform/stores.ts';
 import { member } from '../../../support/member.ts';
 import { realStores } from '../../../support/real-stores.ts';
+import { removeFolder } from '../../../support/remove-folder.ts';
 
 let folder = '';
 let now = Date.parse('2026-12-22T14:00:00Z');
@@ -17,7 +18,7 @@ beforeEach(() => {
   folder = mkdtempSync(join(tmpdir(), 'recorder-'));
   warnings.length = 0;
 });
-afterEach(() => rmSync(folder, { recursive: true, force: true }));
+afterEach(() => removeFolder(folder));
 
 function recorder(directory = folder): HistoryRecorder {
   const values = { state_dir: directory, history_size: 10_000, history_age: 1e10 };

@@ -7,7 +7,6 @@ import {
   mkdtempSync,
   readFileSync,
   renameSync,
-  rmSync,
   statSync,
   symlinkSync,
   truncateSync,
@@ -21,13 +20,14 @@ import { refuseNoSnapshot, SnapshotDisk } from '../../../../src/runtime/snapshot
 import { SnapshotFile } from '../../../../src/runtime/snapshot/file.ts';
 import { holdTimers } from '../../../support/held-timers.ts';
 import { hasRootTo } from '../../../support/host/root.ts';
+import { removeFolder } from '../../../support/remove-folder.ts';
 
 const root = mkdtempSync(join(tmpdir(), 'snapshot-'));
 let files = 0;
 
 // `close` waits only this long for the last write, which is too short for a slow disk.
 beforeEach(() => void holdTimers(1_000));
-afterAll(() => rmSync(root, { recursive: true, force: true }));
+afterAll(() => removeFolder(root));
 
 function fresh(content?: string | Uint8Array): string {
   files += 1;

@@ -1,9 +1,10 @@
-import { closeSync, fstatSync, mkdtempSync, openSync, rmSync } from 'node:fs';
+import { closeSync, fstatSync, mkdtempSync, openSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { isJournal } from '../../../../src/system/log/journal.ts';
 import { AgentLog } from '../../../../src/system/log/logging.ts';
+import { removeFolder } from '../../../support/remove-folder.ts';
 import { memoryWriter } from '../../agent/fakes.ts';
 
 it('each line is sent to the journal with its priority', () => {
@@ -31,5 +32,5 @@ it('output counts as the journal only if it is the file that systemd specified',
   expect(isJournal(undefined, file)).toBe(false);
   closeSync(file);
   expect(isJournal(`${dev}:${ino}`, file)).toBe(false);
-  rmSync(directory, { recursive: true });
+  removeFolder(directory);
 });

@@ -9,7 +9,6 @@ import {
   mkdtempSync,
   openSync,
   readSync,
-  rmSync,
   symlinkSync,
   writeFileSync,
   writeSync,
@@ -20,6 +19,7 @@ import { beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { diagnoseCommand } from '../../../../src/system/programs/script-diagnostics.ts';
 import { foreignWriters, refuseForeignProgram } from '../../../../src/system/programs/script-files.ts';
 import { hasRootTo } from '../../../support/host/root.ts';
+import { removeFolder } from '../../../support/remove-folder.ts';
 
 const STRANGER = 4711;
 
@@ -28,7 +28,7 @@ let script = '';
 beforeEach(() => {
   folder = mkdtempSync(join(tmpdir(), 'script-files-'));
   const made = folder;
-  onTestFinished(() => rmSync(made, { recursive: true }));
+  onTestFinished(() => removeFolder(made));
   mkdirSync(join(folder, 'bin'), { mode: 0o755 });
   script = join(folder, 'bin', 'h.sh');
   writeFileSync(script, '#!/bin/sh\n', { mode: 0o755 });

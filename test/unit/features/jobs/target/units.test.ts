@@ -1,6 +1,6 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { chmodSync, existsSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { chmodSync, existsSync, mkdtempSync, readdirSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
@@ -10,12 +10,17 @@ import { UnitDirectory } from '../../../../../src/features/jobs/target/unit/dire
 import { isSystemService, type UnitManager } from '../../../../../src/features/jobs/target/unit/systemd.ts';
 import { JobUnits } from '../../../../../src/features/jobs/target/unit/units.ts';
 import { launchCode } from '../../../../../src/features/jobs/target/unit/wrapper.ts';
+import { removeFolder } from '../../../../support/remove-folder.ts';
 
 const REQUEST = { id: '20260101-000000-abcdef', job: 'deploy', round: 1, args: [] } as unknown as JobRequest;
 const PATH = '/usr/bin:/bin';
 
+/** Also waits for the reader of the output, which outlives the wrapper and shares its stdout. */
 const runWrapper = ({ path }: UnitDirectory): Promise<unknown> =>
-  once(spawn('/bin/sh', ['./run.sh'], { cwd: path, env: { PATH }, stdio: 'ignore' }), 'exit');
+  once(
+    spawn('/bin/sh', ['./run.sh'], { cwd: path, env: { PATH }, stdio: ['ignore', 'pipe', 'ignore'] }),
+    'close',
+  );
 
 /** Runs the real wrapper as a child process, in place of systemd. */
 function setUp(overrides: Partial<UnitManager> = {}) {
@@ -30,7 +35,7 @@ function setUp(overrides: Partial<UnitManager> = {}) {
   const units = new JobUnits(root, manager);
   onTestFinished(() => {
     units.close();
-    rmSync(folder, { recursive: true, force: true });
+    removeFolder(folder);
   });
   const start = (command: string[], environment: Record<string, string> = { PATH }, directory = folder) => {
     const [file = '', ...args] = command;
