@@ -7,9 +7,13 @@ import { canRunLab, type Lab, MAX_LAB_START_MS, startLab } from '../support/lab/
 const SECRET = `s3cret $HOME %n 'é'\n`;
 const ESCAPING =
   'timeout 900 sleep 901 & setsid sleep 902 & sudo -u admin sleep 903 & systemd-run -q --scope sleep 905 &';
-/** Opens a session as `su -` does through pam_systemd, which the lab's hosts lack, and detaches a process in it. */
-const LOGIN = `sh -c 'mkdir -p /run/systemd/sessions; echo LEADER=$$ >/run/systemd/sessions/c9
-  exec systemd-run -q --scope --unit=session-c9 sh -c "env -i setsid -f sleep 906; sleep 907"' &`;
+/**
+ * Opens a session as `su -` does through pam_systemd, which the lab's hosts lack, and detaches a process in it.
+ * The session's leader exits as soon as an older process of the job is killed.
+ */
+const LOGIN = `systemd-run -q --scope sleep 907 |
+  sh -c 'mkdir -p /run/systemd/sessions; echo LEADER=$$ >/run/systemd/sessions/c9
+  exec systemd-run -q --scope --unit=session-c9 sh -c "env -i setsid -f sleep 906; read _"' &`;
 const REPLACE_LIBC = 'for f in /usr/lib/*/libc.so.6; do cp $f $f.new; mv $f.new $f; done';
 const SYSTEMD_RUN_239 = `#!/bin/sh
 case "$*" in *OOMPolicy*) echo Unknown assignment: OOMPolicy=continue >&2; exit 1 ;; esac
@@ -122,8 +126,9 @@ onEachSystem('a job of the systemd service on $name', ({ image, isRecent }) => {
     await web.until('the script', () => sleepers().includes('904'));
     web.succeed('systemctl stop reeve');
     await web.until('the end of the unit', () => units() === '');
-    expect(sleepers()).toBe('');
+    const survivors = sleepers();
     web.succeed('systemctl start reeve');
+    expect(survivors).toBe('');
     expect(resultOf(id)).toMatchObject({
       state: 'timed-out',
       reason: 'terminated after its timeout of 2s',

@@ -133,20 +133,32 @@ export function launchCode(
  * Returns the shell code that runs if the unit stops before the script has ended. It also kills the processes that have
  * left the control group, as `su -` and `sudo -i` do when they open a login session. If a process of the job leads such a
  * session, the whole session is killed, because its detached processes have neither the marks nor a marked ancestor.
+ * All processes are found and stopped before any is killed. Otherwise, a parent could start its next command, or exit
+ * before its session is known. `add_tree` uses only builtins, because the grace period limits this code.
  * @param marks entries of the environment that together identify the processes of the job
  */
 export function epilogueCode(marks: readonly string[]): string {
   const filters = marks.map((mark) => ` | xargs -r grep -lszxF -e ${quoted(mark)}`).join('');
   return `read -r uptime _ </proc/uptime
 ln -s "$SERVICE_RESULT $uptime" ended
-scopes=
-end_tree() {
-  session=$(sed -n '/session-.*[.]scope$/{s|.*/session-||;s|[.]scope$||p;q;}' /proc/"$1"/cgroup)
-  if grep -qsx "LEADER=$1" "/run/systemd/sessions/$session"; then scopes="$scopes session-$session.scope"; fi
-  for child in $(cat /proc/"$1"/task/*/children); do end_tree "$child"; done
-  kill -s KILL "$1"
+pids= scopes=
+add_tree() {
+  case "$pids " in *" $1 "*) return ;; esac
+  pids="$pids $1" session=
+  while read -r group; do
+    case $group in */session-*.scope) session=\${group##*/session-} ;; esac
+  done </proc/"$1"/cgroup
+  [ -z "$session" ] || while read -r entry; do
+    [ "$entry" != "LEADER=$1" ] || scopes="$scopes session-$session"
+  done <"/run/systemd/sessions/\${session%.scope}"
+  for list in /proc/"$1"/task/*/children; do
+    children=
+    read -r children <"$list"
+    for child in $children; do add_tree "$child"; done
+  done
 }
-for file in $(echo /proc/[0-9]*/environ${filters}); do file=\${file#/proc/}; end_tree "\${file%/*}"; done
+for file in $(echo /proc/[0-9]*/environ${filters}); do file=\${file#/proc/}; add_tree "\${file%/*}"; done
+[ -z "$pids" ] || { kill -s STOP $pids; kill -s KILL $pids; }
 [ -z "$scopes" ] || systemctl kill --signal=KILL $scopes
 `;
 }
