@@ -64,6 +64,7 @@ describe('the single executable', () => {
 
   it('is the same when it is built again on a busy host, and so are the packages', () => {
     // The build competes with the busy loops at a low priority, so that agents of other tests keep their deadlines.
+    // Its duration therefore depends on those tests, and the time limit is generous.
     const node = ['-n', '5', process.execPath];
     const busy = Array.from({ length: 4 }, () => spawn('nice', [...node, '-e', 'for (;;);']));
     try {
@@ -75,7 +76,7 @@ describe('the single executable', () => {
     execFileSync('npm', ['run', 'package', '--', '--quick', `--out=${again}`], { cwd: ROOT, stdio: 'pipe' });
     const sums = (out: string): string => readFileSync(join(out, 'SHA256SUMS'), 'utf8');
     expect(sums(again)).toBe(sums(release));
-  }, 400_000);
+  }, 900_000);
 
   it('includes the recipes and simulates a cluster', () => {
     expect(run('reeve', 'recipe', 'list')).toMatch(/^hosts /m);
