@@ -28,6 +28,15 @@ describe.runIf(canRunLab('the test of the lab'))('the lab', () => {
     expect(two.succeed('test ! -e /run/lost; ls /srv')).toBe('kept\n');
   });
 
+  it('reboots a host while commands run on it', async () => {
+    const { one } = lab.hosts;
+    const commands = [one, one.admin].map((shell) =>
+      expect(shell.succeedAsync('sleep infinity')).rejects.toThrow('exit code'),
+    );
+    await one.until('the commands', () => one.run('pgrep --count --exact sleep').text === '2\n');
+    await Promise.all([one.reboot(), ...commands]);
+  });
+
   it('changes an address, and unplugs a cable', async () => {
     const { one, two } = lab.hosts;
     const isReachable = (): boolean => one.run('arping -c 1 -w 1 -I eth0 10.0.0.22').code === 0;

@@ -195,12 +195,18 @@ function readIfPresent(path: string): string {
   }
 }
 
+/**
+ * A shell waits for the command, because `nsenter` stops itself when its child is stopped. A shutdown briefly stops
+ * every process of the host. Nothing would resume `nsenter`, and its unreaped child would block the shutdown forever.
+ */
 function enterHost(rack: Rack, name: string): string[] {
   const init = initOf(rack, name);
   if (init === undefined) throw new Error(`${name} is off`);
-  return ['--all', `--target=${init}`];
+  return ['--all', '--no-fork', `--target=${init}`, 'sh', '-c', '"$@"; exit $?', 'sh'];
 }
 
+/** `runuser` would stop itself during a shutdown, like `nsenter`. */
 function becomeUser(user: string): string[] {
-  return ['runuser', '-u', user, '--'];
+  const setpriv = 'setpriv --reuid="$0" --regid="$(id -g "$0")" --init-groups --reset-env';
+  return ['sh', '-c', `exec ${setpriv} env PATH="$PATH" LANG="$LANG" "$@"`, user];
 }
