@@ -1,7 +1,15 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
-import { type Daemon, startReeve, startSerf, stopAll, waitForMember } from '../support/agents.ts';
+import {
+  type Daemon,
+  type DaemonOptions,
+  onFreePorts,
+  startReeve,
+  startSerf,
+  stopAll,
+  waitForMember,
+} from '../support/agents.ts';
 import { folderOfFile } from '../support/folder.ts';
 import { describeWithSerf } from '../support/interop.ts';
 import { until } from '../support/until.ts';
@@ -14,9 +22,12 @@ import { until } from '../support/until.ts';
 afterAll(stopAll);
 
 /** Ours, with a handler that notes what happens and a renderer that lists who is alive. */
-function startOurs(folder: string, ip: string): Promise<Daemon> {
+function startOurs(folder: string, place: Pick<DaemonOptions, 'ip' | 'ports'>): Promise<Daemon> {
   const at = (name: string): string => join(folder, name);
-  writeFileSync(at('alive.liquid'), '{% for m in members %}\n{{ m.name }} {{ m.addr }}\n{% endfor %}\n');
+  writeFileSync(
+    at('alive.liquid'),
+    '{% for m in members %}\n{{ m.name }} {{ m.addr }}:{{ m.port }}\n{% endfor %}\n',
+  );
   const config = {
     event_handlers: [`member-join,member-failed,user:deploy=${at('note.sh')}`],
     renderers: {
@@ -31,22 +42,26 @@ function startOurs(folder: string, ip: string): Promise<Daemon> {
   writeFileSync(at('agent.json'), JSON.stringify(config));
   const script = `#!/bin/sh\nwhile read -r line; do echo "$SERF_EVENT $SERF_USER_EVENT $line" >> ${at('noted')}; done\n`;
   writeFileSync(at('note.sh'), script, { mode: 0o755 });
-  return startReeve({ name: 'ours', ip, args: [`-config-file=${at('agent.json')}`] });
+  return startReeve({ name: 'ours', ...place, args: [`-config-file=${at('agent.json')}`] });
 }
 
-function everyday(startOther: typeof startSerf, ip: (host: number) => string): void {
+function everyday(startOther: typeof startSerf): void {
   const folder = folderOfFile();
   const text = (name: string): string => readFileSync(join(folder, name), 'utf8');
   it('members join, a handler runs, a file is rendered, and the CLI reports the state', async () => {
-    const ours = await startOurs(folder, ip(1));
-    const other = await startOther({ name: 'other', ip: ip(2), args: [`-join=${ip(1)}`] });
+    const [first, second] = [await onFreePorts(), await onFreePorts()];
+    const ours = await startOurs(folder, first);
+    const other = await startOther({ name: 'other', ...second, args: [`-join=${first.addr}`] });
     await waitForMember(ours, 'other', 'alive');
     await waitForMember(other, 'ours', 'alive');
     await until('the handler to see the join', () => /^member-join {2}other\t/m.test(text('noted')));
-    await until('the file to list both', () => text('alive') === `other ${ip(2)}\nours ${ip(1)}\n`);
+    await until(
+      'the file to list both',
+      () => text('alive') === `other ${second.addr}\nours ${first.addr}\n`,
+    );
 
     const listed = await ours.cli(['members']);
-    expect(listed.stdout).toMatch(new RegExp(`^other +${ip(2)}:7946 +alive`, 'm'));
+    expect(listed.stdout).toMatch(new RegExp(`^other +${second.addr} +alive`, 'm'));
     const sent = await other.cli(['event', 'deploy', 'version 7']);
     expect(sent).toMatchObject({ code: 0, stderr: '' });
     await until('the event to reach the handler', () => text('noted').includes('user deploy version 7\n'));
@@ -54,17 +69,17 @@ function everyday(startOther: typeof startSerf, ip: (host: number) => string): v
     other.kill('SIGKILL');
     await waitForMember(ours, 'other', 'failed');
     await until('the handler to see the failure', () => text('noted').includes('member-failed  other\t'));
-    await until('the file to lose it', () => text('alive') === `ours ${ip(1)}\n`);
+    await until('the file to lose it', () => text('alive') === `ours ${first.addr}\n`);
     expect(await ours.stop()).toBe(0);
   });
 }
 
 describe.concurrent('everyday use', () => {
   describeWithSerf('a cluster with a real Serf agent', () => {
-    everyday(startSerf, (host) => `127.18.1.${host}`);
+    everyday(startSerf);
   });
 
   describe('a cluster of our own agents', () => {
-    everyday(startReeve, (host) => `127.18.2.${host}`);
+    everyday(startReeve);
   });
 });

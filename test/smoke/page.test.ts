@@ -2,7 +2,14 @@ import { mkdtempSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, expect, it, onTestFinished } from 'vitest';
-import { type Daemon, startReeve, stopAll, waitForMember } from '../support/agents.ts';
+import {
+  type Daemon,
+  nextFreePort,
+  onFreePorts,
+  startReeve,
+  stopAll,
+  waitForMember,
+} from '../support/agents.ts';
 import { describeWithChromium } from '../support/interop.ts';
 import { barriers, startBrowser, visit } from '../support/page/browser.ts';
 import { removeFolder } from '../support/remove-folder.ts';
@@ -13,16 +20,17 @@ describeWithChromium('the page, with real agents', () => {
   it('shows members that failed, left and returned, also after a reload', async () => {
     const browser = await startBrowser();
     onTestFinished(() => browser.close());
-    const ip = (host: number): string => `127.18.3.${host}`;
-    const start = (name: string, host: number): Promise<Daemon> =>
-      startReeve({ name, ip: ip(host), args: [`-join=${ip(1)}`, '-tag=role=web'] });
+    const [first, second, third] = [await onFreePorts(), await onFreePorts(), await onFreePorts()];
+    const httpAddr = `127.0.0.1:${await nextFreePort()}`;
+    const start = (name: string, place: typeof first): Promise<Daemon> =>
+      startReeve({ name, ...place, args: [`-join=${first.addr}`, '-tag=role=web'] });
     const folder = mkdtempSync(join(tmpdir(), 'reeve-page-'));
     writeFileSync(join(folder, 'token'), 'wall-token-of-the-test', { mode: 0o600 });
-    const http = [`-http-addr=${ip(1)}:7470`, `-http-token-file=${join(folder, 'token')}`];
-    const one = await startReeve({ name: 'one', ip: ip(1), args: http });
+    const http = [`-http-addr=${httpAddr}`, `-http-token-file=${join(folder, 'token')}`];
+    const one = await startReeve({ name: 'one', ...first, args: http });
     removeFolder(folder);
-    const [two, three] = await Promise.all([start('two', 2), start('three', 3)]);
-    const { page, errors: complaints } = await visit(browser, `http://${ip(1)}:7470/`);
+    const [two, three] = await Promise.all([start('two', second), start('three', third)]);
+    const { page, errors: complaints } = await visit(browser, `http://${httpAddr}/`);
     const shows = (name: string, status: string): Promise<void> =>
       page.locator(`[data-member="${name}"].${status}`).waitFor();
     await page.getByLabel('Enter the access token of this agent').fill('wall-token-of-the-test');
@@ -43,7 +51,7 @@ describeWithChromium('the page, with real agents', () => {
     await three.stop();
     await waitForMember(one, 'three', 'left');
     await shows('three', 'left');
-    await start('two', 2);
+    await start('two', second);
     await waitForMember(one, 'two', 'alive');
     await shows('two', 'alive');
 
@@ -70,7 +78,7 @@ describeWithChromium('the page, with real agents', () => {
     expect(await barriers(page)).toEqual([]);
     await page.getByRole('group', { name: 'View' }).getByText('Services').click();
     await page.getByRole('button', { name: 'web 1 of 1 healthy' }).click();
-    await page.locator('.instance').getByText(ip(2)).waitFor();
+    await page.locator('.instance').filter({ hasText: 'two' }).getByText(second.ip).waitFor();
     // Before it had the token.
     expect(complaints.filter((text) => !text.includes('status of 401'))).toEqual([]);
   });

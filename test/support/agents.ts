@@ -1,13 +1,16 @@
 import { type ChildProcess, execFileSync, type SpawnOptions, spawn } from 'node:child_process';
+import { randomInt } from 'node:crypto';
 import { once } from 'node:events';
 import { createConnection } from 'node:net';
 import { join } from 'node:path';
+import { freePort } from '../../scripts/lib/ports.mjs';
 import { SERF_BIN } from './interop.ts';
 import { until } from './until.ts';
 
 /**
  * Starts the built program, Serf and other processes. `startReeve` and `startSerf` give each agent a loopback address with the
- * default ports. Call `stopAll` in `afterAll` or `afterEach`; whatever is forgotten dies with the test process.
+ * default ports, or the result of `onFreePorts`.
+ * Call `stopAll` in `afterAll` or `afterEach`; whatever is forgotten dies with the test process.
  */
 
 /** The built program. `npm test` and `npm run bench` rebuild it if it is stale. */
@@ -16,6 +19,10 @@ export const AGENT = join(import.meta.dirname, '../../dist/bin/agent.js');
 /** Both agents print this after `-join` has completed. They print `agent running!` and answer RPC requests before that. */
 const STARTED = 'Log data will now stream in';
 const RPC_PORT = 7373;
+/** Above the ports of `npm start`, and below those that Linux and macOS give to outgoing connections. */
+const FIRST_FREE_PORT = 20_000;
+const PORTS_PER_WORKER = 100;
+const MAX_WORKERS = 120;
 const START_TIMEOUT_MS = 30_000;
 const CLI_TIMEOUT_MS = 60_000;
 /** A graceful leave takes a second and a little gossip; after this long the daemon is killed. */
@@ -47,6 +54,8 @@ export interface DaemonOptions {
   readonly name: string;
   /** A loopback address nobody else uses, such as 127.81.4.2. */
   readonly ip: string;
+  /** Replaces the default ports, so that agents can share an address. */
+  readonly ports?: { readonly gossip: number; readonly rpc: number };
   /** More flags, after `-node`, `-bind`, `-rpc-addr`, `-profile=local` and `-log-level=debug`; later ones win. */
   readonly args?: readonly string[];
   /** Another program than the one installed (Serf) or built here (ours). */
@@ -78,7 +87,7 @@ export interface Daemon {
   readonly kind: Kind;
   readonly name: string;
   readonly ip: string;
-  /** `IP:7373`. */
+  /** `IP:PORT`. */
   readonly rpcAddr: string;
   readonly pid: number;
   /** Runs a client command against this agent: `cli(['members', '-format=json'])`. */
@@ -111,6 +120,29 @@ const tenants = new Map<string, ChildProcess>();
 process.once('exit', () => {
   for (const child of running) child.kill('SIGKILL');
 });
+
+/** A port stays free until its agent has started, so each worker has its own range, and returns no port twice. */
+let lastPort = Promise.resolve(
+  FIRST_FREE_PORT +
+    (Number(process.env['VITEST_POOL_ID'] ?? 0) % MAX_WORKERS) * PORTS_PER_WORKER +
+    randomInt(PORTS_PER_WORKER / 2),
+);
+
+/** A port on 127.0.0.1 that is free for both UDP and TCP. */
+export function nextFreePort(): Promise<number> {
+  lastPort = lastPort.then(async (last) => {
+    const port = await freePort('127.0.0.1', last + 1);
+    if (port === undefined) throw new Error(`no free port follows 127.0.0.1:${last}`);
+    return port;
+  });
+  return lastPort;
+}
+
+/** Options for an agent on 127.0.0.1, which is the only IPv4 loopback address of macOS. `addr` is its gossip address. */
+export async function onFreePorts() {
+  const ports = { gossip: await nextFreePort(), rpc: await nextFreePort() };
+  return { ip: '127.0.0.1', ports, addr: `127.0.0.1:${ports.gossip}` };
+}
 
 /** Starts a Serf agent, and waits until it has completed `-join` and accepts RPC connections. */
 export function startSerf(options: DaemonOptions): Promise<Daemon> {
@@ -201,16 +233,18 @@ async function startDaemon(
   before: readonly string[],
   options: DaemonOptions,
 ): Promise<Daemon> {
-  const { name, ip, args = [], within = [] } = options;
-  const rpcAddr = `${ip}:${RPC_PORT}`;
+  const { name, ip, ports, args = [], within = [] } = options;
+  const bind = ports === undefined ? ip : `${ip}:${ports.gossip}`;
+  const rpcPort = ports?.rpc ?? RPC_PORT;
+  const rpcAddr = `${ip}:${rpcPort}`;
   const flags = [
     `-node=${name}`,
-    `-bind=${ip}`,
+    `-bind=${bind}`,
     `-rpc-addr=${rpcAddr}`,
     '-profile=local',
     '-log-level=debug',
   ];
-  const place = [...within, ip].join(' ');
+  const place = [...within, bind].join(' ');
   await evict(tenants.get(place));
   const child = startProgram([...command, ...before, ...flags, ...args], { within, env: options.env });
   tenants.set(place, child);
@@ -223,8 +257,8 @@ async function startDaemon(
     });
   });
   await until(
-    `${kind} agent ${name} on ${ip} to start`,
-    async () => ended || (logs().includes(STARTED) && (await accepts(ip, RPC_PORT))),
+    `${kind} agent ${name} on ${bind} to start`,
+    async () => ended || (logs().includes(STARTED) && (await accepts(ip, rpcPort))),
     START_TIMEOUT_MS,
   ).catch((error: unknown) => {
     child.kill('SIGKILL');
