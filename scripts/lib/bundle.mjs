@@ -14,7 +14,7 @@ const UNUSED = join(ROOT, 'scripts/lib/unused.mjs');
 /** The regular expression engine. It is a sixth of the agent's code and rarely used, so it is loaded lazily. */
 const EXPRESSIONS = relative(ROOT, fileURLToPath(import.meta.resolve('re2js')));
 
-const OPTIONS = {
+export const OPTIONS = {
   absWorkingDir: ROOT,
   outbase: '.',
   bundle: true,
