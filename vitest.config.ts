@@ -2,8 +2,12 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
 import { defineConfig } from 'vitest/config';
-import { InteropReporter } from './test/support/interop-reporter.ts';
+import { BriefReporter } from './test/support/brief-reporter.ts';
+import { SkipReporter } from './test/support/skip-reporter.ts';
 import { SlowestReporter } from './test/support/slowest-reporter.ts';
+
+// vitest keeps an inherited value, and `production` changes how Vite resolves and compiles modules.
+process.env['NODE_ENV'] = 'test';
 
 /** Suites that touch nothing but memory, and small ones that open loopback sockets for an instant. */
 const FAST = ['unit', 'property', 'vectors', 'sim', 'contract', 'tidy'];
@@ -44,6 +48,7 @@ const COMMON = {
 
 const IN_MEMORY = {
   ...COMMON,
+  setupFiles: [...COMMON.setupFiles, 'test/support/conditions.ts'],
   // Generous, for machines that do other things as well.
   testTimeout: 60_000,
   // By default, vitest leaves one core idle, which is half of a machine with two cores.
@@ -62,7 +67,12 @@ export default defineConfig({
   test: {
     coverage: { include: ['src/**/*.{ts,tsx}'], reporter: ['html', 'json-summary'] },
     teardownTimeout: 20_000,
-    reporters: ['default', new InteropReporter(), ...(report ? [new SlowestReporter()] : []), ...jsonReport],
+    reporters: [
+      new BriefReporter(),
+      new SkipReporter(),
+      ...(report ? [new SlowestReporter()] : []),
+      ...jsonReport,
+    ],
     projects: [
       // The files of one worker share their imports, because loading the imports takes longer than most tests.
       {

@@ -9,7 +9,8 @@ import { Cluster } from '../../src/index.ts';
 import { type MessageOf, Topics } from '../../src/system/platform/topics.ts';
 import { type Daemon, LAN, startReeve, stopAll, waitForMember } from '../support/agents.ts';
 import { folderOfFile, folderOfTest } from '../support/folder.ts';
-import { createSshKey, NO_OPENSSH, SSH_ENV, type SshKey, startSshAgent } from '../support/ssh.ts';
+import { needs } from '../support/machine.ts';
+import { createSshKey, SSH_ENV, type SshKey, startSshAgent } from '../support/ssh.ts';
 import { until } from '../support/until.ts';
 
 /** An operator signs with the real OpenSSH programs, and a member that has no operator's key sends its own requests. */
@@ -19,7 +20,7 @@ const folder = folderOfFile();
 const path = (name: string): string => join(folder, name);
 const sha256 = (text: string): string => createHash('sha256').update(text).digest('hex');
 
-describe.skipIf(NO_OPENSSH)('signed jobs', () => {
+describe('signed jobs', needs({ program: 'ssh-keygen' }), () => {
   let ops: Daemon;
   let web: Daemon;
   let stolen: Cluster;

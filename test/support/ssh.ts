@@ -1,14 +1,10 @@
-import { execFileSync, spawn, spawnSync } from 'node:child_process';
+import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { onTestFinished } from 'vitest';
 
 /** Creates keys and agents with the real OpenSSH programs. */
-
-/** True if OpenSSH is missing. Tests that need it are then skipped. */
-export const NO_OPENSSH = spawnSync('ssh-keygen', ['-?']).error !== undefined;
-if (NO_OPENSSH) console.warn('Skipped: the tests of signed jobs, because ssh-keygen is not installed');
 
 /** An environment without the developer's own ssh-agent, in which OpenSSH never prompts on the terminal. */
 export const SSH_ENV = { PATH: process.env['PATH'], SSH_ASKPASS: 'false', SSH_ASKPASS_REQUIRE: 'force' };

@@ -1,6 +1,7 @@
 import { readlinkSync } from 'node:fs';
 import { type FileHandle, open } from 'node:fs/promises';
 import { onTestFinished, vi } from 'vitest';
+import { skipWithout } from './machine.ts';
 
 export interface StalledSync {
   /** The number of calls that have been stalled so far. */
@@ -11,6 +12,7 @@ export interface StalledSync {
 
 /** Stalls `FileHandle.sync` in this process for the paths that `isStalled` selects, at most until the test ends. */
 export async function stallSync(isStalled: (path: string) => boolean): Promise<StalledSync> {
+  skipWithout('/proc');
   const sample = await open(import.meta.filename);
   await sample.close();
   const prototype = Object.getPrototypeOf(sample) as FileHandle;

@@ -3,7 +3,7 @@
  * @param action what the test does that only root can do
  */
 export function hasRootTo(action: string): boolean {
-  const isRoot = process.getuid?.() === 0;
+  const isRoot = has('root');
   if (!isRoot) console.warn(`Skipped: tests that need root to ${action}.`);
   return isRoot;
 }

@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { afterEach, describe, expect, it } from 'vitest';
 import { connectToAgent, parseRpcAddress } from '../../../src/cli/connect.ts';
 import { networkNamespace } from '../../../src/servers/rpc/socket-path.ts';
+import { OWN_UID } from '../../support/machine.ts';
 import { removeFolder } from '../../support/remove-folder.ts';
 
 describe('the RPC address', () => {
@@ -64,7 +65,7 @@ describe('connecting', () => {
   }
 
   const here = { host: '127.81.0.1', port: 0 };
-  const uid = process.getuid?.() ?? -1;
+  const uid = OWN_UID;
 
   it('the flag goes before the environment', async () => {
     const [flag, env] = [await listen(here), await listen(here)];

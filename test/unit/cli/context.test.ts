@@ -2,11 +2,12 @@ import { execFileSync } from 'node:child_process';
 import { describe, expect, it } from 'vitest';
 import { bytesOfText } from '../../../src/base/bytes.ts';
 import { rawArgs } from '../../../src/cli/context.ts';
+import { needs } from '../../support/machine.ts';
 
 describe('the words of a command line', () => {
   const shell = (script: string): Buffer => execFileSync('/bin/sh', ['-c', script]);
 
-  it.runIf(process.platform === 'linux')('keep every byte, including invalid UTF-8', () => {
+  it('keep every byte, including invalid UTF-8', needs('/proc'), () => {
     // What Node.js says of its arguments, and what the kernel does.
     const print =
       "process.stdout.write(JSON.stringify(process.argv.slice(1)) + String.fromCharCode(10)); process.stdout.write(require('fs').readFileSync('/proc/self/cmdline'))";

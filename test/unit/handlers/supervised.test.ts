@@ -2,7 +2,7 @@ import { existsSync, writeFileSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
 import { viewFilter } from '../../../src/features/policy/view.ts';
 import { holdTimers } from '../../support/held-timers.ts';
-import { hasRootTo } from '../../support/host/root.ts';
+import { needs } from '../../support/machine.ts';
 import { until } from '../../support/until.ts';
 import { member, query, user } from '../events/samples.ts';
 import { alive, supervised, supervisedRunner } from './harness.ts';
@@ -178,8 +178,9 @@ describe('a supervised handler', () => {
     expect(runner.history.last('all')?.stdout).toBe('yes\n');
   });
 
-  test.runIf(hasRootTo('run a handler as another user'))(
+  test(
     'runs as another user with all groups of that user, and can still open its streams',
+    needs('root'),
     async () => {
       const mail = { name: 'games', uid: 5, gid: 60, home: '/usr/games' };
       const run = 'id -u; id -g; echo "$HOME $USER"; cat /dev/stdin; echo err > /dev/stderr';

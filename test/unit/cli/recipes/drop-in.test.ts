@@ -3,6 +3,7 @@ import { describe, expect, test } from 'vitest';
 import { dropInOf } from '../../../../src/cli/recipes/drop-in.ts';
 import { readRecipe } from '../../../../src/cli/recipes/recipe.ts';
 import { UnitAccess } from '../../../../src/system/systemd/unit-access.ts';
+import { has } from '../../../support/machine.ts';
 import { scratch, TINY } from './samples.ts';
 
 const files = scratch();
@@ -82,7 +83,7 @@ describe('the systemd drop-in of a recipe', () => {
   test("adds the group of the target's directory", () => {
     files.put('etc/present', '');
     // Root's own group would be left out.
-    if (process.getuid?.() === 0) chownSync(files.path('etc'), 0, 4321);
+    if (has('root')) chownSync(files.path('etc'), 0, 4321);
     const more = { writable: 'nothing', service: { SupplementaryGroups: ['$target_group?'] } };
     expect(dropIn(more, { target: files.path('etc/file') })?.lines).toEqual([
       `SupplementaryGroups=${statSync(files.path('etc')).gid}`,

@@ -3,15 +3,13 @@ import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeEach, describe, expect, test } from 'vitest';
 import { recipeDirectory } from '../../../../src/cli/entry.ts';
-import { daemonPath, findProgram } from '../../../../src/cli/recipes/checker.ts';
+import { daemonPath } from '../../../../src/cli/recipes/checker.ts';
 import { folderOfTest } from '../../../support/folder.ts';
+import { needs } from '../../../support/machine.ts';
 
 /** The check of the recipe `nagios`: a new version within the whole configuration. */
 
 const RECIPE = join(recipeDirectory(), 'nagios');
-const missing = findProgram('nagios4', process.env['PATH']) === undefined;
-if (missing)
-  console.warn('Skipped: the check of the recipe nagios, for there is no nagios4 (package nagios4-core).');
 
 let folder = '';
 beforeEach(() => {
@@ -43,7 +41,7 @@ function check(staged: string, present: string, edit = (main: string): string =>
   });
 }
 
-describe.skipIf(missing)('nagios-check.sh', () => {
+describe('nagios-check.sh', needs({ program: 'nagios4' }), () => {
   test('accepts a valid version regardless of the current file, and leaves nothing behind', () => {
     expect(check(hostOf('web1'), 'define nonsense {\n').status).toBe(0);
     expect(readdirSync(folder).sort()).toEqual(['.hosts.cfg.reeve-new', 'hosts.cfg', 'nagios.cfg']);

@@ -4,14 +4,12 @@ import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { LOADER } from '../../../../src/cli/commands/recipe/loader.ts';
 import { recipeDirectory } from '../../../../src/cli/entry.ts';
-import { findProgram } from '../../../../src/cli/recipes/checker.ts';
 import { findRecipe } from '../../../../src/cli/recipes/find.ts';
 import { testRecipe } from '../../../../src/cli/recipes/test-recipe.ts';
 import { folderOfTest } from '../../../support/folder.ts';
+import { needs, programPath } from '../../../support/machine.ts';
 
-const nginx = findProgram('nginx', process.env['PATH']);
-if (nginx === undefined)
-  console.warn('Skipped: the check of the nginx recipe, because nginx is not installed.');
+const nginx = programPath('nginx');
 
 /** Returns a search path whose nginx rejects `-e`, as versions before 1.19.5 do. */
 function pathWithOldNginx(folder: string): string {
@@ -20,7 +18,7 @@ function pathWithOldNginx(folder: string): string {
   return `${folder}:${process.env['PATH']}`;
 }
 
-describe.skipIf(nginx === undefined)('with an nginx that has no -e option', () => {
+describe('with an nginx that has no -e option', needs({ program: 'nginx' }), () => {
   test.each([
     ['upstream web { server 10.0.0.1:80; }', 0],
     ['upstream web { server 10.0.0.1:80 nonsense; }', 1],

@@ -7,9 +7,10 @@ import type { TLSSocket } from 'node:tls';
 import { beforeAll, describe, expect, it } from 'vitest';
 import { TrustStore } from '../../../../src/features/checks/probes/trust-store.ts';
 import { folderOfFile } from '../../../support/folder.ts';
+import { needs } from '../../../support/machine.ts';
 import { listen, probe } from './servers.ts';
 
-describe('an HTTPS check', () => {
+describe('an HTTPS check', needs({ program: 'openssl' }), () => {
   const folder = folderOfFile();
   const at = (name: string): string => join(folder, name);
 

@@ -13,7 +13,7 @@ import { RendererRunner } from '../../../../src/features/render/runner.ts';
 import type { RendererSpec } from '../../../../src/features/render/spec.ts';
 import { SYSTEM_CLOCK } from '../../../../src/runtime/platform.ts';
 import { holdTimers } from '../../../support/held-timers.ts';
-import { hasRootTo } from '../../../support/host/root.ts';
+import { needs } from '../../../support/machine.ts';
 import { clusterFacts } from '../../../support/member.ts';
 import { until } from '../../../support/until.ts';
 import { commands, HOSTS_TEMPLATE, host, put, scratch, sh, spec, text, withoutPolling } from './samples.ts';
@@ -480,8 +480,9 @@ describe('a renderer in an agent', () => {
   });
 });
 
-it.runIf(hasRootTo('check what an agent running as root refuses'))(
+it(
   'rejects a root-only template that the owner of its directory could have planted',
+  needs('root'),
   async () => {
     mkdirSync(files.path('d'));
     put(files.path('d/t'), 'a key');

@@ -19,7 +19,7 @@ import { describe, expect, it } from 'vitest';
 import type { MemberInfo } from '../../../../src/events/event.ts';
 import type { RenderResult } from '../../../../src/features/render/transaction.ts';
 import { holdTimers } from '../../../support/held-timers.ts';
-import { hasRootTo } from '../../../support/host/root.ts';
+import { has, needs } from '../../../support/machine.ts';
 import { commands, host, outcomeOf, put, run, scratch, sh, spec, text } from './samples.ts';
 
 const files = scratch();
@@ -49,7 +49,7 @@ describe('a render', () => {
   it('keeps mode and owner, and is a new file of its own', async () => {
     const target = files.path('f');
     put(target, 'old');
-    if (process.getuid?.() === 0) chownSync(target, 1234, 1235);
+    if (has('root')) chownSync(target, 1234, 1235);
     chmodSync(target, 0o4751);
     const before = statSync(target);
     expect(outcomeOf(await run(spec(target), [A]))).toBe('replaced');
@@ -203,7 +203,7 @@ describe('a render', () => {
   });
 });
 
-describe.runIf(hasRootTo("create another user's files"))('root in a directory of another user', () => {
+describe('root in a directory of another user', needs('root'), () => {
   it.each([
     ['of the target', 'f', 'ERR_RENDER_TARGET'],
     ['of the staged copy', '.f.reeve-new', 'created'],

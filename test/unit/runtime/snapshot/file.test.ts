@@ -19,7 +19,7 @@ import { systemPlatform } from '../../../../src/runtime/platform.ts';
 import { refuseNoSnapshot, SnapshotDisk } from '../../../../src/runtime/snapshot/disk.ts';
 import { SnapshotFile } from '../../../../src/runtime/snapshot/file.ts';
 import { holdTimers } from '../../../support/held-timers.ts';
-import { hasRootTo } from '../../../support/host/root.ts';
+import { needs } from '../../../support/machine.ts';
 import { removeFolder } from '../../../support/remove-folder.ts';
 
 const root = mkdtempSync(join(tmpdir(), 'snapshot-'));
@@ -203,24 +203,21 @@ describe('a file that cannot be opened', () => {
   });
 });
 
-describe.runIf(hasRootTo("create another user's files"))(
-  'a file that another user has put at the snapshot path',
-  () => {
-    it('does not prevent the agent from starting', async () => {
-      const place = fresh();
-      mkdirSync(place);
-      chmodSync(place, 0o1777);
-      const path = join(place, 's');
-      mkdirSync(path);
-      expect(() => refuseNoSnapshot(path)).toThrow('is a directory');
-      chownSync(path, 65_534, 65_534);
-      refuseNoSnapshot(path);
-      const disk = await SnapshotDisk.open(path);
-      await expect(disk.append(Buffer.from('alive\n'))).rejects.toThrow(path);
-      await disk.close().catch(() => undefined);
-    });
-  },
-);
+describe('a file that another user has put at the snapshot path', needs('root'), () => {
+  it('does not prevent the agent from starting', async () => {
+    const place = fresh();
+    mkdirSync(place);
+    chmodSync(place, 0o1777);
+    const path = join(place, 's');
+    mkdirSync(path);
+    expect(() => refuseNoSnapshot(path)).toThrow('is a directory');
+    chownSync(path, 65_534, 65_534);
+    refuseNoSnapshot(path);
+    const disk = await SnapshotDisk.open(path);
+    await expect(disk.append(Buffer.from('alive\n'))).rejects.toThrow(path);
+    await disk.close().catch(() => undefined);
+  });
+});
 
 describe('rewriting a file', () => {
   const bytes = (text: string): Uint8Array => Buffer.from(text);

@@ -4,6 +4,7 @@ import { shownHandler } from '../../../../src/api/handlers.ts';
 import type { RunSummary } from '../../../../src/api/jobs.ts';
 import { ephemeralTags } from '../../../../src/events/ephemeral.ts';
 import type { MemberInfo } from '../../../../src/events/event.ts';
+import { needs } from '../../../support/machine.ts';
 import { rig } from './harness.ts';
 import { HANDLERS, RENDERERS } from './runs.ts';
 
@@ -77,16 +78,6 @@ async function busy() {
   return rigged;
 }
 
-/** `promtool check metrics`; undefined where there is none. */
-function promtool(text: string): string | undefined {
-  try {
-    return execFileSync('promtool', ['check', 'metrics'], { input: text, encoding: 'utf8', stdio: 'pipe' });
-  } catch (error) {
-    const { code, stderr } = error as { readonly code?: string; readonly stderr?: string };
-    return code === 'ENOENT' ? undefined : stderr;
-  }
-}
-
 describe('/metrics', () => {
   it('reports members, queues, drops, runs and round-trip times', async () => {
     await using rigged = await busy();
@@ -140,11 +131,12 @@ describe('/metrics', () => {
     expect(text).not.toContain(RUN_ID);
   });
 
-  it('passes promtool', async ({ skip }) => {
+  it('passes promtool', needs({ program: 'promtool' }), async () => {
     await using rigged = await busy();
-    const said = promtool((await rigged.get('/metrics')).text);
-    if (said === undefined) skip('there is no promtool here');
-    expect(said).toBe('');
+    const { text: input } = await rigged.get('/metrics');
+    expect(execFileSync('promtool', ['check', 'metrics'], { input, encoding: 'utf8', stdio: 'pipe' })).toBe(
+      '',
+    );
   });
 
   it('serves OpenMetrics to clients that accept it, repeatedly', async () => {

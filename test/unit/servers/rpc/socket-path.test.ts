@@ -11,9 +11,9 @@ import {
 } from '../../../../src/servers/rpc/socket-path.ts';
 import { makePrivateDirectory } from '../../../../src/system/files/files.ts';
 import { folderOfTest } from '../../../support/folder.ts';
-import { hasRootTo } from '../../../support/host/root.ts';
+import { needs, OWN_GID, OWN_UID } from '../../../support/machine.ts';
 
-const uid = process.getuid?.() ?? -1;
+const uid = OWN_UID;
 const NAME = `reeve-127.0.0.1-7373-${networkNamespace()}.sock`;
 const owner = { rpcAddress: '127.0.0.1:7373', env: {}, uid: 1234 };
 
@@ -117,17 +117,14 @@ describe('the directory of a socket', () => {
     );
   });
 
-  it.runIf(hasRootTo("create another user's files"))(
-    'may not be reached by a link of another user',
-    async () => {
-      mkdirSync(join(directory, 'd'), { mode: 0o700 });
-      symlinkSync('d', join(directory, 'link'));
-      lchownSync(join(directory, 'link'), 4711, 4711);
-      await expect(
-        prepareSocketDirectory(join(directory, 'link', 's.sock'), uid, makePrivateDirectory),
-      ).rejects.toThrow('another user could have created');
-    },
-  );
+  it('may not be reached by a link of another user', needs('root'), async () => {
+    mkdirSync(join(directory, 'd'), { mode: 0o700 });
+    symlinkSync('d', join(directory, 'link'));
+    lchownSync(join(directory, 'link'), 4711, 4711);
+    await expect(
+      prepareSocketDirectory(join(directory, 'link', 's.sock'), uid, makePrivateDirectory),
+    ).rejects.toThrow('another user could have created');
+  });
 
   it('of another user is refused', async () => {
     await expect(
@@ -141,14 +138,14 @@ describe('a socket that a group may use', () => {
     const path = await socketAt(join(directory, 's.sock'));
     chmodSync(path, 0o600);
     chmodSync(directory, 0o700);
-    shareSocket(path, process.getgid?.() ?? 0, true);
+    shareSocket(path, OWN_GID, true);
     expect([directory, path].map((each) => statSync(each).mode & 0o777)).toEqual([0o710, 0o660]);
   });
 
   it('does not change a directory that all users can traverse', async () => {
     const path = await socketAt(join(directory, 's.sock'));
     chmodSync(directory, 0o701);
-    shareSocket(path, process.getgid?.() ?? 0, true);
+    shareSocket(path, OWN_GID, true);
     expect([directory, path].map((each) => statSync(each).mode & 0o777)).toEqual([0o701, 0o660]);
   });
 });

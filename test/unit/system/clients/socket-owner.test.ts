@@ -2,9 +2,9 @@ import { spawn } from 'node:child_process';
 import { connect, createServer, type Server, type Socket } from 'node:net';
 import { afterEach, describe, expect, it } from 'vitest';
 import { peerUser } from '../../../../src/system/clients/socket-owner.ts';
-import { hasRootTo } from '../../../support/host/root.ts';
+import { needs, OWN_UID } from '../../../support/machine.ts';
 
-const uid = process.getuid?.();
+const uid = OWN_UID;
 const NOBODY = 65_534;
 
 const closing: (() => void)[] = [];
@@ -22,7 +22,7 @@ async function listen(host: string): Promise<{ readonly port: number; readonly a
   return { port: (server.address() as { port: number }).port, accepted };
 }
 
-describe.runIf(process.platform === 'linux')('the user at the other end', () => {
+describe('the user at the other end', needs('/proc'), () => {
   it.each([
     ['IPv4', '127.0.0.1', '127.0.0.1'],
     ['IPv4 at a server of IPv6', '::', '127.0.0.1'],
@@ -46,7 +46,7 @@ describe.runIf(process.platform === 'linux')('the user at the other end', () => 
     expect(await peerUser(socket)).toBeUndefined();
   });
 
-  it.runIf(hasRootTo('connect as another user'))('is another user of this host', async () => {
+  it('is another user of this host', needs('root'), async () => {
     const { port, accepted } = await listen('127.0.0.1');
     const code = `require('node:net').connect(${port}, '127.0.0.1')`;
     const child = spawn(process.execPath, ['-e', code], { uid: NOBODY, gid: NOBODY, cwd: '/' });

@@ -29,7 +29,7 @@ import {
 } from '../../../../src/system/files/files.ts';
 import { locate } from '../../../../src/system/files/safe-path.ts';
 import { folderOfTest } from '../../../support/folder.ts';
-import { hasRootTo } from '../../../support/host/root.ts';
+import { needs } from '../../../support/machine.ts';
 import { stallSync } from '../../../support/stalled-sync.ts';
 import { until } from '../../../support/until.ts';
 
@@ -149,7 +149,7 @@ describe('writing over a file', () => {
   });
 });
 
-describe.runIf(hasRootTo("create another user's files"))('root in a directory of another user', () => {
+describe('root in a directory of another user', needs('root'), () => {
   beforeEach(() => {
     chmodSync(directory, 0o755);
     mkdirSync(path('theirs'));
@@ -239,20 +239,17 @@ describe('a directory of the agent', () => {
     await expect(makePrivateDirectory(path('f/a'))).rejects.toThrow('not a directory');
   });
 
-  it.runIf(hasRootTo("create another user's files"))(
-    'is not made behind a link of another user',
-    async () => {
-      mkdirSync(path('theirs'));
-      mkdirSync(path('of-root'));
-      symlinkSync(path('of-root'), path('theirs/render'));
-      chownSync(path('theirs'), NOBODY, NOBODY);
-      await expect(makePrivateDirectory(path('theirs/render/hosts'))).rejects.toThrow('is a symlink');
-      expect(readdirSync(path('of-root'))).toEqual([]);
-    },
-  );
+  it('is not made behind a link of another user', needs('root'), async () => {
+    mkdirSync(path('theirs'));
+    mkdirSync(path('of-root'));
+    symlinkSync(path('of-root'), path('theirs/render'));
+    chownSync(path('theirs'), NOBODY, NOBODY);
+    await expect(makePrivateDirectory(path('theirs/render/hosts'))).rejects.toThrow('is a symlink');
+    expect(readdirSync(path('of-root'))).toEqual([]);
+  });
 });
 
-describe.runIf(hasRootTo("create another user's files"))('a world-writable directory used by root', () => {
+describe('a world-writable directory used by root', needs('root'), () => {
   const planted = (name: string, make: (at: string) => void): string => {
     chmodSync(directory, 0o1777);
     make(path(name));

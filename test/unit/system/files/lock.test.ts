@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { type Lock, lockFile } from '../../../../src/system/files/lock.ts';
 import { folderOfTest } from '../../../support/folder.ts';
-import { hasRootTo } from '../../../support/host/root.ts';
+import { needs } from '../../../support/machine.ts';
 
 let directory = '';
 beforeEach(() => {
@@ -51,8 +51,9 @@ describe('a lock', () => {
     await held?.release();
   });
 
-  it.runIf(hasRootTo("create another user's files"))(
+  it(
     'is not blocked by a file that another user planted, and is not written to a file owned by root',
+    needs('root'),
     async () => {
       const path = join(directory, 'lock');
       chmodSync(directory, 0o1777);

@@ -18,7 +18,7 @@ import { join } from 'node:path';
 import { beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { diagnoseCommand } from '../../../../src/system/programs/script-diagnostics.ts';
 import { foreignWriters, refuseForeignProgram } from '../../../../src/system/programs/script-files.ts';
-import { hasRootTo } from '../../../support/host/root.ts';
+import { needs } from '../../../support/machine.ts';
 import { removeFolder } from '../../../support/remove-folder.ts';
 
 const STRANGER = 4711;
@@ -34,125 +34,119 @@ beforeEach(() => {
   writeFileSync(script, '#!/bin/sh\n', { mode: 0o755 });
 });
 
-describe.runIf(hasRootTo('check what an agent running as root refuses'))(
-  'a program of an agent that runs as root',
-  () => {
-    const line = (text: string): string[] => ['/bin/sh', '-c', text.replaceAll('SCRIPT', script)];
-    const refusal = (argv: readonly string[], user?: number): string => {
-      try {
-        refuseForeignProgram(argv, undefined, user);
-        return '';
-      } catch (error) {
-        return String(error).replaceAll(folder, 'DIR');
-      }
-    };
+describe('a program of an agent that runs as root', needs('root'), () => {
+  const line = (text: string): string[] => ['/bin/sh', '-c', text.replaceAll('SCRIPT', script)];
+  const refusal = (argv: readonly string[], user?: number): string => {
+    try {
+      refuseForeignProgram(argv, undefined, user);
+      return '';
+    } catch (error) {
+      return String(error).replaceAll(folder, 'DIR');
+    }
+  };
 
-    it('runs where only root can change it', () => {
-      expect(refusal(line('SCRIPT'))).toBe('');
-      expect(refusal([script])).toBe('');
-    });
+  it('runs where only root can change it', () => {
+    expect(refusal(line('SCRIPT'))).toBe('');
+    expect(refusal([script])).toBe('');
+  });
 
-    it.each<[string, () => void, string]>([
-      [
-        'that a group may write',
-        () => {
-          chownSync(script, 0, STRANGER);
-          chmodSync(script, 0o775);
-        },
-        `because group ${STRANGER} can change the file; run: chmod go-w DIR/bin/h.sh`,
-      ],
-      [
-        'that everybody may write',
-        () => chmodSync(script, 0o777),
-        'because every user can change the file; run: chmod go-w DIR/bin/h.sh',
-      ],
-      [
-        'in a directory that everybody may write',
-        () => chmodSync(join(folder, 'bin'), 0o777),
-        "because every user can change the file through 'DIR/bin'; run: chmod go-w DIR/bin",
-      ],
-    ])(
-      'is refused %s, even after it has run before, and runs again once that is fixed',
-      (_what, open, why) => {
-        expect(refusal(line('SCRIPT --now'))).toBe('');
-        open();
-        expect(refusal(line('SCRIPT --now'))).toContain(`'DIR/bin/h.sh' is not run as root, ${why}`);
-        for (const path of [script, join(folder, 'bin')]) {
-          chownSync(path, 0, 0);
-          chmodSync(path, 0o755);
-        }
-        expect(refusal(line('SCRIPT --now'))).toBe('');
+  it.each<[string, () => void, string]>([
+    [
+      'that a group may write',
+      () => {
+        chownSync(script, 0, STRANGER);
+        chmodSync(script, 0o775);
       },
+      `because group ${STRANGER} can change the file; run: chmod go-w DIR/bin/h.sh`,
+    ],
+    [
+      'that everybody may write',
+      () => chmodSync(script, 0o777),
+      'because every user can change the file; run: chmod go-w DIR/bin/h.sh',
+    ],
+    [
+      'in a directory that everybody may write',
+      () => chmodSync(join(folder, 'bin'), 0o777),
+      "because every user can change the file through 'DIR/bin'; run: chmod go-w DIR/bin",
+    ],
+  ])('is refused %s, even after it has run before, and runs again once that is fixed', (_what, open, why) => {
+    expect(refusal(line('SCRIPT --now'))).toBe('');
+    open();
+    expect(refusal(line('SCRIPT --now'))).toContain(`'DIR/bin/h.sh' is not run as root, ${why}`);
+    for (const path of [script, join(folder, 'bin')]) {
+      chownSync(path, 0, 0);
+      chmodSync(path, 0o755);
+    }
+    expect(refusal(line('SCRIPT --now'))).toBe('');
+  });
+
+  it('may be in a sticky directory like /tmp', () => {
+    chmodSync(join(folder, 'bin'), 0o1777);
+    expect(refusal([script])).toBe('');
+  });
+
+  it("is refused behind a symlink that any user could have made, and is reported behind another user's symlink", () => {
+    const shared = join(folder, 'shared');
+    const link = join(shared, 'link');
+    mkdirSync(shared);
+    symlinkSync(script, link);
+    lchownSync(link, STRANGER, STRANGER);
+    expect(refusal([link])).toBe('');
+    expect(foreignWriters([link])).toEqual([expect.stringContaining(`run: chown -h root ${link}`)]);
+    chmodSync(shared, 0o777);
+    expect(refusal([link])).toContain("every user can change the file through 'DIR/shared'");
+  });
+
+  it('is refused where another user was the first to take its name in a directory like /tmp', () => {
+    const shared = join(folder, 'shared');
+    const made = join(shared, 'hooks');
+    mkdirSync(made, { recursive: true });
+    chmodSync(shared, 0o1777);
+    writeFileSync(join(made, 'h.sh'), '#!/bin/sh\n', { mode: 0o755 });
+    expect(refusal([join(made, 'h.sh')])).toBe('');
+    chownSync(made, STRANGER, STRANGER);
+    expect(refusal([join(made, 'h.sh')])).toContain(
+      `user ${STRANGER} can change the file through 'DIR/shared/hooks'; run: chown root DIR/shared/hooks`,
     );
+    // He became root by sudo to start this agent.
+    vi.stubEnv('SUDO_UID', `${STRANGER}`);
+    onTestFinished(() => void vi.unstubAllEnvs());
+    writeFileSync(join(made, 'other.sh'), '#!/bin/sh\n', { mode: 0o755 });
+    expect(refusal([join(made, 'other.sh')])).toBe('');
+  });
 
-    it('may be in a sticky directory like /tmp', () => {
-      chmodSync(join(folder, 'bin'), 0o1777);
-      expect(refusal([script])).toBe('');
-    });
+  it.each([
+    'SCRIPT',
+    'A=1 exec SCRIPT >/dev/null',
+    '"SCRIPT" now',
+    'SCRIPT; true',
+    'bash -e SCRIPT',
+    '/usr/bin/python3 SCRIPT',
+  ])('is found in the line %j', (text) => {
+    chmodSync(script, 0o777);
+    expect(refusal(line(text))).toContain('is not run as root');
+  });
 
-    it("is refused behind a symlink that any user could have made, and is reported behind another user's symlink", () => {
-      const shared = join(folder, 'shared');
-      const link = join(shared, 'link');
-      mkdirSync(shared);
-      symlinkSync(script, link);
-      lchownSync(link, STRANGER, STRANGER);
-      expect(refusal([link])).toBe('');
-      expect(foreignWriters([link])).toEqual([expect.stringContaining(`run: chown -h root ${link}`)]);
-      chmodSync(shared, 0o777);
-      expect(refusal([link])).toContain("every user can change the file through 'DIR/shared'");
-    });
-
-    it('is refused where another user was the first to take its name in a directory like /tmp', () => {
-      const shared = join(folder, 'shared');
-      const made = join(shared, 'hooks');
-      mkdirSync(made, { recursive: true });
-      chmodSync(shared, 0o1777);
-      writeFileSync(join(made, 'h.sh'), '#!/bin/sh\n', { mode: 0o755 });
-      expect(refusal([join(made, 'h.sh')])).toBe('');
-      chownSync(made, STRANGER, STRANGER);
-      expect(refusal([join(made, 'h.sh')])).toContain(
-        `user ${STRANGER} can change the file through 'DIR/shared/hooks'; run: chown root DIR/shared/hooks`,
-      );
-      // He became root by sudo to start this agent.
-      vi.stubEnv('SUDO_UID', `${STRANGER}`);
-      onTestFinished(() => void vi.unstubAllEnvs());
-      writeFileSync(join(made, 'other.sh'), '#!/bin/sh\n', { mode: 0o755 });
-      expect(refusal([join(made, 'other.sh')])).toBe('');
-    });
-
-    it.each([
-      'SCRIPT',
-      'A=1 exec SCRIPT >/dev/null',
-      '"SCRIPT" now',
-      'SCRIPT; true',
-      'bash -e SCRIPT',
-      '/usr/bin/python3 SCRIPT',
-    ])('is found in the line %j', (text) => {
+  it.each(['sh /dev/stdin <SCRIPT', 'cat SCRIPT', 'echo now', '/bin/true SCRIPT', 'no-such-program', ''])(
+    'is not mixed up with what it only reads, as in %j',
+    (text) => {
       chmodSync(script, 0o777);
-      expect(refusal(line(text))).toContain('is not run as root');
-    });
+      expect(refusal(line(text))).toBe('');
+    },
+  );
 
-    it.each(['sh /dev/stdin <SCRIPT', 'cat SCRIPT', 'echo now', '/bin/true SCRIPT', 'no-such-program', ''])(
-      'is not mixed up with what it only reads, as in %j',
-      (text) => {
-        chmodSync(script, 0o777);
-        expect(refusal(line(text))).toBe('');
-      },
-    );
-
-    it("may belong to another user and that user's own group, which is reported", () => {
-      chownSync(script, STRANGER, STRANGER);
-      chmodSync(script, 0o775);
-      expect(refusal([script])).toBe('');
-      expect(foreignWriters([script])).toEqual([
-        expect.stringContaining(`user ${STRANGER} can change the file; if that access is not intended`),
-      ]);
-      expect(foreignWriters([script], undefined, STRANGER)).toEqual([]);
-      chmodSync(script, 0o777);
-      expect(refusal([script], STRANGER)).toContain('every user can change the file');
-    });
-  },
-);
+  it("may belong to another user and that user's own group, which is reported", () => {
+    chownSync(script, STRANGER, STRANGER);
+    chmodSync(script, 0o775);
+    expect(refusal([script])).toBe('');
+    expect(foreignWriters([script])).toEqual([
+      expect.stringContaining(`user ${STRANGER} can change the file; if that access is not intended`),
+    ]);
+    expect(foreignWriters([script], undefined, STRANGER)).toEqual([]);
+    chmodSync(script, 0o777);
+    expect(refusal([script], STRANGER)).toContain('every user can change the file');
+  });
+});
 
 describe('a script', () => {
   it.each([

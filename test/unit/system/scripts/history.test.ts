@@ -9,7 +9,7 @@ import { runFile } from '../../../../src/system/scripts/history-file.ts';
 import { plainOutcome } from '../../../../src/system/scripts/outcome.ts';
 import { folderOfTest } from '../../../support/folder.ts';
 import { holdTimers } from '../../../support/held-timers.ts';
-import { hasRootTo } from '../../../support/host/root.ts';
+import { needs } from '../../../support/machine.ts';
 import { realStores } from '../../../support/real-stores.ts';
 import { until } from '../../../support/until.ts';
 import { member, user } from '../../events/samples.ts';
@@ -49,17 +49,14 @@ async function run(history: RunHistory, ltime: number, handler = 'h'): Promise<v
 }
 
 describe('the run history', () => {
-  test.runIf(hasRootTo("create another user's files"))(
-    "is not written through another user's symlink",
-    async () => {
-      writeFileSync(join(folder, 'secret'), 'of root');
-      symlinkSync(join(folder, 'secret'), path());
-      lchownSync(path(), 65_534, 65_534);
-      await run(open(), 1);
-      expect(readFileSync(join(folder, 'secret'), 'utf8')).toBe('of root');
-      expect(warnings[0]).toContain('another user could have created');
-    },
-  );
+  test("is not written through another user's symlink", needs('root'), async () => {
+    writeFileSync(join(folder, 'secret'), 'of root');
+    symlinkSync(join(folder, 'secret'), path());
+    lchownSync(path(), 65_534, 65_534);
+    await run(open(), 1);
+    expect(readFileSync(join(folder, 'secret'), 'utf8')).toBe('of root');
+    expect(warnings[0]).toContain('another user could have created');
+  });
 
   test('survives a restart, including the events', async () => {
     const first = open();

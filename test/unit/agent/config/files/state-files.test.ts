@@ -17,7 +17,7 @@ import { readTagsFile, writeTagsFile } from '../../../../../src/agent/config/fil
 import { lockStateDirectory } from '../../../../../src/agent/state-dir.ts';
 import { commandOf } from '../../../../../src/system/programs/processes.ts';
 import { folderOfTest } from '../../../../support/folder.ts';
-import { hasRootTo } from '../../../../support/host/root.ts';
+import { needs } from '../../../../support/machine.ts';
 
 let directory = '';
 beforeEach(() => {
@@ -152,18 +152,15 @@ describe('the lock of a state directory', () => {
     expect(readdirSync(path('state'))).toEqual([]);
   });
 
-  it.runIf(hasRootTo("create another user's files"))(
-    'is not taken if another user created the directory first',
-    async () => {
-      chmodSync(directory, 0o1777);
-      mkdirSync(path('theirs'));
-      chownSync(path('theirs'), 65_534, 65_534);
-      const told: string[] = [];
-      await (await lockStateDirectory(path('theirs'), (text) => told.push(text))).release();
-      expect(told).toEqual([expect.stringContaining('user 65534 can change it')]);
-      expect(readdirSync(path('theirs'))).toEqual([]);
-    },
-  );
+  it('is not taken if another user created the directory first', needs('root'), async () => {
+    chmodSync(directory, 0o1777);
+    mkdirSync(path('theirs'));
+    chownSync(path('theirs'), 65_534, 65_534);
+    const told: string[] = [];
+    await (await lockStateDirectory(path('theirs'), (text) => told.push(text))).release();
+    expect(told).toEqual([expect.stringContaining('user 65534 can change it')]);
+    expect(readdirSync(path('theirs'))).toEqual([]);
+  });
 
   it('names a script that holds it by the command it was installed as', async () => {
     const command = path('installed-agent');

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { ownerNotes, refuseOtherWriters } from '../../../../../src/agent/config/read/permissions.ts';
 import { folderOfTest } from '../../../../support/folder.ts';
-import { hasRootTo } from '../../../../support/host/root.ts';
+import { needs } from '../../../../support/machine.ts';
 
 let folder = '';
 let file = '';
@@ -14,40 +14,37 @@ beforeEach(() => {
   writeFileSync(file, '{}');
 });
 
-describe.runIf(hasRootTo('check what an agent running as root refuses'))(
-  "a configuration of root's agent",
-  () => {
-    it.each([
-      [0o644, 0, false],
-      [0o664, 0, false],
-      [0o664, 100, true],
-      [0o646, 0, true],
-    ])('with mode %o and group %i is refused: %s', (mode, gid, refused) => {
-      chownSync(file, 0, gid);
-      chmodSync(file, mode);
-      const check = (): void => refuseOtherWriters(file);
-      if (refused) expect(check).toThrow(`run: chmod go-w ${file}`);
-      else expect(check).not.toThrow();
-    });
+describe("a configuration of root's agent", needs('root'), () => {
+  it.each([
+    [0o644, 0, false],
+    [0o664, 0, false],
+    [0o664, 100, true],
+    [0o646, 0, true],
+  ])('with mode %o and group %i is refused: %s', (mode, gid, refused) => {
+    chownSync(file, 0, gid);
+    chmodSync(file, mode);
+    const check = (): void => refuseOtherWriters(file);
+    if (refused) expect(check).toThrow(`run: chmod go-w ${file}`);
+    else expect(check).not.toThrow();
+  });
 
-    it('is rejected in a directory where any user can replace it', () => {
-      chmodSync(join(folder, 'conf'), 0o777);
-      expect(() => refuseOtherWriters(file)).toThrow(`run: chmod go-w ${join(folder, 'conf')}`);
-    });
+  it('is rejected in a directory where any user can replace it', () => {
+    chmodSync(join(folder, 'conf'), 0o777);
+    expect(() => refuseOtherWriters(file)).toThrow(`run: chmod go-w ${join(folder, 'conf')}`);
+  });
 
-    it('may be a device or a pipe, which hold nothing for the next reload', () => {
-      expect(() => refuseOtherWriters('/dev/null')).not.toThrow();
-    });
+  it('may be a device or a pipe, which hold nothing for the next reload', () => {
+    expect(() => refuseOtherWriters('/dev/null')).not.toThrow();
+  });
 
-    it('is warned about where another user owns it or a directory above it', () => {
-      expect(ownerNotes([file])).toEqual([]);
-      chownSync(join(folder, 'conf'), 4711, 4711);
-      expect(ownerNotes([file])).toEqual([
-        `Warning: user 4711 can change '${file}' through '${join(folder, 'conf')}', and can therefore run handlers as root`,
-      ]);
-      chownSync(join(folder, 'conf'), 0, 0);
-      chmodSync(folder, 0o777);
-      expect(ownerNotes([file])[0]).toContain('every user can change');
-    });
-  },
-);
+  it('is warned about where another user owns it or a directory above it', () => {
+    expect(ownerNotes([file])).toEqual([]);
+    chownSync(join(folder, 'conf'), 4711, 4711);
+    expect(ownerNotes([file])).toEqual([
+      `Warning: user 4711 can change '${file}' through '${join(folder, 'conf')}', and can therefore run handlers as root`,
+    ]);
+    chownSync(join(folder, 'conf'), 0, 0);
+    chmodSync(folder, 0o777);
+    expect(ownerNotes([file])[0]).toContain('every user can change');
+  });
+});

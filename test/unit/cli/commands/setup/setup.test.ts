@@ -6,7 +6,7 @@ import { decodeBase64, encodeBase64 } from '../../../../../src/base/base64.ts';
 import { decodeToken, encodeToken } from '../../../../../src/cli/join-token.ts';
 import { RpcClient } from '../../../../../src/servers/rpc/client/client.ts';
 import { systemctl } from '../../../../../src/system/systemd/systemctl.ts';
-import { hasRootTo } from '../../../../support/host/root.ts';
+import { has, needs } from '../../../../support/machine.ts';
 import { run } from '../../fake-context.ts';
 import { CLUSTER, FakeHost, KEY, OTHER_KEY, SEED, SELF, TOKEN } from './fake-host.ts';
 
@@ -302,7 +302,7 @@ describe('with a systemd unit', () => {
   it('init only prints the systemctl commands if the user is not root', async () => {
     const host = new FakeHost();
     host.installUnit();
-    if (process.getuid?.() === 0) vi.spyOn(process as { getuid(): number }, 'getuid').mockReturnValue(1_000);
+    if (has('root')) vi.spyOn(process as { getuid(): number }, 'getuid').mockReturnValue(1_000);
     expect(await host.succeed('init')).toContain('sudo systemctl enable reeve && sudo systemctl start reeve');
     expect(host.systemctlCalls).toEqual([]);
   });
@@ -338,45 +338,42 @@ describe('with a systemd unit', () => {
   });
 });
 
-describe.runIf(hasRootTo('make init and join control a simulated service'))(
-  'with a systemd unit, as root',
-  () => {
-    it("init gives the key to the unit's user, starts the service and prints a token", async () => {
-      const host = new FakeHost();
-      host.installUnit('User=nobody');
-      const { key } = decodeToken(await host.succeed('init'));
-      expect(host.json('keyring')).toEqual([encodeBase64(key)]);
-      expect(statSync(host.path('keyring')).uid).toBe(systemHost.user('nobody')?.uid);
-      expect(host.systemctlCalls).toEqual(['enable', 'start']);
-    });
+describe('with a systemd unit, as root', needs('root'), () => {
+  it("init gives the key to the unit's user, starts the service and prints a token", async () => {
+    const host = new FakeHost();
+    host.installUnit('User=nobody');
+    const { key } = decodeToken(await host.succeed('init'));
+    expect(host.json('keyring')).toEqual([encodeBase64(key)]);
+    expect(statSync(host.path('keyring')).uid).toBe(systemHost.user('nobody')?.uid);
+    expect(host.systemctlCalls).toEqual(['enable', 'start']);
+  });
 
-    it('join restarts the service for a new key, reloads it for a new tag, and saves no seed', async () => {
-      const host = new FakeHost();
-      host.installUnit();
-      await host.startAgent({ isUnit: true });
-      for (const flags of [[], [], ['-tag=role=web']])
-        expect(await host.succeed('join', ...flags, TOKEN)).toContain(JOINED);
-      expect(host.systemctlCalls).toEqual(['enable', 'restart', 'enable', 'enable', 'reload']);
-      expect(host.json('cluster.json')).not.toHaveProperty('retry_join');
-    });
+  it('join restarts the service for a new key, reloads it for a new tag, and saves no seed', async () => {
+    const host = new FakeHost();
+    host.installUnit();
+    await host.startAgent({ isUnit: true });
+    for (const flags of [[], [], ['-tag=role=web']])
+      expect(await host.succeed('join', ...flags, TOKEN)).toContain(JOINED);
+    expect(host.systemctlCalls).toEqual(['enable', 'restart', 'enable', 'enable', 'reload']);
+    expect(host.json('cluster.json')).not.toHaveProperty('retry_join');
+  });
 
-    it('init keeps its files if systemctl fails, and succeeds when it is repeated', async () => {
-      const host = new FakeHost();
-      host.installUnit();
-      vi.mocked(systemctl).mockRejectedValueOnce(new Error('the unit is masked'));
-      const { code, stderr } = await host.run('init');
-      expect([code, stderr]).toEqual([1, expect.stringContaining('masked\nThe configuration is saved')]);
-      expect(await host.succeed('init')).toContain('up to date.\nThe reeve service is enabled and running.');
-    });
+  it('init keeps its files if systemctl fails, and succeeds when it is repeated', async () => {
+    const host = new FakeHost();
+    host.installUnit();
+    vi.mocked(systemctl).mockRejectedValueOnce(new Error('the unit is masked'));
+    const { code, stderr } = await host.run('init');
+    expect([code, stderr]).toEqual([1, expect.stringContaining('masked\nThe configuration is saved')]);
+    expect(await host.succeed('init')).toContain('up to date.\nThe reeve service is enabled and running.');
+  });
 
-    it('init fails if the agent exits right after its start', async () => {
-      const host = new FakeHost();
-      host.installUnit();
-      vi.mocked(systemctl).mockResolvedValue('');
-      expect(await host.run('init')).toMatchObject({
-        code: 1,
-        stderr: "The agent has stopped; 'journalctl -u reeve' shows why.\n",
-      });
+  it('init fails if the agent exits right after its start', async () => {
+    const host = new FakeHost();
+    host.installUnit();
+    vi.mocked(systemctl).mockResolvedValue('');
+    expect(await host.run('init')).toMatchObject({
+      code: 1,
+      stderr: "The agent has stopped; 'journalctl -u reeve' shows why.\n",
     });
-  },
-);
+  });
+});

@@ -5,11 +5,12 @@ import { afterEach, beforeAll, describe, expect, it, vi } from 'vitest';
 import { restrictionOf } from '../../../../../src/features/jobs/signing/allowed-signers.ts';
 import { readSignersFile } from '../../../../../src/features/jobs/signing/signers-file.ts';
 import { folderOfFile } from '../../../../support/folder.ts';
-import { createSshKey, NO_OPENSSH, SSH_ENV } from '../../../../support/ssh.ts';
+import { needs } from '../../../../support/machine.ts';
+import { createSshKey, SSH_ENV } from '../../../../support/ssh.ts';
 
 const NOW = new Date('2030-01-15T12:00:00.500Z');
 
-describe.skipIf(NO_OPENSSH)('the signers file, compared with ssh-keygen -Y verify', () => {
+describe('the signers file, compared with ssh-keygen -Y verify', needs({ program: 'ssh-keygen' }), () => {
   const folder = folderOfFile();
   const [path, signature] = [join(folder, 'signers'), join(folder, 'signature')];
   let key: string;

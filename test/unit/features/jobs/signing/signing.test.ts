@@ -7,7 +7,8 @@ import { signedMessage } from '../../../../../src/features/jobs/signing/message.
 import { signRequest } from '../../../../../src/features/jobs/signing/sign.ts';
 import { verifyRequest } from '../../../../../src/features/jobs/signing/verify.ts';
 import { folderOfFile, folderOfTest } from '../../../../support/folder.ts';
-import { createSshKey, NO_OPENSSH, SSH_ENV, type SshKey, startSshAgent } from '../../../../support/ssh.ts';
+import { has, needs } from '../../../../support/machine.ts';
+import { createSshKey, SSH_ENV, type SshKey, startSshAgent } from '../../../../support/ssh.ts';
 
 const NOW = new Date('2030-06-15T12:00:00Z');
 const REQUEST: JobRequest = {
@@ -22,7 +23,7 @@ const REQUEST: JobRequest = {
 const ALICE = { signer: 'alice' };
 const refusal = (text: string) => ({ refusal: expect.stringContaining(text) });
 
-describe.skipIf(NO_OPENSSH)('signed requests', () => {
+describe('signed requests', needs({ program: 'ssh-keygen' }), () => {
   const folder = folderOfFile();
   const signers = join(folder, 'allowed_signers');
   let alice: SshKey;
@@ -182,7 +183,7 @@ describe.skipIf(NO_OPENSSH)('signed requests', () => {
       expect(await verdict()).toEqual(refusal(`chmod go-w ${directory}`));
       chmodSync(directory, 0o755);
       expect(await verdict()).toEqual(ALICE);
-      if (process.getuid?.() !== 0) return;
+      if (!has('root')) return;
       chownSync(path, 65_534, 0);
       expect(await verdict()).toEqual(refusal(`chown root ${path}`));
     });

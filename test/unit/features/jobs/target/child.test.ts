@@ -9,6 +9,7 @@ import { statusOf } from '../../../../../src/system/programs/processes.ts';
 import { RunningProgram } from '../../../../../src/system/programs/running-program.ts';
 import { ChannelPool } from '../../../../../src/system/scripts/channels.ts';
 import { jobEnvironment } from '../../../../../src/system/scripts/environment.ts';
+import { needs } from '../../../../support/machine.ts';
 
 const VARIABLES = {
   PATH: process.env['PATH'] ?? '',
@@ -41,7 +42,7 @@ async function startJob(line: string, environment = VARIABLES) {
   return { script, pid };
 }
 
-describe.runIf(process.platform === 'linux')('a job that is a child of the agent', () => {
+describe('a job that is a child of the agent', needs('/proc'), () => {
   // The command substitution ends when the work has printed its PID and the work's parent has exited.
   const orphan = (prefix: string, redirection: string): string =>
     `exec 3>&1; echo $(${prefix} sh -c 'echo $$; exec sleep 30 ${redirection} 2>&- 3>&-' &); exec sleep 30`;

@@ -10,6 +10,7 @@ import { UnitDirectory } from '../../../../../src/features/jobs/target/unit/dire
 import { isSystemService, type UnitManager } from '../../../../../src/features/jobs/target/unit/systemd.ts';
 import { JobUnits } from '../../../../../src/features/jobs/target/unit/units.ts';
 import { launchCode } from '../../../../../src/features/jobs/target/unit/wrapper.ts';
+import { needs, OWN_GID, OWN_UID } from '../../../../support/machine.ts';
 import { removeFolder } from '../../../../support/remove-folder.ts';
 
 const REQUEST = { id: '20260101-000000-abcdef', job: 'deploy', round: 1, args: [] } as unknown as JobRequest;
@@ -62,7 +63,7 @@ function setUp(overrides: Partial<UnitManager> = {}) {
   return { folder, root, units, start, run, next: () => new JobUnits(root, manager) };
 }
 
-describe.runIf(process.platform === 'linux')('a script in a unit', () => {
+describe('a script in a unit', needs('/proc'), () => {
   it('gets exactly its environment, arguments and input', async () => {
     const { run } = setUp();
     const odd = `$HOME \${V0} %n 'a' "b" \\ ń\n`;
@@ -163,7 +164,7 @@ describe.runIf(process.platform === 'linux')('a script in a unit', () => {
     const exitWith = async (mode: number) => {
       chmodSync(file, mode);
       const directory = new UnitDirectory(join(folder, `unit-${mode}`));
-      const owner = { uid: process.getuid?.() ?? 0, gid: process.getgid?.() ?? 0 };
+      const owner = { uid: OWN_UID, gid: OWN_GID };
       const spec = { file: '/bin/sh', args: [file], environment: {}, owner, apart: false };
       await directory.create({} as never, {
         launch: launchCode(spec, '022', [file]),

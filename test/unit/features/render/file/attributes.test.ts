@@ -1,27 +1,17 @@
-import { execFileSync, spawnSync } from 'node:child_process';
+import { execFileSync } from 'node:child_process';
 import { chmodSync, chownSync, existsSync, mkdirSync, readdirSync, statSync } from 'node:fs';
 import { afterEach, describe, expect, it } from 'vitest';
 import { whyNotWritten } from '../../../../../src/features/render/file/swap.ts';
 import { compileTemplate } from '../../../../../src/features/render/template/template.ts';
 import { type RenderResult, render } from '../../../../../src/features/render/transaction.ts';
 import { SYSTEM_CLOCK } from '../../../../../src/runtime/platform.ts';
-import { NO_READ_ONLY, setWritable } from '../../../../support/host/read-only.ts';
+import { setWritable } from '../../../../support/host/read-only.ts';
+import { has, needs } from '../../../../support/machine.ts';
 import { commands, HOSTS_TEMPLATE, host, outcomeOf, put, run, scratch, sh, spec, text } from '../samples.ts';
 
 /** What a file has besides its content, and where it may not be replaced. */
 
 const files = scratch();
-const isRoot = process.getuid?.() === 0;
-
-if (NO_READ_ONLY !== undefined)
-  console.warn(`Skipped: renders in a read-only directory, for ${NO_READ_ONLY}.`);
-
-/** Why extended attributes cannot be tried here, or undefined. */
-function noAttributes(path: string): string | undefined {
-  const tried = spawnSync('setfattr', ['-n', 'user.reeve', '-v', 'x', path], { encoding: 'utf8' });
-  if (tried.error !== undefined) return 'there is no setfattr (package attr)';
-  return tried.status === 0 ? undefined : tried.stderr.trim();
-}
 
 /** All `user.` attributes of a file, as getfattr prints them. */
 const attributesOf = (path: string): string =>
@@ -31,14 +21,10 @@ describe('the swap of a file', () => {
   it.each([
     ['by renaming', {}],
     ['and back again, when it does not verify', { commands: commands({ verify: ['false'] }) }],
-  ])('keeps its extended attributes, %s', async (_how, more) => {
+  ])('keeps its extended attributes, %s', needs('extended attributes'), async (_how, more) => {
     const target = files.path('f');
     put(target, 'old\n');
-    const why = noAttributes(target);
-    if (why !== undefined) {
-      console.warn(`Skipped: extended attributes, for ${why}.`);
-      return;
-    }
+    execFileSync('setfattr', ['-n', 'user.reeve', '-v', 'x', target]);
     execFileSync('setfattr', ['-n', 'user.origin', '-v', 'packaged by hand', target]);
     const result = await run(spec(target, more), [host('a', 2)]);
     expect(outcomeOf(result)).toBe('commands' in more ? 'ERR_RENDER_ROLLED_BACK' : 'replaced');
@@ -49,7 +35,7 @@ describe('the swap of a file', () => {
   it('keeps owner, group and mode, also through a roll-back; a check sees the new version with them', async () => {
     const target = files.path('f');
     put(target, 'old\n');
-    if (isRoot) chownSync(target, 4_321, 4_322);
+    if (has('root')) chownSync(target, 4_321, 4_322);
     chmodSync(target, 0o2640);
     const { uid, gid, mode } = statSync(target);
     const check = sh('stat -c "%u %g %a" "$REEVE_STAGED"');
@@ -73,7 +59,7 @@ describe('a file that a sandbox has made read-only again', () => {
   });
 });
 
-describe.skipIf(NO_READ_ONLY !== undefined)('a target whose directory is read-only', () => {
+describe('a target whose directory is read-only', needs('read-only directories'), () => {
   const etc = (): string => files.path('etc');
   const target = (): string => files.path('etc/hosts');
   afterEach(() => setWritable(etc(), true));

@@ -3,6 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { COMMANDS, type CommandName, OTHERS_MAY } from '../../../../../src/servers/rpc/protocol.ts';
 import { isOpenToAll } from '../../../../../src/servers/rpc/server/permissions.ts';
 import { folderOfFile } from '../../../../support/folder.ts';
+import { OWN_UID } from '../../../../support/machine.ts';
 import { FakeBackend } from '../fake-backend.ts';
 import { failed, HOST, ok, RawClient, rig } from '../harness.ts';
 
@@ -107,7 +108,7 @@ describe('permissions of unprivileged clients on a port without a key', () => {
 describe('trusted clients', () => {
   it.each([
     ['root', async () => 0],
-    ["the agent's own user", async () => process.getuid?.()],
+    ["the agent's own user", async () => OWN_UID],
   ])('%s may do everything over TCP', async (_who, userOf) => {
     await using rigged = await rig({ userOf, others: 'none' });
     const client = await rigged.client();

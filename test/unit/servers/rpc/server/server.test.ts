@@ -10,23 +10,18 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { createServer } from 'node:net';
-import { networkInterfaces } from 'node:os';
 import { dirname, join } from 'node:path';
 import { describe, expect, it, vi } from 'vitest';
 import type { RpcAddress } from '../../../../../src/servers/rpc/protocol.ts';
 import { RpcServer } from '../../../../../src/servers/rpc/server/server.ts';
 import { folderOfFile } from '../../../../support/folder.ts';
-import { hasRootTo } from '../../../../support/host/root.ts';
+import { needs } from '../../../../support/machine.ts';
 import { member } from '../../../../support/member.ts';
 import { until } from '../../../../support/until.ts';
 import { FakeBackend } from '../fake-backend.ts';
 import { HOST, ok, RawClient, rig } from '../harness.ts';
 
 const folder = folderOfFile();
-
-const HAS_V6 = Object.values(networkInterfaces()).some((list) =>
-  list?.some(({ address }) => address === '::1'),
-);
 
 let count = 0;
 function socketPath(): string {
@@ -59,8 +54,9 @@ describe('listening', () => {
     }
   });
 
-  it.runIf(HAS_V6)(
+  it(
     'the IPv4 wildcard listens on all addresses, and clients are named as in Serf',
+    needs('IPv6'),
     async () => {
       const lines: string[] = [];
       await using server = await RpcServer.listen({
@@ -137,20 +133,15 @@ describe('listening', () => {
     expect(statSync(path).size).toBe(8);
   });
 
-  it.runIf(hasRootTo("create another user's files"))(
-    'what another user has put in the place of its socket is moved aside',
-    async () => {
-      const path = socketPath();
-      chmodSync(dirname(path), 0o1777);
-      writeFileSync(path, 'a trap');
-      chownSync(path, 65_534, 65_534);
-      await (await listen([{ path }])).close();
-      const aside = readdirSync(dirname(path)).find((name) =>
-        join(dirname(path), name).startsWith(`${path}.`),
-      );
-      expect(readFileSync(join(dirname(path), aside ?? ''), 'utf8')).toBe('a trap');
-    },
-  );
+  it('what another user has put in the place of its socket is moved aside', needs('root'), async () => {
+    const path = socketPath();
+    chmodSync(dirname(path), 0o1777);
+    writeFileSync(path, 'a trap');
+    chownSync(path, 65_534, 65_534);
+    await (await listen([{ path }])).close();
+    const aside = readdirSync(dirname(path)).find((name) => join(dirname(path), name).startsWith(`${path}.`));
+    expect(readFileSync(join(dirname(path), aside ?? ''), 'utf8')).toBe('a trap');
+  });
 
   it('a missing directory and a path too long for a socket are named', async () => {
     await expect(listen([{ path: join(folder, 'nope', 's') }])).rejects.toMatchObject({

@@ -1,0 +1,91 @@
+import { spawnSync } from 'node:child_process';
+import { accessSync, constants, existsSync, mkdtempSync } from 'node:fs';
+import { createServer } from 'node:net';
+import { tmpdir } from 'node:os';
+import { delimiter, join } from 'node:path';
+import { type TestOptions, TestRunner } from 'vitest';
+import { removeFolder } from './remove-folder.ts';
+
+/** Detects what this machine has, and skips the tests that need more. */
+
+declare module 'vitest' {
+  interface TaskMeta {
+    /** What a skipped test needs and this machine lacks. */
+    lacks?: string;
+  }
+}
+
+export const OWN_UID = process.getuid?.() ?? -1;
+export const OWN_GID = process.getgid?.() ?? -1;
+/** A user who is neither root nor the user who runs the tests. */
+export const FOREIGN_UID = OWN_UID === 4_321 ? 4_322 : 4_321;
+
+/** Searches the PATH and `/usr/sbin`, which Debian leaves out of an ordinary user's PATH. */
+export function programPath(name: string): string | undefined {
+  const folders = [...(process.env['PATH'] ?? '').split(delimiter), '/usr/sbin'];
+  return folders.map((folder) => join(folder, name)).find(isExecutable);
+}
+
+function isExecutable(path: string): boolean {
+  try {
+    accessSync(path, constants.X_OK);
+    return true;
+  } catch {
+    return false;
+  }
+}
+
+function canListen(host: string): Promise<boolean> {
+  return new Promise((resolve) => {
+    const server = createServer().on('error', () => resolve(false));
+    server.listen(0, host, () => server.close(() => resolve(true)));
+  });
+}
+
+/** True if the script succeeds in an empty temporary folder. */
+function succeeds(script: string): boolean {
+  const cwd = mkdtempSync(join(tmpdir(), 'reeve-probe-'));
+  const { status } = spawnSync('sh', ['-c', script], { cwd });
+  removeFolder(cwd);
+  return status === 0;
+}
+
+const [hasIpv6, hasLoopbackRange] = await Promise.all([canListen('::1'), canListen('127.0.0.2')]);
+
+const FEATURES = {
+  root: () => OWN_UID === 0,
+  IPv6: () => hasIpv6,
+  '127.0.0.0/8': () => hasLoopbackRange,
+  Linux: () => process.platform === 'linux',
+  '/proc': () => existsSync('/proc/self/fd'),
+  'extended attributes': () => succeeds('setfattr -n user.reeve -v x .'),
+  // A directory's mode does not stop root.
+  'read-only directories': () => OWN_UID !== 0 || succeeds('chattr +i . && chattr -i .'),
+};
+
+type Need = keyof typeof FEATURES | { readonly program: string };
+
+export function has(need: Need): boolean {
+  return typeof need === 'string' ? FEATURES[need]() : programPath(need.program) !== undefined;
+}
+
+function firstLacking(all: readonly Need[]): string | undefined {
+  const need = all.find((each) => !has(each));
+  return typeof need === 'object' ? `the program ${need.program}` : need;
+}
+
+/** Options that skip a test or suite if the machine lacks something: `it('…', needs('IPv6'), () => …)`. */
+export function needs(...all: readonly Need[]): TestOptions {
+  const lacks = firstLacking(all);
+  return lacks === undefined ? {} : { skip: true, meta: { lacks } };
+}
+
+/** Like `needs`, but skips the running test. Use it in a fixture, or for one row of a table. */
+export function skipWithout(...all: readonly Need[]): void {
+  const lacks = firstLacking(all);
+  if (lacks === undefined) return;
+  const test = TestRunner.getCurrentTest();
+  if (test === undefined) throw new Error(`This machine lacks ${lacks}. Outside a test, use needs().`);
+  test.meta.lacks = lacks;
+  test.context.skip();
+}
