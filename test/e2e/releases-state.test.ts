@@ -34,79 +34,84 @@ async function startOn(state: string, ip: string, within: readonly string[] = []
   return { agent, ran: () => (existsSync(ran) ? readFileSync(ran, 'utf8').trim().split('\n').sort() : []) };
 }
 
-describe.each(['e3e6a95d', 'af3b0a62', '5403d9bd'])('the state directory of release %s', (release) => {
-  const frozen = (name: string): string => frozenPath(release, `state/${name}`);
-  const stored = (name: string) => JSON.parse(readFileSync(frozen(name), 'utf8'));
+describe.each(['e3e6a95d', 'af3b0a62', '5403d9bd', '6567635e'])(
+  'the state directory of release %s',
+  (release) => {
+    const frozen = (name: string): string => frozenPath(release, `state/${name}`);
+    const stored = (name: string) => JSON.parse(readFileSync(frozen(name), 'utf8'));
 
-  it('yields its settings, registrations, maintenance, job runs and history', async () => {
-    const state = withoutPeers(frozenState(release));
-    const { agent, ran } = await startOn(state, '127.28.68.1');
-    const client = await RpcClient.connect({ address: { path: join(state, 'rpc.sock') } });
-    onTestFinished(() => client.close());
+    it('yields its settings, registrations, maintenance, job runs and history', async () => {
+      const state = withoutPeers(frozenState(release));
+      const { agent, ran } = await startOn(state, '127.28.68.1');
+      const client = await RpcClient.connect({ address: { path: join(state, 'rpc.sock') } });
+      onTestFinished(() => client.close());
 
-    const [color] = stored('settings.json').copy.entries;
-    expect((await client.call('settings')).settings).toEqual([
-      { key: 'color', value: 'green', by: 'root', node: 'web1', at: new Date(color.at).toISOString() },
-    ]);
-    const { reason, by, since } = stored('maintenance.json');
-    expect(await client.call('maint')).toMatchObject({ on: true, reason, by, since });
-    const { registrations, maintenance } = stored('registered-services.json');
-    expect((await client.services('api'))[0]?.instances).toMatchObject([registrations[0].request]);
-    expect(JSON.stringify(await client.call('local-services'))).toContain(maintenance[0].since);
+      const [color] = stored('settings.json').copy.entries;
+      expect((await client.call('settings')).settings).toEqual([
+        { key: 'color', value: 'green', by: 'root', node: 'web1', at: new Date(color.at).toISOString() },
+      ]);
+      const { reason, by, since } = stored('maintenance.json');
+      expect(await client.call('maint')).toMatchObject({ on: true, reason, by, since });
+      const { registrations, maintenance } = stored('registered-services.json');
+      expect((await client.services('api'))[0]?.instances).toMatchObject([registrations[0].request]);
+      expect(JSON.stringify(await client.call('local-services'))).toContain(maintenance[0].since);
 
-    const runs = readdirSync(frozen('coordinated-runs')).map(
-      (name) => stored(`coordinated-runs/${name}`).saved,
+      const runs = readdirSync(frozen('coordinated-runs')).map(
+        (name) => stored(`coordinated-runs/${name}`).saved,
+      );
+      expect(runs).toHaveLength(2);
+      for (const { run, state: result, targets, endedAt } of runs) {
+        const { id, job } = run.plan.request;
+        const status = await client.call('job-status', { id, version: 0, waitMs: 0 });
+        expect(status).toMatchObject({ state: result, plan: run.plan, targets, endedAt });
+        const { output } = await client.call('job-output', { id, node: 'web1' });
+        const expected =
+          job === 'report' ? readFileSync(frozen(`job-runs/${id}.output`), 'utf8') : 'broken\n';
+        expect(Buffer.from(output, 'base64').toString()).toBe(expected);
+        // The target remembers that it has run the job, so a resume does not repeat it.
+        await agent.cli(['job', 'resume', `-rpc-addr=unix:${state}/rpc.sock`, id]);
+        expect((await client.call('job-status', { id, version: 0, waitMs: 0 })).state).toBe(result);
+      }
+      expect(ran()).toEqual([]);
+
+      const history = recordsIn(frozen('history.jsonl'));
+      const { stdout } = await agent.cli([
+        'history',
+        '-json',
+        '-limit=1000',
+        `-rpc-addr=unix:${state}/rpc.sock`,
+      ]);
+      expect(JSON.parse(stdout).entries).toEqual(expect.arrayContaining(history));
+      expect(
+        agent
+          .logs()
+          .split('\n')
+          .filter((line) => /\[(WARN|ERR)\]/.test(line) && line.includes(state)),
+      ).toEqual([]);
+    });
+
+    // These files expire, so the agent's clock is set to the time when they were written.
+    it.skipIf(skipsBadDisk('the votes and duties of a release'))(
+      'yields its check result, and its duties and votes with their epochs',
+      async () => {
+        const disk = await BadDisk.open(folderOfTest());
+        onTestFinished(() => disk.close());
+        cpSync(withoutPeers(frozenState(release)), disk.seen, { recursive: true });
+        for (const name of ['maintenance.json', 'job-runs'])
+          rmSync(join(disk.seen, name), { recursive: true });
+        const { at, held } = stored('duties.json');
+        disk.setClockOffset(Math.ceil((at - Date.now()) / 1_000));
+        const { agent, ran } = await startOn(disk.path, '127.28.68.2', disk.within);
+
+        // The leased duty keeps its epoch only if the voter still reports that epoch as the highest.
+        await expect.poll(ran, { timeout: 75_000 }).toEqual([`nightly ${held.nightly}`, `vip ${held.vip}`]);
+        expect((await agent.members()).get('web1')?.tags).toMatchObject({ health: 'passing' });
+      },
     );
-    expect(runs).toHaveLength(2);
-    for (const { run, state: result, targets, endedAt } of runs) {
-      const { id, job } = run.plan.request;
-      const status = await client.call('job-status', { id, version: 0, waitMs: 0 });
-      expect(status).toMatchObject({ state: result, plan: run.plan, targets, endedAt });
-      const { output } = await client.call('job-output', { id, node: 'web1' });
-      const expected = job === 'report' ? readFileSync(frozen(`job-runs/${id}.output`), 'utf8') : 'broken\n';
-      expect(Buffer.from(output, 'base64').toString()).toBe(expected);
-      // The target remembers that it has run the job, so a resume does not repeat it.
-      await agent.cli(['job', 'resume', `-rpc-addr=unix:${state}/rpc.sock`, id]);
-      expect((await client.call('job-status', { id, version: 0, waitMs: 0 })).state).toBe(result);
-    }
-    expect(ran()).toEqual([]);
+  },
+);
 
-    const history = recordsIn(frozen('history.jsonl'));
-    const { stdout } = await agent.cli([
-      'history',
-      '-json',
-      '-limit=1000',
-      `-rpc-addr=unix:${state}/rpc.sock`,
-    ]);
-    expect(JSON.parse(stdout).entries).toEqual(expect.arrayContaining(history));
-    expect(
-      agent
-        .logs()
-        .split('\n')
-        .filter((line) => /\[(WARN|ERR)\]/.test(line) && line.includes(state)),
-    ).toEqual([]);
-  });
-
-  // These files expire, so the agent's clock is set to the time when they were written.
-  it.skipIf(skipsBadDisk('the votes and duties of a release'))(
-    'yields its check result, and its duties and votes with their epochs',
-    async () => {
-      const disk = await BadDisk.open(folderOfTest());
-      onTestFinished(() => disk.close());
-      cpSync(withoutPeers(frozenState(release)), disk.seen, { recursive: true });
-      for (const name of ['maintenance.json', 'job-runs']) rmSync(join(disk.seen, name), { recursive: true });
-      const { at, held } = stored('duties.json');
-      disk.setClockOffset(Math.ceil((at - Date.now()) / 1_000));
-      const { agent, ran } = await startOn(disk.path, '127.28.68.2', disk.within);
-
-      // The leased duty keeps its epoch only if the voter still reports that epoch as the highest.
-      await expect.poll(ran, { timeout: 75_000 }).toEqual([`nightly ${held.nightly}`, `vip ${held.vip}`]);
-      expect((await agent.members()).get('web1')?.tags).toMatchObject({ health: 'passing' });
-    },
-  );
-});
-
-describe.each(['af3b0a62', '5403d9bd'])('the peers and job units of release %s', (release) => {
+describe.each(['af3b0a62', '5403d9bd', '6567635e'])('the peers and job units of release %s', (release) => {
   it('let the agent rejoin through its saved peers, without a snapshot', async () => {
     const state = frozenState(release);
     moveAddresses(state, '127.28.68.1');
@@ -135,9 +140,9 @@ describe.each(['af3b0a62', '5403d9bd'])('the peers and job units of release %s',
   });
 });
 
-describe('the roster of release 5403d9bd', () => {
+describe.each(['5403d9bd', '6567635e'])('the roster of release %s', (release) => {
   it('yields the absent members with their tags', async () => {
-    const state = frozenState('5403d9bd');
+    const state = frozenState(release);
     moveAddresses(state, '127.28.68.2');
     // The roster expires, so the copy gets the current time.
     const path = join(state, 'peers.json');

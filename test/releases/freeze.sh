@@ -128,3 +128,28 @@ if has_roster; then
   reeve token -rpc-addr=unix:/mnt/seed/rpc.sock | grep -o 'reeve1-[^ ]*' | node "$program" join -config-dir=joined -
   install -D -m 644 joined/route "$here/$2/conf/route"
 fi
+
+# An adopted backend. The member app2 has a backup line, which stays outside the markers.
+if [ -e "$1/docs/adoption.md" ]; then
+  mkdir -p adopted/conf
+  cat >adopted/haproxy.cfg <<'CFG'
+backend app
+    cookie SRV insert
+    server first 127.0.0.5:8080 check inter 3s cookie first
+    server spare 127.0.0.6:8080 check backup
+CFG
+  node "$program" run -node=app1 -bind=127.0.0.5 -tag=role=web -config-dir=/mnt/adopted/conf -state-dir=/mnt/adopted/state >app1.log 2>&1 &
+  app1=$!
+  reeve() { SERF_RPC_ADDR=unix:/mnt/adopted/state/rpc.sock node "$program" "$@"; }
+  await reeve members
+  node "$program" run -node=app2 -bind=127.0.0.6 -rpc-addr=127.0.0.6:7373 -tag=role=web -join=127.0.0.5 >app2.log 2>&1 &
+  await grep app2 adopted/state/peers.json
+  reeve recipe add haproxy -config-dir=/mnt/adopted/conf -target=/mnt/adopted/haproxy.cfg -set backend=app -set 'check=test -s {staged}' -set reload=true
+  kill -HUP $app1
+  await grep 'server app1' adopted/haproxy.cfg
+  await grep app1 adopted/state/guards/renderer-haproxy.json
+  kill -TERM $app1
+  wait $app1 || true
+  rm -rf "$here/$2/adopted" adopted/state/*.lock adopted/state/*.sock
+  cp -r adopted "$here/$2"
+fi

@@ -101,13 +101,13 @@ describe('the files that release 316f3049 added', () => {
   });
 });
 
-describe('the state that release 5403d9bd added', () => {
+describe.each(RELEASES.slice(RELEASES.indexOf('5403d9bd')))('the state of release %s', (release) => {
   it.each([
     ['renderer', 'hosts', undefined],
     ['handler', 'view', undefined],
     ['handler', 'pool', 'web'],
   ] as const)('yields the complete entries of the guards of %s %s', (kind, name, service) => {
-    const { warnings, open } = rig('5403d9bd');
+    const { warnings, open } = rig(release);
     const { content, context } = open(`guards/${kind}-${name}.json`);
     const state = new GuardStateFile(context, kind).restore(name);
     expect([state && stateJson(state, 0), warnings]).toMatchObject([content, []]);
@@ -115,7 +115,7 @@ describe('the state that release 5403d9bd added', () => {
   });
 
   it('yields the complete roster', () => {
-    const { warnings, open } = rig('5403d9bd');
+    const { warnings, open } = rig(release);
     const { content, context } = open('peers.json');
     const { roster } = new PeerFile(context, false);
     expect([roster && rosterJson(roster, content.roster.at), warnings]).toMatchObject([content.roster, []]);
@@ -123,7 +123,7 @@ describe('the state that release 5403d9bd added', () => {
 
   it('yields the saved route', () => {
     const notes: string[] = [];
-    const route = readRoute([frozenPath('5403d9bd', 'conf')], notes);
+    const route = readRoute([frozenPath(release, 'conf')], notes);
     expect([route, notes]).toEqual([{ interface: 'eth1', peer: '10.0.0.2' }, []]);
   });
 });
