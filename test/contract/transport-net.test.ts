@@ -1,5 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { NetTransport } from '../../src/runtime/network/net-transport.ts';
+import { needs } from '../support/machine.ts';
 import { until } from '../support/until.ts';
 import { type TransportLab, transportContract } from './transport.ts';
 
@@ -20,5 +21,9 @@ function loopbackLab(addresses: readonly string[]): () => TransportLab {
   };
 }
 
-transportContract('loopback, IPv4', loopbackLab(['127.83.1.1', '127.83.1.2', '127.83.1.3']));
-transportContract('loopback, IPv6', loopbackLab(['::1']));
+transportContract(
+  'loopback, IPv4',
+  loopbackLab(['127.83.1.1', '127.83.1.2', '127.83.1.3']),
+  needs('127.0.0.0/8'),
+);
+transportContract('loopback, IPv6', loopbackLab(['::1']), needs('IPv6'));

@@ -1,4 +1,4 @@
-import { afterEach, describe, expect, it } from 'vitest';
+import { afterEach, describe, expect, it, type TestOptions } from 'vitest';
 import type { Address, DatagramFailure, StreamId, StreamInput } from '../../src/base/machine.ts';
 import type { Ingress, Transport } from '../../src/runtime/network/transport.ts';
 
@@ -54,8 +54,12 @@ interface Node {
 const text = (value: string): Uint8Array => Buffer.from(value);
 
 /** What a machine may rely on, whatever network it lives on. */
-export function transportContract(name: string, makeLab: () => TransportLab): void {
-  describe(`transport contract: ${name}`, () => {
+export function transportContract(
+  name: string,
+  makeLab: () => TransportLab,
+  options: TestOptions = {},
+): void {
+  describe(`transport contract: ${name}`, options, () => {
     const nodes: Node[] = [];
     let lab = makeLab();
 

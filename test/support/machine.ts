@@ -18,7 +18,7 @@ declare module 'vitest' {
 export const OWN_UID = process.getuid?.() ?? -1;
 export const OWN_GID = process.getgid?.() ?? -1;
 /** A user who is neither root nor the user who runs the tests. */
-export const FOREIGN_UID = OWN_UID === 4_321 ? 4_322 : 4_321;
+export const FOREIGN_UID = OWN_UID + 1_000;
 
 /** Searches the PATH and `/usr/sbin`, which Debian leaves out of an ordinary user's PATH. */
 export function programPath(name: string): string | undefined {
@@ -51,6 +51,11 @@ function succeeds(script: string): boolean {
 }
 
 const [hasIpv6, hasLoopbackRange] = await Promise.all([canListen('::1'), canListen('127.0.0.2')]);
+
+/** Returns the loopback address that a file has chosen for itself, or 127.0.0.1 if the machine has no other. */
+export function loopback(preferred: string): string {
+  return hasLoopbackRange ? preferred : '127.0.0.1';
+}
 
 const FEATURES = {
   root: () => OWN_UID === 0,

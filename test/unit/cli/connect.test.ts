@@ -64,19 +64,19 @@ describe('connecting', () => {
     return path;
   }
 
-  const here = { host: '127.81.0.1', port: 0 };
+  const here = { host: '127.0.0.1', port: 0 };
   const uid = OWN_UID;
 
   it('the flag goes before the environment', async () => {
     const [flag, env] = [await listen(here), await listen(here)];
-    const caller = { env: { SERF_RPC_ADDR: `127.81.0.1:${env.port}` }, uid };
-    await expect(connectToAgent(`127.81.0.1:${flag.port}`, '', caller)).rejects.toThrow('client closed');
+    const caller = { env: { SERF_RPC_ADDR: `127.0.0.1:${env.port}` }, uid };
+    await expect(connectToAgent(`127.0.0.1:${flag.port}`, '', caller)).rejects.toThrow('client closed');
     expect([flag.count, env.count]).toEqual([1, 0]);
   });
 
   it("this program's variable goes before Serf's, and an empty one does not count", async () => {
     const [own, serf] = [await listen(here), await listen(here)];
-    const env = { REEVE_RPC_ADDR: `127.81.0.1:${own.port}`, SERF_RPC_ADDR: `127.81.0.1:${serf.port}` };
+    const env = { REEVE_RPC_ADDR: `127.0.0.1:${own.port}`, SERF_RPC_ADDR: `127.0.0.1:${serf.port}` };
     await expect(connectToAgent('', '', { env, uid })).rejects.toThrow('client closed');
     expect([own.count, serf.count]).toEqual([1, 0]);
     await expect(connectToAgent('', '', { env: { ...env, REEVE_RPC_ADDR: '' }, uid })).rejects.toThrow();
@@ -96,8 +96,8 @@ describe('connecting', () => {
     const gone = await listen(here);
     const server = servers.pop();
     await new Promise((resolve) => server?.close(resolve));
-    await expect(connectToAgent(`127.81.0.1:${gone.port}`, '', { env: {}, uid })).rejects.toThrow(
-      `Error connecting to Serf agent: dial tcp 127.81.0.1:${gone.port}: connect: connection refused; is an agent running there?`,
+    await expect(connectToAgent(`127.0.0.1:${gone.port}`, '', { env: {}, uid })).rejects.toThrow(
+      `Error connecting to Serf agent: dial tcp 127.0.0.1:${gone.port}: connect: connection refused; is an agent running there?`,
     );
   });
 
@@ -105,7 +105,7 @@ describe('connecting', () => {
     const gone = await listen(here);
     const server = servers.pop();
     await new Promise((resolve) => server?.close(resolve));
-    const env = { SERF_RPC_ADDR: `127.81.0.1:${gone.port}` };
+    const env = { SERF_RPC_ADDR: `127.0.0.1:${gone.port}` };
     await expect(connectToAgent('', '', { env, uid })).rejects.toThrow(
       /connection refused; the address comes from the environment variable SERF_RPC_ADDR$/,
     );

@@ -3,9 +3,11 @@ import { onTestFinished } from 'vitest';
 import type { CheckResult } from '../../../../src/api/checks.ts';
 import { type HttpSpec, httpProbe } from '../../../../src/features/checks/probes/http.ts';
 import { TrustStore } from '../../../../src/features/checks/probes/trust-store.ts';
+import { skipWithout } from '../../../support/machine.ts';
 
 /** Listens on a free loopback port until the test ends, and returns the port. */
 export async function listen(server: Server, host = '127.0.0.1'): Promise<number> {
+  if (host === '::1') skipWithout('IPv6');
   onTestFinished(() => void server.close());
   await new Promise<void>((resolve) => server.listen(0, host, resolve));
   return (server.address() as AddressInfo).port;

@@ -7,9 +7,10 @@ import { MAX_INBOUND_STREAMS, NetTransport } from '../../../../src/runtime/netwo
 import { MAX_LINGERING_STREAMS, MAX_OUTBOUND_STREAMS } from '../../../../src/runtime/network/stream-table.ts';
 import { TcpListener } from '../../../../src/runtime/network/tcp-listener.ts';
 import { unmapped } from '../../../../src/runtime/network/udp-socket.ts';
+import { loopback } from '../../../support/machine.ts';
 import { until } from '../../../support/until.ts';
 
-const IP = '127.83.2.1';
+const IP = loopback('127.83.2.1');
 
 const cleanups: (() => Promise<void> | void)[] = [];
 

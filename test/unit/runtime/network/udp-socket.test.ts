@@ -2,9 +2,10 @@ import { spawnSync } from 'node:child_process';
 import { expect, it, onTestFinished } from 'vitest';
 import { Counters } from '../../../../src/base/counters.ts';
 import { UdpSocket } from '../../../../src/runtime/network/udp-socket.ts';
+import { loopback } from '../../../support/machine.ts';
 import { until } from '../../../support/until.ts';
 
-const IP = '127.83.3.1';
+const IP = loopback('127.83.3.1');
 const SENT = 4_000;
 
 it('counts datagrams that the kernel dropped because its buffer was full', async () => {

@@ -3,6 +3,7 @@ import type { RpcAddress, WireStruct, WireValue } from '../../../../src/servers/
 import { RpcServer, type RpcServerOptions } from '../../../../src/servers/rpc/server/server.ts';
 import { encodeFrame } from '../../../../src/servers/rpc/wire/codec.ts';
 import { AGENT_LIMITS, FrameReader } from '../../../../src/servers/rpc/wire/framing.ts';
+import { has, OWN_UID } from '../../../support/machine.ts';
 import { FakeBackend } from './fake-backend.ts';
 
 /** Plain objects of what the wire holds: maps by name, bytes as `0x…`, bigints as numbers. */
@@ -98,6 +99,8 @@ export async function rig(more: Partial<RpcServerOptions> = {}, backend = new Fa
     backend,
     listeners: [{ host: HOST, port: 0 }],
     log: (level, text) => logs.push(`[${level}] ${text}`),
+    // Without a socket table, the server would treat the test as an unprivileged client.
+    ...(has('/proc') ? {} : { userOf: async () => OWN_UID }),
     ...more,
   });
   const clients: RawClient[] = [];

@@ -2,7 +2,7 @@ import { spawn } from 'node:child_process';
 import { connect, createServer, type Server, type Socket } from 'node:net';
 import { afterEach, describe, expect, it } from 'vitest';
 import { peerUser } from '../../../../src/system/clients/socket-owner.ts';
-import { needs, OWN_UID } from '../../../support/machine.ts';
+import { needs, OWN_UID, skipWithout } from '../../../support/machine.ts';
 
 const uid = OWN_UID;
 const NOBODY = 65_534;
@@ -28,6 +28,7 @@ describe('the user at the other end', needs('/proc'), () => {
     ['IPv4 at a server of IPv6', '::', '127.0.0.1'],
     ['IPv6', '::1', '::1'],
   ])('is known by both sides: %s', async (_what, bound, host) => {
+    if (bound.includes(':')) skipWithout('IPv6');
     const { port, accepted } = await listen(bound);
     const client = connect(port, host);
     closing.push(() => client.destroy());

@@ -6,7 +6,7 @@ import { decodeBase64, encodeBase64 } from '../../../../../src/base/base64.ts';
 import { decodeToken, encodeToken } from '../../../../../src/cli/join-token.ts';
 import { RpcClient } from '../../../../../src/servers/rpc/client/client.ts';
 import { systemctl } from '../../../../../src/system/systemd/systemctl.ts';
-import { has, needs } from '../../../../support/machine.ts';
+import { FOREIGN_UID, has, needs } from '../../../../support/machine.ts';
 import { run } from '../../fake-context.ts';
 import { CLUSTER, FakeHost, KEY, OTHER_KEY, SEED, SELF, TOKEN } from './fake-host.ts';
 
@@ -302,7 +302,7 @@ describe('with a systemd unit', () => {
   it('init only prints the systemctl commands if the user is not root', async () => {
     const host = new FakeHost();
     host.installUnit();
-    if (has('root')) vi.spyOn(process as { getuid(): number }, 'getuid').mockReturnValue(1_000);
+    if (has('root')) vi.spyOn(process as { getuid(): number }, 'getuid').mockReturnValue(FOREIGN_UID);
     expect(await host.succeed('init')).toContain('sudo systemctl enable reeve && sudo systemctl start reeve');
     expect(host.systemctlCalls).toEqual([]);
   });

@@ -8,9 +8,10 @@ import { MAX_IDLE_MS } from '../../../../../src/features/dns/server/tcp-connecti
 import { SYSTEM_CLOCK } from '../../../../../src/runtime/platform.ts';
 import { dnsQuery, framed, largeView, parseResponse, responderOf, summary } from '../../../../support/dns.ts';
 import { holdTimers } from '../../../../support/held-timers.ts';
+import { loopback } from '../../../../support/machine.ts';
 import { until } from '../../../../support/until.ts';
 
-const IP = '127.87.53.1';
+const IP = loopback('127.87.53.1');
 const PORT = 18_653;
 const NODE = 'n1.node.reeve';
 

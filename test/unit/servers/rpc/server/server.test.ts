@@ -15,7 +15,7 @@ import { describe, expect, it, vi } from 'vitest';
 import type { RpcAddress } from '../../../../../src/servers/rpc/protocol.ts';
 import { RpcServer } from '../../../../../src/servers/rpc/server/server.ts';
 import { folderOfFile } from '../../../../support/folder.ts';
-import { needs } from '../../../../support/machine.ts';
+import { FOREIGN_UID, needs } from '../../../../support/machine.ts';
 import { member } from '../../../../support/member.ts';
 import { until } from '../../../../support/until.ts';
 import { FakeBackend } from '../fake-backend.ts';
@@ -235,7 +235,7 @@ describe('connections', () => {
   });
 
   it('a user who holds all connection slots loses one to another user, even if busy', async () => {
-    const users = [1000, 1000, 1001];
+    const users = [FOREIGN_UID, FOREIGN_UID, FOREIGN_UID + 1];
     await using rigged = await rig({ maxClients: 2, userOf: async () => users.shift() });
     const first = await rigged.client();
     await first.ask('stream', 1, { Type: '*' });
