@@ -1,5 +1,5 @@
 import { randomUUID } from 'node:crypto';
-import { constants, existsSync, fstatSync } from 'node:fs';
+import { constants, fstatSync } from 'node:fs';
 import { type FileHandle, open, readdir, unlink } from 'node:fs/promises';
 import { codeOf } from '../errors.ts';
 import type { PinnedPath } from './safe-path.ts';
@@ -33,13 +33,22 @@ function removeLeftovers(place: PinnedPath): Promise<void> {
     for (const name of await readdir(place.at('.'))) {
       const pid = Number(TEMPORARY_NAME.exec(name)?.[1]);
       // `reeve restart` keeps the PID, and so does a container.
-      const isLeft = pid === process.pid || (pid > 0 && !existsSync(`/proc/${pid}`));
+      const isLeft = pid === process.pid || (pid > 0 && hasExited(pid));
       if (isLeft) await unlink(place.at(name));
     }
   };
   const cleanup = cleanups.get(place.directory) ?? clean().catch(() => undefined);
   cleanups.set(place.directory, cleanup);
   return cleanup;
+}
+
+function hasExited(pid: number): boolean {
+  try {
+    process.kill(pid, 0);
+    return false;
+  } catch (error) {
+    return codeOf(error) !== 'EPERM';
+  }
 }
 
 /** Creates a file durably. Rejects if anything exists at the path, including a symlink. */

@@ -7,7 +7,7 @@ import { messageOf } from '../../../base/errors.ts';
 import { ephemeralTags } from '../../../events/ephemeral.ts';
 import { codeOf, systemText } from '../../../system/errors.ts';
 import { replaceFile } from '../../../system/files/files.ts';
-import { type Lock, lockFile } from '../../../system/files/lock.ts';
+import { hasFlock, type Lock, lockFile } from '../../../system/files/lock.ts';
 import { SERVICE_UNIT, systemctl } from '../../../system/systemd/systemctl.ts';
 import { type AgentClient, type CommandContext, failure } from '../../command.ts';
 import { nextStep } from '../recipe/agents.ts';
@@ -82,14 +82,10 @@ async function lockDirectory(directory: string): Promise<Lock | undefined> {
       `Cannot write to ${directory}: ${systemText(error)}. ${fix} another directory with -config-dir.`,
     );
   }
-  try {
-    const lock = await lockFile(join(directory, LOCK_NAME), directory, MAX_LOCK_WAIT_MS);
-    if (lock !== undefined) return lock;
-  } catch (error) {
-    // Like the agent, work without a lock on a system that lacks flock.
-    if (codeOf(error) === 'ERR_LOCK_PROGRAM') return undefined;
-    throw error;
-  }
+  // Like the agent, work without a lock on a system that lacks flock.
+  if (!hasFlock()) return undefined;
+  const lock = await lockFile(join(directory, LOCK_NAME), directory, MAX_LOCK_WAIT_MS);
+  if (lock !== undefined) return lock;
   throw failure(
     `Another 'init' or 'join' is still changing ${directory}. Repeat this command when it has ended.`,
   );
