@@ -2,7 +2,7 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
 import { defineConfig } from 'vitest/config';
-import { BriefReporter } from './test/support/brief-reporter.ts';
+import { ProgressReporter } from './test/support/progress-reporter.ts';
 import { SkipReporter } from './test/support/skip-reporter.ts';
 import { SlowestReporter } from './test/support/slowest-reporter.ts';
 
@@ -68,7 +68,9 @@ export default defineConfig({
     coverage: { include: ['src/**/*.{ts,tsx}'], reporter: ['html', 'json-summary'] },
     teardownTimeout: 20_000,
     reporters: [
-      new BriefReporter(),
+      // Not silent, because live tests log why they are skipped.
+      ['minimal', { silent: false }],
+      new ProgressReporter(),
       new SkipReporter(),
       ...(report ? [new SlowestReporter()] : []),
       ...jsonReport,

@@ -7,6 +7,7 @@ import { sleep } from '../../src/system/platform/clock.ts';
 import { Driver } from '../../src/system/platform/driver.ts';
 import { Stores } from '../../src/system/platform/stores.ts';
 import { TEXT, Topics } from '../../src/system/platform/topics.ts';
+import { needs } from '../support/machine.ts';
 
 /** Provides hosts of one kind, and lets their time pass. */
 export interface PlatformLab {
@@ -51,7 +52,8 @@ function clockContract(createLab: () => PlatformLab): void {
     expect(order.indexOf('timer')).toBeGreaterThan(1);
   });
 
-  it('advances all clocks while a timer waits', async () => {
+  // Without `/proc`, the uptime advances in whole seconds.
+  it('advances all clocks while a timer waits', needs('/proc'), async () => {
     const lab = createLab();
     const { clock } = lab.create().platform;
     const read = () => [clock.now(), clock.hostNow(), clock.wall(), clock.uptime()];

@@ -63,6 +63,7 @@ const FEATURES = {
   '127.0.0.0/8': () => hasLoopbackRange,
   Linux: () => process.platform === 'linux',
   '/proc': () => existsSync('/proc/self/fd'),
+  '/dev/fd': () => existsSync('/dev/fd'),
   'extended attributes': () => succeeds('setfattr -n user.reeve -v x .'),
   // A directory's mode does not stop root.
   'read-only directories': () => OWN_UID !== 0 || succeeds('chattr +i . && chattr -i .'),

@@ -6,6 +6,11 @@ import type { Reporter, TestModule } from 'vitest/node';
  */
 export class SkipReporter implements Reporter {
   onTestRunEnd(modules: readonly TestModule[]): void {
+    for (const module of modules) {
+      // Some live tests have a condition of their own.
+      const { length } = [...module.children.allTests('skipped')].filter((test) => !test.meta().lacks);
+      if (length > 0) process.stdout.write(`    Skipped  ${length} in ${module.relativeModuleId}\n`);
+    }
     const counts = new Map<string, number>();
     for (const test of modules.flatMap((module) => [...module.children.allTests('skipped')])) {
       const { lacks } = test.meta();

@@ -1,4 +1,4 @@
-import { symlinkSync } from 'node:fs';
+import { realpathSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { invokedPath } from '../../../src/agent/restart/launch.ts';
@@ -117,8 +117,9 @@ describe('signalDeduplicator', () => {
 describe('invokedPath', () => {
   it('keeps a symlink on the PATH, and ignores a name that is not the executable', () => {
     const PATH = folderOfTest();
-    symlinkSync(process.execPath, join(PATH, 'reeve'));
-    expect(invokedPath('reeve', process.execPath, { PATH })).toBe(join(PATH, 'reeve'));
-    expect(invokedPath('other', process.execPath, { PATH })).toBe(process.execPath);
+    const program = realpathSync('/bin/sh');
+    symlinkSync(program, join(PATH, 'reeve'));
+    expect(invokedPath('reeve', program, { PATH })).toBe(join(PATH, 'reeve'));
+    expect(invokedPath('other', program, { PATH })).toBe(program);
   });
 });

@@ -1,6 +1,7 @@
 import { type AddressInfo, createServer } from 'node:net';
 import { expect, it, vi } from 'vitest';
 import { startHttp } from '../../../src/agent/start-servers.ts';
+import { has } from '../../support/machine.ts';
 import { until } from '../../support/until.ts';
 import { FakeBackend } from '../servers/http/harness.ts';
 
@@ -31,7 +32,7 @@ it('a port in use does not stop the agent, is logged once, and is bound as soon 
     await until(() => logged.length === 1);
     expect(logged[0]).toMatch(
       new RegExp(
-        `^WARN HTTP cannot listen at 127\\.0\\.0\\.1:${port}: address already in use \\(by process \\d+`,
+        `^WARN HTTP cannot listen at 127\\.0\\.0\\.1:${port}: address already in use${has('/proc') ? ' \\(by process \\d+' : ';'}`,
       ),
     );
     await until(() => vi.getTimerCount() > 0);

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { afterEach, describe, expect, it } from 'vitest';
 import { connectToAgent, parseRpcAddress } from '../../../src/cli/connect.ts';
 import { networkNamespace } from '../../../src/servers/rpc/socket-path.ts';
-import { OWN_UID } from '../../support/machine.ts';
+import { has, OWN_UID } from '../../support/machine.ts';
 import { removeFolder } from '../../support/remove-folder.ts';
 
 describe('the RPC address', () => {
@@ -85,7 +85,9 @@ describe('connecting', () => {
 
   it('uses the local socket if no address is given', async () => {
     const runtime = folder();
-    const socket = await listen({ path: join(runtime, `reeve-127.0.0.1-7373-${networkNamespace()}.sock`) });
+    const socket = await listen({
+      path: join(runtime, `reeve-127.0.0.1-7373${has('/proc') ? `-${networkNamespace()}` : ''}.sock`),
+    });
     await expect(connectToAgent('', '', { env: { XDG_RUNTIME_DIR: runtime }, uid })).rejects.toThrow(
       'Error connecting to Serf agent: client closed',
     );

@@ -11,6 +11,7 @@ import type { SupervisedSpec } from '../../../src/handlers/supervised.ts';
 import { SYSTEM_CLOCK } from '../../../src/runtime/platform.ts';
 import { systemRandom } from '../../../src/runtime/system.ts';
 import type { RunHistory } from '../../../src/system/scripts/history.ts';
+import { has } from '../../support/machine.ts';
 import { clusterFacts } from '../../support/member.ts';
 import { removeFolder } from '../../support/remove-folder.ts';
 import { DEFAULT_GUARDS } from '../features/policy/samples.ts';
@@ -42,6 +43,8 @@ class FakeContext implements HandlerContext {
   }
 
   log(level: string, text: string): void {
+    // On a machine without pipes for handlers, every log would start with this warning.
+    if (text.startsWith('Handlers get sockets') && !has('/proc')) return;
     (text.includes('slow, execution exceeding') ? this.slowWarnings : this.lines).push(`[${level}] ${text}`);
   }
 }
@@ -137,6 +140,7 @@ function textOf(path: string): string {
 /** True while a process with this id exists and is no zombie. */
 export function alive(pid: number): boolean {
   try {
+    if (!has('/proc')) return process.kill(pid, 0);
     return !/^\d+ \(.*\) Z/.test(readFileSync(`/proc/${pid}/stat`, 'utf8'));
   } catch {
     return false;

@@ -4,6 +4,7 @@ import { textOfBytes } from '../../../src/base/bytes.ts';
 import { CodedError } from '../../../src/base/errors.ts';
 import type { ClusterEvent } from '../../../src/events/event.ts';
 import { holdTimers } from '../../support/held-timers.ts';
+import { needs } from '../../support/machine.ts';
 import { until } from '../../support/until.ts';
 import { member, query, user } from '../events/samples.ts';
 import { alive, realRunner } from './harness.ts';
@@ -36,24 +37,32 @@ describe('a script', () => {
     expect(file('out')).toBe('user deploy\nrev 7\n');
   });
 
-  test('can open /dev/stdin, /dev/stdout and /dev/stderr by name, with and without input', async () => {
-    const script = 'query=cat /dev/stdin; echo out > /dev/stdout; echo err > /dev/stderr';
-    const { runner, context } = realRunner([script]);
-    runner.dispatch(query('q', { id: 1, ...payload('in') }));
-    runner.dispatch(query('q', { id: 2 }));
-    await runner.stop();
-    expect(context.answers.map((answer) => answer.text)).toEqual(['in\nout\nerr\n', 'out\nerr\n']);
-  });
+  test(
+    'can open /dev/stdin, /dev/stdout and /dev/stderr by name, with and without input',
+    needs('/proc'),
+    async () => {
+      const script = 'query=cat /dev/stdin; echo out > /dev/stdout; echo err > /dev/stderr';
+      const { runner, context } = realRunner([script]);
+      runner.dispatch(query('q', { id: 1, ...payload('in') }));
+      runner.dispatch(query('q', { id: 2 }));
+      await runner.stop();
+      expect(context.answers.map((answer) => answer.text)).toEqual(['in\nout\nerr\n', 'out\nerr\n']);
+    },
+  );
 
-  test('reads from a pipe: consumed input is gone even if /dev/stdin is reopened', async () => {
-    const script =
-      'query=[ -p /dev/stdin ] && echo pipe; head -c 0 /dev/stdin; cat /dev/stdin; cat /dev/stdin';
-    const { runner, context } = realRunner([script]);
-    runner.dispatch(query('q', { id: 1, ...payload('in') }));
-    runner.dispatch(query('q', { id: 2 }));
-    await runner.stop();
-    expect(context.answers.map((answer) => answer.text)).toEqual(['pipe\nin\n', 'pipe\n']);
-  });
+  test(
+    'reads from a pipe: consumed input is gone even if /dev/stdin is reopened',
+    needs('/proc'),
+    async () => {
+      const script =
+        'query=[ -p /dev/stdin ] && echo pipe; head -c 0 /dev/stdin; cat /dev/stdin; cat /dev/stdin';
+      const { runner, context } = realRunner([script]);
+      runner.dispatch(query('q', { id: 1, ...payload('in') }));
+      runner.dispatch(query('q', { id: 2 }));
+      await runner.stop();
+      expect(context.answers.map((answer) => answer.text)).toEqual(['pipe\nin\n', 'pipe\n']);
+    },
+  );
 
   test('reads input larger than a pipe holds, whole and however slowly', async () => {
     const { runner, file } = realRunner(['user=sleep 0.1; cksum > DIR/out; wc -c < DIR/out > DIR/done']);
@@ -234,14 +243,18 @@ describe('a script', () => {
     expect(context.answers[0]?.text).not.toContain('hidden-');
   });
 
-  test('gets sockets where no pipe can be made, with the outputs still in order, and the log says so once', async () => {
-    withoutPipes();
-    const { runner, context } = realRunner(['query=read line; echo "$0 $line"; echo err >&2; echo out']);
-    for (const id of [1, 2]) runner.dispatch(query('q', { id, ...payload('in') }));
-    await runner.stop();
-    expect(context.answers.map((answer) => answer.text)).toEqual(Array(2).fill('/bin/sh in\nerr\nout\n'));
-    expect(context.lines.filter((line) => line.startsWith('[WARN] Handlers get sockets'))).toHaveLength(1);
-  });
+  test(
+    'gets sockets where no pipe can be made, with the outputs still in order, and the log says so once',
+    needs('/proc'),
+    async () => {
+      withoutPipes();
+      const { runner, context } = realRunner(['query=read line; echo "$0 $line"; echo err >&2; echo out']);
+      for (const id of [1, 2]) runner.dispatch(query('q', { id, ...payload('in') }));
+      await runner.stop();
+      expect(context.answers.map((answer) => answer.text)).toEqual(Array(2).fill('/bin/sh in\nerr\nout\n'));
+      expect(context.lines.filter((line) => line.startsWith('[WARN] Handlers get sockets'))).toHaveLength(1);
+    },
+  );
 
   test('with sockets still ends normally when it never reads a megabyte of input', async () => {
     withoutPipes();
@@ -251,7 +264,7 @@ describe('a script', () => {
     expect(runner.units[0]?.status).toMatchObject({ runs: 1, failures: 0 });
   });
 
-  test('runs leave no descriptor behind', async () => {
+  test('runs leave no descriptor behind', needs('/proc'), async () => {
     const { runner } = realRunner(['user=cat']);
     runner.dispatch(user('u', 1, payload('x')));
     await until('the first run', () => runner.units[0]?.status.runs === 1);

@@ -35,7 +35,7 @@ describe('a supervised handler', () => {
     expect((await run.done).exit).toBe('terminated because this node is giving up the duty');
   });
 
-  test('can open its standard streams by name', async () => {
+  test('can open its standard streams by name', needs('/proc'), async () => {
     const run = 'cat /dev/stdin; echo out > /dev/stdout; echo err > /dev/stderr';
     const { runner } = supervisedRunner([supervised('h', { run })]);
     runner.dispatch(user('u', 1, payload('in')));

@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { MAX_DIRECT_BODY_BYTES } from '../../../src/base/direct.ts';
 import { start } from '../../support/library-clusters.ts';
+import { needs } from '../../support/machine.ts';
 import { until } from '../../support/until.ts';
 
 const PATIENT = { timeoutMs: 20_000 };
@@ -14,7 +15,7 @@ async function twoNodes() {
   return { a, b };
 }
 
-describe('the direct channel on real sockets', () => {
+describe('the direct channel on real sockets', needs('127.0.0.0/8'), () => {
   it('lets a listener reply, and survives a listener that throws', async () => {
     const { a, b } = await twoNodes();
     const replies: string[] = [];

@@ -3,6 +3,7 @@ import { SERVICES_TAG } from '../../../src/api/services.ts';
 import { encodeDocument } from '../../../src/runtime/catalog/document.ts';
 import { Cluster } from '../../../src/runtime/cluster.ts';
 import type { ClusterOptions } from '../../../src/runtime/cluster-options.ts';
+import { needs } from '../../support/machine.ts';
 
 async function start(n: number, options: Partial<ClusterOptions> = {}): Promise<Cluster> {
   const bind = { ip: `127.87.154.${n}`, port: 7946 };
@@ -11,15 +12,19 @@ async function start(n: number, options: Partial<ClusterOptions> = {}): Promise<
   return cluster;
 }
 
-it('reports the missing documents of restored members as soon as the node has started', async () => {
-  const document = encodeDocument([{ id: 'api', name: 'api', port: 80, address: '', tags: [], weight: 1 }]);
-  await start(1, { tags: new Map([[SERVICES_TAG, `${document.digest}.A`]]) });
-  const before = await start(2);
-  await before.join(['127.87.154.1']);
-  await before.shutdownForRestart();
-  const after = await start(2, { resume: before.resumeState().node });
-  expect(after.services.pending()).toEqual(['n1']);
-  after.serviceReplica.restore([document]);
-  expect(after.services.pending()).toEqual([]);
-  expect(after.services.names()).toEqual(['api']);
-});
+it(
+  'reports the missing documents of restored members as soon as the node has started',
+  needs('127.0.0.0/8'),
+  async () => {
+    const document = encodeDocument([{ id: 'api', name: 'api', port: 80, address: '', tags: [], weight: 1 }]);
+    await start(1, { tags: new Map([[SERVICES_TAG, `${document.digest}.A`]]) });
+    const before = await start(2);
+    await before.join(['127.87.154.1']);
+    await before.shutdownForRestart();
+    const after = await start(2, { resume: before.resumeState().node });
+    expect(after.services.pending()).toEqual(['n1']);
+    after.serviceReplica.restore([document]);
+    expect(after.services.pending()).toEqual([]);
+    expect(after.services.names()).toEqual(['api']);
+  },
+);

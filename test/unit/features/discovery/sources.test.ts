@@ -15,6 +15,7 @@ import {
 } from '../../../../src/features/discovery/sources.ts';
 import { folderOfFile } from '../../../support/folder.ts';
 import { holdTimers } from '../../../support/held-timers.ts';
+import { alive } from '../../handlers/harness.ts';
 
 const folder = folderOfFile();
 const pipe = join(folder, 'pipe');
@@ -30,15 +31,6 @@ function fileOf(name: string, text: string): string {
   const path = join(folder, name);
   writeFileSync(path, text);
   return path;
-}
-
-/** A killed child of nobody may stay a zombie for a while; that is not running. */
-function isRunning(pid: number): boolean {
-  try {
-    return !readFileSync(`/proc/${pid}/stat`, 'utf8').includes(') Z ');
-  } catch {
-    return false;
-  }
 }
 
 describe('join sources', () => {
@@ -129,7 +121,7 @@ describe('a command source', () => {
     await timeout.expire();
     await expect(run).rejects.toThrow('the command took longer than 0.5s and was killed');
     const child = Number(readFileSync(path, 'utf8'));
-    await expect.poll(() => isRunning(child)).toBe(false);
+    await expect.poll(() => alive(child)).toBe(false);
   });
 
   it('that writes without end is killed', async () => {

@@ -1,6 +1,7 @@
 import { chmodSync, existsSync, linkSync, mkdirSync, readdirSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { describe, expect, it, vi } from 'vitest';
+import { skipWithout } from '../../../support/machine.ts';
 import { commands, host, outcomeOf, put, run, scratch, spec, text } from './samples.ts';
 
 /** `onStep` is called before each change to the disk, in the middle of each write, and during each command. */
@@ -114,6 +115,7 @@ describe.each([
   }
 
   it('at any step of a render is followed by the new file', async () => {
+    if (kind === 'replaced') skipWithout('/proc');
     expect(await render(restore(holding({ f: GOOD })), true)).toBe(kind);
     for (const state of await crashes([holding({ f: GOOD })], true)) {
       const target = restore(state);
@@ -123,6 +125,7 @@ describe.each([
   });
 
   it('at any step of a rollback, and again at any step of the recovery, loses nothing', async () => {
+    if (kind === 'replaced') skipWithout('/proc');
     for (const state of await crashes(await crashes([holding({ f: GOOD })], false), false)) {
       const target = restore(state);
       expect([await render(target, false), text(target)], JSON.stringify(state)).toEqual([

@@ -15,7 +15,7 @@ import { clusterFacts } from '../../../support/member.ts';
 import { realStores } from '../../../support/real-stores.ts';
 import { stallSync } from '../../../support/stalled-sync.ts';
 import { until } from '../../../support/until.ts';
-import { commands, host, sh, spec, withoutPolling } from './samples.ts';
+import { commands, host, REPLACED, sh, spec, withoutPolling } from './samples.ts';
 
 /** Attempts of renderers in the record that handlers have. */
 
@@ -115,7 +115,7 @@ describe('an attempt of a renderer', () => {
       cause: 'change',
       event: 'render 1 member, generation 2: +b -a',
       state: 'ok',
-      exit: expect.stringMatching(/^replaced, reload ok in \d+ms$/),
+      exit: expect.stringMatching(new RegExp(`^${REPLACED}, reload ok in \\d+ms$`)),
       duration_ms: expect.any(Number),
       stdout: 'reloaded\n',
       stderr: 'hm\n',

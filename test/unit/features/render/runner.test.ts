@@ -13,10 +13,21 @@ import { RendererRunner } from '../../../../src/features/render/runner.ts';
 import type { RendererSpec } from '../../../../src/features/render/spec.ts';
 import { SYSTEM_CLOCK } from '../../../../src/runtime/platform.ts';
 import { holdTimers } from '../../../support/held-timers.ts';
-import { needs } from '../../../support/machine.ts';
+import { has, needs } from '../../../support/machine.ts';
 import { clusterFacts } from '../../../support/member.ts';
 import { until } from '../../../support/until.ts';
-import { commands, HOSTS_TEMPLATE, host, put, scratch, sh, spec, text, withoutPolling } from './samples.ts';
+import {
+  commands,
+  HOSTS_TEMPLATE,
+  host,
+  put,
+  REPLACED,
+  scratch,
+  sh,
+  spec,
+  text,
+  withoutPolling,
+} from './samples.ts';
 
 const files = scratch();
 withoutPolling();
@@ -247,7 +258,7 @@ describe('a renderer in an agent', () => {
     }
     for (const { runner, cluster } of both) {
       cluster.members = [host('a', 2)];
-      expect(await runner.renderNow()).toMatchObject({ outcome: 'replaced' });
+      expect(await runner.renderNow()).toMatchObject({ outcome: REPLACED });
     }
     expect(text(files.path('f'))).toBe(
       '# BEGIN web\n10.0.0.2 a\n# END web\n# BEGIN api\n10.0.0.2 a\n# END api\n',
@@ -263,11 +274,11 @@ describe('a renderer in an agent', () => {
     runner.wake();
     await until(() => outcomes(runner).length === 2);
     expect(text(target)).toBe('10.0.0.2 a\n10.0.0.3 b\n');
-    expect(outcomes(runner)).toEqual(['created', 'replaced']);
+    expect(outcomes(runner)).toEqual(['created', REPLACED]);
     const told = logs.filter((line) => line.startsWith('INFO'));
     expect(told).toEqual([
       `INFO renderer 'hosts': ${target} was created (start, 1 member)`,
-      `INFO renderer 'hosts': ${target} was replaced (change, 2 members)`,
+      `INFO renderer 'hosts': ${target} was ${has('/proc') ? 'replaced' : 'written in place'} (change, 2 members)`,
     ]);
   });
 
@@ -380,7 +391,7 @@ describe('a renderer in an agent', () => {
     await until(() => outcomes(runner).length === 2);
     expect(text(target)).toBe('# v2\n');
     put(files.path('t'), '# v3\n');
-    expect(await runner.renderNow()).toMatchObject({ outcome: 'replaced' });
+    expect(await runner.renderNow()).toMatchObject({ outcome: REPLACED });
     expect(text(target)).toBe('# v3\n');
   });
 

@@ -9,6 +9,7 @@ import { compileTemplate } from '../../../../src/features/render/template/templa
 import { type RenderResult, render, type Transaction } from '../../../../src/features/render/transaction.ts';
 import { SYSTEM_CLOCK } from '../../../../src/runtime/platform.ts';
 import { folderOfTest } from '../../../support/folder.ts';
+import { has } from '../../../support/machine.ts';
 import { ALIVE_ONLY, DEFAULT_GUARDS, member } from '../policy/samples.ts';
 
 /** A directory of its own for each test of a file. */
@@ -106,3 +107,6 @@ export const put = (path: string, content: string): void => writeFileSync(path, 
 export function outcomeOf(result: RenderResult): string {
   return 'error' in result ? result.error.code : result.outcome;
 }
+
+/** The outcome of changing an existing file. Without `/proc`, the file is written in place to keep its attributes. */
+export const REPLACED = has('/proc') ? 'replaced' : 'in-place';

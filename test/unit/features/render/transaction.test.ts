@@ -20,7 +20,7 @@ import type { MemberInfo } from '../../../../src/events/event.ts';
 import type { RenderResult } from '../../../../src/features/render/transaction.ts';
 import { holdTimers } from '../../../support/held-timers.ts';
 import { has, needs } from '../../../support/machine.ts';
-import { commands, host, outcomeOf, put, run, scratch, sh, spec, text } from './samples.ts';
+import { commands, host, outcomeOf, put, REPLACED, run, scratch, sh, spec, text } from './samples.ts';
 
 const files = scratch();
 const A = host('a', 2);
@@ -46,13 +46,13 @@ describe('a render', () => {
     expect([outcomeOf(result), result.commands, statSync(target).mtimeMs]).toEqual(['unchanged', [], 1_000]);
   });
 
-  it('keeps mode and owner, and is a new file of its own', async () => {
+  it('keeps mode and owner, and is a new file of its own', needs('/proc'), async () => {
     const target = files.path('f');
     put(target, 'old');
     if (has('root')) chownSync(target, 1234, 1235);
     chmodSync(target, 0o4751);
     const before = statSync(target);
-    expect(outcomeOf(await run(spec(target), [A]))).toBe('replaced');
+    expect(outcomeOf(await run(spec(target), [A]))).toBe(REPLACED);
     const { mode, uid, gid, ino, mtimeMs } = statSync(target);
     expect([mode, uid, gid]).toEqual([before.mode, before.uid, before.gid]);
     expect(ino).not.toBe(before.ino);
@@ -64,7 +64,7 @@ describe('a render', () => {
     symlinkSync('second', target);
     symlinkSync(files.path('real'), files.path('second'));
     expect(outcomeOf(await run(spec(target), [A]))).toBe('created');
-    expect(outcomeOf(await run(spec(target), [A, B]))).toBe('replaced');
+    expect(outcomeOf(await run(spec(target), [A, B]))).toBe(REPLACED);
     expect([readlinkSync(target), lstatSync(files.path('second')).isSymbolicLink()]).toEqual([
       'second',
       true,
@@ -94,12 +94,12 @@ describe('a render', () => {
     ]);
   });
 
-  it('gives the check the staged file with the mode of the target', async () => {
+  it('gives the check the staged file with the mode of the target', needs('/proc'), async () => {
     const target = files.path('f');
     put(target, 'old');
     chmodSync(target, 0o640);
     const check = ['/bin/sh', '-c', 'test "$(stat -c %a "$0")" = 640', '{staged}'];
-    expect(outcomeOf(await run(spec(target, { commands: commands({ check }) }), [A]))).toBe('replaced');
+    expect(outcomeOf(await run(spec(target, { commands: commands({ check }) }), [A]))).toBe(REPLACED);
   });
 
   it('reloads and verifies after the swap, and reports the result of each', async () => {
@@ -172,7 +172,7 @@ describe('a render', () => {
     );
     const block = { begin: '# BEGIN x', end: '# END x', comment: '#', unique: undefined };
     const result = await run(spec(target, { block, commands: commands({ check }) }), [A]);
-    expect([outcomeOf(result), result.commands.length]).toEqual(['replaced', 2]);
+    expect([outcomeOf(result), result.commands.length]).toEqual([REPLACED, 2]);
     expect(text(target)).toBe(`# mine\n# yours\n# BEGIN x\n${FILE_OF_A}# END x\n`);
   });
 
@@ -346,7 +346,7 @@ describe('a managed block', () => {
   it('can be created empty, but an existing block is not emptied', async () => {
     const target = files.path('f');
     put(target, 'x\n');
-    expect(outcomeOf(await run(spec(target, { block }), []))).toBe('replaced');
+    expect(outcomeOf(await run(spec(target, { block }), []))).toBe(REPLACED);
     await run(spec(target, { block }), [A]);
     expect(outcomeOf(await run(spec(target, { block }), []))).toBe('ERR_RENDER_EMPTY');
   });

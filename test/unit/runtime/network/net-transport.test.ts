@@ -7,7 +7,7 @@ import { MAX_INBOUND_STREAMS, NetTransport } from '../../../../src/runtime/netwo
 import { MAX_LINGERING_STREAMS, MAX_OUTBOUND_STREAMS } from '../../../../src/runtime/network/stream-table.ts';
 import { TcpListener } from '../../../../src/runtime/network/tcp-listener.ts';
 import { unmapped } from '../../../../src/runtime/network/udp-socket.ts';
-import { loopback } from '../../../support/machine.ts';
+import { loopback, needs } from '../../../support/machine.ts';
 import { until } from '../../../support/until.ts';
 
 const IP = loopback('127.83.2.1');
@@ -93,22 +93,26 @@ describe('NetTransport: binding', () => {
     expect((await start({ ip: IP, port: first.port })).port).toBe(first.port);
   });
 
-  it('receives IPv4 and IPv6 when bound to an unspecified address, and reports IPv4 sources as IPv4', async () => {
-    for (const ip of ['0.0.0.0', '::']) {
-      const { transport, port, datagrams, inputs } = await start({ ip, port: 0 });
-      const four = await start({ ip: IP, port: 0 });
-      const six = await start({ ip: '::1', port: 0 });
-      four.transport.sendDatagram({ ip: IP, port }, Buffer.from('4'));
-      six.transport.sendDatagram({ ip: '::1', port }, Buffer.from('6'));
-      await dial(IP, port);
-      await until(() => datagrams.length === 2 && inputs.length === 1);
-      expect(datagrams.map(({ from }) => from.ip).sort()).toEqual([IP, '::1']);
-      expect(inputs[0]?.input).toMatchObject({ type: 'accepted', from: { ip: '127.0.0.1' } });
-      transport.sendDatagram({ ip: IP, port: four.port }, Buffer.from('back'));
-      transport.sendDatagram({ ip: '::1', port: six.port }, Buffer.from('back'));
-      await until(() => four.datagrams.length === 1 && six.datagrams.length === 1);
-    }
-  });
+  it(
+    'receives IPv4 and IPv6 when bound to an unspecified address, and reports IPv4 sources as IPv4',
+    needs('IPv6'),
+    async () => {
+      for (const ip of ['0.0.0.0', '::']) {
+        const { transport, port, datagrams, inputs } = await start({ ip, port: 0 });
+        const four = await start({ ip: IP, port: 0 });
+        const six = await start({ ip: '::1', port: 0 });
+        four.transport.sendDatagram({ ip: IP, port }, Buffer.from('4'));
+        six.transport.sendDatagram({ ip: '::1', port }, Buffer.from('6'));
+        await dial(IP, port);
+        await until(() => datagrams.length === 2 && inputs.length === 1);
+        expect(datagrams.map(({ from }) => from.ip).sort()).toEqual([IP, '::1']);
+        expect(inputs[0]?.input).toMatchObject({ type: 'accepted', from: { ip: '127.0.0.1' } });
+        transport.sendDatagram({ ip: IP, port: four.port }, Buffer.from('back'));
+        transport.sendDatagram({ ip: '::1', port: six.port }, Buffer.from('back'));
+        await until(() => four.datagrams.length === 1 && six.datagrams.length === 1);
+      }
+    },
+  );
 });
 
 describe('NetTransport: failures', () => {

@@ -11,10 +11,11 @@ import {
 } from '../../../../src/servers/rpc/socket-path.ts';
 import { makePrivateDirectory } from '../../../../src/system/files/files.ts';
 import { folderOfTest } from '../../../support/folder.ts';
-import { needs, OWN_GID, OWN_UID } from '../../../support/machine.ts';
+import { has, needs, OWN_GID, OWN_UID } from '../../../support/machine.ts';
 
 const uid = OWN_UID;
-const NAME = `reeve-127.0.0.1-7373-${networkNamespace()}.sock`;
+const NAMESPACE = has('/proc') ? `-${networkNamespace()}` : '';
+const NAME = `reeve-127.0.0.1-7373${NAMESPACE}.sock`;
 const owner = { rpcAddress: '127.0.0.1:7373', env: {}, uid: 1234 };
 
 let directory = '';
@@ -61,12 +62,12 @@ describe('the default socket of an agent', () => {
     [
       'named after an IPv6 address',
       { ...owner, rpcAddress: '[::1]:99' },
-      `/tmp/reeve-1234/reeve-__1-99-${networkNamespace()}.sock`,
+      `/tmp/reeve-1234/reeve-__1-99${NAMESPACE}.sock`,
     ],
     [
       'named without slashes',
       { ...owner, rpcAddress: '../../x:1' },
-      `/tmp/reeve-1234/reeve-....x-1-${networkNamespace()}.sock`,
+      `/tmp/reeve-1234/reeve-....x-1${NAMESPACE}.sock`,
     ],
     [
       'where a group can get that may use the agent of root',
@@ -163,7 +164,7 @@ describe('a client without an address', () => {
     expect(socketCandidates({ XDG_RUNTIME_DIR: directory }, uid)).not.toContain(join(directory, NAME));
   });
 
-  it('skips the socket of an agent in another network namespace', async () => {
+  it('skips the socket of an agent in another network namespace', needs('/proc'), async () => {
     const path = join(directory, NAME);
     // The kernel lists a socket under the name it was bound to; from another namespace it is not listed at all.
     await socketAt(join(directory, 'elsewhere'));

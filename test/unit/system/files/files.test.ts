@@ -108,7 +108,7 @@ describe('replacing a file', () => {
     place.close();
   });
 
-  it('reaches the same directory whatever is put in its place meanwhile', () => {
+  it('reaches the same directory whatever is put in its place meanwhile', needs('/proc'), () => {
     mkdirSync(path('d'));
     const place = locate(path('d/f'));
     renameSync(path('d'), path('moved'));
@@ -233,7 +233,7 @@ describe('a directory of the agent', () => {
     expect(['a', 'a/b', 'a/b/c'].map(modeOf)).toEqual([0o700, 0o700, 0o700]);
   });
 
-  it('that cannot be created is reported with the system error', async () => {
+  it('that cannot be created is reported with the system error', needs('/proc'), async () => {
     await expect(makePrivateDirectory('/proc/self/a/b')).rejects.toThrow('ENOENT');
     writeFileSync(path('f'), '');
     await expect(makePrivateDirectory(path('f/a'))).rejects.toThrow('not a directory');

@@ -29,7 +29,7 @@ async function holder(path: string): Promise<{ kill(): Promise<void> }> {
   };
 }
 
-describe('a lock', () => {
+describe('a lock', needs({ program: 'flock' }), () => {
   it('is held by one process at a time and leaves nothing behind', async () => {
     const held = await lock();
     expect(await lock()).toBeUndefined();

@@ -2,6 +2,7 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { signalChild, signalGroup, terminateGroup } from '../../../../src/system/programs/groups.ts';
+import { needs } from '../../../support/machine.ts';
 
 describe('a signal to a program that was started here', () => {
   it('ends it', async () => {
@@ -34,13 +35,21 @@ async function unreapedGroup(setup: string): Promise<number> {
   return group;
 }
 
-it('treats a process group as gone when only zombies remain', async () => {
-  const group = await unreapedGroup('');
-  expect(await terminateGroup(group, 600_000).gone).toBe(true);
-  expect(signalGroup(group, 0)).toBe(true);
-});
+it(
+  'treats a process group as gone when only zombies remain',
+  needs('/proc', { program: 'perl' }),
+  async () => {
+    const group = await unreapedGroup('');
+    expect(await terminateGroup(group, 600_000).gone).toBe(true);
+    expect(signalGroup(group, 0)).toBe(true);
+  },
+);
 
-it('kills a process that ignores SIGTERM after the grace period', async () => {
-  const group = await unreapedGroup('$SIG{TERM} = "IGNORE";');
-  expect(await terminateGroup(group, 20).gone).toBe(true);
-});
+it(
+  'kills a process that ignores SIGTERM after the grace period',
+  needs('/proc', { program: 'perl' }),
+  async () => {
+    const group = await unreapedGroup('$SIG{TERM} = "IGNORE";');
+    expect(await terminateGroup(group, 20).gone).toBe(true);
+  },
+);

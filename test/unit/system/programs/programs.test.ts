@@ -1,11 +1,12 @@
 import { describe, expect, it } from 'vitest';
 import { runProgram } from '../../../../src/system/programs/programs.ts';
+import { needs } from '../../../support/machine.ts';
 
 describe('a program with real pipes', () => {
   const run = (...argv: string[]) =>
     runProgram({ argv, env: process.env, timeoutMs: 20_000, keepBytes: 100, realPipes: true });
 
-  it('can open its standard streams by name', async () => {
+  it('can open its standard streams by name', needs('/proc'), async () => {
     const end = await run('/bin/sh', '-ec', 'cat /dev/stdin; echo out > /dev/stdout; echo err > /dev/stderr');
     expect(end).toEqual({
       exit: { type: 'code', code: 0 },

@@ -5,6 +5,7 @@ import { textOfBytes } from '../../../../src/base/bytes.ts';
 import type { HandlerRunner } from '../../../../src/handlers/runner.ts';
 import { folderOfTest } from '../../../support/folder.ts';
 import { holdTimers } from '../../../support/held-timers.ts';
+import { needs } from '../../../support/machine.ts';
 import { until } from '../../../support/until.ts';
 import { query, user } from '../../events/samples.ts';
 import { alive, realRunner, supervised, supervisedRunner } from '../../handlers/harness.ts';
@@ -22,6 +23,7 @@ describe('a handler line', () => {
     ['Latin-1', textOfBytes(Uint8Array.of(0xe9))],
   ])(
     'runs as /bin/sh -c LINE in a new child of the agent each time, with a tag in %s',
+    needs('/proc'),
     async (_name, role) => {
       const line = 'echo $$ $PPID $SERF_EVENT; tr "\\0" " " < /proc/$$/cmdline; true';
       const { runner, context } = realRunner([`query=${line}`]);
@@ -35,7 +37,7 @@ describe('a handler line', () => {
     },
   );
 
-  test('receives every byte of its input', async () => {
+  test('receives every byte of its input', needs('/proc'), async () => {
     const { runner, folder } = realRunner(['user=cat /dev/stdin >> DIR/got']);
     const lines = Array.from({ length: 256 }, (_, first) => Buffer.of(first, 0xc3, 0xa9, 0x0a));
     const payloads = [Buffer.from('é€😀\n'), Buffer.from('ēĂ\n'), Buffer.concat(lines)];

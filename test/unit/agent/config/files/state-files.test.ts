@@ -141,7 +141,7 @@ describe('permissions of the keyring file', () => {
   });
 });
 
-describe('the lock of a state directory', () => {
+describe('the lock of a state directory', needs({ program: 'flock' }), () => {
   const lock = (name = 'state') => lockStateDirectory(path(name), () => {});
 
   it('exists while the agent runs, and is private to its user', async () => {

@@ -56,7 +56,7 @@ describe('a configuration file', () => {
 
   it('is rejected if it is an empty pipe, so that a reload keeps the running configuration', async () => {
     const path = join(folderOfTest(), 'pipe');
-    execFileSync('mkfifo', ['-m', '600', path]);
+    execFileSync('mkfifo', [path]);
     const [source] = await readSources(CONFIG_TABLE, [path]);
     expect(source?.read).toMatchObject({ faults: [{ text: expect.stringContaining('the pipe is empty') }] });
   });

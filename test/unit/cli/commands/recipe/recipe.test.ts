@@ -7,6 +7,7 @@ import { shown } from '../../../../../src/cli/commands/recipe/show.ts';
 import { recipeDirectory } from '../../../../../src/cli/entry.ts';
 import { findRecipe, recipeNames } from '../../../../../src/cli/recipes/find.ts';
 import { cells } from '../../../../../src/cli/style.ts';
+import { needs } from '../../../../support/machine.ts';
 import { run } from '../../fake-context.ts';
 import { scratch } from '../../recipes/samples.ts';
 
@@ -113,32 +114,36 @@ describe('recipe add', () => {
     ]);
   });
 
-  it('-now notifies the agent even if there is nothing to write, and reports what was done', async () => {
-    const words = [
-      '-e',
-      "process.on('SIGHUP', () => console.log('reloads')); console.log('up'); setInterval(() => undefined, 1e6)",
-      'run',
-      `-config-dir=${files.path('conf')}`,
-    ];
-    await add();
-    const agent = spawn(process.execPath, words, { stdio: ['ignore', 'pipe', 'ignore'] });
-    try {
-      await once(agent.stdout, 'data');
-      const told = once(agent.stdout, 'data');
-      const { code, stdout } = await add('-now');
-      expect(code).toBe(0);
-      expect(stdout).toMatch(
-        /nothing was written\.\n\nRan: kill -HUP \d+\n {6}\(check the status with 'reeve render -list'/,
-      );
-      expect(String(await told)).toBe('reloads\n');
-      expect(stdout).not.toContain('Next:');
-      const useless = await add('-now', '-target', files.path('none/hosts'));
-      expect(useless.code).toBe(1);
-      expect(useless.stderr).toMatch(/^hosts does not work yet: the directory \S+ does not exist\.$/m);
-    } finally {
-      agent.kill();
-    }
-  });
+  it(
+    '-now notifies the agent even if there is nothing to write, and reports what was done',
+    needs('/proc'),
+    async () => {
+      const words = [
+        '-e',
+        "process.on('SIGHUP', () => console.log('reloads')); console.log('up'); setInterval(() => undefined, 1e6)",
+        'run',
+        `-config-dir=${files.path('conf')}`,
+      ];
+      await add();
+      const agent = spawn(process.execPath, words, { stdio: ['ignore', 'pipe', 'ignore'] });
+      try {
+        await once(agent.stdout, 'data');
+        const told = once(agent.stdout, 'data');
+        const { code, stdout } = await add('-now');
+        expect(code).toBe(0);
+        expect(stdout).toMatch(
+          /nothing was written\.\n\nRan: kill -HUP \d+\n {6}\(check the status with 'reeve render -list'/,
+        );
+        expect(String(await told)).toBe('reloads\n');
+        expect(stdout).not.toContain('Next:');
+        const useless = await add('-now', '-target', files.path('none/hosts'));
+        expect(useless.code).toBe(1);
+        expect(useless.stderr).toMatch(/^hosts does not work yet: the directory \S+ does not exist\.$/m);
+      } finally {
+        agent.kill();
+      }
+    },
+  );
 
   it('refuses to write over an edited file, and does so by force', async () => {
     await add();
@@ -332,7 +337,7 @@ describe('recipe list, show, test and remove', () => {
     expect(files.text('hosts')).toBe('127.0.0.1 localhost\n');
   });
 
-  it('remove -clean says that an agent that runs would put the block back', async () => {
+  it('remove -clean says that an agent that runs would put the block back', needs('/proc'), async () => {
     await add();
     files.put('hosts', '# BEGIN reeve hosts\n10.0.0.1\ta\n# END reeve hosts\n');
     const pid = await startFakeAgent();
@@ -342,20 +347,24 @@ describe('recipe list, show, test and remove', () => {
     );
   });
 
-  it("remove keeps a duty's script only if a running agent needs it for duty-lost", async () => {
-    const addAndRemove = async (): Promise<string> => {
-      expect((await run(['recipe', 'add', 'address', '-set', 'address=192.0.2.10/32', ...conf()])).code).toBe(
-        0,
-      );
-      return (await run(['recipe', 'remove', 'address', ...conf()])).stdout;
-    };
-    await addAndRemove();
-    expect(readdirSync(files.path('conf'))).toEqual([]);
-    await startFakeAgent();
-    await addAndRemove();
-    expect(readdirSync(files.path('conf'))).toEqual(['address.sh']);
-    expect(await addAndRemove()).toContain('address.sh stays');
-  });
+  it(
+    "remove keeps a duty's script only if a running agent needs it for duty-lost",
+    needs('/proc'),
+    async () => {
+      const addAndRemove = async (): Promise<string> => {
+        expect(
+          (await run(['recipe', 'add', 'address', '-set', 'address=192.0.2.10/32', ...conf()])).code,
+        ).toBe(0);
+        return (await run(['recipe', 'remove', 'address', ...conf()])).stdout;
+      };
+      await addAndRemove();
+      expect(readdirSync(files.path('conf'))).toEqual([]);
+      await startFakeAgent();
+      await addAndRemove();
+      expect(readdirSync(files.path('conf'))).toEqual(['address.sh']);
+      expect(await addAndRemove()).toContain('address.sh stays');
+    },
+  );
 });
 
 async function startFakeAgent(): Promise<number | undefined> {

@@ -15,6 +15,7 @@ import { RpcClient } from '../../../../../src/servers/rpc/client/client.ts';
 import { systemctl } from '../../../../../src/system/systemd/systemctl.ts';
 import { sleep } from '../../../../../src/system/timers.ts';
 import { folderOfTest } from '../../../../support/folder.ts';
+import { skipWithout } from '../../../../support/machine.ts';
 import { member, type Outcome, run } from '../../fake-context.ts';
 
 const PORT = 7946;
@@ -119,6 +120,7 @@ export class FakeHost {
 
   /** An idle process stands in for the agent, because the commands read its entries in /proc. */
   async startAgent({ flags = [] as string[], isUnit = false } = {}): Promise<void> {
+    skipWithout('/proc');
     const child = spawn('/bin/sh', ['-c', 'echo; read line'], { env: {} });
     onTestFinished(() => void child.kill());
     await once(child.stdout, 'data');

@@ -1,6 +1,6 @@
 import { statSync } from 'node:fs';
 import { Readable } from 'node:stream';
-import { describe, expect, it, vi } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { systemHost } from '../../../../../src/agent/config/host.ts';
 import { decodeBase64, encodeBase64 } from '../../../../../src/base/base64.ts';
 import { decodeToken, encodeToken } from '../../../../../src/cli/join-token.ts';
@@ -27,6 +27,14 @@ const JOINED = "Joined the cluster as 'web1'. It has 2 live members.";
 const SAVED_PEERS = { peers: [{ name: 'seed', address: { ip: SEED } }] };
 
 describe('init', () => {
+  it('leaves no lock file on a system without flock', async () => {
+    const host = new FakeHost();
+    vi.stubEnv('PATH', host.directory);
+    onTestFinished(() => void vi.unstubAllEnvs());
+    await host.succeed('init');
+    expect(Object.keys(host.files())).toEqual(['agent.json', 'cluster.json', 'keyring']);
+  });
+
   it('writes a private 256-bit key on a new host, and prints the start command', async () => {
     const host = new FakeHost();
     const output = await host.succeed('init', '-tag', 'role=lb');
@@ -46,7 +54,7 @@ describe('init', () => {
     expect(host.json('cluster.json')).toEqual({ keyring_file: host.path('keyring') });
   });
 
-  it('writes only one key if it runs twice at the same time', async () => {
+  it('writes only one key if it runs twice at the same time', needs({ program: 'flock' }), async () => {
     const host = new FakeHost();
     const outputs = await Promise.all([host.succeed('init'), host.succeed('init')]);
     expect(outputs.map((text) => text.split('\n')[0]).sort()).toEqual([

@@ -204,7 +204,7 @@ describe('signed requests', needs({ program: 'ssh-keygen' }), () => {
       ['indentation', (text) => `\n${text.replace(/^/gm, '  ')}`],
       ['spaces for line breaks', (text) => text.replaceAll('\n', ' ')],
       ['escaped line breaks', (text) => JSON.stringify(text)],
-    ])('signs with a private key that was saved with %s', async (_form, saved) => {
+    ])('signs with a private key that was saved with %s', needs('/dev/fd'), async (_form, saved) => {
       const key = join(folderOfTest(), 'key');
       writeFileSync(key, saved(readFileSync(alice.path, 'utf8')), { mode: 0o600 });
       expect(await verify(await signRequest(REQUEST, { key, env: SSH_ENV }))).toEqual(ALICE);
@@ -218,7 +218,7 @@ describe('signed requests', needs({ program: 'ssh-keygen' }), () => {
       await expect(signRequest(REQUEST, { key, env: SSH_ENV })).rejects.toThrow('the file is damaged');
     });
 
-    it('asks for the passphrase of an encrypted key', async () => {
+    it('asks for the passphrase of an encrypted key', needs('/dev/fd'), async () => {
       const key = createSshKey(folder, 'encrypted', '-N', 'open sesame', '-a', '1');
       await expect(signRequest(REQUEST, { key: key.path, env: SSH_ENV })).rejects.toThrow('ssh-add');
       const askpass = join(folder, 'askpass');

@@ -7,7 +7,19 @@ import { type RenderResult, render } from '../../../../../src/features/render/tr
 import { SYSTEM_CLOCK } from '../../../../../src/runtime/platform.ts';
 import { setWritable } from '../../../../support/host/read-only.ts';
 import { has, needs } from '../../../../support/machine.ts';
-import { commands, HOSTS_TEMPLATE, host, outcomeOf, put, run, scratch, sh, spec, text } from '../samples.ts';
+import {
+  commands,
+  HOSTS_TEMPLATE,
+  host,
+  outcomeOf,
+  put,
+  REPLACED,
+  run,
+  scratch,
+  sh,
+  spec,
+  text,
+} from '../samples.ts';
 
 /** What a file has besides its content, and where it may not be replaced. */
 
@@ -27,25 +39,29 @@ describe('the swap of a file', () => {
     execFileSync('setfattr', ['-n', 'user.reeve', '-v', 'x', target]);
     execFileSync('setfattr', ['-n', 'user.origin', '-v', 'packaged by hand', target]);
     const result = await run(spec(target, more), [host('a', 2)]);
-    expect(outcomeOf(result)).toBe('commands' in more ? 'ERR_RENDER_ROLLED_BACK' : 'replaced');
+    expect(outcomeOf(result)).toBe('commands' in more ? 'ERR_RENDER_ROLLED_BACK' : REPLACED);
     expect(result.notes).toEqual([]);
     expect(attributesOf(target)).toBe('packaged by handx');
   });
 
-  it('keeps owner, group and mode, also through a roll-back; a check sees the new version with them', async () => {
-    const target = files.path('f');
-    put(target, 'old\n');
-    if (has('root')) chownSync(target, 4_321, 4_322);
-    chmodSync(target, 0o2640);
-    const { uid, gid, mode } = statSync(target);
-    const check = sh('stat -c "%u %g %a" "$REEVE_STAGED"');
-    const failing = commands({ check, verify: ['false'] });
-    const back = await run(spec(target, { commands: failing }), [host('a', 2)]);
-    expect(back.commands[0]?.stdout).toBe(`${uid} ${gid} ${(mode & 0o7777).toString(8)}\n`);
-    expect(statSync(target)).toMatchObject({ uid, gid, mode });
-    expect(outcomeOf(await run(spec(target), [host('a', 2)]))).toBe('replaced');
-    expect(statSync(target)).toMatchObject({ uid, gid, mode });
-  });
+  it(
+    'keeps owner, group and mode, also through a roll-back; a check sees the new version with them',
+    needs('/proc'),
+    async () => {
+      const target = files.path('f');
+      put(target, 'old\n');
+      if (has('root')) chownSync(target, 4_321, 4_322);
+      chmodSync(target, 0o2640);
+      const { uid, gid, mode } = statSync(target);
+      const check = sh('stat -c "%u %g %a" "$REEVE_STAGED"');
+      const failing = commands({ check, verify: ['false'] });
+      const back = await run(spec(target, { commands: failing }), [host('a', 2)]);
+      expect(back.commands[0]?.stdout).toBe(`${uid} ${gid} ${(mode & 0o7777).toString(8)}\n`);
+      expect(statSync(target)).toMatchObject({ uid, gid, mode });
+      expect(outcomeOf(await run(spec(target), [host('a', 2)]))).toBe(REPLACED);
+      expect(statSync(target)).toMatchObject({ uid, gid, mode });
+    },
+  );
 });
 
 describe('a file that a sandbox has made read-only again', () => {

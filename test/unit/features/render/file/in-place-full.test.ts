@@ -4,6 +4,7 @@ import { dirname } from 'node:path';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { recover, writeInPlace } from '../../../../../src/features/render/file/in-place.ts';
 import { openTarget } from '../../../../../src/features/render/file/target.ts';
+import { needs } from '../../../../support/machine.ts';
 import { put, scratch, text } from '../samples.ts';
 
 const files = scratch();
@@ -23,7 +24,7 @@ async function limitTarget(room: number): Promise<void> {
   onTestFinished(() => spy.mockRestore());
 }
 
-describe('a write in place on a full disk', () => {
+describe('a write in place on a full disk', needs('/proc'), () => {
   it('is undone and leaves nothing behind', async () => {
     const paths = await openTarget(files.path('f'));
     put(paths.file, BEFORE.toString());

@@ -15,7 +15,7 @@ import { describe, expect, it, vi } from 'vitest';
 import type { RpcAddress } from '../../../../../src/servers/rpc/protocol.ts';
 import { RpcServer } from '../../../../../src/servers/rpc/server/server.ts';
 import { folderOfFile } from '../../../../support/folder.ts';
-import { FOREIGN_UID, needs } from '../../../../support/machine.ts';
+import { FOREIGN_UID, has, needs } from '../../../../support/machine.ts';
 import { member } from '../../../../support/member.ts';
 import { until } from '../../../../support/until.ts';
 import { FakeBackend } from '../fake-backend.ts';
@@ -150,7 +150,7 @@ describe('listening', () => {
     });
     await expect(listen([{ path: join(folder, 'x'.repeat(120)) }])).rejects.toMatchObject({
       code: 'ERR_RPC_LISTEN',
-      message: expect.stringContaining('longer than 107 bytes'),
+      message: expect.stringContaining(`longer than ${has('Linux') ? 107 : 103} bytes`),
     });
   });
 
