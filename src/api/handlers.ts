@@ -89,6 +89,18 @@ export type HandlerRecord = s.Infer<typeof HANDLER_RECORD>;
 export const OUTCOME_RECORD = s.object({ ok: s.flag, exit: s.text, stdout: s.text, stderr: s.text });
 export type OutcomeRecord = s.Infer<typeof OUTCOME_RECORD>;
 
+/** The result of `reeve handlers sync`. The lists hold the names of members. */
+export const HANDLER_SYNC_RECORD = s.object({
+  removed: s.texts,
+  live: s.texts,
+  /** False if the runs were still queued or running after a minute. They continue. */
+  finished: s.flag,
+  failed: s.texts,
+  /** What `reeve health` still reports about the handler's members. */
+  problems: s.texts,
+});
+export type HandlerSyncRecord = s.Infer<typeof HANDLER_SYNC_RECORD>;
+
 export const HANDLER_TEST_REQUEST = s.request({
   name: s.text,
   /**
@@ -129,6 +141,19 @@ const PROGRAM = /^(?:\w+=[\w.,:/@%+-]*\s+)*(?:[\w.-]*\/)*([\w.-]{1,64})(?:\s|$)/
 export function shownHandler(name: string): string {
   if (/^[\w.-]{1,64}$/.test(name)) return name;
   return PROGRAM.exec(name.replace(FILTER, '').trim())?.[1] ?? 'script';
+}
+
+/** Returns a unique name for each handler that is safe to show. The `handlers` commands accept these names. */
+export function shortNames(handlers: readonly Pick<HandlerRecord, 'name' | 'kind'>[]): readonly string[] {
+  const isNamed = (kind: string): boolean => kind !== 'script' && kind !== 'module';
+  const counts = new Map(handlers.filter(({ kind }) => isNamed(kind)).map(({ name }) => [name, 1]));
+  return handlers.map(({ name, kind }) => {
+    if (isNamed(kind)) return name;
+    const shown = shownHandler(name);
+    const count = (counts.get(shown) ?? 0) + 1;
+    counts.set(shown, count);
+    return count === 1 ? shown : `${shown} (${count})`;
+  });
 }
 
 /** Advice for the operator while a handler or renderer waits for its first state sync with the cluster. */

@@ -2,6 +2,7 @@ import { CHECK_RECORD } from './checks.ts';
 import { DUTY_ANSWER, DUTY_LIST } from './duties.ts';
 import {
   HANDLER_RECORD,
+  HANDLER_SYNC_RECORD,
   HANDLER_TEST_RECORD,
   HANDLER_TEST_REQUEST,
   OUTCOME_RECORD,
@@ -164,6 +165,12 @@ export const OPERATIONS = {
   'handler-rerun': {
     request: s.request({ name: s.text, run: s.count }),
     reply: OUTCOME_RECORD,
+    access: 'never',
+    isSlow: true,
+  },
+  'handler-sync': {
+    request: s.request({ name: s.text }),
+    reply: HANDLER_SYNC_RECORD,
     access: 'never',
     isSlow: true,
   },

@@ -1,5 +1,5 @@
 import { CHECK_KINDS, type CheckRecord } from './checks.ts';
-import { type HandlerRecord, shownHandler } from './handlers.ts';
+import { type HandlerRecord, shortNames } from './handlers.ts';
 import { ROLLOUT, type RunStatus, SUMMARY_FIELDS, TARGET_RECORD } from './jobs.ts';
 import { LEFT_OUT, type RendererRecord } from './renderers.ts';
 import * as s from './schema.ts';
@@ -105,7 +105,7 @@ function redactChecks(checks: readonly CheckRecord[]): readonly PublicCheckStatu
 }
 
 export function redactHandlers(handlers: readonly HandlerRecord[]): readonly PublicHandlerStatus[] {
-  const names = namesOf(handlers);
+  const names = shortNames(handlers);
   return handlers.map(({ kind, state, queued, runs, failures, dropped, holds, last }, index) => ({
     name: names[index] ?? '',
     kind,
@@ -124,17 +124,6 @@ export function redactHandlers(handlers: readonly HandlerRecord[]): readonly Pub
             ...(last.duration_ms !== undefined && { duration_ms: last.duration_ms }),
           },
   }));
-}
-
-/** Returns unique handler names that are safe to show. For an `event_handlers` entry, only the program is shown. */
-function namesOf(handlers: readonly HandlerRecord[]): readonly string[] {
-  const names: string[] = [];
-  for (const { name, kind } of handlers) {
-    const shown = kind === 'script' || kind === 'module' ? shownHandler(name) : name;
-    const others = names.filter((other) => other.replace(/ \(\d+\)$/, '') === shown).length;
-    names.push(others === 0 ? shown : `${shown} (${others + 1})`);
-  }
-  return names;
 }
 
 export function redactRenderers(renderers: readonly RendererRecord[]): readonly PublicRendererStatus[] {

@@ -38,6 +38,13 @@ export class Ring<T> {
     return item;
   }
 
+  /** Empties the buffer, and returns its entries, oldest first. */
+  takeAll(): T[] {
+    const items = this.#items.splice(0).slice(this.#taken);
+    this.#taken = 0;
+    return items;
+  }
+
   /** Iterates from the oldest entry to the newest. */
   [Symbol.iterator](): Iterator<T> {
     return this.#items.slice(this.#taken)[Symbol.iterator]();

@@ -1,6 +1,15 @@
 import { byName } from '../base/text.ts';
 import type { MemberInfo } from './event.ts';
 
+/** What a node knows about a member that it has not seen since its start. */
+export interface AbsenceEvidence {
+  /** True if the member is known to have left or been removed. */
+  readonly hasLeft: boolean;
+  /** True if a removal, or a peer that kept running, shows that the member is not merely slow to start. */
+  readonly isConfirmed: boolean;
+  readonly isExpected: boolean;
+}
+
 interface Source {
   members(): readonly MemberInfo[];
   expectedBack(): readonly MemberInfo[];

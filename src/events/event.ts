@@ -60,6 +60,8 @@ export type MemberEventType = (typeof MEMBER_EVENT_TYPES)[number];
 export interface MemberEvent {
   readonly type: MemberEventType;
   readonly members: readonly MemberInfo[];
+  /** Present only if the agent added the event to bring a handler up to date. Event streams never have such events. */
+  readonly catchUp?: true;
 }
 
 /**

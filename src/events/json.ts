@@ -24,7 +24,7 @@ interface MessageJson extends PayloadJson {
 
 /** An event as plain data, in the form that persistent handlers receive. */
 export type EventJson =
-  | { readonly event: MemberEventType; readonly members: readonly MemberJson[] }
+  | { readonly event: MemberEventType; readonly members: readonly MemberJson[]; readonly catch_up?: boolean }
   | (MessageJson & { readonly event: 'user'; readonly stale?: boolean })
   | (MessageJson & { readonly event: 'query'; readonly source: string; readonly timeout_ms: number });
 
@@ -62,7 +62,11 @@ export function eventJson(event: ClusterEvent): EventJson {
         ...payloadJson(event.payload),
       };
     default:
-      return { event: event.type, members: event.members.map(memberJson) };
+      return {
+        event: event.type,
+        members: event.members.map(memberJson),
+        ...(event.catchUp && { catch_up: true }),
+      };
   }
 }
 

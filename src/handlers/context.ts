@@ -2,11 +2,13 @@ import type { Random } from '../base/random.ts';
 import type { LoopContext } from '../features/policy/loop.ts';
 import type { Clock } from '../system/platform/clock.ts';
 import type { ProgramSelf } from '../system/scripts/environment.ts';
+import type { ClusterView } from './core/types.ts';
 
 /** The agent services that handlers depend on. */
 export interface HandlerContext extends LoopContext {
   readonly clock: Clock;
   readonly random: Random;
+  readonly view: ClusterView;
   self(): ProgramSelf;
   /** Answers the query with this id. Throws a CodedError with Serf's error messages (agent.md 4.4). */
   respond(queryId: number, payload: Uint8Array): void;

@@ -1,6 +1,4 @@
 import { join } from 'node:path';
-import { ALL_FAILING_STEP, type HandlerRecord, SETTLING_STEP, shownHandler } from '../api/handlers.ts';
-import type { HealthProblem } from '../api/health.ts';
 import type { Feature } from '../features/feature.ts';
 import { watchCatalog } from '../features/host/catalog-changes.ts';
 import { type ClusterFactsConfig, steadyFacts } from '../features/host/cluster-facts.ts';
@@ -9,17 +7,22 @@ import type { FeatureHost } from '../features/host/host.ts';
 import type { Renderers } from '../features/render/feature.ts';
 import { withoutRefusalPrefix } from '../serf/queries/answer.ts';
 import { oneLine } from '../system/log/log-rate-limit.ts';
+import type { RecordStore } from '../system/platform/record-file.ts';
 import { RunHistory } from '../system/scripts/history.ts';
 import { carriedRuns, runFile } from '../system/scripts/history-file.ts';
 import { sandboxHints } from '../system/scripts/sandbox.ts';
+import { clusterView, isLive } from './cluster-view.ts';
+import type { HandlerParts } from './handler.ts';
 import { HandlerOperations, type JobNames } from './operations.ts';
+import { handlerProblems } from './problems.ts';
 import { HandlerRestart } from './restart.ts';
 import { HandlerRunner } from './runner.ts';
+import { memberFile, type SavedMember, workJson, workOfJson } from './saved.ts';
 import type { HandlerSpec } from './spec.ts';
 import type { SupervisedSpec } from './supervised.ts';
-import type { UnitParts } from './unit.ts';
 
 const HISTORY_NAME = 'handler-runs.jsonl';
+const MEMBERS_NAME = 'handler-members.jsonl';
 
 type HandlersConfig = ClusterFactsConfig &
   JobNames & {
@@ -42,7 +45,7 @@ export function handlersFeature(
     warn: (text) => log.write('WARN', 'agent', text),
   });
   const held = stores.carry('handlers', () => restart.save());
-  if (stores.isRestarted) restart.resume(held, cluster.members());
+  if (stores.isRestarted) restart.resume(held, cluster.members().filter(isLive));
   const wakeEarly = (): void => {
     restart.wakeEarly();
     renderers.wakeEarly();
@@ -54,6 +57,7 @@ export function handlersFeature(
       handlers: () => operations.list(),
       'handler-log': ({ name, limit }) => operations.runs(name, limit),
       'handler-rerun': ({ name, run }) => operations.rerun(name, run),
+      'handler-sync': ({ name }) => operations.sync(name),
       'handler-test': (request) => operations.test(request),
       approve({ name }) {
         operations.approve(name);
@@ -64,7 +68,11 @@ export function handlersFeature(
     prepareRestart: () => restart.drain(),
     cancelRestart: () => restart.cancel(),
     reload: (config) => runner.replace(config.handlers, config.supervised),
-    problems: () => handlerProblems(operations.list()),
+    problems: () =>
+      handlerProblems(
+        operations.list(),
+        runner.handlers.map((one) => runner.members.outstanding(one)),
+      ),
     stop() {
       stopWatching();
       stopWatchingSettings?.();
@@ -73,16 +81,21 @@ export function handlersFeature(
   } satisfies Feature<HandlersConfig>;
 }
 
-/** Starts the handlers. Loads their run history if there is a state directory. */
+/** Starts the handlers. Loads their runs and members if there is a state directory. The simulator passes the optional parts. */
 export function startHandlers(
   host: FeatureHost<HandlersConfig>,
-  runProgram?: UnitParts['runProgram'],
+  runProgram?: HandlerParts['runProgram'],
+  memberStore?: RecordStore<SavedMember>,
 ): HandlerRunner {
-  const { env, cluster, log, metrics, config, history } = host;
+  const { env, cluster, log, metrics, config, history, stores } = host;
   const { handlers, supervised, values } = config();
   const { state_dir: stateDir, handler_timeout: timeoutMs } = values;
   const warn = (text: string): void => log.write('WARN', 'agent', text);
-  return new HandlerRunner({
+  const carried = workOfJson(stores.carry('handler-work', () => workJson(runner.members.handOver())));
+  const runner: HandlerRunner = new HandlerRunner({
+    carried,
+    adopted: stores.isRestarted && carried === undefined ? cluster.members().filter(isLive) : undefined,
+    memberStore: stateDir === '' ? memberStore : memberFile(join(stateDir, MEMBERS_NAME), stores, warn),
     handlers,
     supervised,
     runProgram,
@@ -91,14 +104,15 @@ export function startHandlers(
       clock: host.clock,
       store:
         stateDir === ''
-          ? carriedRuns(HISTORY_NAME, host.stores)
-          : runFile(join(stateDir, HISTORY_NAME), host.stores, warn),
+          ? carriedRuns(HISTORY_NAME, stores)
+          : runFile(join(stateDir, HISTORY_NAME), stores, warn),
       onOver: (run) => history.run(run),
       explain: sandboxHints(env, warn),
     }),
     context: {
       clock: host.clock,
       random: host.random,
+      view: clusterView(host),
       self: () => cluster.localMember(),
       facts: () => steadyFacts(host),
       respond: (queryId, payload) => {
@@ -116,26 +130,5 @@ export function startHandlers(
       memory: new GuardStateFile(host, 'handler'),
     },
   });
-}
-
-/** Reports each handler that is blocked by a guard, and each handler whose last run failed. */
-export function handlerProblems(handlers: readonly HandlerRecord[]): readonly HealthProblem[] {
-  return handlers.flatMap(({ name, kind, holds, last, warnings = [] }): HealthProblem[] => {
-    const common = { what: 'handler', severity: 'warning' } as const;
-    // Scripts and modules from `event_handlers` have no name, so the command is shown instead.
-    const isNamed = kind !== 'script' && kind !== 'module';
-    const who = `handler '${isNamed ? name : shownHandler(name)}'`;
-    const [hold] = holds;
-    if (hold !== undefined) {
-      const next = hold.startsWith('settle:')
-        ? SETTLING_STEP
-        : "see 'reeve handlers', then approve the held change";
-      return [{ ...common, text: `${who} is held: ${hold}`, next }];
-    }
-    if (last?.state !== 'failed') {
-      return warnings.map((text) => ({ ...common, text: `${who}: ${text}`, next: ALL_FAILING_STEP }));
-    }
-    const next = isNamed ? `see 'reeve handlers log ${name}'` : "see 'reeve handlers'";
-    return [{ ...common, text: `the last run of ${who} failed`, next }];
-  });
+  return runner;
 }

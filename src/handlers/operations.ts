@@ -1,9 +1,11 @@
-import type {
-  HandlerRecord,
-  HandlerTestRecord,
-  HandlerTestRequest,
-  OutcomeRecord,
-  RunRecord,
+import {
+  type HandlerRecord,
+  type HandlerSyncRecord,
+  type HandlerTestRecord,
+  type HandlerTestRequest,
+  type OutcomeRecord,
+  type RunRecord,
+  shortNames,
 } from '../api/handlers.ts';
 import { asBuffer } from '../base/bytes.ts';
 import { CodedError } from '../base/errors.ts';
@@ -12,10 +14,15 @@ import { type ClusterEvent, MEMBER_EVENT_TYPES } from '../events/event.ts';
 import type { FeatureHost } from '../features/host/host.ts';
 import type { Renderers } from '../features/render/feature.ts';
 import { oneLine } from '../system/log/log-rate-limit.ts';
+import { within } from '../system/platform/clock.ts';
 import type { RunOutcome } from '../system/scripts/outcome.ts';
+import { LATE_MS } from './core/ledger.ts';
+import { isPresence } from './core/types.ts';
+import type { Handler } from './handler.ts';
 import { eventOfJson } from './input/event-json.ts';
-import { eventOfRecord, type HandlerRunner } from './runner.ts';
-import type { HandlerUnit } from './unit.ts';
+import { selectEvent } from './input/selection.ts';
+import { memberProblems } from './problems.ts';
+import { eventOfRecord, type HandlerRunner, hasQueue } from './runner.ts';
 
 export interface JobNames {
   /** The configured jobs. An error message points out that a name belongs to a job. */
@@ -39,55 +46,93 @@ export class HandlerOperations {
 
   list(): readonly HandlerRecord[] {
     const { runner } = this.#parts;
-    return runner.units.map((unit) => ({
-      name: unit.spec.name,
-      kind: unit.spec.kind,
-      command: unit.spec.shown,
-      ...unit.status,
-      last: withoutContent(runner.history.last(unit.spec.name)),
-    }));
+    return runner.handlers.map((handler) => {
+      const { spec, status } = handler;
+      const held = runner.members.held(handler);
+      return {
+        name: spec.name,
+        kind: spec.kind,
+        command: spec.shown,
+        ...status,
+        state: held > 0 && status.state === 'idle' ? 'waiting' : status.state,
+        queued: status.queued + held,
+        last: withoutContent(runner.history.last(spec.name)),
+      };
+    });
   }
 
   runs(name: string, limit: number): readonly RunRecord[] {
     const { runner, renderers } = this.#parts;
     const { history } = runner;
     // Handlers, renderers, checks and jobs may have the same name, so look up the runs of all kinds.
-    const kinds = [undefined, 'renderer', 'check', 'job'] as const;
-    const runs = kinds.flatMap((kind) => history.of(name, kind)).sort((a, b) => b.id - a.id);
+    const others = (['renderer', 'check', 'job'] as const).flatMap((kind) => history.of(name, kind));
+    const runs = [...history.of(this.#lookUp(name)?.spec.name ?? name), ...others].sort(
+      (a, b) => b.id - a.id,
+    );
     // The runs of a handler that is no longer configured can still be read.
     if (runs.length === 0 && !renderers.has(name)) this.#find(name);
     return limit === 0 ? runs : runs.slice(0, limit);
   }
 
   async rerun(name: string, run: number): Promise<OutcomeRecord> {
-    const unit = this.#find(name);
-    const event = this.#eventToRepeat(unit, run);
-    this.#note(`Handler '${unit.spec.name}' is being rerun at a client's request`);
-    const outcome = await unit.again(event, 'rerun');
+    const handler = this.#find(name);
+    const event = this.#eventToRepeat(handler, run);
+    this.#note(`Handler '${handler.spec.name}' is being rerun at a client's request`);
+    const outcome = await this.#parts.runner.again(handler, event, 'rerun');
     if (outcome !== undefined) return outcomeRecord(outcome);
-    const why = unit.status.holds.join('; ');
+    const why = handler.status.holds.join('; ');
     throw refused(
       why === ''
-        ? `Handler '${unit.spec.name}' did not run: the agent is stopping, or the queue of the handler is full`
-        : `Handler '${unit.spec.name}' is held back (${why}); to override the hold and run the handler once, use 'reeve handlers approve ${unit.spec.name}'`,
+        ? `Handler '${handler.spec.name}' did not run: the agent is stopping, or the queue of the handler is full`
+        : `Handler '${handler.spec.name}' is held back (${why}); to override the hold and run the handler once, use 'reeve handlers approve ${handler.spec.name}'`,
     );
   }
 
+  async sync(name: string): Promise<HandlerSyncRecord> {
+    const { runner, clock } = this.#parts;
+    const handler = this.#find(name);
+    if (!hasQueue(handler))
+      throw refused(
+        `Handler '${name}' gets all members on every run, so there is nothing to sync; use 'reeve handlers rerun ${name}'`,
+      );
+    if (handler.spec.filters.every(({ type }) => type === 'user' || type === 'query'))
+      throw refused(`Handler '${name}' takes no member events, so there is nothing to sync`);
+    this.#note(`Handler '${handler.spec.name}' is being synced at a client's request`);
+    const short = this.#shortNames()[runner.handlers.indexOf(handler)] ?? name;
+    const { notices, finished } = runner.members.sync(handler);
+    const isFinished = (await within(clock, LATE_MS, finished)) ?? false;
+    const outstanding = runner.members.outstanding(handler);
+    const names = (isLive: boolean): string[] =>
+      notices.filter(({ type }) => isPresence(type) === isLive).map(({ member }) => member.name);
+    return {
+      removed: names(false),
+      live: names(true),
+      finished: isFinished,
+      failed: outstanding.failed,
+      problems: memberProblems(short, outstanding).map(({ text, next }) => `${text}; ${next}`),
+    };
+  }
+
   async test(request: HandlerTestRequest): Promise<HandlerTestRecord> {
-    const unit = this.#find(request.name);
-    const event = this.#eventOf(unit, request);
-    const dryRun = unit.dryRun(event);
+    const handler = this.#find(request.name);
+    const event = this.#eventOf(handler, request);
+    const dryRun = handler.dryRun(event);
     let executed: OutcomeRecord | null = null;
-    if (request.execute && (dryRun.runs || unit.spec.kind === 'state')) {
-      this.#note(`Handler '${unit.spec.name}' is being tested at a client's request`);
-      const outcome = await unit.again(event, 'test');
+    if (request.execute && (dryRun.runs || handler.spec.kind === 'state')) {
+      this.#note(`Handler '${handler.spec.name}' is being tested at a client's request`);
+      const { runner, nodeName } = this.#parts;
+      const selected =
+        event && hasQueue(handler)
+          ? selectEvent(handler.spec.filters, handler.spec.members, event, nodeName)
+          : event;
+      const outcome = await runner.again(handler, selected, 'test');
       executed = outcome === undefined ? null : outcomeRecord(outcome);
     }
     return {
-      handler: unit.spec.name,
+      handler: handler.spec.name,
       verdict: dryRun.verdict,
       would_run: dryRun.runs,
-      command: unit.spec.shown,
+      command: handler.spec.shown,
       environment: dryRun.environment,
       stdin: textOf(dryRun.input),
       executed,
@@ -95,8 +140,8 @@ export class HandlerOperations {
   }
 
   approve(name: string): void {
-    const unit = this.#parts.runner.units.find((known) => known.spec.name === name);
-    const approved = unit === undefined ? this.#parts.renderers.approve(name) : unit.approve?.();
+    const handler = this.#parts.runner.handlers.find((known) => known.spec.name === name);
+    const approved = handler === undefined ? this.#parts.renderers.approve(name) : handler.approve?.();
     if (approved === undefined) this.#find(name);
     if (approved !== true) throw refused(`'${name}' is not held, so there is nothing to approve`);
     this.#note(`'${name}' was approved to run once`);
@@ -106,10 +151,19 @@ export class HandlerOperations {
     this.#parts.log.write('INFO', 'agent', oneLine(text));
   }
 
-  #find(name: string): HandlerUnit {
-    const { units } = this.#parts.runner;
-    const unit = units.find((known) => known.spec.name === name);
-    if (unit !== undefined) return unit;
+  #shortNames(): readonly string[] {
+    return shortNames(this.#parts.runner.handlers.map(({ spec }) => spec));
+  }
+
+  #lookUp(name: string): Handler | undefined {
+    const { handlers } = this.#parts.runner;
+    return handlers.find(({ spec }) => spec.name === name) ?? handlers[this.#shortNames().indexOf(name)];
+  }
+
+  #find(name: string): Handler {
+    const { handlers } = this.#parts.runner;
+    const handler = this.#lookUp(name);
+    if (handler !== undefined) return handler;
     if (this.#parts.renderers.has(name)) {
       const text = `'${name}' is a renderer: 'reeve render ${name}' runs the renderer; add -dry-run -diff to see what would change`;
       throw new CodedError('ERR_HANDLER_UNKNOWN', text);
@@ -118,7 +172,7 @@ export class HandlerOperations {
       const text = `'${name}' is a job, not a handler: 'reeve job run ${name}' starts a new run, and 'reeve job list' shows earlier runs`;
       throw new CodedError('ERR_HANDLER_UNKNOWN', text);
     }
-    const known = units.map((one) => `'${one.spec.name}'`).join(', ');
+    const known = handlers.map((one) => `'${one.spec.name}'`).join(', ');
     const hint = known === '' ? 'this agent has none' : `this agent has ${known}`;
     throw new CodedError('ERR_HANDLER_UNKNOWN', `No handler '${name}'; ${hint}`);
   }
@@ -127,23 +181,23 @@ export class HandlerOperations {
    * Returns the event of a recorded run, so that the run can be repeated. Returns undefined for a handler that runs
    * without an event.
    */
-  #eventToRepeat(unit: HandlerUnit, run: number): ClusterEvent | undefined {
-    if (unit.spec.kind === 'state' || (unit.spec.kind === 'persistent' && run === 0)) return undefined;
-    if (run !== 0) return this.#recorded(unit, run);
-    const runs = this.#parts.runner.history.of(unit.spec.name);
+  #eventToRepeat(handler: Handler, run: number): ClusterEvent | undefined {
+    if (handler.spec.kind === 'state' || (handler.spec.kind === 'persistent' && run === 0)) return undefined;
+    if (run !== 0) return this.#recorded(handler, run);
+    const runs = this.#parts.runner.history.of(handler.spec.name);
     for (const record of runs) {
       const event = record.cause === 'test' ? undefined : eventOfRecord(record);
       if (event !== undefined) return event;
     }
     throw refused(
-      `Handler '${unit.spec.name}' has no recorded run whose event was saved; try 'reeve handlers test'`,
+      `Handler '${handler.spec.name}' has no recorded run whose event was saved; try 'reeve handlers test'`,
     );
   }
 
-  #recorded(unit: HandlerUnit, run: number): ClusterEvent {
-    const record = this.#parts.runner.history.of(unit.spec.name).find(({ id }) => id === run);
+  #recorded(handler: Handler, run: number): ClusterEvent {
+    const record = this.#parts.runner.history.of(handler.spec.name).find(({ id }) => id === run);
     if (record === undefined)
-      throw refused(`Handler '${unit.spec.name}' has no run ${run} in its run history`);
+      throw refused(`Handler '${handler.spec.name}' has no run ${run} in its run history`);
     const event = eventOfRecord(record);
     if (event !== undefined) return event;
     throw refused(
@@ -151,11 +205,11 @@ export class HandlerOperations {
     );
   }
 
-  #eventOf(unit: HandlerUnit, { event, run }: HandlerTestRequest): ClusterEvent | undefined {
-    if (unit.spec.kind === 'state') return undefined;
-    if (run !== undefined) return this.#recorded(unit, run);
+  #eventOf(handler: Handler, { event, run }: HandlerTestRequest): ClusterEvent | undefined {
+    if (handler.spec.kind === 'state') return undefined;
+    if (run !== undefined) return this.#recorded(handler, run);
     if (event === undefined)
-      throw refused(`Specify an event: 'reeve handlers test ${unit.spec.name} -event user:deploy'`);
+      throw refused(`Specify an event: 'reeve handlers test ${handler.spec.name} -event user:deploy'`);
     const json = jsonIn(event);
     const read = eventOfJson(json) ?? this.#membersNamed(json);
     if (read !== undefined) return read;
@@ -175,7 +229,11 @@ export class HandlerOperations {
         `No member '${String(name)}' is known; to use an unknown member, give the whole event as JSON`,
       );
     });
-    return { type, members: members.length > 0 ? members : all };
+    return {
+      type,
+      members:
+        members.length > 0 ? members : all.filter(({ status }) => status === 'alive' || !isPresence(type)),
+    };
   }
 }
 

@@ -2,11 +2,12 @@ import { Ring } from '../base/ring.ts';
 import type { ClusterEvent, MemberInfo } from '../events/event.ts';
 import { eventJson } from '../events/json.ts';
 import { type Clock, sleep, within } from '../system/platform/clock.ts';
+import type { Handler } from './handler.ts';
 import { eventOfJson } from './input/event-json.ts';
-import { EventUnit } from './kinds/event-unit.ts';
-import type { HandlerUnit } from './unit.ts';
+import { EventHandler } from './kinds/event-handler.ts';
+import type { HandlerRunner } from './runner.ts';
 
-/** How long a restart waits for running and queued handlers. */
+/** How long a restart waits for active runs, and for the queues of persistent handlers. */
 const MAX_DRAIN_MS = 30_000;
 const POLL_MS = 25;
 /**
@@ -16,11 +17,7 @@ const POLL_MS = 25;
 export const MAX_HELD_EVENTS = 4_096;
 
 export interface HandlerRestartParts {
-  readonly runner: {
-    readonly units: readonly HandlerUnit[];
-    dispatch(event: ClusterEvent): void;
-    wakeEarly(): void;
-  };
+  readonly runner: HandlerRunner;
   readonly clock: Clock;
   readonly self: string;
   readonly warn: (text: string) => void;
@@ -28,7 +25,7 @@ export interface HandlerRestartParts {
 
 /**
  * Passes events to the handlers, and ensures that a planned restart neither loses nor repeats an event. While the
- * handlers finish their work, new events are buffered. The restarted agent handles the buffered events.
+ * active runs finish, new events are buffered. The restarted agent handles the queued events, and then the buffered ones.
  */
 export class HandlerRestart {
   readonly #parts: HandlerRestartParts;
@@ -49,7 +46,7 @@ export class HandlerRestart {
     const { runner } = this.#parts;
     if ('members' in event && event.members.length === 0) {
       if (this.#held !== undefined) return;
-      for (const unit of runner.units) if (unit.spec.kind === 'state') unit.offer(event);
+      for (const handler of runner.handlers) if (handler.spec.kind === 'state') handler.offer(event);
     } else if (this.#held === undefined || event.type === 'query') {
       // A query is never held, because only the process that received the query can respond.
       runner.dispatch(event);
@@ -74,8 +71,9 @@ export class HandlerRestart {
   async drain(): Promise<void> {
     const { runner, clock, warn } = this.#parts;
     this.#held ??= new Ring(MAX_HELD_EVENTS);
+    runner.setRestarting(true);
     const over = new AbortController();
-    const idle = Promise.all(runner.units.map((unit) => untilIdle(clock, unit, over.signal)));
+    const idle = Promise.all(runner.handlers.map((handler) => untilIdle(clock, handler, over.signal)));
     if ((await within(clock, MAX_DRAIN_MS, idle)) === undefined)
       warn(`Handlers are still busy after ${MAX_DRAIN_MS / 1_000}s, so the restart terminates them`);
     over.abort();
@@ -88,40 +86,35 @@ export class HandlerRestart {
 
   /** Handles the held events in this process, because the restart was cancelled. */
   cancel(): void {
+    this.#parts.runner.setRestarting(false);
     for (const event of this.#takeHeld()) this.dispatch(event);
     this.wakeEarly();
   }
 
-  /** Handles the events that the previous process saved. */
+  /** Handles the events that the previous process saved. `members` are the live members. */
   resume(saved: unknown, members: readonly MemberInfo[]): void {
     const { runner } = this.#parts;
     this.#skipsOwnJoin = true;
-    // As after any start, send the restarted persistent handlers a join event with the current members.
-    const alive = members.filter(({ status }) => status === 'alive');
-    for (const unit of runner.units)
-      if (unit.spec.kind === 'persistent') unit.offer({ type: 'member-join', members: alive });
     for (const event of Array.isArray(saved) ? saved.map(eventOfJson) : [])
       if (event !== undefined) runner.dispatch(event);
+    runner.members.resume(members);
   }
 
   #takeHeld(): readonly ClusterEvent[] {
     if (this.#dropped > 0)
       this.#parts.warn(`Dropped ${this.#dropped} events, because too many arrived during the restart`);
-    const events: ClusterEvent[] = [];
-    for (let event = this.#held?.shift(); event !== undefined; event = this.#held?.shift())
-      events.push(event);
+    const events = this.#held?.takeAll() ?? [];
     this.#held = undefined;
     this.#dropped = 0;
     return events;
   }
 }
 
-async function untilIdle(clock: Clock, unit: HandlerUnit, signal: AbortSignal): Promise<void> {
-  // The status omits runs that are waiting for a retry. Call `finish`, which also waits for such runs.
-  if (unit instanceof EventUnit) return unit.finish();
+async function untilIdle(clock: Clock, handler: Handler, signal: AbortSignal): Promise<void> {
+  if (handler instanceof EventHandler) return handler.finish();
   const isBusy = (): boolean => {
-    const { running, queued, figures } = unit.status;
-    return running > 0 && (unit.spec.kind !== 'persistent' || queued + (figures['in_flight'] ?? 0) > 0);
+    const { running, queued, figures } = handler.status;
+    return running > 0 && (handler.spec.kind !== 'persistent' || queued + (figures['in_flight'] ?? 0) > 0);
   };
   while (isBusy() && !signal.aborted) await sleep(clock, POLL_MS, signal);
 }

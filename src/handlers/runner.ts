@@ -1,45 +1,51 @@
 import type { RunCause, RunRecord } from '../api/handlers.ts';
 import { NO_BYTES } from '../base/bytes.ts';
 import { jsonIn } from '../base/text.ts';
-import type { ClusterEvent } from '../events/event.ts';
+import type { ClusterEvent, MemberInfo } from '../events/event.ts';
 import type { Balancer } from '../features/policy/balancer.ts';
 import { RunningProgram, type ScriptResult } from '../system/programs/running-program.ts';
 import { ChannelPool } from '../system/scripts/channels.ts';
 import { RunHistory } from '../system/scripts/history.ts';
-import type { ProgramRun } from '../system/scripts/outcome.ts';
+import type { ProgramRun, RunOutcome } from '../system/scripts/outcome.ts';
 import { launchOf, runSupervised, type SupervisedWork } from '../system/scripts/program.ts';
 import type { ProgramRunner } from '../system/scripts/runner.ts';
 import { recordedRun } from '../system/scripts/runner.ts';
 import type { NamedProgram } from '../system/scripts/spec.ts';
-import { DEFAULT_HANDLER_LIMITS, type HandlerContext, type HandlerLimits } from './context.ts';
+import { DEFAULT_HANDLER_LIMITS, type HandlerLimits } from './context.ts';
+import { isRemoval } from './core/types.ts';
+import type { Handler, HandlerParts, QueuedHandler } from './handler.ts';
 import { eventOfJson } from './input/event-json.ts';
-import { classicUnit, scriptFingerprint, scriptUnit } from './kinds/event-handlers.ts';
-import { PersistentUnit } from './kinds/persistent-unit.ts';
-import { StateUnit } from './kinds/state-unit.ts';
+import { EventHandler } from './kinds/event-handler.ts';
+import { PersistentHandler } from './kinds/persistent-handler.ts';
+import { classicWork, scriptFingerprint, scriptHandler } from './kinds/scripts.ts';
+import { StateHandler } from './kinds/state-handler.ts';
+import { MemberDelivery, type MemberDeliveryOptions } from './member-delivery.ts';
 import type { HandlerSpec } from './spec.ts';
 import type { SupervisedSpec } from './supervised.ts';
-import type { HandlerUnit, UnitParts } from './unit.ts';
 
-export interface HandlerRunnerOptions extends Pick<UnitParts, 'runProgram'> {
+export interface HandlerRunnerOptions extends MemberDeliveryOptions, Pick<HandlerParts, 'runProgram'> {
   /** The entries of `event_handlers`. */
   readonly handlers: readonly HandlerSpec[];
   readonly supervised?: readonly SupervisedSpec[] | undefined;
-  readonly context: HandlerContext;
+  /** The members that the handlers received before a restart from a release without a ledger. */
+  readonly adopted?: readonly MemberInfo[] | undefined;
   readonly limits?: Partial<HandlerLimits> | undefined;
   /** Where runs are recorded. Defaults to an in-memory history. */
   readonly history?: RunHistory | undefined;
 }
 
 /**
- * Dispatches events to handlers. Each handler has its own bounded queue, and handlers run concurrently. A hung handler
- * therefore does not delay the other handlers. Dispatching never blocks and never throws.
+ * Dispatches events to handlers. Each handler has its own bounded queue, and handlers run concurrently. Member events
+ * pass through the ledger. Dispatching never blocks and never throws.
  */
 export class HandlerRunner implements ProgramRunner {
   readonly history: RunHistory;
-  readonly #parts: UnitParts;
-  #units: readonly HandlerUnit[] = [];
+  readonly members: MemberDelivery;
+  readonly #parts: HandlerParts;
+  #handlers: readonly Handler[] = [];
   /** Handlers that were removed by a reload. Each handler stays in this set until its last run finishes. */
-  readonly #retired = new Set<HandlerUnit>();
+  readonly #retired = new Set<Handler>();
+  #isRestarting = false;
   #stopped: Promise<void> | undefined;
 
   constructor(options: HandlerRunnerOptions) {
@@ -51,32 +57,52 @@ export class HandlerRunner implements ProgramRunner {
     const limits = { ...DEFAULT_HANDLER_LIMITS, ...options.limits };
     this.#parts = { context, limits, pool, runProgram, history: this.history, inherited: { ...process.env } };
     const supervised = options.supervised ?? [];
-    this.replace(options.handlers, supervised);
+    this.members = new MemberDelivery(options);
+    this.#replace(options.handlers, supervised);
+    this.members.configure(this.#handlers.filter(hasQueue), true, options.adopted);
     this.#resume(supervised);
   }
 
   /** All handlers in configuration order, with `event_handlers` first. */
-  get units(): readonly HandlerUnit[] {
-    return this.#units;
+  get handlers(): readonly Handler[] {
+    return this.#handlers;
   }
 
   /** Offers the event to every handler. Ignored after `stop`. */
   dispatch(event: ClusterEvent): void {
     if (this.#stopped !== undefined) return;
-    for (const unit of this.#units) unit.offer(event);
+    const isMemberEvent = 'members' in event;
+    if (isMemberEvent) this.members.event(event);
+    for (const handler of this.#handlers) if (!isMemberEvent || !hasQueue(handler)) handler.offer(event);
+  }
+
+  /** Runs a handler on an earlier event or a test event. Resolves with undefined if no run took place. */
+  again(handler: Handler, event: ClusterEvent | undefined, cause: RunCause): Promise<RunOutcome | undefined> {
+    return event !== undefined && 'members' in event
+      ? this.members.again(handler, event, cause)
+      : handler.again(event, cause);
+  }
+
+  /** While this is set, the queued events are kept for the next process. */
+  setRestarting(isRestarting: boolean): void {
+    this.#isRestarting = isRestarting;
+    for (const handler of this.#handlers.filter(hasQueue)) handler.setRestarting(isRestarting);
   }
 
   /**
-   * Notifies the state handlers of a change to the members or their services, without waiting for the coalesced event.
+   * Reports a change to the members or their services, without waiting for the coalesced event.
    */
   wakeEarly(): void {
     if (this.#stopped !== undefined) return;
-    for (const unit of this.#units) if (unit instanceof StateUnit) unit.wakeEarly();
+    this.members.review();
+    for (const handler of this.#handlers) if (handler instanceof StateHandler) handler.wakeEarly();
   }
 
   /** Returns the state handlers, which must confirm a drain. */
   balancers(): readonly Balancer[] {
-    return this.#units.flatMap((unit) => (unit instanceof StateUnit ? [unit.asBalancer()] : []));
+    return this.#handlers.flatMap((handler) =>
+      handler instanceof StateHandler ? [handler.asBalancer()] : [],
+    );
   }
 
   begin(spec: NamedProgram, work: SupervisedWork, cause: RunCause, attempt: number): ProgramRun {
@@ -105,27 +131,28 @@ export class HandlerRunner implements ProgramRunner {
 
   /**
    * Replaces the set of handlers. A handler that is in both the old and the new set keeps its queue and its current
-   * run. A removed handler finishes its current run and loses its queued events.
+   * run, even if it is edited. A removed handler finishes its current run and loses its queued events.
    */
   replace(handlers: readonly HandlerSpec[], supervised: readonly SupervisedSpec[] = []): void {
     if (this.#stopped !== undefined) return;
-    const kept = new Set(this.#units);
+    this.#replace(handlers, supervised);
+    if (this.#isRestarting) this.setRestarting(true);
+    this.members.configure(this.#handlers.filter(hasQueue), false);
+  }
+
+  #replace(handlers: readonly HandlerSpec[], supervised: readonly SupervisedSpec[]): void {
+    const kept = new Set(this.#handlers);
     const byFingerprint = indexedRemover(kept, ({ spec }) => spec.fingerprint);
     const byName = indexedRemover(kept, ({ spec }) => spec.name);
     const scripts = handlers.map(
-      (spec) => byFingerprint(scriptFingerprint(spec)) ?? scriptUnit(spec, this.#parts),
+      (spec) => byFingerprint(scriptFingerprint(spec)) ?? scriptHandler(spec, this.#parts),
     );
-    const units = supervised.map((spec) => {
-      const same = byName(spec.name, (unit) => unit.spec.fingerprint === spec.fingerprint);
-      if (same instanceof StateUnit) same.reloaded();
-      if (same !== undefined) return same;
-      const changed = byName(spec.name, (unit) => unit instanceof StateUnit && spec.kind === 'state');
-      if (!(changed instanceof StateUnit)) return this.#newUnit(spec);
-      changed.reconfigure(spec);
-      return changed;
+    const named = supervised.map((spec) => {
+      const old = byName(spec.name, ({ spec: { kind } }) => kind !== 'script' && kind !== 'module');
+      return old === undefined ? this.#newHandler(spec) : this.#edit(old, spec);
     });
-    this.#units = [...scripts, ...units];
-    for (const unit of kept) this.#retire(unit);
+    this.#handlers = [...scripts, ...named];
+    for (const handler of kept) this.#retire(handler);
   }
 
   /**
@@ -134,51 +161,67 @@ export class HandlerRunner implements ProgramRunner {
    * shutdown.
    */
   stop(): Promise<void> {
-    this.#stopped ??= this.#stop([...this.#units, ...this.#retired]);
+    this.#stopped ??= this.#stop([...this.#handlers, ...this.#retired]);
     return this.#stopped;
   }
 
   /** Terminates all runs (TERM, then KILL after half a second) and drops queued events. Also works during `stop`. */
   async abort(): Promise<void> {
     const stopped = this.stop();
-    endAll([...this.#units, ...this.#retired], this.#parts.limits.abortGraceMs);
+    endAll([...this.#handlers, ...this.#retired], this.#parts.limits.abortGraceMs);
     await stopped;
   }
 
-  async #stop(units: readonly HandlerUnit[]): Promise<void> {
-    const finished = Promise.all(units.map((unit) => unit.finish()));
+  async #stop(handlers: readonly Handler[]): Promise<void> {
     const { stopWaitMs, termGraceMs } = this.#parts.limits;
-    const cancel = this.#parts.context.clock.after(stopWaitMs, () => endAll(units, termGraceMs), true);
-    await finished;
+    const cancel = this.#parts.context.clock.after(stopWaitMs, () => endAll(handlers, termGraceMs), true);
+    // The end of a run may release a member event to a handler that has already finished.
+    do await Promise.all(handlers.map((handler) => handler.finish()));
+    while (handlers.some((handler) => handler instanceof EventHandler && handler.isBusy));
     cancel();
+    this.members.close();
     this.#parts.pool.close();
     // The agent waits for the last write with a time limit, together with all other writes.
     void this.history.close();
   }
 
-  #retire(unit: HandlerUnit): void {
+  #edit(old: Handler, spec: SupervisedSpec): Handler {
+    if (old.spec.kind !== spec.kind) {
+      const handler = this.#newHandler(spec);
+      if (hasQueue(old) && hasQueue(handler)) for (const job of old.takeQueue()) handler.enqueue(job);
+      this.#retire(old);
+      return handler;
+    }
+    if (old.spec.fingerprint === spec.fingerprint) {
+      if (old instanceof StateHandler) old.reloaded();
+    } else if (old instanceof EventHandler) old.reconfigure(classicWork(spec, this.#parts));
+    else if (old instanceof StateHandler || old instanceof PersistentHandler) old.reconfigure(spec);
+    return old;
+  }
+
+  #retire(handler: Handler): void {
     const { stopWaitMs, termGraceMs } = this.#parts.limits;
-    unit.clear();
-    this.#retired.add(unit);
+    handler.clear();
+    this.#retired.add(handler);
     // Ordinary runs exit or time out, but a persistent process may never exit on its own.
     const cancel =
-      unit instanceof PersistentUnit
-        ? this.#parts.context.clock.after(stopWaitMs, () => unit.stop(termGraceMs))
+      handler instanceof PersistentHandler
+        ? this.#parts.context.clock.after(stopWaitMs, () => handler.stop(termGraceMs))
         : undefined;
-    void unit.finish().then(() => {
+    void handler.finish().then(() => {
       cancel?.();
-      this.#retired.delete(unit);
+      this.#retired.delete(handler);
     });
   }
 
-  #newUnit(spec: SupervisedSpec): HandlerUnit {
+  #newHandler(spec: SupervisedSpec): Handler {
     switch (spec.kind) {
       case 'classic':
-        return classicUnit(spec, this.#parts);
+        return new EventHandler(classicWork(spec, this.#parts), this.#parts);
       case 'persistent':
-        return new PersistentUnit(spec, this.#parts);
+        return new PersistentHandler(spec, this.#parts);
       case 'state':
-        return new StateUnit(spec, this.#parts);
+        return new StateHandler(spec, this.#parts);
     }
   }
 
@@ -192,7 +235,9 @@ export class HandlerRunner implements ProgramRunner {
       // A job is never repeated, and the job's target reports the interruption.
       if (kind === 'job') continue;
       const isAsked = supervised.some(({ name, rerunInterrupted }) => name === handler && rerunInterrupted);
-      const again = isAsked && kind !== 'renderer' ? repeatable(record) : undefined;
+      const target = this.#handlers.find(({ spec }) => spec.name === handler);
+      const again =
+        isAsked && kind !== 'renderer' && target !== undefined ? this.#repeatable(target, record) : undefined;
       const who = kind === 'renderer' ? 'Renderer' : 'Handler';
       const rest =
         kind === 'renderer'
@@ -202,19 +247,23 @@ export class HandlerRunner implements ProgramRunner {
         'WARN',
         `${who} '${handler}' was interrupted on ${event} when the agent ended (run ${id})${again === undefined ? rest : '; it is run again'}`,
       );
-      const unit = this.#units.find(({ spec }) => spec.name === handler);
-      if (again !== undefined) void unit?.again(again, 'interrupted');
+      if (again !== undefined && target !== undefined) void this.again(target, again, 'interrupted');
     }
+  }
+
+  /**
+   * Returns the event of an interrupted run, unless it was already rerun once and so may be the cause of the agent's
+   * crashes. A removal is left to the ledger, which first checks that the member has not returned.
+   */
+  #repeatable(handler: Handler, record: RunRecord): ClusterEvent | undefined {
+    const event = record.cause === 'interrupted' ? undefined : eventOfRecord(record);
+    if (event === undefined || !('members' in event) || !isRemoval(event.type)) return event;
+    return event.members.every(({ name }) => this.members.owesRemoval(handler, name)) ? undefined : event;
   }
 }
 
-/**
- * Returns the event of an interrupted run so that the run can be repeated. Returns undefined if the event was already
- * rerun once, because that event may be the cause of the agent's crashes.
- */
-function repeatable(record: RunRecord): ClusterEvent | undefined {
-  if (record.cause === 'interrupted' || record.content === undefined) return undefined;
-  return eventOfRecord(record);
+export function hasQueue(handler: Handler): handler is QueuedHandler {
+  return handler.spec.kind !== 'state';
 }
 
 /** Returns the event of a run, or undefined if the run's record does not contain the event. */
@@ -222,28 +271,28 @@ export function eventOfRecord({ content }: RunRecord): ClusterEvent | undefined 
   return content === undefined ? undefined : eventOfJson(jsonIn(content));
 }
 
-function endAll(units: readonly HandlerUnit[], graceMs: number): void {
-  for (const unit of units) {
-    unit.clear();
-    unit.stop(graceMs);
+function endAll(handlers: readonly Handler[], graceMs: number): void {
+  for (const handler of handlers) {
+    handler.clear();
+    handler.stop(graceMs);
   }
 }
 
 /**
- * Returns a function that removes the first unit with a given key. The units are indexed by key so that a reload takes
+ * Returns a function that removes the first handler with a given key. The handlers are indexed by key so that a reload takes
  * linear time.
  */
-function indexedRemover(units: Set<HandlerUnit>, keyOf: (unit: HandlerUnit) => string) {
-  const index = new Map<string, Set<HandlerUnit>>();
-  for (const unit of units)
-    index.set(keyOf(unit), (index.get(keyOf(unit)) ?? new Set<HandlerUnit>()).add(unit));
-  return (key: string, matches = (_: HandlerUnit): boolean => true): HandlerUnit | undefined => {
+function indexedRemover(handlers: Set<Handler>, keyOf: (handler: Handler) => string) {
+  const index = new Map<string, Set<Handler>>();
+  for (const handler of handlers)
+    index.set(keyOf(handler), (index.get(keyOf(handler)) ?? new Set<Handler>()).add(handler));
+  return (key: string, matches = (_: Handler): boolean => true): Handler | undefined => {
     const candidates = index.get(key) ?? new Set();
-    for (const unit of candidates) {
-      if (!units.has(unit) || !matches(unit)) continue;
-      units.delete(unit);
-      candidates.delete(unit);
-      return unit;
+    for (const handler of candidates) {
+      if (!handlers.has(handler) || !matches(handler)) continue;
+      handlers.delete(handler);
+      candidates.delete(handler);
+      return handler;
     }
     return undefined;
   };

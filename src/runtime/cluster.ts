@@ -14,6 +14,7 @@ import type { SerfState } from '../serf/context.ts';
 import type { Coordinate } from '../serf/coordinates/vivaldi/coordinate.ts';
 import type { Departure } from '../serf/members/departures.ts';
 import type { MemberDirectory } from '../serf/members/directory.ts';
+import type { Serf } from '../serf/serf.ts';
 import type { KeyEvidence, PeerHealth } from '../serf/stats.ts';
 import type { JoinFailure, JoinTarget } from '../swim/delegate.ts';
 import type { DirectChannel } from '../system/direct-channel.ts';
@@ -107,6 +108,11 @@ export class Cluster {
   /** @internal Looks up individual members. */
   get directory(): MemberDirectory {
     return this.#node.serf.directory;
+  }
+
+  /** @internal What is known about the members that this node has not seen since its start. */
+  get roster(): Serf['roster'] {
+    return this.#node.serf.roster;
   }
 
   /** @internal Connects the agent's cluster settings to this node. */

@@ -164,6 +164,7 @@ export class SerfDelegate implements SwimDelegate {
     joining: boolean,
     from: StateSource,
     left: readonly string[] = [],
+    suspects: readonly string[] = [],
   ): void {
     const decoded = decodePushPull(state, (code, text) => {
       this.#context.counters.add(`drop:${code}`);
@@ -182,7 +183,7 @@ export class SerfDelegate implements SwimDelegate {
     recorder.synced();
     if (isBack) spreadEventClock(now, this.#context, decoded.eventLTime);
     this.#parts.remembered.reconcile(now, decoded, left, joining && from.isAsked);
-    this.#parts.roster.merge(now, decoded);
+    this.#parts.roster.merge(now, decoded, suspects);
     this.#parts.roster.review(now, [...decoded.leftMembers, ...left]);
     if (decoded.settings) this.#context.effects.settingsAnnounced?.(decoded.settings);
   }

@@ -22,6 +22,7 @@ import { SerfContext, type SerfOptions, type SerfState } from './context.ts';
 import type { Coordinate } from './coordinates/vivaldi/coordinate.ts';
 import type { Departure } from './members/departures.ts';
 import { sortedInfos } from './members/infos.ts';
+import type { Roster } from './members/roster.ts';
 import { infoOf, memberInfo } from './members/table.ts';
 import { encodeTags } from './members/tags.ts';
 import { buildParts, type SerfParts } from './parts.ts';
@@ -314,6 +315,10 @@ export class Serf implements Machine {
 
   unlistedMember(name: string): MemberInfo | undefined {
     return this.#parts.roster.unlisted(name);
+  }
+
+  get roster(): Pick<Roster, 'isSynced' | 'evidenceOf'> {
+    return this.#parts.roster;
   }
 
   absentSince(name: string): Millis | undefined {

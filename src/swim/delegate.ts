@@ -124,7 +124,7 @@ export interface SwimDelegate {
   isDetached?(): boolean;
   /**
    * Merges the Serf state that a peer sent in a push/pull. `state` is valid only during the call. `left` names the
-   * members that the peer's SWIM table lists as left, including tombstones.
+   * members that the peer's SWIM table lists as left, including tombstones, and `suspects` those that it suspects.
    */
   mergeRemoteState(
     now: Millis,
@@ -132,6 +132,7 @@ export interface SwimDelegate {
     joining: boolean,
     from: StateSource,
     left?: readonly string[],
+    suspects?: readonly string[],
   ): void;
   /**
    * Returns the payload for acks of direct pings, or undefined if there is no payload. The payload is valid only until

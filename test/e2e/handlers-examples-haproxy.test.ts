@@ -236,7 +236,7 @@ backend web
     loaded,
     settled: () =>
       until('the handler is done', () =>
-        runner.units.map(({ status }) => status).every((one) => !one.running),
+        runner.handlers.map(({ status }) => status).every((one) => !one.running),
       ).then(load.calm),
     dispatch: (type: MemberEventType, name: keyof typeof ADDRESSES) => {
       const tags = new Map([

@@ -2,8 +2,8 @@ import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import type { MemberInfo } from '../../src/events/event.ts';
 import { DEFAULT_HANDLER_LIMITS, type HandlerContext } from '../../src/handlers/context.ts';
-import { StateUnit } from '../../src/handlers/kinds/state-unit.ts';
-import type { UnitParts } from '../../src/handlers/unit.ts';
+import type { HandlerParts } from '../../src/handlers/handler.ts';
+import { StateHandler } from '../../src/handlers/kinds/state-handler.ts';
 import { SYSTEM_CLOCK } from '../../src/runtime/platform.ts';
 import { systemRandom } from '../../src/runtime/system.ts';
 import { ChannelPool } from '../../src/system/scripts/channels.ts';
@@ -46,11 +46,11 @@ class World {
   #wakes: { readonly at: number; readonly wake: () => void }[] = [];
   #results: boolean[];
   #tag = 0;
-  #unit: StateUnit;
+  #handler: StateHandler;
 
   constructor(results: readonly boolean[]) {
     this.#results = [...results];
-    this.#unit = this.#start();
+    this.#handler = this.#start();
   }
 
   async play(one: Step): Promise<void> {
@@ -58,16 +58,16 @@ class World {
       case 'wait':
         return this.advance(one.ms);
       case 'restart':
-        this.#unit.stop(0);
+        this.#handler.stop(0);
         this.#wakes = [];
-        this.#unit = this.#start();
+        this.#handler = this.#start();
         break;
       case 'reload':
-        this.#unit.reloaded();
+        this.#handler.reloaded();
         break;
       default:
         this.#change(one.type, `n${one.node}`);
-        if (one.heard) this.#unit.offer({ type: 'member-update', members: [] });
+        if (one.heard) this.#handler.offer({ type: 'member-update', members: [] });
     }
     await settle();
   }
@@ -103,7 +103,7 @@ class World {
     }
   }
 
-  #start(): StateUnit {
+  #start(): StateHandler {
     const spec = supervised('h', { kind: 'state', run: 'true' });
     const guards = { ...spec.policy.guards, allowEmpty: true };
     const policy = { guards, wait: { minMs: 1_000, maxMs: 5_000 }, splayMs: 500, resyncMs: RESYNC_MS };
@@ -123,7 +123,7 @@ class World {
     };
     const retry = { attempts: 0, backoffMs: 1_000, maxBackoffMs: 8_000, jitter: 0 };
     const parts = this.#parts();
-    return new StateUnit(
+    return new StateHandler(
       { ...spec, policy, retry },
       { ...parts, context: { ...parts.context, clock } },
       ({ view }) => {
@@ -135,7 +135,7 @@ class World {
     );
   }
 
-  #parts(): UnitParts {
+  #parts(): HandlerParts {
     const context: HandlerContext = {
       clock: SYSTEM_CLOCK,
       random: systemRandom(),

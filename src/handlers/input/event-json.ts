@@ -34,7 +34,7 @@ const MESSAGE = s.object({
   stale: s.or(s.flag, false),
   source: s.or(s.text, ''),
 });
-const MEMBER = s.object({
+export const MEMBER = s.object({
   name: s.text,
   addr: s.or(s.text, ''),
   port: COUNT,
@@ -45,12 +45,21 @@ const MEMBER = s.object({
     {},
   ),
 });
-const MEMBER_EVENT = s.object({ event: s.oneOf(MEMBER_EVENT_TYPES), members: s.list(MEMBER) });
+const MEMBER_EVENT = s.object({
+  event: s.oneOf(MEMBER_EVENT_TYPES),
+  members: s.list(MEMBER),
+  catch_up: s.or(s.flag, false),
+});
 
 /** Parses an event. Returns undefined if `json` is not an event. Missing fields get the defaults of an ordinary node. */
 export function eventOfJson(json: unknown): ClusterEvent | undefined {
   const change = s.parse(MEMBER_EVENT, json);
-  if (change !== undefined) return { type: change.event, members: change.members.map(memberOfJson) };
+  if (change !== undefined)
+    return {
+      type: change.event,
+      members: change.members.map(memberOfJson),
+      ...(change.catch_up && { catchUp: true }),
+    };
   const message = s.parse(MESSAGE, json);
   if (message === undefined) return undefined;
   const { event: type, name, ltime, payload: text, payload_base64: base64, stale, source } = message;
@@ -59,7 +68,7 @@ export function eventOfJson(json: unknown): ClusterEvent | undefined {
   return { type, name, ltime, payload, id: 0, sourceNode: source, timeoutMs: 0 };
 }
 
-function memberOfJson({ addr, tags, ...member }: s.Infer<typeof MEMBER>): MemberInfo {
+export function memberOfJson({ addr, tags, ...member }: s.Infer<typeof MEMBER>): MemberInfo {
   return {
     ...member,
     addr: ipBytes(addr) ?? NO_BYTES,

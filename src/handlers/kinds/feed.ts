@@ -1,7 +1,8 @@
 import { Ring } from '../../base/ring.ts';
 import { jsonIn, jsonText } from '../../base/text.ts';
-import type { ClusterEvent } from '../../events/event.ts';
 import { eventJson } from '../../events/json.ts';
+import { plainOutcome } from '../../system/scripts/outcome.ts';
+import type { Job } from '../handler.ts';
 import type { SupervisedSpec } from '../supervised.ts';
 
 /**
@@ -10,9 +11,10 @@ import type { SupervisedSpec } from '../supervised.ts';
  */
 const MAX_OPEN_QUERIES = 1_024;
 
-interface Sent {
+const DELIVERED = plainOutcome(true, 'delivered');
+
+interface Sent extends Job {
   readonly id: number;
-  readonly event: ClusterEvent;
   readonly attempt: number;
 }
 
@@ -33,16 +35,16 @@ export class Feed {
     /** The number of events that were abandoned because they were still unacknowledged after the last attempt. */
     givenUp: 0,
   };
-  readonly #spec: SupervisedSpec;
-  readonly #waiting: Ring<ClusterEvent>;
-  #again: Sent[] = [];
+  readonly #owner: { readonly spec: SupervisedSpec };
+  /** `offer` enforces the limit, which a reload may change. */
+  readonly #waiting = new Ring<Job>(Number.POSITIVE_INFINITY);
+  readonly #again: Sent[] = [];
   readonly #inFlight = new Map<number, Sent>();
   readonly #queries = new Map<number, number>();
   #lastId = 0;
 
-  constructor(spec: SupervisedSpec) {
-    this.#spec = spec;
-    this.#waiting = new Ring(spec.queue.limit);
+  constructor(owner: { readonly spec: SupervisedSpec }) {
+    this.#owner = owner;
   }
 
   get queued(): number {
@@ -54,28 +56,27 @@ export class Feed {
   }
 
   /** Queues an event. Returns false if either this event or an older queued event had to be dropped. */
-  offer(event: ClusterEvent): boolean {
-    const { limit, overflow } = this.#spec.queue;
-    if (overflow === 'drop-newest' && this.#waiting.size >= limit) {
-      this.counts.dropped += 1;
-      return false;
-    }
-    const lost = this.#waiting.push(event);
-    if (lost !== undefined) this.counts.dropped += 1;
-    return lost === undefined;
+  offer(job: Job): boolean {
+    const { limit, overflow } = this.#owner.spec.queue;
+    const isFull = this.#waiting.size >= limit;
+    if (!isFull || overflow === 'drop-oldest') this.#waiting.push(job);
+    if (!isFull) return true;
+    this.counts.dropped += 1;
+    (overflow === 'drop-oldest' ? this.#waiting.shift() : job)?.settled?.(undefined);
+    return false;
   }
 
   /**
    * The next line to write, with its newline. Undefined if the queue is empty or too many events are unacknowledged.
    */
   next(): string | undefined {
-    const { acknowledge, inFlight } = this.#spec;
+    const { acknowledge, inFlight } = this.#owner.spec;
     if (acknowledge && this.#inFlight.size >= inFlight) return undefined;
     const sent = this.#again.shift() ?? this.#fresh();
     if (sent === undefined) return undefined;
     // Without acknowledgements, a line counts as delivered once it is written.
     if (acknowledge) this.#inFlight.set(sent.id, sent);
-    else this.counts.delivered += 1;
+    else this.#delivered(sent);
     if (sent.event.type === 'query') this.#trackQuery(sent.id, sent.event.id);
     const again = sent.attempt === 1 ? {} : { attempt: sent.attempt };
     return `${jsonText({ id: sent.id, ...eventJson(sent.event), ...again })}\n`;
@@ -83,8 +84,10 @@ export class Feed {
 
   /** Marks an event as processed. Returns false if the event was not awaiting an acknowledgement. */
   acknowledge(id: number): boolean {
-    if (!this.#inFlight.delete(id)) return false;
-    this.counts.delivered += 1;
+    const sent = this.#inFlight.get(id);
+    if (sent === undefined) return false;
+    this.#inFlight.delete(id);
+    this.#delivered(sent);
     return true;
   }
 
@@ -96,29 +99,40 @@ export class Feed {
 
   /** Call after the process has exited. Unacknowledged events are resent unless they have used up their attempts. */
   restarted(): void {
-    const { attempts } = this.#spec.retry;
-    const again: Sent[] = [];
-    for (const sent of this.#inFlight.values()) {
-      if (attempts > 0 && sent.attempt >= attempts) this.counts.givenUp += 1;
-      else again.push({ ...sent, attempt: sent.attempt + 1 });
-    }
+    const { attempts } = this.#owner.spec.retry;
+    const unacknowledged = [...this.#inFlight.values()];
     this.#inFlight.clear();
-    this.#again = [...again, ...this.#again].sort((a, b) => a.id - b.id);
+    for (const sent of unacknowledged) {
+      if (attempts > 0 && sent.attempt >= attempts) {
+        this.counts.givenUp += 1;
+        sent.settled?.(undefined);
+      } else this.#again.push({ ...sent, attempt: sent.attempt + 1 });
+    }
+    this.#again.sort((a, b) => a.id - b.id);
+  }
+
+  takeQueue(): Job[] {
+    return [...this.#again.splice(0), ...this.#waiting.takeAll()];
   }
 
   clear(): number {
-    const lost = this.queued;
-    while (this.#waiting.size > 0) this.#waiting.shift();
-    this.#again = [];
-    this.counts.dropped += lost;
-    return lost;
+    const lost = this.takeQueue();
+    this.counts.dropped += lost.length;
+    for (const job of lost) job.settled?.(undefined);
+    return lost.length;
+  }
+
+  #delivered({ settled }: Sent): void {
+    this.counts.delivered += 1;
+    settled?.(DELIVERED);
   }
 
   #fresh(): Sent | undefined {
-    const event = this.#waiting.shift();
-    if (event === undefined) return undefined;
+    const job = this.#waiting.shift();
+    if (job === undefined) return undefined;
     this.#lastId += 1;
-    return { id: this.#lastId, event, attempt: 1 };
+    const { event, cause, notices, settled, attempt = 1 } = job;
+    return { id: this.#lastId, event, cause, notices, settled, attempt };
   }
 
   #trackQuery(id: number, handle: number): void {

@@ -41,7 +41,7 @@ export function readAbsence(now: Millis, shared: SharedAbsence): Absence | undef
 }
 
 /** True if the entry is unconfirmed, and a roster that is complete since that time would list the member unless it is gone. */
-export function isCovered({ validAt }: Absence, completeSince: Millis | undefined): boolean {
+export function isCovered({ validAt }: Pick<Absence, 'validAt'>, completeSince: Millis | undefined): boolean {
   return validAt !== undefined && completeSince !== undefined && completeSince <= validAt + TOLERANCE_MS;
 }
 

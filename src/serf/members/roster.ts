@@ -4,6 +4,7 @@ import { type LamportTime, laterOf } from '../../base/lamport-time.ts';
 import type { Address, Millis } from '../../base/machine.ts';
 import { keepNewest } from '../../base/newest.ts';
 import { byName } from '../../base/text.ts';
+import type { AbsenceEvidence } from '../../events/absence.ts';
 import { isEphemeral } from '../../events/ephemeral.ts';
 import type { ClusterEvent, MemberInfo } from '../../events/event.ts';
 import type { MemberFacts } from '../../swim/delegate.ts';
@@ -45,6 +46,9 @@ export class Roster {
   #previousSaveAt: Millis = Number.NEGATIVE_INFINITY;
   /** Since when this node, or a peer whose complete roster it has merged, has followed the cluster without a break. */
   #completeSince: Millis | undefined;
+  #startedAt: Millis = 0;
+  /** The members that the peer of the latest push/pull saw leave or fail. Undefined before the first push/pull. */
+  #witnessed: ReadonlyMap<string, 'left' | 'failed'> | undefined;
 
   constructor(context: SerfContext, table: SerfMemberView, departures: () => Departures) {
     this.#context = context;
@@ -54,6 +58,8 @@ export class Roster {
 
   start(now: Millis): void {
     const { config, clocks, self } = this.#context;
+    this.#startedAt = now;
+    if (config.resume !== undefined && config.resume.alive.length > 0) this.#witnessed = new Map();
     const { members = [], departures = [], ageMs = 0 } = config.peerStore?.roster ?? {};
     if (config.peerStore?.roster !== undefined) this.#previousSaveAt = now - ageMs;
     const restore = (facts: MemberFacts, since: Millis): void => {
@@ -99,6 +105,29 @@ export class Roster {
     return this.#missing.get(name)?.since;
   }
 
+  get isSynced(): boolean {
+    return this.#witnessed !== undefined;
+  }
+
+  evidenceOf(name: string): AbsenceEvidence {
+    const departures = this.#departures();
+    const missing = this.#missing.get(name);
+    const witnessed = this.#witnessed?.get(name);
+    const hasDeparture = departures.of(name) !== undefined;
+    // The member may have returned from a leave that this node saved before its start.
+    const isCurrent = this.isSynced || (departures.leftAt(name) ?? 0) > this.#startedAt;
+    const isRemoved = this.#removed.has(name) || (hasDeparture && isCurrent && !departures.willReturn(name));
+    const isKnownToPeer =
+      missing === undefined
+        ? isCovered({ validAt: this.#previousSaveAt }, this.#completeSince)
+        : missing.validAt === undefined;
+    return {
+      hasLeft: hasDeparture || isRemoved || witnessed === 'left',
+      isConfirmed: isRemoved || isKnownToPeer || witnessed !== undefined,
+      isExpected: missing !== undefined,
+    };
+  }
+
   /** The roster for a push/pull. The live members are in the rest of the message. */
   shared(now: Millis): SharedRoster | undefined {
     const { config, swim } = this.#context;
@@ -117,9 +146,12 @@ export class Roster {
   }
 
   /** Merges a peer's roster. Call this method after merging the peer's members and departures. */
-  merge(now: Millis, { roster, statusLTimes }: PushPullState): void {
+  merge(now: Millis, state: PushPullState, suspects: readonly string[] = []): void {
+    const { roster, statusLTimes } = state;
     // A push/pull with this node itself confirms nothing.
-    if (roster === undefined || this.#context.swim.members.size <= 1) return;
+    if (this.#context.swim.members.size <= 1) return;
+    this.#witness(state, new Set(suspects));
+    if (roster === undefined) return;
     const { absent, isComplete, completeMs } = roster;
     const peerSince = isComplete && completeMs > 0 ? timeOf(now, completeMs) : undefined;
     const hasAll = this.#learn(now, absent, peerSince);
@@ -183,6 +215,20 @@ export class Roster {
       if (departures.of(name) === undefined && this.#table.get(name)?.status !== 'left')
         this.#leavers.delete(name);
     if (this.#leavers.size > 0 && this.#savedLeaves !== departures.version) this.#saveSoon(now);
+  }
+
+  /** Serf shares no roster, but it lists a failed member only if it has seen the failure. */
+  #witness({ roster, statusLTimes, leftMembers }: PushPullState, suspects: ReadonlySet<string>): void {
+    const { effects, self } = this.#context;
+    const witnessed = new Map<string, 'left' | 'failed'>();
+    for (const name of roster === undefined ? this.#missing.keys() : [])
+      if (statusLTimes.has(name) && !suspects.has(name)) witnessed.set(name, 'failed');
+    for (const name of leftMembers.slice(0, MAX_REMOVED))
+      if (name.length <= MAX_NAME_CHARS && this.#table.get(name) === undefined) witnessed.set(name, 'left');
+    // The first push/pull is evidence even if it changes no member.
+    if (this.#witnessed === undefined) effects.memberChanged?.(self);
+    for (const name of witnessed.keys()) if (!this.#witnessed?.has(name)) effects.memberChanged?.(name);
+    this.#witnessed = witnessed;
   }
 
   #sharedAbsence(now: Millis, node: string): SharedAbsence | undefined {

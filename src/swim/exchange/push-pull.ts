@@ -186,10 +186,10 @@ export class StateExchange {
     // gossip sends those messages instead. A message about this node always uses eager push, because no peer has the
     // message yet and the message must arrive before this node's later messages.
     if (queue.newCount > 1) queue.settleEager(config.name);
-    const left = remote.members
-      .filter(({ state }) => state === STATE_NUMBERS.left)
-      .map(({ facts }) => facts.name);
-    if (remote.userState.length > 0) delegate.mergeRemoteState(now, remote.userState, joining, from, left);
+    const named = (status: 'left' | 'suspect'): string[] =>
+      remote.members.filter(({ state }) => state === STATE_NUMBERS[status]).map(({ facts }) => facts.name);
+    if (remote.userState.length > 0)
+      delegate.mergeRemoteState(now, remote.userState, joining, from, named('left'), named('suspect'));
     return undefined;
   }
 

@@ -48,6 +48,8 @@ export interface RecordFileOptions<T> {
   /** The phrase that names the file in messages, such as `record of handler runs`. */
   readonly what: string;
   readonly isRecord: (json: unknown) => json is T;
+  /** True if each appended record must survive a power loss. */
+  readonly isDurable?: boolean;
   readonly stores: RecordStores;
   /** Logs a warning, given as a full sentence. */
   readonly warn: (text: string) => void;
@@ -214,6 +216,7 @@ export class RecordFile<T extends { readonly id: number }> implements RecordStor
     }
     await this.#file.appendFile(bytes);
     this.#known = { ino, size: size + bytes.length };
+    if (this.#options.isDurable) await this.#file.datasync();
   }
 
   async #rewrite(signal: AbortSignal): Promise<void> {

@@ -18,6 +18,7 @@ export const SECRET_VARIABLES: readonly string[] = [
 
 /** Set only for a stale user event. It is never inherited, because an inherited value would mark every event as stale. */
 const STALE_VARIABLE = 'REEVE_EVENT_STALE';
+const CATCH_UP_VARIABLE = 'REEVE_EVENT_CATCH_UP';
 
 /** The local node, as currently listed in the member table. */
 export interface ProgramSelf {
@@ -61,7 +62,8 @@ export function supervisedEnvironment(
 ): ProgramEnvironment {
   const variables: Record<string, string> = {};
   for (const [name, value] of Object.entries(inherited)) {
-    if (value === undefined || name === STALE_VARIABLE || SECRET_VARIABLES.includes(name)) continue;
+    const isEventFlag = name === STALE_VARIABLE || name === CATCH_UP_VARIABLE;
+    if (value === undefined || isEventFlag || SECRET_VARIABLES.includes(name)) continue;
     if (rule.inherit?.includes(name) ?? true) variables[name] = value;
   }
   if (user !== undefined) Object.assign(variables, { HOME: user.home, USER: user.name, LOGNAME: user.name });
@@ -112,7 +114,7 @@ export function* selfVariables(self: ProgramSelf): Generator<readonly [string, s
   for (const [tag, value] of self.tags) yield [`SERF_TAG_${tagVariable(tag)}`, value];
 }
 
-/** The variables that describe an event. All but `REEVE_EVENT_STALE` are the same as in Serf. */
+/** The variables that describe an event. Those that start with `SERF_` are the same as in Serf. */
 export function* eventVariables(event: ClusterEvent): Generator<readonly [string, string]> {
   yield ['SERF_EVENT', event.type];
   switch (event.type) {
@@ -126,6 +128,7 @@ export function* eventVariables(event: ClusterEvent): Generator<readonly [string
       yield ['SERF_QUERY_LTIME', String(exactTimeOf(event))];
       return;
     default:
+      if (event.catchUp) yield [CATCH_UP_VARIABLE, '1'];
   }
 }
 

@@ -39,8 +39,6 @@ export interface ProgramOptions {
   readonly termGraceMs: number;
   readonly onSlow?: (() => void) | undefined;
   readonly logOutput: (result: ScriptResult) => void;
-  /** Receives stdout if the run succeeded and printed something. */
-  readonly answer: (output: Uint8Array) => void;
 }
 
 /** Runs a program once and logs the outcome. Never rejects. */
@@ -84,7 +82,6 @@ function report(
   const failure = failureText(result, timeoutMs, command, stopReason);
   const printed = hasStderr || result.exit.type !== 'code' ? errors : output;
   if (failure !== undefined) context.log('ERR', `${failed}: ${failure}${lastLine(printed)}`);
-  else if (output.length > 0) options.answer(output);
   return outcomeOf(result, failure);
 }
 
@@ -125,14 +122,13 @@ export interface SupervisedWork {
   readonly about: ReadonlyMap<string, string>;
   /** What triggered the run, for the log. */
   readonly subject: string;
-  readonly answer?: (output: Uint8Array) => void;
 }
 
 /** Runs a supervised handler's program once. The program's stdout and stderr are separate streams. */
 export function runSupervised(
   spec: NamedProgram,
   parts: ProgramParts,
-  { input, about, subject, answer = () => {} }: SupervisedWork,
+  { input, about, subject }: SupervisedWork,
 ): Promise<ProgramRun> {
   const who = `Handler '${spec.name}'`;
   return runHandlerProgram({
@@ -150,7 +146,6 @@ export function runSupervised(
         if (text !== '') parts.context.log('DEBUG', `${who} ${name}: ${text}`);
       }
     },
-    answer,
   });
 }
 

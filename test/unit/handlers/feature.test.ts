@@ -116,6 +116,7 @@ it('exits with 1 and names the cause if a request does not fit the handlers', as
     ['test deploy', 'Specify an event'],
     ['test deploy -event {}', 'Not a valid event: {}'],
     ['test deploy -event member-join=db1', "No member 'db1' is known"],
+    ['sync deploy', 'takes no member events'],
     ['approve deploy', 'there is nothing to approve'],
   ])
     expect(await reeve(`handlers ${line}`)).toMatchObject({
@@ -131,13 +132,33 @@ it('keeps the handlers if a reload has an invalid one', async () => {
   expect((await json('handlers')).handlers).toMatchObject([{ name: 'deploy', command: 'cat' }]);
 });
 
-it('logs why the answer to a query is not sent if it is too large', async () => {
-  const { reeve, log } = await startAgent({ event_handlers: ['query=printf %2000s x'] });
+it('logs and counts a failed run if the answer to a query is too large', async () => {
+  const { reeve, log, reaches } = await startAgent({ event_handlers: ['query=printf %2000s x'] });
   // The command ends when the agent stops.
   void reeve('query -timeout=1m load');
   await expect
     .poll(log, { interval: 5 })
     .toMatch(/Failed to respond to query .*load.*exceeds limit of 1024 bytes/);
+  await reaches({ failures: 1, last: { state: 'failed' } });
+});
+
+it('reports a failed join under a name that log and sync accept, until a sync succeeds', async () => {
+  const { reeve, json, reaches } = await startAgent({
+    event_handlers: ['member-join=test $REEVE_EVENT_CATCH_UP'],
+  });
+  await reaches({ failures: 1, state: 'idle' });
+  expect((await json('health')).problems).toContainEqual(
+    expect.objectContaining({
+      text: expect.stringMatching(/'test'.* web1/),
+      next: expect.stringContaining("'reeve handlers sync test'"),
+    }),
+  );
+  expect((await json('handlers log test')).runs).toMatchObject([{ state: 'failed' }]);
+  expect(await reeve('handlers sync test')).toMatchObject({
+    code: 0,
+    stdout: 'ok: sent 0 removals and 1 live member\n',
+  });
+  expect((await reeve('health')).stdout).not.toContain('handler');
 });
 
 describe('a state handler', () => {

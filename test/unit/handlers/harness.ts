@@ -5,16 +5,16 @@ import { onTestFinished } from 'vitest';
 import type { MemberInfo } from '../../../src/events/event.ts';
 import { viewFilter } from '../../../src/features/policy/view.ts';
 import type { HandlerContext, HandlerLimits } from '../../../src/handlers/context.ts';
-import { HandlerRunner } from '../../../src/handlers/runner.ts';
+import { HandlerRunner, type HandlerRunnerOptions } from '../../../src/handlers/runner.ts';
 import { parseHandlerSpec } from '../../../src/handlers/spec.ts';
 import type { SupervisedSpec } from '../../../src/handlers/supervised.ts';
 import { SYSTEM_CLOCK } from '../../../src/runtime/platform.ts';
 import { systemRandom } from '../../../src/runtime/system.ts';
-import type { RunHistory } from '../../../src/system/scripts/history.ts';
 import { has } from '../../support/machine.ts';
 import { clusterFacts } from '../../support/member.ts';
 import { removeFolder } from '../../support/remove-folder.ts';
 import { DEFAULT_GUARDS } from '../features/policy/samples.ts';
+import { fakeView } from './core/fake-view.ts';
 
 /** A context that remembers what handlers did. */
 class FakeContext implements HandlerContext {
@@ -30,6 +30,7 @@ class FakeContext implements HandlerContext {
     return { name: 'node-a', tags: this.tags };
   }
 
+  readonly view = fakeView();
   readonly clock = SYSTEM_CLOCK;
   readonly random = systemRandom();
 
@@ -107,7 +108,7 @@ export function supervised(
 /** A runner of supervised handlers; `DIR` in their commands is a folder that is gone after the test. */
 export function supervisedRunner(
   specs: readonly SupervisedSpec[],
-  options: { readonly history?: RunHistory; readonly limits?: Partial<HandlerLimits> } = {},
+  options: Partial<HandlerRunnerOptions> = {},
 ) {
   const folder = mkdtempSync(join(tmpdir(), 'handlers-'));
   const context = new FakeContext();
@@ -119,7 +120,7 @@ export function supervisedRunner(
     handlers: [],
     supervised: specs.map(expand),
     context,
-    history: options.history,
+    ...options,
     limits: { termGraceMs: 300, stopWaitMs: 10_000, ...options.limits },
   });
   onTestFinished(async () => {

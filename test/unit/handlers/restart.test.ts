@@ -1,18 +1,104 @@
 import { expect, it } from 'vitest';
-import type { ClusterEvent, MemberInfo } from '../../../src/events/event.ts';
-import { HandlerRestart } from '../../../src/handlers/restart.ts';
-import { SYSTEM_CLOCK } from '../../../src/runtime/platform.ts';
+import { HandlerRestart, MAX_HELD_EVENTS } from '../../../src/handlers/restart.ts';
+import { workJson, workOfJson } from '../../../src/handlers/saved.ts';
+import type { SupervisedSpec } from '../../../src/handlers/supervised.ts';
+import { virtualHost } from '../../support/platform.ts';
+import { until } from '../../support/until.ts';
+import { member, query, user } from '../events/samples.ts';
+import { supervised, supervisedRunner } from './harness.ts';
+
+const RECORD = 'echo $SERF_USER_EVENT >> DIR/out';
+
+/** One process of the agent, with one real handler. The restart's time limit runs in virtual time. */
+function startProcess(run: string, more: Partial<SupervisedSpec> = {}, options = {}) {
+  const parts = supervisedRunner([supervised('h', { run, timeoutMs: 0, ...more })], options);
+  const { spawn, pass, warnings } = virtualHost();
+  const warn = (text: string): void => void warnings.push(text);
+  const restart = new HandlerRestart({ runner: parts.runner, clock: spawn().clock, self: 'node-a', warn });
+  return { ...parts, restart, pass, warnings };
+}
+
+it('finishes earlier events in the old process, and handles later events in the new process', async () => {
+  const [old, next] = [startProcess(RECORD), startProcess(RECORD)];
+  old.restart.dispatch(user('before', 1));
+  const drained = old.restart.drain();
+  old.restart.dispatch(user('during', 2));
+  await drained;
+  expect(old.file('out')).toBe('before\n');
+  next.restart.resume(JSON.parse(JSON.stringify(old.restart.save())), []);
+  next.restart.dispatch({ type: 'member-join', members: [member('node-a')] });
+  next.restart.dispatch(user('after', 3));
+  await next.runner.stop();
+  expect(next.file('out')).toBe('during\nafter\n');
+});
+
+it('handles the buffered events in order if the restart is cancelled', async () => {
+  const { restart, runner, file } = startProcess(RECORD);
+  for (const name of ['running', 'queued']) restart.dispatch(user(name, 1));
+  await restart.drain();
+  restart.dispatch(user('during', 1));
+  restart.cancel();
+  restart.dispatch(user('after', 2));
+  await runner.stop();
+  expect(file('out')).toBe('running\nqueued\nduring\nafter\n');
+});
+
+it('answers a query that arrives during the restart in the old process', async () => {
+  const { restart, runner, context } = startProcess('echo fine');
+  await restart.drain();
+  restart.dispatch(query('load'));
+  await runner.stop();
+  expect([context.answers, restart.save()]).toEqual([[{ id: 1, text: 'fine\n' }], []]);
+});
+
+it('drops the oldest events and warns if too many arrive during the restart', async () => {
+  const { restart, warnings } = startProcess(RECORD);
+  await restart.drain();
+  for (let ltime = 1; ltime <= MAX_HELD_EVENTS + 2; ltime += 1) restart.dispatch(user('deploy', ltime));
+  expect(restart.save()[0]).toMatchObject({ ltime: 3 });
+  expect(warnings).toEqual(['Dropped 2 events, because too many arrived during the restart']);
+});
+
+it('stops waiting after 30 seconds if a persistent handler acknowledges nothing', async () => {
+  const { restart, runner, pass, warnings } = startProcess('cat > DIR/out', {
+    kind: 'persistent',
+    acknowledge: true,
+  });
+  restart.dispatch(user('deploy', 1));
+  await until(() => runner.handlers[0].status.figures['in_flight'] === 1);
+  const drained = restart.drain();
+  await pass(29_000);
+  expect(warnings).toEqual([]);
+  await pass(2_000);
+  await drained;
+  expect(warnings).toEqual(['Handlers are still busy after 30s, so the restart terminates them']);
+});
+
+it('sends the live members to a persistent handler after the restart', async () => {
+  const { restart, runner, file } = startProcess('cat > DIR/out', { kind: 'persistent' });
+  restart.resume([], [member('a')]);
+  await runner.stop();
+  expect(JSON.parse(file('out'))).toMatchObject({ event: 'member-join', members: [{ name: 'a' }] });
+});
 
 it("does not save this node's own join for the next process if a second restart starts before that event", async () => {
-  const dispatched: ClusterEvent[] = [];
-  const runner = {
-    units: [],
-    dispatch: (event: ClusterEvent) => void dispatched.push(event),
-    wakeEarly() {},
-  };
-  const restart = new HandlerRestart({ runner, clock: SYSTEM_CLOCK, self: 'web', warn: () => undefined });
+  const { restart, runner } = startProcess(RECORD);
   restart.resume([], []);
   await restart.drain();
-  restart.dispatch({ type: 'member-join', members: [{ name: 'web' } as MemberInfo] });
-  expect([restart.save(), dispatched]).toEqual([[], []]);
+  restart.dispatch({ type: 'member-join', members: [member('node-a')] });
+  expect([restart.save(), runner.members.handOver().jobs]).toEqual([[], []]);
+});
+
+it('passes a pending retry and the events behind it to the next process', async () => {
+  const old = startProcess('exit 1', { retry: { attempts: 2, backoffMs: 50, maxBackoffMs: 50, jitter: 0 } });
+  old.restart.dispatch({ type: 'member-join', members: [member('a')] });
+  old.restart.dispatch(user('deploy', 1));
+  await old.restart.drain();
+  await old.runner.abort();
+  const carried = workOfJson(JSON.parse(JSON.stringify(workJson(old.runner.members.handOver()))));
+  const next = startProcess('echo $SERF_EVENT >> DIR/out', {}, { carried });
+  next.restart.resume([], [member('a')]);
+  await next.runner.stop();
+  expect(next.file('out')).toBe('member-join\nuser\n');
+  expect(next.runner.history.of('h').map(({ attempt }) => attempt)).toEqual([1, 2]);
 });

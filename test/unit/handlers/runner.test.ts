@@ -111,7 +111,7 @@ describe('a script', () => {
     const { runner, context } = realRunner(['query=exec sleep 600', 'query=echo second']);
     runner.dispatch(query('a', { id: 1 }));
     await until('the answer', () => context.answers.length === 1);
-    expect(runner.units[0]?.status.running).toBe(1);
+    expect(runner.handlers[0]?.status.running).toBe(1);
     await runner.abort();
   });
 
@@ -150,7 +150,7 @@ describe('a script', () => {
     const { runner, context } = realRunner(['user=exit 0']);
     runner.dispatch(user('u', 1, { payload: new Uint8Array(1 << 20) }));
     await runner.stop();
-    expect(runner.units[0]?.status).toMatchObject({ runs: 1, failures: 0 });
+    expect(runner.handlers[0]?.status).toMatchObject({ runs: 1, failures: 0 });
     expect(context.lines.filter((line) => !line.startsWith('[DEBUG]'))).toEqual([]);
   });
 
@@ -164,14 +164,14 @@ describe('a script', () => {
       "[ERR] Error invoking script 'echo secret; echo down >&2; exit 3': exit status 3: down",
     ]);
     expect(context.answers).toEqual([]);
-    expect(runner.units[0]?.status).toMatchObject({ runs: 1, failures: 1 });
+    expect(runner.handlers[0]?.status).toMatchObject({ runs: 1, failures: 1 });
   });
 
   test('that cannot be started is logged, and the next event still runs', async () => {
     const { runner, context } = realRunner(['query=echo fine']);
     context.tags.set('huge', 'x'.repeat(1 << 20));
     runner.dispatch(query('q'));
-    await until('the first run', () => runner.units[0]?.status.runs === 1);
+    await until('the first run', () => runner.handlers[0]?.status.runs === 1);
     expect(context.lines.at(-1)).toMatch(/^\[ERR\] Error invoking script 'echo fine': .*E2BIG/);
     context.tags.delete('huge');
     runner.dispatch(query('q'));
@@ -261,16 +261,16 @@ describe('a script', () => {
     const { runner } = realRunner(['user=exit 0']);
     runner.dispatch(user('u', 1, { payload: new Uint8Array(1 << 20) }));
     await runner.stop();
-    expect(runner.units[0]?.status).toMatchObject({ runs: 1, failures: 0 });
+    expect(runner.handlers[0]?.status).toMatchObject({ runs: 1, failures: 0 });
   });
 
   test('runs leave no descriptor behind', needs('/proc'), async () => {
     const { runner } = realRunner(['user=cat']);
     runner.dispatch(user('u', 1, payload('x')));
-    await until('the first run', () => runner.units[0]?.status.runs === 1);
+    await until('the first run', () => runner.handlers[0]?.status.runs === 1);
     const before = openFiles();
     for (let i = 0; i < 20; i += 1) runner.dispatch(user('u', i, payload('x')));
-    await until('twenty runs', () => runner.units[0]?.status.runs === 21);
+    await until('twenty runs', () => runner.handlers[0]?.status.runs === 21);
     // Pipes are made six at a time, so up to five more may be waiting in the pool.
     expect(openFiles()).toBeLessThanOrEqual(before + 5);
   });
@@ -280,7 +280,7 @@ describe('process groups', () => {
   test('a daemon that a script started and detached from its output outlives the run and the agent', async () => {
     const { runner, file } = realRunner(['user=sleep 30 > /dev/null 2>&1 & echo $! > DIR/pid']);
     runner.dispatch(user('u', 1));
-    await until('the run', () => runner.units[0]?.status.runs === 1);
+    await until('the run', () => runner.handlers[0]?.status.runs === 1);
     await runner.stop();
     const pid = Number(file('pid'));
     expect(alive(pid)).toBe(true);
@@ -352,7 +352,7 @@ describe('an abort', () => {
   test('leaves a daemon alone that a finished script started', async () => {
     const { runner, file } = realRunner(['user=sleep 30 > /dev/null 2>&1 & echo $! > DIR/pid']);
     runner.dispatch(user('u', 1));
-    await until('the run', () => runner.units[0]?.status.runs === 1);
+    await until('the run', () => runner.handlers[0]?.status.runs === 1);
     await runner.abort();
     const pid = Number(file('pid'));
     expect(alive(pid)).toBe(true);
@@ -367,8 +367,8 @@ describe('HandlerRunner', () => {
       timeoutMs: 0,
     });
     for (const n of [1, 2, 3]) runner.dispatch(user('u', n, payload(String(n))));
-    await until('three runs of the other', () => runner.units[1]?.status.runs === 3);
-    expect(runner.units[0]?.status).toMatchObject({ running: 1, queued: 2, runs: 0 });
+    await until('three runs of the other', () => runner.handlers[1]?.status.runs === 3);
+    expect(runner.handlers[0]?.status).toMatchObject({ running: 1, queued: 2, runs: 0 });
     expect(file('out')).toBe('1\n2\n3\n');
     await runner.stop();
   });
@@ -377,7 +377,7 @@ describe('HandlerRunner', () => {
     const script = 'user=read n; echo $n >> DIR/out; while [ ! -e DIR/go ]; do sleep 0.01; done';
     const { runner, context, folder, file } = realRunner([script], { queueLength: 3 });
     for (let n = 1; n <= 6; n += 1) runner.dispatch(user('u', n, payload(String(n))));
-    expect(runner.units[0]?.status).toMatchObject({ queued: 3, dropped: 2 });
+    expect(runner.handlers[0]?.status).toMatchObject({ queued: 3, dropped: 2 });
     writeFileSync(`${folder}/go`, '');
     await runner.stop();
     expect(file('out')).toBe('1\n4\n5\n6\n');
@@ -389,7 +389,7 @@ describe('HandlerRunner', () => {
   test('a burst of ten thousand events waits for a slow script without a loss', async () => {
     const { runner } = realRunner(['user=exec sleep 600'], { abortGraceMs: 100 });
     for (let n = 0; n <= 10_000; n += 1) runner.dispatch(user('u', n));
-    expect(runner.units[0]?.status).toMatchObject({ running: 1, queued: 10_000, dropped: 0 });
+    expect(runner.handlers[0]?.status).toMatchObject({ running: 1, queued: 10_000, dropped: 0 });
     await runner.abort();
   });
 

@@ -45,7 +45,7 @@ test.each([
       supervised('h', { kind, run, filters, skipStale: true }),
     ]);
     for (const event of [FRESH, STALE, user('other', 1, { stale: true })]) runner.dispatch(event);
-    expect(runner.units[0]?.dryRun(STALE)).toMatchObject({
+    expect(runner.handlers[0]?.dryRun(STALE)).toMatchObject({
       runs: false,
       verdict: expect.stringContaining('skip_stale'),
     });

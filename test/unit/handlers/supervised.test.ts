@@ -48,7 +48,7 @@ describe('a supervised handler', () => {
     const run = 'echo x >> DIR/tries; echo "no such thing" >&2; exit 3';
     const { runner, context, file } = supervisedRunner([supervised('h', { run, retry })]);
     runner.dispatch(user('u', 1));
-    await until('three tries', () => runner.units[0]?.status.runs === 3);
+    await until('three tries', () => runner.handlers[0]?.status.runs === 3);
     await runner.stop();
     expect(file('tries')).toBe('x\nx\nx\n');
     expect(runner.history.of('h').map(({ attempt }) => attempt)).toEqual([3, 2, 1]);
@@ -64,7 +64,7 @@ describe('a supervised handler', () => {
     runner.dispatch(user('u', 1));
     await until('the second try', () => runner.history.last('h')?.state === 'ok');
     await runner.stop();
-    expect(runner.units[0]?.status).toMatchObject({ runs: 2, failures: 1 });
+    expect(runner.handlers[0]?.status).toMatchObject({ runs: 2, failures: 1 });
   });
 
   test('that waits for its next try does not keep the agent from stopping', async () => {
@@ -73,9 +73,9 @@ describe('a supervised handler', () => {
       limits: { stopWaitMs: 20 },
     });
     runner.dispatch(user('u', 1));
-    await until('the first try', () => runner.units[0]?.status.runs === 1);
+    await until('the first try', () => runner.handlers[0]?.status.runs === 1);
     await runner.stop();
-    expect(runner.units[0]?.status).toMatchObject({ runs: 1, failures: 1 });
+    expect(runner.handlers[0]?.status).toMatchObject({ runs: 1, failures: 1 });
   });
 
   test('that a reload removed is not tried again', async () => {
@@ -83,10 +83,10 @@ describe('a supervised handler', () => {
     const run = 'while [ ! -e DIR/go ]; do sleep 0.01; done; echo x >> DIR/tries; exit 1';
     const { runner, folder, file } = supervisedRunner([supervised('h', { run, retry })]);
     runner.dispatch(user('u', 1));
-    const [unit] = runner.units;
+    const [handler] = runner.handlers;
     runner.replace([], []);
     writeFileSync(`${folder}/go`, '');
-    await unit?.finish();
+    await handler?.finish();
     expect(file('tries')).toBe('x\n');
   });
 
@@ -96,7 +96,7 @@ describe('a supervised handler', () => {
     for (const n of [1, 2, 3]) runner.dispatch(user('u', n, payload(String(n))));
     await until('two at once', () => existsSync(`${folder}/started-1`) && existsSync(`${folder}/started-2`));
     expect(existsSync(`${folder}/started-3`)).toBe(false);
-    expect(runner.units[0]?.status).toMatchObject({ running: 2, queued: 1 });
+    expect(runner.handlers[0]?.status).toMatchObject({ running: 2, queued: 1 });
     writeFileSync(`${folder}/go`, '');
     await runner.stop();
     expect(existsSync(`${folder}/started-3`)).toBe(true);
@@ -107,7 +107,7 @@ describe('a supervised handler', () => {
     const queue = { limit: 2, overflow: 'drop-newest' } as const;
     const { runner, folder, file } = supervisedRunner([supervised('h', { run, queue })]);
     for (let n = 1; n <= 5; n += 1) runner.dispatch(user('u', n, payload(String(n))));
-    expect(runner.units[0]?.status).toMatchObject({ queued: 2, dropped: 2 });
+    expect(runner.handlers[0]?.status).toMatchObject({ queued: 2, dropped: 2 });
     writeFileSync(`${folder}/go`, '');
     await runner.stop();
     expect(file('out')).toBe('1\n2\n3\n');
@@ -134,7 +134,7 @@ describe('a supervised handler', () => {
     runner.dispatch({ type: 'member-join', members: [member('db-2')] });
     await runner.stop();
     expect(file('out')).toBe('web-1\n');
-    expect(runner.units[0]?.status.runs).toBe(1);
+    expect(runner.handlers[0]?.status.runs).toBe(1);
   });
 
   test('runs in its directory; one that is missing is named', async () => {

@@ -14,7 +14,7 @@ import { COUNT, FORMAT_FLAGS, type OutputFormat, outputFormat, RPC_FLAGS } from 
 import { goJson, type Json } from '../../format.ts';
 import { palette } from '../../style.ts';
 import { knownRenderers } from '../render/known.ts';
-import { handlersText, outputLines, runsText, type TextOptions, testText } from './text.ts';
+import { handlersText, outputLines, runsText, syncText, type TextOptions, testText } from './text.ts';
 
 const DEFAULT_RUNS = 10;
 const POLL_MS = 200;
@@ -101,6 +101,11 @@ const ACTIONS: Readonly<Record<string, (work: Work) => Promise<number>>> = {
     });
     return outcome.ok ? EXIT.ok : EXIT.error;
   },
+  sync: async ({ client, context, format, name }) => {
+    const result = await explained('Error syncing the handler', client.call('handler-sync', { name }));
+    show(context, format, result, ({ paint }) => syncText(result, paint));
+    return result.finished && result.failed.length === 0 ? EXIT.ok : EXIT.error;
+  },
   test: async ({ client, context, format, name, flags }) => {
     const written = flags.event === '' ? {} : writtenEvent(flags.event);
     const request = { name, execute: flags.run, ...written };
@@ -139,18 +144,19 @@ const ACTIONS: Readonly<Record<string, (work: Work) => Promise<number>>> = {
 
 export const command = defineCommand({
   command: 'handlers [action] [name]',
-  offers: [['list', 'log', 'rerun', 'test', 'wait', 'approve']],
+  offers: [['list', 'log', 'rerun', 'sync', 'test', 'wait', 'approve']],
   examples: [
     ['', 'List handlers with their state, counts and last run'],
     ['log hosts', 'Show recent runs of a handler or renderer, with output'],
     ['test hosts -event user:deploy=v42', 'Show what the handler would do'],
     ['test hosts -event run:17 -run', 'Run the handler on a recorded event'],
     ['rerun hosts', 'Run the handler again on its last event'],
+    ['sync hosts', 'Deliver the outstanding removals, and then the live members'],
     ['approve hosts', 'End a hold: remove the entries that a guard keeps'],
     ['wait', 'Wait until no handler is running, for example before an upgrade'],
   ],
   describe: [
-    "Lists the agent's event handlers, shows their run history, and lets you run a handler manually. The 'log' and 'approve' actions also accept a renderer name. If a handler is defined in event_handlers, its name is the full text of its entry in that list.",
+    "Lists the agent's event handlers, shows their run history, and lets you run a handler manually. The 'log' and 'approve' actions also accept a renderer name. For an entry of event_handlers, give its full text, or the short name that 'health' prints.",
     'This command requires full access to the agent. It needs a reeve agent, because Serf keeps no run history.',
   ].join('\n\n'),
   builder: FLAGS,

@@ -1,5 +1,12 @@
-import type { HandlerRecord, HandlerTestRecord, RunRecord } from '../../../api/handlers.ts';
+import type {
+  HandlerRecord,
+  HandlerSyncRecord,
+  HandlerTestRecord,
+  RunRecord,
+} from '../../../api/handlers.ts';
 import { formatDuration } from '../../../base/duration.ts';
+import { capital } from '../../../base/format.ts';
+import { plural } from '../../../base/text.ts';
 import { clock } from '../../../system/local-time.ts';
 import { GAP, nextColumnAt, tableLines } from '../../layout.ts';
 import { clip, type Paint, type Palette, printable } from '../../style.ts';
@@ -55,6 +62,17 @@ export function handlersText(handlers: readonly HandlerRecord[], options: TextOp
     for (const hold of handler.holds) lines.push(paint.yellow(`${GAP}held: ${printable(hold)}`));
   });
   return lines.join('\n');
+}
+
+export function syncText(result: HandlerSyncRecord, paint: Palette): string {
+  const { removed, live, finished, failed, problems } = result;
+  const head = !finished
+    ? paint.yellow('still running')
+    : failed.length > 0
+      ? paint.red('failed')
+      : paint.green('ok');
+  const sent = `sent ${plural(removed.length, 'removal')} and ${plural(live.length, 'live member')}`;
+  return [`${head}: ${sent}`, ...problems.map((text) => printable(capital(text)))].join('\n');
 }
 
 const same: Paint = (text) => text;

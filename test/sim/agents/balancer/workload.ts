@@ -151,7 +151,7 @@ export class BalancerWorkload implements Workload {
     const { renderers, runner } = (this.#host.agent as Agent).features;
     return this.#kind === 'renderer'
       ? renderers.reports().flatMap(({ holds }) => holds.map(({ guard }) => guard))
-      : runner.units.flatMap(({ status }) => (status.holds ?? []).map((text) => text.replace(/:.*/, '')));
+      : runner.handlers.flatMap(({ status }) => (status.holds ?? []).map((text) => text.replace(/:.*/, '')));
   }
 }
 

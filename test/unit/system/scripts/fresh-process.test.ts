@@ -12,9 +12,9 @@ import { alive, realRunner, supervised, supervisedRunner } from '../../handlers/
 
 /** Sends a query and waits until the first handler has run. */
 async function runOnce(runner: HandlerRunner): Promise<void> {
-  const id = (runner.units[0]?.status.runs ?? 0) + 1;
+  const id = (runner.handlers[0]?.status.runs ?? 0) + 1;
   runner.dispatch(query('q', { id }));
-  await until(`run ${id}`, () => runner.units[0]?.status.runs === id);
+  await until(`run ${id}`, () => runner.handlers[0]?.status.runs === id);
 }
 
 describe('a handler line', () => {
@@ -68,7 +68,7 @@ describe('a handler line', () => {
     runner.dispatch(user('u', 1));
     await timeout.expire();
     await runner.stop();
-    expect(runner.units[1]?.status.failures).toBe(1);
+    expect(runner.handlers[1]?.status.failures).toBe(1);
     const pid = Number(file('pid'));
     expect(alive(pid)).toBe(true);
     process.kill(pid);

@@ -195,7 +195,7 @@ describe('an interrupted run', () => {
     const { runner, context, file } = supervisedRunner([spec], { history: open() });
     await until(
       'the repetition',
-      () => runner.units[0]?.status.queued === 0 && runner.units[0].status.running === 0,
+      () => runner.handlers[0]?.status.queued === 0 && runner.handlers[0].status.running === 0,
     );
     await runner.stop();
     expect(

@@ -31,7 +31,7 @@ describe('a persistent handler', () => {
     // The queue holds a hundred; the others came before the process could read.
     expect(read.at(-1)).toEqual({ id: read.length, event: 'user', name: 'u', ltime: 500, payload: 'p500' });
     expect(file('pid').trim().split('\n')).toHaveLength(1);
-    expect(runner.units[0]?.status.dropped).toBe(500 - read.length);
+    expect(runner.handlers[0]?.status.dropped).toBe(500 - read.length);
   });
 
   test('that dies is restarted after a backoff, and is recorded in the run history', async () => {
@@ -55,7 +55,7 @@ describe('a persistent handler', () => {
     const { runner, file } = supervisedRunner([spec], { limits: { stopWaitMs: 50 } });
     for (let n = 1; n <= 10; n += 1) runner.dispatch(user('u', n));
     await until('the window', () => lines(file('first')).length === 3, { failFast: true });
-    expect(runner.units[0]?.status).toMatchObject({ queued: 7, figures: { in_flight: 3, delivered: 0 } });
+    expect(runner.handlers[0]?.status).toMatchObject({ queued: 7, figures: { in_flight: 3, delivered: 0 } });
   });
 
   test('what it did not acknowledge is sent again after a restart, first and in order', async () => {
@@ -64,7 +64,7 @@ describe('a persistent handler', () => {
     const spec = supervised('h', { kind, run, acknowledge: true, inFlight: 4, retry });
     const { runner, file } = supervisedRunner([spec]);
     for (let n = 1; n <= 8; n += 1) runner.dispatch(user('u', n, payload(String(n))));
-    await until('all eight', () => runner.units[0]?.status.figures['delivered'] === 8);
+    await until('all eight', () => runner.handlers[0]?.status.figures['delivered'] === 8);
     await runner.stop();
     expect(lines(file('lost')).map(({ id }) => id)).toEqual([1, 2, 3, 4]);
     const again = lines(file('out'));
@@ -89,7 +89,7 @@ describe('a persistent handler', () => {
     runner.dispatch(user('u', 1, payload('poison')));
     runner.dispatch(user('u', 2, payload('fine')));
     await until('the second', () => lines(file('out')).length === 1, { failFast: true });
-    expect(runner.units[0]?.status.dropped).toBe(1);
+    expect(runner.handlers[0]?.status.dropped).toBe(1);
   });
 
   test('answers a query with its acknowledgement', async () => {
@@ -116,13 +116,13 @@ describe('a persistent handler', () => {
 
   test('that hangs buffers no more than its queue and the pipe hold', async () => {
     const { runner } = supervisedRunner([supervised('h', { kind, run: 'exec sleep 60', timeoutMs: 0 })]);
-    await until('the process', () => runner.units[0]?.status.running === 1);
+    await until('the process', () => runner.handlers[0]?.status.running === 1);
     const big = payload('x'.repeat(1_000));
     for (let n = 1; n <= 20_000; n += 1) {
       runner.dispatch(user('u', n, big));
       if (n % 50 === 0) await new Promise((resolve) => setImmediate(resolve));
     }
-    const { queued, dropped, figures } = runner.units[0]?.status ?? { queued: 0, dropped: 0, figures: {} };
+    const { queued, dropped, figures } = runner.handlers[0]?.status ?? { queued: 0, dropped: 0, figures: {} };
     expect(queued).toBe(100);
     expect(dropped + (figures['delivered'] ?? 0) + queued).toBe(20_000);
     expect(figures['delivered']).toBeLessThan(400);

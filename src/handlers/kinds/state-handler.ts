@@ -11,9 +11,9 @@ import { changeBetween, isUnchanged, select } from '../../features/policy/view.t
 import type { ProgramRun, RunOutcome } from '../../system/scripts/outcome.ts';
 import { runSupervised, supervisedVariables } from '../../system/scripts/program.ts';
 import { recordedRun } from '../../system/scripts/runner.ts';
+import type { DryRun, Handler, HandlerParts } from '../handler.ts';
 import { stateInput, viewText } from '../input/event-json.ts';
 import type { SupervisedSpec } from '../supervised.ts';
-import type { DryRun, HandlerUnit, UnitParts } from '../unit.ts';
 
 type StartRun = (action: Action, spec: SupervisedSpec) => ProgramRun | Promise<ProgramRun>;
 
@@ -22,9 +22,9 @@ type StartRun = (action: Action, spec: SupervisedSpec) => ProgramRun | Promise<P
  * the governor and are not passed to the handler. Each run receives the member list that is current when the run
  * starts.
  */
-export class StateUnit implements HandlerUnit, Governed {
+export class StateHandler implements Handler, Governed {
   readonly kind = 'handler';
-  readonly #parts: UnitParts;
+  readonly #parts: HandlerParts;
   readonly #start: StartRun;
   readonly #loop: GovernorLoop;
   #spec: SupervisedSpec;
@@ -40,7 +40,7 @@ export class StateUnit implements HandlerUnit, Governed {
   /** The callbacks that are waiting for the outcome of the next run. */
   #waiting: ((outcome: Promise<RunOutcome> | undefined) => void)[] = [];
 
-  constructor(spec: SupervisedSpec, parts: UnitParts, start?: StartRun) {
+  constructor(spec: SupervisedSpec, parts: HandlerParts, start?: StartRun) {
     this.#spec = spec;
     this.#parts = parts;
     this.#start = start ?? ((action, current) => programRun(action, current, parts, this.#input(action)));
@@ -216,7 +216,7 @@ export class StateUnit implements HandlerUnit, Governed {
 function programRun(
   action: Action,
   spec: SupervisedSpec,
-  parts: UnitParts,
+  parts: HandlerParts,
   input: Uint8Array,
 ): Promise<ProgramRun> {
   return (parts.runProgram ?? runSupervised)(spec, parts, {
@@ -232,7 +232,7 @@ const STATE_VARIABLES: ReadonlyMap<string, string> = new Map([['SERF_EVENT', 'st
  * True if the last successful run received at least one member. A run with an empty member list would then erase the
  * handler's output.
  */
-function leftContent(parts: UnitParts, handler: string): boolean {
+function leftContent(parts: HandlerParts, handler: string): boolean {
   const last = parts.history.of(handler).find(({ state }) => state === 'ok');
   return last !== undefined && !last.event.startsWith('0 ');
 }

@@ -1,6 +1,6 @@
-import type { HandlerStatus } from '../../api/handlers.ts';
+import type { HandlerStatus, RunCause } from '../../api/handlers.ts';
 import { bytesOfText } from '../../base/bytes.ts';
-import { messageOf } from '../../base/errors.ts';
+import { CodedError, messageOf } from '../../base/errors.ts';
 import { jsonText, plural } from '../../base/text.ts';
 import { type ClusterEvent, describeEvent } from '../../events/event.ts';
 import { eventJson } from '../../events/json.ts';
@@ -11,10 +11,17 @@ import { type ProgramRun, plainOutcome, type RunOutcome } from '../../system/scr
 import { lastLine, launchOf, outcomeOf, supervisedVariables } from '../../system/scripts/program.ts';
 import { backoffAfter } from '../../system/scripts/retry.ts';
 import { recordedRun } from '../../system/scripts/runner.ts';
+import {
+  type DryRun,
+  type HandlerParts,
+  type Job,
+  notConcerned,
+  type QueuedHandler,
+  survivesRestart,
+} from '../handler.ts';
 import { selectEvent } from '../input/selection.ts';
 import { isSkipped, SKIPPED_AS_STALE, skippedText } from '../input/stale.ts';
 import type { SupervisedSpec } from '../supervised.ts';
-import { type DryRun, type HandlerUnit, notConcerned, type UnitParts } from '../unit.ts';
 import { BacklogNotice } from './backlog.ts';
 import { acknowledgementIn, Feed, lineSplitter } from './feed.ts';
 
@@ -29,9 +36,9 @@ const PROCESS_VARIABLES: ReadonlyMap<string, string> = new Map([['SERF_EVENT', '
  * A handler that consists of one long-running process. The process reads events as JSON lines, and is restarted
  * whenever it exits.
  */
-export class PersistentUnit implements HandlerUnit {
-  readonly spec: SupervisedSpec;
-  readonly #parts: UnitParts;
+export class PersistentHandler implements QueuedHandler {
+  #spec: SupervisedSpec;
+  readonly #parts: HandlerParts;
   readonly #feed: Feed;
   readonly #backlog: BacklogNotice;
   readonly #ended: Promise<void>;
@@ -39,6 +46,9 @@ export class PersistentUnit implements HandlerUnit {
   #cancelBackoff: () => void = () => {};
   #pumping = false;
   #finishing = false;
+  #isRestarting = false;
+  /** True if the process was started before the latest edit. */
+  #isOutdated = false;
   /** The time that the process gets between TERM and KILL. Undefined until the process must stop. */
   #graceMs: number | undefined;
   #starts = 0;
@@ -49,12 +59,16 @@ export class PersistentUnit implements HandlerUnit {
   /** The number of events that had been delivered when the watchdog timer was started. */
   #deliveredBefore = 0;
 
-  constructor(spec: SupervisedSpec, parts: UnitParts) {
-    this.spec = spec;
+  constructor(spec: SupervisedSpec, parts: HandlerParts) {
+    this.#spec = spec;
     this.#parts = parts;
-    this.#feed = new Feed(spec);
-    this.#backlog = new BacklogNotice(spec, (text) => parts.context.log('WARN', text));
+    this.#feed = new Feed(this);
+    this.#backlog = new BacklogNotice(this, (text) => parts.context.log('WARN', text));
     this.#ended = this.#keepRunning();
+  }
+
+  get spec(): SupervisedSpec {
+    return this.#spec;
   }
 
   get status(): HandlerStatus {
@@ -78,16 +92,38 @@ export class PersistentUnit implements HandlerUnit {
     const part = selectEvent(this.spec.filters, this.spec.members, event, context.self().name);
     if (part === undefined) return;
     if (isSkipped(this.spec, part)) context.log('INFO', skippedText(this.spec.name, part));
-    else this.#take(part);
+    else this.enqueue({ event: part, cause: 'event' });
+  }
+
+  enqueue(job: Job): void {
+    if (!this.#feed.offer(job)) this.#backlog.lost();
+    this.#schedulePump();
+  }
+
+  /** Ends the process. Its successor gets the queued and unacknowledged events. */
+  reconfigure(spec: SupervisedSpec): void {
+    this.#spec = spec;
+    this.#isOutdated = true;
+    this.#cancelBackoff();
+    this.#retireProcess();
+  }
+
+  setRestarting(isRestarting: boolean): void {
+    this.#isRestarting = isRestarting;
+  }
+
+  takeQueue(): Job[] {
+    this.#sendAgain();
+    return this.#feed.takeQueue().filter(survivesRestart);
   }
 
   /** Sends the event to the process. If `event` is undefined, restarts the process instead. */
-  again(event: ClusterEvent | undefined): Promise<RunOutcome | undefined> {
+  again(event: ClusterEvent | undefined, cause: RunCause): Promise<RunOutcome | undefined> {
     if (event === undefined) {
       this.#stopProcess(this.spec.stopGraceMs);
       return Promise.resolve(plainOutcome(true, 'the process is started again'));
     }
-    this.#take(event);
+    this.enqueue({ event, cause });
     return Promise.resolve(plainOutcome(true, `handed to the process (${describeEvent(event)})`));
   }
 
@@ -114,7 +150,7 @@ export class PersistentUnit implements HandlerUnit {
   }
 
   clear(): void {
-    const lost = this.#feed.clear();
+    const lost = this.#isRestarting ? 0 : this.#feed.clear();
     if (lost === 0) return;
     this.#parts.context.log(
       'WARN',
@@ -134,9 +170,12 @@ export class PersistentUnit implements HandlerUnit {
     this.#process?.stop(graceMs);
   }
 
-  #take(event: ClusterEvent): void {
-    if (!this.#feed.offer(event)) this.#backlog.lost();
-    this.#schedulePump();
+  #retireProcess(): void {
+    const process = this.#process;
+    if (process === undefined) return;
+    const { context, limits } = this.#parts;
+    process.input?.end();
+    void process.done.then(context.clock.after(limits.stopWaitMs, () => process.stop(limits.termGraceMs)));
   }
 
   /** Restarts the process whenever it exits, until the agent stops. Never rejects. */
@@ -147,7 +186,7 @@ export class PersistentUnit implements HandlerUnit {
       const deliveredBefore = this.#feed.counts.delivered;
       const outcome = await this.#runOnce().done;
       this.#sendAgain();
-      if (this.#isDone) break;
+      if (this.#isDone || this.#isOutdated) continue;
       const wasGood = this.#parts.context.clock.now() - startedAt >= STABLE_MS;
       const wasUseful = this.spec.acknowledge && this.#feed.counts.delivered > deliveredBefore;
       failures = wasGood || wasUseful ? 1 : failures + 1;
@@ -187,6 +226,7 @@ export class PersistentUnit implements HandlerUnit {
 
   #runOnce(): ProgramRun {
     this.#starts += 1;
+    this.#isOutdated = false;
     const start = {
       handler: this.spec.name,
       cause: 'process',
@@ -207,6 +247,7 @@ export class PersistentUnit implements HandlerUnit {
     process.input?.on('drain', () => this.#pump());
     this.#process = process;
     if (this.#graceMs !== undefined) process.stop(this.#graceMs);
+    else if (this.#isOutdated) this.#retireProcess();
     this.#pump();
     const done = process.done.then((result) => {
       this.#process = undefined;
@@ -299,6 +340,7 @@ export class PersistentUnit implements HandlerUnit {
     try {
       context.respond(query, bytesOfText(answer));
     } catch (error) {
+      if (error instanceof CodedError && error.code === 'ERR_RESPONSE_SIZE') this.#failures += 1;
       context.log('WARN', `Handler '${this.spec.name}' failed to respond to a query: ${messageOf(error)}`);
     }
   }

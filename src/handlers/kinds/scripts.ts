@@ -1,54 +1,46 @@
 import { asBuffer } from '../../base/bytes.ts';
-import { messageOf } from '../../base/errors.ts';
-import { type ClusterEvent, describeEvent, type QueryEvent } from '../../events/event.ts';
-import { matches } from '../../events/filter.ts';
+import { CodedError, messageOf } from '../../base/errors.ts';
+import { type ClusterEvent, describeEvent } from '../../events/event.ts';
+import { viewFilter } from '../../features/policy/view.ts';
 import { within } from '../../system/platform/clock.ts';
 import { eventVariables, handlerEnvironment } from '../../system/scripts/environment.ts';
-import type { ProgramRun } from '../../system/scripts/outcome.ts';
+import type { ProgramRun, RunOutcome } from '../../system/scripts/outcome.ts';
 import { runHandlerProgram, runSupervised, supervisedVariables } from '../../system/scripts/program.ts';
 import { scriptLaunch } from '../../system/scripts/spawn-spec.ts';
 import { handlerInput } from '../../system/scripts/stdin.ts';
-import { selectEvent } from '../input/selection.ts';
+import type { HandlerParts, Job } from '../handler.ts';
 import type { HandlerSpec } from '../spec.ts';
 import type { SupervisedSpec } from '../supervised.ts';
-import type { UnitParts } from '../unit.ts';
-import { EventUnit, type Job } from './event-unit.ts';
+import { EventHandler, type EventWork } from './event-handler.ts';
 import { runModuleHandler } from './module.ts';
 
 /**
- * Creates a supervised `classic` handler. The handler gets Serf's environment and input. If the event is a query, the
+ * Describes a supervised `classic` handler. The handler gets Serf's environment and input. If the event is a query, the
  * handler's stdout is sent as the response.
  */
-export function classicUnit(spec: SupervisedSpec, parts: UnitParts): EventUnit {
-  return new EventUnit(
-    {
-      spec,
-      concerns: (event) => {
-        const part = selectEvent(spec.filters, spec.members, event, parts.context.self().name);
-        return part === undefined ? [] : [part];
-      },
-      run: ({ event, cause }) =>
-        runSupervised(spec, parts, {
-          input: handlerInput(event),
-          about: new Map(eventVariables(event)),
-          subject: describeEvent(event),
-          answer: (output) => {
-            if (event.type === 'query' && cause === 'event') answerQuery(parts, event, output);
-          },
-        }),
-      environment: (event) => supervisedVariables(spec, new Map(eventVariables(event)), parts),
+export function classicWork(spec: SupervisedSpec, parts: HandlerParts): EventWork {
+  return {
+    spec,
+    async run(job) {
+      const { event } = job;
+      const work = {
+        input: handlerInput(event),
+        about: new Map(eventVariables(event)),
+        subject: describeEvent(event),
+      };
+      return answering(await (parts.runProgram ?? runSupervised)(spec, parts, work), job, parts);
     },
-    parts,
-  );
+    environment: (event) => supervisedVariables(spec, new Map(eventVariables(event)), parts),
+  };
 }
 
 /**
  * Creates the handler for a script or module from `event_handlers`. The text of the configuration entry is the
  * handler's name. The handler uses Serf's queue and messages, and never retries a failed run.
  */
-export function scriptUnit(spec: HandlerSpec, parts: UnitParts): EventUnit {
+export function scriptHandler(spec: HandlerSpec, parts: HandlerParts): EventHandler {
   const { context, limits } = parts;
-  return new EventUnit(
+  return new EventHandler(
     {
       spec: {
         name: spec.text,
@@ -56,11 +48,13 @@ export function scriptUnit(spec: HandlerSpec, parts: UnitParts): EventUnit {
         shown: spec.command,
         fingerprint: scriptFingerprint(spec),
         queue: { limit: limits.queueLength, overflow: 'drop-oldest' },
+        filters: spec.filters,
+        members: viewFilter({}),
+        timeoutMs: limits.timeoutMs,
         concurrency: 1,
         skipStale: false,
         retry: { attempts: 1, backoffMs: 0, maxBackoffMs: 0, jitter: 0 },
       },
-      concerns: (event) => spec.filters.filter((filter) => matches(filter, event)).map(() => event),
       run: (job) => startInOrder(job.event, (earlier) => start(spec, job, parts, earlier)),
       environment: (event) => handlerEnvironment(event, { inherited: {}, self: context.self() }),
     },
@@ -102,14 +96,14 @@ function startInOrder(
 async function start(
   { kind, command }: HandlerSpec,
   { event, cause }: Job,
-  parts: UnitParts,
+  parts: HandlerParts,
   earlier: Promise<unknown> | undefined,
 ): Promise<ProgramRun> {
   const { context, limits, inherited } = parts;
   // If a query is replayed from the run history, no client is waiting for the response.
   const isAsked = event.type === 'query' && cause === 'event';
   if (kind === 'module') return runModuleHandler({ path: command, event, context, limits, isAsked });
-  return await runHandlerProgram({
+  const run = await runHandlerProgram({
     parts,
     who: `Script '${command}'`,
     failed: `Error invoking script '${command}'`,
@@ -126,18 +120,29 @@ async function start(
       context.metrics?.sample(`agent.invoke.${command}`, tookMs);
       context.log('DEBUG', `Event '${event.type}' script output: ${asBuffer(output).toString('utf8')}`);
     },
-    answer: async (output) => {
-      if (!isAsked) return;
-      if (earlier !== undefined) await within(context.clock, EARLIER_WAIT_MS, earlier);
-      answerQuery(parts, event, output);
-    },
   });
+  return answering(run, { event, cause }, parts, earlier);
 }
 
-function answerQuery({ context }: UnitParts, query: QueryEvent, output: Uint8Array): void {
-  try {
-    context.respond(query.id, output);
-  } catch (error) {
-    context.log('WARN', `Failed to respond to query '${describeEvent(query)}': ${messageOf(error)}`);
-  }
+/** Sends the output of a successful run as the response to a query. The run fails if the response is too large. */
+function answering(
+  run: ProgramRun,
+  { event, cause }: Job,
+  { context }: HandlerParts,
+  earlier?: Promise<unknown>,
+): ProgramRun {
+  if (event.type !== 'query' || cause !== 'event') return run;
+  const answer = async (outcome: RunOutcome): Promise<RunOutcome> => {
+    if (!outcome.ok || outcome.output.length === 0) return outcome;
+    if (earlier !== undefined) await within(context.clock, EARLIER_WAIT_MS, earlier);
+    try {
+      context.respond(event.id, outcome.output);
+    } catch (error) {
+      context.log('WARN', `Failed to respond to query '${describeEvent(event)}': ${messageOf(error)}`);
+      if (error instanceof CodedError && error.code === 'ERR_RESPONSE_SIZE')
+        return { ...outcome, ok: false, exit: `${error.message}, so it was not sent; print less` };
+    }
+    return outcome;
+  };
+  return { ...run, done: run.done.then(answer) };
 }

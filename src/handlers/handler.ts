@@ -1,4 +1,5 @@
-import type { HandlerStatus } from '../api/handlers.ts';
+import type { HandlerStatus, RunCause } from '../api/handlers.ts';
+import type { Millis } from '../base/machine.ts';
 import { type ClusterEvent, describeEvent } from '../events/event.ts';
 import type { RunHistory } from '../system/scripts/history.ts';
 import type { RunOutcome } from '../system/scripts/outcome.ts';
@@ -19,7 +20,7 @@ export interface DryRun {
 }
 
 /** The configuration common to all handlers. A reload keeps a handler whose fingerprint is unchanged. */
-export interface UnitSpec extends Pick<SupervisedSpec, 'name' | 'shown' | 'fingerprint'> {
+export interface CommonSpec extends Pick<SupervisedSpec, 'name' | 'shown' | 'fingerprint'> {
   readonly kind: HandlerKind | 'script' | 'module';
 }
 
@@ -28,19 +29,16 @@ export function notConcerned(event: ClusterEvent | undefined): string {
   return event === undefined ? 'no event is given' : `its filters do not select this ${describeEvent(event)}`;
 }
 
-export interface HandlerUnit {
-  readonly spec: UnitSpec;
+export interface Handler {
+  readonly spec: CommonSpec;
   readonly status: HandlerStatus;
-  /** Offers an event; the unit applies its own filters. Never blocks and never throws. */
+  /** Offers an event; the handler applies its own filters. Never blocks and never throws. */
   offer(event: ClusterEvent): void;
   /** Runs the handler on an earlier event or a test event. Resolves with undefined if no run took place. */
-  again(
-    event: ClusterEvent | undefined,
-    cause: 'rerun' | 'test' | 'interrupted',
-  ): Promise<RunOutcome | undefined>;
+  again(event: ClusterEvent | undefined, cause: RunCause): Promise<RunOutcome | undefined>;
   dryRun(event: ClusterEvent | undefined): DryRun;
   /**
-   * Allows one run that a guard is blocking. Returns false if no run is blocked. Units without guards do not have this
+   * Allows one run that a guard is blocking. Returns false if no run is blocked. Handlers without guards do not have this
    * method.
    */
   approve?(): boolean;
@@ -52,10 +50,40 @@ export interface HandlerUnit {
   stop(graceMs: number): void;
 }
 
-export interface UnitParts extends ProgramParts {
+/** An event in a handler's queue. */
+export interface Job {
+  readonly event: ClusterEvent;
+  readonly cause: RunCause;
+  /** The ledger's ids for a member event. */
+  readonly notices?: readonly number[] | undefined;
+  /** The number of the next attempt. Undefined until the job has been queued. */
+  readonly attempt?: number | undefined;
+  /** When the next attempt may start, on the host's monotonic clock. */
+  readonly retryAt?: Millis | undefined;
+  /** Called with the outcome of the job's last run, or with undefined if the job is dropped. */
+  readonly settled?: ((outcome: RunOutcome | undefined) => void) | undefined;
+}
+
+/** False if a client waits for the job's result, which only this process can send. */
+export function survivesRestart({ event, cause }: Job): boolean {
+  return cause === 'event' && event.type !== 'query';
+}
+
+/** A handler that receives single events, unlike a state handler. Its member events come from the ledger. */
+export interface QueuedHandler extends Handler {
+  readonly spec: CommonSpec & Pick<SupervisedSpec, 'filters' | 'members' | 'timeoutMs' | 'concurrency'>;
+  /** Queues a job regardless of the selection of members. */
+  enqueue(job: Job): void;
+  /** While this is set, `clear` keeps the jobs that survive a restart. */
+  setRestarting(isRestarting: boolean): void;
+  /** Removes and returns the unfinished jobs that survive a restart. */
+  takeQueue(): Job[];
+}
+
+export interface HandlerParts extends ProgramParts {
   readonly context: HandlerContext;
   readonly limits: HandlerLimits;
   readonly history: RunHistory;
-  /** Replaces the programs of state handlers in the simulator. */
+  /** Replaces the programs of classic and state handlers in the simulator. */
   readonly runProgram?: typeof runSupervised | undefined;
 }

@@ -51,10 +51,10 @@ describe('a state handler', () => {
     const { runner, context, expand, file } = supervisedRunner([spec]);
     context.table = [member('a')];
     await until('the start', () => inputs(file('out')).length === 1, { failFast: true });
-    await until('its end', () => runner.units[0]?.status.runs === 1);
+    await until('its end', () => runner.handlers[0]?.status.runs === 1);
     runner.dispatch(joined);
     runner.replace([], [expand(spec)]);
-    await until('the reload', () => (runner.units[0]?.status.figures['skipped'] ?? 0) > 0);
+    await until('the reload', () => (runner.handlers[0]?.status.figures['skipped'] ?? 0) > 0);
     expect(inputs(file('out'))).toHaveLength(1);
     runner.replace([], [expand(supervised('h', { kind, run: 'cat >> DIR/out; true' }))]);
     await until('the new settings', () => inputs(file('out')).length === 2, { failFast: true });
@@ -73,30 +73,30 @@ describe('a state handler', () => {
   test('holds and reports a view that has become empty until it is approved', async () => {
     const { runner, context, file } = supervisedRunner([supervised('h', { kind, run: 'cat >> DIR/out' })]);
     context.table = [member('a')];
-    await until('the start', () => runner.units[0]?.status.runs === 1);
+    await until('the start', () => runner.handlers[0]?.status.runs === 1);
     context.table = [];
     runner.dispatch(joined);
-    await until('the hold', () => runner.units[0]?.status.state === 'held');
+    await until('the hold', () => runner.handlers[0]?.status.state === 'held');
     expect(inputs(file('out'))).toHaveLength(1);
     expect(context.lines).toContain(
       "[WARN] Handler 'h' is held back and still lists a (allow_empty: an empty view would replace a non-empty view); to override the hold and run the handler once, use 'reeve handlers approve h'",
     );
-    expect(runner.units[0]?.approve?.()).toBe(true);
+    expect(runner.handlers[0]?.approve?.()).toBe(true);
     await until('the approved run', () => inputs(file('out')).length === 2, { failFast: true });
     expect(inputs(file('out'))[1]).toMatchObject({ reason: 'approve', members: [] });
-    expect(runner.units[0]?.approve?.()).toBe(false);
+    expect(runner.handlers[0]?.approve?.()).toBe(false);
   });
 
   test('runs on request even if nothing changed, and with the kept members during a hold', async () => {
     const { runner, context, file } = supervisedRunner([supervised('h', { kind, run: 'cat >> DIR/out' })]);
     context.table = [member('a')];
-    await until('the start', () => runner.units[0]?.status.runs === 1);
-    expect(await runner.units[0]?.again(undefined, 'rerun')).toMatchObject({ ok: true });
+    await until('the start', () => runner.handlers[0]?.status.runs === 1);
+    expect(await runner.handlers[0]?.again(undefined, 'rerun')).toMatchObject({ ok: true });
     expect(inputs(file('out'))).toHaveLength(2);
     context.table = [];
     runner.dispatch(joined);
-    await until('the hold', () => runner.units[0]?.status.state === 'held');
-    expect(await runner.units[0]?.again(undefined, 'rerun')).toMatchObject({ ok: true });
+    await until('the hold', () => runner.handlers[0]?.status.state === 'held');
+    expect(await runner.handlers[0]?.again(undefined, 'rerun')).toMatchObject({ ok: true });
     expect(inputs(file('out'))[2]).toMatchObject({ members: [{ name: 'a' }], removed: [] });
   });
 
@@ -106,9 +106,9 @@ describe('a state handler', () => {
     context.table = [member('a')];
     await until('the start', () => file('out') === 'x\n');
     context.table = [];
-    const again = runner.units[0]?.again(undefined, 'rerun');
+    const again = runner.handlers[0]?.again(undefined, 'rerun');
     writeFileSync(join(folder, 'go'), '');
     expect(await again).toMatchObject({ ok: true });
-    expect(runner.units[0]?.status.state).toBe('held');
+    expect(runner.handlers[0]?.status.state).toBe('held');
   });
 });

@@ -1,0 +1,31 @@
+import { isEphemeral } from '../events/ephemeral.ts';
+import type { MemberInfo } from '../events/event.ts';
+import { type ClusterFactsConfig, hasNoJoinTargets } from '../features/host/cluster-facts.ts';
+import type { FeatureHost } from '../features/host/host.ts';
+import type { ClusterView } from './core/types.ts';
+
+/** Handlers list a leaving member until its leave event, which never comes if the member refutes the leave. */
+export function isLive({ status }: MemberInfo): boolean {
+  return status === 'alive' || status === 'leaving';
+}
+
+export function clusterView({ cluster, config }: FeatureHost<ClusterFactsConfig>): ClusterView {
+  return {
+    liveMember(name) {
+      const member = cluster.directory.member(name);
+      return member !== undefined && isLive(member) ? member : undefined;
+    },
+    evidenceOf(name) {
+      const evidence = cluster.roster.evidenceOf(name);
+      const isLastMember = cluster.directory.size === 1 && hasNoJoinTargets(cluster, config());
+      return evidence.hasLeft && isLastMember ? { ...evidence, isConfirmed: true } : evidence;
+    },
+    isSynced: () => cluster.roster.isSynced || cluster.expectedBack().length === 0,
+    seesHalfOfRoster: () =>
+      cluster.members().filter((member) => isLive(member) && !isEphemeral(member)).length >=
+      cluster.expectedBack().length,
+    requestSync() {
+      if (cluster.state === 'alive') cluster.requestSync();
+    },
+  };
+}

@@ -1,0 +1,247 @@
+import type { HandlerStatus, RunCause } from '../../api/handlers.ts';
+import { NO_BYTES } from '../../base/bytes.ts';
+import { Ring } from '../../base/ring.ts';
+import type { ClusterEvent } from '../../events/event.ts';
+import { matches, matchesAny } from '../../events/filter.ts';
+import { sleep } from '../../system/platform/clock.ts';
+import type { ProgramRun, RunOutcome } from '../../system/scripts/outcome.ts';
+import { backoffAfter, triesAgain } from '../../system/scripts/retry.ts';
+import { recordedRun } from '../../system/scripts/runner.ts';
+import { handlerInput } from '../../system/scripts/stdin.ts';
+import {
+  type DryRun,
+  type HandlerParts,
+  type Job,
+  notConcerned,
+  type QueuedHandler,
+  survivesRestart,
+} from '../handler.ts';
+import { selectEvent } from '../input/selection.ts';
+import { isSkipped, SKIPPED_AS_STALE, skippedText } from '../input/stale.ts';
+import type { SupervisedSpec } from '../supervised.ts';
+import { BacklogNotice } from './backlog.ts';
+
+export interface EventWork {
+  readonly spec: QueuedHandler['spec'] & Pick<SupervisedSpec, 'queue' | 'retry' | 'skipStale'>;
+  readonly run: (job: Job) => ProgramRun | Promise<ProgramRun>;
+  /** Returns the environment variables that a run gets in addition to those inherited from the agent. */
+  readonly environment: (event: ClusterEvent) => Readonly<Record<string, string>>;
+}
+
+/**
+ * A handler that runs once per event. Runs start in event order, and the concurrency limit caps how many run at once.
+ * Failed runs are retried with backoff. The queue is bounded. Dropped events are counted, and the start and end of an
+ * overflow are logged.
+ */
+export class EventHandler implements QueuedHandler {
+  #work: EventWork;
+  readonly #parts: HandlerParts;
+  readonly #backlog: BacklogNotice;
+  /** `#push` enforces the limit, which a reload may change. */
+  readonly #waiting = new Ring<Job>(Number.POSITIVE_INFINITY);
+  /** The jobs that are set aside for the next process. Undefined unless a restart is being prepared. */
+  #parked: Job[] | undefined;
+  readonly #running = new Set<ProgramRun>();
+  /** Aborting this controller ends the current backoffs. */
+  #backoffs = new AbortController();
+  #isCleared = false;
+  #workers = 0;
+  #idle: (() => void)[] = [];
+  #runs = 0;
+  #failures = 0;
+  #dropped = 0;
+
+  constructor(work: EventWork, parts: HandlerParts) {
+    this.#work = work;
+    this.#parts = parts;
+    this.#backlog = new BacklogNotice(this, (text) => parts.context.log('WARN', text));
+  }
+
+  get spec(): EventWork['spec'] {
+    return this.#work.spec;
+  }
+
+  /** True while a job runs or waits for a retry. */
+  get isBusy(): boolean {
+    return this.#workers > 0;
+  }
+
+  get status(): HandlerStatus {
+    const queued = this.#waiting.size + (this.#parked?.length ?? 0);
+    const running = this.#running.size;
+    return {
+      state: running > 0 ? 'running' : this.isBusy ? 'retrying' : queued > 0 ? 'waiting' : 'idle',
+      queued,
+      running,
+      runs: this.#runs,
+      failures: this.#failures,
+      dropped: this.#dropped,
+      holds: [],
+      figures: {},
+    };
+  }
+
+  /** Applies an edit to the runs that have not started yet. */
+  reconfigure(work: EventWork): void {
+    this.#work = work;
+    this.#startWorkers();
+  }
+
+  offer(event: ClusterEvent): void {
+    if (!matchesAny(this.spec.filters, event)) return;
+    if (isSkipped(this.spec, event)) this.#parts.context.log('INFO', skippedText(this.spec.name, event));
+    else this.enqueue({ event, cause: 'event' });
+  }
+
+  enqueue(job: Job): void {
+    const { event, cause, attempt } = job;
+    const copies = attempt === undefined ? this.#timesOf(event) : 1;
+    for (let copy = 1; copy < copies; copy += 1) this.#push({ event, cause, attempt: 1 });
+    this.#push({ ...job, attempt: attempt ?? 1 });
+  }
+
+  again(event: ClusterEvent | undefined, cause: RunCause): Promise<RunOutcome | undefined> {
+    if (event === undefined) return Promise.resolve(undefined);
+    return new Promise((settled) => this.#push({ event, cause, settled }));
+  }
+
+  dryRun(event: ClusterEvent | undefined): DryRun {
+    const { filters, members } = this.spec;
+    const part = event && selectEvent(filters, members, event, this.#parts.context.self().name);
+    if (part === undefined || isSkipped(this.spec, part)) {
+      const verdict = `would not run: ${part === undefined ? notConcerned(event) : SKIPPED_AS_STALE}`;
+      return { verdict, runs: false, environment: {}, input: NO_BYTES };
+    }
+    const times = this.#timesOf(part);
+    return {
+      verdict: `would run ${times === 1 ? 'once' : `${times} times, once for each filter that matches`}`,
+      runs: true,
+      environment: this.#work.environment(part),
+      input: handlerInput(part),
+    };
+  }
+
+  /** A restart would terminate a run that started now, so the queued jobs wait for the next process. */
+  setRestarting(isRestarting: boolean): void {
+    const jobs = [...(this.#parked ?? []), ...this.#waiting.takeAll()];
+    this.#parked = isRestarting ? [] : undefined;
+    for (const job of jobs) this.#queueOf(job).push(job);
+    this.#endBackoffs();
+    this.#startWorkers();
+  }
+
+  takeQueue(): Job[] {
+    this.setRestarting(true);
+    const jobs = this.#parked ?? [];
+    this.#parked = undefined;
+    return jobs;
+  }
+
+  async finish(): Promise<void> {
+    if (this.#workers > 0) await new Promise<void>((resolve) => this.#idle.push(resolve));
+  }
+
+  clear(): void {
+    this.#isCleared = true;
+    this.#endBackoffs();
+    const lost = this.#waiting.takeAll();
+    if (lost.length > 0) {
+      this.#parts.context.log(
+        'WARN',
+        `Dropped ${lost.length} events that were queued for handler '${this.spec.name}'`,
+      );
+    }
+    for (const job of lost) this.#drop(job);
+  }
+
+  stop(graceMs: number): void {
+    this.clear();
+    for (const run of this.#running) run.stop(graceMs);
+  }
+
+  /** As in Serf, an entry of `event_handlers` runs once for each filter that matches. */
+  #timesOf(event: ClusterEvent): number {
+    const { kind, filters } = this.spec;
+    return kind === 'classic' ? 1 : filters.filter((filter) => matches(filter, event)).length;
+  }
+
+  #queueOf(job: Job): Ring<Job> | Job[] {
+    return this.#parked !== undefined && survivesRestart(job) ? this.#parked : this.#waiting;
+  }
+
+  #push(job: Job): void {
+    const { limit, overflow } = this.spec.queue;
+    if (this.#queueOf(job) === this.#parked) this.#parked.push(job);
+    else if (this.#isCleared) this.#drop(job);
+    else if (this.#waiting.size < limit) this.#waiting.push(job);
+    else {
+      this.#backlog.lost();
+      if (overflow === 'drop-oldest') this.#waiting.push(job);
+      this.#drop(overflow === 'drop-oldest' ? this.#waiting.shift() : job);
+    }
+    this.#startWorkers();
+  }
+
+  #drop(job: Job | undefined): void {
+    this.#dropped += 1;
+    job?.settled?.(undefined);
+  }
+
+  #endBackoffs(): void {
+    this.#backoffs.abort();
+    this.#backoffs = new AbortController();
+  }
+
+  #startWorkers(): void {
+    while (this.#waiting.size > 0 && this.#workers < this.spec.concurrency) void this.#drain();
+  }
+
+  async #drain(): Promise<void> {
+    this.#workers += 1;
+    while (this.#workers <= this.spec.concurrency) {
+      const job = this.#waiting.shift();
+      if (job === undefined) break;
+      await this.#execute(job);
+    }
+    this.#workers -= 1;
+    if (this.#workers > 0) return;
+    for (const resolve of this.#idle.splice(0)) resolve();
+    this.#backlog.caughtUp();
+  }
+
+  async #execute(job: Job): Promise<void> {
+    const { clock, random } = this.#parts.context;
+    let { attempt = 1, retryAt } = job;
+    let outcome: RunOutcome | undefined;
+    while (!this.#isCleared) {
+      if (this.#queueOf(job) === this.#parked) {
+        this.#parked.unshift({ ...job, attempt, retryAt });
+        return;
+      }
+      if (retryAt !== undefined) {
+        const { signal } = this.#backoffs;
+        await sleep(clock, Math.max(0, retryAt - clock.hostNow()), signal);
+        if (!signal.aborted) retryAt = undefined;
+        continue;
+      }
+      // An edit may have narrowed the filters.
+      if (job.cause === 'event' && !matchesAny(this.spec.filters, job.event)) return this.#drop(job);
+      outcome = await this.#attempt(job, attempt);
+      if (outcome.ok || !triesAgain(attempt, this.spec.retry)) break;
+      retryAt = clock.hostNow() + backoffAfter(attempt, this.spec.retry, random.float());
+      attempt += 1;
+    }
+    job.settled?.(outcome);
+  }
+
+  async #attempt(job: Job, attempt: number): Promise<RunOutcome> {
+    const start = { handler: this.spec.name, cause: job.cause, attempt, about: job.event };
+    const run = recordedRun(this.#parts.history, start, () => this.#work.run(job));
+    this.#running.add(run);
+    const outcome = await run.done;
+    this.#running.delete(run);
+    this.#runs += 1;
+    if (!outcome.ok) this.#failures += 1;
+    return outcome;
+  }
+}

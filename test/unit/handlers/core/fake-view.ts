@@ -1,0 +1,26 @@
+import type { AbsenceEvidence } from '../../../../src/events/absence.ts';
+import type { MemberInfo } from '../../../../src/events/event.ts';
+
+/** A node's knowledge for the ledger. A test sets the fields. */
+export function fakeView() {
+  const view = {
+    table: new Map<string, MemberInfo>(),
+    evidence: new Map<string, Partial<AbsenceEvidence>>(),
+    hasSynced: true,
+    hasHalf: true,
+    syncRequests: 0,
+    liveMember: (name: string) => view.table.get(name),
+    evidenceOf: (name: string) => ({
+      hasLeft: false,
+      isConfirmed: false,
+      isExpected: true,
+      ...view.evidence.get(name),
+    }),
+    isSynced: () => view.hasSynced,
+    seesHalfOfRoster: () => view.hasHalf,
+    requestSync() {
+      view.syncRequests += 1;
+    },
+  };
+  return view;
+}

@@ -1,0 +1,64 @@
+import { expect, it } from 'vitest';
+import { GRACE_MS } from '../../../../src/handlers/core/grace.ts';
+import { MAX_ORDERED_NOTICES } from '../../../../src/handlers/core/order.ts';
+import { LIST, PAIR, Scene, settled, TIMEOUT_MS } from './scene.ts';
+
+it('makes a join wait for the removal of the same member only', () => {
+  const scene = settled(...PAIR)
+    .event('leave', 'a')
+    .event('join', 'a,c');
+  expect(scene.running).toEqual(['remove leave a', 'add join c']);
+  expect(scene.end(false).drain()).toEqual(['add join c', 'add join a']);
+});
+
+it('keeps the order of a flapping member through a restart', () => {
+  const scene = new Scene(...PAIR).event('join', 'a').event('failed', 'a').event('join', 'a').restart();
+  expect(scene.running).toEqual(['add join a']);
+  expect(scene.drain()).toEqual(['add join a', 'remove failed a', 'add join a']);
+});
+
+it('does not delay a handler that takes both events', () => {
+  const scene = settled(PAIR[1], LIST).event('failed', 'a').event('join', 'a');
+  expect(scene.running).toEqual(['remove failed a', 'list failed a', 'list join a']);
+});
+
+it('waits for one timeout, and repeats a join that has overtaken a removal', () => {
+  const scene = settled(...PAIR)
+    .event('leave', 'a')
+    .event('join', 'a');
+  expect(scene.pass(TIMEOUT_MS - 1).running).toEqual(['remove leave a']);
+  expect(scene.pass(1).end(true, 1).drain()).toEqual(['remove leave a', 'add join* a']);
+});
+
+it('repeats a removal that has overtaken a join, also after a crash', () => {
+  const overtaken = () =>
+    new Scene(...PAIR).event('join', 'a').event('failed', 'a').pass(TIMEOUT_MS).end(true, 1);
+  expect(overtaken().drain()).toEqual(['add join a', 'remove failed* a']);
+  expect(overtaken().crash().pass(GRACE_MS).drain()).toEqual(['remove failed* a']);
+});
+
+it('stops waiting for a handler that is removed', () => {
+  const scene = settled(...PAIR)
+    .event('leave', 'a')
+    .event('join', 'a');
+  expect(scene.reload(PAIR[0]).running).toContain('add join a');
+});
+
+it("keeps one member's events in order in a concurrent handler", () => {
+  const scene = settled({ ...LIST, isConcurrent: true })
+    .event('leave', 'a')
+    .event('join', 'a,c');
+  expect(scene.running).toEqual(['list leave a', 'list join c']);
+});
+
+it('repeats the latest event if an earlier one is acknowledged after it', () => {
+  const scene = settled(LIST).event('leave', 'a').event('join', 'a').end(true, 1);
+  expect(scene.drain()).toEqual(['list leave a', 'list join* a']);
+});
+
+it('holds nothing back if too many events of one member are unfinished', () => {
+  const scene = new Scene(...PAIR);
+  for (let count = 0; count <= MAX_ORDERED_NOTICES; count += 1)
+    scene.event(count % 2 ? 'failed' : 'join', 'a');
+  expect(scene.running).toHaveLength(MAX_ORDERED_NOTICES + 1);
+});

@@ -1,0 +1,138 @@
+import type { MemberEventType, MemberInfo } from '../../../../src/events/event.ts';
+import { MemberLedger, stateAtStart } from '../../../../src/handlers/core/ledger.ts';
+import type { Delivery, MemberRecord, Subscriber } from '../../../../src/handlers/core/types.ts';
+import { workJson, workOfJson } from '../../../../src/handlers/saved.ts';
+import { member } from '../../events/samples.ts';
+import { fakeView } from './fake-view.ts';
+
+export const TIMEOUT_MS = 30_000;
+
+/** A handler that takes the events in `types`, such as `join leave`. */
+export function handler(key: string, types: string, more: Partial<Subscriber> = {}): Subscriber {
+  const all = types.split(' ').map((type) => `member-${type}` as MemberEventType);
+  return {
+    key,
+    types: new Set(all),
+    selects: () => true,
+    timeoutMs: TIMEOUT_MS,
+    isConcurrent: false,
+    ...more,
+  };
+}
+
+const STATUSES = { join: 'alive', update: 'alive', leave: 'left', failed: 'failed', reap: 'left' } as const;
+
+/** Drives a ledger in virtual time. A delivery reads `HANDLER TYPE MEMBERS`, and `TYPE*` marks a catch-up event. */
+export class Scene {
+  view = fakeView();
+  ledger = new MemberLedger(this.view, stateAtStart([]));
+  now = 0;
+  readonly written: MemberRecord[] = [];
+  readonly expired: string[] = [];
+  #handlers: Subscriber[] = [];
+  readonly #running: Delivery[] = [];
+
+  constructor(...handlers: Subscriber[]) {
+    this.reload(...handlers);
+  }
+
+  get running(): string[] {
+    return this.#running.map(
+      ({ key, event: { type, members, catchUp } }) =>
+        `${key} ${type.slice('member-'.length)}${catchUp ? '*' : ''} ${members.map(({ name }) => name)}`,
+    );
+  }
+
+  reload(...handlers: Subscriber[]): this {
+    this.#handlers = handlers;
+    return this.input(() => this.ledger.configure(this.now, handlers));
+  }
+
+  event(type: keyof typeof STATUSES, names: string, fields: Partial<MemberInfo> = {}): this {
+    const members = names.split(',').map((name) => member(name, { status: STATUSES[type], ...fields }));
+    for (const one of members) {
+      if (one.status === 'alive') this.view.table.set(one.name, one);
+      else this.view.table.delete(one.name);
+    }
+    return this.input(() => this.ledger.event(this.now, { type: `member-${type}`, members }));
+  }
+
+  end(isOk: boolean, index = 0): this {
+    const [{ notices }] = this.#running.splice(index, 1);
+    return this.input(() => this.ledger.settle(this.now, notices, isOk));
+  }
+
+  /** Lets all runs succeed, including those that they release, and returns the runs. */
+  drain(): string[] {
+    const runs = [];
+    for (; this.#running.length > 0; this.end(true)) runs.push(this.running[0]);
+    return runs;
+  }
+
+  pass(ms: number): this {
+    const end = this.now + ms;
+    for (let ticks = 0; this.ledger.nextDeadline() <= end; ticks += 1) {
+      if (ticks > 100) throw new Error('the deadline does not advance');
+      this.now = Math.max(this.now, this.ledger.nextDeadline());
+      this.input(() => this.ledger.tick(this.now));
+    }
+    this.now = end;
+    return this;
+  }
+
+  review(): this {
+    return this.input(() => this.ledger.review(this.now));
+  }
+
+  sync(key: string): this {
+    return this.input(() => this.ledger.sync(this.now, key));
+  }
+
+  /** Starts again from the written records alone. */
+  crash(): this {
+    this.#running.length = 0;
+    this.view = fakeView();
+    const records = new Map(this.written.map((record) => [record.id, record]));
+    this.ledger = new MemberLedger(this.view, stateAtStart([...records.values()]));
+    return this.reload(...this.#handlers);
+  }
+
+  restart(forgetful: string[] = []): this {
+    const work = workOfJson(JSON.parse(JSON.stringify(workJson({ ledger: this.ledger.state, jobs: [] }))));
+    if (work === undefined) throw new Error('the state does not match its schema');
+    this.ledger = new MemberLedger(this.view, work.ledger);
+    this.input(() => this.ledger.configure(this.now, this.#handlers, forgetful));
+    return this.input(() => this.ledger.resume(this.now, [...this.view.table.values()]));
+  }
+
+  /** What `health` would report, as `HANDLER CAUSE MEMBERS`. */
+  get problems(): string[] {
+    return this.#handlers.flatMap(({ key }) =>
+      Object.entries(this.ledger.outstanding(this.now, key)).flatMap(([cause, names]) =>
+        names.length > 0 ? `${key} ${cause} ${names}` : [],
+      ),
+    );
+  }
+
+  input(action: () => void): this {
+    action();
+    const { deliveries, changes, expired } = this.ledger.take();
+    this.#running.push(...deliveries);
+    this.written.push(...changes);
+    for (const [key, names] of expired) this.expired.push(`${key} ${names}`);
+    return this;
+  }
+}
+
+export const WEB = { tags: new Map([['role', 'web']]) };
+export const DB = { tags: new Map([['role', 'db']]) };
+export const ONLY_WEB = { selects: ({ tags }: MemberInfo) => tags.get('role') === 'web' };
+export const LIST = handler('list', 'join leave failed');
+export const PAIR = [handler('add', 'join'), handler('remove', 'leave failed')];
+
+/** A scene in which the handlers have finished the joins of the web servers `a` and `b`. */
+export function settled(...handlers: Subscriber[]): Scene {
+  const scene = new Scene(...handlers).event('join', 'a,b', WEB);
+  scene.drain();
+  return scene;
+}

@@ -1,0 +1,52 @@
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, it } from 'vitest';
+import { until } from '../../support/until.ts';
+import { user } from '../events/samples.ts';
+import { supervised, supervisedRunner } from './harness.ts';
+
+const record = (version: string) => `echo ${version} $SERF_USER_EVENT >> DIR/out`;
+
+it('keeps the queue of an edited handler behind its active run, without the events that it no longer takes', async () => {
+  const run = `echo > DIR/out; until [ -e DIR/go ]; do sleep 0.01; done; ${record('old')}`;
+  const { runner, expand, file, folder } = supervisedRunner([supervised('h', { run })]);
+  for (const name of ['a', 'b', 'c']) runner.dispatch(user(name, 1));
+  await until(() => file('out') !== '');
+  runner.replace(
+    [],
+    [expand(supervised('h', { run: record('new'), filters: [{ type: 'user', name: 'c' }] }))],
+  );
+  expect(runner.handlers[0].status).toMatchObject({ running: 1, queued: 2 });
+  writeFileSync(join(folder, 'go'), '');
+  await runner.stop();
+  expect(file('out')).toBe('\nold a\nnew c\n');
+});
+
+it.each(['persistent', 'classic'] as const)(
+  'passes the unacknowledged and queued events to an edited %s handler',
+  async (kind) => {
+    const old = supervised('h', {
+      run: 'cat > DIR/old',
+      kind: 'persistent',
+      acknowledge: true,
+      inFlight: 1,
+      retry: { attempts: 0, backoffMs: 600_000, maxBackoffMs: 600_000, jitter: 0 },
+    });
+    const { runner, expand, file } = supervisedRunner([old]);
+    for (const name of ['first', 'second']) runner.dispatch(user(name, 1));
+    await until(() => file('old') !== '');
+    runner.replace(
+      [],
+      [expand(supervised('h', { kind, retry: old.retry, run: `${record('new')}; cat >> DIR/out` }))],
+    );
+    await expect.poll(() => file('out')).toMatch(/first.*second/s);
+  },
+);
+
+it('lists a handler as retrying while its only event waits for the next attempt', async () => {
+  const retry = { attempts: 2, backoffMs: 600_000, maxBackoffMs: 600_000, jitter: 0 };
+  const { runner } = supervisedRunner([supervised('h', { run: 'exit 1', retry })]);
+  runner.dispatch(user('a', 1));
+  await until(() => runner.handlers[0].status.failures === 1);
+  expect(runner.handlers[0].status.state).toBe('retrying');
+});
