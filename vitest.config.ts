@@ -49,8 +49,8 @@ const COMMON = {
 const IN_MEMORY = {
   ...COMMON,
   setupFiles: [...COMMON.setupFiles, 'test/support/conditions.ts'],
-  // Generous, for machines that do other things as well.
-  testTimeout: 60_000,
+  // Generous, because a test that parses every source file is slow if there are more workers than free cores.
+  testTimeout: 180_000,
   // By default, vitest leaves one core idle, which is half of a machine with two cores.
   maxWorkers: availableParallelism(),
   sequence: { groupOrder: 0 },

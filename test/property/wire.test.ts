@@ -14,6 +14,7 @@ import { lzwDecode, lzwEncode } from '../../src/wire/lzw.ts';
 import * as k from '../../src/wire/msgpack.ts';
 import { ValueScan } from '../../src/wire/scan.ts';
 import { unpackMessage } from '../../src/wire/unpack.ts';
+import { needs } from '../support/machine.ts';
 import { encodeUserStream } from '../support/user-stream.ts';
 import { envelope, hex } from '../vectors/load.ts';
 
@@ -354,7 +355,7 @@ describe('malformed bytes cause only WireErrors', () => {
     );
   });
 
-  it('no input makes a decoder allocate far more than the input size', () => {
+  it('no input makes a decoder allocate far more than the input size', needs('/proc'), () => {
     const announcing = ['dd7fffffff', 'df7fffffff', 'db7fffffff', 'c67fffffff'];
     const before = process.memoryUsage().arrayBuffers;
     let peak = 0;
