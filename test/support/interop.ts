@@ -17,8 +17,8 @@ export const CHROMIUM_BIN: string | undefined =
 /** The real `prometheus`; undefined when there is none. */
 export const PROMETHEUS_BIN: string | undefined = programPath('prometheus');
 
-function describeWith(program: string, path: string | undefined) {
-  const options = path === undefined ? needs({ program }) : {};
+function describeWith(program: string, path: string | undefined, more = needs()) {
+  const options = path === undefined ? needs({ program }) : more;
   return (title: string, suite: () => void): void => void describe(title, options, suite);
 }
 
@@ -32,7 +32,7 @@ export const describeWithSerf = describeWith('serf', SERF_BIN);
 export const describeWithHaproxy = describeWith('haproxy', HAPROXY_BIN);
 
 /** The same for tests that look at pages. */
-export const describeWithChromium = describeWith('chromium', CHROMIUM_BIN);
+export const describeWithChromium = describeWith('chromium', CHROMIUM_BIN, needs('/proc'));
 
 /** The same for tests that need the real `prometheus`. */
 export const describeWithPrometheus = describeWith('prometheus', PROMETHEUS_BIN);

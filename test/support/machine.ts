@@ -90,8 +90,8 @@ export function needs(...all: readonly Need[]): TestOptions {
 export function skipWithout(...all: readonly Need[]): void {
   const lacks = firstLacking(all);
   if (lacks === undefined) return;
-  const test = TestRunner.getCurrentTest();
-  if (test === undefined) throw new Error(`This machine lacks ${lacks}. Outside a test, use needs().`);
-  test.meta.lacks = lacks;
-  test.context.skip();
+  const current = TestRunner.getCurrentTest();
+  if (current === undefined) throw new Error(`This machine lacks ${lacks}. Outside a test, use needs().`);
+  current.meta.lacks = lacks;
+  current.context.skip();
 }
