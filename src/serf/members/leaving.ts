@@ -6,6 +6,7 @@ import type { SerfContext } from '../context.ts';
 import type { SerfQueues } from '../events/queues.ts';
 import { type LeaveIntent, leaveCodec } from '../messages.ts';
 import type { MemberStatuses } from './statuses.ts';
+import { notifyOfLeave } from './stuck-leaving.ts';
 import { hasAlivePeer } from './table.ts';
 import { decodeTags } from './tags.ts';
 
@@ -100,6 +101,7 @@ export class Leaving {
     }
     // A prune is permanent without the marker.
     const message = this.#declare(now, { node: name, prune, isGone: !prune });
+    notifyOfLeave(now, this.#context, this.#statuses.members, name);
     if (!hasPeers) {
       effects.settle(operation, { type: 'done' });
       return;

@@ -30,8 +30,8 @@ export function watchLeave(
 }
 
 /**
- * Sends a buffered leave intent to the member that has just appeared (serf.md 6.5). The intent may date from before the
- * member's reboot. A member that has returned refutes the intent, and a member that is really leaving ignores it.
+ * Sends a leave intent to the member that it names, because the member may have missed the broadcast during a reboot or a
+ * short partition (serf.md 6.5). A live member refutes the intent, and a member that is really leaving ignores it.
  */
 export function notifyOfLeave(
   now: Millis,
