@@ -81,6 +81,12 @@ const BENCHMARKS = {
     file: 'test/bench/handlers.ts',
     needsBuild: true,
   },
+  convergence: {
+    summary:
+      "Whether a handler script's list is right after reloads, reboots and crashes, compared with Serf",
+    file: 'test/bench/convergence.ts',
+    needsBuild: true,
+  },
   haproxy: {
     summary: 'Requests lost behind HAProxy while its backends change',
     file: 'test/bench/haproxy.ts',
