@@ -136,14 +136,8 @@ onEachSystem("the README's cluster on $name", { timeout: MAX_TEST_MS }, ({ image
     expect(lb.succeed('reeve info')).toMatch(/encrypted = true/);
   });
 
-  it('runs a handler on every host for one event', async () => {
-    const [declare = '', send = ''] = blocksOf('Handlers and events')
-      .join('')
-      .split(/^(?=sudo reeve event)/m);
-    await onAll(declare);
-    lab.hosts.web1.admin.succeed(send);
-    for (const host of all) await shows(host, 'journalctl -t cluster -o cat', /^(world)$/gm, ['world']);
-    lb.succeed('systemctl restart reeve');
+  it('gives the existing members to a new handler', async () => {
+    await onAll(blocksOf('Handlers and events').join(''));
     await shows(
       lb,
       'cat /etc/hosts',
@@ -152,7 +146,7 @@ onEachSystem("the README's cluster on $name", { timeout: MAX_TEST_MS }, ({ image
     );
     // The recipe of the next section replaces the script.
     await onAll(
-      "sudo rm /etc/reeve/handlers.json; sudo systemctl reload reeve; sudo sed -i '/# member/d' /etc/hosts",
+      "sudo reeve handlers wait; sudo rm /etc/reeve/etc-hosts.json; sudo systemctl reload reeve; sudo sed -i '/# member/d' /etc/hosts",
     );
   });
 

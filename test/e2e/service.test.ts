@@ -111,20 +111,17 @@ describe.runIf(canRunLab('the service under systemd'))('the unit as it ships', (
   });
 
   it('runs the first script of docs/handlers.md, which can write elsewhere unless the sandbox is on', async () => {
-    const [install = '', tryOut = ''] = blocksBelow('docs/handlers.md', '# ');
-    const reloads = (): number => succeed('journalctl -u reeve').split('reloaded: ').length;
-    const before = reloads();
-    succeed(install);
-    await untilOnHost(() => reloads() > before);
-    expect(succeed(tryOut)).toContain('member-join');
-    await untilOnHost(() => /^peer\t/m.test(succeed('cat /var/lib/reeve/joined.log')));
-    expect(succeed('cat /var/lib/reeve/joined.log')).toMatch(/^peer\t10\.88\.0\.3$/m);
-    succeed("sed -i 's,/var/lib/reeve,/var/log,' /etc/reeve/joined.sh");
-    succeed('reeve handlers test joined -event member-join=peer -run; grep peer /var/log/joined.log');
+    succeed(blocksBelow('docs/handlers.md', '# ').join(''));
+    await untilOnHost(() => succeed('cat /etc/hosts').includes('10.88.0.3 peer # member'));
+    const tryOut = 'reeve handlers test etc-hosts -event member-join=peer -run';
+    succeed("printf '#!/bin/sh\\ncat >> /var/log/joined.log\\n' > /etc/reeve/etc-hosts.sh");
+    succeed(`${tryOut}; grep peer /var/log/joined.log`);
+    // Retries would delay the manual run.
+    succeed(`sed -i 's/"attempts": 5/"attempts": 1/' /etc/reeve/etc-hosts.json`);
     await setSandbox(true);
-    expect(host.run('reeve handlers test joined -event member-join=peer -run').text).toContain('Read-only');
-    expect(succeed('reeve handlers log joined')).toContain('ReadWritePaths=/var/log under');
-    succeed('rm /etc/reeve/joined.*');
+    expect(host.run(tryOut).text).toContain('Read-only');
+    expect(succeed('reeve handlers log etc-hosts')).toContain('ReadWritePaths=/var/log under');
+    succeed("rm /etc/reeve/etc-hosts.*; sed -i '/# member$/d' /etc/hosts");
     await setSandbox(false);
   });
 

@@ -1,8 +1,9 @@
-import { spawnSync } from 'node:child_process';
+import { execFileSync, spawnSync } from 'node:child_process';
 import { readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { folderOfTest } from '../support/folder.ts';
+import { blocksUnder } from '../support/guides.ts';
 
 const SCRIPTS = join(import.meta.dirname, '../../handlers-examples/scripts');
 const PATH = `${process.env['PATH']}:/usr/sbin`;
@@ -13,19 +14,41 @@ function handlerFor(script: string, content: string) {
   const folder = folderOfTest();
   const file = join(folder, 'file');
   writeFileSync(file, content, { mode: 0o640 });
-  return (event: string, input: string) => {
+  return (event: string, input: string, reload = 'echo reloaded') => {
     const env = {
       PATH,
       SERF_EVENT: event,
       HOSTS_FILE: file,
       HAPROXY_CONFIG: file,
-      HAPROXY_RELOAD: 'echo reloaded',
+      HAPROXY_RELOAD: reload,
     };
     const { status, stdout, stderr } = spawnSync(join(SCRIPTS, script), { env, input, encoding: 'utf8' });
     expect([readdirSync(folder), statSync(file).mode & 0o777]).toEqual([['file'], 0o640]);
     return { status, stderr, isReloaded: stdout.includes('reloaded'), text: readFileSync(file, 'utf8') };
   };
 }
+
+describe("the README's handler", () => {
+  const [block] = blocksUnder('README.md', '## Handlers and events', 'sh');
+
+  it.each(['getting-started.md', 'handlers.md'])('is the same in %s', (page) => {
+    expect(readFileSync(join(import.meta.dirname, '../../docs', page), 'utf8')).toContain(block);
+  });
+
+  it('treats dots literally, and changes only its own lines', () => {
+    const file = join(folderOfTest(), 'hosts');
+    const script = block.split(/END'?\n/)[1]?.replace('/etc/hosts', '"$0"') ?? '';
+    const handle = (event: string, input: string): string => {
+      execFileSync('bash', ['--norc', '-ec', script, file], { env: { PATH, SERF_EVENT: event }, input });
+      return readFileSync(file, 'utf8');
+    };
+    const others = '10.0.0.7 a-b # member\n192.0.2.1 a.b';
+    writeFileSync(file, others);
+    for (const address of ['10.0.0.1', 'fd00::1'])
+      expect(handle('member-join', web('a.b', address))).toBe(`${others}\n${address} a.b # member\n`);
+    expect(handle('member-failed', INVALID + web('a.b', 'fd00::1'))).toBe(`${others}\n`);
+  });
+});
 
 describe('hosts.sh', () => {
   const OWN = '127.0.0.1\tlocalhost\n192.0.2.1 gateway GW\r\n# web1\n\n';
@@ -63,6 +86,26 @@ describe.runIf(spawnSync('haproxy', ['-v'], { env: { PATH } }).status === 0)(
       expect(handle('member-join', joined)).toMatchObject({ status: 0, text, isReloaded: false });
       handle('member-update', 'web2\tfd00::2\tdb\trole=db\n');
       expect(handle('member-failed', web('web1', '10.0.0.1') + web('fixed', '10.0.0.5')).text).toBe(config());
+    });
+
+    const WITH_WEB1 = config('    server web1 10.0.0.1:80 check # member\n');
+
+    it.each(['false', 'kill $PPID'])(
+      'rolls back after the reload "%s", so that a retry reloads',
+      (reload) => {
+        const handle = handlerFor('haproxy.sh', config());
+        const input = web('web1', '10.0.0.1');
+        expect(handle('member-join', input, reload)).toMatchObject({ status: 1, text: config() });
+        expect(handle('member-join', input)).toMatchObject({ status: 0, text: WITH_WEB1, isReloaded: true });
+      },
+    );
+
+    it('omits a member while it is in maintenance', () => {
+      const handle = handlerFor('haproxy.sh', config());
+      const tagged = (tags: string) => `web1\t10.0.0.1\tweb\t${tags}\n`;
+      expect(handle('member-join', tagged('maint=new disk,role=web')).text).toBe(config());
+      expect(handle('member-update', tagged('maint=,nomaint=1,role=web')).text).toBe(WITH_WEB1);
+      expect(handle('member-update', tagged('role=web,maint=1')).text).toBe(config());
     });
 
     it.each([
