@@ -81,6 +81,8 @@ describe.runIf(canRunLab("the operator's scripts"))("the operator's scripts unde
   }
 
   async function allHaveTheirEffect(word: string): Promise<void> {
+    // hosts.sh replaces /etc/hosts, which would undo a concurrent edit.
+    lb.succeed('reeve handlers wait');
     for (const [name, [, effect]] of Object.entries(HANDLERS)) {
       lb.succeed(`reeve event ${name} ${word}`);
       await untilSucceeds(lb, `word=${word}; ${effect}`);
