@@ -153,9 +153,10 @@ export class MemberLedger {
       const { type } = mark.failure;
       const isLive = this.#live.has(name);
       const isJoinDue = subscriber.types.has('member-join') && subscriber.selects(entry.member);
-      const isTrue = isLive
-        ? type === 'member-update' && !isJoinDue
-        : !isPresence(type) && (type === 'member-failed' || this.#view.liveMember(name) === undefined);
+      const isTrue = isLive ? type === 'member-update' && !isJoinDue : !isPresence(type);
+      // A member that has returned gets no leave. Its failure stays, because flap damping may never release its join.
+      if (isTrue && !isLive && type !== 'member-failed' && this.#view.liveMember(name) !== undefined)
+        continue;
       mark.failure = undefined;
       this.#entries.edit(entry);
       if (isTrue && subscriber.types.has(type)) this.#send(now, key, entry, type, true);
@@ -178,9 +179,7 @@ export class MemberLedger {
       const entry = notice && this.#entries.get(notice.member.name);
       if (notice === undefined || entry === undefined) continue;
       const mark = this.#entries.edit(entry).marks.get(notice.key);
-      const isTrue =
-        isPresence(notice.type) === this.#live.has(entry.member.name) &&
-        !hasMoved(notice.member, entry.member);
+      const isTrue = this.#isStillTrue(notice, entry.member);
       // A persistent handler may finish an event after a later one.
       const isLate = mark !== undefined && id < mark.settledId;
       const hasUndone = isLate && isOk && mark.failure === undefined;
@@ -188,10 +187,8 @@ export class MemberLedger {
         this.#repeat(now, key, entry);
       if (mark === undefined || isLate || (isTracked && !(isOk && isTrue))) continue;
       if (isOk) this.#clearFailures(entry, notice);
-      // Scripts usually ignore a reap, so its result says nothing about the removal.
-      const isReap = notice.type === 'member-reap';
-      if (!isReap) mark.settledId = id;
-      if (isOk || (isReap && mark.failure !== undefined)) continue;
+      if (notice.type !== 'member-reap') mark.settledId = id;
+      if (isOk || (mark.failure !== undefined && !supersedes(notice.type, mark.failure.type))) continue;
       mark.failure = { id, type: notice.type, at: now };
       this.#expiresAt = Math.min(this.#expiresAt, now + MAX_FAILURE_AGE_MS);
     }
@@ -321,6 +318,12 @@ export class MemberLedger {
     return hasLeft || (member.status === 'left' && !isExpected) ? 'member-leave' : 'member-failed';
   }
 
+  #isStillTrue({ key, type, member }: Notice, current: MemberInfo): boolean {
+    if (isPresence(type) !== this.#live.has(current.name) || hasMoved(member, current)) return false;
+    const selects = this.#subscribers.get(key)?.selects;
+    return !isPresence(type) || selects?.(member) === selects?.(current);
+  }
+
   /** Sends the member's status again, because an earlier event has finished after this handler's later one. */
   #repeat(now: Millis, key: string, entry: Entry): void {
     const subscriber = this.#subscribers.get(key);
@@ -344,7 +347,7 @@ export class MemberLedger {
       const isOpposite = isPresence(failure.type) ? isRemoval(type) : type === 'member-join';
       const isSuperseded =
         owner === key
-          ? type !== 'member-reap' || failure.type === type
+          ? supersedes(type, failure.type)
           : isOpposite && !this.#takes(owner, type) && !this.#takes(key, failure.type);
       if (isSuperseded) mark.failure = undefined;
     }
@@ -425,6 +428,12 @@ function markOf({ marks }: Entry, key: string): Mark {
 
 function removalOf({ status }: MemberInfo): Removal {
   return status === 'failed' ? 'member-failed' : 'member-leave';
+}
+
+/** Scripts often ignore reaps and updates, so the result of such an event says nothing about a removal or a join. */
+function supersedes(later: MemberEventType, earlier: MemberEventType): boolean {
+  if (later === 'member-reap') return earlier === later;
+  return later !== 'member-update' || earlier !== 'member-join';
 }
 
 function hasMoved(before: MemberInfo, after: MemberInfo): boolean {

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { GRACE_MS } from '../../../../src/handlers/core/grace.ts';
 import { LATE_MS, MAX_DEPARTED, MAX_FAILURE_AGE_MS } from '../../../../src/handlers/core/ledger.ts';
 import { member } from '../../events/samples.ts';
-import { DB, handler, LIST, ONLY_WEB, PAIR, Scene, settled, WEB } from './scene.ts';
+import { DB, handler, LIST, ONLY_WEB, PAIR, Scene, settled, TIMEOUT_MS, WEB } from './scene.ts';
 
 const ALL = handler('all', 'join leave failed update reap');
 
@@ -166,7 +166,11 @@ describe('a failed event', () => {
   it('is repaired by a sync, which sends no leave for a member that has returned', () => {
     const scene = settled(LIST).event('leave', 'b,c').end(false);
     scene.view.table.set('c', member('c'));
-    expect([scene.sync('list').drain(), scene.problems]).toEqual([['list leave* b', 'list join* a'], []]);
+    expect([scene.sync('list').drain(), scene.problems]).toEqual([
+      ['list leave* b', 'list join* a'],
+      ['list failed c'],
+    ]);
+    expect(scene.event('join', 'c').end(true).problems).toEqual([]);
   });
 
   it("is repaired by a manual run that matches the member's status", () => {
@@ -200,4 +204,27 @@ it('writes a member once for all handlers, and again only if it changes', () => 
     .event('update', 'b', DB);
   expect(scene.written.map(({ member }) => member.name)).toEqual(['a', 'b', 'b']);
   expect(settled().written).toEqual([]);
+});
+
+describe('an error in a list', () => {
+  it('stays reported if only updates follow a failed join', () => {
+    const scene = new Scene(ALL).event('join', 'a').end(false);
+    scene.event('update', 'a').end(false).event('update', 'a').end(true);
+    expect(scene.problems).toEqual(['all failed a']);
+    expect([scene.sync('all').drain(), scene.problems]).toEqual([['all join* a'], []]);
+  });
+
+  it('stays reported if a sync omits a failed leave because the member is flapping', () => {
+    const scene = settled(LIST).event('leave', 'a').end(false);
+    scene.view.table.set('a', member('a'));
+    expect([scene.sync('list').drain(), scene.problems]).toEqual([['list join* b'], ['list failed a']]);
+    scene.view.table.delete('a');
+    expect([scene.sync('list').drain(), scene.problems]).toEqual([['list leave* a', 'list join* b'], []]);
+  });
+
+  it("is repaired if a join finishes after the member's exit from the selection", () => {
+    const scene = new Scene({ ...ALL, ...ONLY_WEB, isConcurrent: true });
+    scene.event('join', 'a', WEB).event('update', 'a', DB).pass(TIMEOUT_MS).end(true, 1);
+    expect(scene.drain()).toEqual(['all join a', 'all update* a']);
+  });
 });

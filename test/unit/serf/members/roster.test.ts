@@ -2,6 +2,8 @@ import { describe, expect, it } from 'vitest';
 import { type RosterJson, readRoster, rosterJson } from '../../../../src/agent/peer-file.ts';
 import { EPHEMERAL_TAG } from '../../../../src/events/ephemeral.ts';
 import type { PeerStore, PreviousNode } from '../../../../src/serf/config.ts';
+import type { Roster } from '../../../../src/serf/members/roster.ts';
+import type { PushPullState } from '../../../../src/serf/messages.ts';
 import { World } from '../../../../src/sim/world/world.ts';
 import { addSerf } from '../../../support/machines/serf-node.ts';
 
@@ -93,6 +95,53 @@ describe('the members that are expected back', () => {
     expect(expected(lb)).toEqual([]);
     kill(lb);
     expect(expected(boot('lb', 1))).toEqual([]);
+  });
+});
+
+describe('the evidence about a member that is absent since the start', () => {
+  const evidence = ({ serf }: Node) => serf.roster.evidenceOf('web');
+
+  it.each([false, true])('is confirmed by a peer that kept running (has left: %s)', (hasLeft) => {
+    const { world, boot, kill, stop, db, web } = cluster();
+    kill(db);
+    (hasLeft ? stop : kill)(web);
+    world.run(60_000);
+    expect(evidence(boot('db', 2))).toEqual({ hasLeft, isConfirmed: true, isExpected: true });
+  });
+
+  it('is unconfirmed after a blackout, until a force-leave', () => {
+    const { world, boot, kill, lb, db, web } = cluster();
+    for (const node of [lb, db, web]) kill(node);
+    const [first, second] = [boot('lb', 1), boot('db', 2)];
+    expect(second.serf.roster.isSynced).toBe(true);
+    for (const node of [first, second])
+      expect(evidence(node)).toEqual({ hasLeft: false, isConfirmed: false, isExpected: true });
+    first.run((now, id) => first.serf.forceLeave(now, id, 'web', false));
+    world.run(2_000);
+    for (const node of [first, second])
+      expect(evidence(node)).toEqual({ hasLeft: true, isConfirmed: true, isExpected: false });
+  });
+
+  it.each([
+    ['failed', { isConfirmed: true, hasLeft: false }],
+    ['left', { isConfirmed: true, hasLeft: true }],
+    ['suspect', { isConfirmed: false, hasLeft: false }],
+    ['unknown', { isConfirmed: false, hasLeft: false }],
+  ])('follows the state of a Serf peer, for which the member is %s', (status, result) => {
+    const { world, boot, kill, lb, db, web } = cluster();
+    for (const node of [lb, db, web]) kill(node);
+    boot('lb', 1);
+    const node = boot('db', 2);
+    const state: Partial<PushPullState> = {
+      statusLTimes: new Map(status === 'unknown' ? [] : [['web', 1]]),
+      leftMembers: status === 'left' ? ['web'] : [],
+    };
+    (node.serf.roster as Roster).merge(
+      world.now,
+      state as PushPullState,
+      status === 'suspect' ? ['web'] : [],
+    );
+    expect(evidence(node)).toMatchObject(result);
   });
 });
 
