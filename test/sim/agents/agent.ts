@@ -14,6 +14,7 @@ import type { SimProcess } from '../platform/process.ts';
 import { outsideOf } from '../platform/run.ts';
 import { parseConfig } from './config.ts';
 import type { Host } from './host.ts';
+import type { SimMemberStore } from './member-store.ts';
 import { upTo } from './stage.ts';
 import { simulatedSurroundings } from './surroundings.ts';
 
@@ -41,6 +42,8 @@ export class Agent {
   backend: RpcBackend | undefined;
   /** The problems of the features and the stores, as `reeve health` lists them. */
   problems: () => readonly HealthProblem[] = () => [];
+  /** Undefined on a host without handlers and renderers. */
+  memberStore: SimMemberStore | undefined;
   /** True from the moment at which the agent begins to stop or to hand over. */
   isExiting = false;
   /** The commands that wait for a reply. Each function fails its command. */

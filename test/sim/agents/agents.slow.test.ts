@@ -24,7 +24,9 @@ describe('whole agents with all features in a simulated cluster', () => {
     ['agree on a replaced member whose return some of them have missed', 384],
     ["spare a duty's owner while the standby recovers from a stall", 267],
   ])('%s', async (_title, seed) => {
-    expect((await tryAgents(seed)).violation).toBeUndefined();
+    // These seeds lead to their situations only without the handlers' commands.
+    const { handlers: _handlers, ...others } = WORKLOADS;
+    expect((await tryAgents(seed, { workloads: Object.values(others) })).violation).toBeUndefined();
   });
 
   it('behave identically in two runs of one seed', async () => {

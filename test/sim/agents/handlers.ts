@@ -9,6 +9,7 @@ import { compileTemplate } from '../../../src/features/render/template/template.
 import type { RenderResult, Transaction } from '../../../src/features/render/transaction.ts';
 import { handlersFeature, startHandlers } from '../../../src/handlers/feature.ts';
 import type { Agent } from './agent.ts';
+import { SimMemberStore } from './member-store.ts';
 import { fakeRunner, startScript } from './programs.ts';
 
 /** The template of every renderer. It writes a heading, and then a line for each member. */
@@ -17,15 +18,18 @@ const TEMPLATE = compileTemplate(
   'servers\n{% for m in members %}\n{{ m.name }} {{ m.addr }}\n{% endfor %}\n',
 );
 
-/** Creates the shipped state handlers and renderers, if the host has any. Scripts and the file transaction are replaced. */
+/** Creates the shipped handlers and renderers, if the host has any. Scripts and the file transaction are replaced. */
 export function shippedHandlers(agent: Agent, host: FeatureHost<AgentConfig>, { add }: HostFeatureSources) {
   const config = host.config();
   if (config.supervised.length + config.renderers.length === 0) return {};
   const { begin, runQuietly } = fakeRunner(agent);
   // The file of the run history is not on the platform.
   const withoutHistoryFile = { ...config, values: { ...config.values, state_dir: '' } };
-  const runner = startHandlers({ ...host, config: () => withoutHistoryFile }, async (spec, _parts, work) =>
-    begin(spec, work, 'change', 1),
+  agent.memberStore = new SimMemberStore(agent, host.stores);
+  const runner = startHandlers(
+    { ...host, config: () => withoutHistoryFile },
+    async (spec, _parts, work) => begin(spec, work, 'change', 1),
+    agent.memberStore,
   );
   const renderers = new Renderers(host, runner.history, fakeFiles(agent));
   const handlers = add(handlersFeature(host, runner, renderers));

@@ -75,7 +75,7 @@ export function startScript(
   return { done, stop };
 }
 
-/** Runs the programs of duties, checks and state handlers as fake scripts. */
+/** Runs the programs of duties, checks and handlers as fake scripts. */
 export function fakeRunner(agent: Agent): ProgramRunner {
   return {
     history: new RunHistory({ clock: agent.process.clock }),

@@ -1,6 +1,7 @@
 import { exitWithUsage, readArguments, wholeNumber } from '../../../scripts/lib/arguments.ts';
 import { BALANCER_TRIAL } from './balancer/trial.ts';
 import { PATCHING_TRIAL } from './jobs/trial.ts';
+import { LIST_TRIAL } from './lists/trial.ts';
 import { tryAgents } from './trial.ts';
 import { WORKLOADS } from './workloads.ts';
 
@@ -10,6 +11,7 @@ const USAGE = `npm run sim -- agents --seeds 200        the number of seeds
                       --from 1           the first seed
                       --workloads A,B    run only these of: ${Object.keys(WORKLOADS).join(', ')}
                       --churn            run only the balancer's workload, for longer and in every seed
+                      --handlers         run only the classic handlers' workload, with servers that come and go
                       --patching         only drain or reboot the hosts of a duty, without faults
                       --trace            print the faults, the commands and the agents' logs`;
 
@@ -18,6 +20,7 @@ const { values } = readArguments(USAGE, {
   from: { type: 'string', default: '1' },
   workloads: { type: 'string' },
   churn: { type: 'boolean', default: false },
+  handlers: { type: 'boolean', default: false },
   patching: { type: 'boolean', default: false },
   trace: { type: 'boolean', default: false },
 });
@@ -26,7 +29,9 @@ const from = wholeNumber(USAGE, 'from', values.from, 0);
 const workloads = values.workloads
   ?.split(',')
   .map((name) => WORKLOADS[name] ?? exitWithUsage(USAGE, `There is no workload '${name}'`));
-const options = values.churn ? BALANCER_TRIAL : values.patching ? PATCHING_TRIAL : { workloads };
+const options = (values.churn && BALANCER_TRIAL) ||
+  (values.handlers && LIST_TRIAL) ||
+  (values.patching && PATCHING_TRIAL) || { workloads };
 const print = (line: string): void => void process.stdout.write(`${line}\n`);
 
 const totals = new Map<string, number>();

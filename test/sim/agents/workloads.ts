@@ -4,6 +4,7 @@ import { handoverWorkload, lastInstanceWorkload } from './drains.ts';
 import { DutyWorkload } from './duties/workload.ts';
 import { EventWorkload } from './events/workload.ts';
 import { jobWorkload } from './jobs/workload.ts';
+import { ListWorkload } from './lists/workload.ts';
 import { maintenanceWorkload } from './maintenance.ts';
 import { ServicesWorkload } from './services/workload.ts';
 import { SettingsWorkload } from './settings/workload.ts';
@@ -21,5 +22,6 @@ export const WORKLOADS: Readonly<Record<string, CreateWorkload>> = {
   'last-instance': lastInstanceWorkload,
   handover: handoverWorkload,
   events: (stage) => new EventWorkload(stage),
+  handlers: (stage) => new ListWorkload(stage),
   absence: (stage) => absenceWorkload(stage),
 };

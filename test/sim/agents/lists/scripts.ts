@@ -1,0 +1,83 @@
+import type { Agent, AgentEnd } from '../agent.ts';
+import type { ScriptCall, ScriptPlan } from '../programs.ts';
+import { pick, type Stage, upTo } from '../stage.ts';
+import type { List } from './list.ts';
+
+export const isIdle = ({ features }: Agent): boolean =>
+  features.runner.handlers.every(({ status }) => status.state === 'idle');
+
+/** The scripts of the lists, which may be slow, fail or hang. Checks each run when it starts. */
+export class ListScripts {
+  isFaulty = false;
+  /** The runs so far, apart from ordinary updates, which other workloads cause at any time. */
+  runs = 0;
+  #latest: Agent | undefined;
+  readonly #stage: Stage;
+  readonly #failureRate: number;
+  /** The active runs, without those of crashed agents. */
+  readonly #active = new Set<{ readonly handler: string }>();
+  /** The members that have been alive since the queues were last empty, so that no earlier leave can be waiting. */
+  readonly #alive = new Set<string>();
+
+  constructor(stage: Stage) {
+    this.#stage = stage;
+    this.#failureRate = pick(stage.random, [0, 0.1, 0.3]);
+  }
+
+  observe(agent: Agent): void {
+    const { directory } = agent.features.host.cluster;
+    for (const name of this.#alive) if (directory.member(name)?.status !== 'alive') this.#alive.delete(name);
+    if (this.#active.size > 0 || agent.isExiting) return;
+    for (const { name } of this.#stage.allHosts)
+      if (!this.#alive.has(name) && directory.member(name)?.status === 'alive' && isIdle(agent))
+        this.#alive.add(name);
+  }
+
+  onEnd(how: AgentEnd): void {
+    this.#alive.clear();
+    if (how !== 'restart') this.#active.clear();
+  }
+
+  /** The script's arguments are the handler's name and its `concurrency`. */
+  start(list: List, { agent, args: [handler = '', concurrency], env, input }: ScriptCall): ScriptPlan {
+    const type = env.get('SERF_EVENT') ?? '';
+    if (!type.startsWith('member-')) return { tookMs: 1 };
+    const stage = this.#stage;
+    const { host } = agent;
+    const lines = Buffer.from(input)
+      .toString()
+      .trimEnd()
+      .split('\n')
+      .map((line) => line.split('\t'));
+    const names = lines.map(([name = '']) => name);
+    const event = env.has('REEVE_EVENT_CATCH_UP') ? `catch-up ${type}` : type;
+    const what = `${handler} on ${event} of ${names}`;
+    const run = { handler };
+    this.#active.add(run);
+    this.#latest = agent;
+    if (event !== 'member-update') this.runs += 1;
+    stage.count(`handler run on ${event}`);
+    host.note?.(`runs ${what}`);
+    if ([...this.#active].filter((other) => other.handler === handler).length > Number(concurrency))
+      stage.fail('handler-concurrency', `${host.name} runs ${what} beyond a concurrency of ${concurrency}`);
+    if (event === 'catch-up member-leave' && names.some((name) => this.#alive.has(name)))
+      stage.fail('no-leave-for-live', `${host.name} runs ${what}, although it knows of no departure`);
+    if (type === 'member-join') for (const name of names) list.forgotten.delete(name);
+    const plan = this.#plan();
+    const onEnd = (isComplete: boolean): void => {
+      const isOrphan = !this.#active.delete(run) && agent !== this.#latest;
+      const isOk = isComplete && plan.code === undefined;
+      // A script may fail before or after it has changed the file.
+      if (isOk || stage.random.below(3) === 0) for (const line of lines) list.apply(type, line, isOrphan);
+      host.note?.(`${what} has ${isOk ? 'succeeded' : 'failed'}; the list is ${[...list.lines.keys()]}`);
+    };
+    return { ...plan, onEnd };
+  }
+
+  #plan(): ScriptPlan {
+    const { random } = this.#stage;
+    const tookMs = upTo(random, this.isFaulty ? [20, 20, 1_000, 6_000] : [20]);
+    if (!this.isFaulty || random.float() >= this.#failureRate) return { tookMs };
+    return random.below(3) === 0 ? { tookMs: Number.POSITIVE_INFINITY } : { tookMs, code: 1 };
+  }
+}

@@ -1,0 +1,203 @@
+import type { Millis } from '../../../../src/base/machine.ts';
+import { shuffle } from '../../../../src/base/random.ts';
+import type { MemberInfo } from '../../../../src/events/event.ts';
+import type { Agent, AgentEnd } from '../agent.ts';
+import type { Host } from '../host.ts';
+import { attempt } from '../ledger.ts';
+import { pick, type Stage, type Violation } from '../stage.ts';
+import { isFormed, pass, passUntil } from '../trial.ts';
+import type { Action, Workload } from '../workload.ts';
+import { FORMS, List } from './list.ts';
+import { isIdle, ListScripts } from './scripts.ts';
+
+const MAX_SETTLE_MS: Millis = 600_000;
+/** Longer than the coalescing of member events. */
+const QUIET_MS: Millis = 5_000;
+
+/**
+ * One host keeps lists of the members with classic handlers. Once the cluster is quiet, each list must be right, or `health`
+ * must name the handler and the members. `handlers sync` must then repair the list, and `reeve restart` must run nothing.
+ */
+export class ListWorkload implements Workload {
+  readonly commands: Readonly<Record<string, Action>> = {
+    'add or edit a handler': () => {
+      this.#configure(this.#unused.pop() ?? this.#someList());
+      this.host.reload();
+    },
+    'change a role': (host) => {
+      const role = pick(this.#stage.random, ['app', 'db']);
+      host.config['tags'] = { ...(host.config['tags'] as object), role };
+      host.reload();
+    },
+    'sync a handler': () => this.#sync(pick(this.#stage.random, [...this.#someList().handlers.keys()])),
+  };
+  readonly host: Host;
+  readonly #stage: Stage;
+  readonly #scripts: ListScripts;
+  readonly #lists = new Set<List>();
+  readonly #unused: List[];
+  readonly #blocks: Record<string, object> = {};
+  #mayMissEdit = false;
+
+  constructor(stage: Stage) {
+    const { random, hosts } = stage;
+    this.#stage = stage;
+    this.#scripts = new ListScripts(stage);
+    // A slow run delays a restart, which the deadlines of the balancer do not allow for.
+    this.host = pick(
+      random,
+      hosts.filter(({ config }) => !('handlers' in config || 'renderers' in config)),
+    );
+    this.host.config['handlers'] = this.#blocks;
+    this.host.keepsSnapshot = true;
+    this.host.machine.disk.onLoss.push((what) => {
+      if (what === 'any') this.#forget([...this.#lists].flatMap(({ lines }) => [...lines.keys()]));
+    });
+    const forms = Object.keys(FORMS) as (keyof typeof FORMS)[];
+    this.#unused = forms.map((form) => new List(form, random.below(2) === 0));
+    shuffle(this.#unused, random);
+    for (const list of this.#unused.splice(random.below(forms.length))) this.#configure(list);
+  }
+
+  favorite(): Host {
+    return this.host;
+  }
+
+  isReady(): boolean {
+    this.#scripts.isFaulty = true;
+    return true;
+  }
+
+  check(): void {
+    if (this.host.isAwake) this.#scripts.observe(this.#agent);
+  }
+
+  onEnd({ host, memberStore }: Agent, how: AgentEnd): void {
+    if (host !== this.host) return;
+    this.#scripts.onEnd(how);
+    if (how === 'restart') this.#mayMissEdit = true;
+    else this.#forget([...(memberStore?.unsynced ?? [])].map(({ member }) => member.name));
+  }
+
+  onHealed(): void {
+    this.#scripts.isFaulty = false;
+  }
+
+  unsettled(): Violation | undefined {
+    // An agent that is handing over ignores SIGHUP.
+    if (this.#mayMissEdit) this.host.reload();
+    this.#mayMissEdit = false;
+    return this.#violation('list-right', /failed or dropped|no longer selects|has not seen/);
+  }
+
+  async finish(): Promise<void> {
+    const stage = this.#stage;
+    await this.#settle(() => this.unsettled());
+    for (const name of Object.keys(this.#blocks))
+      if (this.#problems([name]).some((text) => text.includes('failed or dropped'))) {
+        stage.count('failed member event that needs a sync');
+        this.#sync(name);
+      }
+    await this.#settle(() => this.#violation('sync-repairs', /no longer selects|has not seen/));
+    const [old, { runs }] = [this.#agent, this.#scripts];
+    this.host.restart();
+    if (!(await passUntil(stage, () => old.process.hasEnded && isFormed(stage), MAX_SETTLE_MS)))
+      stage.fail('handler-waits-end', `${this.host.name} does not restart`);
+    await pass(stage, QUIET_MS);
+    if (this.#scripts.runs > runs)
+      stage.fail('restart-repeats-nothing', `${this.host.name} has run a handler`);
+  }
+
+  get #agent(): Agent {
+    return this.host.agent as Agent;
+  }
+
+  #someList(): List {
+    return pick(this.#stage.random, [...this.#lists]);
+  }
+
+  #sync(name: string): void {
+    if (this.host.isAwake && this.#agent.features.runner.handlers.some(({ spec }) => spec.name === name))
+      attempt(this.host.call('handler-sync', { name }));
+  }
+
+  #forget(names: readonly string[]): void {
+    for (const { forgotten } of this.#lists) for (const name of names) forgotten.add(name);
+  }
+
+  /** Adds the list's handlers, or edits them. An edit may widen the selection. */
+  #configure(list: List): void {
+    const { random, scripts } = this.#stage;
+    if (this.#lists.has(list) && random.below(8) === 0) list.isSelective = false;
+    this.#lists.add(list);
+    for (const [name, events] of list.handlers) {
+      const concurrency = pick(random, [1, 1, 1, 3]);
+      scripts.set(name, (call) => this.#scripts.start(list, call));
+      this.#blocks[name] = {
+        command: [name, name, String(concurrency)],
+        events,
+        concurrency,
+        timeout: pick(random, ['2s', '5s', '10s', '40s']),
+        retry: { attempts: pick(random, [1, 1, 3]) },
+        queue: { limit: pick(random, [2, 1_024, 1_024]) },
+        ...(list.isSelective && { members: { tags: { role: 'web|app' } } }),
+      };
+      this.host.note?.(`has the handler ${JSON.stringify(this.#blocks[name])}`);
+    }
+  }
+
+  /** Waits until `find` returns nothing and no handler runs any more. */
+  async #settle(find: () => Violation | undefined): Promise<void> {
+    const stage = this.#stage;
+    let [runs, since] = [this.#scripts.runs, stage.world.now];
+    const isQuiet = (): boolean => {
+      if (runs !== this.#scripts.runs || find() !== undefined)
+        [runs, since] = [this.#scripts.runs, stage.world.now];
+      return stage.world.now >= since + QUIET_MS;
+    };
+    if (await passUntil(stage, isQuiet, MAX_SETTLE_MS)) return;
+    const { check, text } = find() ?? { check: 'handler-waits-end', text: 'the handlers keep running' };
+    stage.fail(check, text);
+  }
+
+  #problems(handlers: readonly string[]): string[] {
+    const texts = this.#agent.problems().map(({ text }) => text);
+    return texts.filter((text) => handlers.some((name) => text.includes(`handler '${name}'`)));
+  }
+
+  /** `allowed` matches the problems that `health` may still report. */
+  #violation(check: string, allowed: RegExp): Violation | undefined {
+    if (!this.host.isAwake || !isIdle(this.#agent))
+      return { check: 'handler-waits-end', text: `the handlers of ${this.host.name} are busy` };
+    const { cluster } = this.#agent.features.host;
+    const live = cluster.members().filter(({ status }) => status === 'alive' || status === 'leaving');
+    if (!this.#isTrue(live)) return { check: 'membership', text: `${this.host.name} has the wrong members` };
+    for (const list of this.#lists) {
+      const handlers = [...list.handlers.keys()];
+      const problems = this.#problems(handlers);
+      const wait = problems.find((text) => text.includes('has not seen'));
+      if (wait !== undefined && live.length >= cluster.expectedBack().length)
+        return { check: 'handler-waits-end', text: wait };
+      const wrong = list.errors(live).filter((name) => !problems.some((text) => mentions(text, name)));
+      if (wrong.length > 0)
+        return { check, text: `the list of ${handlers} on ${this.host.name} is wrong about ${wrong}` };
+      const text = problems.find((problem) => !allowed.test(problem));
+      if (text !== undefined) return { check, text };
+    }
+    return undefined;
+  }
+
+  #isTrue(live: readonly MemberInfo[]): boolean {
+    const lines = (members: readonly (MemberInfo | undefined)[]): string =>
+      members
+        .map((member) => `${member?.name} ${member?.tags.get('role')}`)
+        .sort()
+        .join();
+    return (
+      lines(live) === lines(this.#stage.allHosts.map(({ agent }) => agent?.running?.cluster.localMember()))
+    );
+  }
+}
+
+/** `health` abbreviates a long list of members. */
+const mentions = (text: string, name: string): boolean => new RegExp(`\\b${name}\\b|\\d+ other`).test(text);
