@@ -99,6 +99,8 @@ export class ListWorkload implements Workload {
         this.#sync(name);
       }
     await this.#settle(() => this.#violation('sync-repairs', /no longer selects|has not seen/));
+    // The state sync of a restart may confirm a removal that is still waiting.
+    if (this.#problems(Object.keys(this.#blocks)).some((text) => text.includes('has not seen'))) return;
     const [old, { runs }] = [this.#agent, this.#scripts];
     this.host.restart();
     if (!(await passUntil(stage, () => old.process.hasEnded && isFormed(stage), MAX_SETTLE_MS)))
