@@ -35,8 +35,8 @@ export class Roster {
   readonly #removed = new Map<string, LamportTime>();
   /** The members that the snapshot lists as failed, but that were removed while this node was down. */
   readonly #omitted = new Set<string>();
-  /** The names of the missing and left members, by address. */
-  readonly #places = new Map<string, string>();
+  /** The names of the missing and left members, by address. Several of them may have used one address in turn. */
+  readonly #places = new Map<string, Set<string>>();
   /** The members whose kind of leave is saved. Ephemeral hosts are not among them. */
   readonly #leavers = new Set<string>();
   #savedLeaves = 0;
@@ -185,7 +185,7 @@ export class Roster {
       if (member.status === 'alive') this.#removed.delete(name);
       else if (event.type === 'member-reap' && !isEphemeral(member)) this.#recordRemoval(name);
       if (event.type !== 'member-leave' || isEphemeral(member)) continue;
-      this.#places.set(place, name);
+      this.#addPlace(place, name);
       this.#leavers.add(name);
     }
   }
@@ -210,7 +210,10 @@ export class Roster {
       else if (hasLeft) this.#remove(now, name);
       else if (now - since > this.#context.config.reconnectTimeoutMs) this.#forget(now, name);
     }
-    for (const [place, name] of this.#places) if (!this.#isAbsentAt(name, place)) this.#places.delete(place);
+    for (const [place, names] of this.#places) {
+      for (const name of names) if (!this.#isAbsentAt(name, place)) names.delete(name);
+      if (names.size === 0) this.#places.delete(place);
+    }
     for (const name of this.#leavers)
       if (departures.of(name) === undefined && this.#table.get(name)?.status !== 'left')
         this.#leavers.delete(name);
@@ -311,7 +314,7 @@ export class Roster {
     const { name, address } = absence.facts;
     this.#missing.set(name, absence);
     this.#context.effects.memberChanged?.(name);
-    this.#places.set(hostPort(address), name);
+    this.#addPlace(hostPort(address), name);
     this.#omitted.delete(name);
     this.#removed.delete(name);
   }
@@ -330,17 +333,24 @@ export class Roster {
     return absent !== undefined && hostPort(absent.facts.address) === place;
   }
 
-  /** Stops expecting the member whose address has passed to `successor`. Returns true if there was such a member. */
+  #addPlace(place: string, name: string): void {
+    this.#places.set(place, (this.#places.get(place) ?? new Set<string>()).add(name));
+  }
+
+  /** Stops expecting the members whose address has passed to `successor`. Returns true if there was such a member. */
   #replace(place: string, successor: string): boolean {
-    const name = this.#places.get(place);
-    if (name === undefined || name === successor || !this.#isAbsentAt(name, place)) return false;
+    const names = [...(this.#places.get(place) ?? [])].filter(
+      (name) => name !== successor && this.#isAbsentAt(name, place),
+    );
     this.#places.delete(place);
-    this.#missing.delete(name);
-    this.#departures().replaced(name);
-    this.#context.effects.memberChanged?.(name);
-    // Peers cannot learn that a failed member was replaced, so a record of that would make this node disagree indefinitely.
-    if (this.#departures().of(name) !== undefined) this.#recordRemoval(name);
-    return true;
+    for (const name of names) {
+      this.#missing.delete(name);
+      this.#departures().replaced(name);
+      this.#context.effects.memberChanged?.(name);
+      // Peers cannot learn that a failed member was replaced, so a record of that would make this node disagree indefinitely.
+      if (this.#departures().of(name) !== undefined) this.#recordRemoval(name);
+    }
+    return names.length > 0;
   }
 
   #recordRemoval(name: string): void {

@@ -15,7 +15,7 @@ function cluster(webTags: Record<string, string> = {}) {
   const world = new World(1);
   const peers = new Map<string, readonly PreviousNode[]>();
   const rosters = new Map<string, RosterJson>();
-  const boot = (name: string, host: number, seed?: Node): Node => {
+  const boot = (name: string, host: number, seed?: Node, runMs = 5_000): Node => {
     const saved = seed === undefined ? rosters.get(name) : undefined;
     const peerStore: PeerStore = {
       initial: (saved && peers.get(name)) ?? [],
@@ -34,7 +34,7 @@ function cluster(webTags: Record<string, string> = {}) {
       ...(name === 'web' && { tags: webTags }),
     });
     if (seed !== undefined) node.join(seed);
-    world.run(5_000);
+    world.run(runMs);
     return node;
   };
   const kill = (node: Node) => world.kill(node.address);
@@ -87,6 +87,18 @@ describe('the members that are expected back', () => {
     kill(lb);
     kill(restarted);
     expect(expected(boot('lb', 1)).join()).not.toContain('web');
+  });
+
+  it('exclude every remembered member whose address a new member has taken', () => {
+    const { boot, kill, lb, db, web } = cluster();
+    kill(db);
+    kill(web);
+    kill(boot('second', 3, lb, 500));
+    kill(lb);
+    const restarted = boot('lb', 1);
+    expect(expected(restarted)).toEqual(['db failed', 'second failed', 'web failed']);
+    boot('third', 3, restarted);
+    expect(expected(restarted)).toEqual(['db failed']);
   });
 
   it('exclude an ephemeral host', () => {
