@@ -224,6 +224,11 @@ export class EventHandler implements QueuedHandler {
         if (!signal.aborted) retryAt = undefined;
         continue;
       }
+      // An edit may have lowered the concurrency while this job waited for its retry.
+      if (this.#running.size >= this.spec.concurrency) {
+        await Promise.race([...this.#running].map(({ done }) => done));
+        continue;
+      }
       // An edit may have narrowed the filters.
       if (job.cause === 'event' && !matchesAny(this.spec.filters, job.event)) return this.#drop(job);
       outcome = await this.#attempt(job, attempt);

@@ -12,6 +12,10 @@ describe('simulated handlers that list the members', { timeout: 600_000 }, () =>
       expect((await tryAgents(seed, LIST_TRIAL)).violation, `seed ${seed}`).toBeUndefined();
   });
 
+  it('respect a concurrency that is lowered while several runs wait for a retry', async () => {
+    expect((await tryAgents(408, LIST_TRIAL)).violation).toBeUndefined();
+  });
+
   it('would keep a departed member if the agent saved no members', async () => {
     const savesNothing: CreateWorkload = () => ({ onStart: ({ memberStore }) => void memberStore?.close() });
     const workloads = [...(LIST_TRIAL.workloads ?? []), savesNothing];

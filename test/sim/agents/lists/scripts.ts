@@ -9,7 +9,7 @@ export const isIdle = ({ features }: Agent): boolean =>
 /** The scripts of the lists, which may be slow, fail or hang. Checks each run when it starts. */
 export class ListScripts {
   isFaulty = false;
-  /** The runs so far, apart from ordinary updates, which other workloads cause at any time. */
+  /** The runs on joins and catch-up events. A state sync may cause other events even in a quiet cluster. */
   runs = 0;
   #latest: Agent | undefined;
   readonly #stage: Stage;
@@ -55,7 +55,7 @@ export class ListScripts {
     const run = { handler };
     this.#active.add(run);
     this.#latest = agent;
-    if (event !== 'member-update') this.runs += 1;
+    if (type === 'member-join' || event !== type) this.runs += 1;
     stage.count(`handler run on ${event}`);
     host.note?.(`runs ${what}`);
     if ([...this.#active].filter((other) => other.handler === handler).length > Number(concurrency))
