@@ -2,8 +2,8 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { until } from '../../support/until.ts';
-import { user } from '../events/samples.ts';
-import { supervised, supervisedRunner } from './harness.ts';
+import { member, user } from '../events/samples.ts';
+import { realRunner, supervised, supervisedRunner } from './harness.ts';
 
 const record = (version: string) => `echo ${version} $SERF_USER_EVENT >> DIR/out`;
 
@@ -49,4 +49,12 @@ it('lists a handler as retrying while its only event waits for the next attempt'
   runner.dispatch(user('a', 1));
   await until(() => runner.handlers[0].status.failures === 1);
   expect(runner.handlers[0].status.state).toBe('retrying');
+});
+
+it('logs the failed removals that are lost if an entry of event_handlers is edited', async () => {
+  const { runner, expand, context } = realRunner(['member-leave=false']);
+  runner.dispatch({ type: 'member-leave', members: [member('web1')] });
+  await runner.handlers[0].finish();
+  runner.replace(expand(['member-leave=true']));
+  expect(context.lines.at(-1)).toMatch(/WARN.*outstanding events for web1/);
 });
