@@ -4,6 +4,7 @@ import { UnitAccess } from '../../system/systemd/unit-access.ts';
 import { mergedUnit, readDropIns, readUnit, type UnitFile } from '../../system/systemd/unit-files.ts';
 import { DROP_IN_DIRECTORY, directiveLines } from '../../system/systemd/unit-sandbox.ts';
 import { type Choice, optionValues, serviceDirectives } from './options.ts';
+import { realTarget } from './real-target.ts';
 import type { Recipe } from './recipe.ts';
 
 /** Builds the systemd drop-in that grants the access that a recipe needs and the unit lacks. */
@@ -49,9 +50,10 @@ export function accessWithoutRecipes(dropIns: readonly UnitFile[] = readDropIns(
 /** Returns undefined if the unit has all the access that the recipe needs. */
 export function dropInOf({ recipe, name, choice, hasGroup, unit }: DropInRequest): DropIn | undefined {
   const target = optionValues(recipe, choice).get('target') ?? '';
-  const opened = pathToOpen(recipe, target, unit);
+  const written = target && realTarget(target);
+  const opened = pathToOpen(recipe, written, unit);
   const directives = new Map<string, readonly string[]>();
-  for (const [directive, values] of serviceDirectives(recipe, choice, groupOf(dirname(target))))
+  for (const [directive, values] of serviceDirectives(recipe, choice, groupOf(dirname(written))))
     directives.set(
       directive,
       values.filter((value) => unit.lacks(directive, value)),

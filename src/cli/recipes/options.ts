@@ -13,7 +13,7 @@ export interface Choice {
   readonly tags: ReadonlyMap<string, string> | undefined;
   /**
    * Template variables that `recipe add` derived from the target. For an adopted section, `adopted` is its name, and
-   * `missing` is the command that adopts it again.
+   * `missing` is the command that adopts it again. `reload_wrapper` is a JSON list of words to put before the reload command.
    */
   readonly learned?: ReadonlyMap<string, string> | undefined;
 }
@@ -198,10 +198,13 @@ export function fragmentOf({ recipe, name, directory, choice }: FragmentRequest)
 
 function withLearned(renderer: JsonObject, { learned }: Choice): JsonObject {
   if (learned === undefined) return renderer;
-  const { missing, ...vars } = Object.fromEntries(learned);
+  const { missing, reload_wrapper: wrapper, ...vars } = Object.fromEntries(learned);
+  const { reload } = renderer;
   return {
     ...renderer,
     vars: { ...(renderer['vars'] as JsonObject), ...vars },
+    ...(wrapper !== undefined &&
+      isList(reload) && { reload: [...(JSON.parse(wrapper) as string[]), ...reload] }),
     ...(missing !== undefined && { block: { comment: '#', missing } }),
   };
 }

@@ -29,6 +29,7 @@ import { awaitRender, warnOfStoppedUnit } from './first-render.ts';
 import { RECIPE_FLAGS } from './flags.ts';
 import { warnOfNewHostName } from './host-name.ts';
 import { LOADER, refuseBadConfig } from './loader.ts';
+import { withNginxTest } from './nginx-reload.ts';
 import { protectTarget } from './target-change.ts';
 
 const FLAGS = {
@@ -104,7 +105,8 @@ export const command = defineCommand({
     const chosen = mergedChoice(known?.recipe === source ? known.choice : undefined, choiceOf(flags));
     const wanted = { recipe, source, name, directory, choice: chosen };
     const fit = await fitToTarget(wanted, known, flags.force, context);
-    const { choice } = fit;
+    const existing = { known, flags, adopted: fit.adopted?.after };
+    const choice = await withNginxTest({ ...wanted, choice: fit.choice }, existing, context);
     const request = { ...wanted, choice };
     const dropIn = dropInOf({
       ...request,
@@ -121,7 +123,7 @@ export const command = defineCommand({
     const plan = planInstall({ ...request, extra: isManaged ? [file] : [] });
     await refuseUnusable(recipe, plan, choice, context);
     if (!flags['dry-run'] && !flags.force) refuseEdited(plan);
-    const change = await protectTarget({ plan, known, flags, adopted: fit.adopted?.after }, context);
+    const change = await protectTarget({ ...existing, plan }, context);
     if (!flags['dry-run']) await placeMarkers(fit, context);
     const written = flags['dry-run'] ? [] : await install(plan);
     const isSandboxed = dropIn?.opened !== undefined && (withDropIn || isServiceConfigDir(directory));

@@ -81,6 +81,16 @@ export function changeLines({ diff, caveat, copy }: TargetChange): readonly stri
   return [diff, caveat, saved].flatMap((text) => (text ? ['', text] : []));
 }
 
+/** What the agent would make of a target with the content `present`. Returns undefined if the template fails. */
+export async function nextText(
+  plan: InstallPlan,
+  present: Buffer | undefined,
+  context: CommandContext,
+): Promise<string | undefined> {
+  const spec = LOADER.renderer(plan.fragment, plan.name);
+  return predict(plan, spec, present, await clusterOf(plan.directory, context)).text;
+}
+
 function predict(
   { recipe }: InstallPlan,
   spec: RendererSpec,

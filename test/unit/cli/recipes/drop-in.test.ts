@@ -1,4 +1,4 @@
-import { chownSync, statSync } from 'node:fs';
+import { chownSync, realpathSync, statSync, symlinkSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
 import { dropInOf } from '../../../../src/cli/recipes/drop-in.ts';
 import { readRecipe } from '../../../../src/cli/recipes/recipe.ts';
@@ -39,6 +39,12 @@ describe('the systemd drop-in of a recipe', () => {
       'SupplementaryGroups=redis',
       'ReadWritePaths=-/nowhere',
     ]);
+  });
+
+  test('opens the directory that a symlinked target points into', () => {
+    files.put('available/shop', '');
+    symlinkSync('available/shop', files.path('shop'));
+    expect(dropIn({}, { target: files.path('shop') })?.opened).toBe(realpathSync(files.path('available')));
   });
 
   test.each([

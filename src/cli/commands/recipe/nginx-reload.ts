@@ -1,0 +1,29 @@
+import type { CommandContext } from '../../command.ts';
+import { testNginxChange } from '../../recipes/adopt/nginx-test.ts';
+import { type InstallRequest, planInstall } from '../../recipes/install.ts';
+import { type Choice, installedPath } from '../../recipes/options.ts';
+import { printable } from '../../style.ts';
+import { processesHere } from './agents.ts';
+import { nextText, type TargetRequest } from './target-change.ts';
+
+/** Tests the nginx recipe's change, and returns a choice with which the agent repeats that test before each reload. */
+export async function withNginxTest(
+  request: InstallRequest,
+  { known, flags, adopted }: Omit<TargetRequest, 'plan'>,
+  context: CommandContext,
+): Promise<Choice> {
+  const { source, directory, name, choice } = request;
+  if (source !== 'nginx') return choice;
+  const plan = planInstall(request);
+  const { target } = plan;
+  const text = await nextText(plan, adopted, context);
+  const { master, warning } = await testNginxChange({ target, text, force: flags.force }, processesHere());
+  if (warning !== undefined) context.out.error(`Warning: ${printable(warning)}`);
+  const script = installedPath(directory, name, 'nginx-check.sh');
+  const earlier = known?.target === target ? known.choice.learned?.get('reload_wrapper') : undefined;
+  const wrapper = master
+    ? JSON.stringify([script, '--reload', master.program, master.main, master.prefix, `-g ${master.globals}`])
+    : earlier;
+  if (wrapper === undefined) return choice;
+  return { ...choice, learned: new Map(choice.learned).set('reload_wrapper', wrapper) };
+}
