@@ -1,4 +1,5 @@
 import { shellWord } from '../../../base/text.ts';
+import { refusal, unquoted } from '../../../features/render/adopted/section.ts';
 import { splitAtBlock } from '../../../features/render/file/block.ts';
 import { withLock } from '../../../features/render/file/lock.ts';
 import { stage } from '../../../features/render/file/stage.ts';
@@ -16,7 +17,6 @@ import {
   withVariables,
 } from '../../recipes/adopt/haproxy-check.ts';
 import { generatedVars, refuseBoundPort } from '../../recipes/adopt/haproxy-rules.ts';
-import { refusal, unquoted } from '../../recipes/adopt/section.ts';
 import { type InstallRequest, planInstall } from '../../recipes/install.ts';
 import { type Choice, optionValues } from '../../recipes/options.ts';
 import type { Installed } from '../../recipes/record.ts';
@@ -70,6 +70,7 @@ export async function fitToTarget(
     section: isEveryService ? '*' : section,
     chosen: choice.values,
     earlier,
+    force,
     candidates: () => candidatesOf(spec.policy.filter, directory, context),
     resolve: resolveHost,
   });

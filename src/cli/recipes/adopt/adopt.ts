@@ -1,11 +1,18 @@
+import { haproxyBackends } from '../../../features/render/adopted/haproxy.ts';
+import { nginxUpstreams } from '../../../features/render/adopted/nginx.ts';
+import {
+  type Findings,
+  quoted,
+  refusal,
+  type Section,
+  unquoted,
+} from '../../../features/render/adopted/section.ts';
 import { type BlockSpec, splitAtBlock } from '../../../features/render/file/block.ts';
-import { haproxyBackends } from './haproxy.ts';
 import { backendFindings } from './haproxy-rules.ts';
 import { learnOptions, learnPort } from './learn.ts';
 import { indentAt, ownerAt, withMarkers } from './markers.ts';
 import { type Candidate, identitiesOf, isListedIn, type Match, matchLine, type Resolver } from './match.ts';
-import { nginxAdvice, nginxUpstreams } from './nginx.ts';
-import { type Findings, quoted, refusal, type Section, unquoted } from './section.ts';
+import { upstreamFindings } from './nginx-rules.ts';
 
 /** Plans how a recipe takes over the server lines of an existing section. Writes nothing. */
 
@@ -20,7 +27,7 @@ export const PROGRAMS = {
     option: 'upstream',
     weightPrefix: 'weight=',
     sections: nginxUpstreams,
-    findings: (text: string): Findings => ({ vars: {}, notes: nginxAdvice(text) }),
+    findings: upstreamFindings,
   },
 } as const;
 
@@ -40,6 +47,7 @@ export interface AdoptRequest {
   readonly earlier?: ReadonlyMap<string, string> | undefined;
   /** Returns undefined if no agent is running. */
   readonly candidates: () => Promise<readonly Candidate[] | undefined>;
+  readonly force?: boolean;
   readonly resolve: Resolver;
 }
 
@@ -81,9 +89,10 @@ export async function planAdoption(request: AdoptRequest): Promise<Adoption | un
   const known = hasMarkers && earlier?.get('adopted') === request.section ? earlier : undefined;
   const port =
     (known ? (chosen.get('port') ?? known.get('port')) : learnPort(taken, chosen.get('port'))) ?? '80';
+  const takeover = { text, section, taken: known ? [] : taken, chosen, force: request.force === true, port };
   const server =
-    chosen.get('server') ?? (known ? known.get('server') : learnOptions(taken, program.weightPrefix));
-  const findings = program.findings(text, section, known ? [] : taken);
+    chosen.get('server') ?? (known ? known.get('server') : learnOptions(takeover, program.weightPrefix));
+  const findings = program.findings({ ...takeover, server });
   const others = new Set(kept.flatMap((one) => identitiesOf(one, port)));
   if (known === undefined) refuseDuplicate(taken, others, port);
   const listed = new Set(taken.map((one) => one.server));

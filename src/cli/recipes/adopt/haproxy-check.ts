@@ -1,10 +1,10 @@
 import { existsSync, readdirSync, readFileSync, realpathSync, statSync } from 'node:fs';
 import { basename, join, resolve } from 'node:path';
+import { refusal } from '../../../features/render/adopted/section.ts';
 import { runCommand } from '../../../features/render/file/command.ts';
 import { MAX_FILE_BYTES } from '../../../features/render/file/target.ts';
 import { fillArguments, type RendererSpec } from '../../../features/render/spec.ts';
 import { daemonPath, findProgram } from '../checker.ts';
-import { refusal } from './section.ts';
 
 /** HAProxy's service may load more files and variables than the recipe's `check` command does. */
 

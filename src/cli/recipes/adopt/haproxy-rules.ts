@@ -1,7 +1,14 @@
 import { isWildcardIp } from '../../../base/address.ts';
-import { defaultsOf, haproxyAddress, haproxySections } from './haproxy.ts';
+import { defaultsOf, haproxyAddress, haproxySections } from '../../../features/render/adopted/haproxy.ts';
+import {
+  type Findings,
+  quoted,
+  refusal,
+  type Section,
+  type Statement,
+} from '../../../features/render/adopted/section.ts';
 import type { Match } from './match.ts';
-import { type Findings, quoted, refusal, type Section, type Statement } from './section.ts';
+import type { Takeover } from './takeover.ts';
 
 /** The directives around an HAProxy server list that affect how the list may be written. */
 
@@ -42,7 +49,7 @@ export function refuseBoundPort(text: string, bind: string): void {
 }
 
 /** Checks that the lines in `taken` can become a managed list, and learns their cookies and IDs. */
-export function backendFindings(text: string, section: Section, taken: readonly Match[]): Findings {
+export function backendFindings({ text, section, taken }: Takeover): Findings {
   const sections = haproxySections(text);
   const directives = [...defaultsOf(sections, section), ...section.body];
   const isConsistent = setting(directives, 'hash-type').includes('consistent');

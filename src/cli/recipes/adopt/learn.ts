@@ -1,5 +1,6 @@
+import { joinWords, quoted, refusal, type ServerLine } from '../../../features/render/adopted/section.ts';
 import type { Match } from './match.ts';
-import { joinWords, quoted, refusal, type ServerLine } from './section.ts';
+import type { Takeover } from './takeover.ts';
 
 /** Derives one port and one set of options from the server lines that reeve takes over. */
 
@@ -40,7 +41,7 @@ export function learnPort(taken: readonly Match[], chosen: string | undefined): 
  * Returns the options that the lines share. Refuses if they differ in more than cookies, IDs and the members' own weights.
  * @param weightPrefix the program's syntax before a weight
  */
-export function learnOptions(taken: readonly Match[], weightPrefix: string): string | undefined {
+export function learnOptions({ taken }: Omit<Takeover, 'server'>, weightPrefix: string): string | undefined {
   const first = taken[0]?.line;
   if (first === undefined) return undefined;
   const override = "or give all servers the same options with -set server='…'";

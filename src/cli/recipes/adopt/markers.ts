@@ -1,5 +1,5 @@
+import type { Statement } from '../../../features/render/adopted/section.ts';
 import type { BlockSpec } from '../../../features/render/file/block.ts';
-import type { Statement } from './section.ts';
 
 /** Puts markers around server lines, without changing what the file means to its program. */
 

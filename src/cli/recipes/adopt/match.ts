@@ -1,5 +1,5 @@
 import { hostPort, ipBytes, ipText } from '../../../base/address.ts';
-import type { ServerLine } from './section.ts';
+import type { ServerLine } from '../../../features/render/adopted/section.ts';
 
 /** Finds the member that a server line points to. */
 

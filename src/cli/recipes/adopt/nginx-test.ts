@@ -1,11 +1,11 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { refusal } from '../../../features/render/adopted/section.ts';
 import { realTarget } from '../real-target.ts';
 import { readableText } from './haproxy-check.ts';
 import { type NginxFiles, nginxFiles, withOriginalPaths, writeCopies } from './nginx-files.ts';
 import { type NginxMaster, nginxError, nginxMaster, type Process } from './nginx-master.ts';
-import { refusal } from './section.ts';
 
 /** Tests a change against the whole configuration of the running nginx, because a reload by SIGHUP reports no errors. */
 

@@ -42,13 +42,3 @@ function serverLine(statement: Statement): ServerLine {
     isReserve: options.includes('backup') || options.includes('down'),
   };
 }
-
-/** nginx retries on another server by default, but waits 60 seconds for a host that does not respond. */
-export function nginxAdvice(text: string): readonly string[] {
-  const has = (pattern: string): boolean => new RegExp(`^[^#\\n]*${pattern}`, 'm').test(text);
-  const changes = [
-    ...(has('_connect_timeout') ? [] : ["set 'proxy_connect_timeout 2s;' beside proxy_pass"]),
-    ...(has('_next_upstream\\s+off') ? ["remove 'proxy_next_upstream off;'"] : []),
-  ];
-  return changes.map((change) => `To send requests for a dead server to another one promptly, ${change}.`);
-}
