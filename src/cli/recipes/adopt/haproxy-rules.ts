@@ -1,22 +1,15 @@
 import { isWildcardIp } from '../../../base/address.ts';
 import { defaultsOf, haproxyAddress, haproxySections } from '../../../features/render/adopted/haproxy.ts';
-import {
-  type Findings,
-  quoted,
-  refusal,
-  type Section,
-  type Statement,
-} from '../../../features/render/adopted/section.ts';
+import { type Findings, quoted, refusal, type Section } from '../../../features/render/adopted/section.ts';
+import { changeCosts } from './haproxy-costs.ts';
+import { copiedHostOptions, nameChanges } from './haproxy-identity.ts';
+import { directivesOf, inheritedOptions, setting } from './haproxy-scope.ts';
+import { optionChanges } from './learn.ts';
 import type { Match } from './match.ts';
+import { addressChanges, refuseOrWarn } from './routing.ts';
 import type { Takeover } from './takeover.ts';
 
 /** The directives around an HAProxy server list that affect how the list may be written. */
-
-/** The last directive that starts with `pattern`, or an empty string. */
-function setting(directives: readonly Statement[], pattern: string): string {
-  const start = new RegExp(`^${pattern}\\b`);
-  return directives.map(({ words }) => words.join(' ')).findLast((line) => start.test(line)) ?? '';
-}
 
 /** The template variables of a backend that reeve generates after `before`. */
 export function generatedVars(before: string): Findings['vars'] {
@@ -49,9 +42,10 @@ export function refuseBoundPort(text: string, bind: string): void {
 }
 
 /** Checks that the lines in `taken` can become a managed list, and learns their cookies and IDs. */
-export function backendFindings({ text, section, taken }: Takeover): Findings {
+export function backendFindings(takeover: Takeover): Findings {
+  const { text, section, taken, chosen, force, server: options = 'check' } = takeover;
   const sections = haproxySections(text);
-  const directives = [...defaultsOf(sections, section), ...section.body];
+  const directives = directivesOf(sections, section);
   const isConsistent = setting(directives, 'hash-type').includes('consistent');
   refuseReferences(sections, section, taken);
   refuseReordering(section, taken, isConsistent);
@@ -66,13 +60,15 @@ export function backendFindings({ text, section, taken }: Takeover): Findings {
   const isSticky = /^cookie (?!.* dynamic)/.test(setting(directives, 'cookie'));
   if (taken.length === 0 ? isSticky : taken.some(({ line }) => line.cookie !== undefined))
     vars['cookie'] = 'yes';
-  const notes: string[] = [];
+  const changes = [
+    ...addressChanges(taken, 'first'),
+    ...optionChanges(takeover, (at) => inheritedOptions(directives, at)),
+    ...nameChanges(sections, section, taken),
+    ...(chosen.has('server') ? [] : copiedHostOptions(section, taken, options.split(' '))),
+  ];
+  const notes = [...refuseOrWarn(changes, force), ...changeCosts(sections, section, options.split(' '))];
   if (taken.some(({ line, server }) => line.cookie !== undefined && line.cookie !== server?.name))
     notes.push("Each server's cookie becomes its member name, so sticky sessions move once.");
-  if (setting(directives, 'balance') === 'balance first')
-    notes.push(
-      "Warning: 'balance first' depends on the order of the servers, which reeve sorts by member name.",
-    );
   const advice = [
     ...(setting(directives, 'retries') === 'retries 0' ||
     setting(directives, '(no )?option redispatch') !== 'option redispatch 1'

@@ -1,9 +1,18 @@
-import { joinWords, quoted, refusal, type ServerLine } from '../../../features/render/adopted/section.ts';
+import {
+  joinWords,
+  quoted,
+  refusal,
+  type ServerLine,
+  unquoted,
+} from '../../../features/render/adopted/section.ts';
+import { ownerAt } from './markers.ts';
 import type { Match } from './match.ts';
+import type { RoutingChange } from './routing.ts';
 import type { Takeover } from './takeover.ts';
 
 /** Derives one port and one set of options from the server lines that reeve takes over. */
 
+const WEIGHT = /(?:^| )weight[ =]+(\S+)/g;
 const TAG_CONDITION =
   'A tag affects every backend that selects the member by role; if this is the only one, you can instead run';
 
@@ -38,43 +47,89 @@ export function learnPort(taken: readonly Match[], chosen: string | undefined): 
 }
 
 /**
- * Returns the options that the lines share. Refuses if they differ in more than cookies, IDs and the members' own weights.
+ * Returns the options that the lines share. Refuses if they differ in more than cookies, IDs and weights.
  * @param weightPrefix the program's syntax before a weight
  */
 export function learnOptions({ taken }: Omit<Takeover, 'server'>, weightPrefix: string): string | undefined {
   const first = taken[0]?.line;
   if (first === undefined) return undefined;
-  const override = "or give all servers the same options with -set server='…'";
   const odd = taken.find(({ line }) => optionsKey(line) !== optionsKey(first));
   if (odd !== undefined) {
     throw refusal(
       `the options of ${quoted(first)} and ${quoted(odd.line)} differ, and reeve writes the same options for every server`,
-      `Make them equal, put reeve's markers around the equal lines only, ${override}`,
+      "Make them equal, put reeve's markers around the equal lines only, or give all servers the same options with -set server='…'",
     );
   }
   const weight = taken.find(({ server }) => server?.weight === undefined)?.line.weight;
-  const changed = taken.filter(
-    ({ line, server }) => (server?.weight ?? weight ?? '1') !== (line.weight ?? '1'),
-  );
-  if (changed.length > 0) {
-    const steps = changed.map(
-      ({ line, server }) => `'reeve tags -set weight=${line.weight ?? 1}' on ${server?.node ?? line.host}`,
-    );
-    throw refusal(
-      `the weights differ, so the weight of ${changed.map(({ line }) => quoted(line)).join(', ')} would change`,
-      `Define a service with each host's weight and use -set provides=SERVICE, ${override}. ${TAG_CONDITION} ${steps.join(', ')}`,
-    );
-  }
   return joinWords([...first.options, ...(weight === undefined ? [] : [weightPrefix + weight])]);
 }
 
-/** Ignores the order of the options, but keeps each number or path with the keyword before it. */
-function optionsKey({ options, cookie }: ServerLine): string {
+/**
+ * Compares the weight and the options of each line with those that reeve will write.
+ * @param inherited returns the options that the file gives to a server at an offset
+ */
+export function optionChanges(
+  { text, section, taken, chosen, server: options = '' }: Takeover,
+  inherited: (at: number) => readonly string[] = () => [],
+): readonly RoutingChange[] {
+  const marker = text.slice(0, section.end).indexOf('# BEGIN reeve ', section.at);
+  const blockAt = marker === -1 ? (taken[0]?.line.at ?? 0) : marker;
+  const next = joinWords(inherited(blockAt)).concat(' ', options);
+  // For a line that joins an existing block, -set server may date from the first adoption.
+  const isRequested = ({ at }: ServerLine): boolean =>
+    chosen.has('server') && (marker === -1 || ownerAt(text, at) !== undefined);
+  const lines = taken.map(({ line, server }) => {
+    const present = joinWords([...inherited(line.at), ...line.options]);
+    return {
+      line,
+      server,
+      present,
+      from: unquoted(line.weight ?? weightIn(present)),
+      to: server?.weight ?? weightIn(next),
+    };
+  });
+  const changes: RoutingChange[] = [];
+  const weights = lines.filter(({ from, to }) => from !== to);
+  if (weights.length > 0) {
+    const steps = weights.map(
+      ({ line, server, from }) => `'reeve tags -set weight=${from}' on ${server?.node ?? line.host}`,
+    );
+    changes.push({
+      problem: weights
+        .map(({ line, from, to }) => `the weight of ${quoted(line)} would change from ${from} to ${to}`)
+        .join(', and '),
+      fix: `Define a service with each host's weight and use -set provides=SERVICE. ${TAG_CONDITION} ${steps.join(', ')}`,
+      isTolerated: weights.every(({ line, server }) => isRequested(line) && server?.weight === undefined),
+    });
+  }
+  const odd = lines.find(({ line, present }) => !isRequested(line) && optionSet(present) !== optionSet(next));
+  if (odd !== undefined) {
+    changes.push({
+      problem: `the options of ${quoted(odd.line)} would change to '${next.trim()}', which the adopted servers have`,
+      fix: "Give that line the same options, or change them for all servers with -set server='…'",
+    });
+  }
+  return changes;
+}
+
+function weightIn(options: string): string {
+  return unquoted([...options.matchAll(WEIGHT)].at(-1)?.[1] ?? '1');
+}
+
+/** Ignores the weight and the order of the options, but keeps each number or path with the keyword before it. */
+function optionSet(options: string): string {
   return [
-    ...options
-      .join(' ')
-      .split(/ (?=[a-z])/)
-      .sort(),
-    cookie === undefined,
-  ].join(' ');
+    ...new Set(
+      options
+        .replace(WEIGHT, '')
+        .trim()
+        .split(/ +(?=[a-z])/),
+    ),
+  ]
+    .sort()
+    .join(' ');
+}
+
+function optionsKey({ options, cookie }: ServerLine): string {
+  return `${optionSet(options.join(' '))} ${cookie === undefined}`;
 }

@@ -1,0 +1,62 @@
+import { quoted, type Section, type Statement } from '../../../features/render/adopted/section.ts';
+import { directivesOf, frontendDirectives, optionValue } from './haproxy-scope.ts';
+import type { Match } from './match.ts';
+import type { RoutingChange } from './routing.ts';
+
+/** Finds HAProxy configuration that depends on which host a server line stands for. */
+
+const HOST_OPTIONS = ['addr', 'agent-addr', 'sni', 'check-sni', 'verifyhost', 'redir'];
+
+/** Names in logs do not affect requests. `%s` is the server's name in a format string. */
+function usesServerName({ words }: Statement): boolean {
+  const line = words.join(' ');
+  if (/^(?:error-)?log-format/.test(line)) return false;
+  return /^http-send-name-header |(?<![\w.])srv_name\b|^http-(?:after-)?response .*%(?:\{[^}]*\})?s\b/.test(
+    line,
+  );
+}
+
+export function nameChanges(
+  sections: readonly Section[],
+  section: Section,
+  taken: readonly Match[],
+): readonly RoutingChange[] {
+  const renamed = taken.find(({ line, server }) => line.name !== server?.name);
+  const use = [
+    ...directivesOf(sections, section),
+    ...frontendDirectives(sections, section).filter(({ words }) => words[0] !== 'http-send-name-header'),
+  ].find(usesServerName);
+  if (renamed === undefined || use === undefined) return [];
+  const { line, server } = renamed;
+  return [
+    {
+      problem: `${quoted(use)} depends on the server's name, which would change from ${line.name} to ${server?.name ?? "a member's name"}`,
+      fix: `Name each member after its server (-node=${line.name}), or rename the servers in the file once nothing needs the old names`,
+      isTolerated: server === undefined,
+    },
+  ];
+}
+
+/** An option that the lines of two hosts share, such as the name in a common certificate, does not name one host. */
+export function copiedHostOptions(
+  section: Section,
+  taken: readonly Match[],
+  written: readonly string[],
+): readonly RoutingChange[] {
+  const line = taken[0]?.line;
+  if (line === undefined) return [];
+  return HOST_OPTIONS.flatMap((option) => {
+    const value = optionValue(written, option);
+    if (value === undefined || (option === 'sni' && !value.startsWith('str('))) return [];
+    if (
+      section.servers.some(
+        ({ host, options }) => host !== line.host && optionValue(options, option) === value,
+      )
+    )
+      return [];
+    return {
+      problem: `'${option} ${value}' in ${quoted(line)} names one host, and would be copied to every other server`,
+      fix: "Remove the option or, if it suits all servers, move it to a 'default-server' line above them",
+    };
+  });
+}

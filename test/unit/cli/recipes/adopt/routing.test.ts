@@ -1,0 +1,71 @@
+import { expect, test } from 'vitest';
+import { type AdoptRequest, planAdoption } from '../../../../../src/cli/recipes/adopt/adopt.ts';
+
+const NAMES: Record<string, string[]> = {
+  web1: ['10.0.0.1'],
+  web2: ['10.0.0.2'],
+  pool: ['10.0.0.9', '10.0.0.1'],
+};
+
+/** Returns the warnings for a file whose lines are separated by `|`. */
+async function warnings(lines: string, more: Partial<AdoptRequest> = {}): Promise<string> {
+  const adoption = await planAdoption({
+    program: lines.startsWith('upstream') ? 'nginx' : 'haproxy',
+    name: 'lb',
+    path: '/f',
+    text: `${lines.replaceAll('|', '\n')}\n`,
+    section: 'app',
+    chosen: new Map(),
+    candidates: async () =>
+      ['web1', 'web2'].map((name) => ({ name, node: name, address: NAMES[name]![0]!, isAlive: true })),
+    resolve: async (host) => NAMES[host] ?? [],
+    ...more,
+  });
+  return adoption!.notes.filter((note) => note.startsWith('Warning')).join('\n');
+}
+
+test.each([
+  ['backend app|server a web1:80 addr 10.1.0.1', 'names one host'],
+  ['backend app|server a web1:80 sni str(a.test)|server x 10.9.9.9:80 sni str(x.test)', 'names one host'],
+  ['backend app|server a web1:80 verifyhost a.test', 'names one host'],
+  ['frontend f|acl a srv_name a|use_backend app|backend app|server a web1:80', 'from a to web1'],
+  ['backend app|server a pool:80', 'from 10.0.0.9 to 10.0.0.1'],
+  ['upstream app { server pool; }', 'one line for each'],
+])('refuses %j, and warns with -force', async (lines, message) => {
+  await expect(warnings(lines)).rejects.toThrow(message);
+  expect(await warnings(lines, { force: true })).toContain(message);
+});
+
+test.each([
+  ['backend app|server a web1.test:80', 'does not resolve'],
+  ['defaults|default-server check|backend app|option httpchk|server a web1:80', 'server-state-file'],
+  ['backend app|mode http|option httpchk /leader|server a web1:80 check', 'server-state-file'],
+  ['backend app|stick-table type ip size 1k|server a web1:80', 'peers'],
+  ['backend t|stick-table type ip size 1k|backend app|stick on src table t|server a web1:80', 'peers'],
+  ['upstream app { hash $uri consistent; server 10.0.0.1; }', '10.0.0.1 becomes 10.0.0.1:80'],
+])('warns about %j', async (lines, message) => {
+  expect(await warnings(lines)).toContain(message);
+});
+
+test.each([
+  'backend app|server a web1:80 sni req.hdr(host)',
+  'backend app|server a web1:80 verifyhost shop.test|server b web2:80 verifyhost shop.test',
+  'backend app|default-server verifyhost shop.test|server a web1:80',
+  'listen app|log-format %[srv_name]|server a web1:80|backend b|http-send-name-header Host',
+  'backend app|mode http|option httpchk /health|server a web1:80 check',
+  'backend app|load-server-state-from-file global|option httpchk /primary|server a web1:80 check',
+  'backend app|stick-table type ip size 1k peers local|server a web1:80',
+])('accepts %j without a warning', async (lines) => {
+  expect(await warnings(lines)).toBe('');
+});
+
+test('warns if -set server replaces a weight', async () => {
+  const chosen = new Map([['server', 'check']]);
+  expect(await warnings('backend app|server a web1:80 weight 5', { chosen })).toContain('from 5 to 1');
+});
+
+test('does not refuse lines that are adopted already', async () => {
+  const earlier = new Map(Object.entries({ adopted: 'app', port: '80', server: 'addr 10.1.0.1' }));
+  const lines = 'backend app|# BEGIN reeve lb|server web1 10.0.0.1:80 addr 10.1.0.1|# END reeve lb';
+  expect(await warnings(lines, { earlier })).toBe('');
+});
