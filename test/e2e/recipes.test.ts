@@ -24,7 +24,8 @@ afterEach(async () => {
 /** Runs `reeve recipe …` and returns the command that it says is next. */
 async function recipe(...words: readonly string[]): Promise<string> {
   const { code, stdout, stderr } = await reeveCli(['recipe', ...words, '-config-dir', at('conf'), '--json']);
-  expect([code, stderr]).toEqual([0, '']);
+  const warning = words[1] === 'nginx' ? expect.stringContaining('no running nginx') : '';
+  expect([code, stderr]).toEqual([0, warning]);
   return (JSON.parse(stdout) as { next: string }).next;
 }
 
