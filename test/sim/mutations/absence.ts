@@ -6,7 +6,7 @@ export const ABSENCE_MUTATIONS: readonly Mutation[] = [
     name: 'absence: a new host does not learn who is expected back',
     scenarios: 'absence',
     file: 'src/serf/delegate.ts',
-    from: 'this.#parts.roster.merge(now, decoded);',
+    from: 'this.#parts.roster.merge(now, decoded, suspects);',
     to: '',
   },
   {
