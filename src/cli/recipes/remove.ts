@@ -2,6 +2,7 @@ import { existsSync, readFileSync, unlinkSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { join } from 'node:path';
 import { CodedError } from '../../base/errors.ts';
+import { NOTICE } from '../../features/render/adopted/lines.ts';
 import { splitAtBlock } from '../../features/render/file/block.ts';
 import { recover } from '../../features/render/file/in-place.ts';
 import { withLock } from '../../features/render/file/lock.ts';
@@ -160,7 +161,10 @@ export async function cleanBlock(
       const split = splitAtBlock(target, known.bytes.toString('latin1'), block);
       if (split.inside === undefined) return false;
       const isAdopted = block.missing !== undefined;
-      const bytes = Buffer.from(split.before + (isAdopted ? split.inside : '') + split.after, 'latin1');
+      const bytes = Buffer.from(
+        split.before + (isAdopted ? split.inside.replace(NOTICE, '') : '') + split.after,
+        'latin1',
+      );
       try {
         const staged = await stage(opened, bytes, known, known.stats.mode, path);
         if (!isAdopted) await check?.(opened);

@@ -24,6 +24,13 @@ const SAVED_STATE = s.object({
       target: s.text,
       lines: s.number,
       names: s.optional(s.object({ all: s.texts, unmarked: s.texts })),
+      adoption: s.optional(
+        s.object({
+          matched: s.texts,
+          written: s.optional(s.texts),
+          discarded: s.optional(s.object({ at: s.number, lines: s.number, fix: s.text, options: s.text })),
+        }),
+      ),
     }),
     undefined,
   ),

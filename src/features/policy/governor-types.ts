@@ -115,7 +115,12 @@ export interface OutsideNames {
 export interface SavedGuardState extends GuardState {
   /** The renderer's target file, and the number of lines that were outside the managed block after the last render. */
   readonly foreign?:
-    | { readonly target: string; readonly lines: number; readonly names?: OutsideNames | undefined }
+    | {
+        readonly target: string;
+        readonly lines: number;
+        readonly names?: OutsideNames | undefined;
+        readonly adoption?: AdoptionState | undefined;
+      }
     | undefined;
 }
 
@@ -124,4 +129,16 @@ export interface GuardStateStore {
   restore(name: string): SavedGuardState | undefined;
   /** Saves the guard state under `name`. Does nothing if `memory` is undefined. */
   keep(name: string, memory: SavedGuardState | undefined): void;
+}
+
+/** What the renderer of an adopted section remembers across restarts. */
+export interface AdoptionState {
+  /** The endpoints that matched no member at the adoption, but have matched one since. */
+  readonly matched: readonly string[];
+  /** The server lines of the last render. */
+  readonly written?: readonly string[] | undefined;
+  /** The last edit that a render has undone. `at` is a wall-clock time. */
+  readonly discarded?:
+    | { readonly at: number; readonly lines: number; readonly fix: string; readonly options: string }
+    | undefined;
 }

@@ -4,6 +4,7 @@ import type { OperationHandlers } from '../../api/operations.ts';
 import type { PreviewRecord, RendererRecord, RenderRunRecord } from '../../api/renderers.ts';
 import { bytesOfText } from '../../base/bytes.ts';
 import { CodedError, messageOf } from '../../base/errors.ts';
+import type { MemberInfo } from '../../events/event.ts';
 import { oneLine } from '../../system/log/log-rate-limit.ts';
 import { repeat } from '../../system/platform/clock.ts';
 import { commandEnvironment } from '../../system/programs/command-environment.ts';
@@ -152,11 +153,13 @@ export class Renderers implements Feature<RenderConfig> {
   }
 
   /** Returns the renderers whose files depend on maintenance mode. These renderers must confirm a drain. */
-  balancers(): readonly (Balancer & { warning(): Promise<string | undefined> })[] {
+  balancers(): readonly (Balancer & { warning(member: MemberInfo): Promise<string | undefined> })[] {
     return this.#context.specs().flatMap((spec) => {
       const runner = this.#runners.find((one) => one.spec.name === spec.name);
       const balancer = runner === undefined ? this.#unstartedBalancer(spec) : runner.asBalancer();
-      const warning = () => this.#units.refresh().then(() => this.#units.problems(spec)[0]?.text);
+      const warning = async (member: MemberInfo) =>
+        runner?.adoption.backupWarning(member) ??
+        (await this.#units.refresh().then(() => this.#units.problems(spec)[0]?.text));
       return balancer === undefined ? [] : { ...balancer, warning };
     });
   }
@@ -236,8 +239,8 @@ export class Renderers implements Feature<RenderConfig> {
     return this.#runners.find((runner) => runner.spec.name === name)?.approve();
   }
 
-  refreshProblems(): Promise<void> {
-    return this.#units.refresh();
+  async refreshProblems(): Promise<void> {
+    await Promise.all([this.#units.refresh(), ...this.#runners.map(({ adoption }) => adoption.refresh())]);
   }
 
   problems(): readonly HealthProblem[] {
@@ -248,7 +251,7 @@ export class Renderers implements Feature<RenderConfig> {
       ),
       ...this.#runners.filter((runner) => runner.isDiskStalled).map(({ spec }) => stalledDiskProblem(spec)),
       ...this.#runners.flatMap(({ spec, waitReason }) => otherWriterProblems(spec, waitReason)),
-      ...this.#runners.flatMap((runner) => runner.conflicts),
+      ...this.#runners.flatMap((runner) => [...runner.conflicts, ...runner.adoption.problems()]),
       ...this.#runners.flatMap(({ spec, outages }) => outages.map((one) => outageProblem(spec, one))),
       ...oldRedisRecipeProblems(this.#runners.map(({ spec }) => spec)),
     ];

@@ -2,13 +2,15 @@ import type { HealthProblem } from '../../api/health.ts';
 import type { LeftOut, Preview, RenderAttempt, RendererRecord } from '../../api/renderers.ts';
 import type { Millis } from '../../base/machine.ts';
 import { plural } from '../../base/text.ts';
+import type { MemberInfo } from '../../events/event.ts';
 import { inRenderSlot } from '../../system/files/disk-slots.ts';
 import { sleep, within } from '../../system/platform/clock.ts';
-import { type Balancer, filtersMaintenance, mayList } from '../policy/balancer.ts';
+import { type Balancer, filtersMaintenance, isInMaintenance, mayList } from '../policy/balancer.ts';
 import type { Action, GovernorOptions, OutsideNames, SavedGuardState } from '../policy/governor-types.ts';
 import { type Governed, GovernorLoop } from '../policy/loop.ts';
 import type { Outage } from '../policy/outages.ts';
 import { inputEntries } from '../policy/view.ts';
+import { Adoption, isAdopted } from './adoption.ts';
 import { AttemptRecord } from './attempt-record.ts';
 import type { RenderContext } from './context.ts';
 import type { SharedFile } from './file/shared-file.ts';
@@ -40,6 +42,7 @@ const MAX_HEALTHY_WRITE_MS = 10_000;
 /** Keeps one file in sync with the cluster. The renderer's governor decides when to render. */
 export class RendererRunner implements Governed {
   readonly kind = 'renderer';
+  readonly adoption: Adoption;
   readonly #context: RenderContext;
   readonly #files: RenderFiles;
   readonly #loop: GovernorLoop;
@@ -66,6 +69,8 @@ export class RendererRunner implements Governed {
     this.#watch = files.watch(context, () => this.#loop.resync());
     const memory = context.memory?.restore(this.spec.name);
     this.#foreign = memory?.foreign;
+    const saved = this.#foreign?.target === this.spec.target ? this.#foreign.adoption : undefined;
+    this.adoption = new Adoption(() => this.spec, context, saved);
     this.#loop = new GovernorLoop(this, context, memory);
   }
 
@@ -110,12 +115,23 @@ export class RendererRunner implements Governed {
     const { self, facts } = this.#context;
     return {
       ...balancer,
+      refusal: (member) => this.adoption.refresh().then(() => this.adoption.refusal(member)),
       // A file without the markers may list any member, even one that an earlier render has removed.
       unapplied: (member) =>
         this.lacksMarkers && mayList(balancer.filter, member, self().name, facts().services)
           ? "cannot find its markers in the file ('reeve health' on that member shows the fix)"
-          : balancer.unapplied(member),
+          : (balancer.unapplied(member) ?? this.#unappliedEdit(member)),
     };
+  }
+
+  #unappliedEdit(member: MemberInfo): string | undefined {
+    if (!isInMaintenance(member) || !this.adoption.awaitsRender(member)) return undefined;
+    if (this.#running === undefined && this.#attempts.at(-1)?.outcome !== 'failed') this.#loop.resync();
+    return 'has not yet removed a line for this host that another program wrote';
+  }
+
+  #specNow(): RendererSpec {
+    return { ...withSiblings(this.spec, this.#context.specs()), vars: this.adoption.vars };
   }
 
   get lacksMarkers(): boolean {
@@ -182,7 +198,7 @@ export class RendererRunner implements Governed {
     // Refreshes the view. If the members have changed, the refresh also schedules a render.
     this.wake();
     const { view } = this.#loop.governor.status;
-    const spec = withSiblings(this.spec, this.#context.specs());
+    const spec = this.#specNow();
     return await preview({
       spec,
       template,
@@ -224,17 +240,20 @@ export class RendererRunner implements Governed {
   }
 
   notes(): Pick<SavedGuardState, 'foreign'> {
-    return this.#foreign === undefined ? {} : { foreign: this.#foreign };
+    if (this.#foreign === undefined) return {};
+    return { foreign: { ...this.#foreign, ...(isAdopted(this.spec) && { adoption: this.adoption.state }) } };
   }
 
   async #render(action: Action): Promise<boolean> {
+    const adopted = isAdopted(this.spec) ? await this.adoption.beginRender() : undefined;
     const { template } = this.#prepared;
-    const spec = withSiblings(this.spec, this.#context.specs());
+    const spec = this.#specNow();
     const { clock, env, log, recorder } = this.#context;
     const at = this.#context.date();
     const note = new AttemptRecord(recorder, { name: spec.name, action, at });
     const began = clock.now();
-    this.#watch.start(spec, this.#foreign?.target === spec.target ? this.#foreign.lines : 0);
+    if (!this.#loop.isStopped)
+      this.#watch.start(spec, this.#foreign?.target === spec.target ? this.#foreign.lines : 0);
     log('DEBUG', `renderer '${spec.name}': ${action.reason}, ${action.view.members.length} members`);
     const file = this.#context.sharedFiles.of(spec);
     const input = {
@@ -243,14 +262,17 @@ export class RendererRunner implements Governed {
       self: this.#context.self(),
       members: inputEntries(action.view),
       settings: action.view.settings,
+      onBlock: adopted && ((inside: string, next: string) => this.adoption.replacing(inside, next)),
       // The guards release the last entries only if no guard may keep them, as for removed ephemeral hosts.
       emptyApproved:
         action.reason === 'approve' || (action.view.members.length === 0 && action.change.removed.length > 0),
     };
+    const shared = this.spec.block && file.publish(this.spec.block, input);
+    if (shared !== undefined && adopted?.needsReload) shared.needsReload = true;
     let endTurn = (): void => undefined;
     const result = await this.#files.render({
       ...input,
-      shared: this.spec.block && file.publish(this.spec.block, input),
+      shared,
       siblings: () => file.siblingsOf(spec),
       others: this.#watch,
       overwritten: this.#foreign?.target === spec.target ? this.#overwritten : undefined,
@@ -273,6 +295,7 @@ export class RendererRunner implements Governed {
     if (this.#attempts.length > MAX_ATTEMPTS_KEPT) this.#attempts.shift();
     if (!('error' in result)) {
       this.#leftOut = result.leftOut;
+      adopted?.done(result.block?.content ?? '');
       const names = this.#foreign?.target === spec.target ? this.#foreign.names : undefined;
       this.#written(spec, result);
       this.#findConflicts(spec, result, names);

@@ -10,7 +10,7 @@ import { runInSlices } from '../../system/time-slices.ts';
 import type { ViewEntry } from '../policy/entries.ts';
 import { keepBackup, removeBackup } from './file/backup.ts';
 import { requireMarkers } from './file/block.ts';
-import { type ComposedBlock, composeInSteps } from './file/compose.ts';
+import { type ComposedBlock, type ComposeInput, composeInSteps } from './file/compose.ts';
 import { isInterrupted, recover } from './file/in-place.ts';
 import { inTurn, withLock } from './file/lock.ts';
 import { asContinued, type Overwritten } from './file/overwrite-recovery.ts';
@@ -66,6 +66,7 @@ export interface Transaction {
   readonly members: readonly ViewEntry[];
   readonly settings?: SettingValues | undefined;
   readonly emptyApproved?: boolean;
+  readonly onBlock?: ComposeInput['onBlock'];
   /** This renderer's block as its siblings see it. The render updates it before it releases the lock. */
   readonly shared?: SharedBlock | undefined;
   readonly siblings?: () => readonly SharedBlock[];

@@ -1,3 +1,5 @@
+import { readdirSync } from 'node:fs';
+import { join } from 'node:path';
 import { shellWord } from '../../../base/text.ts';
 import { refusal, unquoted } from '../../../features/render/adopted/section.ts';
 import { splitAtBlock } from '../../../features/render/file/block.ts';
@@ -69,7 +71,7 @@ export async function fitToTarget(
     text,
     section: isEveryService ? '*' : section,
     chosen: choice.values,
-    earlier,
+    earlier: earlier && upgraded(earlier, request),
     force,
     candidates: () => candidatesOf(spec.policy.filter, directory, context),
     resolve: resolveHost,
@@ -99,6 +101,23 @@ export async function fitToTarget(
     ],
     adopted: { path, before: Buffer.from(text, 'latin1'), after: Buffer.from(adoption.text, 'latin1') },
   };
+}
+
+/**
+ * Release 0.5.0 did not record why a line is static. If the saved copies of the file have no markers, it adopted the lines of
+ * all members, so the remaining hosts had no agent. Otherwise the lines may be the operator's choice.
+ */
+function upgraded(
+  vars: ReadonlyMap<string, string>,
+  { directory, name }: InstallRequest,
+): ReadonlyMap<string, string> {
+  if (vars.has('resolved')) return vars;
+  const copies = readdirSync(directory)
+    .filter((file) => file.startsWith(`${name}.original-`))
+    .map((file) => readableText(join(directory, file)));
+  const isAutomatic =
+    copies.length > 0 && copies.every((text) => text !== '' && !text.includes(markersOf(name).begin));
+  return isAutomatic ? new Map(vars).set('resolved', '') : vars;
 }
 
 function fitGenerated(

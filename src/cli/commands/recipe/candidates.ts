@@ -1,6 +1,6 @@
 import { lookup } from 'node:dns/promises';
-import { ipText } from '../../../base/address.ts';
 import { provided, selects, type ViewFilter } from '../../../features/policy/view.ts';
+import { serverOf } from '../../../features/render/adopted/servers.ts';
 import { within } from '../../../system/timers.ts';
 import type { CommandContext } from '../../command.ts';
 import type { Candidate } from '../../recipes/adopt/match.ts';
@@ -22,26 +22,13 @@ export async function candidatesOf(
   if (filter.provides === undefined) {
     return members
       .filter((member) => filter.refuse?.(member) === undefined)
-      .map(({ name, addr, tags, status }) => ({
-        name,
-        node: name,
-        address: ipText(addr) ?? '',
-        port: tags.get('port') || undefined,
-        weight: tags.get('weight') || undefined,
-        isAlive: status === 'alive',
-      }));
+      .map((member) => ({ ...serverOf(member), isAlive: member.status === 'alive' }));
   }
-  return members
-    .flatMap((member) => cluster.services?.instancesOf(member) ?? [])
-    .filter((instance) => provided(filter, instance))
-    .map(({ id, name, node, address, port, weight, status }) => ({
-      name: id === name ? node : `${node}:${id}`,
-      node,
-      address,
-      port: port === 0 ? undefined : String(port),
-      weight: weight === 1 ? undefined : String(weight),
-      isAlive: status !== 'failed',
-    }));
+  return members.flatMap((member) =>
+    (cluster.services?.instancesOf(member) ?? [])
+      .filter((instance) => provided(filter, instance))
+      .map((instance) => ({ ...serverOf({ ...member, instance }), isAlive: instance.status !== 'failed' })),
+  );
 }
 
 export async function resolveHost(host: string): Promise<readonly string[]> {

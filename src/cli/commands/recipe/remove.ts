@@ -21,8 +21,10 @@ import {
 import { hasServiceUnit } from '../systemd-unit.ts';
 import { type NextStep, nextStep } from './agents.ts';
 import { applyStep } from './apply.ts';
+import { clusterOf } from './cluster.ts';
 import { RECIPE_FLAGS } from './flags.ts';
 import { LOADER } from './loader.ts';
+import { unlistedWarnings } from './unlisted.ts';
 
 export const command = defineCommand({
   command: 'recipe remove <name>',
@@ -72,6 +74,9 @@ export const command = defineCommand({
     const target = spec?.target ?? installed.target;
     const before = targetState(target, spec?.block);
     if (!flags['dry-run'] && !flags.force) refuseEditedRemoval(plan);
+    const isAdopted = spec?.block?.missing !== undefined;
+    if (flags.clean && isAdopted && before === 'block')
+      for (const line of await unlistedWarnings(spec, await clusterOf(directory, context))) out.error(line);
     // Clean the target file before deleting the recipe's files, so that a failure leaves everything unchanged.
     const listeners = flags.clean && spec !== undefined ? await listenersIn(spec) : [];
     const cleaned = flags.clean && !flags['dry-run'] && (await clean(spec, context));
@@ -101,7 +106,6 @@ export const command = defineCommand({
       out.line(
         `${path} stays, because the agent needs it to release the duty. You can delete it afterwards.`,
       );
-    const isAdopted = spec?.block?.missing !== undefined;
     out.line(`\n${remainsText(remains, target, cleaned, isAdopted)}`);
     if (flags['dry-run']) return EXIT.ok;
     if (ran !== undefined) out.line(`\nRan: ${ran}`);

@@ -1,4 +1,5 @@
 import { haproxyBackends } from '../../../features/render/adopted/haproxy.ts';
+import { ownerAt } from '../../../features/render/adopted/lines.ts';
 import { nginxUpstreams } from '../../../features/render/adopted/nginx.ts';
 import {
   type Findings,
@@ -7,12 +8,21 @@ import {
   type Section,
   unquoted,
 } from '../../../features/render/adopted/section.ts';
+import { addressesOf, isListedIn } from '../../../features/render/adopted/servers.ts';
 import { type BlockSpec, splitAtBlock } from '../../../features/render/file/block.ts';
 import { backendFindings } from './haproxy-rules.ts';
 import { learnOptions, learnPort } from './learn.ts';
-import { indentAt, ownerAt, withMarkers } from './markers.ts';
-import { type Candidate, identitiesOf, isListedIn, type Match, matchLine, type Resolver } from './match.ts';
+import { indentAt, withLinesAt, withMarkers } from './markers.ts';
+import { type Candidate, identitiesOf, type Match, matchLine, type Resolver } from './match.ts';
 import { upstreamFindings } from './nginx-rules.ts';
+import {
+  type FoundLines,
+  refuseConditional,
+  refuseShift,
+  rememberedVars,
+  type SortedLines,
+  sortLines,
+} from './sort-lines.ts';
 
 /** Plans how a recipe takes over the server lines of an existing section. Writes nothing. */
 
@@ -65,8 +75,7 @@ export function markersOf(name: string): BlockSpec {
  * @throws CodedError `ERR_RECIPE_ADOPT`, or `ERR_RENDER_BLOCK` if the markers are damaged
  */
 export async function planAdoption(request: AdoptRequest): Promise<Adoption | undefined> {
-  const { name, path, text, chosen, earlier } = request;
-  const program = PROGRAMS[request.program];
+  const { name, path, text, earlier } = request;
   const markers = markersOf(name);
   const { before, inside, after } = splitAtBlock(path, text, markers);
   const hasMarkers = inside !== undefined;
@@ -74,61 +83,102 @@ export async function planAdoption(request: AdoptRequest): Promise<Adoption | un
   const section = findSection(request, hasMarkers ? before.length : undefined, isMarked);
   if (section === undefined) return undefined;
   const candidates = await request.candidates();
-  const all = await Promise.all(
-    section.servers.map((line) => matchLine(line, candidates ?? [], request.resolve)),
-  );
-  const isTaken = ({ line, server }: Match): boolean =>
-    hasMarkers
-      ? isMarked(line.at)
-      : server !== undefined && !line.isReserve && ownerAt(text, line.at) === undefined;
-  const kept = all.filter((one) => !isTaken(one));
-  // Nothing can be learned from the nginx template's placeholder.
-  const taken = all.filter((one) => isTaken(one) && one.line.words.join(' ') !== 'server 127.0.0.1:9 down');
-  if (!hasMarkers && taken.length === 0) throw noMatch(request, section, candidates);
-  // Lines that reeve has written contain the members' own ports and weights, so they are not learned again.
   const known = hasMarkers && earlier?.get('adopted') === request.section ? earlier : undefined;
-  const port =
-    (known ? (chosen.get('port') ?? known.get('port')) : learnPort(taken, chosen.get('port'))) ?? '80';
-  const takeover = { text, section, taken: known ? [] : taken, chosen, force: request.force === true, port };
-  const server =
-    chosen.get('server') ?? (known ? known.get('server') : learnOptions(takeover, program.weightPrefix));
-  const findings = program.findings({ ...takeover, server });
-  const others = new Set(kept.flatMap((one) => identitiesOf(one, port)));
-  if (known === undefined) refuseDuplicate(taken, others, port);
-  const listed = new Set(taken.map((one) => one.server));
-  const rest = (candidates ?? []).filter((one) => one.isAlive && !listed.has(one));
-  const { cookie, ...findingsButCookie } = findings.vars;
+  const resolve: Resolver = (host) =>
+    request.resolve(host).then((now) => (now.length > 0 ? now : addressesOf(host, known)));
+  const all = await Promise.all(section.servers.map((line) => matchLine(line, candidates ?? [], resolve)));
+  const found = { text, all, isMarked: hasMarkers ? isMarked : undefined, known, candidates };
+  const sorted = sortLines(found, request.force);
+  const { taken, moved, kept } = sorted;
+  if (!hasMarkers && taken.length === 0) throw noMatch(request, section, candidates);
+  const { port, vars, notes } = learn(request, section, sorted, known);
+  if (known !== undefined && request.force !== true) refuseConditional(taken, section, before.length);
+  const others = new Set([...kept, ...moved].flatMap((one) => identitiesOf(one, port)));
+  refuseDuplicate(taken, others, port);
+  const first = (taken[0] ?? moved[0])?.line;
+  const lines = (hasMarkers && known === undefined ? moved : taken).map(({ line }) => line);
+  const below = text.length - after.length;
+  const endMarker = text.lastIndexOf('\n', below - 2) + 1;
   return {
     text: hasMarkers
-      ? text
-      : withMarkers(
-          text,
-          taken.map(({ line }) => line),
-          markers,
-        ),
+      ? withLinesAt(text, lines, known ? endMarker : below)
+      : withMarkers(text, lines, markers),
     vars: {
-      ...Object.fromEntries(known ?? []),
-      ...findingsButCookie,
-      ...(cookie !== undefined && known === undefined && { cookie }),
-      ...(server !== undefined && { server }),
-      port,
+      ...vars,
       adopted: request.section,
-      indent: taken[0] === undefined ? '    ' : indentAt(text, taken[0].line.at),
+      indent: known?.get('indent') ?? (first === undefined ? '    ' : indentAt(text, first.at)),
+      // The agent replaces this list at each render, unless it still runs release 0.5.0.
       others: [...others].join(' '),
+      ...rememberedVars(found, sorted),
     },
     notes: [
       `reeve manages only the server lines of ${quoted(section)} (default port ${port}):`,
-      ...(known ? [] : taken.map(takenText)),
-      ...kept.map(({ line }) => `  keeps ${quoted(line)}`),
-      ...rest.map((one) =>
-        isListedIn(others, one, port)
-          ? `  skips ${one.name}, which has a line outside the markers; maintenance does not drain that line`
-          : `  adds ${one.name} (${one.address}) while it is in service`,
-      ),
-      ...findings.notes,
+      ...lineNotes(found, sorted, (one) => isListedIn(others, one, port)),
+      ...notes,
       `If configuration management writes ${path}, put the markers '${markers.begin}' and '${markers.end}' around these servers in its template.`,
     ],
   };
+}
+
+/** Lines that reeve has written contain the members' own ports and weights, so they are not learned again. */
+function learn(
+  request: AdoptRequest,
+  section: Section,
+  { taken, moved }: SortedLines,
+  known: AdoptRequest['earlier'],
+): Findings & { readonly port: string } {
+  const { text, chosen, force = false } = request;
+  const program = PROGRAMS[request.program];
+  // Before any host has an agent, the moved lines show how its line should look.
+  const models = taken.length > 0 ? taken : moved.filter(({ line }) => !line.isReserve).slice(0, 1);
+  const port = learnPort(models, chosen.get('port') ?? known?.get('port')) ?? '80';
+  const takeover = { text, section, taken, chosen, force, port };
+  const server =
+    chosen.get('server') ??
+    (known ? known.get('server') : learnOptions({ ...takeover, taken: models }, program.weightPrefix));
+  const {
+    vars: { cookie, ...learned },
+    notes,
+  } = program.findings({ ...takeover, server });
+  if ('ids' in learned) refuseShift(moved, section);
+  const vars = {
+    ...Object.fromEntries(known ?? []),
+    ...learned,
+    ...(cookie !== undefined && known === undefined && { cookie }),
+    ...(server !== undefined && { server }),
+    port,
+  };
+  return { port, vars, notes };
+}
+
+function lineNotes(
+  { all, isMarked, known, candidates }: FoundLines,
+  { taken, moved, kept }: SortedLines,
+  isStatic: (server: Candidate) => boolean,
+): readonly string[] {
+  const listed = new Set(
+    [...taken, ...all.filter(({ line }) => isMarked?.(line.at))].map((one) => one.server),
+  );
+  const rest = (candidates ?? []).filter((one) => one.isAlive && !listed.has(one));
+  const isBlind = candidates === undefined && known === undefined && taken.length > 0;
+  return [
+    ...taken.map(takenText),
+    ...moved.map(
+      ({ line }) =>
+        `  moves ${quoted(line)} below the markers as a static line, because it matches no member`,
+    ),
+    ...kept.map(({ line }) => `  keeps ${quoted(line)}`),
+    ...rest.map((one) =>
+      isStatic(one)
+        ? `  skips ${one.name}, which has a line outside the markers; its drain fails while that line is active`
+        : `  adds ${one.name} (${one.address}) while it is in service`,
+    ),
+    ...(isBlind
+      ? [
+          'Warning: no agent answered, so all lines between the markers will be replaced by members. Move the lines of hosts without an agent below the markers.',
+        ]
+      : []),
+  ];
 }
 
 function refuseDuplicate(taken: readonly Match[], others: ReadonlySet<string>, port: string): void {

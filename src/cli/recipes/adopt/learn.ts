@@ -1,3 +1,4 @@
+import { ownerAt } from '../../../features/render/adopted/lines.ts';
 import {
   joinWords,
   quoted,
@@ -5,7 +6,6 @@ import {
   type ServerLine,
   unquoted,
 } from '../../../features/render/adopted/section.ts';
-import { ownerAt } from './markers.ts';
 import type { Match } from './match.ts';
 import type { RoutingChange } from './routing.ts';
 import type { Takeover } from './takeover.ts';

@@ -32,8 +32,19 @@ export function withMarkers(text: string, lines: readonly Statement[], { begin, 
   }, text);
 }
 
-/** The name of the renderer whose block contains the offset, if any. */
-export function ownerAt(text: string, at: number): string | undefined {
-  const last = [...text.slice(0, at).matchAll(/^[ \t]*# (BEGIN|END) reeve (\S+)[ \t]*$/gm)].at(-1);
-  return last?.[1] === 'BEGIN' ? last[2] : undefined;
+/** Moves `lines`, with their comments, to the offset `to`, which is the start of a line or the end of the file. */
+export function withLinesAt(text: string, lines: readonly Statement[], to: number): string {
+  if (lines.length === 0) return text;
+  const newline = text.includes('\r\n') ? '\r\n' : '\n';
+  const cuts = lines.map(({ at, end }) => {
+    const [tail = '', comment = ''] = /^([ \t]*#[^\r\n]*)?[ \t]*(?:\r?\n|$)/.exec(text.slice(end)) ?? [];
+    const [start, indent] = [lineStart(text, at), indentAt(text, at)];
+    const isAlone = tail !== '' && start + indent.length === at;
+    const line = indent + text.slice(at, end) + comment + newline;
+    return { at: isAlone ? start : at, end: end + (isAlone ? tail : comment).length, line, put: '' };
+  });
+  const put = (text[to - 1] === '\n' ? '' : newline) + cuts.map(({ line }) => line).join('');
+  return [...cuts, { at: to, end: to, put }]
+    .sort((a, b) => b.end - a.end)
+    .reduce((done, edit) => done.slice(0, edit.at) + edit.put + done.slice(edit.end), text);
 }

@@ -1,17 +1,11 @@
 import { hostPort, ipBytes, ipText } from '../../../base/address.ts';
 import type { ServerLine } from '../../../features/render/adopted/section.ts';
+import { isNamed, type Server } from '../../../features/render/adopted/servers.ts';
 
 /** Finds the member that a server line points to. */
 
 /** A selected member or service instance, whatever its health. */
-export interface Candidate {
-  /** The server's name in the template's output. */
-  readonly name: string;
-  readonly node: string;
-  readonly address: string;
-  /** The port and the weight from the member's tags or the service definition, if any. */
-  readonly port?: string | undefined;
-  readonly weight?: string | undefined;
+export interface Candidate extends Server {
   readonly isAlive: boolean;
 }
 
@@ -33,10 +27,8 @@ export async function matchLine(
   const bytes = ipBytes(host);
   const isName = /^[\w.-]+$/.test(host) && host !== 'unix';
   const addresses = bytes !== undefined ? [ipText(bytes) ?? host] : isName ? await resolve(host) : [];
-  const isNamed = (node: string): boolean =>
-    node === host || (addresses.length === 0 && (host.startsWith(`${node}.`) || node.startsWith(`${host}.`)));
   const found = [
-    ...candidates.filter(({ node }) => isNamed(node.toLowerCase())),
+    ...candidates.filter(({ node }) => isNamed(node, host, addresses)),
     ...candidates.filter(({ address }) => addresses.includes(address)),
   ].sort((a, b) => Number(b.isAlive) - Number(a.isAlive));
   const server =
@@ -49,11 +41,4 @@ export function identitiesOf({ line, addresses, server }: Match, defaultPort: st
   const port = Number(line.port ?? defaultPort);
   const hosts = [line.host, ...addresses, server?.address ?? ''].filter((host) => /^[\w.:-]+$/.test(host));
   return [...(line.name === undefined ? [] : [line.name]), ...hosts.map((ip) => hostPort({ ip, port }))];
-}
-
-/** Applies the template's test for a member that must not be listed a second time. */
-export function isListedIn(identities: ReadonlySet<string>, server: Candidate, defaultPort: string): boolean {
-  const port = Number(server.port ?? defaultPort);
-  const hosts = [server.address, server.node.toLowerCase()];
-  return identities.has(server.name) || hosts.some((ip) => identities.has(hostPort({ ip, port })));
 }

@@ -34,6 +34,8 @@ export interface Confirmations {
    * has confirmed.
    */
   readonly missing: string | undefined;
+  /** True if the wait ended early, because only an operator can remove the remaining obstacles. */
+  readonly isRefused: boolean;
   /** The names of all members in `missing`. */
   readonly unconfirmed: readonly string[];
   /** Names the members that confirmed although their load balancer is not running. */
@@ -51,6 +53,8 @@ export async function collectConfirmations(
 ): Promise<Confirmations> {
   const obstacles = new Map(members.map((member) => [member, NO_ANSWER]));
   const warnings = new Map<string, string>();
+  const refusing = new Set<string>();
+  const isDecided = (): boolean => [...obstacles.keys()].every((member) => refusing.has(member));
   let hasLegacy = false;
   let dnsTtlMs = 0;
   const onAnswer = (member: string, answer: Answer<'drain-confirm'>): void => {
@@ -58,6 +62,8 @@ export async function collectConfirmations(
     if (answer.kind === 'reply') dnsTtlMs = Math.max(dnsTtlMs, answer.reply.dnsTtlMs);
     if (answer.kind === 'reply' && answer.reply.warning !== undefined)
       warnings.set(member, answer.reply.warning.slice(0, MAX_REASON_CHARS));
+    if (answer.kind === 'reply' && answer.reply.isFinal === true) refusing.add(member);
+    else refusing.delete(member);
     const obstacle = obstacleIn(answer);
     if (obstacle === undefined) obstacles.delete(member);
     else obstacles.set(member, obstacle.slice(0, MAX_REASON_CHARS));
@@ -78,7 +84,7 @@ export async function collectConfirmations(
         signal: ended,
         onAnswer,
       });
-      if (obstacles.size === 0 || ended.aborted) break;
+      if (isDecided() || ended.aborted) break;
       const text = `waiting for ${describe(obstacles)}`;
       if (text !== reported) onWaiting?.(text);
       reported = text;
@@ -92,6 +98,7 @@ export async function collectConfirmations(
   const warning = warnings.size === 0 ? undefined : `on ${describe(warnings)}`;
   return {
     missing: obstacles.size === 0 ? undefined : describe(obstacles),
+    isRefused: obstacles.size > 0 && isDecided(),
     unconfirmed: [...obstacles.keys()],
     warning,
     hasLegacy,

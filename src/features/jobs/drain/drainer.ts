@@ -141,7 +141,7 @@ export class Drainer implements DrainService {
     const { clock } = this.#parts;
     const beganAt = clock.now();
     const duties = [...(options.duties ?? []), ...this.#parts.duties.held()];
-    const { missing, hasLegacy, dnsTtlMs } = await this.#confirm(
+    const { missing, isRefused, hasLegacy, dnsTtlMs } = await this.#confirm(
       peers,
       () => this.#requireMaintenance(),
       options,
@@ -149,7 +149,7 @@ export class Drainer implements DrainService {
     if (missing !== undefined) {
       throw new CodedError(
         'ERR_DRAIN',
-        `the drain was not confirmed within ${formatDuration(timeoutMs)} by ${missing}`,
+        `the drain was ${isRefused ? 'refused' : `not confirmed within ${formatDuration(timeoutMs)}`} by ${missing}`,
       );
     }
     await this.#awaitHandovers(beganAt, { ...options, duties });

@@ -33,8 +33,8 @@ interface DrainConfig {
 }
 
 interface CheckedBalancer extends Balancer {
-  /** Checks that the program that uses the output is running, and describes the problem if it is not. */
-  warning?(): Promise<string | undefined>;
+  /** Describes a problem that does not block the drain, such as a stopped program or a backup line for the member. */
+  warning?(member: MemberInfo): Promise<string | undefined>;
 }
 
 export interface DrainSources extends Pick<DrainerParts, 'checks' | 'duties' | 'balancerUnits'> {
@@ -115,6 +115,8 @@ function serveRequests(host: FeatureHost<DrainConfig>, { balancers, checks }: Dr
   requests.serve('drain-survey', (from) => ({ ...surveyReply(local()), listsSender: lists(from) }));
   requests.serve('drain-confirm', async (from, { maint }) => {
     const target = cluster.members().find(({ name }) => name === from);
+    const refusal = target && maint !== '' ? await firstRefusal(balancers(), target) : undefined;
+    if (refusal !== undefined) return { obstacle: refusal, isFinal: true, dnsTtlMs: local().dnsTtlMs ?? 0 };
     const reply = confirmReply(local(), target, maint);
     if (reply.obstacle !== undefined || target === undefined) return reply;
     const warning = await firstWarning(host, balancers(), target);
@@ -130,6 +132,14 @@ function serveRequests(host: FeatureHost<DrainConfig>, { balancers, checks }: Dr
     ),
   );
   return requests;
+}
+
+async function firstRefusal(balancers: readonly Balancer[], target: MemberInfo): Promise<string | undefined> {
+  for (const balancer of balancers) {
+    const reason = await balancer.refusal?.(target);
+    if (reason !== undefined) return `${balancer.label} ${reason}`;
+  }
+  return undefined;
 }
 
 function isListed(
@@ -166,6 +176,6 @@ async function firstWarning(
 ): Promise<string | undefined> {
   const checked = balancers
     .filter(({ filter }) => mayList(filter, target, host.nodeName, host.services))
-    .map((balancer) => balancer.warning?.());
+    .map((balancer) => balancer.warning?.(target));
   return (await within(host.clock, MAX_UNIT_CHECK_MS, Promise.all(checked)))?.find(Boolean);
 }

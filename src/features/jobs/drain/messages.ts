@@ -10,11 +10,16 @@ export const DRAIN_MESSAGES = {
   /**
    * A target asks whether the member has applied the target's maintenance state. `maint` is the value of the target's
    * maintenance tag, and is empty if the target has left maintenance mode. A reply without an `obstacle` is a
-   * confirmation, which may have a `warning` for the operator.
+   * confirmation, which may have a `warning` for the operator. `isFinal` marks an obstacle that waiting cannot remove.
    */
   'drain-confirm': {
     request: s.object({ maint: s.text }),
-    reply: s.object({ obstacle: s.optional(s.text), warning: s.optional(s.text), dnsTtlMs: s.duration }),
+    reply: s.object({
+      obstacle: s.optional(s.text),
+      isFinal: s.optional(s.flag),
+      warning: s.optional(s.text),
+      dnsTtlMs: s.duration,
+    }),
   },
   /**
    * A coordinator asks the owner of a duty which of its services have a check that the job's `checks` key omits. The reply

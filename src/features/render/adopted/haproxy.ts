@@ -40,8 +40,11 @@ function serverLines(body: readonly Statement[]): readonly ServerLine[] {
     const all = [...inherited, ...options];
     const isOn = (on: string, off: string): boolean => all.lastIndexOf(on) > all.lastIndexOf(off);
     const { host, port = '' } = haproxyAddress(keyword === 'server' ? address : '');
+    const isBackup = isOn('backup', 'no-backup') && !isOn('disabled', 'enabled');
     const isReserve = isOn('backup', 'no-backup') || isOn('disabled', 'enabled');
-    return [{ ...statement, ...own, name, host, port: /^\d+$/.exec(port)?.[0], options, isReserve }];
+    return [
+      { ...statement, ...own, name, host, port: /^\d+$/.exec(port)?.[0], options, isBackup, isReserve },
+    ];
   });
 }
 

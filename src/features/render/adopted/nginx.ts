@@ -39,6 +39,7 @@ function serverLine(statement: Statement): ServerLine {
     // `resolve` applies only to host names, and reeve writes addresses.
     options: options.filter((word) => !word.startsWith('weight=') && word !== 'resolve'),
     weight: options.findLast((word) => word.startsWith('weight='))?.slice('weight='.length),
+    isBackup: options.includes('backup') && !options.includes('down'),
     isReserve: options.includes('backup') || options.includes('down'),
   };
 }

@@ -22,6 +22,8 @@ export interface ServerLine extends Statement {
   readonly id?: string | undefined;
   /** True for a backup or a disabled server, which must not become a regular server. */
   readonly isReserve: boolean;
+  /** True for a backup that is not disabled. */
+  readonly isBackup: boolean;
 }
 
 /** An HAProxy `backend` or `listen` section, or an nginx `upstream`. `words` is its header. */

@@ -5,6 +5,7 @@ import { CodedError } from '../../../base/errors.ts';
 import type { MemberInfo } from '../../../events/event.ts';
 import { runAtOnce, type Steps } from '../../../system/time-slices.ts';
 import type { ViewEntry } from '../../policy/entries.ts';
+import { operatorLines } from '../adopted/lines.ts';
 import type { RendererSpec } from '../spec.ts';
 import { BadValueError } from '../template/bad-value.ts';
 import { fieldOf } from '../template/grammar.ts';
@@ -36,6 +37,8 @@ export interface ComposeInput {
   readonly present: Uint8Array | undefined;
   /** True if an operator has approved replacing existing content with an empty result. */
   readonly emptyApproved?: boolean;
+  /** Receives the block's present and next content. */
+  readonly onBlock?: ((inside: string, next: string) => void) | undefined;
 }
 
 export interface Composed {
@@ -94,11 +97,16 @@ export function* composeInSteps(input: ComposeInput): Steps<Composed> {
     const fullName = `${shortName(self.name, domain)}.${domain.toLowerCase()}`;
     if (!hasForeignWord(split, block.comment, fullName)) vars.set('missing_fqdn', fullName);
   }
-  const { text, leftOut } = yield* withoutOddMembers(listed.members, (members) =>
+  const adopted =
+    vars.has('adopted') && vars.has('resolved') ? operatorLines(split, vars, listed.members) : undefined;
+  if (adopted !== undefined) vars.set('others', adopted.others);
+  const { text: generated, leftOut } = yield* withoutOddMembers(listed.members, (members) =>
     blockContent(block, render(members)),
   );
   yield;
+  const text = generated + (adopted?.kept ?? '');
   refuseNothing(input, text, split.inside ?? '');
+  input.onBlock?.(split.inside ?? '', text);
   return {
     bytes: Buffer.from(joinBlock(split, text, block), 'latin1'),
     leftOut: [...listed.leftOut, ...leftOut],

@@ -73,8 +73,10 @@ function* restore(file: Restoration, sibling: SharedBlock): Steps<Restoration> {
   try {
     const split = splitAtBlock(target, file.bytes?.toString('latin1') ?? '', block);
     requireMarkers(target, split.inside, block);
+    // The content of an adopted block depends on the lines that the new file has in and around it.
+    const isOutdated = input.spec.vars.has('adopted') && split.inside?.replaceAll('\r', '') !== verified;
     const bytes =
-      verified === undefined
+      verified === undefined || isOutdated
         ? (yield* composeInSteps({ ...input, present: file.bytes })).bytes
         : Buffer.from(joinBlock(split, verified, block), 'latin1');
     return file.bytes?.equals(bytes) === true ? file : { bytes, blocks: [...file.blocks, sibling] };

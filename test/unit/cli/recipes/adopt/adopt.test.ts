@@ -68,7 +68,11 @@ test.each([
     `upstream app{ \n${BEGIN}\nserver 10.0.0.1:80 max_fails=3 weight=2;\nserver [fd00::3]:80 max_fails=3 weight=2;\n${END}\nserver web2 backup; }\nserver { return 200 "}"; }`,
   ],
 ])('adopts a file with %s', async (_what, before, after) => {
-  expect(await rendered(before)).toBe(after);
+  const parts = (await rendered(before)).split(
+    /(?<=BEGIN reeve lb\r?\n)\s*# Do not edit.*reeve maint.*\r?\n/,
+  );
+  expect(parts).toHaveLength(2);
+  expect(parts.join('')).toBe(after);
 });
 
 test.each([
