@@ -23,6 +23,7 @@ it.runIf(canRunLab('the rollout of agents'))(
     const lab = await startLab(['lb', ...names]);
     onTestFinished(() => lab.close());
     const { lb } = lab.hosts;
+    for (const host of Object.values(lab.hosts)) installBuild(host);
     await Promise.all(names.map((name) => lab.hosts[name].succeedAsync(WEB_SERVER)));
     const servers = names.map((name) => `server old-${name} ${lab.hosts[name].address}:80`);
     const section = [
@@ -35,13 +36,11 @@ it.runIf(canRunLab('the rollout of agents'))(
     ];
     lb.succeed(`echo '${section.join('\n  ')}' >>/etc/haproxy/haproxy.cfg; systemctl restart haproxy`);
     const load = new Load(lab.gateway, lb, 50, log);
-    installBuild(lb);
     const token = lb.succeed('reeve init >/dev/null; reeve token -q').trim();
 
     for (const name of names) {
       const host = lab.hosts[name];
-      const deploy = `reeve job run -node=${name} deploy 2>&1`;
-      installBuild(host);
+      const deploy = `reeve job run -drain-timeout=30s -node=${name} deploy 2>&1`;
       host.succeed(
         `mkdir -p /etc/reeve; echo '${JSON.stringify({ jobs: { deploy: JOB } })}' >/etc/reeve/jobs.json`,
       );

@@ -16,8 +16,6 @@ export interface Balancer {
    * balancer.
    */
   unapplied(member: MemberInfo): string | undefined;
-  /** Resolves with the reason why only an operator can drain the member, if any. A drain calls it before `unapplied`. */
-  refusal?(member: MemberInfo): Promise<string | undefined>;
   /** Whether the output has the member in service, or is about to. Undefined if the output is unknown. */
   lists?(node: string): boolean | undefined;
 }

@@ -48,6 +48,8 @@ export interface ViewFilter {
   readonly trustsChecks?: boolean | undefined;
   /** If true, failing members or instances stay in the view if no healthy member or instance remains. */
   readonly keepsAllFailing?: boolean | undefined;
+  /** Returns true if the output has servers besides the view, so that maintenance may empty the view. */
+  readonly hasOtherServers?: (() => boolean) | undefined;
   /** `only` selects just this node, and `except` selects all other members. */
   readonly self: 'any' | 'only' | 'except';
   /**
@@ -132,7 +134,7 @@ function matching(field: string, text: string): (value: string) => boolean {
 export interface Selection extends Required<Omit<View, 'generation' | 'settings'>> {
   /** The number of entries that are left out because their checks fail. */
   readonly failing: number;
-  /** True if a failing instance has `"fallback": false`. The guards then accept an empty view, which removes it. */
+  /** True if the guards accept an empty view: a failing instance has `"fallback": false`, or `hasOtherServers` applies. */
   readonly mayBeEmpty: boolean;
   /** The names of the entries that are left out because of maintenance, or because of a failing check that is trusted. */
   readonly excused: ReadonlySet<string>;
@@ -200,7 +202,9 @@ export function select(
     leftOut,
     inMaintenance,
     failing,
-    mayBeEmpty: failingEntries.some(({ entry }) => entry.instance?.fallback === false),
+    mayBeEmpty:
+      failingEntries.some(({ entry }) => entry.instance?.fallback === false) ||
+      (members.length === 0 && inMaintenance.size > 0 && filter.hasOtherServers?.() === true),
     excused,
     placeholders: [...placeholders.values()].map((entry) => ({ ...entry, isPlaceholder: true })),
     warnings: [...allFailing].sort(compareText).map(allFailingText),

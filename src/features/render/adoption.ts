@@ -157,6 +157,13 @@ export class Adoption {
     return this.#linesOf(member, [...this.#loaded, ...foreign]).length > 0;
   }
 
+  /** True if the section serves requests even when no member is listed. */
+  hasOtherServers(): boolean {
+    return [...this.#statics, ...this.#unmatchedAmong(() => this.#marked())].some(
+      ({ isReserve, weight }) => !isReserve && weight !== '0',
+    );
+  }
+
   backupWarning(member: MemberInfo): string | undefined {
     const line = this.#linesOf(member, this.#statics).find(({ isBackup }) => isBackup);
     return (

@@ -153,14 +153,17 @@ export class Renderers implements Feature<RenderConfig> {
   }
 
   /** Returns the renderers whose files depend on maintenance mode. These renderers must confirm a drain. */
-  balancers(): readonly (Balancer & { warning(member: MemberInfo): Promise<string | undefined> })[] {
+  balancers(): readonly (Balancer &
+    Record<'warning' | 'refusal', (member: MemberInfo) => Promise<string | undefined>>)[] {
     return this.#context.specs().flatMap((spec) => {
       const runner = this.#runners.find((one) => one.spec.name === spec.name);
       const balancer = runner === undefined ? this.#unstartedBalancer(spec) : runner.asBalancer();
       const warning = async (member: MemberInfo) =>
         runner?.adoption.backupWarning(member) ??
         (await this.#units.refresh().then(() => this.#units.problems(spec)[0]?.text));
-      return balancer === undefined ? [] : { ...balancer, warning };
+      const refusal = async (member: MemberInfo) =>
+        await runner?.adoption.refresh().then(() => runner.adoption.refusal(member));
+      return balancer === undefined ? [] : { ...balancer, warning, refusal };
     });
   }
 

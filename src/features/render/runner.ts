@@ -80,6 +80,7 @@ export class RendererRunner implements Governed {
 
   /** Starts the renderer. From then on, calls of `wake` and the renderer's own timer trigger renders. */
   async start(): Promise<void> {
+    if (isAdopted(this.spec)) await this.adoption.refresh();
     this.#loop.governor.foundContent(await this.#files.hasContent(this.spec));
     this.wake();
   }
@@ -115,7 +116,6 @@ export class RendererRunner implements Governed {
     const { self, facts } = this.#context;
     return {
       ...balancer,
-      refusal: (member) => this.adoption.refresh().then(() => this.adoption.refusal(member)),
       // A file without the markers may list any member, even one that an earlier render has removed.
       unapplied: (member) =>
         this.lacksMarkers && mayList(balancer.filter, member, self().name, facts().services)
@@ -228,7 +228,14 @@ export class RendererRunner implements Governed {
   options(): GovernorOptions {
     const { spec } = this;
     const settings = { keys: this.#prepared.template.settingKeys(spec.vars), isRequired: true };
-    return { ...spec.policy, self: this.#context.self().name, name: spec.name, settings };
+    const filter = { ...spec.policy.filter, hasOtherServers: () => this.adoption.hasOtherServers() };
+    return {
+      ...spec.policy,
+      ...(isAdopted(spec) && { filter }),
+      self: this.#context.self().name,
+      name: spec.name,
+      settings,
+    };
   }
 
   act(action: Action, done: (ok: boolean, isUnchanged: boolean) => void): boolean {

@@ -33,6 +33,8 @@ interface DrainConfig {
 }
 
 interface CheckedBalancer extends Balancer {
+  /** Resolves with the reason why only an operator can drain the member, if any. It is called before `unapplied`. */
+  refusal?(member: MemberInfo): Promise<string | undefined>;
   /** Describes a problem that does not block the drain, such as a stopped program or a backup line for the member. */
   warning?(member: MemberInfo): Promise<string | undefined>;
 }
@@ -134,7 +136,10 @@ function serveRequests(host: FeatureHost<DrainConfig>, { balancers, checks }: Dr
   return requests;
 }
 
-async function firstRefusal(balancers: readonly Balancer[], target: MemberInfo): Promise<string | undefined> {
+async function firstRefusal(
+  balancers: readonly CheckedBalancer[],
+  target: MemberInfo,
+): Promise<string | undefined> {
   for (const balancer of balancers) {
     const reason = await balancer.refusal?.(target);
     if (reason !== undefined) return `${balancer.label} ${reason}`;
