@@ -5,7 +5,7 @@ import { plural } from '../../../base/text.ts';
 
 /**
  * Another program's write counts as complete once the file has been unchanged for this long. This wait applies if the
- * file has lost no lines.
+ * file was changed in place and has lost no lines.
  */
 const QUIET_MS: Millis = 3_000;
 
@@ -58,7 +58,7 @@ export class QuietPeriod {
     // If a program replaces the file by renaming a new file, the program has already finished writing that new file.
     // An adopted file may come from a template with an empty block, so a long wait would be an outage.
     const isCut = gone > 0 && !((isNew || isAdopted) && isOpen === false);
-    const quietMs = isCut ? CUT_QUIET_MS : QUIET_MS;
+    const quietMs = isCut ? CUT_QUIET_MS : isNew ? 0 : QUIET_MS;
     if (now - this.#beganAt >= MAX_WAIT_MS) return undefined;
     if (isOpen !== true && !isGone && now - this.#changedAt >= quietMs) {
       this.#beganAt = undefined;

@@ -15,7 +15,9 @@ import { fileOf, identityOf, readTarget, withTarget } from './target.ts';
  * How often the file is polled. Change notifications are not used, because some file systems do not support
  * notifications.
  */
-const POLL_INTERVAL_MS: Millis = 1_000;
+const POLL_INTERVAL_MS: Millis = 250;
+/** How often the agent checks whether another writer has finished. Each check starts a process. */
+const WRITER_CHECK_MS: Millis = 1_000;
 
 /**
  * A render waits at most this long for other writers, and is then deferred. The wait is short, because a client may be
@@ -165,7 +167,7 @@ export class TargetWatch {
       });
       if (why === undefined) return;
       this.#why = why;
-      await sleep(this.#clock, POLL_INTERVAL_MS, signal);
+      await sleep(this.#clock, WRITER_CHECK_MS, signal);
     }
   }
 }

@@ -88,11 +88,11 @@ describe('a watched file', () => {
     expect(await asked()).toEqual([undefined, 0]);
   });
 
-  it('is written soon after it was replaced by a complete file that no process is writing', async () => {
+  it('is written at once after it was replaced by a complete file that no process is writing', async () => {
     const target = watched();
     put(files.path('other'), 'one\n');
     renameSync(files.path('other'), target);
-    expect(await asked()).toEqual([undefined, 3]);
+    expect(await asked()).toEqual([undefined, 0]);
   });
 
   it('is assumed to be open for a while after a change if open files cannot be detected', async () => {
