@@ -59,6 +59,6 @@ export async function configMistake({ language, text }: Example): Promise<string
   const path = language === 'yaml' ? 'c.yaml' : 'c.json';
   const [, first = ''] = /(\w+)"?:/.exec(text) ?? [];
   if (!Object.hasOwn(CONFIG_TABLE, first.toLowerCase())) return undefined;
-  const read = readConfig(CONFIG_TABLE, path, text, await syntaxOf(path));
+  const read = readConfig(CONFIG_TABLE, path, text, await syntaxOf(path, text));
   return 'error' in read ? read.error.message : undefined;
 }

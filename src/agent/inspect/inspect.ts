@@ -24,21 +24,16 @@ export type Inspection = Omit<ReadConfiguration, 'error'>;
 /**
  * Reads a configuration as `reeve run` would. Also reads the files that an agent would read at a later stage, such as
  * templates. Does not write files or open sockets.
- * @param options.hasStateDirFlag true if the agent gets `-state-dir`, although `flags` may lack it
  */
 export async function inspectSources(
   flags: readonly GivenFlag[],
   env: Environment,
   host: ConfigHost,
-  { hasStateDirFlag = false } = {},
 ): Promise<Inspection> {
   const read = await readConfiguration(flags, env, host);
   const { config, files } = read;
   const startNotes: string[] = [];
-  const found = [
-    ...read.faults,
-    ...(config === undefined ? [] : startDiagnostics(config, startNotes)),
-  ].filter(({ code }) => !hasStateDirFlag || code !== 'ERR_JOB_STATE_DIR');
+  const found = [...read.faults, ...(config === undefined ? [] : startDiagnostics(config, startNotes))];
   const diagnostics = found.filter((one) => !isSuppliedByUnit(one));
   const isAgentUser = !files.some(({ path }) => isServiceFile(path));
   const notes = [
@@ -61,17 +56,17 @@ export async function inspectSources(
 export const UNIT_STATE_DIR_NOTE =
   "Jobs need a state directory. The packaged service passes -state-dir=/var/lib/reeve; if you start the agent in another way, set 'state_dir'";
 
-/** True if the error concerns the service's configuration, and a flag in the packaged systemd unit resolves the error. */
-function isSuppliedByUnit({ code, place }: Diagnostic): boolean {
-  return code === 'ERR_JOB_STATE_DIR' && place !== undefined && isServiceFile(place.path);
+/** True if a flag in the packaged systemd unit resolves the error. A file may be staged anywhere before the service reads it. */
+function isSuppliedByUnit({ code }: Diagnostic): boolean {
+  return code === 'ERR_JOB_STATE_DIR';
 }
 
-function isServiceFile(path: string): boolean {
+export function isServiceFile(path: string): boolean {
   return resolve(path).startsWith('/etc/reeve/');
 }
 
 function ignoredInputNotes({ path, text, read }: SourceFile): readonly string[] {
-  if (isYaml(path) || 'error' in read) return [];
+  if (isYaml(path, text) || 'error' in read) return [];
   const lineAt = lineFinder(text);
   return ignoredInputIn(text).map((found) => `${path}:${lineAt(found.offset)}: ${found.text}`);
 }

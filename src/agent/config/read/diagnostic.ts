@@ -91,7 +91,7 @@ const URL_CREDENTIALS = /(:\/\/)([^\s"/]+)(?=@)/gu;
 
 /** A few numbered lines of a file, with a marker under the given position. */
 export function excerpt(text: string, place: SourcePosition, width = LINE_CHARS): readonly string[] {
-  const lines = masked(text, isYaml(place.path)).split(/\r?\n/, place.line);
+  const lines = masked(text, isYaml(place.path, text)).split(/\r?\n/, place.line);
   const first = Math.max(1, place.line - LINES_BEFORE);
   const digits = String(place.line).length;
   const shift = shiftFor(place, width);

@@ -63,8 +63,8 @@ async function readSource(table: KeyTable, path: string): Promise<SourceFile> {
 }
 
 async function decodeFile(table: KeyTable, path: string, text: string): Promise<ReadConfig> {
-  const read = await runInSlices(readConfigSteps(table, path, text, await syntaxOf(path)));
-  if (!('error' in read) || !isYaml(path) || !hasUpperCaseExtension(path)) return read;
+  const read = await runInSlices(readConfigSteps(table, path, text, await syntaxOf(path, text)));
+  if (!('error' in read) || !isYaml(path, text) || !hasUpperCaseExtension(path)) return read;
   // Older releases read a file such as `NODE.YML` as JSON, whose comments are not valid YAML.
   const asJson = await runInSlices(readConfigSteps(table, path, text, JSON_SYNTAX));
   return 'error' in asJson ? read : asJson;

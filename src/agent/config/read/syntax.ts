@@ -23,13 +23,16 @@ export function hasUpperCaseExtension(name: string): boolean {
   return /\.[a-z]*[A-Z][A-Za-z]*$/.test(name);
 }
 
-export function isYaml(path: string): boolean {
-  return /\.ya?ml$/i.test(path);
+/** Selects the format by the extension, or else by the first line that is not a comment. JSON never starts with a key. */
+export function isYaml(path: string, text: string): boolean {
+  if (hasConfigExtension(path)) return /\.ya?ml$/i.test(path);
+  const first = text.split('\n').find((line) => !/^\s*(?:#|$)/.test(line)) ?? '';
+  return /^\s*(?:---|%YAML|["']?[\w$]+["']?:(?:\s|$))/.test(first);
 }
 
-/** Selects the format by file name. Anything that is not YAML is JSON, as in Serf. */
-export async function syntaxOf(path: string): Promise<Syntax> {
-  if (!isYaml(path)) return JSON_SYNTAX;
+/** Anything that is not YAML is JSON, as in Serf. */
+export async function syntaxOf(path: string, text: string): Promise<Syntax> {
+  if (!isYaml(path, text)) return JSON_SYNTAX;
   const { parseYaml } = await import('./yaml.ts');
   return { parse: parseYaml, object: YAML_OBJECT };
 }

@@ -1,21 +1,37 @@
+import { readFile } from 'node:fs/promises';
+import { resolve } from 'node:path';
+import { systemHost } from '../../../agent/config/host.ts';
+import { fileErrorText } from '../../../agent/config/read/file.ts';
 import type { MergedConfig } from '../../../agent/config/read/merge.ts';
+import { hasConfigExtension } from '../../../agent/config/read/syntax.ts';
 import type { ConfigValues } from '../../../agent/config/table/table.ts';
-import { type Inspection, UNIT_STATE_DIR_NOTE } from '../../../agent/inspect/inspect.ts';
+import {
+  type Inspection,
+  inspectSources,
+  isServiceFile,
+  UNIT_STATE_DIR_NOTE,
+} from '../../../agent/inspect/inspect.ts';
 import { plural } from '../../../base/text.ts';
 import { dropInsInEffect } from '../../../system/systemd/confinement.ts';
 import { describePendingDropIn, pendingDropIns } from '../../../system/systemd/drop-ins.ts';
-import { type CommandContext, defineCommand, EXIT } from '../../command.ts';
+import { type CommandContext, defineCommand, EXIT, failure, usageError } from '../../command.ts';
+import type { GivenFlag } from '../../flags.ts';
 import { wantsColours } from '../../screen.ts';
 import { palette } from '../../style.ts';
 import { hasServiceUnit } from '../systemd-unit.ts';
-import {
-  configArguments,
-  configFlags,
-  diagnosticRecord,
-  inspectArguments,
-  JSON_FLAG,
-  showDiagnostics,
-} from './report.ts';
+import { configArguments, configFlags, diagnosticRecord, JSON_FLAG, showDiagnostics } from './report.ts';
+import { inspectStaged } from './staged.ts';
+
+const FLAGS = {
+  ...JSON_FLAG,
+  as: {
+    type: 'string',
+    value: 'path',
+    offer: 'files',
+    describe:
+      'Validate a staged file as if it were installed at this path, together with the other files in that directory.',
+  },
+} as const;
 
 export const command = defineCommand({
   command: 'config check [file..]',
@@ -23,6 +39,7 @@ export const command = defineCommand({
   examples: [
     ['/etc/reeve.json', 'Validate one file'],
     ['/etc/reeve.d -bind=10.0.0.5', 'Validate a directory, overriding one setting with a flag'],
+    ['-as=/etc/reeve/jobs.json /tmp/new', 'Validate a file before it is installed'],
     ['-json /etc/reeve.json', 'Print the result as JSON'],
   ],
   describe: [
@@ -30,17 +47,55 @@ export const command = defineCommand({
     'The command also warns about handlers, jobs and other programs that cannot run, and about systemd drop-ins that the running service has not applied.',
     "Accepts every option of the run command. With no options and no files, the command reads the installed service's configuration. Exits 0 if an agent would start and 1 otherwise.",
   ].join('\n\n'),
-  builder: configFlags(JSON_FLAG),
+  builder: configFlags(FLAGS),
   flagsAnywhere: true,
-  handler: async ({ _: paths, json }, context, given) => {
-    const inspection = await inspectArguments(configArguments(given, paths, JSON_FLAG, context), context);
-    const notes = inspection.notes.filter((note) => note !== UNIT_STATE_DIR_NOTE || !hasServiceUnit());
+  handler: async ({ _: paths, json, as: destination }, context, given) => {
+    const inspection =
+      destination === ''
+        ? await inspectSources(configArguments(given, paths, FLAGS, context), context.env, systemHost)
+        : await inspectAs(destination, paths, given, context);
+    const { files, faults } = inspection;
+    const isService = hasServiceUnit() && files.some(({ path }) => isServiceFile(path));
+    const notes = inspection.notes.filter((note) => note !== UNIT_STATE_DIR_NOTE || !isService);
+    const [file] = files;
+    if (
+      faults.length > 0 &&
+      files.length === 1 &&
+      file !== undefined &&
+      paths.includes(file.path) &&
+      !('error' in file.read)
+    )
+      notes.push(
+        'if this file refers to another one, add -as=/etc/reeve/NAME to read the rest of that directory',
+      );
     notes.push(...(await pendingDropInNotes()));
     if (json === true) showRecord({ ...inspection, notes }, context);
     else show({ ...inspection, notes }, context);
     return inspection.faults.length === 0 ? EXIT.ok : EXIT.error;
   },
 });
+
+async function inspectAs(
+  destination: string,
+  paths: readonly string[],
+  given: readonly GivenFlag[],
+  { env }: CommandContext,
+): Promise<Inspection> {
+  const [staged, ...more] = paths;
+  if (staged === undefined || more.length > 0 || !hasConfigExtension(destination))
+    throw usageError(
+      '-as needs the path of a .json or .yaml file, and one staged file: -as=/etc/reeve/jobs.json FILE',
+    );
+  const content = await readFile(staged).catch((error: unknown) => {
+    throw failure(`Error reading '${staged}': ${fileErrorText(staged, error)}`);
+  });
+  return inspectStaged(
+    content,
+    resolve(destination),
+    given.filter(({ name }) => !Object.hasOwn(FLAGS, name)),
+    env,
+  );
+}
 
 async function pendingDropInNotes(): Promise<readonly string[]> {
   if (!hasServiceUnit()) return [];

@@ -1,14 +1,11 @@
-import { dirname, resolve } from 'node:path';
-import { systemHost } from '../../../agent/config/host.ts';
 import { type Diagnostic, excerpt, positionText, withHint } from '../../../agent/config/read/diagnostic.ts';
 import type { SourceFile } from '../../../agent/config/read/file.ts';
-import { configPaths, flagsForPaths } from '../../../agent/config/read/flags.ts';
-import { type Inspection, inspectSources } from '../../../agent/inspect/inspect.ts';
+import { flagsForPaths } from '../../../agent/config/read/flags.ts';
+import type { Inspection } from '../../../agent/inspect/inspect.ts';
 import type { CommandContext } from '../../command.ts';
 import type { FlagTable, GivenFlag } from '../../flags.ts';
 import { wantsColours } from '../../screen.ts';
 import { type Palette, palette } from '../../style.ts';
-import { agentsAmong, processesHere } from '../recipe/agents.ts';
 import { DEFAULT_CONFIG_DIR } from '../recipe/flags.ts';
 import { runFlags } from '../run.ts';
 import { hasServiceUnit } from '../systemd-unit.ts';
@@ -97,22 +94,4 @@ export function configArguments(
   if (words.length > 0 || !hasServiceUnit()) return words;
   out.error(`The service reads ${DEFAULT_CONFIG_DIR}:`);
   return flagsForPaths([DEFAULT_CONFIG_DIR]);
-}
-
-/** Inspects a configuration. Jobs are accepted if a running agent reads it and gets its state directory from a flag. */
-export async function inspectArguments(
-  flags: readonly GivenFlag[],
-  { env }: CommandContext,
-): Promise<Inspection> {
-  const inspection = await inspectSources(flags, env, systemHost);
-  const path = inspection.faults.find(({ code }) => code === 'ERR_JOB_STATE_DIR')?.place?.path;
-  if (path === undefined) return inspection;
-  const processes = processesHere();
-  const agents = [path, dirname(path), ...configPaths(flags)].flatMap((one) =>
-    agentsAmong(processes, resolve(one)),
-  );
-  const hasStateDirFlag = agents.some(({ words }) =>
-    words.some((word) => /^--?state-dir(?:=.|$)/.test(word)),
-  );
-  return hasStateDirFlag ? inspectSources(flags, env, systemHost, { hasStateDirFlag }) : inspection;
 }

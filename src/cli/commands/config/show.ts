@@ -1,13 +1,15 @@
+import { systemHost } from '../../../agent/config/host.ts';
 import type { Origin } from '../../../agent/config/read/merge.ts';
 import { type ShownValue, shownValue } from '../../../agent/config/shown.ts';
 import { CONFIG_KEYS, type ConfigKey } from '../../../agent/config/table/table.ts';
 import type { Inspection } from '../../../agent/inspect/inspect.ts';
+import { inspectSources } from '../../../agent/inspect/inspect.ts';
 import { defineCommand, EXIT } from '../../command.ts';
 import type { FlagTable } from '../../flags.ts';
 import { tableLines } from '../../layout.ts';
 import { wantsColours } from '../../screen.ts';
 import { type Palette, palette } from '../../style.ts';
-import { configArguments, configFlags, inspectArguments, JSON_FLAG, showDiagnostics } from './report.ts';
+import { configArguments, configFlags, JSON_FLAG, showDiagnostics } from './report.ts';
 
 const FLAGS = {
   ...JSON_FLAG,
@@ -41,7 +43,7 @@ export const command = defineCommand({
   flagsAnywhere: true,
   handler: async ({ _: paths, ...flags }, context, given) => {
     const run = configArguments(given, paths, FLAGS, context);
-    const inspection = await inspectArguments(run, context);
+    const inspection = await inspectSources(run, context.env, systemHost);
     if (inspection.faults.length > 0) {
       showDiagnostics(inspection, context);
       return EXIT.error;

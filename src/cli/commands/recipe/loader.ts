@@ -16,13 +16,11 @@ import type { JsonObject } from '../../recipes/recipe.ts';
 import type { RendererLoader } from '../../recipes/run-fixture.ts';
 import type { HandlerLoader } from '../../recipes/run-handler.ts';
 import type { Loader } from '../../recipes/test-recipe.ts';
+import { filesWithDraft } from '../config/staged.ts';
 
 /** Loads a recipe's configuration in the same way as an agent does. */
 
 const KEYS = ['renderers', 'handlers', 'duties', 'recipe_duties', 'checks'] as const;
-
-/** The agent may not be running, so its flags are unknown. A recipe does not change whether it has a state directory. */
-const UNKNOWN_FLAGS = { hasStateDirFlag: true };
 
 /** Reads a renderer as the agent does. */
 const loadRenderer: RendererLoader = (fragment, name) => {
@@ -65,7 +63,7 @@ export async function refuseBadConfig(plan: InstallPlan, draft: string, env: Env
   const { directory, fragmentPath, name, fragment } = plan;
   const present = existsSync(directory) ? filesOf(directory) : [];
   const others = present.filter((path) => path !== fragmentPath);
-  const before = await inspectSources(flagsForPaths(others), env, systemHost, UNKNOWN_FLAGS);
+  const before = await inspectSources(flagsForPaths(others), env, systemHost);
   const [diagnostic] = before.faults;
   if (diagnostic !== undefined) {
     throw new CodedError(
@@ -90,16 +88,8 @@ export async function refuseBadConfig(plan: InstallPlan, draft: string, env: Env
       `nothing was written: the configuration already has ${key}.${taken} (${origin}). ${fix}`,
     );
   }
-  // Load the draft in place of the new file, so that the files are merged in the same order as after installation.
-  const sources = [...others, fragmentPath]
-    .sort((a, b) => Buffer.compare(Buffer.from(a), Buffer.from(b)))
-    .map((path) => (path === fragmentPath ? draft : path));
-  const { faults: diagnostics } = await inspectSources(
-    flagsForPaths(sources),
-    env,
-    systemHost,
-    UNKNOWN_FLAGS,
-  );
+  const sources = filesWithDraft(fragmentPath, draft);
+  const { faults: diagnostics } = await inspectSources(flagsForPaths(sources), env, systemHost);
   const texts = diagnostics.map(({ text }) => text);
   if (texts.length === 0) return;
   throw new CodedError('ERR_RECIPE_CONFIG', `nothing was written: ${texts.join('; ')}`);

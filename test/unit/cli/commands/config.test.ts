@@ -1,7 +1,7 @@
 import { chmodSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { folderOfFile } from '../../../support/folder.ts';
+import { folderOfFile, folderOfTest } from '../../../support/folder.ts';
 import { run } from '../fake-context.ts';
 
 const directory = folderOfFile();
@@ -222,4 +222,31 @@ it('config schema prints the schema', async () => {
   const { code, stdout } = await run(['config', 'schema']);
   expect(code).toBe(0);
   expect(JSON.parse(stdout)).toMatchObject({ type: 'object', additionalProperties: false });
+});
+
+describe('config check of a staged file', () => {
+  const check = (text: string, ...flags: string[]) =>
+    run(['config', 'check', '-bind=127.0.0.1', ...flags, file('source', text)]);
+
+  it('accepts YAML without an extension, and only notes that a job needs a state directory', async () => {
+    expect(await check('# managed\r\njobs:\r\n  ping: { run: "true" }\r\n')).toMatchObject({
+      code: 0,
+      stderr: expect.stringContaining('Jobs need a state directory'),
+    });
+  });
+
+  it('hides the key in the excerpt of invalid YAML', async () => {
+    const { code, stderr } = await check(`encrypt_key: ${KEY}\nbnid: a\n`);
+    expect([code, stderr.includes(KEY)]).toEqual([1, false]);
+  });
+
+  it('names -as if the file refers to another one, and then reads it in place of its destination', async () => {
+    const conf = folderOfTest();
+    writeFileSync(join(conf, 'checks.json'), '{ "checks": { "app": { "run": "true" } } }');
+    writeFileSync(join(conf, 'web.yaml'), 'invalid');
+    const service = 'services:\n  web: { port: 80, checks: [app] }\n';
+    expect(await check(service)).toMatchObject({ code: 1, stderr: expect.stringContaining('-as=') });
+    expect(await check(service, `-as=${conf}/web.yaml`)).toMatchObject({ code: 0 });
+    expect(await check(service, `-as=${folderOfTest()}/web.json`)).toMatchObject({ code: 1 });
+  });
 });

@@ -76,7 +76,7 @@ describe('a configuration file', () => {
     ['c.json', `{"handlers":{${Array.from({ length: 3_000 }, (_, i) => `"h${i}":{"run":"true"}`)}}}`],
     ['c.yaml', `retry_join:\n${'- 10.0.0.1\n'.repeat(3_000)}`],
   ])('is read in many interruptible steps if it is a large %s', async (name, text) => {
-    expect([...readConfigSteps(CONFIG_TABLE, name, text, await syntaxOf(name))].length).toBeGreaterThan(
+    expect([...readConfigSteps(CONFIG_TABLE, name, text, await syntaxOf(name, text))].length).toBeGreaterThan(
       3_000,
     );
   });

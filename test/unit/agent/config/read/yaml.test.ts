@@ -4,7 +4,7 @@ import { excerpt, placeFinder } from '../../../../../src/agent/config/read/diagn
 import { syntaxOf } from '../../../../../src/agent/config/read/syntax.ts';
 import { CONFIG_TABLE } from '../../../../../src/agent/config/table/table.ts';
 
-const YAML = await syntaxOf('c.yaml');
+const YAML = await syntaxOf('c.yaml', '');
 
 const TOO_MANY_ALIASES = 'aliases expand to more than 100000 values or 4 MiB of text; use fewer aliases';
 
