@@ -71,6 +71,7 @@ export async function fitToTarget(
     text,
     section: isEveryService ? '*' : section,
     chosen: choice.values,
+    defaultOptions: values.get('server'),
     earlier: earlier && upgraded(earlier, request),
     force,
     candidates: () => candidatesOf(spec.policy.filter, directory, context),

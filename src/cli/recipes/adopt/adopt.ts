@@ -53,6 +53,8 @@ export interface AdoptRequest {
   readonly section: string;
   /** The options that the operator has set. */
   readonly chosen: ReadonlyMap<string, string>;
+  /** The recipe's server options, which apply if the adoption finds no line to learn from. */
+  readonly defaultOptions?: string | undefined;
   /** The variables of an earlier adoption in this file. */
   readonly earlier?: ReadonlyMap<string, string> | undefined;
   /** Returns undefined if no agent is running. */
@@ -127,24 +129,18 @@ function learn(
   { taken, moved }: SortedLines,
   known: AdoptRequest['earlier'],
 ): Findings & { readonly port: string } {
-  const { text, chosen, force = false } = request;
+  const { text, chosen, force = false, defaultOptions = '' } = request;
   const program = PROGRAMS[request.program];
-  // Before any host has an agent, the moved lines show how its line should look.
   const models = taken.length > 0 ? taken : moved.filter(({ line }) => !line.isReserve).slice(0, 1);
   const port = learnPort(models, chosen.get('port') ?? known?.get('port')) ?? '80';
-  const takeover = { text, section, taken, chosen, force, port };
+  const takeover = { text, section, taken, models, known, chosen, force, port };
   const server =
-    chosen.get('server') ??
-    (known ? known.get('server') : learnOptions({ ...takeover, taken: models }, program.weightPrefix));
-  const {
-    vars: { cookie, ...learned },
-    notes,
-  } = program.findings({ ...takeover, server });
+    chosen.get('server') ?? (known ? known.get('server') : learnOptions(models, program.weightPrefix));
+  const { vars: learned, notes } = program.findings({ ...takeover, server: server ?? defaultOptions });
   if ('ids' in learned) refuseShift(moved, section);
   const vars = {
     ...Object.fromEntries(known ?? []),
     ...learned,
-    ...(cookie !== undefined && known === undefined && { cookie }),
     ...(server !== undefined && { server }),
     port,
   };

@@ -37,6 +37,16 @@ export function nameChanges(
   ];
 }
 
+/** For lines that join a block without cookies. */
+export function lostCookies(taken: readonly Match[]): readonly RoutingChange[] {
+  return taken
+    .filter(({ line }) => line.cookie !== undefined)
+    .map(({ line }) => ({
+      problem: `${quoted(line)} would lose its cookie and its sticky sessions, because the adopted servers have no cookies`,
+      fix: "Run 'reeve recipe remove -now -clean' for this recipe, give every server a cookie, and add the recipe again",
+    }));
+}
+
 /** An option that the lines of two hosts share, such as the name in a common certificate, does not name one host. */
 export function copiedHostOptions(
   section: Section,

@@ -2,7 +2,7 @@ import { isWildcardIp } from '../../../base/address.ts';
 import { defaultsOf, haproxyAddress, haproxySections } from '../../../features/render/adopted/haproxy.ts';
 import { type Findings, quoted, refusal, type Section } from '../../../features/render/adopted/section.ts';
 import { changeCosts } from './haproxy-costs.ts';
-import { copiedHostOptions, nameChanges } from './haproxy-identity.ts';
+import { copiedHostOptions, lostCookies, nameChanges } from './haproxy-identity.ts';
 import { directivesOf, inheritedOptions, setting } from './haproxy-scope.ts';
 import { optionChanges } from './learn.ts';
 import type { Match } from './match.ts';
@@ -43,7 +43,7 @@ export function refuseBoundPort(text: string, bind: string): void {
 
 /** Checks that the lines in `taken` can become a managed list, and learns their cookies and IDs. */
 export function backendFindings(takeover: Takeover): Findings {
-  const { text, section, taken, chosen, force, server: options = 'check' } = takeover;
+  const { text, section, taken, models, known, chosen, force, server: options } = takeover;
   const sections = haproxySections(text);
   const directives = directivesOf(sections, section);
   const isConsistent = setting(directives, 'hash-type').includes('consistent');
@@ -58,16 +58,20 @@ export function backendFindings(takeover: Takeover): Findings {
     if (server !== undefined && id !== undefined) vars[`id:${server.name}`] = id;
   }
   const isSticky = /^cookie (?!.* dynamic)/.test(setting(directives, 'cookie'));
-  if (taken.length === 0 ? isSticky : taken.some(({ line }) => line.cookie !== undefined))
-    vars['cookie'] = 'yes';
+  const hasCookie = taken.length === 0 ? isSticky : taken.some(({ line }) => line.cookie !== undefined);
+  if (known?.has('cookie') ?? hasCookie) vars['cookie'] = 'yes';
   const changes = [
     ...addressChanges(taken, 'first'),
     ...optionChanges(takeover, (at) => inheritedOptions(directives, at)),
-    ...nameChanges(sections, section, taken),
-    ...(chosen.has('server') ? [] : copiedHostOptions(section, taken, options.split(' '))),
+    ...nameChanges(sections, section, models),
+    ...('cookie' in vars ? [] : lostCookies(taken)),
+    ...(chosen.has('server') ? [] : copiedHostOptions(section, models, options.split(' '))),
   ];
   const notes = [...refuseOrWarn(changes, force), ...changeCosts(sections, section, options.split(' '))];
-  if (taken.some(({ line, server }) => line.cookie !== undefined && line.cookie !== server?.name))
+  if (
+    'cookie' in vars &&
+    taken.some(({ line, server }) => line.cookie !== undefined && line.cookie !== server?.name)
+  )
     notes.push("Each server's cookie becomes its member name, so sticky sessions move once.");
   const advice = [
     ...(setting(directives, 'retries') === 'retries 0' ||

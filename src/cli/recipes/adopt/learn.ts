@@ -1,6 +1,7 @@
 import { ownerAt } from '../../../features/render/adopted/lines.ts';
 import {
   joinWords,
+  optionSet,
   quoted,
   refusal,
   type ServerLine,
@@ -50,7 +51,7 @@ export function learnPort(taken: readonly Match[], chosen: string | undefined): 
  * Returns the options that the lines share. Refuses if they differ in more than cookies, IDs and weights.
  * @param weightPrefix the program's syntax before a weight
  */
-export function learnOptions({ taken }: Omit<Takeover, 'server'>, weightPrefix: string): string | undefined {
+export function learnOptions(taken: readonly Match[], weightPrefix: string): string | undefined {
   const first = taken[0]?.line;
   if (first === undefined) return undefined;
   const odd = taken.find(({ line }) => optionsKey(line) !== optionsKey(first));
@@ -69,7 +70,7 @@ export function learnOptions({ taken }: Omit<Takeover, 'server'>, weightPrefix: 
  * @param inherited returns the options that the file gives to a server at an offset
  */
 export function optionChanges(
-  { text, section, taken, chosen, server: options = '' }: Takeover,
+  { text, section, taken, chosen, server: options }: Takeover,
   inherited: (at: number) => readonly string[] = () => [],
 ): readonly RoutingChange[] {
   const marker = text.slice(0, section.end).indexOf('# BEGIN reeve ', section.at);
@@ -102,7 +103,8 @@ export function optionChanges(
       isTolerated: weights.every(({ line, server }) => isRequested(line) && server?.weight === undefined),
     });
   }
-  const odd = lines.find(({ line, present }) => !isRequested(line) && optionSet(present) !== optionSet(next));
+  const key = (words: string): string => optionSet(words.replace(WEIGHT, ''));
+  const odd = lines.find(({ line, present }) => !isRequested(line) && key(present) !== key(next));
   if (odd !== undefined) {
     changes.push({
       problem: `the options of ${quoted(odd.line)} would change to '${next.trim()}', which the adopted servers have`,
@@ -114,20 +116,6 @@ export function optionChanges(
 
 function weightIn(options: string): string {
   return unquoted([...options.matchAll(WEIGHT)].at(-1)?.[1] ?? '1');
-}
-
-/** Ignores the weight and the order of the options, but keeps each number or path with the keyword before it. */
-function optionSet(options: string): string {
-  return [
-    ...new Set(
-      options
-        .replace(WEIGHT, '')
-        .trim()
-        .split(/ +(?=[a-z])/),
-    ),
-  ]
-    .sort()
-    .join(' ');
 }
 
 function optionsKey({ options, cookie }: ServerLine): string {

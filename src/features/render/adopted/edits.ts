@@ -1,6 +1,6 @@
 import { shellWord } from '../../../base/text.ts';
 import { blockLines, isPlaceholder, NOTICE } from './lines.ts';
-import { joinWords, type ServerLine } from './section.ts';
+import { joinWords, optionSet, type ServerLine } from './section.ts';
 import { onHostOf, type Server, type Vars } from './servers.ts';
 
 /** Finds what a render discards from an adopted block, apart from lines in reeve's own form. */
@@ -25,14 +25,8 @@ function modelLine(vars: Vars): ServerLine | undefined {
   )[0];
 }
 
-/** Ignores the weight and the order of the options, but keeps each number or path with the keyword before it. */
 function hasOwnOptions(line: ServerLine, vars: Vars): boolean {
-  const key = (one: ServerLine | undefined) =>
-    one?.options
-      .join(' ')
-      .split(/ (?=[a-z])/)
-      .sort()
-      .join(' ');
+  const key = (one: ServerLine | undefined) => one && optionSet(one.options.join(' '));
   const model = modelLine(vars);
   return key(line) === key(model) && (line.cookie === undefined || model?.cookie !== undefined);
 }

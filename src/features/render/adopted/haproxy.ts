@@ -17,10 +17,11 @@ export function haproxySections(text: string): readonly Section[] {
     if (HEADER.test(first[0])) found.push({ ...statement, body: [] });
     else found.at(-1)?.body.push(statement);
   }
+  const defaults = found.filter(({ words }) => words[0] === 'defaults');
   return found.map((section, index) => ({
     ...section,
     end: found[index + 1]?.at ?? text.length,
-    servers: serverLines(section.body),
+    servers: serverLines(section.body, defaultsOf(defaults, section)),
   }));
 }
 
@@ -28,9 +29,9 @@ export function haproxyBackends(text: string): readonly Section[] {
   return haproxySections(text).filter(({ words: [kind] }) => kind === 'backend' || kind === 'listen');
 }
 
-function serverLines(body: readonly Statement[]): readonly ServerLine[] {
+function serverLines(body: readonly Statement[], defaults: readonly Statement[]): readonly ServerLine[] {
   let inherited: readonly string[] = [];
-  return body.flatMap((statement) => {
+  return [...defaults, ...body].flatMap((statement) => {
     const [keyword, name, address, ...options] = statement.words;
     if (keyword === 'default-server') inherited = [...inherited, ...statement.words];
     if (keyword !== 'server' && keyword !== 'server-template') return [];
@@ -54,7 +55,7 @@ export function haproxyAddress(word: string | undefined): ReturnType<typeof spli
 
 /** The directives of the `defaults` that apply to a section at offset `at` with this header. */
 export function defaultsOf(
-  sections: readonly Section[],
+  sections: readonly Omit<Section, 'servers'>[],
   { at, words }: Pick<Statement, 'at' | 'words'>,
 ): readonly Statement[] {
   const from = words.at(-2) === 'from' ? words.at(-1) : undefined;

@@ -46,6 +46,11 @@ export function joinWords(words: readonly string[]): string {
   return Buffer.from(words.join(' '), 'latin1').toString();
 }
 
+/** Ignores the order of a server's options, but keeps each number or path with the keyword before it. */
+export function optionSet(options: string): string {
+  return [...new Set(options.trim().split(/ +(?=[a-z])/))].sort().join(' ');
+}
+
 export function quoted({ words }: Statement): string {
   return `'${joinWords(words)}'`;
 }

@@ -29,6 +29,7 @@ test.each([
   ['backend app|server a web1:80 sni str(a.test)|server x 10.9.9.9:80 sni str(x.test)', 'names one host'],
   ['backend app|server a web1:80 verifyhost a.test', 'names one host'],
   ['frontend f|acl a srv_name a|use_backend app|backend app|server a web1:80', 'from a to web1'],
+  ['backend app|# BEGIN reeve lb|server x 10.9.9.9:80 addr 10.1.0.9|# END reeve lb', 'names one host'],
   ['backend app|server a pool:80', 'from 10.0.0.9 to 10.0.0.1'],
   ['upstream app { server pool; }', 'one line for each'],
 ])('refuses %j, and warns with -force', async (lines, message) => {
@@ -68,4 +69,36 @@ test('does not refuse lines that are adopted already', async () => {
   const earlier = new Map(Object.entries({ adopted: 'app', port: '80', server: 'addr 10.1.0.1' }));
   const lines = 'backend app|# BEGIN reeve lb|server web1 10.0.0.1:80 addr 10.1.0.1|# END reeve lb';
   expect(await warnings(lines, { earlier })).toBe('');
+});
+
+test.each(['backup', 'disabled'])('does not adopt a line that inherits %s from defaults', async (option) => {
+  await expect(warnings(`defaults|default-server ${option}|backend app|server a web1:80`)).rejects.toThrow(
+    'no active server line',
+  );
+});
+
+/** Repeats an adoption of empty markers, after the host of a static line has got an agent. */
+function takeOver(lines: string, force = false): Promise<string> {
+  const earlier = new Map(Object.entries({ adopted: 'app', port: '80', resolved: '' }));
+  return warnings(`backend app|# BEGIN reeve lb|# END reeve lb|${lines}`, {
+    earlier,
+    force,
+    defaultOptions: 'check',
+  });
+}
+
+test("takes over a static line that has the recipe's default options", async () => {
+  expect(await takeOver('server a web1:80 check')).toBe('');
+});
+
+test.each([
+  ['server a pool:80 check', 'from 10.0.0.9 to 10.0.0.1'],
+  ['default-server weight 5|server a web1:80 check', 'from 5 to 1'],
+  ['server a web1:80', "would change to 'check'"],
+  ['server a web1:80 check addr 10.1.0.1', "would change to 'check'"],
+  ['server a web1:80 check cookie a', 'lose its cookie'],
+  ['http-send-name-header Host|server a web1:80 check', 'from a to web1'],
+])('takes over %j only with -force', async (lines, message) => {
+  await expect(takeOver(lines)).rejects.toThrow(message);
+  expect(await takeOver(lines, true)).toContain(message);
 });
