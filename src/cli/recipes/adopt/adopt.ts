@@ -101,6 +101,7 @@ export async function planAdoption(request: AdoptRequest): Promise<Adoption | un
   const lines = (hasMarkers && known === undefined ? moved : taken).map(({ line }) => line);
   const below = text.length - after.length;
   const endMarker = text.lastIndexOf('\n', below - 2) + 1;
+  const details = lineNotes(found, sorted, (one) => isListedIn(others, one, port));
   return {
     text: hasMarkers
       ? withLinesAt(text, lines, known ? endMarker : below)
@@ -114,8 +115,8 @@ export async function planAdoption(request: AdoptRequest): Promise<Adoption | un
       ...rememberedVars(found, sorted),
     },
     notes: [
-      `reeve manages only the server lines of ${quoted(section)} (default port ${port}):`,
-      ...lineNotes(found, sorted, (one) => isListedIn(others, one, port)),
+      `reeve manages only the server lines of ${quoted(section)} (default port ${port})${details.length > 0 ? ':' : '.'}`,
+      ...details,
       ...notes,
       `If configuration management writes ${path}, put the markers '${markers.begin}' and '${markers.end}' around these servers in its template.`,
     ],

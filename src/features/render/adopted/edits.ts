@@ -73,8 +73,9 @@ function fixesFor(line: ServerLine, servers: readonly Server[], vars: Vars): rea
     if (server?.weight !== undefined)
       return [...fixes, `change the weight in the service or tags of ${server.node}`];
   }
+  // Here -set server would take every server out of service.
   if (line.isReserve)
-    fixes.push("use 'reeve maint on' to disable one server, or move its line outside the markers");
+    return [...fixes, "use 'reeve maint on' to disable one server, or move its line outside the markers"];
   const weight = line.weight === undefined ? [] : [`weight${vars.has('upstream') ? '=' : ' '}${line.weight}`];
   set(`server=${shellWord(joinWords([...line.options, ...weight]))} to change every server`);
   return fixes;

@@ -178,14 +178,15 @@ describe.each<Kind>([
 
   test.each([
     ['10.0.0.1:82', '-set port=82'],
-    [`${ONE} backup`, '-set server=backup'],
+    [`${ONE} backup`, /reeve maint on.*outside the markers$/],
+    [`${ONE} check`, '-set server=check'],
     ['retries 3;', 'outside the markers'],
   ])('logs %s when it discards it, and warns for an hour', async (line, fix) => {
     const site = await new Site(kind, ONE).add();
     site.write(BEGIN, line, END);
     await site.render();
     site.restart();
-    expect(await site.render()).toContain(fix);
+    expect(await site.render()).toMatch(fix);
     expect(site.log).toEqual([expect.stringContaining(line)]);
     site.now += 3_600_000;
     expect(await site.render()).toBe('');
