@@ -2,8 +2,9 @@ import { messageOf } from '../../base/errors.ts';
 import { holdsToken } from '../../base/token-text.ts';
 import { joinAdvice } from '../../servers/rpc/client/join-advice.ts';
 import { parseFlags, splitLine, yargsArgs } from '../argv.ts';
-import { defineCommand, EXIT, explained, failure, usageError, withAgent } from '../command.ts';
-import { RPC_FLAGS } from '../flags.ts';
+import { defineCommand, explained, failure, usageError, withAgent } from '../command.ts';
+import { FORMAT_FLAGS, outputFormat, RPC_FLAGS } from '../flags.ts';
+import { reportChange } from '../report-change.ts';
 import { SETUP_FLAGS } from './setup/flags.ts';
 
 const TOKEN_FLAGS = {
@@ -30,6 +31,7 @@ const TOKEN_FLAGS = {
 const FLAGS = {
   replay: { type: 'boolean', describe: 'Replay past user events. Only with addresses.' },
   ...TOKEN_FLAGS,
+  ...FORMAT_FLAGS,
   ...RPC_FLAGS,
 } as const;
 
@@ -60,8 +62,9 @@ export const command = defineCommand({
       if (all === undefined) throw usageError('A flag after the token is unknown or lacks its value.');
       if (all.replay) throw usageError('-replay applies only to addresses, not to a token.');
       const { joinWithToken } = await import('./setup/join-cluster.ts');
-      await joinWithToken(rest.args, all, context);
-      return EXIT.ok;
+      return reportChange(outputFormat(all) === 'json', context, (shown) =>
+        joinWithToken(rest.args, all, shown),
+      );
     }
     const misplaced = line.given.find(({ name }) => Object.hasOwn(TOKEN_FLAGS, name));
     if (misplaced !== undefined) {
@@ -74,15 +77,23 @@ export const command = defineCommand({
       );
     }
     if (args.length === 0) throw usageError('At least one address to join must be specified.');
-    return withAgent(context, flags, async (client) => {
-      const warnings: string[] = [];
-      const joining = client.join(args, flags.replay, (text) => warnings.push(text));
-      const count = await explained('Error joining the cluster', joining.catch(advised));
-      if (warnings.length > 0)
-        throw failure(`Error joining the cluster: contacted ${count} nodes, but ${warnings.join('; ')}.`);
-      context.out.line(`Successfully joined cluster by contacting ${count} nodes.`);
-      return EXIT.ok;
-    });
+    const json = outputFormat(flags) === 'json';
+    return withAgent(context, flags, (client) =>
+      reportChange(json, context, async ({ out }) => {
+        const alive = async () =>
+          (json ? await client.members() : [])
+            .filter(({ status }) => status === 'alive')
+            .map(({ name }) => name);
+        const before = new Set(await alive());
+        const warnings: string[] = [];
+        const joining = client.join(args, flags.replay, (text) => warnings.push(text));
+        const count = await explained('Error joining the cluster', joining.catch(advised));
+        if (warnings.length > 0)
+          throw failure(`Error joining the cluster: contacted ${count} nodes, but ${warnings.join('; ')}.`);
+        out.line(`Successfully joined cluster by contacting ${count} nodes.`);
+        return (await alive()).some((name) => !before.has(name));
+      }),
+    );
   },
 });
 

@@ -13,6 +13,7 @@ import {
 import { FORMAT_FLAGS, outputFormat, RPC_FLAGS } from '../../flags.ts';
 import { goJson, type Json, sortedByBytes } from '../../format.ts';
 import { serfTable } from '../../layout.ts';
+import { reportChange } from '../../report-change.ts';
 import { nameText } from '../../style.ts';
 
 interface Messages {
@@ -66,6 +67,7 @@ export const command = defineCommand({
       type: 'boolean',
       describe: 'Generate a key, install it, switch to it, remove all other keys, and verify the result.',
     },
+    stdin: { type: 'boolean', describe: 'With -rotate: read the new key from stdin. Idempotent.' },
     install: {
       type: 'string',
       value: 'key',
@@ -84,7 +86,7 @@ export const command = defineCommand({
     },
     list: { type: 'boolean', describe: 'List the keys and show how many members have each key.' },
     ...FORMAT_FLAGS,
-    format: { ...FORMAT_FLAGS.format, describe: 'Output format of -list. Default: text.' },
+    format: { ...FORMAT_FLAGS.format, describe: 'Output format of -list and -rotate. Default: text.' },
     ...RPC_FLAGS,
   },
   handler: async (flags, context) => {
@@ -95,14 +97,17 @@ export const command = defineCommand({
     const [request] = requests;
     const json = outputFormat(flags) === 'json';
     if (flags.rotate) {
-      if (request !== undefined || json)
-        throw usageError('-rotate cannot be combined with -install, -use, -remove, -list or -format=json.');
+      if (request !== undefined)
+        throw usageError('-rotate cannot be combined with -install, -use, -remove or -list.');
       const { Rotation } = await import('./rotate.ts');
-      return withAgent(context, flags, async (client) => {
-        await new Rotation(client, context, flags.force).run();
-        return EXIT.ok;
-      });
+      const key = flags.stdin ? await (await import('./stdin.ts')).readKey(context) : undefined;
+      return withAgent(context, flags, (client) =>
+        reportChange(json, context, (shown) =>
+          new Rotation(client, shown, flags.force, key).run(!json && !flags.stdin),
+        ),
+      );
     }
+    if (flags.stdin) throw usageError('-stdin requires -rotate.');
     if (request === undefined)
       throw usageError('One of -rotate, -install, -use, -remove, or -list must be specified.');
     if (flags.force && flags.remove === '') throw usageError('-force requires -remove or -rotate.');

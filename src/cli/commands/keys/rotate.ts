@@ -28,36 +28,58 @@ export class Rotation {
   readonly #client: AgentClient;
   readonly #context: CommandContext;
   readonly #force: boolean;
-  readonly #key = randomKey();
+  readonly #key: string;
+  readonly #isKeyGiven: boolean;
   /** The members that only -force can go on without, each with the reason. */
   readonly #obstacles = new Map<string, string>();
   /** The latest listing. */
   #members: readonly MemberKeyring[] = [];
 
-  constructor(client: AgentClient, context: CommandContext, force: boolean) {
+  constructor(client: AgentClient, context: CommandContext, force: boolean, key?: string) {
+    this.#key = key ?? randomKey();
+    this.#isKeyGiven = key !== undefined;
     this.#client = client;
     this.#context = context;
     this.#force = force;
   }
 
-  async run(): Promise<void> {
+  /** Returns false if there was nothing to change. */
+  async run(printsToken: boolean): Promise<boolean> {
     const { out, program } = this.#context;
     out.line('==> Asking all members for their keys...');
-    await explained('The key was not rotated', this.#prepare());
+    await explained('The key was not rotated', this.#list());
+    if (this.#isDone()) {
+      out.line('==> The cluster already uses only this key. Nothing was changed.');
+      this.#warn(
+        this.#members.filter(({ isAbsent }) => isAbsent),
+        'these members are absent, so their keys are unknown',
+      );
+      return false;
+    }
+    await explained('The key was not rotated', this.#findObstacles());
+    const fix = this.#isKeyGiven
+      ? 'To finish, repeat this command.'
+      : `To finish with a fresh key, run '${program} keys -rotate' again.`;
     await this.#replaceKeys().catch((error: unknown) => {
       throw failure(
-        `The rotation stopped: ${messageOf(error)}\nMembers may still trust the old key. To finish with a fresh key, run '${program} keys -rotate' again.`,
+        `The rotation stopped: ${messageOf(error)}\nMembers may still trust the old key. ${fix}`,
         error,
       );
     });
     const rotated = this.#members.filter(({ keys }) => keys !== undefined);
     out.line(`==> Rotated the key on ${plural(rotated.length, 'member')}. Earlier join tokens are invalid.`);
     this.#warnOfOldKeys();
+    if (!printsToken) return true;
     const token = tokenOf(await explained('Error creating the token', this.#client.call('join-info')));
     out.line(`\nTo add a host, run this command on it:\n  ${joinCommand(program, token)}`);
+    return true;
   }
 
-  async #prepare(): Promise<void> {
+  #isDone(): boolean {
+    return this.#members.every(({ keys = [], isAbsent }) => isAbsent || isSameKeyring(keys, [this.#key]));
+  }
+
+  async #list(): Promise<void> {
     const own = await ifSupported(this.#client.call('join-info'));
     if (own?.keys.length === 0) throw failure(`this agent has no gossip key. To add a key, ${MIGRATION}`);
     if (own !== undefined && own.keys.length > MAX_OLD_KEYS)
@@ -70,6 +92,9 @@ export class Rotation {
         'this agent is Serf or an earlier release of reeve. Run the command on an upgraded member, or use -install, -use and -remove.',
       );
     this.#members = listing.members;
+  }
+
+  async #findObstacles(): Promise<void> {
     // Removing a key that no member has changes nothing, but makes most members write their keyring file.
     // A reeve agent that has already written the same keys skips that, so its bad disk shows only at the installation.
     const { messages } = await this.#client.keys({ action: 'remove', key: randomKey(), force: true });
@@ -89,10 +114,12 @@ export class Rotation {
     const { out } = this.#context;
     const key = this.#key;
     const oldKeys = new Set(this.#members.flatMap(({ keys = [] }) => keys));
+    // An interrupted rotation may have installed the key, and some members may already encrypt with it.
+    const isResumed = oldKeys.delete(key);
     out.line('==> Installing a new key...');
-    await this.#step({ action: 'install', key }, (keys) => [...keys, key]);
+    await this.#step({ action: 'install', key }, (keys) => [...new Set([...keys, key])]);
     if (this.#obstacles.size > 0 && !this.#force) {
-      await this.#remove(key);
+      if (!isResumed) await this.#remove(key);
       throw this.#refusal();
     }
     out.line('==> Switching to the new key...');

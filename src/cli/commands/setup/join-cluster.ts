@@ -18,14 +18,14 @@ type JoinFlags = SetupFlags & { readonly ephemeral: boolean; readonly force: boo
     Record<'timeout' | 'token-file', string>
   >;
 
-/** `join TOKEN`: verifies the token, sets the host up, and waits until the cluster lists it. */
+/** `join TOKEN`: verifies the token, sets the host up, and waits until the cluster lists it. Returns true if that changed something. */
 export async function joinWithToken(
   args: readonly string[],
   flags: JoinFlags,
   context: CommandContext,
-): Promise<void> {
+): Promise<boolean> {
   try {
-    await join(args, flags, context);
+    return await join(args, flags, context);
   } catch (error) {
     // If there is no agent to notify, `health` is critical anyway.
     await notifyOfFailure(resolve(flags['config-dir']), context).catch(() => undefined);
@@ -39,7 +39,7 @@ async function notifyOfFailure(directory: string, context: CommandContext): Prom
   await client?.call('join-failed').finally(() => client.close());
 }
 
-async function join(args: readonly string[], flags: JoinFlags, context: CommandContext): Promise<void> {
+async function join(args: readonly string[], flags: JoinFlags, context: CommandContext): Promise<boolean> {
   const tags = readTags(flags.tag);
   const timeoutMs = readTimeout(flags.timeout);
   const { source, entries } = splitArguments(args, flags['token-file']);
@@ -60,12 +60,13 @@ async function join(args: readonly string[], flags: JoinFlags, context: CommandC
     ephemeral: flags.ephemeral,
     force: flags.force,
   };
-  await setUp(
+  const changed = await setUp(
     setup,
     context,
     async (client) => client && (await admission.awaitMembership(client, timeoutMs)),
   );
   await warnOfBadEntries(entries, context);
+  return changed;
 }
 
 function readTimeout(text: string): number {

@@ -5,6 +5,7 @@ import { systemHost } from '../../../agent/config/host.ts';
 import { ROUTE_FILE } from '../../../agent/config/route-file.ts';
 import { messageOf } from '../../../base/errors.ts';
 import { ephemeralTags } from '../../../events/ephemeral.ts';
+import type { MemberInfo } from '../../../events/event.ts';
 import { codeOf, systemText } from '../../../system/errors.ts';
 import { replaceFile } from '../../../system/files/files.ts';
 import { hasFlock, type Lock, lockFile } from '../../../system/files/lock.ts';
@@ -28,12 +29,15 @@ export interface Setup extends Wish {
   readonly check?: (host: Host, agent: AgentState | undefined, ip: string | undefined) => Promise<void>;
 }
 
-/** @param finish gets a connection to the agent, or undefined if the operator has yet to start the agent with its key */
+/**
+ * @param finish gets a connection to the agent, or undefined if the operator has yet to start the agent with its key
+ * @returns true if a file, the running service or the host's membership has changed
+ */
 export async function setUp(
   setup: Setup,
   context: CommandContext,
   finish: (client: AgentClient | undefined) => Promise<void>,
-): Promise<void> {
+): Promise<boolean> {
   const directory = resolve(setup.flags['config-dir']);
   const lock = await lockDirectory(directory);
   let client: AgentClient | undefined;
@@ -44,7 +48,7 @@ export async function setUp(
     await refuseAbsentMember(host, agent);
     const plan = await planSetup(host, agent, setup);
     await setup.check?.(host, agent, plan.address.ip);
-    await write(plan, host, context);
+    const hasWritten = await write(plan, host, context);
     const step = stepFor(agent, setup, plan);
     const isManaged = host.launch.isService && process.getuid?.() === 0;
     if (isManaged) {
@@ -57,6 +61,9 @@ export async function setUp(
       if (client === undefined) throw failure("The agent has stopped; 'journalctl -u reeve' shows why.");
     }
     await finish(client);
+    if (hasWritten || (isManaged && step !== undefined)) return true;
+    const isPeer = ({ name, status }: MemberInfo): boolean => status === 'alive' && name !== agent?.name;
+    return client !== undefined && !agent?.peers.some(isPeer) && (await client.members()).some(isPeer);
   } finally {
     await client?.close();
     await lock?.release();
@@ -110,7 +117,7 @@ async function write(
   { keyring, fragment, address: { route, note } }: Plan,
   { launch, directory }: Host,
   { out }: CommandContext,
-): Promise<void> {
+): Promise<boolean> {
   if (keyring !== undefined) {
     await writeKeyringFile(keyring.path, keyring.keys);
     const owner = launch.user === '' ? undefined : systemHost.user(launch.user);
@@ -125,8 +132,10 @@ async function write(
     });
     out.line(`Wrote ${path}`);
   }
-  if (keyring === undefined && files.length === 0) out.line('The configuration is already up to date.');
+  const hasWritten = keyring !== undefined || files.length > 0;
+  if (!hasWritten) out.line('The configuration is already up to date.');
   if (note !== undefined) out.line(note);
+  return hasWritten;
 }
 
 type Step = 'start' | 'restart' | 'reload';

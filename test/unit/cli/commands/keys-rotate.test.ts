@@ -1,13 +1,20 @@
+import { Readable } from 'node:stream';
 import { expect, it } from 'vitest';
 import type { KeyRequest } from '../../../../src/base/requests.ts';
 import { run } from '../fake-context.ts';
 
 const OLD = Buffer.alloc(32, 1).toString('base64');
+const NEW = Buffer.alloc(32, 2).toString('base64');
 const member = (name: string) => ({ name, keys: [OLD], isAbsent: false, hasFile: true });
 type Member = ReturnType<typeof member> & { isDiskFull?: boolean };
 
 /** @param afterChange runs each time that one member has applied a change */
-function rotate(members: Member[], afterChange = (_action: string) => {}, flags: string[] = []) {
+function rotate(
+  members: Member[],
+  afterChange = (_action: string) => {},
+  flags: string[] = [],
+  input = `${NEW}\n`,
+) {
   const call = async (name: string) =>
     name === 'keyrings'
       ? structuredClone({ members })
@@ -16,8 +23,8 @@ function rotate(members: Member[], afterChange = (_action: string) => {}, flags:
     const messages = new Map<string, string>();
     for (const one of members) {
       const before = one.keys.join();
-      one.keys = one.keys.filter((other) => other !== key);
-      if (action === 'install') one.keys.push(key);
+      if (action !== 'install') one.keys = one.keys.filter((other) => other !== key);
+      if (action === 'install' && !one.keys.includes(key)) one.keys.push(key);
       if (action === 'use') one.keys.unshift(key);
       if (one.isDiskFull && one.keys.join() !== before)
         messages.set(one.name, 'Failed to write keyring file: no space left on device');
@@ -25,7 +32,10 @@ function rotate(members: Member[], afterChange = (_action: string) => {}, flags:
     }
     return { messages, numErr: messages.size, numResp: members.length };
   };
-  return run(['keys', '-rotate', ...flags], { client: { call, keys } as never });
+  return run(['keys', '-rotate', ...flags], {
+    client: { call, keys } as never,
+    stdin: Readable.from([input]),
+  });
 }
 
 it.each([3, 4, 5, 6, 7, 8])(
@@ -69,4 +79,22 @@ it('changes nothing if a member has no keyring file', async () => {
   const result = await rotate([a, { ...member('b'), hasFile: false }]);
   expect(result).toMatchObject({ code: 1, stderr: expect.stringContaining('b has no keyring file') });
   expect(a.keys).toEqual([OLD]);
+});
+
+it.each([3, 4, 5, 6, 7])('-stdin resumes after change %i, and then changes nothing', async (at) => {
+  const members = [member('a'), member('b')];
+  let changes = 0;
+  const again = () =>
+    rotate(members, () => {
+      if (++changes === at) throw new Error('connection closed');
+    }, ['-stdin', '--json']);
+  expect((await again()).code).toBe(1);
+  expect(JSON.parse((await again()).stdout)).toEqual({ changed: true });
+  expect(members.map(({ keys }) => keys)).toEqual([[NEW], [NEW]]);
+  changes = 0;
+  expect([JSON.parse((await again()).stdout), changes]).toEqual([{ changed: false }, 0]);
+});
+
+it.each(['', 'c2hvcnQ=', `${OLD}\n${NEW}`])('-stdin refuses %j', async (input) => {
+  expect((await rotate([member('a')], undefined, ['-stdin'], input)).stderr).toContain('is not a key');
 });
