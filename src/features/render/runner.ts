@@ -341,7 +341,8 @@ export class RendererRunner implements Governed {
     if (outcome === 'unchanged' && foreignLines < known) return;
     this.#foreign = { target, lines: foreignLines };
     this.#watch.wasRight(stats, foreignLines);
-    if (foreignLines >= known) return;
+    // In an adopted file, static lines are deleted or taken over on purpose.
+    if (foreignLines >= known || isAdopted(this.spec)) return;
     const gone = `${known - foreignLines} of ${plural(known, 'line')} outside the block`;
     this.#context.log(
       'WARN',

@@ -40,7 +40,7 @@ export function learnPort(taken: readonly Match[], chosen: string | undefined): 
     throw refusal(
       `the port of ${quoted(line)} would change from ${line.port} to ${next}`,
       server?.port === undefined
-        ? `Define a service with each host's port and use -set provides=SERVICE, or use -set port=${line.port} if all servers have that port. ${TAG_CONDITION} 'reeve tags -set port=${line.port}' on ${server?.node ?? 'that host'}`
+        ? `Define a service with each host's port and use -set provides=SERVICE, or use -set port=${line.port} if all servers have that port. ${TAG_CONDITION} 'reeve tags -save -set port=${line.port}' on ${server?.node ?? 'that host'}`
         : `Correct the 'port' tag of ${server.node}, or define a service on port ${line.port} and use -set provides=SERVICE`,
     );
   }
@@ -93,7 +93,7 @@ export function optionChanges(
   const weights = lines.filter(({ from, to }) => from !== to);
   if (weights.length > 0) {
     const steps = weights.map(
-      ({ line, server, from }) => `'reeve tags -set weight=${from}' on ${server?.node ?? line.host}`,
+      ({ line, server, from }) => `'reeve tags -save -set weight=${from}' on ${server?.node ?? line.host}`,
     );
     changes.push({
       problem: weights

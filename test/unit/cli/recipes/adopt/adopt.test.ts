@@ -77,13 +77,13 @@ test.each([
 
 test.each([
   ['server a 10.9.9.9:80', 'no active server line'],
-  ['server a web1:80\nserver b web2:81', /a service.*every backend.*'reeve tags -set port=81' on web2/],
+  ['server a web1:80\nserver b web2:81', /a service.*every backend.*'reeve tags -save -set port=81' on web2/],
   ['server a web1', 'no fixed port'],
   ['server a web1:80\nserver b web1:81', 'second line'],
   ['server a web1:80 rise 2 fall 3\nserver b web2:80 rise 3 fall 2', 'differ'],
   [
     'server a web1:80 weight 2\nserver b web2:80 weight 3',
-    /a service.*every backend.*'reeve tags -set weight=3' on web2/,
+    /a service.*every backend.*'reeve tags -save -set weight=3' on web2/,
   ],
   ['server a web1:80\ndefault-server ssl\nserver b web2:80', 'only some'],
   ['use-server a if TRUE\nserver a web1:80', 'by name'],
