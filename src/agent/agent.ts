@@ -10,6 +10,7 @@ import type { AgentConfig } from './config/config.ts';
 import { loadConfig } from './config/load.ts';
 import { configPaths, type GivenFlag } from './config/read/flags.ts';
 import { ConfigDrift } from './config-drift.ts';
+import { keyringDrift } from './keyring-drift.ts';
 import { currentProcess, type ProcessHost } from './process-host.ts';
 import { reload } from './reload.ts';
 import type { PreparedRestart } from './restart/restart.ts';
@@ -182,7 +183,11 @@ async function interrupted(signals: SignalSource): Promise<number> {
 async function superviseAgent(agent: RunningAgent, signals: SignalSource, run: Run): Promise<Outcome> {
   const { processHost, ui, log, drift, metrics, until } = run;
   agent.reloads.watch(drift);
-  const load = () => drift.load();
+  const load = async () => {
+    const next = await drift.load();
+    const problems = keyringDrift(next.config.values.keyring_file, agent.cluster);
+    return { ...next, notes: [...next.notes, ...problems.map((one) => `Warning: ${one.text}; ${one.next}`)] };
+  };
   const started = agent.config;
   const reloadNow = (): Promise<void> => agent.reloads.serve(() => reload({ agent, started, log, ui, load }));
   if (run.needsReload === true) await reloadNow();

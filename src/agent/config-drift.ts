@@ -51,6 +51,10 @@ export class ConfigDrift {
     this.refresh = throttled(sources.clock, CACHE_MS, () => this.#compare());
   }
 
+  get paths(): readonly string[] {
+    return this.#sources.paths;
+  }
+
   /** Reads the configuration for a reload, with a warning for each edit that another file overrides. */
   async load(): Promise<Candidate> {
     const next = await this.#sources.load();

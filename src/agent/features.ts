@@ -17,6 +17,7 @@ import { probePort } from '../system/tcp-probe.ts';
 import type { AgentConfig } from './config/config.ts';
 import { dispatchEvents } from './dispatch.ts';
 import type { createHostFeatures } from './host-features.ts';
+import { nextStartFeature } from './next-start.ts';
 import type { PeerFile } from './peer-file.ts';
 import { ReloadRequests } from './reload-requests.ts';
 import type { RestartProcesses } from './restart/processes.ts';
@@ -75,7 +76,9 @@ export async function startFeatures(
   const drain = add(
     drainFeature(host, { maintenance: maintenance.mode, checks: services, duties, balancers, balancerUnits }),
   );
-  const target = add(targetFeature(host, jobSystem, drain.service));
+  const reloads = new ReloadRequests();
+  const nextStart = nextStartFeature(host, reloads);
+  const target = add(targetFeature(host, jobSystem, drain.service, nextStart.problems));
   const coordinator = add(coordinatorFeature(host, { drain: drain.service, duties, target }));
   const isJobRunning = target.isRunning;
   const restart = new Restart({ ...host, processes, isJobRunning, features: (): readonly Feature[] => all });
@@ -85,7 +88,8 @@ export async function startFeatures(
   // Once prepared, `handlers` holds events back, and the extended lease of `duties` lasts only seconds.
   const features = {
     restart,
-    reloads: new ReloadRequests(),
+    reloads,
+    nextStart,
     unit: new ServiceUnit(),
     target,
     maintenance,

@@ -7,6 +7,7 @@ import type { StartupHost } from '../features/host/host.ts';
 import type { PeerStore, PreviousNode, SavedRoster } from '../serf/config.ts';
 import { within } from '../system/platform/clock.ts';
 import type { Store } from '../system/platform/stores.ts';
+import { sha256Hex } from '../wire/digest.ts';
 
 export const PEERS_FILE = 'peers.json';
 
@@ -17,6 +18,7 @@ const MAX_PORT = 65_535;
 /** The remembered members in `peers.json`. The ages count back from `at`, which is in Unix milliseconds. */
 const ROSTER = s.object({
   at: s.number,
+  isRekeyed: s.optional(s.flag),
   members: s.list(
     s.object({
       name: s.text,
@@ -40,6 +42,8 @@ const SAVED = s.object({
     }),
   ),
   roster: s.optional(ROSTER),
+  /** The digests of the gossip keys. Earlier releases do not save them. */
+  keyDigests: s.optional(s.texts),
   /** True from `reeve leave` until the agent has a peer again. */
   left: s.optional(s.flag),
   /** True from a failed `reeve join TOKEN` until the agent has a peer. */
@@ -58,13 +62,15 @@ export class PeerFile implements PeerStore {
   readonly #store: Store<s.Infer<typeof SAVED>>;
   #peers: readonly PreviousNode[];
   #roster: RosterJson | undefined;
+  #keyDigests: readonly string[];
   #hasLeft: boolean;
   #hasMet: boolean;
   #hasFailedJoin: boolean;
   #willReturn = true;
   #isSaveDue = false;
 
-  constructor(host: Host, rejoinAfterLeave: boolean) {
+  constructor(host: Host, rejoinAfterLeave: boolean, keys: readonly Uint8Array[] = []) {
+    this.#keyDigests = keys.map((key) => sha256Hex(key));
     this.#host = host;
     this.#store = host.stores.open({
       file: PEERS_FILE,
@@ -76,7 +82,7 @@ export class PeerFile implements PeerStore {
       parse: (json) => s.parse(SAVED, json),
       current: (isRestart) => ({
         peers: this.#peers,
-        ...(this.#roster && { roster: this.#roster }),
+        ...(this.#roster && { roster: this.#roster, keyDigests: this.#keyDigests }),
         ...(this.#hasLeft && { left: true }),
         ...(this.#hasFailedJoin && { joinFailed: true }),
         ...(isRestart && { met: this.#hasMet }),
@@ -90,8 +96,17 @@ export class PeerFile implements PeerStore {
     this.#hasLeft = left && !rejoinAfterLeave;
     this.#hasMet = met;
     this.#hasFailedJoin = this.#store.initial?.joinFailed === true;
-    this.#roster = roster;
-    this.roster = roster && readRoster(roster, host.clock.wall());
+    const before = this.#store.initial?.keyDigests ?? this.#keyDigests;
+    const isRekeyed =
+      before.length + keys.length > 0 && !before.some((one) => this.#keyDigests.includes(one));
+    this.#roster = roster && { ...roster, ...(isRekeyed && { isRekeyed }) };
+    this.roster = this.#roster && readRoster(this.#roster, host.clock.wall());
+  }
+
+  /** Records a rotation, so that the next start does not mistake it for a move to another cluster. */
+  rotated(keys: readonly Uint8Array[]): void {
+    this.#keyDigests = keys.map((key) => sha256Hex(key));
+    if (this.#roster !== undefined) this.#saveSoon();
   }
 
   get awaited(): readonly PreviousNode[] {
@@ -175,9 +190,10 @@ export class PeerFile implements PeerStore {
 
 export type RosterJson = s.Infer<typeof ROSTER>;
 
-export function rosterJson({ members, departures }: SavedRoster, at: number): RosterJson {
+export function rosterJson({ members, departures, isRekeyed }: SavedRoster, at: number): RosterJson {
   return {
     at,
+    ...(isRekeyed && { isRekeyed }),
     members: members.map(({ meta, vsn, absentMs, ...node }) => ({
       ...node,
       meta: encodeBase64(meta),
@@ -192,10 +208,11 @@ export function rosterJson({ members, departures }: SavedRoster, at: number): Ro
   };
 }
 
-export function readRoster({ at, members, departures }: RosterJson, now: number): SavedRoster {
+export function readRoster({ at, members, departures, isRekeyed }: RosterJson, now: number): SavedRoster {
   const downMs = Math.max(0, now - at);
   return {
     ageMs: downMs,
+    ...(isRekeyed && { isRekeyed }),
     members: members
       .filter(({ address }) => isIP(address.ip) !== 0 && address.port <= 0xffff)
       .map(({ meta, vsn, absentMs, ...node }) => ({

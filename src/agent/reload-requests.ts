@@ -1,3 +1,4 @@
+import { resolve as absolute } from 'node:path';
 import type { HealthProblem } from '../api/health.ts';
 import type { ReloadRecord } from '../api/reload.ts';
 import { CodedError } from '../base/errors.ts';
@@ -6,6 +7,7 @@ import type { Feature } from '../features/feature.ts';
 export type ReloadOutcome = ReloadRecord | CodedError;
 
 interface Drift {
+  readonly paths: readonly string[];
   refresh(): Promise<void>;
   problems(): readonly HealthProblem[];
 }
@@ -21,6 +23,11 @@ export class ReloadRequests implements Feature {
   #refusal: CodedError | undefined;
   #hasFailed = false;
   #drift: Drift | undefined;
+
+  /** The files and directories that a reload reads. */
+  get paths(): string[] {
+    return (this.#drift?.paths ?? []).map((path) => absolute(path));
+  }
 
   get isPending(): boolean {
     return this.#next !== undefined;

@@ -88,9 +88,15 @@ export async function prepareHost(
     localServices: new LocalServices(tags),
     ...current,
   };
-  const peerStore = stores.hasDirectory ? new PeerFile(startup, values.rejoin_after_leave) : undefined;
   const keys = keyringFile?.inherited ?? state.keys;
-  return { startup, saved: { keys, saveKeyring: keyringFile?.save, peerStore, isClone } };
+  const peerStore = stores.hasDirectory ? new PeerFile(startup, values.rejoin_after_leave, keys) : undefined;
+  const saveKeyring: ClusterHooks['saveKeyring'] =
+    keyringFile &&
+    ((next, waitMs) => {
+      peerStore?.rotated(next);
+      return keyringFile.save(next, waitMs);
+    });
+  return { startup, saved: { keys, saveKeyring, peerStore, isClone } };
 }
 
 /** Opens the state directory. The cleanup waits for the last writes, so it must run after the features have stopped. */

@@ -65,6 +65,11 @@ export const OPERATIONS = {
     reply: MEMBER_DETAIL,
     http: { path: '/v1/members/{name}', summary: 'Get a member, the reason for its status, and its history' },
   },
+  'tag-sources': {
+    request: NOTHING,
+    reply: s.object({ node: s.text, hasFile: s.flag, paths: s.texts }),
+    access: 'use',
+  },
   history: { request: HISTORY_REQUEST, reply: HISTORY_PAGE, access: 'read' },
   why: { request: NAME, reply: WHY_ANSWER, access: 'read' },
   health: {

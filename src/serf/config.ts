@@ -252,6 +252,8 @@ export interface SavedRoster {
   readonly departures: readonly SharedDeparture[];
   /** The time since the roster was saved. */
   readonly ageMs?: number;
+  /** True if the key has been replaced, and no peer has shown since then whether the cluster is the same. */
+  readonly isRekeyed?: boolean;
 }
 
 /** Stores the list of `SavedPeers`. The methods are called from inside the state machine, and must not call the node. */

@@ -96,7 +96,20 @@ function buildMemberParts(context: SerfContext, onQuery: QueryHandler) {
   const recorder = new Recorder(context, table);
   const wanted = new ReconnectTargets(context.random);
   const savedPeers = new SavedPeers(context, table);
-  const roster: Roster = new Roster(context, table, () => statuses.departures);
+  const roster: Roster = new Roster(
+    context,
+    table,
+    () => statuses.departures,
+    (name) => {
+      const record = table.get(name);
+      if (record !== undefined) table.erase(record);
+      wanted.drop('failed', name);
+      wanted.drop('lost', name);
+      remembered.drop(name);
+      recorder.forget(name);
+      savedPeers.forget(name);
+    },
+  );
   const coordinates = new Coordinates(context, table);
   const remembered: RememberedFailures = new RememberedFailures(context, {
     table,

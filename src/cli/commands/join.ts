@@ -70,7 +70,7 @@ export const command = defineCommand({
     if (misplaced !== undefined) {
       const instead: Readonly<Record<string, string>> = {
         ephemeral: ' Without a token, set "ephemeral": true in the configuration.',
-        tag: ` To tag a running agent, use '${context.program} tags -set key=value'.`,
+        tag: ` To tag a running agent, use '${context.program} tags -save -set key=value'.`,
       };
       throw usageError(
         `-${misplaced.name} needs a join token, which '${context.program} token' prints on a member.${instead[misplaced.name] ?? ''}`,

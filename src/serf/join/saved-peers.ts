@@ -52,7 +52,7 @@ export class SavedPeers {
   see(now: Millis, event: ClusterEvent): void {
     if (this.#store === undefined || !('members' in event)) return;
     if (event.type === 'member-reap') {
-      for (const { name } of event.members.filter(isEphemeral)) this.#forget(name);
+      for (const { name } of event.members.filter(isEphemeral)) this.forget(name);
       return;
     }
     for (const { name, addr, port, tags } of event.members) {
@@ -62,7 +62,7 @@ export class SavedPeers {
       else if (peer !== undefined && (event.type === 'member-failed' || peer.willReturn)) {
         peer.absentSince ??= now;
         this.#refill();
-      } else this.#forget(name);
+      } else this.forget(name);
     }
   }
 
@@ -74,7 +74,7 @@ export class SavedPeers {
     if (peer === undefined || (isSecondHand && status !== undefined)) return;
     peer.willReturn = willReturn;
     // A live member may still refute the intent.
-    if (!willReturn && status !== 'alive' && status !== 'leaving') this.#forget(node);
+    if (!willReturn && status !== 'alive' && status !== 'leaving') this.forget(node);
   }
 
   #add(name: string, address: Address, isEphemeral: boolean): void {
@@ -101,7 +101,7 @@ export class SavedPeers {
     if (victim !== undefined) this.#peers.delete(victim);
   }
 
-  #forget(name: string): void {
+  forget(name: string): void {
     if (!this.#peers.delete(name)) return;
     this.#save();
     this.#refill();
@@ -123,7 +123,7 @@ export class SavedPeers {
   #expire(now: Millis): void {
     if (this.#context.swim.members.liveCount <= 1) return;
     for (const [name, { absentSince = now }] of this.#peers)
-      if (now - absentSince > RETRY_SCHEDULES.lost.keepMs) this.#forget(name);
+      if (now - absentSince > RETRY_SCHEDULES.lost.keepMs) this.forget(name);
   }
 
   #save(): void {

@@ -49,8 +49,17 @@ export class Roster {
   #startedAt: Millis = 0;
   /** The members that the peer of the latest push/pull saw leave or fail. Undefined before the first push/pull. */
   #witnessed: ReadonlyMap<string, 'left' | 'failed'> | undefined;
+  /** The members from before a change of the key. They are not shared until a peer shows that the cluster is the same. */
+  #unproven: readonly string[] = [];
+  readonly #discard: (name: string) => void;
 
-  constructor(context: SerfContext, table: SerfMemberView, departures: () => Departures) {
+  constructor(
+    context: SerfContext,
+    table: SerfMemberView,
+    departures: () => Departures,
+    discard: (name: string) => void,
+  ) {
+    this.#discard = discard;
     this.#context = context;
     this.#table = table;
     this.#departures = departures;
@@ -83,6 +92,7 @@ export class Roster {
     this.#replace(hostPort({ ip: ipText(config.swim.addr) ?? '', port: config.swim.port }), self);
     // A stop that has expired meanwhile must not become a failure.
     this.review(now, [...this.#leavers]);
+    if (config.peerStore?.roster?.isRekeyed && !this.isSynced) this.#unproven = [...this.#missing.keys()];
     if (members.length > 0 || this.#table.size > 1) this.#saveSoon(now);
   }
 
@@ -130,6 +140,7 @@ export class Roster {
 
   /** The roster for a push/pull. The live members are in the rest of the message. */
   shared(now: Millis): SharedRoster | undefined {
+    if (this.#unproven.length > 0) return { absent: [], isComplete: false, completeMs: 0 };
     const { config, swim } = this.#context;
     const expected = this.expected();
     const since = this.#completeSince;
@@ -150,6 +161,7 @@ export class Roster {
     const { roster, statusLTimes } = state;
     // A push/pull with this node itself confirms nothing.
     if (this.#context.swim.members.size <= 1) return;
+    if (this.#unproven.length > 0) this.#discardIfMoved(now, state);
     this.#witness(state, new Set(suspects));
     if (roster === undefined) return;
     const { absent, isComplete, completeMs } = roster;
@@ -218,6 +230,18 @@ export class Roster {
       if (departures.of(name) === undefined && this.#table.get(name)?.status !== 'left')
         this.#leavers.delete(name);
     if (this.#leavers.size > 0 && this.#savedLeaves !== departures.version) this.#saveSoon(now);
+  }
+
+  #discardIfMoved(now: Millis, { roster, statusLTimes }: PushPullState): void {
+    const absent = new Set(roster?.absent.map(({ node }) => node));
+    const isKnown = (name: string): boolean =>
+      statusLTimes.has(name) || absent.has(name) || this.#context.swim.members.get(name) !== undefined;
+    for (const name of this.#unproven.some(isKnown) ? [] : this.#unproven) {
+      this.#forget(now, name);
+      this.#discard(name);
+    }
+    this.#unproven = [];
+    this.#saveSoon(now);
   }
 
   /** Serf shares no roster, but it lists a failed member only if it has seen the failure. */
@@ -388,6 +412,7 @@ export class Roster {
         members.set(member.name, { facts: member.facts, since: member.leaveTime });
     this.#savedAddresses = new Map([...members].map(([name, { facts }]) => [name, facts.address]));
     this.#context.config.peerStore?.saveRoster?.({
+      ...(this.#unproven.length > 0 && { isRekeyed: true }),
       members: [...members.values()].map(({ facts: { name, address, meta, vsn }, since }) => ({
         name,
         address,

@@ -20,7 +20,7 @@ import { mustReplaceKeys } from './replace-key.ts';
 
 /** Decides which files `init` and `join TOKEN` write, or why they refuse. */
 
-const FRAGMENT_NAME = 'cluster.json';
+export const FRAGMENT_NAME = 'cluster.json';
 /** The keyring is in the configuration directory, which the unit may write to and which a purge leaves in place. */
 const KEYRING_NAME = 'keyring';
 /** The key size for AES-256. */
@@ -158,7 +158,7 @@ function keySource({ config: { values, merged } }: Host): string {
 }
 
 /** Returns the new configuration. Throws if an agent would not start with it, or if another source overrides a tag. */
-async function refuseUnusable(
+export async function refuseUnusable(
   host: Host,
   path: string,
   tags: Wish['tags'],
@@ -195,7 +195,7 @@ async function refuseUnusable(
     : config;
 }
 
-function readFragment(path: string): Record<string, unknown> {
+export function readFragment(path: string): Record<string, unknown> {
   if (!existsSync(path)) return {};
   try {
     return { ...JSON.parse(decodeText(readFileSync(path))) };

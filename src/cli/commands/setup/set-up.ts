@@ -79,7 +79,7 @@ async function controlService(verb: Step | 'enable'): Promise<void> {
 }
 
 /** Creates the directory if necessary, and waits for any other `init` or `join` that uses it. */
-async function lockDirectory(directory: string): Promise<Lock | undefined> {
+export async function lockDirectory(directory: string): Promise<Lock | undefined> {
   try {
     mkdirSync(directory, { recursive: true, mode: 0o755 });
     accessSync(directory, constants.W_OK);

@@ -41,11 +41,16 @@ export function announceJobs({ tags, config, stores, random }: StartupHost<Targe
 }
 
 /** Runs jobs on this host at the request of coordinators. Call `start` when all features have started. */
-export function targetFeature(host: FeatureHost<TargetConfig>, system: JobSystem, drain: DrainService) {
+export function targetFeature(
+  host: FeatureHost<TargetConfig>,
+  system: JobSystem,
+  drain: DrainService,
+  startProblems?: DriverParts['startProblems'],
+) {
   const { clock, config, log, stores, tags } = host;
   const store = new TargetRunStore(stores.files);
   const content = stores.hasDirectory ? store.load() : { ...EMPTY_STORE, problem: NO_STATE_DIR };
-  const driver = connect(host, { store, content, system, drain });
+  const driver = connect(host, { store, content, system, drain, startProblems });
   const { target } = driver;
   const prepare = (): void => {
     if (config().jobs.length === 0) return;
@@ -103,7 +108,7 @@ export function targetFeature(host: FeatureHost<TargetConfig>, system: JobSystem
 
 function connect(
   host: FeatureHost<TargetConfig>,
-  sources: Pick<DriverParts, 'store' | 'content' | 'system' | 'drain'>,
+  sources: Pick<DriverParts, 'store' | 'content' | 'system' | 'drain' | 'startProblems'>,
 ) {
   const requests = host.topics.requests(JOB_MESSAGES, 'ERR_JOB_MESSAGE');
   const driver = new TargetDriver({

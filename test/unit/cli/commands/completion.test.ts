@@ -33,7 +33,7 @@ describe('completion candidates', () => {
     ['keys --i', ['--install']],
     ['keys -list -l', []],
     ['agent -tags', ['-tags-file']],
-    ['tags -set a=b -s', ['-set']],
+    ['tags -set a=b -se', ['-set']],
     ['event deploy -', []],
     ['event -- -', []],
     ['query -format ', ['text', 'json', 'jsonl']],

@@ -263,3 +263,20 @@ describe('a saved peer without an encryption key', () => {
     expect(boot('lb', 1).serf.directory.member('new')?.status).toBe('alive');
   });
 });
+
+it.each([
+  ['is discarded in another cluster after a key change', true, true, []],
+  ['is kept in another cluster with the same key', false, true, ['db failed', 'lb failed']],
+  ['is kept in the same cluster after a key change', true, false, ['db failed']],
+])('the roster %s', (_title, isRekeyed, isMoved, absent) => {
+  const { world, rosters, boot, kill, lb, db, web } = cluster();
+  for (const node of [lb, db, web]) kill(node);
+  rosters.set('web', { ...(rosters.get('web') as RosterJson), isRekeyed });
+  rosters.delete('lb');
+  kill(boot('web', 3));
+  const peer = isMoved ? boot('other', 4) : boot('lb', 1);
+  const back = boot('web', 3);
+  back.join(peer);
+  world.run(90_000);
+  expect([back, peer].map(expected)).toEqual([absent, absent]);
+});

@@ -115,6 +115,8 @@ export interface TargetParts {
   verify(plan: JobPlan, settled: Settled<SignatureVerdict>): void;
   /** Returns a value that changes with every boot of the host, or undefined if the system has no such value. */
   bootId(): string | undefined;
+  /** The reasons why the agent would not return to its cluster after a reboot, each with its fix. */
+  readonly startProblems?: (() => readonly { readonly text: string; readonly next: string }[]) | undefined;
   /** Returns the milliseconds since 1970. Unlike `now`, this clock continues across restarts, and it may jump. */
   wallClock(): number;
   /** Returns the milliseconds since the host has booted. */

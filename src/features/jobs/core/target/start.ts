@@ -136,7 +136,8 @@ class StartRequest {
       return 'the job is configured to drain the host, but the coordinator had not yet learned of that setting; start a new run';
     if (rules.reboot && parts.bootId() === undefined)
       return 'the host has no boot ID, so the agent could not detect the reboot';
-    return closedReason(now);
+    const problem = rules.reboot ? parts.startProblems?.()[0] : undefined;
+    return problem === undefined ? closedReason(now) : `${problem.text}; ${problem.next}`;
   }
 
   #laterRuns(): string[] {
