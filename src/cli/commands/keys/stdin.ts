@@ -1,9 +1,9 @@
 import { decodeBase64, encodeBase64 } from '../../../base/base64.ts';
 import { messageOf } from '../../../base/errors.ts';
-import { validateKey } from '../../../wire/keyring.ts';
 import { type CommandContext, failure } from '../../command.ts';
 
 const MAX_INPUT_CHARS = 1024;
+const KEY_SIZES = [16, 24, 32];
 
 /** Reads a key from standard input, and returns it as members list it. */
 export async function readKey(context: CommandContext): Promise<string> {
@@ -17,7 +17,7 @@ export async function readKey(context: CommandContext): Promise<string> {
       if (stdin.isTTY) break;
     }
     const key = decodeBase64(text.trim());
-    validateKey(key);
+    if (!KEY_SIZES.includes(key.length)) throw new Error('a key has 16, 24 or 32 bytes');
     return encodeBase64(key);
   } catch (error) {
     throw failure(
