@@ -20,6 +20,8 @@ const STATE_LABELS = {
 export interface AddReport {
   readonly plan: InstallPlan;
   readonly choice: Choice;
+  /** The options of the earlier installation that still apply, as flags. */
+  readonly kept: readonly string[];
   readonly written: readonly PlannedFile[];
   readonly change: TargetChange;
   readonly fit: Fit;
@@ -87,6 +89,12 @@ export function addText({
   ].join('\n');
 }
 
+export function keptLines({ kept }: AddReport): readonly string[] {
+  return kept.length === 0
+    ? []
+    : [`Earlier options are kept (-reset drops them): ${printable(kept.join(' '))}`];
+}
+
 /** Describes the user's next step. Returns no lines if no file was written. */
 export function nextLines({ plan, written, next }: AddReport, program: string): readonly string[] {
   if (written.length === 0) return [];
@@ -108,9 +116,11 @@ function showing({ recipe }: InstallPlan): string {
   return recipe.renderer === undefined ? 'handlers' : 'render -list';
 }
 
-export function addRecord({ plan, choice, written, change, fit, missing, next }: AddReport): string {
+export function addRecord({ plan, choice, kept, written, change, fit, missing, next }: AddReport): string {
   const record: Json = {
     name: plan.name,
+    changed: needsMarkers(fit) || plan.files.some(({ standing }) => standing !== 'same'),
+    kept,
     recipe: plan.recipe.name,
     target: plan.target,
     files: plan.files.map(({ path, standing }) => ({

@@ -2,6 +2,7 @@ import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
 import { systemHost } from '../../../agent/config/host.ts';
+import { shellWord } from '../../../base/text.ts';
 import {
   type CommandContext,
   defineCommand,
@@ -21,7 +22,7 @@ import { type Choice, requiredPrograms } from '../../recipes/options.ts';
 import type { Recipe } from '../../recipes/recipe.ts';
 import { type Installed, readRecord } from '../../recipes/record.ts';
 import { tryOut } from '../../recipes/test-recipe.ts';
-import { type AddReport, addRecord, addText, doneText, nextLines, planText } from './add-text.ts';
+import { type AddReport, addRecord, addText, doneText, keptLines, nextLines, planText } from './add-text.ts';
 import { fitToTarget, placeMarkers } from './adopt.ts';
 import { isServiceConfigDir, nextStep } from './agents.ts';
 import { type Applied, applyStep } from './apply.ts';
@@ -50,6 +51,11 @@ const FLAGS = {
     type: 'array',
     value: 'option=value',
     describe: "Set a recipe option; 'recipe show NAME' lists the options.",
+  },
+  reset: {
+    type: 'boolean',
+    describe:
+      'Drop the -set, -tag and -target options of the earlier installation. By default, they are kept.',
   },
   name: {
     type: 'string',
@@ -102,7 +108,8 @@ export const command = defineCommand({
     const source = isFolder(word) ? recipe.folder : recipe.name;
     const directory = resolve(flags['config-dir']);
     const known = recordOf(directory, name, flags.force);
-    const chosen = mergedChoice(known?.recipe === source ? known.choice : undefined, choiceOf(flags));
+    const earlier = known?.recipe === source && !flags.reset ? known.choice : undefined;
+    const chosen = mergedChoice(earlier, choiceOf(flags));
     const wanted = { recipe, source, name, directory, choice: chosen };
     const fit = await fitToTarget(wanted, known, flags.force, context);
     const existing = { known, flags, adopted: fit.adopted?.after };
@@ -130,6 +137,7 @@ export const command = defineCommand({
     const report: AddReport = {
       plan,
       choice,
+      kept: keptOptions(chosen, choiceOf(flags)),
       written,
       change,
       fit,
@@ -148,8 +156,15 @@ export const command = defineCommand({
     const isCarriedOut = flags.now && !flags['dry-run'];
     const { out } = context;
     if (format === 'json') out.line(addRecord(report));
-    else if (flags['dry-run']) out.line(planText(report));
-    else out.line([addText(report), ...(isCarriedOut ? [] : nextLines(report, context.program))].join('\n'));
+    else if (flags['dry-run']) out.line([planText(report), ...keptLines(report)].join('\n'));
+    else
+      out.line(
+        [
+          addText(report),
+          ...keptLines(report),
+          ...(isCarriedOut ? [] : nextLines(report, context.program)),
+        ].join('\n'),
+      );
     if (isCarriedOut) {
       const { command: ran, agents } = await applyStep(report.next, context, {
         written,
@@ -201,6 +216,16 @@ function recordOf(directory: string, name: string, force: boolean): Installed | 
  */
 function mergedChoice(before: Choice | undefined, { values, tags }: Choice): Choice {
   return { values: new Map([...(before?.values ?? []), ...values]), tags: tags ?? before?.tags };
+}
+
+/** Lists the options that apply although this command does not give them, as flags. */
+function keptOptions(chosen: Choice, given: Choice): readonly string[] {
+  const values = [...chosen.values].filter(([option]) => !given.values.has(option));
+  const tags = given.tags === undefined ? [...(chosen.tags ?? [])] : [];
+  return [
+    ...values.map(([option, value]) => `-set ${option}=${shellWord(value)}`),
+    ...tags.map(([key, value]) => `-tag ${key}=${shellWord(value)}`),
+  ];
 }
 
 /** Validates the configuration and the template before anything is written. */

@@ -46,6 +46,7 @@ export const command = defineCommand({
         'Also remove the managed block from the target file, unless the file would then fail its check. An adopted section loses only the markers.',
     },
     force: { type: 'boolean', describe: 'Remove files even if they were edited.' },
+    'if-installed': { type: 'boolean', describe: 'Succeed if the recipe is not installed.' },
     now: {
       type: 'boolean',
       describe: 'Also reload the running agent, and wait until the change is in effect.',
@@ -63,10 +64,9 @@ export const command = defineCommand({
     const directory = resolve(flags['config-dir']);
     const installed = readRecord(directory, name);
     if (installed === undefined) {
-      const known = installedIn(directory).map((one) => one.name);
-      const has =
-        known.length === 0 ? 'no recipe is installed there' : `installed recipes: ${known.join(', ')}`;
-      throw failure(`${directory} has no recipe '${name}': ${has}. Use -config-dir for another directory.`);
+      if (!flags['if-installed']) throw notInstalled(directory, name);
+      out.line(nothingRemoved(directory, name, format === 'json'));
+      return EXIT.ok;
     }
     const step = nextStep(program, directory);
     const plan = planRemoval(directory, installed, step.isReload);
@@ -93,7 +93,14 @@ export const command = defineCommand({
     const next = isCarriedOut ? undefined : commandAfter(plan.files, step);
     if (format === 'json') {
       out.line(
-        goJson({ name, removed: flags['dry-run'] ? [] : plan.files, target, remains, next: next ?? null }),
+        goJson({
+          name,
+          changed: true,
+          removed: flags['dry-run'] ? [] : plan.files,
+          target,
+          remains,
+          next: next ?? null,
+        }),
       );
       return EXIT.ok;
     }
@@ -119,6 +126,18 @@ export const command = defineCommand({
     return EXIT.ok;
   },
 });
+
+function notInstalled(directory: string, name: string): Error {
+  const known = installedIn(directory).map((one) => one.name);
+  const has = known.length === 0 ? 'no recipe is installed there' : `installed recipes: ${known.join(', ')}`;
+  return failure(`${directory} has no recipe '${name}': ${has}. Use -config-dir for another directory.`);
+}
+
+function nothingRemoved(directory: string, name: string, isJson: boolean): string {
+  return isJson
+    ? goJson({ name, changed: false, removed: [], target: '', remains: 'no-file', next: null })
+    : `${name} is not installed in ${directory}; nothing was removed.`;
+}
 
 async function clean(spec: RendererSpec | undefined, { env }: CommandContext): Promise<boolean> {
   if (spec?.block === undefined) return false;

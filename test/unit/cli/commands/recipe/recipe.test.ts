@@ -110,8 +110,40 @@ describe('recipe add', () => {
     const { code, stdout } = await run(['recipe', 'add', 'hosts', ...conf()]);
     expect([code, stdout]).toEqual([
       0,
-      `hosts is already installed in ${files.path('conf')} and up to date; nothing was written.\n`,
+      `hosts is already installed in ${files.path('conf')} and up to date; nothing was written.\n` +
+        `Earlier options are kept (-reset drops them): -set domain=example.net -set target=${files.path('hosts')}\n`,
     ]);
+  });
+
+  it('drops earlier options with -reset, and reports a change also in a dry run', async () => {
+    const record = async (...words: string[]) => JSON.parse((await add('-json', ...words)).stdout);
+    await add('-set', 'domain=example.net', '-tag', 'role=db');
+    expect(await record()).toMatchObject({
+      changed: false,
+      kept: ['-set domain=example.net', '-tag role=db'],
+    });
+    expect(await record('-reset', '-dry-run')).toMatchObject({ changed: true, kept: [] });
+    expect(await record('-reset')).toMatchObject({ changed: true });
+    expect(await record()).toMatchObject({ changed: false, kept: [] });
+  });
+
+  it('is undone once by remove -if-installed', async () => {
+    const remove = async (...words: string[]) => {
+      const { code, stdout } = await run([
+        'recipe',
+        'remove',
+        'hosts',
+        '-if-installed',
+        '-json',
+        ...conf(),
+        ...words,
+      ]);
+      return [code, JSON.parse(stdout).changed];
+    };
+    await add();
+    expect(await remove('-dry-run')).toEqual([0, true]);
+    expect(await remove()).toEqual([0, true]);
+    expect(await remove()).toEqual([0, false]);
   });
 
   it(
