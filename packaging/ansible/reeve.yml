@@ -1,6 +1,7 @@
 # Installs or upgrades reeve on every host:
 #   ansible-playbook -i hosts.ini reeve.yml
 # Put the package (reeve.deb) in the same directory as this playbook. The gossip key is created on the first host.
+# The inventory variable reeve_role sets a host's `role` tag.
 # For Debian and Ubuntu hosts, with Ansible 2.9 or newer.
 - name: Set up a reeve cluster on all hosts
   hosts: all

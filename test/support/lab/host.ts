@@ -64,6 +64,18 @@ export class Host {
     return this.#root.succeedAsync(script);
   }
 
+  /** The words that run a following command as root, until the next boot. */
+  commandPrefix(): readonly string[] {
+    return [
+      'nsenter',
+      ...enterHost(this.#rack, this.name),
+      'env',
+      '-i',
+      `PATH=${ENVIRONMENT.PATH}`,
+      'HOME=/root',
+    ];
+  }
+
   /** Runs scripts as an existing user of the host. */
   as(user: string): Shell {
     return new Shell(`${user}@${this.name}`, () => [

@@ -1,0 +1,38 @@
+# The .deb or .rpm on the control node. Another version replaces the installed one without leaving the cluster.
+# Leave it empty if you install reeve in another way.
+reeve_package: ""
+
+# Required: the output of `reeve keygen`, from a vault. A new value rotates the key on all members, also with --limit.
+reeve_key: ""
+
+# A rotation is refused while a member is off. If true, that member is locked out instead, until the role next runs on it.
+reeve_key_force: false
+
+# Required: the inventory names of two or three hosts through which the others join.
+# Ansible connects to them also with --limit. The first run, or its first `serial` batch, must include a seed.
+reeve_seeds: []
+
+# The gossip address of a seed, if it is not the seed's ansible_host or inventory name: {lb1: 192.168.0.1}
+reeve_seed_addresses: {}
+
+# Any keys of docs/configuration.md, except the gossip key's settings and rpc_auth. They are validated, and written to
+# /etc/reeve/zz-ansible.json, which overrides the other files. --diff shows the values.
+#   tags: {role: web}
+#   handlers:
+#     deploy: {events: ["user:deploy"], run: /etc/reeve/scripts/deploy.sh}
+reeve_config: {}
+
+# Files on the control node, which are installed as executables in /etc/reeve/scripts: [files/deploy.sh]
+reeve_scripts: []
+
+# Recipes by installed name. `recipe` defaults to that name; `set` and `tags` are -set and -tag of `reeve recipe add`.
+# The role takes over a listed recipe that is already installed. To adopt a backend, its servers must be members
+# already, or join in the same batch. Adopted servers keep their last `port` and `server` if you remove these options.
+#   hosts: {}
+#   haproxy: {set: {backend: app, port: 8080}, tags: {role: web}}
+#   api: {recipe: haproxy, set: {provides: api}}
+reeve_recipes: {}
+
+# Whether a removed recipe's block is deleted from its file. Adopted servers always stay.
+# Set it to false if a generated backend still serves traffic.
+reeve_recipes_clean: true

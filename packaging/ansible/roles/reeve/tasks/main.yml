@@ -1,0 +1,81 @@
+- name: Compute the digest of the key
+  ansible.builtin.set_fact:
+    reeve_digest: "{{ reeve_key | trim | hash('sha256') }}"
+
+- name: Check the variables
+  ansible.builtin.assert:
+    quiet: true
+    that:
+      - reeve_key | trim is match('([A-Za-z0-9+/]{22}==|[A-Za-z0-9+/]{32}|[A-Za-z0-9+/]{43}=)$')
+      - reeve_digest == hostvars[ansible_play_batch[0]].reeve_digest | default(reeve_digest)
+      - reeve_seeds | length > 0 and reeve_seeds is subset(groups.all)
+      - reeve_config | list | intersect(['encrypt_key', 'encrypt_key_file', 'keyring_file', 'rpc_auth']) | length == 0
+    fail_msg: >-
+      Nothing was changed. reeve_key must be the output of 'reeve keygen', and the same on all hosts of the play.
+      reeve_seeds must list inventory names. reeve_config must set neither a gossip key nor rpc_auth.
+
+- name: Install the package
+  ansible.builtin.import_tasks: package.yml
+  when: reeve_package | length > 0
+
+- name: Read the state of the host
+  ansible.builtin.command:
+    cmd: sh
+    stdin: "{{ reeve_probe_script }}"
+  register: reeve_probe
+  changed_when: false
+  check_mode: false
+
+- name: Refuse a host that the role cannot set up
+  ansible.builtin.assert:
+    quiet: true
+    that:
+      - reeve_host.installed or ansible_check_mode
+      - reeve_host.digests | length > 0 or reeve_host.alive < 2
+    fail_msg: >-
+      {{ 'This member has no /etc/reeve/keyring, so a new key would split its cluster. Create the file as in docs/encryption.md.'
+      if reeve_host.installed else 'reeve is not installed. Set reeve_package.' }}
+
+- name: Write the files
+  ansible.builtin.import_tasks: files.yml
+
+# A stopped member would block a rotation.
+- name: Start a stopped member
+  ansible.builtin.systemd:
+    name: reeve
+    state: started
+  when: reeve_host.enabled and not reeve_host.active and reeve_host.digests | length > 0
+
+# New hosts start afterwards, so that they cannot form a second cluster with the new key.
+- name: Bring the cluster to the wanted key
+  ansible.builtin.include_tasks: key.yml
+  when: reeve_host.digests != [reeve_digest] or reeve_host.alive < 2
+
+- name: Apply the configuration
+  ansible.builtin.import_tasks: service.yml
+  when: reeve_host.installed
+
+- name: Wait for the members that a recipe may adopt
+  ansible.builtin.include_tasks: seeds.yml
+  when: reeve_host.alive < 2 and not ansible_check_mode
+
+- name: Apply the recipes
+  ansible.builtin.import_tasks: recipes.yml
+  when: reeve_host.active or not ansible_check_mode
+
+- name: Remove the scripts that are no longer listed
+  ansible.builtin.file:
+    path: /etc/reeve/scripts/{{ item }}
+    state: absent
+  loop: "{{ reeve_host.managed.scripts | difference(reeve_script_names) }}"
+
+- name: Forget the removed scripts and recipes
+  ansible.builtin.copy:
+    content: "{{ {'scripts': reeve_script_names, 'recipes': reeve_recipes | list} | to_json }}\n"
+    dest: /etc/reeve/ansible.managed
+    mode: "0644"
+  when: reeve_host.managed.scripts is not subset(reeve_script_names) or reeve_host.managed.recipes is not subset(reeve_recipes)
+
+- name: Check the membership
+  ansible.builtin.include_tasks: seeds.yml
+  when: not ansible_check_mode

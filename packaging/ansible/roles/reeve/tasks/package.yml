@@ -1,0 +1,24 @@
+- name: Copy the package
+  ansible.builtin.copy:
+    src: "{{ reeve_package }}"
+    dest: "{{ reeve_package_file }}"
+    mode: "0644"
+  diff: false
+
+# The apt module needs python3-apt, which minimal images lack.
+- name: Install the Debian package # noqa: command-instead-of-module
+  ansible.builtin.command: >-
+    apt-get install --yes --allow-downgrades --no-install-recommends
+    -o DPkg::Lock::Timeout=120 -o DPkg::Options::=--force-confold {{ reeve_package_file }}
+  environment:
+    DEBIAN_FRONTEND: noninteractive
+    LC_ALL: C.UTF-8
+  register: reeve_apt
+  changed_when: "'Setting up reeve' in reeve_apt.stdout"
+  when: not reeve_package.endswith('.rpm')
+
+- name: Install the RPM package
+  ansible.builtin.package:
+    name: "{{ reeve_package_file }}"
+    disable_gpg_check: true
+  when: reeve_package.endswith('.rpm') and not ansible_check_mode

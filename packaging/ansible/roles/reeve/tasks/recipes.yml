@@ -1,0 +1,28 @@
+- name: Remove the recipes that are no longer listed
+  ansible.builtin.command: >-
+    reeve recipe remove -if-installed -json {{ '-clean' if reeve_recipes_clean | bool else '' }}
+    {{ '-dry-run' if ansible_check_mode else '-now' }} {{ item | quote }}
+  loop: "{{ reeve_host.managed.recipes | difference(reeve_recipes | list) }}"
+  register: reeve_removed
+  changed_when: reeve_removed.rc == 0 and (reeve_removed.stdout | from_json).changed
+  check_mode: false
+
+- name: Add or update the recipes
+  ansible.builtin.command:
+    argv: "{{ ['reeve', 'recipe', 'add', '-reset', '-json', '-dry-run' if ansible_check_mode else '-now'] + reeve_recipe_arguments | from_yaml }}"
+  loop: "{{ reeve_recipes | dict2items }}"
+  loop_control:
+    label: "{{ item.key }}"
+  register: reeve_added
+  changed_when: reeve_added.rc != 0 or (reeve_added.stdout | from_json).changed
+  # A dry run may need a package, a tag or a file that check mode has not installed.
+  failed_when: reeve_added.rc != 0 and not ansible_check_mode
+  check_mode: false
+
+- name: Show what the recipes change
+  ansible.builtin.debug:
+    msg: "{{ item.stderr_lines + ((item.stdout | from_json).diff.splitlines() if item.rc == 0 and ansible_diff_mode else []) }}"
+  loop: "{{ reeve_added.results | default([]) | select('changed') | list }}"
+  loop_control:
+    label: "{{ item.item.key }}"
+  when: ansible_diff_mode or item.stderr | length > 0

@@ -1,0 +1,19 @@
+- name: Enable and start the service
+  ansible.builtin.systemd:
+    name: reeve
+    enabled: true
+    state: started
+  when: not (reeve_host.enabled and reeve_host.active)
+
+# This is not a handler, because an earlier run may have failed between writing a file and applying it.
+- name: Reload the configuration
+  ansible.builtin.command: reeve reload -service
+  register: reeve_reload
+  changed_when: "'no key changed' not in reeve_reload.stdout"
+
+# Only a new service enables encryption. An agent without a key has no peers here.
+- name: Restart the agent without leaving the cluster
+  ansible.builtin.command: reeve restart {{ '-service' if 'keyring_file' in reeve_reload.stdout else '' }}
+  when: "'only after a restart' in reeve_reload.stdout | default('')"
+  changed_when: true
+  throttle: 1

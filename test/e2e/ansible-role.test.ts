@@ -1,0 +1,183 @@
+import { randomBytes } from 'node:crypto';
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { folderOfFile } from '../support/folder.ts';
+import { blocksUnder } from '../support/guides.ts';
+import { connectionTo, runPlaybook } from '../support/lab/ansible.ts';
+import type { Host } from '../support/lab/host.ts';
+import { debianPackage } from '../support/lab/install.ts';
+import { canRunLab, type Lab, MAX_LAB_START_MS, startLab } from '../support/lab/lab.ts';
+import { Load } from '../support/lab/load.ts';
+import { needs } from '../support/machine.ts';
+
+/** Applies the role to a running site, while clients send requests to both load balancers. */
+
+const WEBS = ['web1', 'web2', 'web3'] as const;
+const KEYS = [1, 2, 3].map(() => randomBytes(32).toString('base64'));
+const [BACKEND] = blocksUnder(
+  'docs/configuration-management.md',
+  "## Keeping reeve's block in a template",
+  'jinja',
+);
+const SERVERS = WEBS.map((name, index) => `  server ${name} 10.0.0.${index + 3}:80 check`).join('\n');
+
+/** A retry would hide a request to a stopped server. */
+const FRONTEND = `global
+  stats socket /run/haproxy/admin.sock level admin
+defaults
+  mode http
+  retries 0
+  timeout connect 5s
+  timeout client 30s
+  timeout server 30s
+frontend site
+  bind :80
+`;
+const BALANCER = `${FRONTEND}  default_backend app\n`;
+const APP = `${FRONTEND}  bind :8080\n  http-request return content-type text/plain lf-string %H:%fp`;
+
+const FILES = {
+  'haproxy.cfg.j2': BALANCER + BACKEND.replace(/^ +server.*/m, SERVERS),
+  'hosts.j2': BACKEND.replace('backend app', '127.0.0.1 localhost')
+    .replaceAll('haproxy', 'hosts')
+    .replace(/.*else.*\n.*\n/, ''),
+  'old.sh': '#!/bin/sh\n',
+  'new.sh': '#!/bin/sh\ntouch /run/deployed\n',
+  'site.yml': `
+- hosts: lb*
+  gather_facts: false
+  tasks:
+    - slurp: { src: "{{ item }}" }
+      loop: [/etc/hosts, /etc/haproxy/haproxy.cfg]
+      register: files
+    - template: { src: "{{ current.item | basename }}.j2", dest: "{{ current.item }}" }
+      loop: "{{ files.results }}"
+      loop_control: { loop_var: current, label: "{{ current.item }}" }
+- hosts: all
+  gather_facts: false
+  roles: [reeve]
+`,
+};
+
+const webVariables = (version: string, more = {}) => ({
+  reeve_scripts: [`${version}.sh`],
+  reeve_config: {
+    tags: { role: 'web', version },
+    checks: { app: { http: 'http://127.0.0.1/', interval: '1s' } },
+    handlers: { deploy: { events: ['user:deploy'], run: `/etc/reeve/scripts/${version}.sh` } },
+    ...more,
+  },
+});
+
+describe.runIf(canRunLab('the Ansible role'))(
+  'the Ansible role',
+  { timeout: 600_000, ...needs({ program: 'ansible-playbook' }) },
+  () => {
+    const folder = folderOfFile();
+    const site = { reeve_package: '', reeve_key: KEYS[0], reeve_seeds: ['lb1', 'web3'] };
+    let web = webVariables('old');
+    let balancer: object = { reeve_recipes: { hosts: {}, haproxy: { set: { backend: 'app' } } } };
+    let lab: Lab<'lb1' | 'lb2' | (typeof WEBS)[number]>;
+    let off: Host | undefined;
+    let loads: Load[];
+
+    async function play(flags: readonly string[] = [], expectedCode = 0): Promise<string> {
+      const hosts = Object.values(lab.hosts).map((host) => [
+        host.name,
+        { ...connectionTo(host, folder, host !== off), ...(host.name.startsWith('lb') ? balancer : web) },
+      ]);
+      writeFileSync(
+        join(folder, 'inventory.json'),
+        JSON.stringify({ all: { vars: site, hosts: Object.fromEntries(hosts) } }),
+      );
+      const { code, text } = await runPlaybook(folder, ['--diff', '-vvv', ...flags]);
+      expect(code, text.match(/^(?:fatal|failed|ERROR)[\s\S]{0,3000}/m)?.[0]).toBe(expectedCode);
+      expect([...KEYS, 'reeve1-'].filter((secret) => text.includes(secret))).toEqual([]);
+      return text;
+    }
+
+    async function expectWholeSite(port: number): Promise<void> {
+      for (const load of loads) {
+        await load.untilAnswered(WEBS.map((name) => `${name}:${port}`));
+        expect((await load.report()).lost).toEqual([]);
+      }
+      const { keys } = JSON.parse(lab.hosts.lb1.succeed('reeve keys -list -json 2>/dev/null'));
+      expect(Object.entries(keys)).toEqual([[site.reeve_key, 5]]);
+    }
+
+    beforeAll(async () => {
+      site.reeve_package = debianPackage(folder);
+      for (const [name, text] of Object.entries(FILES)) writeFileSync(join(folder, name), text);
+      lab = await startLab(['lb1', 'lb2', ...WEBS]);
+      for (const host of Object.values(lab.hosts)) {
+        const config = host.name.startsWith('lb') ? `${BALANCER}backend app\n${SERVERS}` : APP;
+        host.succeed(`echo '${config}' >/etc/haproxy/haproxy.cfg`);
+      }
+      for (const host of Object.values(lab.hosts).reverse()) host.succeed('systemctl enable --now haproxy');
+      loads = [lab.hosts.lb1, lab.hosts.lb2].map(
+        (host) => new Load(lab.gateway, host, 20, join(folder, host.name)),
+      );
+    }, MAX_LAB_START_MS);
+    afterAll(() => lab?.close());
+
+    it('installs nothing in check mode', async () => {
+      expect(await play(['--check', '--limit=lb1,web1'])).toMatch(/^\+.*"role": "web"/m);
+      lab.hosts.web1.succeed('test ! -e /etc/reeve');
+    });
+
+    it('sets up the site, and changes nothing in a second run', async () => {
+      await play();
+      expect((await play()).match(/^changed: .*/gm)).toBeNull();
+      expect((await play(['--check', '--limit=lb1,web1'])).match(/^changed: .*/gm)).toBeNull();
+      lab.hosts.lb2.succeed('getent hosts web1');
+      await expectWholeSite(80);
+    });
+
+    it('changes a tag, a handler, the port and the key, and removes a recipe, without leaving the cluster', async () => {
+      const { lb2, web1 } = lab.hosts;
+      web1.succeed('touch /etc/reeve/scripts/mine');
+      // The remaining runs save the time for the package.
+      site.reeve_package = '';
+      site.reeve_key = KEYS[1];
+      web = webVariables('new');
+      balancer = {
+        reeve_config: { http_addr: '127.0.0.1:7471' },
+        reeve_recipes: { haproxy: { set: { backend: 'app', port: 8080 } } },
+      };
+      await play();
+      lb2.succeed('curl -s 127.0.0.1:7471; reeve event deploy');
+      await web1.until('the new handler runs', () => web1.run('test -e /run/deployed').code === 0);
+      expect(web1.succeed('ls /etc/reeve/scripts')).toBe('mine\nnew.sh\n');
+      expect(lb2.succeed('reeve members').match(/version=new/g)).toHaveLength(3);
+      expect(lb2.succeed('cat /etc/hosts; ls /etc/reeve')).not.toMatch(/web1|hosts\.json/);
+      for (const host of Object.values(lab.hosts)) {
+        const journal = host.succeed('journalctl');
+        expect(journal).toContain('EventMemberJoin');
+        expect(
+          [...KEYS, 'EventMemberFailed', 'EventMemberLeave'].filter((text) => journal.includes(text)),
+        ).toEqual([]);
+      }
+      await web1.reboot();
+      await expectWholeSite(8080);
+    });
+
+    it('changes the key without an absent seed only by force, and brings that host back', async () => {
+      off = lab.hosts.web3;
+      await off.powerOff();
+      site.reeve_key = KEYS[2];
+      expect(await play(['--limit=web1'], 2)).toContain('web3 is absent');
+      await play(['--limit=web1', '-e', 'reeve_key_force=true']);
+      await off.powerOn();
+      off = undefined;
+      await play(['--limit=web3']);
+      await expectWholeSite(8080);
+    });
+
+    it('does not install an invalid configuration', async () => {
+      web = webVariables('new', { log_levle: 'info' });
+      expect(await play(['--limit=web1'], 2)).toContain('failed to validate');
+      lab.hosts.web1.succeed('reeve config check');
+    });
+  },
+);
