@@ -155,16 +155,7 @@ export const command = defineCommand({
     await warnOfNewHostName(plan, context);
     const isCarriedOut = flags.now && !flags['dry-run'];
     const { out } = context;
-    if (format === 'json') out.line(addRecord(report));
-    else if (flags['dry-run']) out.line([planText(report), ...keptLines(report)].join('\n'));
-    else
-      out.line(
-        [
-          addText(report),
-          ...keptLines(report),
-          ...(isCarriedOut ? [] : nextLines(report, context.program)),
-        ].join('\n'),
-      );
+    out.line(format === 'json' ? addRecord(report) : reportText(report, flags, context.program));
     if (isCarriedOut) {
       const { command: ran, agents } = await applyStep(report.next, context, {
         written,
@@ -178,6 +169,11 @@ export const command = defineCommand({
 });
 
 type Flags = FlagValues<typeof FLAGS>;
+
+function reportText(report: AddReport, flags: Flags, program: string): string {
+  const next = flags.now || flags['dry-run'] ? [] : nextLines(report, program);
+  return [flags['dry-run'] ? planText(report) : addText(report), ...keptLines(report), ...next].join('\n');
+}
 
 /** Fails unless the recipe that `-now` has loaded does its work. */
 async function confirmWorking(

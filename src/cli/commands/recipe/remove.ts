@@ -92,16 +92,8 @@ export const command = defineCommand({
     if (ran !== undefined && flags.clean) await clean(spec, context);
     const next = isCarriedOut ? undefined : commandAfter(plan.files, step);
     if (format === 'json') {
-      out.line(
-        goJson({
-          name,
-          changed: true,
-          removed: flags['dry-run'] ? [] : plan.files,
-          target,
-          remains,
-          next: next ?? null,
-        }),
-      );
+      const removed = flags['dry-run'] ? [] : plan.files;
+      out.line(goJson({ name, changed: true, removed, target, remains, next: next ?? null }));
       return EXIT.ok;
     }
     out.line(
