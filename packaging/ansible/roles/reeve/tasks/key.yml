@@ -9,6 +9,8 @@
   changed_when: false
   check_mode: false
   ignore_unreachable: true
+  # Otherwise run_once ends the play at an unreachable host.
+  ignore_errors: true
 
 - name: Change the key of the running cluster
   when: reeve_agents | length > 0

@@ -8,6 +8,8 @@
   changed_when: false
   failed_when: false
   ignore_unreachable: true
+  # Otherwise run_once ends the play at an unreachable host.
+  ignore_errors: true
 
 - name: Check that the host sees its seeds
   vars:
