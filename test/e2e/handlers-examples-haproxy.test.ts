@@ -16,6 +16,7 @@ import { describeWithHaproxy, HAPROXY_BIN } from '../support/interop.ts';
 import { clusterFacts } from '../support/member.ts';
 import { until } from '../support/until.ts';
 import { member } from '../unit/events/samples.ts';
+import { fakeView } from '../unit/handlers/core/fake-view.ts';
 
 const example = fileURLToPath(new URL('../../handlers-examples/scripts/haproxy/', import.meta.url));
 
@@ -274,6 +275,7 @@ function startRunner(template: string, haproxy: ChildProcess): HandlerRunner {
       self: () => ({ name: 'balancer', tags: new Map() }),
       clock: SYSTEM_CLOCK,
       random: systemRandom(),
+      view: fakeView(),
       facts: () => clusterFacts([], { nobodyToJoin: true }),
       respond: () => {},
       log: (level, text) => {

@@ -11,6 +11,7 @@ import { RunHistory } from '../../src/system/scripts/history.ts';
 import { plainOutcome, type RunOutcome } from '../../src/system/scripts/outcome.ts';
 import { clusterFacts } from '../support/member.ts';
 import { member } from '../unit/events/samples.ts';
+import { fakeView } from '../unit/handlers/core/fake-view.ts';
 import { supervised } from '../unit/handlers/harness.ts';
 
 /** One step of a history: the cluster changes, and the event about it may be lost; time goes on; runs end well or not. */
@@ -139,6 +140,7 @@ class World {
     const context: HandlerContext = {
       clock: SYSTEM_CLOCK,
       random: systemRandom(),
+      view: fakeView(),
       self: () => ({ name: 'me', tags: new Map() }),
       facts: () => clusterFacts([...this.table.values()], { nobodyToJoin: true }),
       respond: () => undefined,

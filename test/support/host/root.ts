@@ -1,3 +1,5 @@
+import { has } from '../machine.ts';
+
 /**
  * The condition for `runIf` of a test that needs root. For other users, it prints why the test is skipped.
  * @param action what the test does that only root can do
