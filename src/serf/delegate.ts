@@ -184,7 +184,9 @@ export class SerfDelegate implements SwimDelegate {
     if (isBack) spreadEventClock(now, this.#context, decoded.eventLTime);
     this.#parts.remembered.reconcile(now, decoded, left, joining && from.isAsked);
     this.#parts.roster.merge(now, decoded, suspects);
-    this.#parts.roster.review(now, [...decoded.leftMembers, ...left]);
+    // A peer that has missed a leave intent lists the member as failed despite the tombstone, and expects it back.
+    const pruned = left.filter((name) => !decoded.statusLTimes.has(name));
+    this.#parts.roster.review(now, [...decoded.leftMembers, ...pruned]);
     if (decoded.settings) this.#context.effects.settingsAnnounced?.(decoded.settings);
   }
 

@@ -29,6 +29,10 @@ describe('whole agents with all features in a simulated cluster', () => {
     expect((await tryAgents(seed, { workloads: Object.values(others) })).violation).toBeUndefined();
   });
 
+  it('agree on a member whose leave intent was lost, although its SWIM leave arrived', async () => {
+    expect((await tryAgents(813)).violation).toBeUndefined();
+  });
+
   it('behave identically in two runs of one seed', async () => {
     expect(await tryAgents(12)).toEqual(await tryAgents(12));
   });
