@@ -21,7 +21,13 @@ export interface ConflictParts {
   readonly evict: (now: Millis, reason: string) => void;
 }
 
-type ConflictContext = Pick<SerfContext, 'config' | 'self' | 'swim' | 'log' | 'onFinding' | 'isStaying'>;
+type ConflictContext = Pick<
+  SerfContext,
+  'config' | 'self' | 'swim' | 'log' | 'onFinding' | 'isStaying' | 'deadlines'
+>;
+
+/** Both nodes vote at about the same time, so a rival that has lost its own vote has exited after this delay. */
+const FINAL_VOTE_DELAY_MS = 1_000;
 
 /** Resolves a name conflict by a vote of the other members (serf.md 13). One vote runs at a time. */
 export class NameConflict {
@@ -65,7 +71,7 @@ export class NameConflict {
     if (resolve && !this.#voting) this.#vote(now, other.address);
   }
 
-  #vote(now: Millis, claimant: Address): void {
+  #vote(now: Millis, claimant: Address, isFinal = false): void {
     let responses = 0;
     let matching = 0;
     let isThere = false;
@@ -77,8 +83,9 @@ export class NameConflict {
       this.#parts.queries.ask(now, params, (at, answer) => {
         if (answer === undefined) {
           if (hostPort(startedAt) !== hostPort(swim.self.facts.address)) this.#repeat(at, claimant);
-          else if (responses > 0 || isThere) this.#decide(at, matching, responses);
-          else this.#dismiss(claimant);
+          else if (responses === 0 && !isThere) this.#dismiss(claimant);
+          else if (responses === 0 && !isFinal && swim.members.liveCount === 1) this.#breakTie(at, claimant);
+          else this.#decide(at, matching, responses);
           return;
         }
         const member = this.#decodeVote(answer.payload);
@@ -117,11 +124,29 @@ export class NameConflict {
     }
   }
 
-  /** Repeats a vote during which this node moved, because the responses were sent to the former address. */
-  #repeat(now: Millis, claimant: Address): void {
+  /**
+   * Two lone nodes have no voters, so the node whose address sorts first keeps the name. The other node checks again
+   * before it exits, because a rival that runs Serf or an earlier release exits whatever its address is.
+   */
+  #breakTie(now: Millis, claimant: Address): void {
+    const { swim, deadlines } = this.#context;
+    if (hostPort(claimant) < hostPort(swim.self.facts.address)) {
+      deadlines.set('name-conflict', now + FINAL_VOTE_DELAY_MS, (at) => this.#repeat(at, claimant, true));
+      return;
+    }
+    this.#voting = false;
+    this.clearConflict();
+    this.#context.onFinding?.({ type: 'vote', isWon: true, score: '[0 / 0]' });
+    const message = "keeping the name: no other member can vote, and this node's address sorts first";
+    this.#context.log('WARN', message, `${message}; give the node at ${hostPort(claimant)} another name`);
+  }
+
+  /** Repeats a vote after a tie, or after a move of this node, which sends the responses to the former address. */
+  #repeat(now: Millis, claimant: Address, isFinal = false): void {
     const { swim, isStaying } = this.#context;
     this.#voting = false;
-    if (isStaying && hostPort(claimant) !== hostPort(swim.self.facts.address)) this.#vote(now, claimant);
+    if (isStaying && hostPort(claimant) !== hostPort(swim.self.facts.address))
+      this.#vote(now, claimant, isFinal);
     else this.clearConflict();
   }
 

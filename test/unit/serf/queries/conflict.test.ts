@@ -41,7 +41,7 @@ function vote(isThere = true) {
     pinged.push(`${name} ${hostPort(to)}`);
     if (isThere) answered(0);
   };
-  const on = bench({ port: { contact } });
+  const on = bench({ port: { contact, members: { liveCount: 2 } } });
   const sinks: AnswerSink[] = [];
   const asked: QueryParams[] = [];
   const evictions: string[] = [];
@@ -167,5 +167,34 @@ describe('a node that listens on all addresses of its host', () => {
     world.run(60_000);
     expect(node.texts().join()).toContain('conflicts with another node at 127.0.0.2:7946');
     expect(node.evictions).toEqual([]);
+  });
+});
+
+describe('two lone nodes with one name', () => {
+  function meet(joiner: number, seed: number) {
+    const world = new World(1);
+    const nodes = [addSerf(world, 'twin', 1), addSerf(world, 'twin', 2)] as const;
+    nodes[joiner]!.join(nodes[seed]!);
+    return { world, nodes };
+  }
+
+  it.each([
+    [0, 1],
+    [1, 0],
+  ])('exactly one exits if node %i joins node %i', (joiner, seed) => {
+    const { world, nodes } = meet(joiner, seed);
+    world.run(10_000);
+    expect(nodes.map(({ serf }) => serf.state)).toEqual(['alive', 'shutdown']);
+    world.run(60_000);
+    expect(nodes[0].evictions).toEqual([]);
+  });
+
+  it('the loser stays if its rival exits after the vote, as Serf does', () => {
+    const { world, nodes } = meet(0, 1);
+    const hasVoted = () => nodes[0].texts().join().includes('keeping the name');
+    for (let ms = 0; ms < 10_000 && !hasVoted(); ms += 100) world.run(100);
+    world.kill(nodes[0].address);
+    world.run(60_000);
+    expect(nodes[1].serf.state).toBe('alive');
   });
 });
