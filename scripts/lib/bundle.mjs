@@ -123,12 +123,15 @@ function cutUp(partOf, outputs) {
   }
 }
 
+/** Matches any `import()` but the fallback in src/handlers/kinds/module.ts, which runs only without a launcher. */
+const DYNAMIC_IMPORT = /(?<![\w$.]|\blauncher\d*\([\w.]+\):)import\([^)]*\)/;
+
 /**
  * Wraps a chunk in a function that `bin/launch.ts` calls. The function loads the chunk's imports and returns its
  * exports. Imports are bound once, so they are as fast as local variables. As a result, an exported variable must never
  * be reassigned (`test/tidy` checks this rule). The launcher's helpers have names that no source file uses.
  */
-async function linked(text, nameOf) {
+export async function linked(text, nameOf) {
   const bound = text
     .replace(/import(?:(\{[^{}]*\})from)?"\.\.?\/([\w-]+)\.js";/g, (_, names, chunk) =>
       names === undefined
@@ -139,11 +142,17 @@ async function linked(text, nameOf) {
       /\bimport\("\.\.?\/([\w-]+)\.js"\)/g,
       (_, chunk) => `Promise.resolve("${nameOf(chunk)}").then($load)`,
     )
+    .replace(/\bimport\(("node:[\w/]+")\)/g, (_, module) => `Promise.resolve(${module}).then(require)`)
     .replace(/export\{([^{}]*)\};(?=\s*\/\/# sourceMappingURL=\S*\s*$)/, (_, names) => {
       const given = names.split(',').map((name) => name.replace(/^(\S+) as (\S+)$/, '$2:$1'));
       // V8 stores an object without a prototype as a dictionary, instead of creating a hidden class for each property.
       return `$give({__proto__:null,${given}});`;
     });
+  const [call] = DYNAMIC_IMPORT.exec(bound) ?? [];
+  if (call !== undefined)
+    throw new Error(
+      `Cannot link ${call}: code from a V8 code cache cannot call import(), so it would fail at run time. Use a static import.`,
+    );
   const { code, map } = await transform(bound, {
     format: 'cjs',
     platform: 'node',
