@@ -17,7 +17,7 @@ const ANTI_ENTROPY_MS = 75_000;
 
 /** What a real agent logs of members that are stopped, dark or dead, whoever else is in its cluster. */
 const EXPECTED =
-  /Refuting a suspect message|Was able to connect to [sr]4 but other probes failed|(Failed fallback (TCP )?ping|Push\/Pull with \S+ failed|Failed to send \S+).*(timeout|no route to host|refused|reset)/;
+  /This agent was stalled|Refuting a suspect message|Was able to connect to [sr]4 but other probes failed|(Failed fallback (TCP )?ping|Push\/Pull with \S+ failed|Failed to send \S+).*(timeout|no route to host|refused|reset)/;
 
 let net: HostNetwork | undefined;
 afterAll(async () => {

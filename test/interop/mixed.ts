@@ -207,11 +207,11 @@ export async function leave(daemon: Daemon): Promise<number | null> {
   return daemon.gone;
 }
 
-/** Warnings and errors of an agent's log, without the dates. */
+/** Warnings and errors of an agent's log, without the dates. Omits stalls, which a busy test machine causes. */
 export function complaints(daemon: Daemon): string[] {
   return daemon
     .logs()
     .split('\n')
-    .filter((line) => /\[(WARN|ERR)\]/.test(line))
+    .filter((line) => /\[(WARN|ERR)\]/.test(line) && !line.includes('This agent was stalled'))
     .map((line) => line.replace(/^.*?(?=\[)/, ''));
 }

@@ -10,6 +10,10 @@ import { FEATURE, protocolMax } from '../members/versions.ts';
 import { encodeIndirectPing, encodePing, encodeSuspect } from '../messages/messages.ts';
 import type { Sender } from '../sender.ts';
 import { type AckTable, pingFor } from './pings.ts';
+
+/** A stall of this length is logged. Shorter stalls are common on a busy host, and appear only in the history. */
+const LONG_STALL_MS = 2_000;
+
 export interface ProberParts {
   readonly membership: Membership;
   readonly acks: AckTable;
@@ -224,9 +228,19 @@ export class Prober {
    * nack does (memberlist.md 4.3).
    */
   lagged(now: Millis, lateMs: Millis): void {
-    const { config, counters, awareness, onFinding } = this.#context;
+    const { config, counters, awareness, onFinding, trace } = this.#context;
     counters.metrics?.sample('reeve.late', lateMs);
     awareness.late(now, lateMs);
+    if (lateMs >= LONG_STALL_MS)
+      trace?.note({
+        level: 'WARN',
+        source: 'agent',
+        message: 'This agent was stalled',
+        text:
+          `This agent was stalled for ${(lateMs / 1_000).toFixed(1)}s, so other members may have declared it failed: ` +
+          'check whether the host is overloaded, is swapping or was paused',
+        fields: { stalled_ms: Math.round(lateMs) },
+      });
     if (lateMs <= config.probeIntervalMs) return;
     counters.add('probe:lagged');
     awareness.apply(1);

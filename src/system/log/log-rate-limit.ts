@@ -6,19 +6,13 @@ import type { TraceLevel, TraceRecord } from '../../base/trace.ts';
  * The maximum number of log lines of one kind per time window, by level. The debug levels allow many more lines, but
  * not enough to fill the disk.
  */
-const LINES_PER_WINDOW = { TRACE: 1000, DEBUG: 1000, INFO: 100, WARN: 20, ERR: 20 } as const;
+const LINES_PER_WINDOW = { TRACE: 1000, DEBUG: 1000, INFO: 1000, WARN: 20, ERR: 20 } as const;
 const WINDOW_MS = 10_000;
 /**
  * The burst limit for INFO lines. The limit is high enough to log every member event when a large cluster
  * joins at once.
  */
 const INFO_BURST = 10_000;
-const INFO_PER_WINDOW = 1_000;
-/**
- * The log message for a new client connection. The message is rate-limited because any local user can trigger
- * the message by connecting, regardless of permissions.
- */
-const VISIT = 'Accepted client';
 
 interface Kind {
   readonly record: TraceRecord;
@@ -35,12 +29,10 @@ interface Kind {
 
 /**
  * Rate-limits the log, so that hostile or broken peers cannot fill the disk. Each kind of warning has its own limit.
- * Lines about client connections also have a limit. Lines beyond a limit are counted instead of written. Member events
- * (INFO) have a much higher limit.
+ * Lines beyond a limit are counted instead of written. Member events (INFO) have a much higher limit.
  */
 export class LogRateLimiter {
-  readonly #kinds: Readonly<Record<TraceLevel | 'news', Map<string, Kind>>> = {
-    news: new Map(),
+  readonly #kinds: Readonly<Record<TraceLevel, Map<string, Kind>>> = {
     TRACE: new Map(),
     DEBUG: new Map(),
     INFO: new Map(),
@@ -53,15 +45,14 @@ export class LogRateLimiter {
   /** True when the record should be written. */
   admits(now: Millis, record: TraceRecord): boolean {
     const { level, source, message, text } = record;
-    const isInfo = level === 'INFO' && !message.startsWith(VISIT);
     // Group records by `message`. The exception is a record without `text`. The `message` of such a record
     // contains variable details, so the record is grouped by source.
     const key = text === undefined ? source : message;
-    const kinds = this.#kinds[isInfo ? 'news' : level];
+    const kinds = this.#kinds[level];
     let kind = kinds.get(key);
     if (kind === undefined) {
-      const perWindow = isInfo ? INFO_PER_WINDOW : LINES_PER_WINDOW[level];
-      const limit = isInfo ? INFO_BURST : perWindow;
+      const perWindow = LINES_PER_WINDOW[level];
+      const limit = level === 'INFO' ? INFO_BURST : perWindow;
       kind = { record, limit, perWindow, since: now, lines: 0, suppressed: 0 };
       kinds.set(key, kind);
     }

@@ -1,7 +1,9 @@
 import { describe, expect, it } from 'vitest';
+import { World } from '../../../src/sim/world/world.ts';
 import type { SwimConfig } from '../../../src/swim/config.ts';
 import { encodeSuspect, MessageType } from '../../../src/swim/messages/messages.ts';
 import { aliveOf, type LoneSwim, loneSwim, STILL } from '../../support/machines/lone-swim.ts';
+import { addSerf } from '../../support/machines/serf-node.ts';
 
 /** A node with four peers whose own announcements have all been sent. */
 function settled(config: Partial<SwimConfig>): LoneSwim {
@@ -85,4 +87,13 @@ describe('a starved node', () => {
     expect(suspectedFor(60_000)).toBeGreaterThanOrEqual(23_000);
     expect(suspectedFor(60_000)).toBeLessThanOrEqual(24_100);
   });
+});
+
+it('logs a long stall, but not a short stall', () => {
+  const node = addSerf(new World(1), 'a', 1);
+  node.serf.lagged(0, 1_500);
+  node.serf.lagged(0, 8_000);
+  expect(node.texts().filter((text) => text.includes('stalled'))).toEqual([
+    expect.stringContaining('stalled for 8.0s'),
+  ]);
 });

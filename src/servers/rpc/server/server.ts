@@ -179,7 +179,7 @@ export class RpcServer {
       socket.destroy();
       return;
     }
-    this.#options.log('INFO', `agent.ipc: Accepted client: ${name}`);
+    this.#options.log('DEBUG', `agent.ipc: Accepted client: ${name}`);
     let found: Promise<number | undefined> | undefined;
     const user = (): Promise<number | undefined> => {
       found ??= local ? Promise.resolve(process.getuid?.()) : (this.#options.userOf ?? peerUser)(socket);

@@ -37,14 +37,14 @@ describe('LogRateLimiter', () => {
   it('clients that come and go do not fill the disk', () => {
     const flood = new LogRateLimiter();
     const visit = (port: number): TraceRecord => {
-      return { level: 'INFO', source: 'agent.ipc', message: `Accepted client: 127.0.0.1:${port}` };
+      return { level: 'DEBUG', source: 'agent.ipc', message: `Accepted client: 127.0.0.1:${port}` };
     };
     const written = Array.from({ length: 5_000 }, (_, port) => flood.admits(port, visit(port)));
-    expect(written.filter(Boolean)).toHaveLength(100);
+    expect(written.filter(Boolean)).toHaveLength(1_000);
     expect(flood.admits(0, { level: 'INFO', source: 'agent.ipc', message: 'Graceful leave triggered' })).toBe(
       true,
     );
-    expect(flood.takeSuppressed(10_000)).toEqual([{ record: visit(0), count: 4_900 }]);
+    expect(flood.takeSuppressed(10_000)).toEqual([{ record: visit(0), count: 4_000 }]);
   });
 
   it('member events are logged in full until the flood lasts too long', () => {

@@ -293,6 +293,6 @@ describe('connections', () => {
     });
     using client = await RawClient.connect(server.addresses[0] as RpcAddress);
     await client.handshake();
-    expect(logs).toEqual([`[INFO] agent.ipc: Accepted client: ${path}#1`]);
+    expect(logs).toEqual([`[DEBUG] agent.ipc: Accepted client: ${path}#1`]);
   });
 });

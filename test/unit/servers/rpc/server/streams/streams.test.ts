@@ -308,7 +308,7 @@ describe('monitor', () => {
   it('the acceptance of the client itself is in the log', async () => {
     await using rigged = await rig();
     const client = await rigged.client();
-    expect(rigged.logs).toEqual([`[INFO] agent.ipc: Accepted client: 127.0.0.1:${client.socket.localPort}`]);
+    expect(rigged.logs).toEqual([`[DEBUG] agent.ipc: Accepted client: 127.0.0.1:${client.socket.localPort}`]);
   });
 
   it.each([
