@@ -80,7 +80,9 @@ describe.runIf(canRunLab(WHAT) && hasCommit(RELEASE, WHAT))(
 
     it('turns the sandbox off and on without a lost request or a membership event', async () => {
       const before = files();
-      expect(await lb.succeedAsync('reeve sandbox off')).toContain('The sandbox is off.');
+      expect(await lb.succeedAsync('reeve sandbox off 2>&1')).toMatch(
+        /duties, the restart moves.*The sandbox is off\./s,
+      );
       expect(lb.succeed(`find ${DROP_INS} -name '*.conf'`)).toBe('');
       expect(probe()).toBe('open');
       await untilRecipesWork();

@@ -24,7 +24,7 @@ export const command = defineCommand({
   ],
   describe: [
     "Shows or switches the systemd sandbox of reeve.service, which is off on a new installation. In the sandbox, the agent and its scripts have no capabilities, and can write only to reeve's directories and to the paths that drop-ins allow.",
-    "Switching needs root. It writes or removes the drop-in 00-sandbox.conf, regenerates the recipes' drop-ins, and restarts a running service as 'restart -service' does: the host stays in the cluster, and its duties may move. If the service does not start, the change is rolled back and the command exits 1. The command names your own drop-ins that restrict the service.",
+    "Switching needs root. It writes or removes the drop-in 00-sandbox.conf, regenerates the recipes' drop-ins, and restarts a running service as 'restart -service' does: the host stays in the cluster, but its duties move to other candidates, which breaks open connections to a virtual IP. If the service does not start, the change is rolled back and the command exits 1. The command names your own drop-ins that restrict the service.",
   ].join('\n\n'),
   builder: {},
   flagsAnywhere: true,
@@ -79,9 +79,12 @@ async function switchSandbox(isOn: boolean, context: CommandContext): Promise<vo
   let result: string | undefined;
   try {
     for (const file of changes) written.push(...(await install({ files: [file] })));
-    if (await needsRestart(isOn, files))
+    if (await needsRestart(isOn, files)) {
+      out.error(
+        'Restarting the service. If this host owns duties, the restart moves them to other candidates, which breaks open connections to a virtual IP.',
+      );
       result = await restartService(context, { undo: written.map(earlierFile) });
-    else if (hasServiceUnit()) await systemctl(['daemon-reload']);
+    } else if (hasServiceUnit()) await systemctl(['daemon-reload']);
   } catch (error) {
     // The restart rolls back a failed start, but not a failed write or the agent's refusal to restart.
     await restoreFiles(written.map(earlierFile));
