@@ -54,7 +54,7 @@ export async function startFeatures(
     return feature;
   };
   // Create these features before the node starts, because their tags must be in the node's first announcement.
-  const maintenance = add(maintenanceFeature(startup));
+  const maintenance = add(maintenanceFeature(startup, (): string | undefined => target.drainingRun()));
   const duties = add(new DutyManager(startup));
   const services = add(new HostServices(startup));
   const checks = add(services.checks);

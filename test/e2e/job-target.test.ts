@@ -28,6 +28,11 @@ const JOBS = {
   hang: { run: 'echo started; sleep 600', timeout: '500ms' },
   // The script waits until the test creates the file that the first argument names.
   gated: { run: 'echo $$ >> "$1.pids"; until [ -e "$1" ]; do sleep 0.05; done', timeout: '1m' },
+  drained: {
+    run: 'echo $$ >> "$1.pids"; until [ -e "$1" ]; do sleep 0.05; done; exit 1',
+    drain: true,
+    drain_wait: '0s',
+  },
   timed: { run: 'echo $$ >> "$1.pids"; until [ -e "$1" ]; do sleep 0.05; done', timeout: '4s' },
   upgrade: { run: `env -u REEVE_JOB_ID ${REEVE} restart -rpc-addr=${WEB_IP}:7373; exit $?` },
   reboot: { run: `echo booted >> ${path('reboots')}`, reboot: true },
@@ -110,6 +115,21 @@ describe('a job on its target', () => {
   it('succeeds with a note if its command does not use the arguments', async () => {
     const { code, stdout, stderr } = await ops.cli(['job', 'run', 'fixed', 'v42']);
     expect([code, stdout + stderr]).toEqual([0, expect.stringContaining('web: the arguments were not used')]);
+  });
+
+  it("makes status suggest 'maint off' only after the run has left the host drained", async () => {
+    const gate = path('drain');
+    const id = await detach('drained', gate);
+    await until('the script', () => pidsOf(gate)[0]);
+    for (const words of [['status'], ['why', 'web']]) {
+      const { stdout } = await web.cli(words);
+      expect(stdout).toContain(`reeve job status ${id}`);
+      expect(stdout).not.toContain('maint off');
+    }
+    writeFileSync(gate, '');
+    await resultOf(id);
+    expect((await web.cli(['status'])).stdout).toContain('maint off');
+    await web.cli(['maint', 'off']);
   });
 
   it('is terminated after its timeout', async () => {

@@ -25,8 +25,12 @@ const TAG_OWNER = "by this node's maintenance mode: see 'reeve maint'";
 /**
  * Creates the maintenance feature. Call this before the node starts, so that the node's first announcement includes the
  * maintenance tag.
+ * @param drainingRun returns the ID of an unfinished run that has drained this host
  */
-export function maintenanceFeature(host: StartupHost<MaintenanceConfig>) {
+export function maintenanceFeature(
+  host: StartupHost<MaintenanceConfig>,
+  drainingRun: () => string | undefined,
+) {
   const { nodeName, clock, stores, log, history, tags } = host;
   const maintenance = new Maintenance({
     node: nodeName,
@@ -53,17 +57,19 @@ export function maintenanceFeature(host: StartupHost<MaintenanceConfig>) {
           maintenance.set(request, diskWaitMs),
         ),
     },
-    problems: () => maintenanceProblems(maintenance.record),
+    problems: () => maintenanceProblems(maintenance.record, drainingRun()),
     stop: () => maintenance.close(),
   } satisfies Feature<MaintenanceConfig>;
   return { ...feature, mode: maintenance };
 }
 
-export function maintenanceProblems({ on, by, reason }: MaintRecord): readonly HealthProblem[] {
+export function maintenanceProblems({ on, by, reason }: MaintRecord, run?: string): readonly HealthProblem[] {
   const text = `this node is in maintenance mode, started by ${by}${reason ? `: ${reason}` : ''}`;
-  return on
-    ? [{ what: 'maint', severity: 'warning', text, next: "'reeve maint off' turns maintenance mode off" }]
-    : [];
+  const next =
+    run === undefined
+      ? "'reeve maint off' turns maintenance mode off"
+      : `wait for the run to finish; 'reeve job status ${run}' shows its progress`;
+  return on ? [{ what: 'maint', severity: 'warning', text, next }] : [];
 }
 
 /** Handles another member's maintenance request, if `remote_maint` allows it. Never rejects. */

@@ -236,10 +236,16 @@ function explainService(facts: WhyContext, member: KnownMember): PartialExplanat
   if (why === 'maintenance') {
     const since = sinceOf(facts, MAINT_TAG);
     const isFailing = member.tags.get(HEALTH_TAG) === 'failing';
+    // The tag does not show whether the run is still working on the host, or has failed there.
+    const run = /^run ([\w-]+) .*\(reeve job\)$/.exec(member.tags.get(MAINT_TAG) ?? '')?.[1];
+    const back =
+      run === undefined
+        ? `To return ${node} to service: ${there}run reeve maint off`
+        : `${node} returns to service when its job succeeds. For the progress and the next steps: reeve job status ${run}`;
     return {
       verdict: `${node} is alive, but out of service: it is in maintenance mode.`,
       sentences: [`In maintenance${since}: ${member.tags.get(MAINT_TAG)}.`, ...(isFailing ? [failing] : [])],
-      next: [...(isFailing ? [checks] : []), `To return ${node} to service: ${there}run reeve maint off`],
+      next: [...(isFailing ? [checks] : []), back],
     };
   }
   if (why === 'failing')

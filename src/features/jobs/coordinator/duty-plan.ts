@@ -1,7 +1,7 @@
 import { type DutyAvailability, dutyStatusesOf } from '../../../api/duties.ts';
 import { listed } from '../../../base/format.ts';
 import { plural } from '../../../base/text.ts';
-import { MIN_PROTECTED_VOTERS, protectionOf } from '../core/coordinator/duty-guard.ts';
+import { lostMajority, MIN_PROTECTED_VOTERS, protectionOf } from '../core/coordinator/duty-guard.ts';
 import type { ClusterParts } from '../core/coordinator/parts.ts';
 import type { ProtectedDuty } from '../core/messages.ts';
 import type { CoordinatorHost } from './host.ts';
@@ -16,7 +16,7 @@ type Cluster = Pick<ClusterParts, 'member'>;
 export interface DutyPlan {
   /** Absent if the run affects no duty. */
   readonly duties?: readonly ProtectedDuty[];
-  /** Describes the duties that the run cannot protect. */
+  /** Describes the duties that the run cannot protect, and the missing voters that will stop it. */
   readonly warnings: readonly string[];
 }
 
@@ -54,10 +54,25 @@ export async function planDuties(
       risk === undefined ? [] : [`The duty '${duty.name}' ${risk}.`],
     ),
   );
+  warnings.unshift(...duties.flatMap((duty) => missingVoters(duty, rebooted, cluster) ?? []));
   const omitted = warnings.splice(MAX_WARNINGS).length;
   if (omitted > 0)
     warnings.push(`Omitted ${plural(omitted, 'more warning')} about duties; see 'reeve duty'.`);
   return { duties: duties.slice(0, MAX_STORED_DUTIES).map((duty) => protectionOf(duty)), warnings };
+}
+
+function missingVoters(
+  duty: DutyAvailability,
+  rebooted: readonly string[],
+  { member }: Cluster,
+): string | undefined {
+  const isMissing = (voter: string): boolean =>
+    duty.report?.not_voting.includes(voter) === true || member(voter)?.status !== 'alive';
+  const obstacle = rebooted.map((node) => lostMajority(node, protectionOf(duty), isMissing)).find(Boolean);
+  return (
+    obstacle &&
+    `Unless the missing voters return or -min-healthy=0 is set, the run will stop: ${obstacle}. See 'reeve duty'.`
+  );
 }
 
 function candidateRisk(

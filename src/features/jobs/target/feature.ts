@@ -101,6 +101,7 @@ export function targetFeature(
     },
     declared: (): DeclaredJob[] => config().jobs.map(declaredJob),
     runs: (): RunSummary[] => target.runs(),
+    drainingRun: (): string | undefined => target.drainingRun(),
     /** True while the script of this run is running as a child of the agent. */
     isRunning: (id: string): boolean => target.runningScripts().some((run) => run.id === id),
   };

@@ -126,15 +126,24 @@ export class DutyGuard {
   }
 
   #voterObstacle(node: string, { name, voters }: ProtectedDuty): string | undefined {
-    if (voters.length < MIN_PROTECTED_VOTERS || !voters.includes(node) || !this.#reboots(node))
-      return undefined;
+    if (!this.#reboots(node)) return undefined;
     const notVoting = this.#current.get(name)?.report?.not_voting ?? [];
     const isMissing = (voter: string): boolean =>
       notVoting.includes(voter) || !this.#isAlive(voter) || (this.#busy.has(voter) && this.#reboots(voter));
-    const missing = voters.filter((voter) => voter !== node && isMissing(voter));
-    if (voters.length - missing.length - 1 >= majorityOf(voters)) return undefined;
-    return `rebooting ${node} would leave the duty '${name}' without a majority of its ${voters.length} voters (unavailable: ${listed(missing)})`;
+    return lostMajority(node, { name, voters }, isMissing);
   }
+}
+
+/** Describes how a reboot of the member would cost the duty its majority. Returns undefined if it would not. */
+export function lostMajority(
+  node: string,
+  { name, voters }: Pick<ProtectedDuty, 'name' | 'voters'>,
+  isMissing: (voter: string) => boolean,
+): string | undefined {
+  if (voters.length < MIN_PROTECTED_VOTERS || !voters.includes(node)) return undefined;
+  const missing = voters.filter((voter) => voter !== node && isMissing(voter));
+  if (voters.length - missing.length - 1 >= majorityOf(voters)) return undefined;
+  return `rebooting ${node} would leave the duty '${name}' without a majority of its ${voters.length} voters (unavailable: ${listed(missing)})`;
 }
 
 /** The reported voters replace the known voters, because an operator may have replaced a dead voter since. */

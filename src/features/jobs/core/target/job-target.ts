@@ -181,6 +181,13 @@ export class JobTarget {
       .sort((a, b) => (a.id < b.id ? 1 : -1));
   }
 
+  /** Returns the ID of the run that has drained this host and has not finished here. */
+  drainingRun(): string | undefined {
+    return [...this.#executions.values()].find(({ request: { id, job } }) =>
+      this.#parts.drain.isDrainedFor(id, job),
+    )?.request.id;
+  }
+
   /** Returns the runs whose scripts are running or about to start, except for scripts that outlive the agent. */
   runningScripts(): readonly { readonly id: string; readonly job: string }[] {
     return [...this.#executions.values()]

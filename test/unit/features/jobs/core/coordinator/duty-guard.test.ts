@@ -128,6 +128,20 @@ describe('a run that affects a duty', () => {
     expect(plan.warnings.join()).toMatch(warning);
   });
 
+  it.each([
+    [voters([...webs(2), 'gone']), /will stop: rebooting web1 .*unavailable: gone/],
+    [voters(webs(3), ['web3']), /will stop: rebooting web1 .*unavailable: web3/],
+    [voters([...webs(4), 'gone']), /^$/],
+  ])('names a missing voter only if it will stop the run (%#)', async (report, warning) => {
+    const rig = new Rig(webs(4), {}, { reboot: true });
+    const plan = await planDuties(
+      webs(2),
+      { member: (name) => (name === 'gone' ? undefined : rig.host(name).view) },
+      { duties: async () => [vip(webs(2), report)] },
+    );
+    expect(plan.warnings.join()).toMatch(warning);
+  });
+
   it('counts a stopped member as a candidate', async () => {
     const rig = new Rig(webs(1), {}, { drain: true });
     const stopped: Partial<MemberInfo> = { name: 'b', status: 'left', tags: new Map([['duties', 'vip']]) };
