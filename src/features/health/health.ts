@@ -22,7 +22,8 @@ export interface HealthSources
 
 const NETWORK_STEPS = {
   address: "check the interface with 'ip address', and read the network manager's log",
-  peers: "check the routes with 'ip route', and that firewalls allow UDP and TCP on the gossip port",
+  peers:
+    "run 'reeve why' to see whether the other agents are running; if they are, check the routes with 'ip route', and that firewalls allow UDP and TCP on the gossip port",
 } as const;
 
 /** The display order of these kinds of problem. Kinds that are not listed come first. */

@@ -9,7 +9,7 @@ import type { NetworkMonitor } from '../health/network-monitor.ts';
 import type { FeatureHost } from '../host/host.ts';
 import type { Renderers } from '../render/feature.ts';
 import type { WhyConfig } from './operations.ts';
-import { examineMember, explainMember } from './operations.ts';
+import { examineMember } from './operations.ts';
 
 const MAX_MEMBER_HISTORY = 200;
 
@@ -36,14 +36,14 @@ export function whyFeature(host: FeatureHost<WhyConfig>, sources: Sources) {
         const status = membersWithAbsent(host.cluster).find((one) => one.name === name)?.status ?? null;
         return { node: name, status, ...(await examineMember(host, sources, name)) };
       },
-      member({ name }) {
+      async member({ name }) {
         const { members } = sources.members.list();
         // If a member's name is not valid UTF-8, clients send the name in the form that the member list displays.
         const member =
           members.find((one) => one.name === name) ?? members.find((one) => soundText(one.name) === name);
         if (member === undefined) throw new CodedError('ERR_MEMBER_UNKNOWN', `no member is called '${name}'`);
         const history = journal.entries({ node: (one) => one === member.name, limit: MAX_MEMBER_HISTORY });
-        return { member, why: explainMember(host, sources, member.name), history };
+        return { member, why: await examineMember(host, sources, member.name), history };
       },
     },
   } satisfies Feature;

@@ -18,6 +18,8 @@ import { explain, lastConflictOf } from './why.ts';
 
 /** Timeout for probing the port of a member that has failed or left. The timeout is short because a user is waiting. */
 const ANSWER_MS = 500;
+/** How many peers a node that receives no gossip probes before it blames its own network. */
+const MAX_PROBED_PEERS = 3;
 
 export interface WhyConfig {
   readonly values: { readonly disable_coordinates: boolean };
@@ -30,7 +32,10 @@ type Parts = {
 };
 type Host = Pick<FeatureHost<WhyConfig>, 'cluster' | 'history' | 'services' | 'config' | 'now'>;
 
-type PortProbes = Pick<WhyFacts, 'port' | 'rivalPort'>;
+interface PortProbes extends Pick<WhyFacts, 'port' | 'rivalPort'> {
+  /** True if the probes show that no gossip arrives because other agents are down, not because of this host's network. */
+  readonly isSilenceExplained?: boolean;
+}
 
 /**
  * Like `explainMember`, but first probes the member's port if the member has failed or left. Also probes the port of
@@ -44,11 +49,20 @@ export async function examineMember(host: Host, parts: Parts, node: string): Pro
     const { host: ip, port } = splitHostPort(address);
     return probePort({ ip, port: Number(port) }, ANSWER_MS);
   };
-  const [port, rivalPort] = await Promise.all([
+  const self = host.cluster.localMember().name;
+  const peers = parts.network.problems().has('peers')
+    ? host.cluster.members().filter(({ name, status }) => name !== self && status !== 'left')
+    : [];
+  const [port, rivalPort, ...peerPorts] = await Promise.all([
     ask(isGone ? addressOf(member) : undefined),
     ask(lastConflictOf(node, host.history.journal, host.now())?.address),
+    ...peers.slice(0, MAX_PROBED_PEERS).map((peer) => ask(addressOf(peer))),
   ]);
-  return explainMember(host, parts, node, { port, rivalPort });
+  // One agent may hang. If several agents accept connections and send nothing, a firewall here is the likelier cause.
+  const isDown = (answer: WhyFacts['port']): boolean =>
+    answer === 'refused' || (answer === 'accepts' && peers.length === 1 && peers[0]?.status === 'failed');
+  const isSilenceExplained = port === 'refused' || peerPorts.every(isDown);
+  return explainMember(host, parts, node, { port, rivalPort, isSilenceExplained });
 }
 
 function addressOf({ addr, port }: Pick<MemberInfo, 'addr' | 'port'>): string {
@@ -100,7 +114,7 @@ function explainStatus(
   { cluster, history, config, now }: Host,
   network: Parts['network'],
   node: string,
-  answers: PortProbes & Pick<WhyFacts, 'hasImpairedServices'>,
+  { isSilenceExplained, ...answers }: PortProbes & Pick<WhyFacts, 'hasImpairedServices'>,
 ): Explanation {
   const hasCoordinates = !config().values.disable_coordinates;
   const own = hasCoordinates ? cluster.coordinate() : undefined;
@@ -122,7 +136,9 @@ function explainStatus(
       rttMs: roundTripMs(member.name),
     })),
     history: history.journal,
-    problems: [...network.problems().values()],
+    problems: [...network.problems()].flatMap(([what, text]) =>
+      what === 'peers' && isSilenceExplained ? [] : text,
+    ),
     keys: cluster.keyEvidence(),
     ...answers,
   });

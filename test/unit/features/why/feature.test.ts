@@ -3,7 +3,7 @@ import { MemberRecords } from '../../../../src/features/health/member-records.ts
 import { whyFeature } from '../../../../src/features/why/feature.ts';
 import { Journal } from '../../../../src/runtime/history/journal.ts';
 
-it('a member whose name is not valid UTF-8 is found by its name in the JSON output', () => {
+it('a member whose name is not valid UTF-8 is found by its name in the JSON output', async () => {
   const journal = new Journal({ entries: 10, ageMs: Number.POSITIVE_INFINITY });
   journal.add({ type: 'join', node: 'caf\udce9' });
   const addr = Uint8Array.of(10, 0, 0, 1);
@@ -27,9 +27,9 @@ it('a member whose name is not valid UTF-8 is found by its name in the JSON outp
   const sources = { network, featureProblems: () => [], members: records, renderers: { reports: () => [] } };
   const { operations } = whyFeature(host as never, sources as never);
   for (const name of ['caf\udce9', 'caf\ufffd']) {
-    const { member, why, history } = operations.member({ name });
+    const { member, why, history } = await operations.member({ name });
     expect([member.name, history.length]).toEqual(['caf\udce9', 1]);
     expect(why.verdict).toContain('caf\udce9');
   }
-  expect(() => operations.member({ name: 'caf' })).toThrow("no member is called 'caf'");
+  await expect(operations.member({ name: 'caf' })).rejects.toThrow("no member is called 'caf'");
 });

@@ -1,13 +1,17 @@
-import { expect, it } from 'vitest';
+import { expect, it, vi } from 'vitest';
+import { whyFeature } from '../../../../src/features/why/feature.ts';
 import { explainMember } from '../../../../src/features/why/operations.ts';
 import { Journal } from '../../../../src/runtime/history/journal.ts';
+import { probePort } from '../../../../src/system/tcp-probe.ts';
 import { member } from '../../../support/member.ts';
+
+vi.mock('../../../../src/system/tcp-probe.ts');
 
 const ADDRESS = { ip: '10.0.0.1', port: 7946 };
 
 /** An agent that knows of a failed member, and could not join another one for this reason. */
 function agent(unjoined: string) {
-  const members = [member('self'), { ...member('web3'), status: 'failed' }];
+  const members = [member('self'), { ...member('web3'), port: 7947, status: 'failed' }];
   return {
     cluster: {
       localMember: () => member('self'),
@@ -54,3 +58,27 @@ it('lists the files that still contain a departed member, and how to update them
   expect(next[0]).toMatch(/reeve handlers approve haproxy$/);
   expect(explainMember(context, parts, 'self').sentences.join()).not.toContain('still lists');
 });
+
+it.each([
+  ['refused', 'the agent is not running', false],
+  ['accepts', 'the agent does not answer', false],
+  ['silent', 'No gossip', true],
+] as const)(
+  'if the port of the only peer is %j, the CLI and the web UI report %j',
+  async (port, verdict, isNetwork) => {
+    vi.mocked(probePort).mockResolvedValue(port);
+    const host = agent('connection refused');
+    host.history.journal.add({ type: 'failed', node: 'web3', by: 'self' });
+    const sources = {
+      featureProblems: () => [],
+      network: { problems: () => new Map([['peers', 'no gossip']]) },
+      renderers: { reports: () => [] },
+      members: { list: () => ({ members: host.cluster.members() }) },
+    };
+    const { operations } = whyFeature(host as never, sources as never);
+    expect((await operations.why({ name: 'web3' })).verdict).toContain(verdict);
+    expect((await operations.member({ name: 'web3' })).why.verdict).toContain(verdict);
+    for (const name of ['web3', 'self'])
+      expect((await operations.why({ name })).next.join().includes('Fix the network')).toBe(isNetwork);
+  },
+);
