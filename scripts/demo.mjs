@@ -99,11 +99,13 @@ function startReeve(stage, name, address, role, more = []) {
   stage.cast.start(name, process.execPath, [AGENT, 'run', ...args, ...more]);
 }
 
-/** Starts the agent of a web server, with a configuration that declares the deploy job. */
+/** Starts the agent of a web server, with a configuration that declares the deploy job and a health check. */
 function startWithJob(stage, name) {
   const config = join(stage.folder, `${name}.json`);
   const deploy = { run: stage.files.deploy, drain: true, drain_wait: '100ms' };
-  writeFileSync(config, JSON.stringify({ state_dir: join(stage.folder, name), jobs: { deploy } }));
+  // The demo runs no real web server, so its check always passes.
+  const checks = { app: { run: 'true', interval: '1s' } };
+  writeFileSync(config, JSON.stringify({ state_dir: join(stage.folder, name), checks, jobs: { deploy } }));
   startReeve(stage, name, ADDRESS[name], 'web', [`-config-file=${config}`]);
 }
 
@@ -210,8 +212,10 @@ async function deploying({ show }) {
   show.command(`reeve job run ${args.join(' ')}`);
   const command = [AGENT, 'job', 'run', `-rpc-addr=${rpc(SEED)}`, ...args];
   const printed = await streamed(process.execPath, command, (line) => show.output(line));
-  await show.expect('each web server deploys while it gets no traffic', 0, () =>
-    /^installed v42$.*: 2 succeeded$/ms.test(printed),
+  await show.expect(
+    'each web server deploys while it gets no traffic',
+    0,
+    () => /^installed v42$.*: 2 succeeded$/ms.test(printed) && !printed.includes('Warning:'),
   );
 }
 

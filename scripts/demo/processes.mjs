@@ -76,14 +76,17 @@ export async function output(program, args) {
   }
 }
 
-/** Runs a program, passes each line of its standard output to `onLine` immediately, and returns that output. */
+/** Runs a program, passes each line of its output to `onLine` immediately, and returns that output. */
 export async function streamed(program, args, onLine) {
-  const child = spawn(program, args, { stdio: ['ignore', 'pipe', 'inherit'], timeout: MAX_STREAMED_MS });
+  const child = spawn(program, args, { stdio: ['ignore', 'pipe', 'pipe'], timeout: MAX_STREAMED_MS });
   const lines = [];
-  for await (const line of createInterface({ input: child.stdout })) {
-    onLine(line);
-    lines.push(line);
-  }
+  const read = async (input) => {
+    for await (const line of createInterface({ input })) {
+      onLine(line);
+      lines.push(line);
+    }
+  };
+  await Promise.all([read(child.stdout), read(child.stderr)]);
   return lines.join('\n');
 }
 
