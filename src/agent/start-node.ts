@@ -12,6 +12,7 @@ import { encodeTags } from '../serf/members/tags.ts';
 import { incarnationAt } from '../swim/members/incarnation.ts';
 import { codeOf } from '../system/errors.ts';
 import { ownerOfPort } from '../system/programs/processes.ts';
+import { busyPortHint } from './busy-port.ts';
 import type { AgentConfig } from './config/config.ts';
 import { readKeyringFile } from './config/files/keyring-file.ts';
 import { readTagsFile } from './config/files/tags-file.ts';
@@ -201,6 +202,5 @@ function bindHint({ bind }: AgentConfig, code: string): string {
   if (code === 'EADDRNOTAVAIL') {
     return `; no network interface of this host has ${bind.ip}: set -bind to an address of this host`;
   }
-  const owner = code === 'EADDRINUSE' ? ownerOfPort(bind, ['tcp', 'udp']) : undefined;
-  return owner === undefined ? '' : ` (by ${owner})`;
+  return code === 'EADDRINUSE' ? busyPortHint(ownerOfPort(bind, ['tcp', 'udp'])) : '';
 }

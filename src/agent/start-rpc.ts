@@ -14,6 +14,7 @@ import {
 import { makePrivateDirectory } from '../system/files/files.ts';
 import { ownerOfPort, userOfPort } from '../system/programs/processes.ts';
 import { sleep } from '../system/timers.ts';
+import { busyPortHint } from './busy-port.ts';
 import { NO_PORT } from './config/validate/address.ts';
 import type { AgentContext } from './process-host.ts';
 
@@ -44,7 +45,7 @@ export async function startRpc(context: AgentContext, backend: RpcBackend): Prom
     });
   } catch (error) {
     const owner = isInUse(error) && tcp && ownerOfPort({ ip: tcp.host, port: tcp.port }, ['tcp']);
-    const by = owner === undefined || owner === false ? '' : ` (by ${owner})`;
+    const by = owner === false ? '' : busyPortHint(owner);
     throw new CodedError('ERR_START_RPC', `Error starting RPC listener: ${messageOf(error)}${by}`, {
       cause: error,
     });

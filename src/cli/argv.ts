@@ -23,10 +23,13 @@ export interface SplitLine {
 
 /**
  * Splits `tokens` into a command's flags and arguments.
- * @param flagsAnywhere true if flags may follow arguments. In Serf's commands, flag parsing stops at the first
- * argument.
+ * @param flagsAnywhere see `Command.flagsAnywhere`
  */
-export function splitLine(tokens: readonly string[], table: FlagTable, flagsAnywhere: boolean): SplitLine {
+export function splitLine(
+  tokens: readonly string[],
+  table: FlagTable,
+  flagsAnywhere: boolean | 'own',
+): SplitLine {
   const given: GivenFlag[] = [];
   const args: string[] = [];
   let pending: string | undefined;
@@ -47,6 +50,8 @@ export function splitLine(tokens: readonly string[], table: FlagTable, flagsAnyw
     } else if (word === '--') {
       isPastFlags = true;
       dashesAt = args.length;
+    } else if (flagsAnywhere === 'own' && args.length > 0 && !Object.hasOwn(table, flagOf(word).name)) {
+      args.push(word);
     } else {
       const { name, value } = flagOf(word);
       const flag = Object.hasOwn(table, name) ? table[name] : undefined;

@@ -21,8 +21,11 @@ export interface Command<F extends FlagTable = FlagTable> {
   readonly builder: F;
   /** Pairs of example arguments and their description. */
   readonly examples: readonly (readonly [line: string, meaning: string])[];
-  /** Whether flags may follow arguments. In Serf's commands, flag parsing stops at the first argument. */
-  readonly flagsAnywhere?: boolean;
+  /**
+   * Whether flags may follow arguments. In Serf's commands, flag parsing stops at the first argument. With `own`, the
+   * command's flags may follow, unless the program is invoked as `serf`; other words with a dash remain arguments.
+   */
+  readonly flagsAnywhere?: boolean | 'own';
   /**
    * Define this function if the command forwards its arguments to another program. An argument such as `-h` or `-v`
    * then belongs to that program. This function rejects arguments that the user meant as flags of the
@@ -32,8 +35,7 @@ export interface Command<F extends FlagTable = FlagTable> {
   /**
    * How to treat unexpected positional arguments. If the value is a function, the arguments cause a usage error, and
    * the function builds the hint for that error. If the value is `ignored`, the arguments are accepted,
-   * because Serf accepts them and scripts may rely on that behaviour. A warning is then printed, but only on
-   * a terminal.
+   * because Serf accepts them and scripts may rely on that behaviour. A warning is then printed.
    */
   readonly stray?: 'ignored' | ((args: readonly string[], program: string) => string);
   /**

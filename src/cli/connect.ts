@@ -25,8 +25,7 @@ export interface Caller {
  */
 export async function connectToAgent(address: string, authKey: string, caller: Caller): Promise<AgentClient> {
   const { env } = caller;
-  // REEVE_ variables override SERF_ variables, which may point to a Serf agent on the same host.
-  const named = firstText(address, env['REEVE_RPC_ADDR'], env['SERF_RPC_ADDR']);
+  const named = namedAddress(address, env);
   const key = firstText(authKey, env['REEVE_RPC_AUTH'], env['SERF_RPC_AUTH']);
   const targets = named === '' ? await defaultTargets(caller) : [parseRpcAddress(named)];
   const { RpcClient: client } = await import('../servers/rpc/client/client.ts');
@@ -47,6 +46,12 @@ export async function connectToAgent(address: string, authKey: string, caller: C
     }
   }
   throw (named === '' ? await closedAgent(env) : undefined) ?? connectFailure(last, nextStep(address, env));
+}
+
+/** Returns the address from the flag or the environment, or an empty string. */
+export function namedAddress(flag: string, env: Environment): string {
+  // REEVE_ variables override SERF_ variables, which may point to a Serf agent on the same host.
+  return firstText(flag, env['REEVE_RPC_ADDR'], env['SERF_RPC_ADDR']);
 }
 
 async function defaultTargets({ env, uid }: Caller): Promise<RpcAddress[]> {

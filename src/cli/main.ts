@@ -1,10 +1,13 @@
 import { basename } from 'node:path';
 import { CodedError, messageOf } from '../base/errors.ts';
+import { parseBool } from '../base/go-values.ts';
 import { hideTokens } from '../base/token-text.ts';
 import { parseFlags, splitLine, yargsArgs } from './argv.ts';
 import { type Command, type CommandContext, EXIT, usageError } from './command.ts';
 import { loadCommand, nameOf } from './commands/index.ts';
+import { FORMAT_FLAGS } from './flags.ts';
 import { HELP_ARGS, misplacedVersion, requestedInfo, VERSION_ARGS } from './info-flags.ts';
+import { givesAdvice, shownWords } from './likely-mistake.ts';
 import type { Output } from './output.ts';
 
 /** Finds the command, parses its flags, runs the command and reports errors. */
@@ -47,13 +50,15 @@ async function dispatch(argv: readonly string[], context: CommandContext): Promi
     if (rest.some((word) => !word.startsWith('-'))) throw misplacedVersion(next);
     return dispatch(['version'], context);
   }
-  const { helpText, unknownCommand } = await import('./program.ts');
+  const { earlyFlag, helpText, unknownCommand } = await import('./program.ts');
   if (HELP_ARGS.includes(next)) {
     context.out.line(helpText(name, context));
     return EXIT.ok;
   }
   context.out.error(
-    next.startsWith('-') ? helpText(name, context) : unknownCommand(name, hideTokens(next), context),
+    next.startsWith('-')
+      ? ((await earlyFlag(name, rest, context)) ?? helpText(name, context))
+      : unknownCommand(name, hideTokens(next), context),
   );
   return EXIT.noCommand;
 }
@@ -65,7 +70,8 @@ async function runCommand(
   context: CommandContext,
 ): Promise<number> {
   const { out } = context;
-  const { builder, flagsAnywhere = false } = command;
+  const { builder, flagsAnywhere: declared = false } = command;
+  const flagsAnywhere = givesAdvice(context) ? declared : declared === true;
   const showHelp = async (): Promise<void> => {
     const { helpText } = await import('./program.ts');
     out.line(helpText(name, context, command));
@@ -83,7 +89,7 @@ async function runCommand(
     if (values === undefined) {
       const { usageErrorIn } = await import('./program.ts');
       const error = usageErrorIn(name, context, command, ready);
-      const mayBeValue = flagsAnywhere && line.args.length > 0 && error.includes('not defined');
+      const mayBeValue = flagsAnywhere === true && line.args.length > 0 && error.includes('not defined');
       throw usageError(mayBeValue ? `${error}; put -- before a value that starts with a dash` : error);
     }
     refuseStray(name, command, line.args, context);
@@ -92,12 +98,24 @@ async function runCommand(
   } catch (error) {
     if (!(error instanceof CodedError) || error.code !== 'ERR_USAGE') throw error;
     out.error(hideTokens(error.message));
-    // Print the full help, as Serf does, except on a terminal, where the help would scroll the error out of view.
-    if (context.screen.interactive || context.screen.showsErrors)
+    // Print the full help, as Serf does, except on a terminal, where the help would scroll the error out of view,
+    // and if the reader of stdout expects JSON.
+    if (
+      context.screen.interactive ||
+      context.screen.showsErrors ||
+      (givesAdvice(context) && asksForJson(args))
+    )
       out.error(`Run '${context.program} ${name} --help' for examples and options.`);
     else await showHelp();
     return EXIT.error;
   }
+}
+
+function asksForJson(args: readonly string[]): boolean {
+  const { given } = splitLine(args, FORMAT_FLAGS, true);
+  return given.some(({ name, value }) =>
+    name === 'json' ? parseBool(value) !== false : name === 'format' && value.startsWith('json'),
+  );
 }
 
 /** Scripts parse the output of these Serf commands. The other commands make changes and may need to print warnings. */
@@ -150,7 +168,10 @@ function refuseStray(
     const instead = stray?.(args, program);
     throw usageError(`${what}, but got: ${args.join(' ')}${instead === undefined ? '' : `; ${instead}`}`);
   }
-  if (screen.showsErrors) out.error(`${what}: ignored ${args.join(' ')}`);
+  if (givesAdvice({ program })) {
+    const hint = name === 'members' ? '; to select members, use -name, -tag or -status' : '';
+    out.error(hideTokens(`Warning: ${what}: ignored ${shownWords(args)}${hint}`));
+  } else if (screen.showsErrors) out.error(`${what}: ignored ${args.join(' ')}`);
 }
 
 /** Formats an internal error as one line with its source location. */

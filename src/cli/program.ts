@@ -1,10 +1,13 @@
 import yargs, { type Argv, type Options } from 'yargs';
 import { messageOf } from '../base/errors.ts';
 import { nearest } from '../base/suggest.ts';
-import { PARSER_CONFIGURATION } from './argv.ts';
+import { hideTokens } from '../base/token-text.ts';
+import { PARSER_CONFIGURATION, splitLine } from './argv.ts';
 import type { Command, CommandContext } from './command.ts';
-import { commandsBelow, GROUPS } from './commands/index.ts';
+import { commandsBelow, GROUPS, loadCommand, nameOf } from './commands/index.ts';
 import type { Flag, FlagTable } from './flags.ts';
+import { COMMAND_GUESSES, FLAG_GUESSES } from './guesses.ts';
+import { givesAdvice, shownWords } from './likely-mistake.ts';
 import { palette } from './style.ts';
 
 /**
@@ -168,7 +171,11 @@ export function usageErrorIn(
   } catch (error) {
     const text = messageOf(error);
     const unknown = /not defined: -(.+)$/.exec(text)?.[1]?.split(', ') ?? [];
-    const near = unknown.flatMap((flag) => nearest(flag, Object.keys(command.builder)) ?? []);
+    const near = unknown.flatMap((flag) => {
+      const known = Object.keys(command.builder);
+      const guess = givesAdvice(context) ? FLAG_GUESSES.get(flag) : undefined;
+      return known.find((each) => each === guess) ?? nearest(flag, known) ?? [];
+    });
     return near.length === 0 ? text : `${text}; did you mean -${near.join(', -')}?`;
   }
   throw new Error(`yargs and its parser interpret these arguments differently: ${args.join(' ')}`);
@@ -177,10 +184,33 @@ export function usageErrorIn(
 export function unknownCommand(group: string, word: string, context: HelpContext): string {
   const path = group === '' ? [] : [group];
   const known = commandsBelow(group).map(([name]) => name);
-  const meant = nearest(word, known);
-  const near = meant === undefined ? '' : `Did you mean '${[context.program, ...path, meant].join(' ')}'? `;
+  const guess = givesAdvice(context) ? COMMAND_GUESSES.get([...path, word].join(' ')) : undefined;
+  const similar = nearest(word, known);
+  const meant = guess ?? (similar && [...path, similar].join(' '));
+  const near = meant === undefined ? '' : `Did you mean '${context.program} ${meant}'? `;
   const list = [context.program, ...path, '--help'].join(' ');
   return `Unknown command '${[...path, word].join(' ')}'. ${near}Run '${list}' for the list of commands.`;
+}
+
+/** Returns the error for flags that precede a command, or undefined if `words` contain no command. */
+export async function earlyFlag(
+  group: string,
+  words: readonly string[],
+  context: HelpContext,
+): Promise<string | undefined> {
+  if (!givesAdvice(context)) return undefined;
+  for (const at of words.keys()) {
+    const line = [...(group === '' ? [] : [group]), ...words.slice(at)];
+    const name = nameOf(line);
+    const command = await loadCommand(name);
+    const flags = words.slice(0, at);
+    if (command === undefined || splitLine(flags, command.builder, true).pending !== undefined) continue;
+    const rest = shownWords([...flags, ...line.slice(name.split(' ').length)]);
+    return hideTokens(
+      `Nothing was done, because flags go after the command: ${context.program} ${name} ${rest}`,
+    );
+  }
+  return undefined;
 }
 
 /** Completions from yargs: commands, flags not yet given, and choices. */

@@ -27,14 +27,17 @@ export function parseEventFilter(text: string): readonly EventFilter[] | Invalid
   return filters;
 }
 
-/** Returns a suggestion to append to the error about an invalid entry, or an empty string if no event is similar. */
+/** Returns a suggestion to append to the error about an invalid entry, or an empty string if there is none. */
 export function eventSuggestion(entry: string): string {
   const [type = '', ...name] = entry.trim().split(':');
   const word = type.toLowerCase();
   const guess =
     nearest(word, [...MEMBER_EVENT_TYPES, 'user', 'query']) ??
     MEMBER_EVENT_TYPES.find((known) => nearest(word, [known.slice('member-'.length)]));
-  if (guess === undefined) return '';
+  if (guess === undefined)
+    return /^(?!member-)[a-z][\w.-]*$/.test(entry)
+      ? `; did you mean 'user:${entry}' or 'query:${entry}'?`
+      : '';
   return `; did you mean '${guess.startsWith('member-') ? guess : [guess, ...name].join(':')}'?`;
 }
 

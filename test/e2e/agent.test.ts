@@ -202,7 +202,7 @@ describe('an agent', () => {
     expect([await gossip.code, await rpc.code]).toEqual([1, 1]);
     expect(gossip.errors[0]).toMatch(
       new RegExp(
-        `Failed to start TCP listener on "${A}" port 7946: .*: bind: address already in use \\(by process ${process.pid} \\(.+\\)\\)$`,
+        `Failed to start TCP listener on "${A}" port 7946: .*: bind: address already in use \\(by process ${process.pid} \\(.+\\)\\); .* -bind, -rpc-addr and -node$`,
       ),
     );
     expect(rpc.errors[0]).toMatch(

@@ -1,5 +1,7 @@
 import { defineCommand, EXIT, explained, usageError, withAgent } from '../command.ts';
 import { RPC_FLAGS } from '../flags.ts';
+import { flagAsPayload, refuseExtraArguments } from '../late-flag.ts';
+import { warnOfMistakes } from '../likely-mistake.ts';
 import { PAYLOAD_FLAGS, readPayload } from '../payload.ts';
 
 /**
@@ -26,13 +28,16 @@ export const command = defineCommand({
     ...PAYLOAD_FLAGS,
     ...RPC_FLAGS,
   },
-  handler: async ({ _: args, ...flags }, context) => {
+  handler: async ({ _: args, ...flags }, context, given, dashesAt) => {
     const [name, text] = args;
     if (name === undefined) throw usageError('An event name must be specified.');
-    if (args.length > 2) {
-      throw usageError('Too many command line arguments. Only a name and payload must be specified.');
-    }
+    const line = { command: 'event', given, args, dashesAt };
+    refuseExtraArguments(line, context);
     const payload = await readPayload('event', { text, stdin: flags.stdin }, context);
+    const late = await flagAsPayload(line, flags, context, (members) =>
+      members.filter(({ status }) => status === 'alive').map((member) => member.name),
+    );
+    await warnOfMistakes(context, late);
     return withAgent(context, flags, async (client) => {
       await explained('Error sending event', client.event(name, payload, flags.coalesce));
       context.out.line(`Event '${name}' dispatched! Coalescing enabled: ${flags.coalesce}`);

@@ -14,6 +14,7 @@ export const command = defineCommand({
   ],
   describe:
     'Forces a member into the "left" state. Use this command for failed or stopped members that will not return; otherwise they are expected back for a day. A member that is still alive rejoins automatically.',
+  flagsAnywhere: 'own',
   builder: {
     prune: { type: 'boolean', describe: 'Reap the member: delete it from the member list.' },
     ...RPC_FLAGS,

@@ -4,7 +4,9 @@ import { joinAdvice } from '../../servers/rpc/client/join-advice.ts';
 import { parseFlags, splitLine, yargsArgs } from '../argv.ts';
 import { defineCommand, explained, failure, usageError, withAgent } from '../command.ts';
 import { FORMAT_FLAGS, outputFormat, RPC_FLAGS } from '../flags.ts';
+import { givesAdvice } from '../likely-mistake.ts';
 import { reportChange } from '../report-change.ts';
+import { reachedOnlyItself } from './join-self.ts';
 import { SETUP_FLAGS } from './setup/flags.ts';
 
 const TOKEN_FLAGS = {
@@ -52,9 +54,10 @@ export const command = defineCommand({
     "The token is a secret, and sudo's log and ps show arguments. To avoid that, use - or -token-file. The flags -tag, -ephemeral, -force, -iface, -advertise, -timeout, -config-dir and -token-file apply only to a token.",
     'Without a token, joins the running agent to a cluster through at least one existing member. Each address is a host name or an IP address, with an optional gossip port. The default is the gossip port that the local agent listens on.',
   ].join('\n\n'),
+  flagsAnywhere: 'own',
   builder: FLAGS,
   handler: async ({ _: args, ...flags }, context, given) => {
-    // Serf's flags end at the first address, but flags may follow a token.
+    // Flags may follow a token even if the program is invoked as `serf`.
     const rest = splitLine(args, FLAGS, true);
     const line = { ...rest, given: [...given, ...rest.given] };
     if (line.given.some(({ name }) => name === 'token-file') || (await includesToken(args))) {
@@ -91,6 +94,14 @@ export const command = defineCommand({
         if (warnings.length > 0)
           throw failure(`Error joining the cluster: contacted ${count} nodes, but ${warnings.join('; ')}.`);
         out.line(`Successfully joined cluster by contacting ${count} nodes.`);
+        if (givesAdvice(context)) {
+          for (const { name } of rest.given)
+            out.error(`Warning: -${name} was taken as an address, not as a flag.`);
+          if (await reachedOnlyItself(client, args, count).catch(() => false))
+            out.error(
+              'Warning: the agent reached only itself, so it joined no other member. Give the gossip address of another agent, or select the joining agent with -rpc-addr.',
+            );
+        }
         return (await alive()).some((name) => !before.has(name));
       }),
     );

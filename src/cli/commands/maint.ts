@@ -26,11 +26,14 @@ import {
   usageError,
   withAgent,
 } from '../command.ts';
+import { namedAddress } from '../connect.ts';
 import { positiveDuration } from '../duration-flag.ts';
 import { FORMAT_FLAGS, outputFormat, RPC_FLAGS } from '../flags.ts';
 import { goJson, type Json } from '../format.ts';
+import { warnOfMistakes } from '../likely-mistake.ts';
 import { operatorName } from '../operator.ts';
 import { type Palette, palette, printable } from '../style.ts';
+import { nameAsReason } from './maint-reason.ts';
 import { askMember } from './query/outcome.ts';
 
 /** The values of -node and -service. An empty string means that the flag was not given. */
@@ -89,18 +92,18 @@ export const command = defineCommand({
     ...FORMAT_FLAGS,
     ...RPC_FLAGS,
   },
-  handler: async ({ _: args, ...flags }, context) => {
+  handler: async ({ _: args, ...flags }, context, given, dashesAt) => {
     const [action, ...words] = args;
     const format = outputFormat(flags);
     const paint = palette(context.screen.colours);
     const timeoutMs = waitLimit(action, flags);
     if (action === 'shutdown') {
-      if (words.length > 0 || flags.for || flags.node || flags.service || format === 'json')
-        throw usageError("'shutdown' accepts only -rpc-addr and -rpc-auth");
+      if (words.length > 0 || flags.for || flags.node || flags.service)
+        throw usageError("'shutdown' accepts only -json, -rpc-addr and -rpc-auth");
       // The service's record has the address and the key of its agent, whatever the configuration is.
-      const service = flags['rpc-addr'] || context.env['SERF_RPC_ADDR'] ? undefined : readServiceRecord();
+      const service = namedAddress(flags['rpc-addr'], context.env) ? undefined : readServiceRecord();
       const agent = service ? { 'rpc-addr': service.rpcAddress, 'rpc-auth': service.rpcAuth } : flags;
-      return withAgent(context, agent, (client) => drainForShutdown(client, context));
+      return withAgent(context, agent, (client) => drainForShutdown(client, format === 'json', context));
     }
     if (action === undefined) {
       if (flags.for !== '') throw usageError("-for requires 'on'");
@@ -122,6 +125,9 @@ export const command = defineCommand({
     }
     const request = requestOf(action, words, flags.for, context);
     return withAgent(context, flags, async (client) => {
+      // If the agent cannot answer, the request itself reports why.
+      const mistake = nameAsReason(client, { command: 'maint', given, args, dashesAt }, flags);
+      await warnOfMistakes(context, await mistake.catch(() => undefined));
       const changed = await execute(client, request, flags, context);
       const { notes } = flags.wait
         ? await explained('Error waiting for the load balancers', client.call('maint-wait', { timeoutMs }))
@@ -150,10 +156,10 @@ function waitLimit(
   return ms;
 }
 
-async function drainForShutdown(client: AgentClient, { out }: CommandContext) {
+async function drainForShutdown(client: AgentClient, isJson: boolean, { out }: CommandContext) {
   const { isComplete, text } = await explained('Error draining this host', client.call('maint-shutdown'));
   if (!isComplete) throw failure(printable(text));
-  out.line(printable(text));
+  out.line(isJson ? goJson({ text }) : printable(text));
   return EXIT.ok;
 }
 
@@ -169,7 +175,9 @@ function requestOf(
     );
   }
   if (action === 'off' && (words.length > 0 || time !== ''))
-    throw usageError("'off' does not accept a reason or -for");
+    throw usageError(
+      "'off' does not accept a reason or -for; select a member with -node=NAME, or a service with -service=NAME",
+    );
   return {
     on: action === 'on',
     reason: sanitizeReason(words.join(' ')),

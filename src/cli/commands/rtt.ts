@@ -23,6 +23,7 @@ export const command = defineCommand({
   ],
   describe:
     'Estimates the round trip time between two nodes from their network coordinates. No packets are sent to the nodes. Use the node names from the member list.',
+  flagsAnywhere: 'own',
   builder: { ...FORMAT_FLAGS, ...RPC_FLAGS },
   handler: async ({ _: args, ...flags }, context) => {
     const [first, second] = args;

@@ -65,9 +65,11 @@ function flagOf(
 ): Flag {
   const value = hint ?? VALUES[type];
   const offer = offerOf(name, hint);
+  // A terminal cannot follow the Markdown links of the configuration reference.
+  const text = doc.replace(/\[[^\]]+\]\(([^)#]+)[^)]*\)/g, 'docs/$1');
   return {
     type: type in TYPES ? TYPES[type as keyof typeof TYPES] : 'string',
-    describe: inverted === true ? `Do not ${doc.charAt(0).toLowerCase()}${doc.slice(1)}` : doc,
+    describe: inverted === true ? `Do not ${text.charAt(0).toLowerCase()}${text.slice(1)}` : text,
     group: `${group}:`,
     ...(value !== undefined && { value }),
     ...(offer !== undefined && { offer }),

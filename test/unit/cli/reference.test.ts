@@ -52,7 +52,7 @@ describe('docs/cli.md', () => {
   it('names the commands whose flags end at the first argument', () => {
     const strict = commands.filter(
       ([, { command, builder, flagsAnywhere }]) =>
-        /[<[]/.test(command) && Object.keys(builder).length > 0 && flagsAnywhere !== true,
+        /[<[]/.test(command) && Object.keys(builder).length > 0 && !flagsAnywhere,
     );
     const named = codeIn(/^Flags end at the first argument.*/m.exec(page)?.[0]);
     expect(named.sort()).toEqual(strict.map(([name]) => name).sort());

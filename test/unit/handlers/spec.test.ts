@@ -16,9 +16,15 @@ describe('parseHandlerSpec', () => {
   });
 
   test.each([
-    ['bogus=x', "Invalid event script: Event 'bogus' invoking 'x'"],
-    ['foo,bar=', "Invalid event script: Event 'foo' invoking ''"],
-    ['foo,user:blah,bar,query:tubez=x', "Invalid event script: Event 'foo' invoking 'x'"],
+    [
+      'bogus=x',
+      "Invalid event script: Event 'bogus' invoking 'x'; did you mean 'user:bogus' or 'query:bogus'?",
+    ],
+    ['foo,bar=', "Invalid event script: Event 'foo' invoking ''; did you mean 'user:foo' or 'query:foo'?"],
+    [
+      'foo,user:blah,bar,query:tubez=x',
+      "Invalid event script: Event 'foo' invoking 'x'; did you mean 'user:foo' or 'query:foo'?",
+    ],
     ['member-join,=x', "Invalid event script: Event '' invoking 'x'"],
     ['ENV=1 cmd', "Invalid event script: Event 'ENV' invoking '1 cmd'"],
   ])("rejects %j with Serf's error message", (text, message) => {

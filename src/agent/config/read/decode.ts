@@ -24,6 +24,16 @@ import {
   valueTypeOf,
 } from './value.ts';
 
+/** Keys that users guess from the flags or from other tools, with the real key. */
+const KEY_GUESSES = new Map([
+  ['name', 'node_name'],
+  ['join', 'retry_join'],
+  ['bind_addr', 'bind'],
+  ['port', 'bind'],
+  ['advertise_addr', 'advertise'],
+  ['data_dir', 'state_dir'],
+]);
+
 /** Hints that describe the most common cause of each syntax error. */
 const HINTS: readonly (readonly [end: string, hint: string])[] = [
   ['after object key:value pair', 'is a comma missing before this character?'],
@@ -161,7 +171,8 @@ class FileReader {
 
   unknown(entry: JsonEntry): void {
     if (!this.#hasCapacity()) return;
-    const guess = nearest(entry.key.toLowerCase(), this.#keys);
+    const word = entry.key.toLowerCase();
+    const guess = KEY_GUESSES.get(word) ?? nearest(word, this.#keys);
     const hint = guess === undefined ? undefined : `did you mean '${guess}'?`;
     const place = this.#position(entry.at);
     const text = `unknown key '${entry.key}'`;

@@ -113,7 +113,7 @@ const ACTIONS: Readonly<Record<string, (work: Work) => Promise<number>>> = {
     show(context, format, result, ({ paint }) => testText(result, paint));
     return result.executed?.ok === false ? EXIT.error : EXIT.ok;
   },
-  wait: async ({ client, context }) => {
+  wait: async ({ client, context, format }) => {
     let printed = '';
     let lastActivity = '';
     let quietPolls = 0;
@@ -129,15 +129,22 @@ const ACTIONS: Readonly<Record<string, (work: Work) => Promise<number>>> = {
       if (busy.length === 0 || settlePolls > 0) settlePolls += 1;
       if (busy.length > 0) {
         const text = `Waiting for ${busy.map(({ name }) => `'${name}'`).join(', ')}`;
-        if (text !== printed) context.out.line(text);
+        if (text !== printed) context.out[format === 'json' ? 'error' : 'line'](text);
         printed = text;
-      } else if (quietPolls >= QUIET_POLLS || settlePolls > MAX_SETTLE_POLLS) return EXIT.ok;
+      } else if (quietPolls >= QUIET_POLLS || settlePolls > MAX_SETTLE_POLLS) break;
       await sleep(POLL_MS);
     }
+    if (format === 'json') context.out.line(goJson({ idle: true }));
+    return EXIT.ok;
   },
-  approve: async ({ client, context, name }) => {
+  approve: async ({ client, context, format, name }) => {
     await explained('Error approving', client.call('approve', { name }));
-    context.out.line(`Approved: '${name}' will apply the held change; the approval is valid only once`);
+    show(
+      context,
+      format,
+      { approved: name },
+      () => `Approved: '${name}' will apply the held change; the approval is valid only once`,
+    );
     return EXIT.ok;
   },
 };

@@ -6,6 +6,7 @@ import { defineCommand, EXIT, usageError } from '../../command.ts';
 import { type FlagTable, outputFormat } from '../../flags.ts';
 import { goJson, type Json } from '../../format.ts';
 import { titledTable } from '../../layout.ts';
+import { hostAsArgument, warnOfMistakes } from '../../likely-mistake.ts';
 import { operatorName } from '../../operator.ts';
 import { type Palette, palette, printable } from '../../style.ts';
 import { withLink } from './agent-link.ts';
@@ -66,7 +67,7 @@ export const command = defineCommand({
   ].join('\n\n'),
   builder: FLAGS,
   forwardsArguments: (words, program) => refuseMisplacedOptions(words, FLAGS, program),
-  handler: async ({ _: [job, ...args], ...flags }, context, given) => {
+  handler: async ({ _: [job, ...args], ...flags }, context, given, dashesAt) => {
     if (!job)
       throw usageError(`Give the name of a job. '${context.program} job list' shows the jobs of this host.`);
     checkJobArguments(args);
@@ -111,6 +112,8 @@ export const command = defineCommand({
         );
         return EXIT.ok;
       }
+      const line = { command: 'job run', given, args: [job, ...args], dashesAt };
+      await warnOfMistakes(context, hostAsArgument(line, request.targets));
       const signature = await signIfNeeded(request, targets, flags, context);
       const signed = signature === undefined ? plan : { ...plan, signature };
       const body = { plan: JSON.stringify(signed), input: asBuffer(input).toString('base64') };

@@ -13,10 +13,13 @@ import {
   withAgent,
 } from '../../command.ts';
 import { FORMAT_FLAGS, RPC_FLAGS } from '../../flags.ts';
+import { flagAsPayload, refuseExtraArguments } from '../../late-flag.ts';
+import { hostAsArgument, warnOfMistakes } from '../../likely-mistake.ts';
 import type { Output } from '../../output.ts';
 import { PAYLOAD_FLAGS, readPayload } from '../../payload.ts';
 import { nameText } from '../../style.ts';
 import { failedMatches, type QueryOutcome, QueryTally, queryTargets, startQuery } from './outcome.ts';
+import { partialMatch } from './partial-match.ts';
 import { groupReport, jsonReport, linesReport, type QueryReport, textReport } from './report.ts';
 
 /** The relay factor is one byte on the wire. */
@@ -66,7 +69,8 @@ export const command = defineCommand({
     tag: {
       type: 'array',
       value: 'key=regexp',
-      describe: 'Query only nodes whose tag matches; may be repeated.',
+      describe:
+        'Query only nodes whose tag contains a match; write ^prod$ for the whole value; may be repeated.',
     },
     timeout: {
       type: 'string',
@@ -84,13 +88,12 @@ export const command = defineCommand({
     ...PAYLOAD_FLAGS,
     ...RPC_FLAGS,
   },
-  handler: async ({ _: args, ...flags }, context) => {
+  handler: async ({ _: args, ...flags }, context, given, dashesAt) => {
     const filterTags = readTags(flags.tag);
     const [name, text] = args;
     if (name === undefined) throw usageError('A query name must be specified.');
-    if (args.length > 2) {
-      throw usageError('Too many command line arguments. Only a name and payload must be specified.');
-    }
+    const line = { command: 'query', given, args, dashesAt };
+    refuseExtraArguments(line, context);
     const relayFactor = flags['relay-factor'];
     if (relayFactor < 0 || relayFactor > MAX_RELAY_FACTOR) {
       throw failure('Relay factor must be between 0 and 255');
@@ -111,9 +114,17 @@ export const command = defineCommand({
       timeoutMs: flags.timeout,
       until,
     };
+    const late = await flagAsPayload(line, flags, context, (members) => queryTargets(members, request));
     return withAgent(context, flags, async (client) => {
       const members = await explained('Error sending query', client.members());
       const asked = queryTargets(members, request);
+      const targets = members.filter((member) => asked.has(member.name));
+      await warnOfMistakes(
+        context,
+        late,
+        partialMatch(line, filterTags, targets),
+        hostAsArgument(line, [...asked]),
+      );
       const interrupted = context.interrupted();
       const records = await startQuery(client, request, interrupted);
       report.started();

@@ -30,7 +30,7 @@ export const command = defineCommand({
       const list = await ask(client.call('services', name === undefined ? {} : { name }));
       if (name !== undefined && list.services.length === 0) {
         const names = (await ask(client.call('services', {}))).services.map((service) => service.name);
-        const near = nearest(name, names);
+        const near = ['list', 'ls'].includes(name) ? `${context.program} services` : nearest(name, names);
         const next = near === undefined ? "'reeve services' lists all services" : `did you mean '${near}'?`;
         throw failure(`No member provides a service named '${name}'; ${next}`);
       }

@@ -267,15 +267,15 @@ describe('join, leave, force-leave, tags, info', () => {
     expect(outcome).toMatchObject({ code: 1, closed: 0, stderr: expect.stringContaining(message) });
   });
 
-  it('read-only commands ignore extra arguments as Serf does, and warn on a terminal', async () => {
+  it('read-only commands ignore extra arguments as Serf does, and warn', async () => {
     const client = { membersFiltered: async () => [member('a')] };
     const plain = await run(['members'], { client });
-    expect(await run(['members', 'web1'], { client })).toEqual(plain);
-    const { stderr } = await run(['members', 'web1'], { client, screen: { showsErrors: true } });
-    expect(stderr).toBe("'members' takes no arguments: ignored web1\n");
+    expect(await run(['members', 'web1'], { client, program: 'serf' })).toEqual(plain);
+    const { stderr } = await run(['members', 'web1'], { client });
+    expect(stderr).toContain("'members' takes no arguments: ignored web1");
   });
 
-  it.each([[[]], [['a', 'b']], [['a', '-prune']]])('force-leave %j is a usage error', async (words) => {
+  it.each([[[]], [['a', 'b']], [['a', '-x']]])('force-leave %j is a usage error', async (words) => {
     expect(await run(['force-leave', ...words])).toMatchObject({
       code: 1,
       stderr: 'A node name must be specified to force leave.\n',
@@ -370,7 +370,7 @@ describe('keys', () => {
     expect(JSON.parse(bad.stdout)).toEqual(fields);
     expect(await run(['keys', '-use=k', '--json'])).toMatchObject({
       code: 1,
-      stderr: '-format=json requires -list.\n',
+      stderr: expect.stringContaining('-format=json requires -list.\n'),
     });
   });
 

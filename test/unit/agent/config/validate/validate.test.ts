@@ -199,7 +199,10 @@ describe('settings', () => {
 
 describe('a wrong setting', () => {
   it.each([
-    ['-event-handler=bogus=x', "Invalid event script: Event 'bogus' invoking 'x'"],
+    [
+      '-event-handler=bogus=x',
+      "Invalid event script: Event 'bogus' invoking 'x'; did you mean 'user:bogus' or 'query:bogus'?",
+    ],
     ['-iface=nope', 'Invalid network interface: route ip+net: no such network interface'],
     ['-mdns-iface=eth0', 'mDNS interface specified without enabling mDNS discovery'],
     ['-iface=bare', "Interface 'bare' has no addresses"],
