@@ -33,6 +33,7 @@ import {
   ROOT,
   run,
 } from './lib/project.mjs';
+import { bundleSbom } from './lib/sbom.mjs';
 
 const DIST = join(ROOT, 'dist');
 /** Staging folders are siblings of dist/, so that relative paths in source maps stay valid after the move. */
@@ -105,6 +106,7 @@ async function build() {
     if (code !== 0) throw new Error('Nothing was built: the sources do not compile. dist/ is unchanged.');
     const notices = await bundleAll(stage);
     writeFileSync(join(stage, 'LICENSES.txt'), notices);
+    writeFileSync(join(stage, 'reeve.cdx.json'), bundleSbom(notices));
     const command = join(stage, relative(DIST, AGENT));
     chmodSync(command, 0o755);
     await compile(command);

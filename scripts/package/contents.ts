@@ -22,31 +22,14 @@ export function licencesOf({ path, version }: Runtime): string {
   return [`reeve\n\n${own}`, bundled, `Node.js ${version}\n\n${readFileSync(file, 'utf8')}`].join(LINE);
 }
 
-interface Component {
-  readonly 'bom-ref': string;
-  readonly name: string;
-  readonly version: string;
-  readonly [field: string]: unknown;
-}
-
 interface Sbom {
-  readonly metadata: { readonly [field: string]: unknown };
-  readonly components: readonly Component[];
-  readonly dependencies: readonly { readonly ref: string; readonly dependsOn: readonly string[] }[];
-  readonly [field: string]: unknown;
+  readonly metadata: object;
+  readonly components: readonly object[];
 }
 
-/** Builds a CycloneDX bill of materials: the installed production packages, Node.js and its components. */
+/** Adds Node.js and its components to the build's bill of materials. */
 export function billOfMaterials(runtime: Runtime, date: number): string {
-  const words = ['sbom', '--sbom-format=cyclonedx', '--package-lock-only'];
-  const all = JSON.parse(
-    execFileSync('npm', words, { cwd: ROOT, encoding: 'utf8', maxBuffer: 1 << 26 }),
-  ) as Sbom;
-  const notices = readFileSync(join(ROOT, 'dist/LICENSES.txt'), 'utf8');
-  const bundled = new Set(
-    [...notices.matchAll(/^(\S+) (\d\S*) \(/gm)].map(([, name, version]) => `${name}@${version}`),
-  );
-  const packages = all.components.filter(({ name, version }) => bundled.has(`${name}@${version}`));
+  const all = JSON.parse(readFileSync(join(ROOT, 'dist/reeve.cdx.json'), 'utf8')) as Sbom;
   const parts = JSON.parse(
     execFileSync(runtime.path, ['-p', 'JSON.stringify(process.versions)'], { encoding: 'utf8' }),
   ) as Readonly<Record<string, string>>;
@@ -62,7 +45,7 @@ export function billOfMaterials(runtime: Runtime, date: number): string {
         cpe: `cpe:2.3:a:openssl:openssl:${version.replace(/\+.*/, '')}:*:*:*:*:*:*:*`,
       }),
     }));
-  const components = [...packages.map(({ properties: _, scope: __, ...rest }) => rest), ...node];
+  const components = [...all.components, ...node];
   const digest = createHash('sha256').update(JSON.stringify(components)).digest('hex');
   const uuid = digest.replace(/^(.{8})(.{4}).(.{3}).(.{3})(.{12}).*/, '$1-$2-5$3-8$4-$5');
   const bill = {
@@ -70,12 +53,6 @@ export function billOfMaterials(runtime: Runtime, date: number): string {
     serialNumber: `urn:uuid:${uuid}`,
     metadata: { ...all.metadata, timestamp: new Date(date * 1_000).toISOString() },
     components,
-    dependencies: all.dependencies
-      .filter(({ ref }) => components.some((each) => each['bom-ref'] === ref))
-      .map(({ ref, dependsOn }) => ({
-        ref,
-        dependsOn: dependsOn.filter((one) => components.some((each) => each['bom-ref'] === one)),
-      })),
   };
   return `${JSON.stringify(bill, null, 2)}\n`;
 }

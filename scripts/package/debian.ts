@@ -1,4 +1,5 @@
 import { execFileSync } from 'node:child_process';
+import { createHash } from 'node:crypto';
 import {
   cpSync,
   mkdirSync,
@@ -9,7 +10,7 @@ import {
   utimesSync,
   writeFileSync,
 } from 'node:fs';
-import { dirname, join } from 'node:path';
+import { dirname, join, relative } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { ROOT } from '../lib/project.mjs';
 import { maintainerScript } from './maintainer-script.ts';
@@ -27,6 +28,7 @@ export interface Release {
   readonly needsLibatomic: boolean;
   /** The text of every licence that applies to the package. */
   readonly licences: string;
+  readonly sbom: string;
   /** An executable that runs on this machine, used to generate shell completions. */
   readonly program: string;
 }
@@ -94,6 +96,8 @@ export async function writeDebianPackage(
   );
   const zipped = (text: string | Buffer): Buffer => gzipSync(text, { level: 9 });
   add(`${documents}/LICENSES.txt.gz`, zipped(licences));
+  // Minimal images exclude /usr/share/doc.
+  add('usr/share/reeve/reeve.cdx.json', release.sbom);
   const time = new Date(date * 1_000).toUTCString().replace('GMT', '+0000');
   add(
     `${documents}/changelog.gz`,
@@ -113,6 +117,19 @@ export async function writeDebianPackage(
     .filter((entry) => entry.isFile())
     .map((entry) => join(entry.parentPath, entry.name));
   const bytes = files.reduce((sum, path) => sum + statSync(path).size, 0);
+  // dpkg keeps its own checksums of the conffiles.
+  const summed = files.map((path) => relative(root, path)).filter((path) => !/^(?:DEBIAN|etc)\//.test(path));
+  const md5 = (path: string): string =>
+    createHash('md5')
+      .update(readFileSync(join(root, path)))
+      .digest('hex');
+  add(
+    'DEBIAN/md5sums',
+    summed
+      .sort()
+      .map((path) => `${md5(path)}  ${path}\n`)
+      .join(''),
+  );
   const fields = {
     Package: 'reeve',
     Version: version,

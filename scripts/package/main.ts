@@ -53,7 +53,8 @@ await main(async () => {
     const program = write('reeve', await singleProgram(runtime, work), 0o755);
     const licences = licencesOf(runtime);
     write('LICENSES.txt', licences);
-    write('reeve.cdx.json', billOfMaterials(runtime, date));
+    const sbom = billOfMaterials(runtime, date);
+    write('reeve.cdx.json', sbom);
     const root = join(work, 'debian');
     const name = `reeve_${version}_${runtime.arch === 'x64' ? 'amd64' : runtime.arch}.deb`;
     const release = {
@@ -62,6 +63,7 @@ await main(async () => {
       arch: runtime.arch,
       needsLibatomic: needsLibatomic(runtime.version),
       licences,
+      sbom,
       program,
     };
     const compression = values.quick ? 0 : 9;

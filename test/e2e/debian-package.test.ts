@@ -49,6 +49,13 @@ describe.runIf(canRunLab('the Debian package on a clean system'))('the Debian pa
     expect(succeed('systemctl is-enabled reeve')).toBe('enabled\n');
   });
 
+  it('has checksums, and a bill of materials that includes Node.js', () => {
+    expect(succeed('cd / && dpkg-deb -I /opt/reeve.deb md5sums | md5sum -c --ignore-missing')).toContain(
+      'usr/bin/reeve: OK',
+    );
+    expect(succeed('cat /usr/share/reeve/reeve.cdx.json')).toMatch(/pkg:npm\/msgpackr.*nodejs:node\.js/s);
+  });
+
   it('listens only for its cluster and for local clients', () => {
     // Port 68 belongs to the DHCP client.
     const listening = succeed('ss -Hltun not sport = :68')

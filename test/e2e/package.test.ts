@@ -234,6 +234,13 @@ describe('the packed package', () => {
     expect(String(checked.stdout)).toBe('');
   });
 
+  it('lists the bundled libraries in its bill of materials', () => {
+    const { components } = JSON.parse(readFileSync(join(installed, 'dist/reeve.cdx.json'), 'utf8'));
+    expect(components).toContainEqual(
+      expect.objectContaining({ purl: expect.stringMatching(/^pkg:npm\/msgpackr@\d/) }),
+    );
+  });
+
   it('holds the licences of what is bundled, and no source map', () => {
     const notices = readFileSync(join(installed, 'dist/LICENSES.txt'), 'utf8');
     for (const name of ['msgpackr', 're2js']) expect(notices).toContain(`\n${name} `);
