@@ -154,7 +154,7 @@ function statistics(parts: Parts): ReadonlyMap<string, ReadonlyMap<string, strin
  * release are counted as `other`.
  */
 export function agentStats(members: readonly MemberInfo[]): ReadonlyMap<string, string> {
-  // Always include the count for each earlier release, even if it is 0. Scripts that were written for that release expect it.
+  // Scripts that were written for these releases expect their counts, even if they are 0. This list is final.
   const counts = new Map(['0.1.0', '0.2.0', '0.3.0', '0.4.0'].map((release) => [`${PROGRAM} ${release}`, 0]));
   for (const { agent = 'other', status } of members) {
     if (status === 'alive') counts.set(agent, (counts.get(agent) ?? 0) + 1);

@@ -5,7 +5,7 @@ import { hostAddresses, type InterfaceAddress } from '../../runtime/network/inte
 import { logTime } from '../../system/log/log-rate-limit.ts';
 import { repeat } from '../../system/platform/clock.ts';
 import { incompatiblePeers } from '../discovery/incompatible-peers.ts';
-import { maxSilenceMs } from '../host/cluster-facts.ts';
+import { isNetworkSilent, maxSilenceMs } from '../host/cluster-facts.ts';
 import type { FeatureHost } from '../host/host.ts';
 import { bridgeProblems } from './bridge-address.ts';
 import type { HealthConfig } from './config.ts';
@@ -160,13 +160,13 @@ export class NetworkMonitor {
     const { cluster, config } = this.#host;
     const { heardAt } = cluster.peerHealth();
     const lost = cluster.counters().get(UNREACHABLE) ?? 0;
-    const silentMs = this.#host.clock.now() - (heardAt ?? Number.POSITIVE_INFINITY);
-    if (silentMs <= maxSilenceMs(config()) || !this.#hasPeers()) {
+    const at = this.#host.clock.now();
+    if (heardAt === undefined || !isNetworkSilent(at, heardAt, maxSilenceMs(config())) || !this.#hasPeers()) {
       this.#lostBefore = lost;
       return undefined;
     }
     const now = this.#host.now();
-    const since = clockTime(new Date(now.getTime() - silentMs), now);
+    const since = clockTime(new Date(now.getTime() - (at - heardAt)), now);
     const why = lost > this.#lostBefore ? '; this host has no route to some or all members' : '';
     return `this node has received no gossip since ${since}, so its member list may be out of date${why}`;
   }

@@ -28,6 +28,11 @@ export function maxSilenceMs({ profile }: Pick<ClusterFactsConfig, 'profile'>): 
   return SILENT_INTERVALS * PROFILES[profile].probeIntervalMs;
 }
 
+/** True if the last message from any member is older than `limitMs`, or if none has arrived. */
+export function isNetworkSilent(now: number, heardAt: number | undefined, limitMs: number): boolean {
+  return heardAt === undefined || now - heardAt > limitMs;
+}
+
 /** Returns the cluster data for `state` handlers and renderers. Flapping members count as failed, as in events. */
 export function steadyFacts(
   host: Parameters<typeof clusterFacts>[0] & Pick<FeatureHost, 'services' | 'clusterSettings'>,
@@ -50,8 +55,7 @@ export function clusterFacts({
   return {
     members,
     suspects,
-    silent:
-      hasOthers(members) && clock.now() - (heardAt ?? Number.NEGATIVE_INFINITY) > maxSilenceMs(config()),
+    silent: hasOthers(members) && isNetworkSilent(clock.now(), heardAt, maxSilenceMs(config())),
     exchanges: cluster.counters().get(EXCHANGES) ?? 0,
     requestSync: () => cluster.requestSync(),
     nobodyToJoin: hasNoJoinTargets(cluster, config()),

@@ -4,6 +4,7 @@ import { writeKeyringFile } from '../../../agent/config/files/keyring-file.ts';
 import { systemHost } from '../../../agent/config/host.ts';
 import { ROUTE_FILE } from '../../../agent/config/route-file.ts';
 import { messageOf } from '../../../base/errors.ts';
+import { shellWord } from '../../../base/text.ts';
 import { ephemeralTags } from '../../../events/ephemeral.ts';
 import type { MemberInfo } from '../../../events/event.ts';
 import { codeOf, systemText } from '../../../system/errors.ts';
@@ -160,8 +161,7 @@ function instruction(step: Step, { directory, launch }: Host, { program }: Comma
   if (launch.isService)
     return `To apply the configuration, run:\n  sudo systemctl enable reeve && sudo systemctl ${step} reeve`;
   if (step === 'reload') return `To apply the configuration, run:\n  ${nextStep(program, directory).command}`;
-  const path = /^[\w./-]+$/.test(directory) ? directory : `'${directory.replaceAll("'", "'\\''")}'`;
-  const start = `${program} run -config-dir=${path}`;
+  const start = `${program} run -config-dir=${shellWord(directory)}`;
   return step === 'start'
     ? `No systemd unit uses this directory. To start the agent, run:\n  ${start}`
     : `The running agent (process ${launch.pid}) uses the new configuration only after a restart. Stop it, and start it again:\n  ${start}`;

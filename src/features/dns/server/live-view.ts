@@ -7,6 +7,7 @@ import { isEphemeral } from '../../../events/ephemeral.ts';
 import type { Cluster } from '../../../runtime/cluster.ts';
 import { distance } from '../../../serf/coordinates/vivaldi/coordinate.ts';
 import type { Clock } from '../../../system/platform/clock.ts';
+import { isNetworkSilent } from '../../host/cluster-facts.ts';
 import { clusterView, failingServices } from '../core/cluster-view.ts';
 import { Isolation } from '../core/isolation.ts';
 import { lazy } from '../core/lazy.ts';
@@ -121,7 +122,7 @@ export class LiveView {
   #updateIsolation(members = this.#host.cluster.members()): boolean {
     const { cluster, clock, maxSilenceMs, hasExited, latest } = this.#host;
     const now = clock.now();
-    const isSilent = now - (cluster.peerHealth().heardAt ?? -Infinity) > maxSilenceMs;
+    const isSilent = isNetworkSilent(now, cluster.peerHealth().heardAt, maxSilenceMs);
     const hasChanged = this.#isolation.update(now, { members, isSilent, maxSilenceMs, hasExited });
     latest.retained = this.#isolation.retained;
     return hasChanged;

@@ -1,7 +1,7 @@
 import { HEALTH_TAG, MAINT_TAG, outOfService } from '../../../api/service.ts';
 import { ipBytes, ipText } from '../../../base/address.ts';
 import { CodedError } from '../../../base/errors.ts';
-import { compareText } from '../../../base/text.ts';
+import { compareText, shellQuoted } from '../../../base/text.ts';
 import type { MemberStatus } from '../../../events/event.ts';
 import { addressAndPort, type InstanceValues } from './values.ts';
 
@@ -90,7 +90,7 @@ export const FILTERS = {
     return suffix !== '.' && name.toLowerCase().endsWith(suffix) ? name.slice(0, -suffix.length) : name;
   },
   /** Quotes any value as a single POSIX shell word. */
-  shell_quote: (value: unknown): string => `'${textOf(value).replaceAll("'", `'\\''`)}'`,
+  shell_quote: (value: unknown): string => shellQuoted(textOf(value)),
   /**
    * Quotes a value as a JSON string. The result is also valid in YAML, TOML and most other formats with quoted strings.
    */

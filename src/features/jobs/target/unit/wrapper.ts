@@ -1,5 +1,6 @@
 import { resolve } from 'node:path';
 import { MAX_JOB_OUTPUT_BYTES } from '../../../../api/jobs.ts';
+import { shellQuoted } from '../../../../base/text.ts';
 import type { SpawnSpec } from '../../../../system/scripts/spawn-spec.ts';
 
 /**
@@ -96,8 +97,6 @@ done </proc/self/cgroup
 while { read -r _ && read -r _; } <"$group/cgroup.procs"; do sleep 0.05; done
 `;
 
-const quoted = (text: string): string => `'${text.replaceAll("'", `'\\''`)}'`;
-
 /**
  * Returns the shell code that defines how the wrapper starts the script. `env -S` builds the exact environment, including
  * names that a shell would drop. It reads the values from its own environment, because all users can read a command line.
@@ -112,17 +111,17 @@ export function launchCode(
 ): string {
   const variables = Object.entries(environment);
   const names = variables.map(([name], i) => `'${name.replace(/['\\]/g, '\\$&')}'=\${V${i}}`);
-  const command = ['"$setsid"', '--', ...[file, ...args].map(quoted)];
+  const command = ['"$setsid"', '--', ...[file, ...args].map(shellQuoted)];
   const words = command.map((_, i) => `"\${A${i}}"`);
   const code = [
     `owner=${owner === undefined ? '' : `${owner.uid}:${owner.gid}`}`,
-    `directory=${quoted(resolve(directory ?? '.'))}`,
-    `set -- ${hidden.map(quoted).join(' ')}`,
+    `directory=${shellQuoted(resolve(directory ?? '.'))}`,
+    `set -- ${hidden.map(shellQuoted).join(' ')}`,
     'start() {',
     `cd "$directory" && umask ${umask} || exit`,
-    ...variables.map(([, value], i) => `export V${i}=${quoted(value)}`),
+    ...variables.map(([, value], i) => `export V${i}=${shellQuoted(value)}`),
     ...command.map((word, i) => `export A${i}=${word}`),
-    `exec env -S${quoted(['-i', '--', ...names, ...words].join(' '))}`,
+    `exec env -S${shellQuoted(['-i', '--', ...names, ...words].join(' '))}`,
     '}\n',
   ].join('\n');
   if (code.includes('\0')) throw new Error('an argument or an environment variable contains a NUL byte');
@@ -138,7 +137,7 @@ export function launchCode(
  * @param marks entries of the environment that together identify the processes of the job
  */
 export function epilogueCode(marks: readonly string[]): string {
-  const filters = marks.map((mark) => ` | xargs -r grep -lszxF -e ${quoted(mark)}`).join('');
+  const filters = marks.map((mark) => ` | xargs -r grep -lszxF -e ${shellQuoted(mark)}`).join('');
   return `read -r uptime _ </proc/uptime
 ln -s "$SERVICE_RESULT $uptime" ended
 pids= scopes=
