@@ -38,6 +38,8 @@ export const RUN_RECORD = s.object({
    * generation instead.
    */
   event: s.text,
+  /** The number of members or instances that a state handler received. */
+  entries: s.optional(s.count),
   attempt: s.count,
   started: s.time,
   /** The state of the run. `interrupted` means that the agent exited during the run. */

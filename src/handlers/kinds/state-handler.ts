@@ -186,7 +186,13 @@ export class StateHandler implements Handler, Governed {
     }
     this.#forced = false;
     const { reason: cause, attempt } = action;
-    const start = { handler: this.#spec.name, cause, attempt, about: viewText(action) };
+    const start = {
+      handler: this.#spec.name,
+      cause,
+      attempt,
+      about: viewText(action),
+      entries: action.view.members.length,
+    };
     const run = recordedRun(this.#parts.history, start, () => this.#start(action, this.#spec));
     this.#run = run;
     void run.done.then(({ ok }) => {
@@ -234,5 +240,6 @@ const STATE_VARIABLES: ReadonlyMap<string, string> = new Map([['SERF_EVENT', 'st
  */
 function leftContent(parts: HandlerParts, handler: string): boolean {
   const last = parts.history.of(handler).find(({ state }) => state === 'ok');
-  return last !== undefined && !last.event.startsWith('0 ');
+  // Releases up to 0.5.0 recorded the number only at the start of the text.
+  return last !== undefined && (last.entries ?? Number.parseInt(last.event, 10)) !== 0;
 }

@@ -28,6 +28,7 @@ export interface RunStart {
   readonly attempt: number;
   readonly about: ClusterEvent | string;
   readonly kind?: RunKind;
+  readonly entries?: number;
   /** The start time; defaults to now. */
   readonly at?: Date;
 }
@@ -86,7 +87,7 @@ export class RunHistory {
    * Records the start of a run. `saved` resolves when the record is on disk or the wait times out. `saved` never
    * rejects.
    */
-  begin({ handler, cause, attempt, about, kind, at }: RunStart): {
+  begin({ handler, cause, attempt, about, kind, entries, at }: RunStart): {
     readonly id: number;
     readonly saved: Promise<void> | undefined;
   } {
@@ -98,6 +99,7 @@ export class RunHistory {
       ...(kind === undefined ? {} : { kind }),
       cause,
       event: isText ? about : describeEvent(about),
+      ...(entries === undefined ? {} : { entries }),
       attempt,
       started: (at ?? dateOf(this.#clock)).toISOString(),
       state: 'running',
