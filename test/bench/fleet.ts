@@ -10,6 +10,9 @@ import { type Probe, until } from '../support/until.ts';
 /** Certificates that it names are read by every start of Node.js, which would add 2 MiB and hide differences of time. */
 const ENV = { ...process.env, NODE_EXTRA_CA_CERTS: undefined };
 
+/** A packaged executable to measure in place of dist/. */
+export const BINARY = process.env['REEVE_BINARY'];
+
 export interface Agent {
   readonly kind: 'reeve' | 'serf';
   readonly name: string;
@@ -41,7 +44,8 @@ export function startAgent(
   } = {},
 ): Agent {
   const common = ['agent', `-node=${name}`, `-bind=${ip}`, `-rpc-addr=${ip}:7373`, ...args];
-  const command = kind === 'reeve' ? [process.execPath, ...nodeFlags, AGENT] : [more.serf ?? 'serf'];
+  const reeve = BINARY === undefined ? [process.execPath, ...nodeFlags, AGENT] : [BINARY];
+  const command = kind === 'reeve' ? reeve : [more.serf ?? 'serf'];
   const child = launch([...command, ...common], {
     within: more.enter ?? [],
     env: ENV,

@@ -5,7 +5,7 @@ import { basename, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { type Lan, signalAll } from '../../support/host/lan.ts';
-import { ENV, sleep, timeUntil } from '../fleet.ts';
+import { BINARY, ENV, sleep, timeUntil } from '../fleet.ts';
 import { AddressMonitor, Pinger } from './observers.ts';
 
 /** Two load balancers that run both reeve and keepalived, a third host that only votes, and a client. */
@@ -76,6 +76,7 @@ export class Site {
     rmSync(this.#path(host, 'reeve'), { recursive: true, force: true });
     for (const part of ['dist', 'handlers-examples/address', 'package.json'])
       cpSync(join(ROOT, part), this.#path(host, `reeve/${part}`), { recursive: true });
+    if (BINARY !== undefined) cpSync(BINARY, this.#path(host, 'reeve/reeve'));
   }
 
   startAgent(host: string): void {
@@ -184,6 +185,7 @@ export class Site {
   }
 
   #program(host: string): readonly string[] {
+    if (BINARY !== undefined) return [this.#path(host, 'reeve/reeve')];
     return [process.execPath, this.#path(host, 'reeve/dist/bin/agent.js')];
   }
 
