@@ -44,6 +44,10 @@ export type Features = Awaited<ReturnType<typeof startFeatures>>;
  *
  * Nothing may be awaited after the node has started. Otherwise a peer could use a direct channel topic that is not
  * registered yet, and would conclude that this agent lacks the feature.
+ *
+ * Hooks are called in the order of the keys of `features`. Omitting a feature is a compile error, because its API operations
+ * would have no handlers. If a feature's `prepareRestart` may take long, put that feature before `handlers` and `duties`.
+ * Once prepared, `handlers` holds events back, and the extended lease of `duties` lasts only seconds.
  */
 export async function startFeatures(
   startup: StartupHost<AgentConfig>,
@@ -83,9 +87,6 @@ export async function startFeatures(
   const isJobRunning = target.isRunning;
   const restart = new Restart({ ...host, processes, isJobRunning, features: (): readonly Feature[] => all });
 
-  // Feature hooks are called in the order of these keys. Omitting a feature is a compile error, because its API operations
-  // would have no handlers. If a feature's `prepareRestart` may take long, put that feature before `handlers` and `duties`.
-  // Once prepared, `handlers` holds events back, and the extended lease of `duties` lasts only seconds.
   const features = {
     restart,
     reloads,

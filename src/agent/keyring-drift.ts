@@ -4,12 +4,11 @@ import type { Cluster } from '../runtime/cluster.ts';
 import { readKeyringFile } from './config/files/keyring-file.ts';
 
 /** Reports a keyring file with which the next start would lock this host out. */
-export function keyringDrift(path: string, cluster: Pick<Cluster, 'resumeState'>): HealthProblem[] {
-  const fault = path === '' ? undefined : faultOf(path, cluster.resumeState().keys);
+export function keyringDrift(path: string, cluster: Pick<Cluster, 'installedKeys'>): HealthProblem[] {
+  const fault = path === '' ? undefined : faultOf(path, cluster.installedKeys());
   if (fault === undefined) return [];
   const text = `the keyring file ${path} ${fault}, so the next start may lock this host out of its cluster`;
-  const next =
-    "put the cluster's key ('reeve keys -list' on a member) first in that file, with mode 0600, and update any tool that writes the file";
+  const next = "run 'reeve keys -save', and update any tool that writes the file";
   return [{ what: 'keyring-file', severity: 'warning', text, next }];
 }
 

@@ -1,4 +1,3 @@
-import { createHash } from 'node:crypto';
 import { isIP } from 'node:net';
 import * as s from '../api/schema.ts';
 import { encodeBase64 } from '../base/base64.ts';
@@ -8,6 +7,7 @@ import type { StartupHost } from '../features/host/host.ts';
 import type { PeerStore, PreviousNode, SavedRoster } from '../serf/config.ts';
 import { within } from '../system/platform/clock.ts';
 import type { Store } from '../system/platform/stores.ts';
+import { keyDigests } from './config/files/keyring-file.ts';
 
 export const PEERS_FILE = 'peers.json';
 
@@ -70,7 +70,7 @@ export class PeerFile implements PeerStore {
   #isSaveDue = false;
 
   constructor(host: Host, rejoinAfterLeave: boolean, keys: readonly Uint8Array[] = []) {
-    this.#keyDigests = keys.map(digestOf);
+    this.#keyDigests = keyDigests(keys);
     this.#host = host;
     this.#store = host.stores.open({
       file: PEERS_FILE,
@@ -105,7 +105,7 @@ export class PeerFile implements PeerStore {
 
   /** Records a rotation, so that the next start does not mistake it for a move to another cluster. */
   rotated(keys: readonly Uint8Array[]): void {
-    this.#keyDigests = keys.map(digestOf);
+    this.#keyDigests = keyDigests(keys);
     if (this.#roster !== undefined) this.#saveSoon();
   }
 
@@ -186,10 +186,6 @@ export class PeerFile implements PeerStore {
       `the agent has left, but cannot save that: ${reason}. The agent may rejoin at its next start. Delete '${this.#host.stores.files.pathOf(PEERS_FILE)}' and the snapshot before you start the agent again.`,
     );
   }
-}
-
-function digestOf(key: Uint8Array): string {
-  return createHash('sha256').update(key).digest('hex');
 }
 
 export type RosterJson = s.Infer<typeof ROSTER>;

@@ -14,7 +14,7 @@ import type { AgentConfig } from './config/config.ts';
 import type { Lifecycle } from './lifecycle.ts';
 import { PeerFile } from './peer-file.ts';
 import type { AgentContext } from './process-host.ts';
-import { inheritedState } from './restart/handover.ts';
+import { inheritedNode, inheritedState } from './restart/handover.ts';
 import type { Takeover } from './restart/successor.ts';
 import { KEYRING_FILE, savedFile, TAGS_FILE } from './saved-files.ts';
 import { type ClusterHooks, readStartState, type StartState, startCluster } from './start-node.ts';
@@ -142,7 +142,7 @@ export async function startNode(
     config,
     { keys, tags: tags.current },
     {
-      resume: takeover?.handover.node,
+      resume: takeover && inheritedNode(takeover.handover, config, keys),
       ...saved,
       trace: log,
       metrics,

@@ -440,6 +440,11 @@ export class Cluster {
     return this.#node.serf.resumeState(this.#node.platform.clock.now());
   }
 
+  /** Returns this node's keys, primary key first. */
+  installedKeys(): readonly Uint8Array[] {
+    return this.#node.serf.installedKeys();
+  }
+
   async [Symbol.asyncDispose](): Promise<void> {
     await this.shutdown();
   }

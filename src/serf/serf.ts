@@ -365,8 +365,10 @@ export class Serf implements Machine {
    */
   readonly resumeState = (now: Millis) => ({
     node: resumeStateOf(now, this.#context, this.#parts),
-    keys: this.#context.config.swim.keyring?.list() ?? [],
+    keys: this.installedKeys(),
   });
+
+  readonly installedKeys = () => this.#context.config.swim.keyring?.list() ?? [];
 
   /**
    * Stops immediately: emits held events, aborts running operations and ignores later inputs.

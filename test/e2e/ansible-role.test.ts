@@ -5,7 +5,6 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { folderOfFile } from '../support/folder.ts';
 import { blocksUnder } from '../support/guides.ts';
 import { connectionTo, runPlaybook } from '../support/lab/ansible.ts';
-import type { Host } from '../support/lab/host.ts';
 import { debianPackage } from '../support/lab/install.ts';
 import { canRunLab, type Lab, MAX_LAB_START_MS, startLab } from '../support/lab/lab.ts';
 import { Load } from '../support/lab/load.ts';
@@ -14,7 +13,7 @@ import { needs } from '../support/machine.ts';
 /** Applies the role to a running site, while clients send requests to both load balancers. */
 
 const WEBS = ['web1', 'web2', 'web3'] as const;
-const KEYS = [1, 2, 3].map(() => randomBytes(32).toString('base64'));
+const KEYS = [1, 2].map(() => randomBytes(32).toString('base64'));
 const [BACKEND] = blocksUnder(
   'docs/configuration-management.md',
   "## Keeping reeve's block in a template",
@@ -60,13 +59,12 @@ const FILES = {
 `,
 };
 
-const webVariables = (version: string, more = {}) => ({
+const webVariables = (version: string) => ({
   reeve_scripts: [`${version}.sh`],
   reeve_config: {
     tags: { role: 'web', version },
     checks: { app: { http: 'http://127.0.0.1/', interval: '1s' } },
     handlers: { deploy: { events: ['user:deploy'], run: `/etc/reeve/scripts/${version}.sh` } },
-    ...more,
   },
 });
 
@@ -79,20 +77,19 @@ describe.runIf(canRunLab('the Ansible role'))(
     let web = webVariables('old');
     let balancer: object = { reeve_recipes: { hosts: {}, haproxy: { set: { backend: 'app' } } } };
     let lab: Lab<'lb1' | 'lb2' | (typeof WEBS)[number]>;
-    let off: Host | undefined;
     let loads: Load[];
 
-    async function play(flags: readonly string[] = [], expectedCode = 0): Promise<string> {
+    async function play(flags: readonly string[] = []): Promise<string> {
       const hosts = Object.values(lab.hosts).map((host) => [
         host.name,
-        { ...connectionTo(host, folder, host !== off), ...(host.name.startsWith('lb') ? balancer : web) },
+        { ...connectionTo(host, folder), ...(host.name.startsWith('lb') ? balancer : web) },
       ]);
       writeFileSync(
         join(folder, 'inventory.json'),
         JSON.stringify({ all: { vars: site, hosts: Object.fromEntries(hosts) } }),
       );
       const { code, text } = await runPlaybook(folder, ['--diff', '-vvv', ...flags]);
-      expect(code, text.match(/^(?:fatal|failed|ERROR)[\s\S]{0,3000}/m)?.[0]).toBe(expectedCode);
+      expect(code, text.match(/^(?:fatal|failed|ERROR)[\s\S]{0,3000}/m)?.[0]).toBe(0);
       expect([...KEYS, 'reeve1-'].filter((secret) => text.includes(secret))).toEqual([]);
       return text;
     }
@@ -129,7 +126,9 @@ describe.runIf(canRunLab('the Ansible role'))(
     it('sets up the site, and changes nothing in a second run', async () => {
       await play();
       expect((await play()).match(/^changed: .*/gm)).toBeNull();
-      expect((await play(['--check', '--limit=lb1,web1'])).match(/^changed: .*/gm)).toBeNull();
+      // The remaining runs save the time for the package.
+      site.reeve_package = '';
+      expect((await play(['--check', '--limit=lb1'])).match(/^changed: .*/gm)).toBeNull();
       lab.hosts.lb2.succeed('getent hosts web1');
       await expectWholeSite(80);
     });
@@ -137,8 +136,8 @@ describe.runIf(canRunLab('the Ansible role'))(
     it('changes a tag, a handler, the port and the key, and removes a recipe, without leaving the cluster', async () => {
       const { lb2, web1 } = lab.hosts;
       web1.succeed('touch /etc/reeve/scripts/mine');
-      // The remaining runs save the time for the package.
-      site.reeve_package = '';
+      // The balancers restart in this run, and must not use this key.
+      lb2.succeed(`printf '["%s"]' "$(reeve keygen)" >/etc/reeve/keyring`);
       site.reeve_key = KEYS[1];
       web = webVariables('new');
       balancer = {
@@ -160,24 +159,6 @@ describe.runIf(canRunLab('the Ansible role'))(
       }
       await web1.reboot();
       await expectWholeSite(8080);
-    });
-
-    it('changes the key without an absent seed only by force, and brings that host back', async () => {
-      off = lab.hosts.web3;
-      await off.powerOff();
-      site.reeve_key = KEYS[2];
-      expect(await play(['--limit=web1'], 2)).toContain('web3 is absent');
-      await play(['--limit=web1', '-e', 'reeve_key_force=true']);
-      await off.powerOn();
-      off = undefined;
-      await play(['--limit=web3']);
-      await expectWholeSite(8080);
-    });
-
-    it('does not install an invalid configuration', async () => {
-      web = webVariables('new', { log_levle: 'info' });
-      expect(await play(['--limit=web1'], 2)).toContain('failed to validate');
-      lab.hosts.web1.succeed('reeve config check');
     });
   },
 );

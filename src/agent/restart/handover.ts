@@ -16,11 +16,42 @@ export function handoverOf(
   const { node, keys } = host.cluster.resumeState();
   return {
     node,
+    seeds: seedsOf(started),
     features: host.stores.restartState(),
     tags: { current: [...host.tags.given], configured: [...config.tags] },
     keys: { current: keys.map(encodeBase64), configured: encodeBase64(started.encryptKey ?? NO_BYTES) },
     needsReload,
   };
+}
+
+function seedsOf({ values }: AgentConfig): string[] {
+  return [...values.start_join, ...values.retry_join];
+}
+
+/**
+ * Returns the state with which the node continues. A host with other keys and other join addresses is probably moving to
+ * another cluster, where it must not announce its old peers as alive. They count as failed, so the roster can discard them.
+ */
+export function inheritedNode(
+  { node, seeds, keys: { current } }: Handover,
+  config: AgentConfig,
+  keys: readonly Uint8Array[],
+): Handover['node'] {
+  const isMoving =
+    current.length > 0 &&
+    areAllNew(keys.map(encodeBase64), current) &&
+    seeds !== undefined &&
+    areAllNew(seedsOf(config), seeds);
+  if (!isMoving) return node;
+  return {
+    ...node,
+    alive: [],
+    failed: [...node.failed, ...node.alive.map((member) => ({ member, ageMs: 0 }))],
+  };
+}
+
+function areAllNew(values: readonly string[], before: readonly string[]): boolean {
+  return values.length > 0 && !values.some((value) => before.includes(value));
 }
 
 /**

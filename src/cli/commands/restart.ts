@@ -1,13 +1,13 @@
 import { JOB_ID_VARIABLE } from '../../api/jobs.ts';
 import { ancestorVariable } from '../../system/programs/processes.ts';
-import { startTimer, within } from '../../system/timers.ts';
+import { startTimer } from '../../system/timers.ts';
 import { type CommandContext, defineCommand, EXIT, explained, usageError, withAgent } from '../command.ts';
 import { type FlagValues, RPC_FLAGS } from '../flags.ts';
+import { driftOf } from './keys/drift.ts';
 import { TASK_VARIABLE } from './service-restart/task.ts';
 
 /** If the restart takes longer than this, the command explains the delay (only on a terminal). */
 const SLOW_MS = 3_000;
-const MAX_HEALTH_MS = 3_000;
 
 /** `restart`: replaces the agent's process. The old process replies once the new process is serving requests. */
 export const command = defineCommand({
@@ -65,10 +65,9 @@ async function restartUnit(address: string, context: CommandContext): Promise<nu
 
 /** Only warns, because the file may have been replaced on purpose. An agent that cannot answer must still restart. */
 async function warnOfKeyring(flags: FlagValues<typeof RPC_FLAGS>, context: CommandContext): Promise<void> {
-  const health = await withAgent(context, flags, (client) =>
-    within(MAX_HEALTH_MS, client.call('health')),
-  ).catch(() => undefined);
-  const drift = health?.problems?.find(({ what }) => what === 'keyring-file');
-  if (drift !== undefined)
-    context.out.error(`Warning: ${drift.text}. If that is not intended, ${drift.next}. Then restart again.`);
+  const drift = await withAgent(context, flags, driftOf).catch(() => undefined);
+  if (drift === undefined) return;
+  context.out.error(
+    `Warning: ${drift.text}. If this restart does, run '${context.program} join -force TOKEN' with the output of '${context.program} token -q' on another member.`,
+  );
 }

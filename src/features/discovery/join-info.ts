@@ -31,7 +31,7 @@ export function joinInfoFeature({ clock, cluster, config }: FeatureHost<{ readon
     const reachedOver = Object.entries({ udp: udpAt, tcp: tcpAt }).flatMap(([protocol, at]) =>
       at !== undefined && clock.now() - at <= MAX_PING_AGE_MS ? [protocol] : [],
     );
-    return { keys: cluster.resumeState().keys.map(encodeBase64), label, addresses, reachedOver };
+    return { keys: cluster.installedKeys().map(encodeBase64), label, addresses, reachedOver };
   };
   const keyrings = async () => ({ members: await listKeyrings(cluster) });
   return { operations: { 'join-info': joinInfo, keyrings } } satisfies Feature;

@@ -9,9 +9,9 @@ import { ENVIRONMENT } from './shell.ts';
 const MAX_PLAY_MS = 280_000;
 
 /** Writes a replacement for ssh that enters the host, and returns the host's inventory variables. */
-export function connectionTo(host: Host, folder: string, isOn: boolean): object {
+export function connectionTo(host: Host, folder: string): object {
   const path = join(folder, `ssh-${host.name}`);
-  const script = isOn ? `exec ${host.commandPrefix().map(shellWord).join(' ')} sh -c "\${!#}"` : 'exit 255';
+  const script = `exec ${host.commandPrefix().map(shellWord).join(' ')} sh -c "\${!#}"`;
   writeFileSync(path, `#!/bin/bash\n${script}\n`, { mode: 0o755 });
   return { ansible_host: host.address, ansible_ssh_executable: path };
 }

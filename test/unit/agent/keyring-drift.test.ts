@@ -5,7 +5,7 @@ import { keyringDrift } from '../../../src/agent/keyring-drift.ts';
 import { folderOfTest } from '../../support/folder.ts';
 
 const key = (fill: number) => Buffer.alloc(32, fill);
-const cluster = { resumeState: () => ({ node: {} as never, keys: [1, 2].map(key) }) };
+const cluster = { installedKeys: () => [1, 2].map(key) };
 
 it.each([
   [[2], 'no longer has the primary key'],

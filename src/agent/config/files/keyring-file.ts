@@ -2,6 +2,7 @@ import { decodeBase64, encodeBase64 } from '../../../base/base64.ts';
 import { CodedError, messageOf } from '../../../base/errors.ts';
 import { decodeText } from '../../../system/files/decode-text.ts';
 import { type FileState, readFile, replaceFile } from '../../../system/files/files.ts';
+import { sha256Hex } from '../../../wire/digest.ts';
 import { validateKey } from '../../../wire/keyring.ts';
 import { fileErrorText } from '../read/file.ts';
 import { type JsonNode, parseWholeJson } from '../read/json.ts';
@@ -38,6 +39,11 @@ export async function writeKeyringFile(
   } catch (error) {
     throw failure(`Failed to write keyring file: ${fileErrorText(path, error)}`, error);
   }
+}
+
+/** Identifies keys in files that must not contain them. */
+export function keyDigests(keys: readonly Uint8Array[]): string[] {
+  return keys.map(sha256Hex);
 }
 
 function parse(path: string): JsonNode {

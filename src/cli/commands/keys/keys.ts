@@ -15,6 +15,7 @@ import { goJson, type Json, sortedByBytes } from '../../format.ts';
 import { serfTable } from '../../layout.ts';
 import { reportChange } from '../../report-change.ts';
 import { nameText } from '../../style.ts';
+import { saveRequest } from './drift.ts';
 
 interface Messages {
   readonly start: string;
@@ -43,7 +44,12 @@ const MESSAGES = {
     done: 'Keys gathered, listing cluster keys...',
     error: 'Failed to gather member keys',
   },
-} as const satisfies Record<KeyRequest['action'], Messages>;
+  save: {
+    start: 'Saving the installed keys on all members...',
+    done: 'Successfully saved the keys in every keyring file!',
+    error: 'Error saving keys',
+  },
+} as const satisfies Record<KeyRequest['action'] | 'save', Messages>;
 
 /** `keys` (agent.md 15.6): changes the keyring of every member at once. */
 export const command = defineCommand({
@@ -85,6 +91,7 @@ export const command = defineCommand({
         'With -rotate or -remove: proceed even if some members have not confirmed the new key. Those members may be locked out of the cluster.',
     },
     list: { type: 'boolean', describe: 'List the keys and show how many members have each key.' },
+    save: { type: 'boolean', describe: "Restore every member's keyring file from its running agent." },
     ...FORMAT_FLAGS,
     format: { ...FORMAT_FLAGS.format, describe: 'Output format of -list and -rotate. Default: text.' },
     ...RPC_FLAGS,
@@ -94,6 +101,9 @@ export const command = defineCommand({
       .filter((action) => flags[action] !== '')
       .map((action): KeyRequest => ({ action, key: flags[action], ...(flags.force ? { force: true } : {}) }));
     if (flags.list) requests.push({ action: 'list', key: '' });
+    if (flags.save && (flags.rotate || requests.length > 0))
+      throw usageError('-save cannot be combined with another action.');
+    if (flags.save) requests.push(saveRequest());
     const [request] = requests;
     const json = outputFormat(flags) === 'json';
     if (flags.rotate) {
@@ -114,10 +124,10 @@ export const command = defineCommand({
     if (requests.length > 1) throw failure('Only one of -install, -use, -remove, or -list allowed');
     if (json && request.action !== 'list') throw usageError('-format=json requires -list.');
     return withAgent(context, flags, async (client) => {
-      const messages = MESSAGES[request.action];
+      const messages = MESSAGES[flags.save ? 'save' : request.action];
       if (!json) context.out.line(`==> ${messages.start}`);
       const report = await explained(messages.error, client.keys(request));
-      if (request.action === 'use' || request.action === 'remove') await warnOfAbsent(client, context);
+      if (flags.use !== '' || flags.remove !== '') await warnOfAbsent(client, context);
       if (json) context.out.line(goJson(reportJson(report)));
       if (json && report.error === undefined) return EXIT.ok;
       if (report.error !== undefined)

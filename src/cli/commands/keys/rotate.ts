@@ -7,6 +7,7 @@ import { type AgentClient, type CommandContext, explained, failure } from '../..
 import { ifSupported } from '../../if-supported.ts';
 import { joinCommand, MIGRATION, tokenOf } from '../../join-token.ts';
 import { printable } from '../../style.ts';
+import { driftOf, saveRequest } from './drift.ts';
 
 /** The key size for AES-256. */
 const KEY_BYTES = 32;
@@ -49,12 +50,12 @@ export class Rotation {
     out.line('==> Asking all members for their keys...');
     await explained('The key was not rotated', this.#list());
     if (this.#isDone()) {
-      out.line('==> The cluster already uses only this key. Nothing was changed.');
+      out.line('==> The cluster already uses only this key.');
       this.#warn(
         this.#members.filter(({ isAbsent }) => isAbsent),
         'these members are absent, so their keys are unknown',
       );
-      return false;
+      return explained('The keyring files were not checked', this.#repairFiles());
     }
     await explained('The key was not rotated', this.#findObstacles());
     const fix = this.#isKeyGiven
@@ -72,6 +73,17 @@ export class Rotation {
     if (!printsToken) return true;
     const token = tokenOf(await explained('Error creating the token', this.#client.call('join-info')));
     out.line(`\nTo add a host, run this command on it:\n  ${joinCommand(program, token)}`);
+    return true;
+  }
+
+  /** Repairs the keyring files of all members. Returns true if this agent's file needed that; the others cannot report it. */
+  async #repairFiles(): Promise<boolean> {
+    const drift = await driftOf(this.#client);
+    const { messages } = await this.#client.keys(saveRequest());
+    if (messages.size > 0)
+      this.#context.out.error(`warning: not every member has saved the key:\n${rows(messages)}`);
+    if (drift === undefined || (await driftOf(this.#client)) !== undefined) return false;
+    this.#context.out.line('==> Restored the key in the keyring file.');
     return true;
   }
 
@@ -95,9 +107,8 @@ export class Rotation {
   }
 
   async #findObstacles(): Promise<void> {
-    // Removing a key that no member has changes nothing, but makes most members write their keyring file.
-    // A reeve agent that has already written the same keys skips that, so its bad disk shows only at the installation.
-    const { messages } = await this.#client.keys({ action: 'remove', key: randomKey(), force: true });
+    // A reeve agent that has already written the same keys skips the write, so its bad disk shows only at the installation.
+    const { messages } = await this.#client.keys(saveRequest());
     for (const member of this.#members) {
       const unsaved = messages.get(member.name);
       const obstacle = obstacleOf(member) ?? (unsaved === undefined ? undefined : cannotSave(unsaved));

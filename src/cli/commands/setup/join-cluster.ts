@@ -18,7 +18,10 @@ type JoinFlags = SetupFlags & { readonly ephemeral: boolean; readonly force: boo
     Record<'timeout' | 'token-file', string>
   >;
 
-/** `join TOKEN`: verifies the token, sets the host up, and waits until the cluster lists it. Returns true if that changed something. */
+/**
+ * `join TOKEN`: verifies the token, sets the host up, and waits until the cluster lists it.
+ * Returns true if that changed something.
+ */
 export async function joinWithToken(
   args: readonly string[],
   flags: JoinFlags,

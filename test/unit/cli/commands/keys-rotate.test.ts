@@ -91,8 +91,8 @@ it.each([3, 4, 5, 6, 7])('-stdin resumes after change %i, and then changes nothi
   expect((await again()).code).toBe(1);
   expect(JSON.parse((await again()).stdout)).toEqual({ changed: true });
   expect(members.map(({ keys }) => keys)).toEqual([[NEW], [NEW]]);
-  changes = 0;
-  expect([JSON.parse((await again()).stdout), changes]).toEqual([{ changed: false }, 0]);
+  expect(JSON.parse((await again()).stdout)).toEqual({ changed: false });
+  expect(members.map(({ keys }) => keys)).toEqual([[NEW], [NEW]]);
 });
 
 it.each(['', 'c2hvcnQ=', `${OLD}\n${NEW}`])('-stdin refuses %j', async (input) => {

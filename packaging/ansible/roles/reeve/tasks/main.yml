@@ -14,6 +14,19 @@
       Nothing was changed. reeve_key must be the output of 'reeve keygen', and the same on all hosts of the play.
       reeve_seeds must list inventory names. reeve_config must set neither a gossip key nor rpc_auth.
 
+# This comes first, because an upgrade restarts the agent with the keys of that file, and the later tasks trust it.
+- name: Restore a keyring file that differs from the running agent
+  ansible.builtin.command:
+    cmd: sh
+    stdin: |
+      has_drifted() { reeve health -format=json | grep -q '"keyring-file"'; }
+      has_drifted || exit 0
+      echo drifted
+      {{ '' if ansible_check_mode else 'reeve keys -save; ! has_drifted' }}
+  register: reeve_drift
+  changed_when: "'drifted' in reeve_drift.stdout"
+  check_mode: false
+
 - name: Install the package
   ansible.builtin.import_tasks: package.yml
   when: reeve_package | length > 0

@@ -4,6 +4,14 @@
     dest: "{{ reeve_package_file }}"
     mode: "0644"
   diff: false
+  register: reeve_copy
+
+# Earlier releases have no `keys -save`, and do not report a replaced keyring file. Removing an unused key saves the others.
+- name: Save the keys of a running agent before its upgrade # noqa: no-handler
+  ansible.builtin.shell: reeve keys -force -remove="$(reeve keygen)"
+  when: reeve_copy is changed
+  changed_when: false
+  failed_when: false
 
 # The apt module needs python3-apt, which minimal images lack.
 - name: Install the Debian package # noqa: command-instead-of-module

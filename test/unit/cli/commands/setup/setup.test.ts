@@ -189,6 +189,13 @@ describe('join TOKEN', () => {
     );
   });
 
+  it('reports in JSON that only the first run has changed something', async () => {
+    const host = new FakeHost();
+    await host.startEncrypted(KEY);
+    for (const changed of [true, false])
+      expect(JSON.parse((await host.run('join', '--json', TOKEN)).stdout)).toEqual({ changed });
+  });
+
   it('reads the token from standard input if the argument is a dash', async () => {
     const host = new FakeHost();
     await run(['join', `-config-dir=${host.directory}`, '-'], { stdin: Readable.from([`${TOKEN}\n`]) });
