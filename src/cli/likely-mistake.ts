@@ -55,11 +55,13 @@ export async function warnOfMistakes(
   }
 }
 
-/** Quotes words for the user to copy. The RPC key is hidden, because stderr often goes to a log. */
+/** Quotes words for the user to copy. Keys are hidden, because stderr often goes to a log. */
 export function shownWords(words: readonly string[]): string {
-  const hidden = words.map((word, at) =>
-    /^--?rpc-auth$/.test(words[at - 1] ?? '') ? 'KEY' : word.replace(/^(--?rpc-auth=).*/s, '$1KEY'),
-  );
+  const takesKey = (flag = ''): boolean => /^--?(?:rpc-auth|encrypt|install|use|remove)$/.test(flag);
+  const hidden = words.map((word, at) => {
+    if (takesKey(words[at - 1])) return 'KEY';
+    return takesKey(word.split('=')[0]) ? word.replace(/=.*/s, '=KEY') : word;
+  });
   return hidden.map(shellWord).join(' ');
 }
 

@@ -48,11 +48,11 @@ export class MemberDelivery {
       for (const record of this.#ledger.records()) void memberStore?.save(savedMember(record));
   }
 
-  /** Replaces the handlers. `adopted` lists the members that they have received from a release without a ledger. */
+  /** Replaces the handlers. `adopted` lists the members that some have received from a release without a ledger. */
   configure(
     handlers: readonly QueuedHandler[],
     isNewProcess: boolean,
-    adopted?: readonly MemberInfo[],
+    adopted?: { readonly members: readonly MemberInfo[]; readonly by: readonly Handler[] },
   ): void {
     const before = [...this.#byKey];
     this.#byKey.clear();
@@ -82,7 +82,11 @@ export class MemberDelivery {
         `Dropped ${plural(lost, 'queued event')} of handlers that the restart removed`,
       );
     this.#run((now) => {
-      if (adopted !== undefined) this.#ledger.adopt(subscribers, adopted);
+      const keys = new Set(adopted?.by.map((handler) => this.#keyOf(handler)));
+      this.#ledger.adopt(
+        subscribers.filter(({ key }) => keys.has(key)),
+        adopted?.members ?? [],
+      );
       this.#ledger.configure(
         now,
         subscribers,
@@ -183,7 +187,7 @@ export class MemberDelivery {
     for (const [key, names] of expired)
       this.#context.log(
         'WARN',
-        `The failed events of handler '${this.#byKey.get(key)?.spec.name}' for ${listed(names)} have expired, so 'reeve health' no longer reports them. The handler's list may still be wrong; check it by hand`,
+        `The failed events of handler '${this.#byKey.get(key)?.spec.name}' for ${listed(names)} have expired, so 'reeve health' no longer reports them. The handler's list may still be wrong; repair it with 'reeve handlers sync'`,
       );
     for (const delivery of deliveries) this.#outbox.push({ ...delivery, cause: 'event' });
     this.#queue();

@@ -16,6 +16,7 @@ import type { Renderers } from '../features/render/feature.ts';
 import { oneLine } from '../system/log/log-rate-limit.ts';
 import { within } from '../system/platform/clock.ts';
 import type { RunOutcome } from '../system/scripts/outcome.ts';
+import { isLive } from './cluster-view.ts';
 import { LATE_MS } from './core/ledger.ts';
 import { isPresence } from './core/types.ts';
 import type { Handler } from './handler.ts';
@@ -102,8 +103,8 @@ export class HandlerOperations {
     const { notices, finished } = runner.members.sync(handler);
     const isFinished = (await within(clock, LATE_MS, finished)) ?? false;
     const outstanding = runner.members.outstanding(handler);
-    const names = (isLive: boolean): string[] =>
-      notices.filter(({ type }) => isPresence(type) === isLive).map(({ member }) => member.name);
+    const names = (isPresent: boolean): string[] =>
+      notices.filter(({ type }) => isPresence(type) === isPresent).map(({ member }) => member.name);
     return {
       removed: names(false),
       live: names(true),
@@ -205,19 +206,19 @@ export class HandlerOperations {
     );
   }
 
-  #eventOf(handler: Handler, { event, run }: HandlerTestRequest): ClusterEvent | undefined {
+  #eventOf(handler: Handler, { event, run, execute }: HandlerTestRequest): ClusterEvent | undefined {
     if (handler.spec.kind === 'state') return undefined;
     if (run !== undefined) return this.#recorded(handler, run);
     if (event === undefined)
       throw refused(`Specify an event: 'reeve handlers test ${handler.spec.name} -event user:deploy'`);
     const json = jsonIn(event);
-    const read = eventOfJson(json) ?? this.#membersNamed(json);
+    const read = eventOfJson(json) ?? this.#membersNamed(json, execute);
     if (read !== undefined) return read;
     throw refused(`Not a valid event: ${event}`);
   }
 
   /** Looks up the members named in a test event such as `{"event": "member-join", "names": ["a"]}`. */
-  #membersNamed(json: unknown): ClusterEvent | undefined {
+  #membersNamed(json: unknown, execute: boolean): ClusterEvent | undefined {
     const { event, names } = (json ?? {}) as { readonly event?: unknown; readonly names?: unknown };
     const type = MEMBER_EVENT_TYPES.find((known) => known === event);
     if (type === undefined || !Array.isArray(names)) return undefined;
@@ -229,11 +230,14 @@ export class HandlerOperations {
         `No member '${String(name)}' is known; to use an unknown member, give the whole event as JSON`,
       );
     });
-    return {
-      type,
-      members:
-        members.length > 0 ? members : all.filter(({ status }) => status === 'alive' || !isPresence(type)),
-    };
+    if (members.length > 0) return { type, members };
+    if (isPresence(type)) return { type, members: all.filter(({ status }) => status === 'alive') };
+    const departed = all.filter((member) => !isLive(member));
+    if (departed.length > 0) return { type, members: departed };
+    if (!execute) return { type, members: all };
+    throw refused(
+      `No member has departed, so the script would remove live members. To run it anyway, name them: -event ${type}=NODE`,
+    );
   }
 }
 

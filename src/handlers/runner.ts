@@ -59,7 +59,12 @@ export class HandlerRunner implements ProgramRunner {
     const supervised = options.supervised ?? [];
     this.members = new MemberDelivery(options);
     this.#replace(options.handlers, supervised);
-    this.members.configure(this.#handlers.filter(hasQueue), true, options.adopted);
+    const { adopted, memberStore } = options;
+    // A handler that has never run was added with the upgrade. Without a state directory, the history may be incomplete.
+    const by = this.#handlers.filter(
+      ({ spec }) => memberStore === undefined || this.history.last(spec.name) !== undefined,
+    );
+    this.members.configure(this.#handlers.filter(hasQueue), true, adopted && { members: adopted, by });
     this.#resume(supervised);
   }
 

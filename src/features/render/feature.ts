@@ -7,6 +7,7 @@ import { CodedError, messageOf } from '../../base/errors.ts';
 import type { MemberInfo } from '../../events/event.ts';
 import { oneLine } from '../../system/log/log-rate-limit.ts';
 import { repeat } from '../../system/platform/clock.ts';
+import { throttled } from '../../system/platform/throttle.ts';
 import { commandEnvironment } from '../../system/programs/command-environment.ts';
 import type { RunHistory } from '../../system/scripts/history.ts';
 import { reloadedUnits } from '../../system/systemd/reloaded-units.ts';
@@ -58,6 +59,8 @@ export class Renderers implements Feature<RenderConfig> {
   } satisfies Partial<OperationHandlers>;
   readonly #context: RenderContext;
   readonly #files: RenderFiles;
+  /** Concurrent `health` requests share one read of the adopted files. */
+  readonly #readAdopted: () => Promise<void>;
   readonly #units: StoppedUnits;
   #runners: readonly RendererRunner[] = [];
   /** Renderers without a valid template, with the reason. */
@@ -74,6 +77,9 @@ export class Renderers implements Feature<RenderConfig> {
   /** @param history stores the attempts */
   constructor(host: FeatureHost<RenderConfig>, history: RunHistory, files = systemFiles()) {
     this.#files = files;
+    this.#readAdopted = throttled(host.clock, 0, async () => {
+      await Promise.all(this.#runners.map(({ adoption }) => adoption.refresh()));
+    });
     this.#context = renderContext(host, history);
     this.#units = new StoppedUnits(this.#context, (unit) => files.isUnitStopped(unit, this.#ended.signal));
   }
@@ -243,7 +249,7 @@ export class Renderers implements Feature<RenderConfig> {
   }
 
   async refreshProblems(): Promise<void> {
-    await Promise.all([this.#units.refresh(), ...this.#runners.map(({ adoption }) => adoption.refresh())]);
+    await Promise.all([this.#units.refresh(), this.#readAdopted()]);
   }
 
   problems(): readonly HealthProblem[] {

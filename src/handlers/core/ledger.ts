@@ -91,6 +91,10 @@ export class MemberLedger {
         if (!this.#subscribers.has(key)) this.#entries.edit(entry).marks.delete(key);
         else if (mark.state === 'joined' && forgetful.includes(key)) mark.state = 'known';
       }
+    // A handler that took only leaves may take failures now.
+    for (const entry of this.#entries.values())
+      if (!this.#live.has(entry.member.name) && !this.#unseen.has(entry.member.name))
+        this.#catchUp(now, this.#entries.edit(entry), removalOf(entry.member));
     for (const entry of this.#liveEntries())
       for (const subscriber of subscribers) this.#present(now, subscriber, entry);
   }
@@ -188,7 +192,8 @@ export class MemberLedger {
       if (mark === undefined || isLate || (isTracked && !(isOk && isTrue))) continue;
       if (isOk) this.#clearFailures(entry, notice);
       if (notice.type !== 'member-reap') mark.settledId = id;
-      if (isOk || (mark.failure !== undefined && !supersedes(notice.type, mark.failure.type))) continue;
+      const reported = mark.failure?.isExpired ? undefined : mark.failure;
+      if (isOk || (reported !== undefined && !supersedes(notice.type, reported.type))) continue;
       mark.failure = { id, type: notice.type, at: now };
       this.#expiresAt = Math.min(this.#expiresAt, now + MAX_FAILURE_AGE_MS);
     }
@@ -205,7 +210,7 @@ export class MemberLedger {
     for (const entry of this.#entries.values()) {
       const { name } = entry.member;
       const mark = entry.marks.get(key);
-      if (mark?.failure !== undefined) failed.push(name);
+      if (mark?.failure !== undefined && !mark.failure.isExpired) failed.push(name);
       if (mark === undefined || mark.state === 'removed') continue;
       const isAbsent = this.#unseen.has(name) && this.#view.liveMember(name) === undefined;
       if (isAbsent && types.has(this.#missedRemoval(entry))) unconfirmed.push(name);
@@ -223,7 +228,8 @@ export class MemberLedger {
     this.#expiresAt = Number.POSITIVE_INFINITY;
     for (const entry of this.#entries.values())
       for (const [key, mark] of entry.marks) {
-        const at = (mark.failure?.at ?? Number.POSITIVE_INFINITY) + MAX_FAILURE_AGE_MS;
+        if (mark.failure === undefined || mark.failure.isExpired) continue;
+        const at = mark.failure.at + MAX_FAILURE_AGE_MS;
         if (at <= now) this.#expire(entry, key, mark);
         else this.#expiresAt = Math.min(this.#expiresAt, at);
       }
@@ -370,7 +376,7 @@ export class MemberLedger {
     const names = this.#expired.get(key) ?? [];
     names.push(this.#entries.edit(entry).member.name);
     this.#expired.set(key, names);
-    mark.failure = undefined;
+    mark.failure &&= { ...mark.failure, isExpired: true };
   }
 
   #evict(): void {

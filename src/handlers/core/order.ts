@@ -110,7 +110,10 @@ export class MemberOrder {
     const [first, second] = [this.#subscribers.get(earlier.key), this.#subscribers.get(later.key)];
     if (first === undefined || second === undefined) return false;
     if (first === second) return first.isConcurrent;
-    return !first.types.has(later.type) && !second.types.has(earlier.type);
+    // A handler that adds on a join may also add on an update.
+    const effect =
+      earlier.type === 'member-update' && first.types.has('member-join') ? 'member-join' : earlier.type;
+    return !first.types.has(later.type) && !second.types.has(effect);
   }
 
   #timeoutMs({ key }: Notice): Millis {

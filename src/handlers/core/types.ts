@@ -62,7 +62,8 @@ export interface Mark {
   state: (typeof MARK_STATES)[number];
   /** The latest notice that has a result. */
   settledId: number;
-  failure?: Pick<Notice, 'id' | 'type' | 'at'> | undefined;
+  /** An expired failure is no longer reported, but a sync still repairs it. */
+  failure?: (Pick<Notice, 'id' | 'type' | 'at'> & { readonly isExpired?: boolean }) | undefined;
 }
 
 /** What a start needs to know about a member. A record without handlers deletes the member. */

@@ -213,7 +213,8 @@ export class EventHandler implements QueuedHandler {
     const { clock, random } = this.#parts.context;
     let { attempt = 1, retryAt } = job;
     let outcome: RunOutcome | undefined;
-    while (!this.#isCleared) {
+    // A user event that a restart has terminated is not retried, because its script may have requested the restart.
+    while (!this.#isCleared || ('members' in job.event && this.#queueOf(job) === this.#parked)) {
       if (this.#queueOf(job) === this.#parked) {
         this.#parked.unshift({ ...job, attempt, retryAt });
         return;

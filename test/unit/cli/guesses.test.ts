@@ -14,6 +14,7 @@ it.each([
   ['run --handler=x', 1, 'did you mean -event-handler?'],
   ['services list', 1, "did you mean 'reeve services'?"],
   ['--json members', 127, 'reeve members --json'],
+  ['-encrypt=secret run', 127, 'reeve run -encrypt=KEY'],
   ['-rpc-auth secret job list', 127, 'reeve job list -rpc-auth KEY'],
   ['job -node a run x', 127, 'reeve job run -node a x'],
   ['query q -node a', 1, 'go before the name'],

@@ -116,6 +116,7 @@ it('exits with 1 and names the cause if a request does not fit the handlers', as
     ['test deploy', 'Specify an event'],
     ['test deploy -event {}', 'Not a valid event: {}'],
     ['test deploy -event member-join=db1', "No member 'db1' is known"],
+    ['test deploy -event member-leave -run', 'would remove live members'],
     ['sync deploy', 'takes no member events'],
     ['approve deploy', 'there is nothing to approve'],
   ])

@@ -2,6 +2,9 @@ import { expect, it } from 'vitest';
 import { HandlerRestart, MAX_HELD_EVENTS } from '../../../src/handlers/restart.ts';
 import { workJson, workOfJson } from '../../../src/handlers/saved.ts';
 import type { SupervisedSpec } from '../../../src/handlers/supervised.ts';
+import { SYSTEM_CLOCK } from '../../../src/runtime/platform.ts';
+import { RunHistory } from '../../../src/system/scripts/history.ts';
+import { plainOutcome } from '../../../src/system/scripts/outcome.ts';
 import { virtualHost } from '../../support/platform.ts';
 import { until } from '../../support/until.ts';
 import { member, query, user } from '../events/samples.ts';
@@ -101,4 +104,24 @@ it('passes a pending retry and the events behind it to the next process', async 
   await next.runner.stop();
   expect(next.file('out')).toBe('member-join\nuser\n');
   expect(next.runner.history.of('h').map(({ attempt }) => attempt)).toEqual([1, 2]);
+});
+
+it('passes the configured retry of a terminated member event to the next process', async () => {
+  const { restart, runner } = startProcess('sleep 600', {
+    retry: { attempts: 2, backoffMs: 50, maxBackoffMs: 50, jitter: 0 },
+  });
+  restart.dispatch({ type: 'member-join', members: [member('a')] });
+  runner.setRestarting(true);
+  await runner.abort();
+  expect(runner.members.handOver().jobs).toMatchObject([{ attempt: 2 }]);
+});
+
+it('sends the members only to a handler that is new in an upgrade from a release without a ledger', async () => {
+  const history = new RunHistory({ clock: SYSTEM_CLOCK });
+  history.note({ handler: 'old', about: 'member-join' }, plainOutcome(true, 'exit status 0'));
+  const memberStore = { load: () => [], async save() {}, async close() {} };
+  const specs = ['old', 'new'].map((name) => supervised(name, { run: 'echo $REEVE_HANDLER >> DIR/out' }));
+  const { runner, file } = supervisedRunner(specs, { history, memberStore, adopted: [member('a')] });
+  await runner.stop();
+  expect(file('out')).toBe('new\n');
 });

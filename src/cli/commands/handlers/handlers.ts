@@ -118,6 +118,7 @@ const ACTIONS: Readonly<Record<string, (work: Work) => Promise<number>>> = {
     let lastActivity = '';
     let quietPolls = 0;
     let settlePolls = 0;
+    let idle = true;
     for (;;) {
       const stats = await explained('Error querying agent', client.stats());
       const handlers = await explained('Error listing handlers', client.call('handlers'));
@@ -125,6 +126,8 @@ const ACTIONS: Readonly<Record<string, (work: Work) => Promise<number>>> = {
       const activity = JSON.stringify([stats.get('serf')?.get('event_time'), counts]);
       quietPolls = activity === lastActivity ? quietPolls + 1 : 0;
       lastActivity = activity;
+      // Retries may never end, so they are reported but not awaited.
+      idle = handlers.every(({ state, queued }) => state !== 'retrying' && queued === 0);
       const busy = handlers.filter(({ kind, running }) => kind !== 'persistent' && running > 0);
       if (busy.length === 0 || settlePolls > 0) settlePolls += 1;
       if (busy.length > 0) {
@@ -134,7 +137,11 @@ const ACTIONS: Readonly<Record<string, (work: Work) => Promise<number>>> = {
       } else if (quietPolls >= QUIET_POLLS || settlePolls > MAX_SETTLE_POLLS) break;
       await sleep(POLL_MS);
     }
-    if (format === 'json') context.out.line(goJson({ idle: true }));
+    if (!idle)
+      context.out.error(
+        `No handler is running, but events or retries are pending; see '${context.program} handlers'.`,
+      );
+    if (format === 'json') context.out.line(goJson({ idle }));
     return EXIT.ok;
   },
   approve: async ({ client, context, format, name }) => {

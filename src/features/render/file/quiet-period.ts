@@ -32,6 +32,8 @@ export interface FileSample {
   readonly isOpen: boolean | undefined;
   /** True if the file was replaced by a new file rather than changed in place. */
   readonly isNew: boolean;
+  /** True if the file's last change was a write, and not a rename or a change of its mode. */
+  readonly endsWithWrite?: boolean;
   /** True if the file's author places the markers (`block.missing`). */
   readonly isAdopted?: boolean;
 }
@@ -49,7 +51,8 @@ export class QuietPeriod {
   }
 
   /** Returns undefined if the file may be written, or else the reason to wait. */
-  observe(now: Millis, { identity, ageMs, lines, isOpen, isNew, isAdopted }: FileSample): string | undefined {
+  observe(now: Millis, sample: FileSample): string | undefined {
+    const { identity, ageMs, lines, isOpen, isNew, isAdopted, endsWithWrite } = sample;
     if (identity !== this.#identity) this.#changedAt = now - ageMs;
     this.#identity = identity;
     this.#beganAt ??= this.#changedAt;
@@ -58,7 +61,9 @@ export class QuietPeriod {
     // If a program replaces the file by renaming a new file, the program has already finished writing that new file.
     // An adopted file may come from a template with an empty block, so a long wait would be an outage.
     const isCut = gone > 0 && !((isNew || isAdopted) && isOpen === false);
-    const quietMs = isCut ? CUT_QUIET_MS : isNew ? 0 : QUIET_MS;
+    // A script may also move the old file away, and then write the new one in several steps.
+    const isComplete = isNew && !(gone > 0 && endsWithWrite);
+    const quietMs = isCut ? CUT_QUIET_MS : isComplete ? 0 : QUIET_MS;
     if (now - this.#beganAt >= MAX_WAIT_MS) return undefined;
     if (isOpen !== true && !isGone && now - this.#changedAt >= quietMs) {
       this.#beganAt = undefined;

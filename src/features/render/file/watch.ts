@@ -163,6 +163,7 @@ export class TargetWatch {
         lines: foreignLines(this.#watched, found?.bytes),
         isOpen: await this.#isBeingWritten(target),
         isNew: found !== undefined && this.#leftFile !== '' && fileOf(found.stats) !== this.#leftFile,
+        endsWithWrite: found?.stats.ctimeMs === found?.stats.mtimeMs,
         isAdopted: block?.missing !== undefined,
       });
       if (why === undefined) return;

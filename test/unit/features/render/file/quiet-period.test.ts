@@ -25,6 +25,12 @@ describe('a file that others have changed is written', () => {
     ['three seconds later when all lines are there', 2, { 0: { lines: 2 } }, 3],
     ['also when nothing tells who has it open', 2, { 0: { lines: 3, isOpen: undefined } }, 3],
     ['at once if a rename has replaced it, even with fewer lines', 2, { 0: { lines: 1, isNew: true } }, 0],
+    [
+      'three seconds later if a new file with fewer lines was written under its final name',
+      2,
+      { 0: { lines: 1, isNew: true, endsWithWrite: true } },
+      3,
+    ],
     ['half a minute later when lines are gone from it', 2, { 0: { lines: 1 } }, 30],
     [
       'half a minute later when who made it anew may go on',

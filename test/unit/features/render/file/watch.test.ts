@@ -1,4 +1,4 @@
-import { renameSync, rmSync, statSync } from 'node:fs';
+import { renameSync, rmSync, statSync, utimesSync } from 'node:fs';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { TargetWatch } from '../../../../../src/features/render/file/watch.ts';
 import { SYSTEM_CLOCK } from '../../../../../src/runtime/platform.ts';
@@ -91,6 +91,7 @@ describe('a watched file', () => {
   it('is written at once after it was replaced by a complete file that no process is writing', async () => {
     const target = watched();
     put(files.path('other'), 'one\n');
+    utimesSync(files.path('other'), 1, 1);
     renameSync(files.path('other'), target);
     expect(await asked()).toEqual([undefined, 0]);
   });
