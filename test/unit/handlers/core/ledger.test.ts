@@ -228,3 +228,106 @@ describe('an error in a list', () => {
     expect(scene.drain()).toEqual(['all join a', 'all update* a']);
   });
 });
+
+describe('a member outside the selection', () => {
+  it('causes no event when it fails, or at a sync', () => {
+    const scene = settled({ ...LIST, ...ONLY_WEB }, ALL)
+      .event('join', 'db', DB)
+      .end(true);
+    expect(scene.sync('list').sync('unknown').drain()).toEqual(['list join* a,b']);
+    expect(scene.event('failed', 'db', DB).drain()).toEqual(['all failed db']);
+  });
+
+  it('is not adopted from an older release, so it joins when the selection widens', () => {
+    const scene = new Scene();
+    scene.ledger.adopt([{ ...LIST, ...ONLY_WEB }], [member('a', WEB), member('db', DB)]);
+    expect(scene.reload(LIST).drain()).toEqual(['list join* db']);
+  });
+
+  it('is not sent again to a handler that has lost its memory', () => {
+    const scene = settled({ ...ALL, ...ONLY_WEB })
+      .event('update', 'a', DB)
+      .end(true);
+    expect(scene.restart(['all']).drain()).toEqual(['all join* b']);
+  });
+});
+
+describe('a sync', () => {
+  it.each([
+    ['as a join if the handler takes joins', ALL, WEB, ['all join* a,b']],
+    ['if the handler takes no joins', handler('all', 'update'), WEB, ['all update* a']],
+    ['if the member has exited the selection', { ...ALL, ...ONLY_WEB }, DB, ['all update* a', 'all join* b']],
+  ])('repeats a failed update %s', (_, subscriber, tags, expected) => {
+    const scene = settled(subscriber).event('update', 'a', tags).end(false);
+    expect([scene.sync('all').drain(), scene.problems]).toEqual([expected, []]);
+  });
+
+  it("repeats a failed removal while flap damping holds back the member's join, but not after the join", () => {
+    const scene = settled(PAIR[1]).event('failed', 'a,b').end(false).event('join', 'b');
+    scene.view.table.set('a', member('a'));
+    expect([scene.sync('remove').drain(), scene.problems]).toEqual([['remove failed* a'], []]);
+  });
+
+  it('forgets the failed join of a member that has left', () => {
+    const scene = new Scene(PAIR[0]).event('join', 'a').end(false).event('leave', 'a');
+    expect([scene.sync('add').drain(), scene.ledger.records()]).toEqual([[], []]);
+  });
+
+  it('repeats the exit from the selection if the join and the exit have both failed', () => {
+    const scene = new Scene({ ...ALL, ...ONLY_WEB }).event('join', 'a', WEB).end(false);
+    expect(scene.event('update', 'a', DB).end(false).sync('all').drain()).toEqual(['all update* a']);
+  });
+});
+
+describe('a result', () => {
+  it('causes no repetition if the events finish in order', () => {
+    expect(settled(LIST).event('leave', 'a').event('join', 'a').drain()).toEqual([
+      'list leave a',
+      'list join a',
+    ]);
+  });
+
+  it('is ignored if the event fails after a later event has succeeded', () => {
+    const scene = settled(LIST).event('leave', 'a').event('join', 'a').end(true, 1).end(false);
+    expect([scene.running, scene.problems]).toEqual([[], []]);
+  });
+
+  it('is ignored if the handler has been removed', () => {
+    const scene = new Scene(LIST).event('join', 'a').reload().end(false);
+    expect(scene.ledger.records()).toEqual([]);
+  });
+
+  it('of a manual run causes no event if the handler does not list the member', () => {
+    const scene = settled({ ...LIST, ...ONLY_WEB }, ALL)
+      .event('join', 'db', DB)
+      .end(true);
+    const ids = scene.ledger.track(0, 'list', {
+      type: 'member-join',
+      members: [member('db', DB), member('unknown')],
+    });
+    scene.input(() => scene.ledger.settle(0, ids, true, true));
+    expect([scene.running, scene.problems]).toEqual([[], []]);
+  });
+});
+
+it('owes a removal only to the handlers that listed the member before the start, until the member returns', () => {
+  const { ledger } = settled(LIST).crash().reload(LIST, ALL).event('join', 'b');
+  expect([
+    ledger.owesRemoval('list', 'a'),
+    ledger.owesRemoval('all', 'a'),
+    ledger.owesRemoval('list', 'b'),
+  ]).toEqual([true, false, false]);
+});
+
+it('returns all written records for a rewrite of the file', () => {
+  const { ledger, written } = settled(LIST);
+  expect(ledger.records()).toEqual(written);
+});
+
+it('does not request a state sync for every membership change after a start', () => {
+  expect(settled(LIST).crash().review().pass(1).review().view.syncRequests).toBe(0);
+});
+
+it('repeats a join if only the port of the member changes', () => {
+  expect(settled(LIST).event('update', 'a', { port: 1 }).drain()).toEqual(['list join* a']);
+});
