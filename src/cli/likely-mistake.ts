@@ -1,8 +1,9 @@
 import { listed } from '../base/format.ts';
 import { shellWord } from '../base/text.ts';
+import type { MemberInfo } from '../events/event.ts';
 import { sleep } from '../system/timers.ts';
 import type { CommandContext } from './command.ts';
-import type { GivenFlag } from './flags.ts';
+import { type GivenFlag, RPC_FLAGS } from './flags.ts';
 import { printable } from './style.ts';
 
 /** The rule for a valid command line that probably means something else. Scripts rely on it, so it is never refused. */
@@ -70,18 +71,54 @@ export function retyped({ command, given }: TypedLine, ...rest: readonly string[
   return [...command.split(' '), ...given.map(({ name, value }) => `-${name}=${value}`), ...rest];
 }
 
-/** Detects `query restart web1`: nothing selects hosts, and the last argument names one of several targets. */
+/** Returns the command with a flag that selects hosts. An event has no such flag, so it becomes a query. */
+function selecting(line: TypedLine, which: string, ...rest: readonly string[]): Mistake['forms'][number] {
+  if (line.command !== 'event') return [`run only on ${which}`, retyped(line, ...rest)];
+  const query = { ...line, command: 'query', given: line.given.filter(({ name }) => name in RPC_FLAGS) };
+  return [`run only on ${which}, which needs a query handler`, retyped(query, ...rest)];
+}
+
+/** True if the line has arguments after the name, and neither `--` nor a flag that selects hosts. */
+export function mayMeanHosts({ args, given, dashesAt }: TypedLine): boolean {
+  return (
+    args.length > 1 &&
+    dashesAt === undefined &&
+    !given.some(({ name }) => /^(?:node|tag|service)$/.test(name))
+  );
+}
+
+/** Detects `query restart web1` and `query web1 restart`: the first or last argument names one of several targets. */
 export function hostAsArgument(line: TypedLine, hosts: readonly string[]): Mistake | undefined {
-  const { args, given, dashesAt } = line;
-  const last = args.slice(1).at(-1);
-  const isExplicit = dashesAt !== undefined || given.some(({ name }) => /^(?:node|tag|service)$/.test(name));
-  if (isExplicit || last === undefined || hosts.length < 2 || !hosts.includes(last)) return undefined;
+  const { args } = line;
+  // The name of a job has been checked against the jobs of the targets.
+  const places = line.command === 'job run' ? [args.length - 1] : [args.length - 1, 0];
+  const at = places.find((place) => hosts.includes(args[place] ?? ''));
+  if (!mayMeanHosts(line) || at === undefined || hosts.length < 2) return undefined;
+  const host = args[at] ?? '';
+  const role = at === 0 ? `the name of the ${line.command}` : 'passed on as data';
   return {
-    problem: `'${last}' is passed on as data and does not select that member`,
+    problem: `'${host}' is ${role} and does not select that member`,
     forms: [
-      [`run only on ${last}`, retyped(line, `-node=${last}`, ...args.slice(0, -1))],
+      selecting(line, host, `-node=${host}`, ...args.filter((_, place) => place !== at)),
       ['pass the name to every target', retyped(line, '--', ...args)],
     ],
     hosts,
+  };
+}
+
+/** Detects `query restart env=prod`: the payload is a tag that only some of the targets have. */
+export function tagAsPayload(line: TypedLine, targets: readonly MemberInfo[]): Mistake | undefined {
+  if (!mayMeanHosts(line)) return undefined;
+  const [name = '', payload = ''] = line.args;
+  const [, key, value] = /^([^=]+)=([\w.-]+)$/.exec(payload) ?? [];
+  const tagged = targets.filter(({ tags }) => key !== undefined && tags.get(key) === value);
+  if (tagged.length === 0 || tagged.length === targets.length) return undefined;
+  return {
+    problem: `'${payload}' is passed on as data and does not select members`,
+    forms: [
+      selecting(line, 'members with this tag', `-tag=${key}=^${value?.replaceAll('.', '[.]')}$`, name),
+      ['send it to every target', retyped(line, '--', name, payload)],
+    ],
+    hosts: targets.map((member) => member.name),
   };
 }

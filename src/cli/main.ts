@@ -6,6 +6,7 @@ import { parseFlags, splitLine, yargsArgs } from './argv.ts';
 import { type Command, type CommandContext, EXIT, usageError } from './command.ts';
 import { loadCommand, nameOf } from './commands/index.ts';
 import { FORMAT_FLAGS } from './flags.ts';
+import { strayHint } from './guesses.ts';
 import { HELP_ARGS, misplacedVersion, requestedInfo, VERSION_ARGS } from './info-flags.ts';
 import { givesAdvice, shownWords } from './likely-mistake.ts';
 import type { Output } from './output.ts';
@@ -58,7 +59,11 @@ async function dispatch(argv: readonly string[], context: CommandContext): Promi
   context.out.error(
     next.startsWith('-')
       ? ((await earlyFlag(name, rest, context)) ?? helpText(name, context))
-      : unknownCommand(name, hideTokens(next), context),
+      : unknownCommand(
+          name,
+          rest.map((word) => hideTokens(word)),
+          context,
+        ),
   );
   return EXIT.noCommand;
 }
@@ -164,12 +169,15 @@ function refuseStray(
 ): void {
   if (args.length === 0 || /[<[]/.test(command) || name === 'run') return;
   const what = `'${name}' takes no arguments`;
+  const advice = givesAdvice({ program }) ? strayHint(name, args, program) : undefined;
+  const hint = advice === undefined ? '' : `; ${advice}`;
   if (stray !== 'ignored') {
     const instead = stray?.(args, program);
-    throw usageError(`${what}, but got: ${args.join(' ')}${instead === undefined ? '' : `; ${instead}`}`);
+    throw usageError(
+      `${what}, but got: ${args.join(' ')}${instead === undefined ? '' : `; ${instead}`}${hint}`,
+    );
   }
   if (givesAdvice({ program })) {
-    const hint = name === 'members' ? '; to select members, use -name, -tag or -status' : '';
     out.error(hideTokens(`Warning: ${what}: ignored ${shownWords(args)}${hint}`));
   } else if (screen.showsErrors) out.error(`${what}: ignored ${args.join(' ')}`);
 }

@@ -6,7 +6,7 @@ import { PARSER_CONFIGURATION, splitLine } from './argv.ts';
 import type { Command, CommandContext } from './command.ts';
 import { commandsBelow, GROUPS, loadCommand, nameOf } from './commands/index.ts';
 import type { Flag, FlagTable } from './flags.ts';
-import { COMMAND_GUESSES, FLAG_GUESSES } from './guesses.ts';
+import { COMMAND_GUESSES, FLAG_GUESSES, flagHint, otherHostHint } from './guesses.ts';
 import { givesAdvice, shownWords } from './likely-mistake.ts';
 import { palette } from './style.ts';
 
@@ -171,6 +171,8 @@ export function usageErrorIn(
   } catch (error) {
     const text = messageOf(error);
     const unknown = /not defined: -(.+)$/.exec(text)?.[1]?.split(', ') ?? [];
+    const [hint] = unknown.flatMap((flag) => flagHint(name, flag, context.program) ?? []);
+    if (hint !== undefined && givesAdvice(context)) return `${text}; ${hint}`;
     const near = unknown.flatMap((flag) => {
       const known = Object.keys(command.builder);
       const guess = givesAdvice(context) ? FLAG_GUESSES.get(flag) : undefined;
@@ -181,15 +183,24 @@ export function usageErrorIn(
   throw new Error(`yargs and its parser interpret these arguments differently: ${args.join(' ')}`);
 }
 
-export function unknownCommand(group: string, word: string, context: HelpContext): string {
+export function unknownCommand(
+  group: string,
+  [word = '', next]: readonly string[],
+  context: HelpContext,
+): string {
   const path = group === '' ? [] : [group];
   const known = commandsBelow(group).map(([name]) => name);
-  const guess = givesAdvice(context) ? COMMAND_GUESSES.get([...path, word].join(' ')) : undefined;
+  const typed = [...path, word].join(' ');
+  const guess = givesAdvice(context)
+    ? (COMMAND_GUESSES.get(`${typed} ${next}`) ?? COMMAND_GUESSES.get(typed))
+    : undefined;
   const similar = nearest(word, known);
   const meant = guess ?? (similar && [...path, similar].join(' '));
-  const near = meant === undefined ? '' : `Did you mean '${context.program} ${meant}'? `;
+  const hint = guess && next && otherHostHint(guess, context.program);
+  const scope = hint ? `It acts on this host; ${hint}. ` : '';
+  const near = meant === undefined ? '' : `Did you mean '${context.program} ${meant}'? ${scope}`;
   const list = [context.program, ...path, '--help'].join(' ');
-  return `Unknown command '${[...path, word].join(' ')}'. ${near}Run '${list}' for the list of commands.`;
+  return `Unknown command '${typed}'. ${near}Run '${list}' for the list of commands.`;
 }
 
 /** Returns the error for flags that precede a command, or undefined if `words` contain no command. */

@@ -1,7 +1,13 @@
 import { defineCommand, EXIT, explained, usageError, withAgent } from '../command.ts';
 import { RPC_FLAGS } from '../flags.ts';
 import { flagAsPayload, refuseExtraArguments } from '../late-flag.ts';
-import { warnOfMistakes } from '../likely-mistake.ts';
+import {
+  givesAdvice,
+  hostAsArgument,
+  mayMeanHosts,
+  tagAsPayload,
+  warnOfMistakes,
+} from '../likely-mistake.ts';
 import { PAYLOAD_FLAGS, readPayload } from '../payload.ts';
 
 /**
@@ -39,6 +45,12 @@ export const command = defineCommand({
     );
     await warnOfMistakes(context, late);
     return withAgent(context, flags, async (client) => {
+      if (givesAdvice(context) && mayMeanHosts(line)) {
+        // Without a member list, the event is sent unchecked.
+        const alive = (await client.members().catch(() => [])).filter(({ status }) => status === 'alive');
+        const names = alive.map((member) => member.name);
+        await warnOfMistakes(context, hostAsArgument(line, names), tagAsPayload(line, alive));
+      }
       await explained('Error sending event', client.event(name, payload, flags.coalesce));
       context.out.line(`Event '${name}' dispatched! Coalescing enabled: ${flags.coalesce}`);
       return EXIT.ok;

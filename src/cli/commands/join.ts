@@ -108,7 +108,10 @@ export const command = defineCommand({
   },
 });
 
-/** True if an argument is meant as a token, even a damaged one. Such an argument must not reach the agent or DNS. */
+/**
+ * True if an argument is meant as a token, even a damaged one. Such an argument must not reach the agent or DNS.
+ * Throws if the argument could be a truncated token or an unknown host.
+ */
 async function includesToken(args: readonly string[]): Promise<boolean> {
   if (args.some((word) => word === '-' || holdsToken(word))) return true;
   const [only = ''] = args;
@@ -116,7 +119,10 @@ async function includesToken(args: readonly string[]): Promise<boolean> {
   // Only the resolver can tell the start of a token from a host name such as `reeve1-db`.
   if (!/^[a-z\d-]+[a-z\d]$/.test(only)) return true;
   const { lookup } = await import('node:dns/promises');
-  return (await lookup(only).catch(() => undefined)) === undefined;
+  if ((await lookup(only).catch(() => undefined)) !== undefined) return false;
+  throw failure(
+    "The argument is not a valid join token, and no such host was found. Nothing was changed. Check the host name, or copy the whole token from 'reeve token' on a member.",
+  );
 }
 
 /** Rethrows the error of a failed join. Appends suggested fixes below the reasons for the failure. */

@@ -1,12 +1,15 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { expect, it } from 'vitest';
+import { expect, it, vi } from 'vitest';
 import { manualPages } from '../../../scripts/package/man.ts';
 import { COMMANDS } from '../../../src/cli/commands/index.ts';
 import { folderOfTest } from '../../support/folder.ts';
 import { run } from './fake-context.ts';
 
+vi.mock('node:dns/promises', () => ({ lookup: () => Promise.reject(new Error('ENOTFOUND')) }));
+
 it.each([
+  ['join reeve1-db', 1, 'not a valid join token, and no such host'],
   ['start', 127, "'reeve run'"],
   ['job stop', 127, "'reeve job cancel'"],
   ['run --name a', 1, 'did you mean -node?'],
@@ -17,6 +20,17 @@ it.each([
   ['-encrypt=secret run', 127, 'reeve run -encrypt=KEY'],
   ['-rpc-auth secret job list', 127, 'reeve job list -rpc-auth KEY'],
   ['job -node a run x', 127, 'reeve job run -node a x'],
+  ['describe a', 127, "'reeve why'"],
+  ['get nodes', 127, "'reeve members'"],
+  ['get color', 127, "'reeve setting'"],
+  ['cordon a', 127, "'reeve maint on -node=NAME'"],
+  ['stop a', 127, "run 'reeve leave' on that host"],
+  ['restart a', 1, "run 'reeve restart' on that host"],
+  ['tags -node a -set b=c', 1, "run 'reeve tags' on that host"],
+  ['status a', 1, "'reeve why NAME'"],
+  ['members -o json', 1, 'did you mean -format?'],
+  ['maint -disable', 1, "'reeve maint off [-node=NAME]'"],
+  ['event -node a deploy', 1, "'reeve query -node=MEMBER"],
   ['query q -node a', 1, 'go before the name'],
 ])('%s exits %i and suggests %s', async (line, code, hint) => {
   const outcome = await run(line.split(' '), { client: { call: async () => ({ services: [] }) as never } });

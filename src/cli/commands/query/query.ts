@@ -14,7 +14,7 @@ import {
 } from '../../command.ts';
 import { FORMAT_FLAGS, RPC_FLAGS } from '../../flags.ts';
 import { flagAsPayload, refuseExtraArguments } from '../../late-flag.ts';
-import { hostAsArgument, warnOfMistakes } from '../../likely-mistake.ts';
+import { hostAsArgument, tagAsPayload, warnOfMistakes } from '../../likely-mistake.ts';
 import type { Output } from '../../output.ts';
 import { PAYLOAD_FLAGS, readPayload } from '../../payload.ts';
 import { nameText } from '../../style.ts';
@@ -124,6 +124,7 @@ export const command = defineCommand({
         late,
         partialMatch(line, filterTags, targets),
         hostAsArgument(line, [...asked]),
+        tagAsPayload(line, targets),
       );
       const interrupted = context.interrupted();
       const records = await startQuery(client, request, interrupted);
