@@ -57,8 +57,6 @@ describe('through pipes', () => {
     ['event e -node=web1', 'query -node=web1 e', 'event -- e -node=web1', 'dispatched'],
     ['query -timeout=100ms web1 q', '-node=web1 q', '-- web1 q', 'dispatched'],
     ['query q env=prod', "'-tag=env=^prod$' q", 'query -- q env=prod', "from 'web1': ran"],
-    ['event e web1', 'query -node=web1 e', 'event -- e web1', 'dispatched'],
-    ['event e env=prod', "query '-tag=env=^prod$' e", 'event -- e env=prod', 'dispatched'],
     ['maint on web1', 'maint on -node=web1', 'maint on -- web1', 'lb is in maintenance'],
     ['maint on api', 'maint on -service=api', 'maint on -- api', 'lb is in maintenance'],
   ])('%s warns and acts at once', async (line, meant, literal, result) => {
@@ -76,8 +74,7 @@ describe('through pipes', () => {
     'query -tag env=.*prod.* q',
     'query -node=lb -tag env=prod q',
     'event e -x',
-    'event -- e web1',
-    'event e env=test',
+    'event e web1',
     'maint on -- web1',
     'maint on lb',
     'maint on web1 is slow',
@@ -95,6 +92,13 @@ describe('on a terminal', needs({ program: 'script' }), () => {
     child.stdin?.write('\x03');
     expect(await code).toBe(130);
     expect((await piped('maint')).stdout).toBe('lb is in service\n');
+  });
+
+  it("an event whose payload is a member's name can be cancelled", async () => {
+    const { child, code } = typed('event e web1');
+    await until(() => child.output().includes('Ctrl-C'));
+    child.stdin?.write('\x03');
+    expect([await code, child.output()]).toEqual([130, expect.stringContaining('query -node=web1 e')]);
   });
 
   it('the command acts after the countdown', async () => {

@@ -45,7 +45,8 @@ export const command = defineCommand({
     );
     await warnOfMistakes(context, late);
     return withAgent(context, flags, async (client) => {
-      if (givesAdvice(context) && mayMeanHosts(line)) {
+      // Scripts often send a member's name as the payload, and must not pay for a member list with each event.
+      if (context.screen.showsErrors && givesAdvice(context) && mayMeanHosts(line)) {
         // Without a member list, the event is sent unchecked.
         const alive = (await client.members().catch(() => [])).filter(({ status }) => status === 'alive');
         const names = alive.map((member) => member.name);
