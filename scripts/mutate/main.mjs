@@ -1,6 +1,6 @@
 /** `npm run mutate`: mutation testing with Stryker, which is installed into a copy of the checkout on first use. */
 import { execFileSync, spawnSync } from 'node:child_process';
-import { cpSync, existsSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, existsSync, mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join, relative, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
 import { rangeOf, readResults, summary, survived } from './results.mjs';
@@ -31,16 +31,22 @@ function prepareCopy() {
   execFileSync('npm', ['install', ...flags, ...STRYKER], { stdio: 'inherit' });
 }
 
+function testFiles(path) {
+  if (path.endsWith('.ts')) return [path];
+  return readdirSync(path, { recursive: true })
+    .filter((name) => /(?<!\.slow)\.test\.ts$/.test(name))
+    .map((name) => join(path, name));
+}
+
 function configure(mutate, tests, concurrency) {
   const test = {
-    include: tests.map((path) => (path.endsWith('.ts') ? path : join(path, '**/*.test.ts'))),
-    exclude: ['**/*.slow.test.ts'],
-    isolate: false,
+    include: ['all.test.mjs'],
     testTimeout: 60_000,
   };
   const stryker = {
     mutate,
     concurrency,
+    buildCommand: `node scripts/mutate/bundle.mjs ${tests.flatMap(testFiles).join(' ')}`,
     testRunner: 'vitest',
     vitest: { configFile: 'vitest.config.mjs', related: false },
     plugins: ['@stryker-mutator/vitest-runner', './scripts/mutate/reporter.mjs'],
