@@ -68,7 +68,7 @@ export const OPERATIONS = {
   'tag-sources': {
     request: NOTHING,
     reply: s.object({ node: s.text, hasFile: s.flag, paths: s.texts }),
-    access: 'use',
+    access: 'all',
   },
   history: { request: HISTORY_REQUEST, reply: HISTORY_PAGE, access: 'read' },
   why: { request: NAME, reply: WHY_ANSWER, access: 'read' },

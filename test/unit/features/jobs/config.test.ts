@@ -30,7 +30,6 @@ describe('the jobs key', () => {
   });
 
   it.each<[string, object, RegExp]>([
-    ['no state directory', { state_dir: '', jobs: { a: JOB } }, /Jobs need a state directory/],
     ['no program', { jobs: { a: {} } }, /either 'run' or 'command'/],
     ['an invalid name', { jobs: { '-a': JOB } }, /the name of a job/],
     ['an unknown user', { jobs: { a: { ...JOB, user: 'no-such-user' } } }, /Invalid job 'a': user/],
@@ -48,4 +47,10 @@ describe('the jobs key', () => {
   ])('rejects %s', async (_what, config, text) => {
     expect((await inspect(config)).faults).toMatchObject([{ text: expect.stringMatching(text) }]);
   });
+});
+
+it('notes that jobs need a state directory', async () => {
+  expect((await inspect({ state_dir: '', jobs: { a: JOB } })).notes.join()).toMatch(
+    /Jobs need a state directory/,
+  );
 });

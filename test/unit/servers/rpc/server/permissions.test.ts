@@ -32,6 +32,7 @@ const USE = ['event', 'join', 'stream', 'stop', 'query', 'respond'];
 const SERF = [
   'force-leave',
   'leave',
+  'tag-sources',
   'tags',
   'maint-set',
   'maint-wait',
