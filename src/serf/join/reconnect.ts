@@ -71,7 +71,9 @@ export class Reconnector {
       this.#targets.drop('lost', node.name);
       this.#targets.add(now, 'lost', node, true);
     }
-    const known = this.#others([...previous, ...saved]);
+    // A join may take seconds, so each address gets one. If its host was replaced, the pings find the current name.
+    const untried = new Set([...previous, ...saved].map(({ address }) => hostPort(address)));
+    const known = [...previous, ...saved].filter(({ address }) => untried.delete(hostPort(address)));
     if (known.length > 0 || alive.length + failed.length > 0) this.#rejoin(now, known);
   }
 
@@ -192,19 +194,11 @@ export class Reconnector {
     return Math.max(1, size - failed.size - left.size);
   }
 
-  /**
-   * Removes nodes with duplicate addresses and nodes with this node's own address. This node may appear in `nodes`
-   * under a former name.
-   */
+  /** Removes this node, which may appear under a former name. */
   #others(nodes: readonly PreviousNode[]): PreviousNode[] {
     const { name: self, addr, port } = this.#context.config.swim;
-    const places = new Set([hostPort({ ip: ipText(addr) ?? '', port })]);
-    return nodes.filter(({ name, address }) => {
-      const place = hostPort(address);
-      if (name === self || places.has(place)) return false;
-      places.add(place);
-      return true;
-    });
+    const own = hostPort({ ip: ipText(addr) ?? '', port });
+    return nodes.filter(({ name, address }) => name !== self && hostPort(address) !== own);
   }
 
   #log({ name }: PreviousNode, message: string, text: string): void {
