@@ -9,7 +9,7 @@ import type { NetworkMonitor } from '../health/network-monitor.ts';
 import type { FeatureHost } from '../host/host.ts';
 import type { Renderers } from '../render/feature.ts';
 import type { WhyConfig } from './operations.ts';
-import { examineMember } from './operations.ts';
+import { examineMember, sharedProbe } from './operations.ts';
 
 const MAX_MEMBER_HISTORY = 200;
 
@@ -25,6 +25,7 @@ interface Sources {
  */
 export function whyFeature(host: FeatureHost<WhyConfig>, sources: Sources) {
   const { journal } = host.history;
+  const probe = sharedProbe(host.clock);
   host.history.catalog = host.services;
   return {
     operations: {
@@ -43,7 +44,7 @@ export function whyFeature(host: FeatureHost<WhyConfig>, sources: Sources) {
           members.find((one) => one.name === name) ?? members.find((one) => soundText(one.name) === name);
         if (member === undefined) throw new CodedError('ERR_MEMBER_UNKNOWN', `no member is called '${name}'`);
         const history = journal.entries({ node: (one) => one === member.name, limit: MAX_MEMBER_HISTORY });
-        return { member, why: await examineMember(host, sources, member.name), history };
+        return { member, why: await examineMember(host, sources, member.name, probe), history };
       },
     },
   } satisfies Feature;

@@ -6,6 +6,7 @@ import { splitHostPort } from '../../base/host-port.ts';
 import { isStopped, membersWithAbsent } from '../../events/absence.ts';
 import type { MemberInfo } from '../../events/event.ts';
 import { distance } from '../../serf/coordinates/vivaldi/coordinate.ts';
+import type { Clock } from '../../system/platform/clock.ts';
 import { probePort } from '../../system/tcp-probe.ts';
 import { incompatiblePeers } from '../discovery/incompatible-peers.ts';
 import type { NetworkMonitor } from '../health/network-monitor.ts';
@@ -18,6 +19,8 @@ import { explain, lastConflictOf } from './why.ts';
 
 /** Timeout for probing the port of a member that has failed or left. The timeout is short because a user is waiting. */
 const ANSWER_MS = 500;
+/** The web UI polls, and any HTTP client may. Such requests share the result of a probe for this long. */
+const SHARED_MS = 2_000;
 /** How many peers a node that receives no gossip probes before it blames its own network. */
 const MAX_PROBED_PEERS = 3;
 
@@ -37,18 +40,38 @@ interface PortProbes extends Pick<WhyFacts, 'port' | 'rivalPort'> {
   readonly isSilenceExplained?: boolean;
 }
 
+type Probe = (address: string) => Promise<WhyFacts['port']>;
+
+function freshProbe(address: string): ReturnType<Probe> {
+  const { host: ip, port } = splitHostPort(address);
+  return probePort({ ip, port: Number(port) }, ANSWER_MS);
+}
+
+export function sharedProbe(clock: Clock): Probe {
+  const results = new Map<string, ReturnType<Probe>>();
+  return async (address) => {
+    if (!results.has(address)) {
+      results.set(address, freshProbe(address));
+      clock.after(SHARED_MS, () => results.delete(address));
+    }
+    return results.get(address);
+  };
+}
+
 /**
  * Like `explainMember`, but first probes the member's port if the member has failed or left. Also probes the port of
  * any second node with the same name. The history alone may not show whether these nodes are running now.
  */
-export async function examineMember(host: Host, parts: Parts, node: string): Promise<Explanation> {
+export async function examineMember(
+  host: Host,
+  parts: Parts,
+  node: string,
+  probe: Probe = freshProbe,
+): Promise<Explanation> {
   const member = membersWithAbsent(host.cluster).find(({ name }) => name === node);
   const isGone = member?.status === 'failed' || member?.status === 'left';
-  const ask = async (address: string | undefined): Promise<WhyFacts['port']> => {
-    if (address === undefined) return undefined;
-    const { host: ip, port } = splitHostPort(address);
-    return probePort({ ip, port: Number(port) }, ANSWER_MS);
-  };
+  const ask = (address: string | undefined): ReturnType<Probe> | undefined =>
+    address === undefined ? undefined : probe(address);
   const self = host.cluster.localMember().name;
   const peers = parts.network.problems().has('peers')
     ? host.cluster.members().filter(({ name, status }) => name !== self && status !== 'left')

@@ -1,6 +1,6 @@
 import { expect, it, vi } from 'vitest';
 import { whyFeature } from '../../../../src/features/why/feature.ts';
-import { explainMember } from '../../../../src/features/why/operations.ts';
+import { explainMember, sharedProbe } from '../../../../src/features/why/operations.ts';
 import { Journal } from '../../../../src/runtime/history/journal.ts';
 import { probePort } from '../../../../src/system/tcp-probe.ts';
 import { member } from '../../../support/member.ts';
@@ -75,10 +75,24 @@ it.each([
       renderers: { reports: () => [] },
       members: { list: () => ({ members: host.cluster.members() }) },
     };
-    const { operations } = whyFeature(host as never, sources as never);
+    const clock = { after: vi.fn() };
+    const { operations } = whyFeature({ ...host, clock } as never, sources as never);
     expect((await operations.why({ name: 'web3' })).verdict).toContain(verdict);
     expect((await operations.member({ name: 'web3' })).why.verdict).toContain(verdict);
     for (const name of ['web3', 'self'])
       expect((await operations.why({ name })).next.join().includes('Fix the network')).toBe(isNetwork);
   },
 );
+
+it('shares a probe between the requests of HTTP clients until its result expires', async () => {
+  const clock = { after: vi.fn() };
+  const probe = sharedProbe(clock as never);
+  vi.mocked(probePort).mockResolvedValueOnce('refused').mockResolvedValue('accepts');
+  expect(await Promise.all(['10.0.0.1:1', '10.0.0.1:1', '10.0.0.2:1'].map(probe))).toEqual([
+    'refused',
+    'refused',
+    'accepts',
+  ]);
+  for (const [, expire] of clock.after.mock.calls) expire();
+  expect(await probe('10.0.0.1:1')).toBe('accepts');
+});
