@@ -1,3 +1,4 @@
+import { formatDuration } from '../../../base/duration.ts';
 import { plural } from '../../../base/text.ts';
 import { type Clock, sleep } from '../../../system/platform/clock.ts';
 import { type Answer, askEach, type SendDrainRequest } from './ask.ts';
@@ -34,8 +35,8 @@ export interface Confirmations {
    * has confirmed.
    */
   readonly missing: string | undefined;
-  /** True if the wait ended early, because only an operator can remove the remaining obstacles. */
-  readonly isRefused: boolean;
+  /** Describes a failed wait. It ends early, as `refused`, if only an operator can remove the remaining obstacles. */
+  readonly failure: string;
   /** The names of all members in `missing`. */
   readonly unconfirmed: readonly string[];
   /** Names the members that confirmed although their load balancer is not running. */
@@ -98,7 +99,7 @@ export async function collectConfirmations(
   const warning = warnings.size === 0 ? undefined : `on ${describe(warnings)}`;
   return {
     missing: obstacles.size === 0 ? undefined : describe(obstacles),
-    isRefused: obstacles.size > 0 && isDecided(),
+    failure: isDecided() ? 'refused' : `not confirmed within ${formatDuration(timeoutMs)}`,
     unconfirmed: [...obstacles.keys()],
     warning,
     hasLegacy,

@@ -137,20 +137,17 @@ export class Drainer implements DrainService {
   }
 
   async awaitDrained(peers: DrainPeers, options: DrainOptions): Promise<readonly string[]> {
-    const { timeoutMs, extraWaitMs, signal, onWaiting } = options;
+    const { extraWaitMs, signal, onWaiting } = options;
     const { clock } = this.#parts;
     const beganAt = clock.now();
     const duties = [...(options.duties ?? []), ...this.#parts.duties.held()];
-    const { missing, isRefused, hasLegacy, dnsTtlMs } = await this.#confirm(
+    const { missing, failure, hasLegacy, dnsTtlMs } = await this.#confirm(
       peers,
       () => this.#requireMaintenance(),
       options,
     );
     if (missing !== undefined) {
-      throw new CodedError(
-        'ERR_DRAIN',
-        `the drain was ${isRefused ? 'refused' : `not confirmed within ${formatDuration(timeoutMs)}`} by ${missing}`,
-      );
+      throw new CodedError('ERR_DRAIN', `the drain was ${failure} by ${missing}`);
     }
     await this.#awaitHandovers(beganAt, { ...options, duties });
     const legacyMs = peers.legacy || hasLegacy ? LEGACY_DRAIN_WAIT_MS - (clock.now() - beganAt) : 0;

@@ -44,7 +44,7 @@ export async function awaitMaintenance(
     );
     return [...named('alive'), ...named('leaving'), ...stoppedNow()].filter((name) => !excused.has(name));
   };
-  const { missing, isRefused, unconfirmed, warning, hasLegacy, dnsTtlMs } = await collectConfirmations(
+  const { missing, failure, unconfirmed, warning, hasLegacy, dnsTtlMs } = await collectConfirmations(
     { clock, send, maintenanceTag, awaited },
     [...named('alive'), ...stoppedBalancers],
     options,
@@ -64,7 +64,7 @@ export async function awaitMaintenance(
         : `. Start the agent on ${listed(down)}, which is stopped, or use 'reeve force-leave' for a host that is gone`;
     throw new CodedError(
       'ERR_DRAIN',
-      `the drain was ${isRefused ? 'refused' : `not confirmed within ${formatDuration(timeoutMs)}`} by ${missing}. This host stays in maintenance mode, but may still receive requests; fix the cause and repeat the command, or run 'reeve maint off'${fix}`,
+      `the drain was ${failure} by ${missing}. This host stays in maintenance mode, but may still receive requests; fix the cause and repeat the command, or run 'reeve maint off'${fix}`,
     );
   }
   const leftMs = Math.max(0, endsAt - clock.now());
