@@ -88,7 +88,14 @@ export const HANDLER_RECORD = s.object({
 export type HandlerRecord = s.Infer<typeof HANDLER_RECORD>;
 
 /** The result of a manually requested run. */
-export const OUTCOME_RECORD = s.object({ ok: s.flag, exit: s.text, stdout: s.text, stderr: s.text });
+export const OUTCOME_RECORD = s.object({
+  ok: s.flag,
+  exit: s.text,
+  stdout: s.text,
+  stderr: s.text,
+  /** Present if the event contradicts the current status of a member. */
+  warning: s.optional(s.text),
+});
 export type OutcomeRecord = s.Infer<typeof OUTCOME_RECORD>;
 
 /** The result of `reeve handlers sync`. The lists hold the names of members. */

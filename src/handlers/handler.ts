@@ -46,7 +46,7 @@ export interface Handler {
   finish(): Promise<void>;
   /** Drops queued events and pending retries, and lets active runs finish. No events are offered afterwards. */
   clear(): void;
-  /** Terminates active runs: TERM, then KILL after the grace period. */
+  /** Terminates active runs: TERM, then KILL after the grace period. Call `clear` first. */
   stop(graceMs: number): void;
 }
 

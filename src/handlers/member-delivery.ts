@@ -54,7 +54,6 @@ export class MemberDelivery {
     isNewProcess: boolean,
     adopted?: { readonly members: readonly MemberInfo[]; readonly by: readonly Handler[] },
   ): void {
-    const before = [...this.#byKey];
     this.#byKey.clear();
     this.#keys.clear();
     const copies = new Map<string, number>();
@@ -68,7 +67,6 @@ export class MemberDelivery {
       this.#byKey.set(key, handler);
       this.#keys.set(handler, key);
     }
-    for (const [key, { spec }] of before) if (!this.#byKey.has(key)) this.#warnOfRemoved(key, spec.name);
     const self = this.#context.self().name;
     const subscribers = [...this.#byKey]
       .map(([key, handler]) => subscriberOf(key, handler, self))
@@ -163,15 +161,6 @@ export class MemberDelivery {
     this.#isClosed = true;
     this.#cancelTimer?.();
     void this.#store?.close();
-  }
-
-  #warnOfRemoved(key: string, name: string): void {
-    const { failed, unconfirmed } = this.#ledger.outstanding(this.#context.clock.hostNow(), key);
-    if (failed.length + unconfirmed.length === 0) return;
-    this.#context.log(
-      'WARN',
-      `Handler '${name}' was removed or replaced with outstanding events for ${listed([...failed, ...unconfirmed])}. No other handler gets them, so check its list by hand`,
-    );
   }
 
   #keyOf(handler: Handler): string {

@@ -9,6 +9,7 @@ import {
 } from '../api/handlers.ts';
 import { asBuffer } from '../base/bytes.ts';
 import { CodedError } from '../base/errors.ts';
+import { listed } from '../base/format.ts';
 import { jsonIn } from '../base/text.ts';
 import { type ClusterEvent, MEMBER_EVENT_TYPES } from '../events/event.ts';
 import type { FeatureHost } from '../features/host/host.ts';
@@ -80,7 +81,7 @@ export class HandlerOperations {
     const event = this.#eventToRepeat(handler, run);
     this.#note(`Handler '${handler.spec.name}' is being rerun at a client's request`);
     const outcome = await this.#parts.runner.again(handler, event, 'rerun');
-    if (outcome !== undefined) return outcomeRecord(outcome);
+    if (outcome !== undefined) return this.#outcomeRecord(outcome, event);
     const why = handler.status.holds.join('; ');
     throw refused(
       why === ''
@@ -127,7 +128,7 @@ export class HandlerOperations {
           ? selectEvent(handler.spec.filters, handler.spec.members, event, nodeName)
           : event;
       const outcome = await runner.again(handler, selected, 'test');
-      executed = outcome === undefined ? null : outcomeRecord(outcome);
+      executed = outcome === undefined ? null : this.#outcomeRecord(outcome, selected);
     }
     return {
       handler: handler.spec.name,
@@ -146,6 +147,30 @@ export class HandlerOperations {
     if (approved === undefined) this.#find(name);
     if (approved !== true) throw refused(`'${name}' is not held, so there is nothing to approve`);
     this.#note(`'${name}' was approved to run once`);
+  }
+
+  /** A false event causes only a warning, because it is also the way to test a notification script. */
+  #outcomeRecord({ ok, exit, output, errors }: RunOutcome, event: ClusterEvent | undefined): OutcomeRecord {
+    const record = { ok, exit, stdout: textOf(output), stderr: textOf(errors) };
+    if (event === undefined || !('members' in event)) return record;
+    const live = new Set(
+      this.#parts.cluster
+        .members()
+        .filter(isLive)
+        .map(({ name }) => name),
+    );
+    const names = event.members
+      .map(({ name }) => name)
+      .filter((name) => live.has(name) !== isPresence(event.type));
+    if (names.length === 0) return record;
+    const [kind, fix] = isPresence(event.type)
+      ? [
+          'departed or unknown',
+          "remove them by hand, or with 'reeve handlers test NAME -event member-failed -run'",
+        ]
+      : ['live', "add them again with 'reeve handlers sync NAME'"];
+    const warning = `this ${event.type} names ${kind} members (${listed(names)}). If the script maintains a list, it may now be wrong; ${fix}`;
+    return { ...record, warning };
   }
 
   #note(text: string): void {
@@ -239,10 +264,6 @@ export class HandlerOperations {
       `No member has departed, so the script would remove live members. To run it anyway, name them: -event ${type}=NODE`,
     );
   }
-}
-
-function outcomeRecord({ ok, exit, output, errors }: RunOutcome): OutcomeRecord {
-  return { ok, exit, stdout: textOf(output), stderr: textOf(errors) };
 }
 
 function withoutContent(record: RunRecord | undefined): RunRecord | null {

@@ -41,7 +41,7 @@ export interface HandlerRunnerOptions extends MemberDeliveryOptions, Pick<Handle
 export class HandlerRunner implements ProgramRunner {
   readonly history: RunHistory;
   readonly members: MemberDelivery;
-  readonly #parts: HandlerParts;
+  readonly #parts: HandlerParts & { readonly pool: ChannelPool };
   #handlers: readonly Handler[] = [];
   /** Handlers that were removed by a reload. Each handler stays in this set until its last run finishes. */
   readonly #retired = new Set<Handler>();
@@ -154,7 +154,7 @@ export class HandlerRunner implements ProgramRunner {
     );
     const named = supervised.map((spec) => {
       const old = byName(spec.name, ({ spec: { kind } }) => kind !== 'script' && kind !== 'module');
-      return old === undefined ? this.#newHandler(spec) : this.#edit(old, spec);
+      return old === undefined ? newHandler(spec, this.#parts) : this.#edit(old, spec);
     });
     this.#handlers = [...scripts, ...named];
     for (const handler of kept) this.#retire(handler);
@@ -192,7 +192,10 @@ export class HandlerRunner implements ProgramRunner {
 
   #edit(old: Handler, spec: SupervisedSpec): Handler {
     if (old.spec.kind !== spec.kind) {
-      const handler = this.#newHandler(spec);
+      // Every process first acquires its pipes, so none overlaps a run of the previous kind.
+      const acquire: ChannelPool['acquire'] = (input, launch) =>
+        old.finish().then(() => this.#parts.pool.acquire(input, launch));
+      const handler = newHandler(spec, { ...this.#parts, pool: { acquire } });
       if (hasQueue(old) && hasQueue(handler)) for (const job of old.takeQueue()) handler.enqueue(job);
       this.#retire(old);
       return handler;
@@ -217,17 +220,6 @@ export class HandlerRunner implements ProgramRunner {
       cancel?.();
       this.#retired.delete(handler);
     });
-  }
-
-  #newHandler(spec: SupervisedSpec): Handler {
-    switch (spec.kind) {
-      case 'classic':
-        return new EventHandler(classicWork(spec, this.#parts), this.#parts);
-      case 'persistent':
-        return new PersistentHandler(spec, this.#parts);
-      case 'state':
-        return new StateHandler(spec, this.#parts);
-    }
   }
 
   /**
@@ -274,6 +266,17 @@ export function hasQueue(handler: Handler): handler is QueuedHandler {
 /** Returns the event of a run, or undefined if the run's record does not contain the event. */
 export function eventOfRecord({ content }: RunRecord): ClusterEvent | undefined {
   return content === undefined ? undefined : eventOfJson(jsonIn(content));
+}
+
+function newHandler(spec: SupervisedSpec, parts: HandlerParts): Handler {
+  switch (spec.kind) {
+    case 'classic':
+      return new EventHandler(classicWork(spec, parts), parts);
+    case 'persistent':
+      return new PersistentHandler(spec, parts);
+    case 'state':
+      return new StateHandler(spec, parts);
+  }
 }
 
 function endAll(handlers: readonly Handler[], graceMs: number): void {

@@ -82,13 +82,15 @@ export class MemberLedger {
 
   /** Replaces the handlers, and sends each one the live members that it lacks. The handlers in `forgetful` lack all. */
   configure(now: Millis, subscribers: readonly Subscriber[], forgetful: readonly string[] = []): void {
+    const before = new Set([...this.#subscribers.keys(), ...this.records().flatMap((one) => one.handlers)]);
+    const added = subscribers.filter(({ key }) => !before.has(key));
     this.#subscribers.clear();
     for (const subscriber of subscribers) this.#subscribers.set(subscriber.key, subscriber);
     for (const notice of this.#inherited.splice(0)) this.#order.add(now, notice);
     for (const { id, key } of this.unfinished) if (!this.#subscribers.has(key)) this.#order.finish(now, id);
     for (const entry of this.#entries.values())
       for (const [key, mark] of entry.marks) {
-        if (!this.#subscribers.has(key)) this.#entries.edit(entry).marks.delete(key);
+        if (!this.#subscribers.has(key)) this.#passOn(entry, key, added);
         else if (mark.state === 'joined' && forgetful.includes(key)) mark.state = 'known';
       }
     // A handler that took only leaves may take failures now.
@@ -249,6 +251,13 @@ export class MemberLedger {
         state === 'removed' && failure === undefined && !this.#order.involves(name, key),
     );
     return { deliveries: this.#order.take(), changes, expired };
+  }
+
+  /** A handler that is added while another is removed may be its edited or renamed form, so it gets the removal instead. */
+  #passOn(entry: Entry, removed: string, added: readonly Subscriber[]): void {
+    this.#entries.edit(entry).marks.delete(removed);
+    if (this.#view.liveMember(entry.member.name) !== undefined) return;
+    for (const { key, selects } of added) if (selects(entry.member)) markOf(entry, key);
   }
 
   #entryOf(member: MemberInfo): Entry {

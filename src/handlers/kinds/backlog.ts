@@ -1,7 +1,21 @@
+import type { Ring } from '../../base/ring.ts';
+import type { Job } from '../handler.ts';
 import type { SupervisedSpec } from '../supervised.ts';
 
 interface Owner {
   readonly spec: Pick<SupervisedSpec, 'name' | 'queue'>;
+}
+
+/** Queues a job. If the queue is full, returns the job that the overflow policy drops. */
+export function pushWithin(
+  jobs: Ring<Job>,
+  job: Job,
+  { limit, overflow }: SupervisedSpec['queue'],
+): Job | undefined {
+  const isFull = jobs.size >= limit;
+  if (isFull && overflow !== 'drop-oldest') return job;
+  jobs.push(job);
+  return isFull ? jobs.shift() : undefined;
 }
 
 /**

@@ -19,7 +19,7 @@ import {
 import { selectEvent } from '../input/selection.ts';
 import { isSkipped, SKIPPED_AS_STALE, skippedText } from '../input/stale.ts';
 import type { SupervisedSpec } from '../supervised.ts';
-import { BacklogNotice } from './backlog.ts';
+import { BacklogNotice, pushWithin } from './backlog.ts';
 
 export interface EventWork {
   readonly spec: QueuedHandler['spec'] & Pick<SupervisedSpec, 'queue' | 'retry' | 'skipStale'>;
@@ -155,7 +155,6 @@ export class EventHandler implements QueuedHandler {
   }
 
   stop(graceMs: number): void {
-    this.clear();
     for (const run of this.#running) run.stop(graceMs);
   }
 
@@ -170,21 +169,21 @@ export class EventHandler implements QueuedHandler {
   }
 
   #push(job: Job): void {
-    const { limit, overflow } = this.spec.queue;
     if (this.#queueOf(job) === this.#parked) this.#parked.push(job);
     else if (this.#isCleared) this.#drop(job);
-    else if (this.#waiting.size < limit) this.#waiting.push(job);
     else {
-      this.#backlog.lost();
-      if (overflow === 'drop-oldest') this.#waiting.push(job);
-      this.#drop(overflow === 'drop-oldest' ? this.#waiting.shift() : job);
+      const lost = pushWithin(this.#waiting, job, this.spec.queue);
+      if (lost !== undefined) {
+        this.#backlog.lost();
+        this.#drop(lost);
+      }
     }
     this.#startWorkers();
   }
 
-  #drop(job: Job | undefined): void {
+  #drop(job: Job): void {
     this.#dropped += 1;
-    job?.settled?.(undefined);
+    job.settled?.(undefined);
   }
 
   #endBackoffs(): void {

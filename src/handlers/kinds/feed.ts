@@ -4,6 +4,7 @@ import { eventJson } from '../../events/json.ts';
 import { plainOutcome } from '../../system/scripts/outcome.ts';
 import type { Job } from '../handler.ts';
 import type { SupervisedSpec } from '../supervised.ts';
+import { pushWithin } from './backlog.ts';
 
 /**
  * The maximum number of queries that are remembered so that the handler process can answer those queries.
@@ -57,12 +58,10 @@ export class Feed {
 
   /** Queues an event. Returns false if either this event or an older queued event had to be dropped. */
   offer(job: Job): boolean {
-    const { limit, overflow } = this.#owner.spec.queue;
-    const isFull = this.#waiting.size >= limit;
-    if (!isFull || overflow === 'drop-oldest') this.#waiting.push(job);
-    if (!isFull) return true;
+    const lost = pushWithin(this.#waiting, job, this.#owner.spec.queue);
+    if (lost === undefined) return true;
     this.counts.dropped += 1;
-    (overflow === 'drop-oldest' ? this.#waiting.shift() : job)?.settled?.(undefined);
+    lost.settled?.(undefined);
     return false;
   }
 

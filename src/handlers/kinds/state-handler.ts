@@ -148,7 +148,6 @@ export class StateHandler implements Handler, Governed {
   }
 
   stop(graceMs: number): void {
-    this.clear();
     this.#run?.stop(graceMs);
   }
 

@@ -19,7 +19,7 @@ export interface ProgramParts {
     log(level: TraceLevel, text: string): void;
     self(): ProgramSelf;
   };
-  readonly pool: ChannelPool;
+  readonly pool: Pick<ChannelPool, 'acquire'>;
   /** A copy of the agent's environment, taken at startup because reading `process.env` for every run is slow. */
   readonly inherited: Environment;
 }

@@ -51,10 +51,25 @@ it('lists a handler as retrying while its only event waits for the next attempt'
   expect(runner.handlers[0].status.state).toBe('retrying');
 });
 
-it('logs the failed removals that are lost if an entry of event_handlers is edited', async () => {
-  const { runner, expand, context } = realRunner(['member-leave=false']);
-  runner.dispatch({ type: 'member-leave', members: [member('web1')] });
+it('repeats a failed removal if its entry of event_handlers is corrected', async () => {
+  const { runner, expand, file } = realRunner(['member-leave=false']);
+  runner.dispatch({ type: 'member-leave', members: [member('web1', { status: 'left' })] });
   await runner.handlers[0].finish();
-  runner.replace(expand(['member-leave=true']));
-  expect(context.lines.at(-1)).toMatch(/WARN.*outstanding events for web1/);
+  runner.replace(expand(['member-leave=cut -f1 > DIR/out']));
+  await runner.stop();
+  expect(file('out')).toBe('web1\n');
 });
+
+it.each(['persistent', 'state'] as const)(
+  'starts a handler that has become %s after its active run',
+  async (kind) => {
+    const run = 'echo > DIR/out; until [ -e DIR/go ]; do sleep 0.01; done; sleep 0.2; echo old >> DIR/out';
+    const { runner, expand, file, folder } = supervisedRunner([supervised('h', { run })]);
+    runner.dispatch(user('a', 1));
+    await until(() => file('out') !== '');
+    runner.replace([], [expand(supervised('h', { kind, run: 'echo new >> DIR/out; cat' }))]);
+    await until(() => runner.history.of('h').length === 2);
+    writeFileSync(join(folder, 'go'), '');
+    await expect.poll(() => file('out')).toBe('\nold\nnew\n');
+  },
+);

@@ -90,6 +90,16 @@ describe('handlers test', () => {
     expect(await json('handlers log member-failed=cat')).toEqual({ runs: [] });
   });
 
+  it('warns only if the event contradicts the status of a member', async () => {
+    const { reeve } = await startAgent({ event_handlers: ['cat'] });
+    const warning = async (event: string) => (await reeve(`handlers test cat -event ${event} -run`)).stderr;
+    expect(await warning('member-join=web1')).toBe('');
+    expect(await warning('member-leave=web1')).toMatch(/live members \(web1\).*handlers sync/);
+    expect(await warning('{"event":"member-join","members":[{"name":"old","addr":"10.0.0.9"}]}')).toContain(
+      '(old)',
+    );
+  });
+
   it('runs nothing if the filters reject the event, even with -run', async () => {
     const { json } = await startAgent({ handlers: { deploy: DEPLOY } });
     expect(await json('handlers test deploy -event user:other -run')).toMatchObject({

@@ -1,6 +1,8 @@
-import { expect, it } from 'vitest';
+import { describe, expect, it } from 'vitest';
+import { GRACE_MS } from '../../../../src/handlers/core/grace.ts';
 import { MAX_FAILURE_AGE_MS } from '../../../../src/handlers/core/ledger.ts';
-import { handler, LIST, settled } from './scene.ts';
+import { member } from '../../events/samples.ts';
+import { DB, handler, LIST, ONLY_WEB, settled, WEB } from './scene.ts';
 
 it('sends the failed members to a handler that starts to take failures', () => {
   const scene = settled(handler('list', 'join leave')).event('failed', 'a');
@@ -17,4 +19,28 @@ it("makes a removal wait for the adding handler's update, even if both handlers 
   const scene = settled(handler('add', 'join update'), handler('remove', 'leave failed update'));
   expect(scene.event('update', 'a').end(true, 1).event('leave', 'a').running).toEqual(['add update a']);
   expect(scene.end(true).running).toEqual(['remove leave a']);
+});
+
+describe('a handler that replaces another', () => {
+  const NEW = { ...LIST, key: 'new' };
+
+  it('gets the removals that were missed during a reboot', () => {
+    const scene = settled(LIST).crash([NEW]).event('join', 'a');
+    expect(scene.pass(GRACE_MS).drain()).toEqual(['new join a', 'new failed* b']);
+  });
+
+  it('gets the failed removals, which are not repeated to the other handlers', () => {
+    const other = { ...LIST, key: 'other' };
+    const failed = (names: string) => settled(LIST, other).event('leave', names).end(false).end(true);
+    expect(failed('a,b').reload(NEW, other).drain()).toEqual(['new leave* a,b']);
+    expect(failed('a').crash([NEW, other]).event('join', 'b').pass(GRACE_MS).drain().slice(2)).toEqual([
+      'new failed* a',
+    ]);
+  });
+
+  it('gets no removal of a member that has returned or is outside its selection', () => {
+    const scene = settled(LIST).event('leave', 'a', WEB).end(false).event('leave', 'b', DB).end(false);
+    scene.view.table.set('a', member('a'));
+    expect(scene.reload({ ...NEW, ...ONLY_WEB }).drain()).toEqual([]);
+  });
 });

@@ -89,12 +89,12 @@ export class Scene {
   }
 
   /** Starts again from the written records alone. */
-  crash(): this {
+  crash(handlers = this.#handlers): this {
     this.#running.length = 0;
     this.view = fakeView();
     const records = new Map(this.written.map((record) => [record.id, record]));
     this.ledger = new MemberLedger(this.view, stateAtStart([...records.values()]));
-    return this.reload(...this.#handlers);
+    return this.reload(...handlers);
   }
 
   restart(forgetful: string[] = []): this {
