@@ -65,9 +65,7 @@ export class Adoption {
       this.#statics = staticLines(file, vars).filter(({ at }) => ownerAt(text, at) === undefined);
     }
     this.#file = file;
-    const waiting = this.#unmatchedAmong(() => [...this.#statics, ...this.#marked()]);
-    const matched = this.#withServers(waiting).map(({ line }) => endpointOf(line));
-    this.#state = { ...this.#state, matched: [...this.#state.matched, ...matched] };
+    this.#match(() => [...this.#statics, ...this.#marked()]);
   }
 
   /** The renderer's variables, in which `unmatched` omits the lines that have matched a member since. */
@@ -84,16 +82,18 @@ export class Adoption {
    */
   async beginRender(): Promise<{ readonly needsReload: boolean; done(content: string): void }> {
     await this.refresh();
-    const active = this.#statics.filter(({ isReserve }) => !isReserve);
-    const endpoints = new Set(active.map(endpointOf));
+    const active = this.#statics.filter(isActive);
+    const endpoints = new Set([...active, ...this.#kept().filter(isActive)].map(endpointOf));
     const deleted = this.#loaded.filter((line) => !endpoints.has(endpointOf(line)));
     return {
-      needsReload: this.#withServers(deleted).length > 0,
+      needsReload:
+        deleted.length > 0 &&
+        this.#context.facts().members.some((one) => this.#linesOf(one, deleted).length > 0),
       done: (content) => {
-        const unmatched = new Set(listIn(this.vars, 'unmatched'));
         const lines = blockLines(content, this.#spec().vars);
-        const kept = lines.filter((line) => unmatched.has(endpointOf(line)));
-        this.#loaded = [...active, ...kept.filter(({ isReserve }) => !isReserve)];
+        this.#match(() => lines);
+        const kept = this.#unmatchedAmong(() => lines);
+        this.#loaded = [...active, ...kept.filter(isActive)];
         this.#checked = kept.length === 0 ? content : undefined;
         this.#state = { ...this.#state, written: lines.filter((line) => !kept.includes(line)).map(textOf) };
       },
@@ -141,7 +141,10 @@ export class Adoption {
     const frozen = new Set(vars.has('resolved') ? [] : listIn(vars, 'others'));
     if (own.some((server) => isListedIn(frozen, server, vars.get('port') ?? '')))
       return `cannot drain this host, which had a static line in ${target}; delete that line if it is active, and run '${block?.missing}' there`;
-    const line = this.#linesOf(member, this.#statics).find(({ isReserve }) => !isReserve);
+    const kept = this.#linesOf(member, this.#kept()).find(isActive);
+    if (kept !== undefined && this.#withServers([kept]).length === 0)
+      return `cannot drain ${endpointOf(kept)}, whose line in ${target} matches no selected member; correct this host's tags or port, or delete that line`;
+    const line = this.#linesOf(member, this.#statics).find(isActive);
     if (line === undefined) return undefined;
     const fix = serversAt(line, own, vars).some((server) => isLate(line, server, vars))
       ? `run '${block?.missing}' there, or delete that line`
@@ -159,9 +162,7 @@ export class Adoption {
 
   /** True if the section serves requests even when no member is listed. */
   hasOtherServers(): boolean {
-    return [...this.#statics, ...this.#unmatchedAmong(() => this.#marked())].some(
-      ({ isReserve, weight }) => !isReserve && weight !== '0',
-    );
+    return [...this.#statics, ...this.#kept()].some(({ isReserve, weight }) => !isReserve && weight !== '0');
   }
 
   backupWarning(member: MemberInfo): string | undefined {
@@ -184,11 +185,11 @@ export class Adoption {
         `cannot drain hosts that have got an agent but still have a static line in ${target}: ${listed(late.map(({ server }) => server.name))}`,
         `'${block?.missing}' takes the lines over`,
       );
-    const kept = this.#unmatchedAmong(() => this.#marked());
+    const kept = this.#kept();
     if (kept.length > 0)
       warn(
         `keeps lines between its markers in ${target} that match no member: ${listed(kept.map(endpointOf))}`,
-        'start agents on these hosts, or move the lines below the markers in your template',
+        'run agents with matching tags and ports on these hosts, or move the lines below the markers in your template',
       );
     const { discarded } = this.#state;
     if (
@@ -208,8 +209,18 @@ export class Adoption {
     return `${vars.get('port')} ${vars.get('server')}`;
   }
 
+  #match(lines: () => readonly ServerLine[]): void {
+    const matched = this.#withServers(this.#unmatchedAmong(lines)).map(({ line }) => endpointOf(line));
+    this.#state = { ...this.#state, matched: [...this.#state.matched, ...matched] };
+  }
+
   #marked(): readonly ServerLine[] {
     return blockLines(this.#file?.inside ?? '', this.#spec().vars);
+  }
+
+  /** The marked lines that no render removes, because they have never matched a member. */
+  #kept(): readonly ServerLine[] {
+    return this.#unmatchedAmong(() => this.#marked());
   }
 
   #unmatchedAmong(lines: () => readonly ServerLine[]): readonly ServerLine[] {
@@ -243,6 +254,10 @@ export class Adoption {
     const filter = { ...this.#spec().policy.filter, inService: false };
     return select(among ?? members, filter, this.#context.self().name, services).members.map(serverOf);
   }
+}
+
+function isActive({ isReserve }: ServerLine): boolean {
+  return !isReserve;
 }
 
 async function readParts(spec: RendererSpec): Promise<FileParts | undefined> {

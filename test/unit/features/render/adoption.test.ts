@@ -36,6 +36,7 @@ type Kind = { program: 'haproxy' | 'nginx'; provides: string; newline: string };
 class Site {
   members = [web(1)];
   now = 0;
+  readsAfterRender = true;
   spec!: RendererSpec;
   adoption!: Adoption;
   readonly log: string[] = [];
@@ -117,7 +118,7 @@ class Site {
     });
     writeFileSync(this.#path, bytes);
     done(block!.content);
-    await this.adoption.refresh();
+    if (this.readsAfterRender) await this.adoption.refresh();
     return this.adoption
       .problems()
       .map(({ text, next }) => `${text}: ${next}`)
@@ -174,6 +175,29 @@ describe.each<Kind>([
     site.restart();
     site.write(...template);
     expect([await site.render(1), site.layout]).toEqual(['', [BEGIN, ONE, END]]);
+  });
+
+  test('removes a member that got its agent after its static line was deleted', async () => {
+    const site = await new Site(kind, ONE, TWO).add();
+    site.write(BEGIN, ONE, END);
+    site.readsAfterRender = false;
+    await site.render(1, 2);
+    await site.render(1);
+    expect(site.layout).toEqual([BEGIN, ONE, END]);
+  });
+
+  test.each([
+    ['static', [BEGIN, ONE, END, '10.0.0.2:82']],
+    ['marked', [BEGIN, ONE, '10.0.0.2:82', END]],
+  ])('refuses a drain until a %s line with another port is deleted, and then reloads', async (_, lines) => {
+    const site = await new Site(kind, ...lines).add();
+    site.write(...lines);
+    await site.render(1, 2);
+    expect(site.adoption.refusal(web(2))).toContain('delete that line');
+    expect((await site.adoption.beginRender()).needsReload).toBe(false);
+    site.write(BEGIN, ONE, TWO, END);
+    expect((await site.adoption.beginRender()).needsReload).toBe(true);
+    expect(site.adoption.refusal(web(2))).toBeUndefined();
   });
 
   test.each([
