@@ -1,5 +1,6 @@
 import { statSync } from 'node:fs';
 import { CodedError } from '../../base/errors.ts';
+import { requireStateDirectory } from '../../features/jobs/config.ts';
 import { refuseNoSnapshot } from '../../runtime/snapshot/disk.ts';
 import { checkSocketPath } from '../../servers/rpc/server/listener.ts';
 import type { AgentConfig } from '../config/config.ts';
@@ -43,9 +44,11 @@ export function startErrors(config: AgentConfig, warn?: (text: string) => void):
     }
   };
   check(() => refuseNoDirectory(values.state_dir), ['state_dir']);
+  // The service supplies a state directory, so a missing one must not hide errors in the keyring and tags files.
+  check(() => requireStateDirectory(config.jobs, values.state_dir));
   let state: StartState = { tags: config.tags, keys: [] };
   check(() => {
-    state = readStartState(config, () => undefined, warn);
+    state = readStartState({ ...config, jobs: [] }, () => undefined, warn);
   });
   check(() => refuseNoSnapshot(values.snapshot_path), ['snapshot_path']);
   for (const error of nodeConfigErrors(config, state)) errors.push({ error, keys: KEYS[error.code] ?? [] });

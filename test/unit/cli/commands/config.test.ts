@@ -235,6 +235,14 @@ describe('config check of a staged file', () => {
     });
   });
 
+  it('rejects a broken keyring file, even if a job lacks its state directory', async () => {
+    const { code, stderr } = await check(
+      'jobs: { ping: { run: "true" } }',
+      `-keyring-file=${file('keys', '[')}`,
+    );
+    expect([code, stderr]).toEqual([1, expect.stringContaining('keyring')]);
+  });
+
   it('hides the key in the excerpt of invalid YAML', async () => {
     const { code, stderr } = await check(`encrypt_key: ${KEY}\nbnid: a\n`);
     expect([code, stderr.includes(KEY)]).toEqual([1, false]);
