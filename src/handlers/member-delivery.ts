@@ -93,6 +93,10 @@ export class MemberDelivery {
     });
   }
 
+  adoptFailure(handler: Handler, event: MemberEvent): void {
+    this.#run((now) => this.#ledger.adoptFailure(now, this.#keyOf(handler), event));
+  }
+
   event(event: MemberEvent): void {
     this.#run((now) => this.#ledger.event(now, event));
   }

@@ -63,7 +63,7 @@ export function memberProblems(
     },
     stranded.length > 0 && {
       text: `${who} may still list ${listed(stranded)}, which its 'members' filter no longer selects`,
-      next: "add member-update to the handler's 'events', make the script remove a member that no longer matches, and run 'reeve reload'",
+      next: "add member-update to the handler's 'events', make the script add an updated member that matches and remove one that does not, and run 'reeve reload'",
     },
   ];
   return findings.filter((finding) => finding !== false);

@@ -65,6 +65,11 @@ export class HandlerRunner implements ProgramRunner {
       ({ spec }) => memberStore === undefined || this.history.last(spec.name) !== undefined,
     );
     this.members.configure(this.#handlers.filter(hasQueue), true, adopted && { members: adopted, by });
+    for (const handler of adopted === undefined ? [] : by.filter(hasQueue)) {
+      const last = this.history.last(handler.spec.name);
+      const event = last?.state === 'failed' && last.cause === 'event' ? eventOfRecord(last) : undefined;
+      if (event !== undefined && 'members' in event) this.members.adoptFailure(handler, event);
+    }
     this.#resume(supervised);
   }
 

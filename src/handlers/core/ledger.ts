@@ -109,6 +109,15 @@ export class MemberLedger {
     }
   }
 
+  /** Records a run that failed under such a release. Call this method after `adopt`. */
+  adoptFailure(now: Millis, key: string, { type, members }: MemberEvent): void {
+    for (const member of members) {
+      const mark = markOf(this.#entryOf(member), key);
+      if (!this.#live.has(member.name)) mark.state = 'removed';
+      mark.failure = { id: this.#nextId(), type, at: now };
+    }
+  }
+
   /** Applies the differences between the events so far and the live members after a restart, which causes no events. */
   resume(now: Millis, members: readonly MemberInfo[]): void {
     for (const name of this.#live) if (this.#entries.get(name) !== undefined) this.#unseen.add(name);

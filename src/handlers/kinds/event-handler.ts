@@ -232,7 +232,7 @@ export class EventHandler implements QueuedHandler {
       // An edit may have narrowed the filters.
       if (job.cause === 'event' && !matchesAny(this.spec.filters, job.event)) return this.#drop(job);
       outcome = await this.#attempt(job, attempt);
-      if (outcome.ok || !triesAgain(attempt, this.spec.retry)) break;
+      if (outcome.ok || outcome.isFinal || !triesAgain(attempt, this.spec.retry)) break;
       retryAt = clock.hostNow() + backoffAfter(attempt, this.spec.retry, random.float());
       attempt += 1;
     }

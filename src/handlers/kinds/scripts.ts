@@ -140,7 +140,12 @@ function answering(
     } catch (error) {
       context.log('WARN', `Failed to respond to query '${describeEvent(event)}': ${messageOf(error)}`);
       if (error instanceof CodedError && error.code === 'ERR_RESPONSE_SIZE')
-        return { ...outcome, ok: false, exit: `${error.message}, so it was not sent; print less` };
+        return {
+          ...outcome,
+          ok: false,
+          isFinal: true,
+          exit: `${error.message}, so it was not sent; print less`,
+        };
     }
     return outcome;
   };

@@ -8,6 +8,8 @@ export interface RunOutcome {
   readonly output: Uint8Array;
   /** The last bytes of stderr. */
   readonly errors: Uint8Array;
+  /** True if the run failed although the program has done its work, which a retry would repeat. */
+  readonly isFinal?: boolean;
 }
 
 export const SUCCESS = 'exit status 0';

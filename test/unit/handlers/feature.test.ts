@@ -143,14 +143,15 @@ it('keeps the handlers if a reload has an invalid one', async () => {
   expect((await json('handlers')).handlers).toMatchObject([{ name: 'deploy', command: 'cat' }]);
 });
 
-it('logs and counts a failed run if the answer to a query is too large', async () => {
-  const { reeve, log, reaches } = await startAgent({ event_handlers: ['query=printf %2000s x'] });
+it('counts a failed run, without a retry, if the answer to a query is too large', async () => {
+  const load = { run: 'printf %2000s x', events: ['query'], retry: { attempts: 2 } };
+  const { reeve, log, reaches } = await startAgent({ handlers: { load } });
   // The command ends when the agent stops.
   void reeve('query -timeout=1m load');
   await expect
     .poll(log, { interval: 5 })
     .toMatch(/Failed to respond to query .*load.*exceeds limit of 1024 bytes/);
-  await reaches({ failures: 1, last: { state: 'failed' } });
+  await reaches({ state: 'idle', failures: 1, last: { state: 'failed' } });
 });
 
 it('reports a failed join under a name that log and sync accept, until a sync succeeds', async () => {

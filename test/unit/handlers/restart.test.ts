@@ -125,3 +125,15 @@ it('sends the members only to a handler that is new in an upgrade from a release
   await runner.stop();
   expect(file('out')).toBe('new\n');
 });
+
+it('keeps reporting a member event that failed before an upgrade from a release without a ledger', () => {
+  const history = new RunHistory({ clock: SYSTEM_CLOCK });
+  const about = { type: 'member-failed', members: [member('b')] } as const;
+  const { id } = history.begin({ handler: 'h', cause: 'event', attempt: 1, about });
+  history.end('h', id, plainOutcome(false, 'exit status 1'));
+  const { runner } = supervisedRunner([supervised('h', { run: 'true' })], {
+    history,
+    adopted: [member('a')],
+  });
+  expect(runner.members.outstanding(runner.handlers[0]).failed).toEqual(['b']);
+});

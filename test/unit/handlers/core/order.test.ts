@@ -1,7 +1,8 @@
 import { expect, it } from 'vitest';
 import { GRACE_MS } from '../../../../src/handlers/core/grace.ts';
 import { MAX_ORDERED_NOTICES } from '../../../../src/handlers/core/order.ts';
-import { LIST, PAIR, Scene, settled, TIMEOUT_MS } from './scene.ts';
+import { member } from '../../events/samples.ts';
+import { handler, LIST, PAIR, Scene, settled, TIMEOUT_MS } from './scene.ts';
 
 it('makes a join wait for the removal of the same member only', () => {
   const scene = settled(...PAIR)
@@ -61,4 +62,53 @@ it('holds nothing back if too many events of one member are unfinished', () => {
   for (let count = 0; count <= MAX_ORDERED_NOTICES; count += 1)
     scene.event(count % 2 ? 'failed' : 'join', 'a');
   expect(scene.running).toHaveLength(MAX_ORDERED_NOTICES + 1);
+});
+
+it('repeats nothing if the overtaken join is true again when it finishes', () => {
+  const scene = new Scene(LIST).event('join', 'a').event('leave', 'a').event('join', 'a');
+  expect(scene.end(true, 1).end(true, 1).drain()).toEqual(['list join a']);
+});
+
+it.each([
+  ['as a leave', 'leave failed', false, ['remove leave* a']],
+  ['as a failure if the member is flapping', 'leave failed', true, ['remove failed* a']],
+  ['never as a leave if the member is flapping', 'leave', true, []],
+])('repeats a leave that has overtaken a join %s', (_, types, isBack, runs) => {
+  const scene = new Scene(PAIR[0], handler('remove', types)).event('join', 'a').event('leave', 'a');
+  scene.pass(TIMEOUT_MS).end(true, 1);
+  if (isBack) scene.view.table.set('a', member('a'));
+  expect(scene.end(true).drain()).toEqual(runs);
+});
+
+it('repeats nothing to an overtaking handler that has been removed', () => {
+  const scene = settled(...PAIR)
+    .event('leave', 'a')
+    .event('join', 'a')
+    .pass(TIMEOUT_MS)
+    .end(true, 1);
+  expect(scene.reload(PAIR[1]).drain()).toEqual(['remove leave a']);
+});
+
+it('releases a removal if a reload removes the handlers that were ahead of it', () => {
+  const scene = new Scene(...PAIR, handler('greet', 'join')).event('join', 'a').event('leave', 'a');
+  expect(scene.reload(PAIR[1]).running).toContain('remove leave a');
+});
+
+it('ends the wait of each handler after its own timeout', () => {
+  const scene = new Scene(...PAIR, handler('alert', 'leave', { timeoutMs: 1 }));
+  expect(scene.event('join', 'a').event('leave', 'a').pass(1).running).toEqual([
+    'add join a',
+    'alert leave a',
+  ]);
+});
+
+it('makes a removal wait for a separate update script, which may write the member again', () => {
+  const scene = settled(LIST, handler('edit', 'update')).event('update', 'a').event('leave', 'a');
+  expect(scene.running).toEqual(['edit update a']);
+  expect(scene.pass(TIMEOUT_MS).running).toContain('list leave a');
+});
+
+it('does not repeat a finished removal after a crash that interrupted another handler', () => {
+  const scene = settled(LIST, PAIR[1]).event('failed', 'a,b').end(true);
+  expect(scene.crash().pass(GRACE_MS).drain()).toEqual(['remove failed* a,b']);
 });

@@ -21,6 +21,30 @@ it("makes a removal wait for the adding handler's update, even if both handlers 
   expect(scene.end(true).running).toEqual(['remove leave a']);
 });
 
+it('remembers the members of several earlier starts', () => {
+  const scene = settled(LIST).crash().event('join', 'c').end(true);
+  expect(scene.crash().pass(GRACE_MS).drain()).toEqual(['list failed* a,b,c']);
+});
+
+it('forgets the unseen members of a handler that was removed before the start', () => {
+  const scene = settled(LIST).crash([]).pass(GRACE_MS);
+  expect([scene.ledger.state.unseen, scene.reload(LIST).drain()]).toEqual([[], []]);
+});
+
+it('forgets a failed member at its reap, without an event for a handler of leaves', () => {
+  const scene = settled(handler('retire', 'leave')).event('failed', 'a,b');
+  expect([scene.event('reap', 'a,b', { status: 'failed' }).drain(), scene.ledger.records()]).toEqual([
+    [],
+    [],
+  ]);
+});
+
+it('sends an added handler no join for a member whose departure is still being coalesced', () => {
+  const scene = settled();
+  scene.view.table.delete('a');
+  expect(scene.reload(LIST).drain()).toEqual(['list join* b']);
+});
+
 describe('a handler that replaces another', () => {
   const NEW = { ...LIST, key: 'new' };
 

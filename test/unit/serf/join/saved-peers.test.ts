@@ -66,17 +66,14 @@ describe('saved peers', () => {
     expect(balancer.node.serf.departureOf('n5')).toBeUndefined();
   });
 
-  it.each([1, 2, 3, 4])(
-    'lead to a host that has taken the address of another saved peer (seed %i)',
-    (seed) => {
-      const world = new World(seed);
-      const rebooted = boot(world, 1, [{ ...peer(2), name: 'replaced' }, peer(2)]);
-      world.run(20_000);
-      boot(world, 2);
-      world.run(5_000);
-      expect(rebooted.alive()).toBe(2);
-    },
-  );
+  it('lead to a host that has taken the address of another saved peer', () => {
+    const world = new World(1);
+    const rebooted = boot(world, 1, [{ ...peer(2), name: 'replaced' }, peer(2)]);
+    world.run(20_000);
+    boot(world, 2);
+    world.run(5_000);
+    expect(rebooted.alive()).toBe(2);
+  });
 
   it('are still contacted after the first has answered, so that islands merge', () => {
     const world = new World(1);

@@ -1,0 +1,99 @@
+import { describe, expect, it } from 'vitest';
+import { LATE_MS, MAX_FAILURE_AGE_MS } from '../../../../src/handlers/core/ledger.ts';
+import { member } from '../../events/samples.ts';
+import { DB, handler, LIST, ONLY_WEB, PAIR, Scene, settled, TIMEOUT_MS } from './scene.ts';
+
+const ALL = handler('all', 'join leave failed update reap');
+
+describe('a failed join in a pair of handlers', () => {
+  const failedJoin = (...handlers) => new Scene(...handlers).event('join', 'a').end(false);
+
+  it.each(['leave', 'failed'] as const)('is reported until member-%s succeeds', (type) => {
+    expect(
+      failedJoin(...PAIR)
+        .event(type, 'a')
+        .end(true).problems,
+    ).toEqual([]);
+    expect(
+      failedJoin(...PAIR)
+        .event(type, 'a')
+        .end(false).problems,
+    ).toEqual(['add failed a', 'remove failed a']);
+  });
+
+  it("stays reported after the other handler's update", () => {
+    const scene = failedJoin(PAIR[0], handler('remove', 'leave update')).event('update', 'a');
+    expect(scene.end(true).problems).toEqual(['add failed a']);
+  });
+
+  it('stays reported if an earlier removal succeeds afterwards', () => {
+    const scene = settled(...PAIR)
+      .event('leave', 'a')
+      .event('join', 'a')
+      .pass(TIMEOUT_MS);
+    expect(scene.end(false, 1).end(true).problems).toEqual(['add failed a']);
+  });
+});
+
+it("reports a failed removal even after another handler's reap", () => {
+  const scene = settled(LIST, handler('audit', 'reap')).event('leave', 'a').end(false);
+  expect(scene.event('reap', 'a').end(true).problems).toEqual(['list failed a']);
+});
+
+it('reports a removal that fails after the reap has succeeded', () => {
+  const scene = settled(ALL).event('leave', 'a').event('reap', 'a');
+  expect(scene.end(true, 1).end(false).problems).toEqual(['all failed a']);
+});
+
+it.each(['join', 'update', 'reap'] as const)(
+  'stops reporting a failed %s when the next one succeeds',
+  (type) => {
+    const scene = new Scene(ALL).event(type, 'a').end(false);
+    expect(scene.problems).toEqual(['all failed a']);
+    expect(scene.event(type, 'a').end(true).problems).toEqual([]);
+  },
+);
+
+it('expires each failure after its own day', () => {
+  const scene = settled(LIST).pass(1).event('leave', 'a').end(false).pass(1).event('leave', 'b').end(false);
+  expect(scene.pass(MAX_FAILURE_AGE_MS - 1).problems).toEqual(['list failed b']);
+});
+
+it('reports only the slow handler as late, a minute after the event', () => {
+  const scene = new Scene(LIST, ALL).pass(LATE_MS).event('join', 'a').end(true);
+  expect(scene.problems).toEqual([]);
+  expect(scene.pass(LATE_MS).problems).toEqual(['all late a']);
+});
+
+it('reports a member outside the selection if the handler takes only one kind of removal', () => {
+  const scene = settled(handler('list', 'join leave', ONLY_WEB));
+  expect(scene.event('update', 'a', DB).problems).toEqual(['list stranded a']);
+});
+
+it('reports nothing for a handler without member events', () => {
+  const { ledger } = settled(LIST).crash();
+  expect(Object.values(ledger.outstanding(0, 'deploy')).flat()).toEqual([]);
+  expect(ledger.owesRemoval('deploy', 'a')).toBe(false);
+});
+
+it('repeats a failed catch-up leave as a leave after another crash', () => {
+  const scene = settled(LIST).crash();
+  scene.view.evidence.set('a', { isConfirmed: true, hasLeft: true });
+  expect(scene.review().end(false).problems).toEqual(['list failed a', 'list unconfirmed b']);
+  scene.crash().view.evidence.set('a', { isConfirmed: true, isExpected: false });
+  expect(scene.review().drain()).toEqual(['list leave* a']);
+});
+
+it.each([
+  ['member-join', 'a', ['list join* a']],
+  ['member-leave', 'b', ['list leave* b', 'list join* a']],
+] as const)(
+  'reports a %s that failed before an upgrade, and repeats it only in a sync',
+  (type, name, runs) => {
+    const scene = new Scene();
+    scene.ledger.adopt([LIST], [member('a')]);
+    scene.ledger.adoptFailure(0, 'list', { type, members: [member(name)] });
+    expect([scene.reload(LIST).drain(), scene.problems]).toEqual([[], [`list failed ${name}`]]);
+    expect([scene.sync('list').drain(), scene.problems]).toEqual([runs, []]);
+  },
+);
