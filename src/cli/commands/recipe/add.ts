@@ -55,7 +55,7 @@ const FLAGS = {
   reset: {
     type: 'boolean',
     describe:
-      'Drop the -set, -tag and -target options of the earlier installation. By default, they are kept.',
+      'Drop the -set, -tag and -target options of the earlier installation. By default, they are kept. Adopted servers keep their port and options until -set changes them.',
   },
   name: {
     type: 'string',
