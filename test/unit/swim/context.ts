@@ -2,7 +2,7 @@ import type { Millis } from '../../../src/base/machine.ts';
 import { seededRandom } from '../../../src/base/random.ts';
 import type { SwimConfig } from '../../../src/swim/config.ts';
 import { createContext } from '../../../src/swim/context.ts';
-import type { SwimStatus } from '../../../src/swim/delegate.ts';
+import type { SwimOptions, SwimStatus } from '../../../src/swim/delegate.ts';
 import type { SwimFinding } from '../../../src/swim/findings.ts';
 import { HERE } from '../../support/machines/lone-swim.ts';
 import { facts } from '../../support/machines/serf-parts.ts';
@@ -10,7 +10,7 @@ import { SILENT_DELEGATE } from '../../support/machines/silent-delegate.ts';
 import { swimConfig } from '../../support/machines/swim-node.ts';
 
 /** The context of a node named `a`, for testing one part of the gossip layer without the others. */
-export function swimBench(options: Partial<SwimConfig> = {}) {
+export function swimBench(options: Partial<SwimConfig> = {}, overrides: Partial<SwimOptions> = {}) {
   const findings: SwimFinding[] = [];
   const context = createContext({
     config: swimConfig('a', HERE, { probeIntervalMs: 1_000, probeTimeoutMs: 500, ...options }),
@@ -18,6 +18,7 @@ export function swimBench(options: Partial<SwimConfig> = {}) {
     effects: { sendDatagram() {}, openStream: () => 0, writeStream() {}, closeStream() {} },
     delegate: SILENT_DELEGATE,
     onFinding: (finding) => void findings.push(finding),
+    ...overrides,
   });
   const { members, deadlines } = context;
   const set = (name: string, status: SwimStatus, host = members.size + 1) => {

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { PROFILES, SWIM_DEFAULTS } from '../../../../src/swim/config.ts';
-import { readAlive } from '../../../../src/swim/members/claims.ts';
+import { factsOf, readAlive } from '../../../../src/swim/members/claims.ts';
 import { decodeAlive, encodeAlive } from '../../../../src/swim/messages/messages.ts';
 
 const CONFIG = { ...PROFILES.lan, ...SWIM_DEFAULTS, bindPort: 7946 };
@@ -16,7 +16,7 @@ describe('an alive message', () => {
     expect(readAlive(bodyOf('again'), CONFIG)).toBe(readAlive(bodyOf('again'), CONFIG));
   });
 
-  it('that differs in any byte from an earlier one is decoded again', () => {
+  it('that differs in any byte from an earlier message is decoded again', () => {
     const first = bodyOf('node-1.example');
     readAlive(first, CONFIG);
     let readable = 0;
@@ -42,7 +42,7 @@ describe('an alive message', () => {
     expect(readAlive(bodyOf('borrowed'), CONFIG)).toBe(claim);
   });
 
-  it('shares tags and versions with those of other members that have the same', () => {
+  it('shares its tag and version bytes with other members that have equal bytes', () => {
     const [a, b] = ['twin-a', 'twin-b'].map((name) => readAlive(bodyOf(name), CONFIG).facts);
     expect(a?.meta).toBe(b?.meta);
     expect(a?.vsn).toBe(b?.vsn);
@@ -53,5 +53,22 @@ describe('an alive message', () => {
       return readAlive(bodyOf('portless', 1, 0), { ...CONFIG, bindPort }).facts.port;
     });
     expect(ports).toEqual([7_946, 8_000]);
+  });
+
+  it('gets the port of the receiving node under protocol 1, even if the message is cached', () => {
+    const body = bodyOf('old-protocol', 1, 8_000);
+    const ports = [2, 1].map((protocolVersion) => readAlive(body, { ...CONFIG, protocolVersion }).facts.port);
+    expect(ports).toEqual([8_000, 7_946]);
+  });
+
+  it('is not cached if its name is oversized', () => {
+    const body = bodyOf('x'.repeat(2_000));
+    expect(readAlive(body, CONFIG).facts).not.toBe(readAlive(body, CONFIG).facts);
+  });
+
+  it.each(['meta', 'addr'] as const)('does not keep an oversized %s field in a cache', (field) => {
+    const alive = decodeAlive(bodyOf('oversized'));
+    const read = () => factsOf({ ...alive, [field]: new Uint8Array(2_000) }, alive.node, CONFIG)[field];
+    expect(read()).not.toBe(read());
   });
 });

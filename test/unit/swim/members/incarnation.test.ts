@@ -1,5 +1,10 @@
 import { describe, expect, it } from 'vitest';
-import { isLater, laterOf, nextIncarnation } from '../../../../src/swim/members/incarnation.ts';
+import {
+  incarnationAt,
+  isLater,
+  laterOf,
+  nextIncarnation,
+} from '../../../../src/swim/members/incarnation.ts';
 
 const LAST = 2 ** 32 - 1;
 
@@ -28,4 +33,12 @@ describe('incarnations', () => {
       expect(isLater(answer, accused)).toBe(true);
     },
   );
+});
+
+it('derives a later incarnation from the clock after a restart, and a valid incarnation from a wrong clock', () => {
+  const start = Date.UTC(2026, 0, 1);
+  for (const downMs of [1_000, 86_400_000, 365 * 86_400_000])
+    expect(isLater(incarnationAt(start + downMs), incarnationAt(start))).toBe(true);
+  for (const wallMs of [-5_000, start, Date.UTC(2200, 0, 1)])
+    expect(incarnationAt(wallMs)).toSatisfy((value) => value >= 0 && value <= LAST);
 });

@@ -10,7 +10,8 @@ import { swimBench } from '../context.ts';
 
 /** A detector that suspects the member `b`. The relays answer the first `nacks` requests with a nack. */
 function setup({ relays = 4, nacks = Infinity, config = {} as Partial<SwimConfig> } = {}) {
-  const bench = swimBench(config);
+  const note = vi.fn();
+  const bench = swimBench(config, { trace: { note } });
   const target = bench.set('b', 'suspect');
   bench.add(relays, 'alive');
   const membership = { isCutOff: false, dead: vi.fn(() => bench.set('b', 'dead')) };
@@ -42,7 +43,7 @@ function setup({ relays = 4, nacks = Infinity, config = {} as Partial<SwimConfig
     bench.runUntil(60_000);
     return target.status;
   };
-  return { ...bench, target, detector, membership, connections, asked, notified, answer, finalStatus };
+  return { ...bench, target, detector, membership, connections, asked, notified, note, answer, finalStatus };
 }
 
 type Node = ReturnType<typeof setup>;
@@ -130,6 +131,9 @@ describe('a member whose liveness connection has closed', () => {
     const death = { proof: 'process-gone', by: 'a', confirmations: node.asked.length, tookMs: 1_300 };
     expect(node.membership.dead.mock.calls).toMatchObject([[1_400, { name: 'b', from: 'a', death }]]);
     expect(node.notified).toEqual(['b', 'b']);
+    expect(node.note.mock.calls).toMatchObject([
+      [{ text: expect.stringContaining(' b '), fields: { node: 'b' } }],
+    ]);
   });
 
   it('is declared dead without notifications if this node is partitioned', () => {
