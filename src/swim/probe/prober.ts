@@ -6,6 +6,7 @@ import type { Address, Millis, StreamId } from '../../base/machine.ts';
 import type { SwimContext } from '../context.ts';
 import type { MemberFacts, SwimMember } from '../delegate.ts';
 import type { Membership } from '../members/membership.ts';
+import { isLive } from '../members/table.ts';
 import { FEATURE, protocolMax } from '../members/versions.ts';
 import { encodeIndirectPing, encodePing, encodeSuspect } from '../messages/messages.ts';
 import type { Sender } from '../sender.ts';
@@ -102,9 +103,18 @@ export class Prober {
       this.#intervalAt = next > now ? next : now + config.probeIntervalMs;
     }
     this.#deadlines.probe.set(this.#intervalAt);
+    this.#pruneDetours();
     this.#parts.onInterval(now);
     if (this.#probe === undefined) this.#probeNext(now);
     else this.#intervalMissed = true;
+  }
+
+  /** Removes the detours of members that have died or left, because no probe will update these entries. */
+  #pruneDetours(): void {
+    for (const name of this.detours.keys()) {
+      const member = this.#context.members.get(name);
+      if (member === undefined || !isLive(member)) this.detours.delete(name);
+    }
   }
 
   /** Sends indirect pings and a TCP ping after the direct ping has timed out. */

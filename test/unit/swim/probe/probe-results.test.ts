@@ -164,3 +164,19 @@ describe('a slow node', () => {
     expect(logs).toMatchObject([{ text: expect.stringContaining(' 5.0s'), fields: { stalled_ms: 5_000 } }]);
   });
 });
+
+it.each([
+  ['suspect', true],
+  ['left', false],
+  ['dead', false],
+  ['purged', false],
+] as const)('keeps the detour of a member that is now %s: %s', (status, isKept) => {
+  const { prober, start, runTo, set, context } = setup();
+  runTo(500);
+  prober.ack(start + 600, 1, null);
+  vi.mocked(context.members.nextProbe).mockRestore();
+  set('b', status === 'purged' ? 'dead' : status);
+  if (status === 'purged') for (let i = 0; i < 4; i += 1) context.members.nextProbe('a', 1, 0);
+  runTo(1_000);
+  expect(prober.detours.has('b')).toBe(isKept);
+});
