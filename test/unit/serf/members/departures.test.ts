@@ -1,113 +1,158 @@
 import { describe, expect, it } from 'vitest';
-import { MAX_DEPARTURES } from '../../../../src/serf/members/departures.ts';
-import { World } from '../../../../src/sim/world/world.ts';
-import { addSerf, type SerfOverrides } from '../../../support/machines/serf-node.ts';
+import { MAX_DEPARTURES, MAX_NAME_CHARS } from '../../../../src/serf/members/departures.ts';
+import { CLOCK, DRAIN, departure, REMOVAL, STOP, steppedNode, TOMBSTONE_MS, WEB } from './stepped-node.ts';
 
-type Node = ReturnType<typeof addSerf>;
+const LEAVE = { node: 'web', ltime: 10, prune: false };
 
-const peerStore = { initial: [], awaited: [], willReturn: true, isDetached: false, met() {}, save() {} };
-
-function cluster(config: SerfOverrides = { peerStore }) {
-  const world = new World(1);
-  const lb = addSerf(world, 'lb', 1, config);
-  const add = (name: string, host: number): Node => {
-    const node = addSerf(world, name, host, config);
-    node.join(lb);
-    world.run(5_000);
-    return node;
-  };
-  const leave = (node: Node, isPermanent = false): void => {
-    node.run((now, id) => node.serf.leave(now, id, isPermanent));
-    world.run(3_000);
-    kill(node);
-  };
-  return { world, lb, peer: add('peer', 2), web: add('web', 3), add, leave };
+function recorded(kind: object = STOP) {
+  const node = steppedNode();
+  node.departures.record(0, { ...LEAVE, ...kind });
+  return node;
 }
 
-const kill = (node: Node) => node.run((now) => node.serf.shutdown(now));
-const remove = (node: Node, name: string, prune = false) =>
-  node.run((now, id) => node.serf.forceLeave(now, id, name, prune));
-const webOn = ({ serf }: Node) => [serf.directory.member('web')?.status, serf.departureOf('web')];
-
-describe('the kind of a leave', () => {
+describe('a leave intent', () => {
   it.each([
-    ['stopped', false, { peerStore }],
-    ['gone', true, { peerStore }],
-    ['gone', true, {}],
-    [undefined, false, {}],
-  ])('is %s on peers and on later joiners (permanent: %s, case %#)', (kind, isPermanent, config) => {
-    const { world, lb, web, add, leave } = cluster(config);
-    leave(web, isPermanent);
-    world.run(120_000);
-    expect(webOn(lb)).toEqual(['left', kind]);
-    expect(webOn(add('late', 4))).toEqual([undefined, kind]);
-  });
-
-  it.each([false, true])('changes from stopped to gone with a force-leave (prune: %s)', (prune) => {
-    const { world, lb, peer, web, add, leave } = cluster();
-    leave(web);
-    world.run(120_000);
-    remove(peer, 'web', prune);
-    world.run(2_000);
-    expect(lb.serf.departureOf('web')).toBe('gone');
-    world.run(120_000);
-    expect(webOn(add('late', 4))).toEqual([undefined, 'gone']);
-  });
-
-  it('is known while the member is leaving, and is reset by a refutation', () => {
-    const { world, lb, web } = cluster();
-    remove(lb, 'web');
-    expect(webOn(lb)).toEqual(['leaving', 'gone']);
-    world.run(5_000);
-    expect(webOn(lb)).toEqual(['alive', undefined]);
-    kill(web);
-    world.run(120_000);
-    expect(webOn(lb)).toEqual(['failed', undefined]);
-  });
-
-  it.each([undefined, 'leaving'])('survives a restart (status afterwards: %s)', (status) => {
-    const { lb, web, leave } = cluster();
-    if (status === 'leaving') remove(lb, 'web');
-    else leave(web, true);
-    kill(lb);
-    lb.run((now) => {
-      const resume = lb.serf.resumeState(now).node;
-      const lastTimes = { member: Number(lb.serf.stats().get('member_time')) - 1, event: 0, query: 0 };
-      expect(webOn(addSerf(new World(2), 'lb', 1, { resume, lastTimes }))).toEqual([status, 'gone']);
-    });
+    [STOP, 'stopped', true],
+    [DRAIN, 'gone', true],
+    [REMOVAL, 'gone', false],
+    [{ ...STOP, prune: true }, 'gone', false],
+    [{}, undefined, false],
+  ])('with %j has the kind %s, also on a peer (will return: %s)', (fields, kind, willReturn) => {
+    const [own, peer] = [steppedNode().departures, steppedNode().departures];
+    expect(own.record(0, { ...LEAVE, ...fields })).toBe(kind !== undefined);
+    peer.merge(0, own.shared(0));
+    for (const one of [own, peer]) expect([one.of('web'), one.willReturn('web')]).toEqual([kind, willReturn]);
   });
 
   it.each([
-    [false, 'left'],
-    [true, 'failed'],
-  ])('reaches a node that missed the force-leave (prune: %s)', (prune, status) => {
-    const { world, lb, web } = cluster();
-    kill(web);
-    world.run(120_000);
-    const other = addSerf(world, 'other', 4, { lastTimes: { member: 20, event: 0, query: 0 } });
-    const sameWeb = addSerf(world, 'web', 5);
-    sameWeb.join(other);
-    world.run(5_000);
-    kill(sameWeb);
-    world.run(120_000);
-    remove(other, 'web', prune);
-    other.join(lb);
-    world.run(5_000);
-    expect(webOn(lb)).toEqual([status, 'gone']);
+    [{ ...STOP, ltime: 11 }, REMOVAL, true],
+    [{ ...REMOVAL, ltime: 9 }, STOP, false],
+    [REMOVAL, STOP, true],
+    [REMOVAL, DRAIN, true],
+    [REMOVAL, REMOVAL, false],
+    [DRAIN, STOP, false],
+    [STOP, REMOVAL, false],
+    [{}, STOP, false],
+  ])('with %j replaces a leave with %j at time 10: %s', (second, first, replaces) => {
+    const { departures } = recorded(first);
+    const { version } = departures;
+    expect(departures.record(7, { ...LEAVE, ...second })).toBe(replaces);
+    expect([departures.leftAt('web') === 7, departures.version > version]).toEqual([replaces, replaces]);
   });
 
-  it('expires at the tombstone timeout, also on a node that learned it later', () => {
-    const { world, lb, web, add, leave } = cluster({ tombstoneTimeoutMs: 300_000 });
-    leave(web, true);
-    world.run(200_000);
-    const late = add('late', 4);
-    world.run(130_000);
-    expect([lb, late].map(({ serf }) => serf.departureOf('web'))).toEqual([undefined, undefined]);
+  it('does not apply while the member is alive', () => {
+    const { departures, table } = recorded();
+    table.add(WEB, 'alive');
+    expect([departures.of('web'), departures.leaveLTime('web'), departures.willReturn('web')]).toEqual([
+      undefined,
+      undefined,
+      false,
+    ]);
   });
 
-  it('is forgotten for the oldest leaves when the limit is reached', () => {
-    const node = addSerf(new World(1), 'lb', 1);
-    for (let i = 0; i <= MAX_DEPARTURES; i += 1) remove(node, `n${i}`, true);
-    expect([0, MAX_DEPARTURES].map((i) => node.serf.departureOf(`n${i}`))).toEqual([undefined, 'gone']);
+  it('is ignored if the member has returned from a leave with the same time', () => {
+    const { departures } = recorded();
+    departures.back('web');
+    expect(departures.record(0, { ...LEAVE, ...REMOVAL })).toBe(false);
   });
+
+  it('is not recorded if the name is too long', () => {
+    const { departures } = steppedNode();
+    const record = (length: number) => departures.record(0, { ...LEAVE, ...STOP, node: 'n'.repeat(length) });
+    expect([MAX_NAME_CHARS, MAX_NAME_CHARS + 1].map(record)).toEqual([true, false]);
+  });
+});
+
+describe("a peer's entry", () => {
+  it.each([
+    [{ node: 'me' }, false],
+    [{ ltime: CLOCK }, false],
+    [{ ageSeconds: TOMBSTONE_MS / 1_000 }, true],
+    [{ ageSeconds: TOMBSTONE_MS / 1_000 + 1 }, false],
+  ])('with %j is accepted: %s', (fields, isAccepted) => {
+    const { departures, table } = steppedNode();
+    table.setStatus(table.get('me')!, 'leaving');
+    departures.merge(0, [departure(fields)]);
+    expect(departures.shared(0)).toEqual(isAccepted ? [departure(fields)] : []);
+  });
+
+  it.each([
+    ['alive', 9, false],
+    ['failed', 10, true],
+    ['failed', 11, false],
+    ['left', 11, true],
+  ] as const)(
+    'with time 10, for a member that is %s at time %i, is accepted: %s',
+    (status, ltime, isAccepted) => {
+      const { departures, table } = steppedNode();
+      table.add(WEB, status).statusLTime = ltime;
+      departures.merge(0, [departure()]);
+      expect(departures.leftAt('web') !== undefined).toBe(isAccepted);
+    },
+  );
+
+  it.each([
+    ['left', [], 10, 'stopped'],
+    ['left', [], 9, undefined],
+    ['failed', ['web'], 10, undefined],
+    [undefined, ['web'], 10, 'stopped'],
+    [undefined, [], 10, undefined],
+  ] as const)(
+    'overrules a return only if the member has left (status: %s, left on the peer: %j, time: %i)',
+    (status, left, ltime, kind) => {
+      const { departures, table } = recorded();
+      departures.back('web');
+      if (status !== undefined) table.add(WEB, status);
+      departures.merge(0, [departure({ ltime })], left);
+      expect(departures.of('web')).toBe(kind);
+    },
+  );
+
+  it('expires at the original time, which is reported as a change', () => {
+    const { departures, changed } = steppedNode();
+    departures.merge(5_000, [departure({ ageSeconds: 3 })]);
+    departures.expire(3_000, 1_000);
+    expect([departures.of('web'), changed.splice(0)]).toEqual(['stopped', ['web']]);
+    departures.expire(3_001, 1_000);
+    expect([departures.of('web'), changed]).toEqual([undefined, ['web']]);
+  });
+});
+
+it.each([
+  [[10], 'stopped', 0],
+  [[11], undefined, 11],
+  [[15, 12], undefined, 15],
+  [[CLOCK], undefined, CLOCK],
+  [[CLOCK + 1], 'stopped', 0],
+])('after a stop at time 10 and reported returns at %j, the kind is %s', (ltimes, kind, returnLTime) => {
+  const { departures } = recorded();
+  for (const ltime of ltimes) departures.returned(0, 'web', ltime);
+  expect([departures.of('web'), departures.returnLTime('web')]).toEqual([kind, returnLTime]);
+});
+
+it.each([false, true])(
+  'a stopped member is gone once it is replaced, despite an outdated peer (had returned: %s)',
+  (hadReturned) => {
+    const { departures } = recorded();
+    if (hadReturned) departures.returned(0, 'web', 11);
+    departures.replaced('web');
+    departures.merge(0, [departure()], ['web']);
+    expect(departures.shared(0)).toEqual([departure(REMOVAL)]);
+  },
+);
+
+it('records nothing when a member that never left is replaced', () => {
+  const { departures } = steppedNode();
+  departures.replaced('web');
+  expect(departures.shared(0)).toEqual([]);
+});
+
+it('truncates an oversized list, and evicts the oldest leaves above the limit', () => {
+  const { departures, counters } = steppedNode();
+  const entry = (_: unknown, i: number) => departure({ node: `n${i}`, ageSeconds: i === 1_000 ? 9 : 0 });
+  departures.merge(0, Array.from({ length: MAX_DEPARTURES + 1 }, entry));
+  expect(departures.of('n1000')).toBe('stopped');
+  departures.record(1, { ...LEAVE, ...STOP });
+  expect([departures.of('n1000'), departures.of('web')]).toEqual([undefined, 'stopped']);
+  expect(counters.get('drop:departure-evicted')).toBeGreaterThan(0);
 });

@@ -1,142 +1,133 @@
-import { describe, expect, it } from 'vitest';
-import { restoredConfigOf, Snapshot, stamped } from '../../../../src/serf/snapshot/snapshot.ts';
-import { World } from '../../../../src/sim/world/world.ts';
-import { addSerf, type SerfNode, serfCluster } from '../../../support/machines/serf-node.ts';
+import { describe, expect, it, vi } from 'vitest';
+import type { RememberedFailure } from '../../../../src/serf/config.ts';
+import { RememberedFailures } from '../../../../src/serf/members/remembered.ts';
+import { infoOf } from '../../../../src/serf/members/table.ts';
+import { type BenchOptions, facts } from '../../../support/machines/serf-parts.ts';
+import { CLOCK, departure, peerState, RECONNECT_MS, steppedNode, WEB } from './stepped-node.ts';
 
-const MINUTE = 60_000;
-const SETTINGS = { recordSnapshot: true, tags: { role: 'web' }, reconnectTimeoutMs: 10 * MINUTE };
+const LISTS_WEB = { statusLTimes: new Map([['web', 1]]) };
+const REAP_AT = RECONNECT_MS - 5_000;
 
-/** A cluster in which n3 has failed. `stop` and `start` restart n2 from its snapshot. */
-function withFailure() {
-  const world = new World(1);
-  const [a, b, c] = serfCluster(world, 3, SETTINGS) as [SerfNode, SerfNode, SerfNode];
-  world.kill(c.address);
-  world.runUntil(() => [a, b].every((node) => node.member('n3')?.status === 'failed'), MINUTE);
-  const stop = (how: 'kill' | 'leave'): void => {
-    if (how === 'leave') b.run((now, id) => b.serf.leave(now, id));
-    world.run(3_000);
-    world.kill(b.address);
+/** A node that started at time 0, with a snapshot in which `web` failed 5 s earlier. */
+function started(fields: Partial<RememberedFailure> = {}, options: BenchOptions = {}) {
+  const node = steppedNode({
+    rememberedFailures: [{ ...WEB, ageMs: 5_000, isDormant: false, ...fields }],
+    ...options,
+  });
+  const [add, failedState] = [vi.fn(), vi.fn()];
+  const remembered = new RememberedFailures(node.context, {
+    table: node.table,
+    wanted: { add },
+    recorder: { failedState },
+    leaveIntent: (...args) => node.statuses.leaveIntent(...args),
+  });
+  node.table.add(facts('db', 2), 'alive');
+  remembered.start(0);
+  return {
+    ...node,
+    remembered,
+    reconnects: add.mock.calls,
+    records: failedState.mock.calls,
+    status: () => node.table.get('web')?.status,
   };
-  /** The lines pass through a compaction, which must lose nothing. */
-  const start = (secondsAfterFailure = 5, lines = b.records): SerfNode => {
-    const [written, compacted] = [new Snapshot(false), new Snapshot(false)];
-    for (const line of lines) written.apply(stamped(line, 0));
-    for (const line of written.lines()) compacted.apply(line);
-    return addSerf(world, 'n2', 2, { ...SETTINGS, ...restoredConfigOf(compacted, secondsAfterFailure) });
-  };
-  const forceLeave = (prune: boolean): void => {
-    a.run((now, id) => a.serf.forceLeave(now, id, 'n3', prune));
-    world.run(MINUTE);
-  };
-  return { world, a, b, stop, start, forceLeave };
 }
 
-describe.each(['kill', 'leave'] as const)('an agent restarted after a %s', (how) => {
-  it('lists a failed member with its tags and emits no event for it', () => {
-    const { world, a, stop, start } = withFailure();
-    stop(how);
-    const again = start();
-    const { agent: _agent, ...failed } = a.member('n3')!;
-    expect(again.member('n3')).toEqual(failed);
-    again.join(a);
-    world.run(MINUTE);
-    expect([again.member('n3'), again.eventTypes('n3')]).toEqual([failed, []]);
+describe('a failed member from the snapshot', () => {
+  it('is listed with its original time, without an event, and becomes a reconnect target', () => {
+    const { table, events, reconnects, wake } = started({ ageMs: RECONNECT_MS });
+    wake(0);
+    expect(table.get('web')).toMatchObject({ facts: WEB, status: 'failed', leaveTime: -RECONNECT_MS });
+    expect([events, reconnects]).toMatchObject([[], [[0, 'failed', { name: 'web' }]]]);
   });
 
-  it('reaps the member at the original time', () => {
-    const { world, a, stop, start } = withFailure();
-    stop(how);
-    const again = start(9 * 60);
-    again.join(a);
-    world.run(1.5 * MINUTE);
-    expect([again.member('n3'), again.eventTypes('n3')]).toEqual([undefined, ['member-reap']]);
+  it.each<[string, Partial<RememberedFailure>, BenchOptions]>([
+    ['it has expired', { ageMs: RECONNECT_MS + 1 }, {}],
+    ['its own timeout has expired', {}, { reconnectTimeoutOverride: () => 1 }],
+    ["it has this node's name", { name: 'me' }, {}],
+    ["it has this node's address", facts('web', 100), {}],
+    ['the table is full', {}, { swim: { membersLimit: 2 } }],
+  ])('is recorded as reaped if %s', (_, fields, options) => {
+    const { table, reconnects, records } = started(fields, options);
+    expect([table.failed.size, reconnects, records]).toEqual([0, [], [[fields.name ?? 'web', 'reaped']]]);
   });
 
-  it('does not list a member whose reconnect timeout has expired', () => {
-    const { stop, start } = withFailure();
-    stop(how);
-    expect(start(11 * 60).member('n3')).toBeUndefined();
-  });
-
-  it('reports the return of the member', () => {
-    const { world, a, stop, start } = withFailure();
-    stop(how);
-    const again = start();
-    again.join(a);
-    addSerf(world, 'n3', 3);
-    world.run(MINUTE);
-    expect([again.member('n3')?.status, again.eventTypes('n3')]).toEqual(['alive', ['member-join']]);
-  });
-
-  it.each([false, true])('does not list a member that was force-left before (prune: %s)', (prune) => {
-    const { stop, start, forceLeave } = withFailure();
-    forceLeave(prune);
-    stop(how);
-    expect(start().member('n3')).toBeUndefined();
+  it('is ignored if it is already listed as alive', () => {
+    const { table, reconnects, records } = started({ name: 'db' });
+    expect([table.failed.size, reconnects, records]).toEqual([0, [], []]);
   });
 
   it.each([
-    [false, 'left'],
-    [true, undefined],
-  ])('learns of a force-leave during its downtime (prune: %s)', (prune, status) => {
-    const { world, a, stop, start, forceLeave } = withFailure();
-    stop(how);
-    forceLeave(prune);
-    const again = start();
-    again.join(a);
-    world.run(5_000);
-    expect([again.member('n3')?.status, a.member('n3')?.status]).toEqual([status, status]);
+    ['is pruned if a peer has only its tombstone', {}, 0, undefined],
+    ['is kept despite a tombstone if the peer lists it', LISTS_WEB, 0, 'failed'],
+    ['is kept despite a tombstone if it failed after the start', {}, 1, 'failed'],
+  ])('%s', (_, state, leaveTime, expected) => {
+    const { remembered, table, status } = started();
+    table.get('web')!.leaveTime = leaveTime;
+    remembered.reconcile(9, peerState(state), ['unknown', 'web'], false);
+    expect(status()).toBe(expected);
+  });
+
+  it.each([
+    ['left', 'a removal after the failure', { ageSeconds: 6 }, {}],
+    ['failed', 'a removal before the failure', { ageSeconds: 7 }, {}],
+    ['failed', 'a removal that is ahead of the clock', { ltime: CLOCK }, {}],
+    ['failed', 'a removal, but lists the member', {}, LISTS_WEB],
+    ['failed', 'the removal of an unknown node', { node: 'unknown' }, {}],
+    ['failed', 'a stop', { isGone: false }, {}],
+    ['failed', 'a drain', { willReturn: true }, {}],
+  ])('is %s if a peer has recorded %s', (expected, _, fields, state) => {
+    const { remembered, status } = started();
+    remembered.reconcile(
+      1_000,
+      peerState({ departures: [departure({ isGone: true, ...fields })], ...state }),
+      [],
+      false,
+    );
+    expect(status()).toBe(expected);
   });
 });
 
-describe('remembered failures', () => {
-  it.each([
-    ['after', 120, 'left'],
-    ['before', 5, 'failed'],
-  ])('end only on a later force-leave that a new host reports (%s the failure)', (_, ageSeconds, status) => {
-    const { world, a, stop, start, forceLeave } = withFailure();
-    stop('kill');
-    forceLeave(false);
-    const late = addSerf(world, 'late', 9);
-    late.join(a);
-    world.run(5_000);
-    world.kill(a.address);
-    const again = start(ageSeconds);
-    again.join(late);
-    world.run(5_000);
-    expect(again.member('n3')?.status).toBe(status);
+describe('a dormant member', () => {
+  const dormant = () => started({ isDormant: true });
+
+  it('is listed until its timeout, and is never contacted, even if a peer lists it afterwards', () => {
+    const { remembered, status, wake, reconnects, records } = dormant();
+    wake(REAP_AT - 1);
+    expect([status(), remembered.isDormant('web')]).toEqual(['failed', true]);
+    wake(REAP_AT);
+    remembered.reconcile(REAP_AT + 1, peerState(LISTS_WEB), [], false);
+    expect([status(), reconnects, records]).toEqual([undefined, [], []]);
   });
 
-  it('do not include a member that was reaped', () => {
-    const { world, stop, start } = withFailure();
-    world.run(11 * MINUTE);
-    stop('kill');
-    expect(start().member('n3')).toBeUndefined();
+  it.each([false, true])(
+    'becomes a reconnect target once a peer lists it (joined another cluster first: %s)',
+    (isOwnJoin) => {
+      const { remembered, status, wake, reconnects, records, table } = dormant();
+      for (const now of [0, 1]) remembered.reconcile(now, peerState(), [], isOwnJoin);
+      expect(status()).toBe(isOwnJoin ? undefined : 'failed');
+      remembered.reconcile(2, peerState(LISTS_WEB), [], false);
+      wake(REAP_AT);
+      expect([table.failed.size, remembered.isDormant('web'), reconnects.length, records]).toEqual([
+        1,
+        false,
+        1,
+        [['web', 'listed']],
+      ]);
+    },
+  );
+
+  it('stays dormant after a push/pull with this node itself', () => {
+    const { remembered, swim } = dormant();
+    swim.size = 1;
+    remembered.reconcile(0, peerState(LISTS_WEB), [], true);
+    expect(remembered.isDormant('web')).toBe(true);
   });
 
-  it('are read from the snapshot of an older release, which has no tags', () => {
-    const { stop, start } = withFailure();
-    stop('kill');
-    const again = start(5, ['alive: n2 127.0.0.2:7946', '# failed: n3 127.0.0.3:7946']);
-    expect(again.member('n3')).toMatchObject({ status: 'failed', tags: new Map() });
-  });
-
-  it('do not make an agent that left contact its old cluster', () => {
-    const { world, a, stop, start } = withFailure();
-    stop('leave');
-    world.kill(a.address);
-    const again = start();
-    const returned = addSerf(world, 'n3', 3);
-    world.run(20 * MINUTE);
-    expect([again.view(), returned.view()]).toEqual([['n2:alive'], ['n3:alive']]);
-  });
-
-  it('are not carried into another cluster after a leave', () => {
-    const { world, stop, start } = withFailure();
-    stop('leave');
-    const again = start();
-    again.join(addSerf(world, 'other', 9));
-    world.run(5_000);
-    expect(again.view()).toEqual(['n2:alive', 'other:alive']);
+  it('stops being dormant after a member event about it', () => {
+    const { remembered, table } = dormant();
+    remembered.see(0, { type: 'user', name: 'web', ltime: 1, payload: null, coalesce: false });
+    expect(remembered.isDormant('web')).toBe(true);
+    remembered.see(0, { type: 'member-join', members: [...table.failed].map(infoOf) });
+    expect(remembered.isDormant('web')).toBe(false);
   });
 });

@@ -1,282 +1,294 @@
 import { describe, expect, it } from 'vitest';
-import { type RosterJson, readRoster, rosterJson } from '../../../../src/agent/peer-file.ts';
-import { EPHEMERAL_TAG } from '../../../../src/events/ephemeral.ts';
-import type { PeerStore, PreviousNode } from '../../../../src/serf/config.ts';
-import type { Roster } from '../../../../src/serf/members/roster.ts';
-import type { PushPullState } from '../../../../src/serf/messages.ts';
-import { World } from '../../../../src/sim/world/world.ts';
-import { addSerf } from '../../../support/machines/serf-node.ts';
+import { CLOCK_REACH } from '../../../../src/serf/clocks/lamport.ts';
+import type { ResumeState } from '../../../../src/serf/config.ts';
+import { facts } from '../../../support/machines/serf-parts.ts';
+import {
+  CLOCK,
+  DRAIN,
+  departure,
+  EPHEMERAL_WEB,
+  PEER_STORE,
+  RECONNECT_MS,
+  REMOVAL,
+  restartedNode,
+  STOP,
+  type SteppedNode,
+  savedRoster,
+  steppedNode,
+  TOMBSTONE_MS,
+  WEB,
+} from './stepped-node.ts';
 
-type Node = ReturnType<typeof addSerf>;
+type Step = (node: SteppedNode) => unknown;
 
-const expected = ({ serf }: Node) => serf.expectedBack().map(({ name, status }) => `${name} ${status}`);
+const DB = facts('db', 2);
+const SUCCESSOR = facts('new', 3);
+const REMOVED = { hasLeft: true, isConfirmed: true, isExpected: false };
+const UNKNOWN = { hasLeft: false, isConfirmed: false, isExpected: false };
 
-function cluster(webTags: Record<string, string> = {}) {
-  const world = new World(1);
-  const peers = new Map<string, readonly PreviousNode[]>();
-  const rosters = new Map<string, RosterJson>();
-  const boot = (name: string, host: number, seed?: Node, runMs = 5_000): Node => {
-    const saved = seed === undefined ? rosters.get(name) : undefined;
-    const peerStore: PeerStore = {
-      initial: (saved && peers.get(name)) ?? [],
-      roster: saved && readRoster(saved, world.now),
-      awaited: [],
-      willReturn: true,
-      isDetached: false,
-      met() {},
-      save: (list) => void peers.set(name, list),
-      saveRoster: (roster) => void rosters.set(name, rosterJson(roster, world.now)),
-    };
-    const timeouts = { reconnectTimeoutMs: 300_000, tombstoneTimeoutMs: 200_000 };
-    const node = addSerf(world, name, host, {
-      peerStore,
-      ...timeouts,
-      ...(name === 'web' && { tags: webTags }),
-    });
-    if (seed !== undefined) node.join(seed);
-    world.run(runMs);
-    return node;
-  };
-  const kill = (node: Node) => world.kill(node.address);
-  const stop = (node: Node, isDrained = false): void => {
-    node.run((now, id) => node.serf.leave(now, id, isDrained));
-    world.run(3_000);
-    kill(node);
-  };
-  const lb = boot('lb', 1);
-  return { world, rosters, kill, boot, stop, lb, db: boot('db', 2, lb), web: boot('web', 3, lb) };
-}
-
-describe('the members that are expected back', () => {
-  it.each([false, true])(
-    'include a stopped member until the tombstone timeout (drained: %s)',
-    (isDrained) => {
-      const { world, boot, stop, lb, db, web } = cluster();
-      stop(db);
-      stop(web, isDrained);
-      expect(expected(lb)).toEqual(['db left', 'web left']);
-      stop(lb);
-      const nodes = [boot('lb', 1), boot('db', 2)];
-      expect(nodes.map(expected)).toEqual([['web left'], ['web left']]);
-      world.run(220_000);
-      expect(nodes.map(expected)).toEqual([[], []]);
-    },
-  );
-
-  it('include a member that stays down after a power cut until the reconnect timeout, despite restarts', () => {
-    const { world, boot, kill, lb, db, web } = cluster();
-    for (const node of [lb, db, web]) kill(node);
-    const first = boot('lb', 1);
-    world.run(250_000);
-    kill(first);
-    const second = boot('lb', 1);
-    expect(expected(second)).toEqual(['db failed', 'web failed']);
-    world.run(70_000);
-    expect(expected(second)).toEqual([]);
+describe('a listed member', () => {
+  it.each<[string, string[], Step]>([
+    ['a failure', ['web failed'], (node) => node.fail()],
+    ['a stop', ['web left'], (node) => node.leave(STOP)],
+    ['a drain', ['web left'], (node) => node.leave(DRAIN)],
+    ['a removal', [], (node) => node.leave(REMOVAL)],
+    ['a leave of unknown kind', [], (node) => node.leave({})],
+    ['a failure as an ephemeral host', [], (node) => node.fail(EPHEMERAL_WEB)],
+  ])('after %s, is expected back as %j', (_, expected, step) => {
+    const node = steppedNode();
+    step(node);
+    expect(node.expected()).toEqual(expected);
   });
 
-  it.each(['force-leave', 'replacement'])('exclude a listed or remembered member after a %s', (cause) => {
-    const { world, boot, kill, stop, lb, db, web } = cluster();
-    stop(web, true);
-    stop(db);
-    const restarted = boot('db', 2);
-    if (cause === 'replacement') boot('new', 3, lb);
-    else lb.run((now, id) => lb.serf.forceLeave(now, id, 'web', false));
-    world.run(2_000);
-    expect([lb, restarted].map(expected)).toEqual([[], []]);
-    kill(lb);
-    kill(restarted);
-    expect(expected(boot('lb', 1)).join()).not.toContain('web');
+  it('is not expected back if it has failed and a peer has recorded its removal', () => {
+    const node = steppedNode();
+    node.fail();
+    node.departures.merge(0, [departure(REMOVAL)]);
+    expect(node.expected()).toEqual([]);
   });
 
-  it('exclude every remembered member whose address a new member has taken', () => {
-    const { boot, kill, lb, db, web } = cluster();
-    kill(db);
-    kill(web);
-    kill(boot('second', 3, lb, 500));
-    kill(lb);
-    const restarted = boot('lb', 1);
-    expect(expected(restarted)).toEqual(['db failed', 'second failed', 'web failed']);
-    boot('third', 3, restarted);
-    expect(expected(restarted)).toEqual(['db failed']);
+  it('counts as removed, even after the tombstone timeout, if it stopped and its address was reused', () => {
+    const node = steppedNode();
+    node.leave(STOP);
+    node.roster.review(0);
+    node.statuses.joined(0, SUCCESSOR);
+    expect(node.expected()).toEqual([]);
+    node.departures.expire(1, 0);
+    expect(node.roster.evidenceOf('web')).toEqual(REMOVED);
   });
 
-  it('exclude an ephemeral host', () => {
-    const { boot, kill, stop, lb, web } = cluster({ [EPHEMERAL_TAG]: '1' });
-    stop(web);
-    expect(expected(lb)).toEqual([]);
-    kill(lb);
-    expect(expected(boot('lb', 1))).toEqual([]);
-  });
-});
-
-describe('the evidence about a member that is absent since the start', () => {
-  const evidence = ({ serf }: Node) => serf.roster.evidenceOf('web');
-
-  it.each([false, true])('is confirmed by a peer that kept running (has left: %s)', (hasLeft) => {
-    const { world, boot, kill, stop, db, web } = cluster();
-    kill(db);
-    (hasLeft ? stop : kill)(web);
-    world.run(60_000);
-    expect(evidence(boot('db', 2))).toEqual({ hasLeft, isConfirmed: true, isExpected: true });
-  });
-
-  it('is unconfirmed after a blackout, until a force-leave', () => {
-    const { world, boot, kill, lb, db, web } = cluster();
-    for (const node of [lb, db, web]) kill(node);
-    const [first, second] = [boot('lb', 1), boot('db', 2)];
-    expect(second.serf.roster.isSynced).toBe(true);
-    for (const node of [first, second])
-      expect(evidence(node)).toEqual({ hasLeft: false, isConfirmed: false, isExpected: true });
-    first.run((now, id) => first.serf.forceLeave(now, id, 'web', false));
-    world.run(2_000);
-    for (const node of [first, second])
-      expect(evidence(node)).toEqual({ hasLeft: true, isConfirmed: true, isExpected: false });
+  it('stays expected back if an address that it used earlier is reused', () => {
+    const node = steppedNode();
+    node.leave(STOP);
+    node.leave({ ...STOP, ltime: 12 }, facts('web', 4));
+    node.statuses.joined(0, SUCCESSOR);
+    expect(node.expected()).toEqual(['web left']);
   });
 
   it.each([
-    ['failed', { isConfirmed: true, hasLeft: false }],
-    ['left', { isConfirmed: true, hasLeft: true }],
-    ['suspect', { isConfirmed: false, hasLeft: false }],
-    ['unknown', { isConfirmed: false, hasLeft: false }],
-  ])('follows the state of a Serf peer, for which the member is %s', (status, result) => {
-    const { world, boot, kill, lb, db, web } = cluster();
-    for (const node of [lb, db, web]) kill(node);
-    boot('lb', 1);
-    const node = boot('db', 2);
-    const state: Partial<PushPullState> = {
-      statusLTimes: new Map(status === 'unknown' ? [] : [['web', 1]]),
-      leftMembers: status === 'left' ? ['web'] : [],
-    };
-    (node.serf.roster as Roster).merge(
-      world.now,
-      state as PushPullState,
-      status === 'suspect' ? ['web'] : [],
-    );
-    expect(evidence(node)).toMatchObject(result);
-  });
+    [WEB, REMOVED],
+    [EPHEMERAL_WEB, UNKNOWN],
+  ])(
+    'counts as removed from its reap until its return, unless it is ephemeral (case %#)',
+    (member, evidence) => {
+      const node = steppedNode();
+      node.fail(member);
+      node.statuses.reap(1, 0, 0);
+      expect(node.roster.evidenceOf('web')).toEqual(evidence);
+      node.fail(member);
+      expect(node.roster.evidenceOf('web')).toEqual(UNKNOWN);
+    },
+  );
 });
 
-describe("a peer's roster", () => {
-  const remove = (on: Node, name: string) => on.run((now, id) => on.serf.forceLeave(now, id, name, false));
-
-  it('tells a new host who is expected back, without listing them or restarting their timeouts', () => {
-    const { world, boot, kill, stop, lb, db, web } = cluster({ role: 'web' });
-    stop(db);
-    kill(web);
-    world.run(150_000);
-    const late = boot('late', 5, boot('new', 4, lb));
-    expect(expected(late)).toEqual(['db left', 'web failed']);
-    expect(late.serf.expectedBack()[1]?.tags.get('role')).toBe('web');
-    expect(late.serf.members().map(({ name }) => name)).toEqual(['late', 'lb', 'new']);
-    world.run(70_000);
-    expect(expected(late)).toEqual(['web failed']);
-    world.run(110_000);
-    expect([lb, late].map(expected)).toEqual([[], []]);
+describe('a member from the saved roster', () => {
+  it('is expected back, in order of name, until it joins', () => {
+    const node = restartedNode();
+    node.fail(facts('www', 4));
+    expect(node.expected()).toEqual(['web failed', 'www failed']);
+    expect(node.roster.evidenceOf('web')).toEqual({ ...UNKNOWN, isExpected: true });
+    expect(node.roster.unlisted('unknown')).toBeUndefined();
+    node.statuses.joined(0, WEB);
+    expect([node.expected(), node.roster.absentSince('web')]).toEqual([['www failed'], undefined]);
   });
 
-  it('tells a returning host since when a member has failed', () => {
-    const { world, boot, kill, stop, db, web } = cluster();
-    stop(db);
-    kill(web);
-    world.run(250_000);
-    const returned = boot('db', 2);
-    expect(expected(returned)).toEqual(['web failed']);
-    world.run(90_000);
-    expect(expected(returned)).toEqual([]);
+  it('is forgotten at its original reconnect timeout', () => {
+    const node = restartedNode({ members: [{ ...WEB, absentMs: RECONNECT_MS - 50 }] });
+    node.roster.review(50);
+    expect([node.expected(), node.flush()]).toEqual([['web failed'], undefined]);
+    node.statuses.reap(51, RECONNECT_MS, TOMBSTONE_MS);
+    expect([node.roster.evidenceOf('web'), node.changed, node.flush()?.members]).toEqual([
+      UNKNOWN,
+      ['web'],
+      [],
+    ]);
   });
 
-  it.each(['old', 'new', 'rebooted'])('does not restore a removed member on a peer that is %s', (kind) => {
-    const { world, boot, kill, stop, lb, db, web } = cluster();
-    stop(db);
-    stop(web);
-    remove(lb, 'web');
-    world.run(250_000);
-    let peer = kind === 'new' ? boot('new', 4, lb) : lb;
-    if (kind !== 'old') kill(lb);
-    if (kind === 'rebooted') peer = boot('lb', 1);
-    const returned = boot('db', 2);
-    returned.join(peer);
-    world.run(60_000);
-    expect(expected(peer)).not.toContain('web failed');
-    expect(expected(returned).includes('web failed')).toBe(kind === 'rebooted');
+  it.each<[string, Step]>([
+    ['a force-leave', (node) => node.intent(REMOVAL)],
+    ['a leave of unknown kind', (node) => node.intent()],
+    ['a peer lists it as left', (node) => node.roster.review(0, ['web'])],
+    [
+      'a peer reports its removal',
+      ({ departures, roster }) => {
+        departures.merge(0, [departure(REMOVAL)]);
+        roster.review(0);
+      },
+    ],
+  ])('is removed after %s', (_, step) => {
+    const node = restartedNode();
+    step(node);
+    expect([node.roster.evidenceOf('web'), node.flush()?.members]).toEqual([REMOVED, []]);
   });
 
-  it('does not overrule a saved roster if the peer started during the absence', () => {
-    const { world, boot, kill, lb, db, web } = cluster();
-    for (const node of [lb, db, web]) kill(node);
-    world.run(250_000);
-    const peer = boot('late', 5, boot('new', 4));
-    const returned = boot('lb', 1);
-    returned.join(peer);
-    world.run(5_000);
-    for (const node of [returned, peer]) expect(expected(node)).toEqual(['db failed', 'web failed']);
+  it('is expected back after a stop, until the stop expires', () => {
+    const node = restartedNode();
+    node.intent(STOP, 1);
+    expect(node.flush()?.departures).toEqual([departure()]);
+    node.roster.review(1);
+    expect([node.expected(), node.flush()]).toEqual([['web left'], undefined]);
+    expect(node.roster.evidenceOf('web')).toEqual({ hasLeft: true, isConfirmed: false, isExpected: true });
+    node.statuses.reap(2, 0, 0);
+    expect(node.expected()).toEqual([]);
   });
 
-  it.each(['stop', 'removal'])('overrules a saved %s if the member has joined and failed since', (kind) => {
-    const { world, boot, kill, stop, lb, db, web } = cluster();
-    stop(web);
-    if (kind === 'removal') remove(lb, 'web');
-    world.run(5_000);
-    stop(db);
-    kill(boot('web', 3, lb));
-    world.run(40_000);
-    const nodes = [lb, boot('new', 4, lb), boot('db', 2)];
-    world.run(60_000);
-    for (const node of nodes) expect(expected(node)).toEqual(['web failed']);
-  });
-});
-
-describe('the saved roster', () => {
-  it('collects tag changes, and has them after a delay or a shutdown', () => {
-    const { world, rosters, lb, db, web } = cluster();
-    for (let host = 4; host <= 20; host += 1) addSerf(world, `n${host}`, host, {}).join(lb);
-    world.run(40_000);
-    const hasTag = (name: string) =>
-      rosters.get(name)?.members.some(({ meta }) => atob(meta).includes('load'));
-    web.run((now, id) => web.serf.setTags(now, id, new Map([['load', '1']])));
-    world.run(2_000);
-    db.serf.shutdown(world.now);
-    expect([hasTag('lb'), hasTag('db')]).toEqual([false, true]);
-    world.run(3_000);
-    expect(hasTag('lb')).toBe(true);
-  });
-});
-
-describe('a saved peer without an encryption key', () => {
-  it.each(['other', 'db'])('is not joined after it has moved to the cluster of %s', (name) => {
-    const { world, boot, kill, lb, db, web } = cluster();
-    for (const node of [lb, db, web]) kill(node);
-    const other = addSerf(world, name, 4, {});
-    boot('web', 3, other);
-    boot('lb', 1);
-    world.run(90_000);
-    expect(other.serf.members().map((member) => member.name)).toEqual([name, 'web']);
+  it.each([
+    [{ ltime: 50 }, ['web left'], 51],
+    [{ ltime: 2 * CLOCK_REACH }, [], CLOCK],
+    [{ ageSeconds: TOMBSTONE_MS }, [], CLOCK],
+  ])('with the saved stop %j is expected back as %j', (fields, expected, clock) => {
+    const node = restartedNode({ departures: [departure(fields)] });
+    expect([node.expected(), node.clock.time]).toEqual([expected, clock]);
   });
 
-  it('is joined if it lists this node as left among new members', () => {
-    const { world, boot, stop, lb, db, web } = cluster();
-    stop(db);
-    stop(lb);
-    boot('new', 4, web);
-    world.run(120_000);
-    expect(boot('lb', 1).serf.directory.member('new')?.status).toBe('alive');
+  it('is forgotten, but not removed, when an ephemeral host reuses its address', () => {
+    const node = restartedNode();
+    node.statuses.joined(0, { ...EPHEMERAL_WEB, name: 'new' });
+    expect([node.roster.evidenceOf('web'), node.changed, node.flush()?.members]).toEqual([
+      UNKNOWN,
+      ['web'],
+      [],
+    ]);
+  });
+
+  it('stays expected back when another member at its address fails', () => {
+    const node = restartedNode();
+    node.table.add(SUCCESSOR, 'alive');
+    node.statuses.gone(0, 'new');
+    expect(node.expected()).toEqual(['new failed', 'web failed']);
+  });
+
+  it("is skipped if it is alive, has this node's address, or exceeds the member limit", () => {
+    const members = [DB, facts('old', 100), WEB, facts('extra', 5)].map((one) => ({ ...one, absentMs: 0 }));
+    const { roster, table } = steppedNode({ saved: savedRoster({ members }), swim: { membersLimit: 3 } });
+    table.add(DB, 'alive');
+    roster.start(7);
+    expect(members.map(({ name }) => roster.absentSince(name))).toEqual([undefined, undefined, 7, undefined]);
   });
 });
 
 it.each([
-  ['is discarded in another cluster after a key change', true, true, []],
-  ['is kept in another cluster with the same key', false, true, ['db failed', 'lb failed']],
-  ['is kept in the same cluster after a key change', true, false, ['db failed']],
-])('the roster %s', (_title, isRekeyed, isMoved, absent) => {
-  const { world, rosters, boot, kill, lb, db, web } = cluster();
-  for (const node of [lb, db, web]) kill(node);
-  rosters.set('web', { ...(rosters.get('web') as RosterJson), isRekeyed });
-  rosters.delete('lb');
-  kill(boot('web', 3));
-  const peer = isMoved ? boot('other', 4) : boot('lb', 1);
-  const back = boot('web', 3);
-  back.join(peer);
-  world.run(90_000);
-  expect([back, peer].map(expected)).toEqual([absent, absent]);
+  [WEB, PEER_STORE, -50],
+  [EPHEMERAL_WEB, PEER_STORE, undefined],
+  [WEB, undefined, undefined],
+])(
+  'adopts a failure from the snapshot, unless the host is ephemeral or there is no peer store (case %#)',
+  (member, peerStore, since) => {
+    const { roster, table } = steppedNode({ peerStore });
+    table.add(member, 'failed').leaveTime = -50;
+    roster.start(0);
+    expect([roster.absentSince('web'), roster.unlisted('web')]).toEqual([since, undefined]);
+  },
+);
+
+it('confirms a new removal at once, but a saved removal only after a push/pull', () => {
+  const node = restartedNode({ members: [], departures: [departure(REMOVAL)] });
+  node.intent({ node: 'db', ...REMOVAL }, 1);
+  expect(node.roster.evidenceOf('db')).toEqual(REMOVED);
+  expect(node.roster.evidenceOf('web')).toEqual({ ...REMOVED, isConfirmed: false });
+  node.mergeRoster({});
+  expect(node.roster.evidenceOf('web')).toEqual(REMOVED);
+});
+
+it.each([
+  [[], false],
+  [['peer'], true],
+])('after a planned restart with the live members %j, is synced: %s', (alive, isSynced) => {
+  expect(restartedNode({}, { resume: { alive } as unknown as ResumeState }).roster.isSynced).toBe(isSynced);
+});
+
+describe('saving the roster', () => {
+  it('includes the live and expected members, and the leaves of former members that are not ephemeral', () => {
+    const node = restartedNode();
+    node.statuses.joined(0, DB);
+    node.fail(facts('failed', 4), 400);
+    node.leave(REMOVAL, facts('gone', 5));
+    node.leave(REMOVAL, { ...facts('spot', 6), meta: EPHEMERAL_WEB.meta });
+    node.intent({ node: 'unknown', ...REMOVAL });
+    node.wake(1_000);
+    expect(node.saves).toMatchObject([
+      {
+        members: [
+          { name: 'web', absentMs: 1_000 },
+          { name: 'db', address: DB.address, absentMs: undefined },
+          { name: 'failed', absentMs: 600 },
+        ],
+        departures: [{ node: 'gone' }],
+      },
+    ]);
+    expect(node.saves[0]).not.toHaveProperty('isRekeyed');
+  });
+
+  it('happens after the start only if another member is known', () => {
+    const nodes = [steppedNode(), steppedNode(), steppedNode({ saved: savedRoster() })];
+    nodes[1].table.add(DB, 'alive');
+    for (const { roster } of nodes) roster.start(0);
+    expect(nodes.map((node) => node.flush()?.members.length)).toEqual([undefined, 1, 1]);
+  });
+
+  it.each<[string, Step]>([
+    ['an ephemeral host', (node) => node.leave(REMOVAL, EPHEMERAL_WEB)],
+    ["this node's tags", (node) => node.statuses.updated(0, facts('me', 100))],
+    ['the leave of an unknown node', (node) => node.intent(STOP)],
+    [
+      'a user event',
+      (node) => node.roster.see(0, { type: 'user', name: 'a', ltime: 1, payload: null, coalesce: false }),
+    ],
+  ])('is not caused by %s', (_, step) => {
+    const node = steppedNode();
+    step(node);
+    node.roster.review(0);
+    expect(node.flush()).toBeUndefined();
+  });
+
+  it.each([STOP, {}])(
+    'follows the removal of a member that left with %j, from an intent or a push/pull',
+    (kind) => {
+      const node = steppedNode();
+      node.leave(kind);
+      node.roster.review(0);
+      node.flush();
+      node.intent({ ltime: 11, prune: false, ...REMOVAL });
+      expect(node.flush()?.departures).toMatchObject([{ ltime: 11 }]);
+      node.departures.merge(0, [departure({ ltime: 12, ...REMOVAL })]);
+      node.roster.review(0);
+      expect(node.flush()?.departures).toMatchObject([{ ltime: 12 }]);
+    },
+  );
+
+  it('keeps a removal until it expires, and then ignores the name', () => {
+    const node = restartedNode();
+    node.intent(REMOVAL);
+    node.roster.review(0);
+    expect(node.flush()?.departures).toEqual([departure(REMOVAL)]);
+    node.statuses.reap(1, 0, 0);
+    node.intent({ ltime: 11, ...REMOVAL });
+    expect(node.flush()).toBeUndefined();
+  });
+
+  it('waits longer in a larger cluster, and longest for a tag change', () => {
+    const delay = (others: number, step: Step) => {
+      const node = steppedNode();
+      for (let host = 10; host < 10 + others; host += 1) node.table.add(facts(`n${host}`, host), 'alive');
+      node.statuses.joined(0, WEB);
+      node.wake(1_000);
+      step(node);
+      return node.deadlines.next() - 1_000;
+    };
+    const fail: Step = (node) => node.statuses.gone(1_000, 'web');
+    const update = (member: typeof WEB) => delay(2, (node) => node.statuses.updated(1_000, member));
+    const usual = delay(2, fail);
+    expect(usual).toBeGreaterThan(delay(0, fail));
+    expect([facts('web', 4), EPHEMERAL_WEB].map(update)).toEqual([usual, usual]);
+    expect(update(facts('web', 3, { load: '1' }))).toBe(4 * usual);
+  });
+
+  it('is not postponed by further changes', () => {
+    const node = steppedNode();
+    node.statuses.joined(0, WEB);
+    const due = node.deadlines.next();
+    node.statuses.updated(1, WEB);
+    node.wake(due);
+    expect(node.saves).toHaveLength(1);
+  });
 });

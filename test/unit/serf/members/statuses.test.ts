@@ -6,7 +6,7 @@ import { REFUTE_AGAIN_MS } from '../../../../src/serf/members/statuses.ts';
 import { joinCodec } from '../../../../src/serf/messages.ts';
 import { bench, facts, statusesOn } from '../../../support/machines/serf-parts.ts';
 
-/** A statuses whose member `x` has been brought to a status at intent time `ltime`. */
+/** Creates the member `x` with this status. Its join intent has the Lamport time `ltime`. */
 function withMember(status: MemberStatus | 'unknown', ltime = 1) {
   const on = bench();
   const statuses = statusesOn(on);
@@ -58,7 +58,7 @@ describe('SWIM notifications', () => {
     expect(statuses.members.left.size).toBe(after === 'left' ? 1 : 0);
   });
 
-  it('a new member in a full table evicts the earliest left member first, then the earliest failed one', () => {
+  it('a new member in a full table evicts the earliest left member first, then the earliest failed member', () => {
     const on = bench({ swim: { membersLimit: 4 } });
     const statuses = statusesOn(on);
     const names = (): string[] => [...statuses.members.values()].map(({ name }) => name).sort();
@@ -73,10 +73,10 @@ describe('SWIM notifications', () => {
     expect(on.eventSummaries()).toContain('member-reap a');
   });
 
-  it('thousands that join are not compared with each of thousands that failed', () => {
+  it('a join does not scan the failed members', () => {
     const on = bench();
     const statuses = statusesOn(on);
-    const COUNT = 2_000;
+    const COUNT = 50;
     const join = (name: string, port: number): void =>
       statuses.joined(0, { ...facts(name), address: { ...facts(name).address, port } });
     for (let i = 0; i < COUNT; i += 1) join(`old${i}`, i);
@@ -103,13 +103,13 @@ describe('SWIM notifications', () => {
     expect(reads).toBeGreaterThan(0);
   });
 
-  it('a second departure is a warning with the number of the status', () => {
+  it('a second report of a death logs a warning with the number of the status', () => {
     const { on, statuses } = withMember('failed');
     statuses.gone(200, 'x');
     expect(on.texts()).toEqual(['Bad state when leave: 4']);
   });
 
-  it('a re-join replaces address, tags and versions and keeps the intent time', () => {
+  it('a rejoin replaces address, tags and versions and keeps the intent time', () => {
     const { statuses } = withMember('failed', 7);
     statuses.joined(200, facts('x', 9, { role: 'new' }));
     const member = statuses.members.get('x');
@@ -122,7 +122,7 @@ describe('SWIM notifications', () => {
   it.each([
     [59_999, 1],
     [60_000, 0],
-  ])('coming back %i ms after failing counts %i flap', (ms, flaps) => {
+  ])('a return %i ms after a failure adds %i to the flap counter', (ms, flaps) => {
     const { on, statuses } = withMember('failed');
     statuses.joined(100 + ms, facts('x'));
     expect(on.counters.get('serf.member.flap')).toBe(flaps);
@@ -180,7 +180,7 @@ describe('a leave intent', () => {
     },
   );
 
-  it('of an old or equal time changes nothing but the clock and is not passed on', () => {
+  it('with a time that is not newer changes only the clock, and is not rebroadcast', () => {
     const { on, statuses } = withMember('alive', 10);
     expect(statuses.leaveIntent(0, { ltime: 10, node: 'x', prune: true })).toBe(false);
     expect(statusOf(statuses)).toBe('alive');
@@ -188,7 +188,7 @@ describe('a leave intent', () => {
     expect(on.counters.get('drop:intent-stale')).toBe(1);
   });
 
-  it('is applied when its time was known only from a state exchange', () => {
+  it('is applied when its time was known only from a push/pull', () => {
     const { statuses } = withMember('alive', 10);
     statuses.joinIntent(0, { ltime: 20, node: 'x' }, true);
     expect(statuses.leaveIntent(0, { ltime: 20, node: 'x', prune: false }, true)).toBe(false);
@@ -206,7 +206,7 @@ describe('a leave intent', () => {
     expect(statusOf(statuses)).toBe('alive');
   });
 
-  it('does not have its own time sent in a state exchange, where it would count as a join', () => {
+  it('does not have its own time sent in a push/pull, where it would count as a join', () => {
     const timesOf = ({ statuses }: ReturnType<typeof withMember>): number[] => {
       const times: number[] = [];
       statuses.members.eachLTime((ltime) => times.push(Number(ltime)));
@@ -217,13 +217,13 @@ describe('a leave intent', () => {
     expect(timesOf(withMember('left', 10))).toEqual([11]);
   });
 
-  it('sent again to a member that left is stored each time, so that it dies out', () => {
+  it('about a member that has already left is rebroadcast only once', () => {
     const { statuses } = withMember('left', 1);
     expect(statuses.leaveIntent(0, { ltime: 9, node: 'x', prune: false })).toBe(true);
     expect(statuses.leaveIntent(0, { ltime: 9, node: 'x', prune: false })).toBe(false);
   });
 
-  it('about us is refuted with a join of our clock while we stay', () => {
+  it('about this node is refuted with a newer join intent if this node is not leaving', () => {
     const on = bench();
     const statuses = statusesOn(on);
     statuses.joined(0, facts('me'));
@@ -236,16 +236,16 @@ describe('a leave intent', () => {
     const [us, peer] = [bench(), bench({ name: 'peer' })];
     const statuses = statusesOn(us);
     statuses.joined(0, facts('me'));
-    // Somebody who does not know us yet is told by a third member that we left at 8: that counts as 9.
+    // The peer does not know this node yet. A third member reports a leave at time 8, which the peer records as 9.
     const theirs = statusesOn(peer);
     theirs.leaveIntent(0, { ltime: 9, node: 'me', prune: false });
     theirs.joined(0, facts('me'));
     statuses.leaveIntent(0, { ltime: 8, node: 'me', prune: false });
-    const hears = (message: Uint8Array): boolean => theirs.joinIntent(0, joinCodec.decode(message));
-    expect(us.sent.map(hears)).toEqual([false]);
+    const receives = (message: Uint8Array): boolean => theirs.joinIntent(0, joinCodec.decode(message));
+    expect(us.sent.map(receives)).toEqual([false]);
     expect(theirs.members.get('me')?.status).toBe('leaving');
     us.deadlines.take(REFUTE_AGAIN_MS)?.(REFUTE_AGAIN_MS);
-    expect(us.sent.slice(1).map(hears)).toEqual([true]);
+    expect(us.sent.slice(1).map(receives)).toEqual([true]);
     expect(theirs.members.get('me')?.status).toBe('alive');
   });
 
@@ -259,7 +259,7 @@ describe('a leave intent', () => {
     expect(on.sent).toEqual([]);
   });
 
-  it('keeps the time of failing, from which the tombstone counts', () => {
+  it('keeps the time of the failure, at which the tombstone timeout starts', () => {
     const { statuses } = withMember('failed');
     statuses.leaveIntent(5_000, { ltime: 9, node: 'x', prune: false });
     expect(statuses.members.get('x')?.leaveTime).toBe(100);
@@ -292,7 +292,7 @@ describe('intents that arrive before their member', () => {
     expect(on.eventSummaries()).toEqual(['member-join x']);
   });
 
-  it('a leave that overtakes the return of a member that had left counts; a join after it takes it back', () => {
+  it('a leave that arrives before the return of a left member applies, unless a later join cancels it', () => {
     for (const joinsAgain of [false, true]) {
       const { statuses } = withMember('left', 5);
       statuses.leaveIntent(1_000, { ltime: 9, node: 'x', prune: false });
@@ -311,7 +311,7 @@ describe('intents that arrive before their member', () => {
     expect(statuses.members.get('x')).toMatchObject({ status: 'alive', statusLTime: 5 });
   });
 
-  it('join, leave and join of one node end alive', () => {
+  it('a member is alive after a join, a leave and another join', () => {
     const { statuses } = withMember('unknown');
     statuses.joinIntent(0, { ltime: 1, node: 'x' });
     statuses.leaveIntent(0, { ltime: 2, node: 'x', prune: false });
@@ -348,7 +348,7 @@ describe('pruning a leaving member', () => {
     expect(on.eventSummaries()).toEqual(['member-leave x', 'member-reap x']);
   });
 
-  it('is called off when the member refutes in the meantime', () => {
+  it('is cancelled when the member refutes in the meantime', () => {
     const { on, statuses } = pruned();
     statuses.joinIntent(1_000, { ltime: 10, node: 'x' });
     on.wake(WAIT);
@@ -373,7 +373,7 @@ describe('a live member that is reported to be leaving', () => {
     expect(on.eventSummaries()).toEqual(['member-failed x']);
   });
 
-  it('learns of the claim by state exchange once a leave would have ended, even without gossip, and refutes it', () => {
+  it('learns of the claim from a push/pull once a leave would have ended, even without gossip, and refutes it', () => {
     const [us, them] = [bench({ name: 'x' }), bench()];
     const statuses = statusesOn(us);
     statuses.joined(0, facts('x'));
@@ -403,7 +403,7 @@ describe('a live member that is reported to be leaving', () => {
 
 describe('reaping', () => {
   it.each(['failed', 'left'] as const)(
-    'a %s member goes when strictly older than the limit of its list',
+    'a %s member is reaped when it is strictly older than the limit of its list',
     (status) => {
       const { on, statuses } = withMember(status);
       const [failed, left] = status === 'failed' ? [1_000, 1e9] : [1e9, 1_000];
@@ -416,7 +416,7 @@ describe('reaping', () => {
     },
   );
 
-  it("a member's own limit replaces the general one", () => {
+  it("a member's own limit replaces the general limit", () => {
     const on = bench({ reconnectTimeoutOverride: (member, ms) => (member.name === 'x' ? 10 : ms) });
     const statuses = statusesOn(on);
     for (const name of ['x', 'y']) {

@@ -9,7 +9,7 @@ const RECLAIM_MS = 5 * SECOND;
 
 const placeOf = (node: SerfNode, name: string): string | undefined => node.member(name)?.addr.join('.');
 
-/** Three nodes of which n3 has just been seen to fail. */
+/** A cluster of three nodes, in which the failure of n3 has just been detected. */
 function withFailure(reclaimMs: number, more: { readonly pushPullIntervalMs?: number } = {}) {
   const world = new World(11);
   const swim = { deadNodeReclaimTimeMs: reclaimMs, gossipToTheDeadTimeMs: 10 * MINUTE, ...more };
@@ -92,7 +92,7 @@ describe('an old name at a new address', () => {
 });
 
 describe('a pruned member', () => {
-  /** n4, its network down too, slept through the failure of n3 and its pruning, and still believes it alive. */
+  /** n4 was paused and disconnected while n3 failed and was pruned, so it still lists n3 as alive. */
   function withSleeper() {
     const world = new World(13);
     const nodes = serfCluster(world, 4);
@@ -122,7 +122,7 @@ describe('a pruned member', () => {
 
   it.each([
     ['its old address', 3],
-    ['another one', 9],
+    ['another address', 9],
   ])('rejoins when it restarts, at %s', (_where, host) => {
     const { world, a, b } = withSleeper();
     const again = addSerf(world, 'n3', host);
