@@ -46,11 +46,16 @@ describe('with a hold of 100 ms', () => {
       burst(0, 200, 400),
       ['100 a 1', '1400 a 3'],
     ],
-    ['an event after a quiet second is alone again', burst(0, 1000), ['100 a 1', '1100 a 2']],
+    ['an event after a quiet second waits only for the hold', burst(0, 1000), ['100 a 1', '1100 a 2']],
     [
       'a long burst is delivered once per period',
       burst(0, 800, 1600, 2400, 3200, 4000),
       ['100 a 1', '3000 a 4', '5000 a 6'],
+    ],
+    [
+      'an event at the end of a period starts the next period',
+      burst(0, 800, 1600, 2400, 3000),
+      ['100 a 1', '3000 a 4', '4000 a 5'],
     ],
   ])('%s', (_, arrivals, expected) => {
     expect(deliveries(100, arrivals)).toEqual(expected);
@@ -96,6 +101,29 @@ describe('with a hold of 100 ms', () => {
         [10, 'a', 2, false],
       ]),
     ).toEqual(['10 a 1', '10 a 2']);
+  });
+
+  test('an event that does not coalesce is delivered at once if no event is held', () => {
+    expect(deliveries(100, [[0, 'a', 1, false]])).toEqual(['0 a 1']);
+  });
+
+  test('an older event does not follow an event that was released early', () => {
+    expect(
+      deliveries(100, [
+        [0, 'a', 5],
+        [10, 'a', 6, false],
+        [20, 'a', 4],
+      ]),
+    ).toEqual(['10 a 5', '10 a 6']);
+  });
+
+  test('events that are due together are delivered in order of Lamport time', () => {
+    expect(
+      deliveries(100, [
+        [0, 'a', 2],
+        [0, 'b', 1],
+      ]),
+    ).toEqual(['100 b 1', '100 a 2']);
   });
 
   test('the oldest burst is forgotten when too many names are remembered', () => {

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { ephemeralTags, mayRemoveEphemeral } from '../../../src/events/ephemeral.ts';
+import { ephemeralTags, isAbsentEphemeral, mayRemoveEphemeral } from '../../../src/events/ephemeral.ts';
 import { hasQuorum } from '../../../src/features/duties/core/ownership.ts';
 import { parseRecentlySeen, RecentMembers } from '../../../src/features/duties/core/recent-members.ts';
 import { clusterFacts, member, ownAddress } from '../../support/member.ts';
@@ -37,5 +37,13 @@ describe('ephemeral hosts', () => {
     expect(hasQuorum(0.5, after.observe(minutes * 60_000, clusterFacts(members(text)), 3_600_000))).toBe(
       expected,
     );
+  });
+
+  it('may not be removed if the unlisted members outnumber the live members', () => {
+    expect([2, 3].map((unlisted) => mayRemoveEphemeral(members('a b -e1'), unlisted))).toEqual([true, false]);
+  });
+
+  it('count as absent unless they are alive', () => {
+    expect(members('a -b e1 -e2').filter(isAbsentEphemeral)).toMatchObject([{ name: 'e2' }]);
   });
 });

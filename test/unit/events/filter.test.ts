@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import type { ClusterEvent } from '../../../src/events/event.ts';
-import { matches, matchesAny, parseEventFilter } from '../../../src/events/filter.ts';
+import { eventSuggestion, matches, matchesAny, parseEventFilter } from '../../../src/events/filter.ts';
 import { member, query, user } from './samples.ts';
 
 const join: ClusterEvent = { type: 'member-join', members: [member('a')] };
@@ -31,7 +31,7 @@ describe('parseEventFilter', () => {
     ['user,member', 'member'],
     ['member-join:a', 'member-join:a'],
     ['query,Query:x', 'Query:x'],
-  ])('names the first bad entry of %j', (text, invalid) => {
+  ])('returns the first invalid entry of %j', (text, invalid) => {
     expect(parseEventFilter(text)).toEqual({ invalid });
   });
 });
@@ -57,4 +57,16 @@ describe('matches', () => {
     expect(matchesAny(filters, event)).toBe(expected);
     if (filters.length === 1) expect(filters.map((filter) => matches(filter, event))).toEqual([expected]);
   });
+});
+
+test.each([
+  ['member-jion', ['member-join']],
+  ['member-join:web', ['member-join']],
+  ['failed', ['member-failed']],
+  [' USER:Deploy ', ['user:Deploy']],
+  ['deploy', ['user:deploy', 'query:deploy']],
+  ['member-disappeared', []],
+  ['deploy now', []],
+])('for the invalid entry %j, suggests %j', (entry, suggestions) => {
+  expect([...eventSuggestion(entry).matchAll(/'(.*?)'/g)].map(([, text]) => text)).toEqual(suggestions);
 });

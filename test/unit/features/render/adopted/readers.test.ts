@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { haproxyBackends } from '../../../../../src/features/render/adopted/haproxy.ts';
 import { nginxUpstreams } from '../../../../../src/features/render/adopted/nginx.ts';
-import { optionSet, quoted } from '../../../../../src/features/render/adopted/section.ts';
+import { optionSet, quoted, refusal } from '../../../../../src/features/render/adopted/section.ts';
 
 const REGULAR = { isBackup: false, isReserve: false };
 const BACKUP = { isBackup: true, isReserve: true };
@@ -37,6 +37,7 @@ describe('the HAProxy reader', () => {
     ['backend other|default-server backup|backend app|SERVER', false],
     ['defaults x|default-server backup|defaults y|backend app from x|SERVER', true],
     ['defaults x|default-server backup|defaults y from x|backend app|SERVER', true],
+    ['defaults x|default-server backup|defaults from x|backend app|SERVER', true],
   ])('in "%s", inherits the backup option: %s', (lines, isBackup) => {
     const text = lines.replace('SERVER', 'server a web').replaceAll('|', '\n');
     expect(haproxyBackends(text).at(-1)?.servers).toMatchObject([{ isBackup }]);
@@ -83,4 +84,8 @@ it('compares options regardless of their order and spacing, but keeps each value
 
 it('quotes a directive as UTF-8', () => {
   expect(quoted({ at: 0, end: 0, words: ['backend', 'caf\xc3\xa9'] })).toBe("'backend café'");
+});
+
+it('includes the problem and the fix in a refusal', () => {
+  expect(refusal('PROBLEM', 'FIX').message).toMatch(/PROBLEM.*FIX/);
 });
