@@ -117,6 +117,16 @@ describe('with a hold of 100 ms', () => {
     ).toEqual(['10 a 5', '10 a 6']);
   });
 
+  test('an event that does not coalesce does not end the burst', () => {
+    expect(
+      deliveries(100, [
+        [0, 'a', 5],
+        [200, 'a', 6, false],
+        [300, 'a', 4],
+      ]),
+    ).toEqual(['100 a 5', '200 a 6']);
+  });
+
   test('events that are due together are delivered in order of Lamport time', () => {
     expect(
       deliveries(100, [

@@ -57,7 +57,8 @@ describe('a failed member from the snapshot', () => {
   });
 
   it.each([
-    ['is pruned if a peer has only its tombstone', {}, 0, undefined],
+    ['is pruned if a peer has only its tombstone', {}, -5_000, undefined],
+    ['is pruned by a tombstone if it failed just as this node started', {}, 0, undefined],
     ['is kept despite a tombstone if the peer lists it', LISTS_WEB, 0, 'failed'],
     ['is kept despite a tombstone if it failed after the start', {}, 1, 'failed'],
   ])('%s', (_, state, leaveTime, expected) => {
@@ -85,6 +86,17 @@ describe('a failed member from the snapshot', () => {
     );
     expect(status()).toBe(expected);
   });
+});
+
+it.each([
+  ['a tombstone', {}, ['web']],
+  ['a recorded removal', { departures: [departure({ isGone: true })] }, []],
+])('reports a leave as late if it was inferred from %s', (_, state, tombstones) => {
+  const { remembered, context } = started();
+  const onFinding = vi.fn();
+  Object.assign(context, { onFinding });
+  remembered.reconcile(0, peerState(state), tombstones, false);
+  expect(onFinding.mock.calls[0]).toMatchObject([{ type: 'leave', isLate: true }]);
 });
 
 describe('a dormant member', () => {

@@ -102,6 +102,13 @@ describe("an entry in a peer's roster", () => {
     expect(node.expected()).toEqual(['old failed', 'web failed']);
   });
 
+  it('confirms a failure from the snapshot', () => {
+    const node = restartedNode();
+    node.table.add(WEB, 'failed');
+    node.mergeRoster({ absent: [absence()] });
+    expect(node.roster.evidenceOf('web').isConfirmed).toBe(true);
+  });
+
   it('ends a saved absence if it shows that the absence has expired', () => {
     const node = restartedNode();
     node.mergeRoster({ absent: [absence({ absentMs: RECONNECT_MS + 1 })] });
@@ -189,6 +196,11 @@ describe("a saved member that is missing from a peer's roster", () => {
 
   it.each([
     ['that roster is incomplete', { ...COMPLETE, isComplete: false }, {}],
+    [
+      'that roster has only a stop that this node has not recorded',
+      { ...COMPLETE, absent: [absence({ isStopped: true })] },
+      {},
+    ],
     ['the peer started after the save', { ...COMPLETE, completeMs: 5_000 }, {}],
     ["the peer's member table has the member", COMPLETE, LISTS_WEB],
   ])('is kept if %s', (_, fields, state) => {
@@ -225,9 +237,11 @@ it.each([
   ['unknown', false, {}],
 ])('a Serf peer for which a saved member is %s confirms the absence: %s', (status, isConfirmed, state) => {
   const { roster, changed } = restartedNode();
-  for (const now of [0, 1]) roster.merge(now, peerState(state), status === 'suspect' ? ['web'] : []);
-  expect(roster.evidenceOf('web')).toMatchObject({ isConfirmed, hasLeft: status === 'left' });
-  expect(changed).toEqual(isConfirmed ? ['me', 'web'] : ['me']);
+  for (const now of [0, 1]) {
+    roster.merge(now, peerState(state), status === 'suspect' ? ['web'] : []);
+    expect(roster.evidenceOf('web')).toMatchObject({ isConfirmed, hasLeft: status === 'left' });
+    expect(changed).toEqual(isConfirmed ? ['me', 'web'] : ['me']);
+  }
 });
 
 it("ignores a peer's left member if this node lists that member, or if its name is too long", () => {
@@ -275,6 +289,7 @@ it('limits the entries that it adopts and shares, counts the others, and does no
   const dropped = node.counters.get('drop:roster-limit');
   node.mergeRoster({ ...COMPLETE, absent: [absence(), absence({ node: 'n0' })] });
   expect(node.counters.get('drop:roster-limit')).toBe(dropped + 1);
+  expect(node.roster.absentSince('web')).toBeUndefined();
   node.fail(facts('db', 2));
   const shared = node.roster.shared(0);
   expect([shared?.absent.length, shared?.isComplete, shared?.completeMs]).toEqual([

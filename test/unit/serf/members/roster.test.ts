@@ -49,7 +49,9 @@ describe('a listed member', () => {
 
   it('counts as removed, even after the tombstone timeout, if it stopped and its address was reused', () => {
     const node = steppedNode();
-    node.leave(STOP);
+    node.table.add(WEB, 'alive');
+    node.intent(STOP);
+    node.statuses.gone(0, 'web');
     node.roster.review(0);
     node.statuses.joined(0, SUCCESSOR);
     expect(node.expected()).toEqual([]);
@@ -149,6 +151,13 @@ describe('a member from the saved roster', () => {
       ['web'],
       [],
     ]);
+  });
+
+  it('is not removed by a stale leave intent', () => {
+    const node = restartedNode();
+    node.table.add(WEB, 'failed').statusLTime = 11;
+    node.intent(REMOVAL);
+    expect(node.roster.evidenceOf('web')).toEqual({ ...UNKNOWN, isExpected: true });
   });
 
   it('stays expected back when another member at its address fails', () => {

@@ -122,6 +122,28 @@ it("does not cancel this node's slow leave with a join intent or a timeout", () 
   expect(table.get('me')?.status).toBe('leaving');
 });
 
+it('neither drops nor prunes on a plain leave intent about an unknown node', () => {
+  const addTombstone = vi.fn();
+  const { intent, counters } = steppedNode({ port: { addTombstone } });
+  intent();
+  expect([addTombstone.mock.calls, counters.get('drop:intent-stale')]).toEqual([[], 0]);
+});
+
+it('accepts a leave intent whose time came from a push/pull, despite a second push/pull and an old join intent', () => {
+  const { statuses, table, intent } = steppedNode();
+  table.add(WEB, 'alive');
+  for (const now of [0, 1]) statuses.joinIntent(now, { node: 'web', ltime: 10 }, true);
+  statuses.joinIntent(1, { node: 'web', ltime: 9 });
+  intent({ ltime: 10 });
+  expect(table.get('web')?.status).toBe('leaving');
+});
+
+it('names the member in the fields of a log record', () => {
+  const { statuses, log } = steppedNode();
+  statuses.joined(0, WEB);
+  expect(log).toMatchObject([{ fields: { member: 'web' } }]);
+});
+
 it('periodically reaps ephemeral hosts, and other members after the reconnect timeout', () => {
   const { statuses, table, fail, wake } = steppedNode({ reconnectTimeoutMs: 2 * EPHEMERAL_TIMEOUT_MS });
   statuses.start(0);
