@@ -101,7 +101,7 @@ export class Coalescer {
 
 /**
  * The coalescing window, during which events are buffered. The window ends `quiescentMs` after the last event or
- * `periodMs` after the first event, whichever is earlier (serf.md 15.3). If `leadMs` is set, the first window after a
+ * `periodMs` after the first event, whichever is earlier (serf.md 15.3). The first window after a
  * quiet period lasts only `leadMs`, so that a single event is barely delayed. The window at startup always has the full
  * length, to collect the initial members.
  */
@@ -113,8 +113,8 @@ class QuietWindow {
   #periodEnd: Millis = Number.POSITIVE_INFINITY;
   #quietEnd: Millis = Number.POSITIVE_INFINITY;
 
-  /** @param leadMs how long the first event after a quiet period is held; 0 disables the shorter window */
-  constructor(periodMs: number, quiescentMs: number, leadMs = 0) {
+  /** @param leadMs how long the first event after a quiet period is held */
+  constructor(periodMs: number, quiescentMs: number, leadMs: number) {
     this.#periodMs = periodMs;
     this.#quiescentMs = quiescentMs;
     this.#leadMs = leadMs;
@@ -144,6 +144,6 @@ class QuietWindow {
 
   #lengthAt(now: Millis): number {
     const isAlone = this.#endedAt !== undefined && now - this.#endedAt >= this.#quiescentMs;
-    return isAlone && this.#leadMs > 0 ? Math.min(this.#leadMs, this.#periodMs) : this.#periodMs;
+    return isAlone ? Math.min(this.#leadMs, this.#periodMs) : this.#periodMs;
   }
 }

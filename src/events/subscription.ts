@@ -49,7 +49,7 @@ export class Subscription<T> implements AsyncIterableIterator<T> {
     this.#ring = new Ring(options.capacity);
     this.#onEnd = onEnd;
     if (options.signal?.aborted) this.#ended = true;
-    else options.signal?.addEventListener('abort', this.#abort, { once: true });
+    else options.signal?.addEventListener('abort', this.#abort);
   }
 
   get ended(): boolean {
