@@ -92,7 +92,13 @@ export class Roster {
     this.#replace(hostPort({ ip: ipText(config.swim.addr) ?? '', port: config.swim.port }), self);
     // A stop that has expired meanwhile must not become a failure.
     this.review(now, [...this.#leavers]);
-    if (config.peerStore?.roster?.isRekeyed && !this.isSynced) this.#unproven = [...this.#missing.keys()];
+    if (config.peerStore?.roster?.isRekeyed) {
+      // A planned restart keeps the members alive, although they may not have the new key.
+      const resumed = members.filter(
+        ({ name }) => name !== self && this.#table.get(name)?.status === 'alive',
+      );
+      this.#unproven = [...this.#missing.keys(), ...resumed.map(({ name }) => name)];
+    }
     if (members.length > 0 || this.#table.size > 1) this.#saveSoon(now);
   }
 

@@ -9,6 +9,7 @@ import {
   REMOVAL,
   restartedNode,
   STOP,
+  savedRoster,
   steppedNode,
   TOMBSTONE_MS,
   WEB,
@@ -266,6 +267,16 @@ describe('after a key change, the saved roster', () => {
     node.mergeRoster({}, LISTS_WEB);
     expect(node.roster.shared(0)?.absent).toHaveLength(2);
     expect(node.flush()).not.toHaveProperty('isRekeyed');
+  });
+
+  it('is discarded if a planned restart changes the key before the host joins another cluster', () => {
+    const node = steppedNode({ saved: savedRoster({ isRekeyed: true }), resume: { alive: [WEB] } as never });
+    node.table.add(WEB, 'alive');
+    node.roster.start(0);
+    node.statuses.gone(0, 'web');
+    expect(node.flush()?.isRekeyed).toBe(true);
+    node.roster.merge(0, peerState());
+    expect(node.discarded).toEqual(['web']);
   });
 
   it('is discarded if the peer knows none of its members', () => {
