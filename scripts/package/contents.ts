@@ -34,7 +34,7 @@ export function billOfMaterials(runtime: Runtime, date: number): string {
     execFileSync(runtime.path, ['-p', 'JSON.stringify(process.versions)'], { encoding: 'utf8' }),
   ) as Readonly<Record<string, string>>;
   const node = Object.entries(parts)
-    .filter(([name]) => name !== 'modules' && name !== 'napi')
+    .filter(([name, version]) => version !== '' && name !== 'modules' && name !== 'napi')
     .map(([name, version]) => ({
       'bom-ref': `${name}@${version}`,
       type: name === 'node' ? 'platform' : 'library',
