@@ -54,6 +54,7 @@ export class MemberDelivery {
     isNewProcess: boolean,
     adopted?: { readonly members: readonly MemberInfo[]; readonly by: readonly Handler[] },
   ): void {
+    const before = new Map(this.#byKey);
     this.#byKey.clear();
     this.#keys.clear();
     const copies = new Map<string, number>();
@@ -71,6 +72,8 @@ export class MemberDelivery {
     const subscribers = [...this.#byKey]
       .map(([key, handler]) => subscriberOf(key, handler, self))
       .filter(({ types }) => types.size > 0);
+    if (subscribers.every(({ key }) => before.has(key)))
+      for (const [key, { spec }] of before) if (!this.#byKey.has(key)) this.#warnOfRemoved(key, spec.name);
     // A persistent handler's process ends with the agent's, and may have kept the members in memory.
     const forgetful = handlers.filter(({ spec }) => isNewProcess && spec.kind === 'persistent');
     const lost = this.#outbox.filter(({ key }) => !this.#byKey.has(key)).length;
@@ -165,6 +168,15 @@ export class MemberDelivery {
     this.#isClosed = true;
     this.#cancelTimer?.();
     void this.#store?.close();
+  }
+
+  #warnOfRemoved(key: string, name: string): void {
+    const { failed, unconfirmed } = this.#ledger.outstanding(this.#context.clock.hostNow(), key);
+    if (failed.length + unconfirmed.length === 0) return;
+    this.#context.log(
+      'WARN',
+      `Handler '${name}' was removed with outstanding events for ${listed([...failed, ...unconfirmed])}. No other handler gets them, so check its list by hand`,
+    );
   }
 
   #keyOf(handler: Handler): string {

@@ -164,10 +164,7 @@ export class HandlerOperations {
       .filter((name) => live.has(name) !== isPresence(event.type));
     if (names.length === 0) return record;
     const [kind, fix] = isPresence(event.type)
-      ? [
-          'departed or unknown',
-          "remove them by hand, or with 'reeve handlers test NAME -event member-failed -run'",
-        ]
+      ? ['departed or unknown', 'remove them by hand']
       : ['live', "add them again with 'reeve handlers sync NAME'"];
     const warning = `this ${event.type} names ${kind} members (${listed(names)}). If the script maintains a list, it may now be wrong; ${fix}`;
     return { ...record, warning };

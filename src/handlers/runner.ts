@@ -67,7 +67,7 @@ export class HandlerRunner implements ProgramRunner {
     this.members.configure(this.#handlers.filter(hasQueue), true, adopted && { members: adopted, by });
     for (const handler of adopted === undefined ? [] : by.filter(hasQueue)) {
       const last = this.history.last(handler.spec.name);
-      const event = last?.state === 'failed' && last.cause === 'event' ? eventOfRecord(last) : undefined;
+      const event = last?.state === 'failed' && last.cause !== 'test' ? eventOfRecord(last) : undefined;
       if (event !== undefined && 'members' in event) this.members.adoptFailure(handler, event);
     }
     this.#resume(supervised);
@@ -223,6 +223,8 @@ export class HandlerRunner implements ProgramRunner {
         : undefined;
     void handler.finish().then(() => {
       cancel?.();
+      // The ledger awaits the result of the events that a persistent process never acknowledged.
+      handler.clear();
       this.#retired.delete(handler);
     });
   }

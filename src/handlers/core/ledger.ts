@@ -86,8 +86,12 @@ export class MemberLedger {
     const added = subscribers.filter(({ key }) => !before.has(key));
     this.#subscribers.clear();
     for (const subscriber of subscribers) this.#subscribers.set(subscriber.key, subscriber);
-    for (const notice of this.#inherited.splice(0)) this.#order.add(now, notice);
-    for (const { id, key } of this.unfinished) if (!this.#subscribers.has(key)) this.#order.finish(now, id);
+    for (const notice of this.#inherited.splice(0))
+      if (this.#subscribers.has(notice.key)) this.#order.add(now, notice);
+    this.#order.retire(
+      now,
+      added.map(({ key }) => key),
+    );
     for (const entry of this.#entries.values())
       for (const [key, mark] of entry.marks) {
         if (!this.#subscribers.has(key)) this.#passOn(entry, key, added);

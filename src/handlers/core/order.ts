@@ -45,6 +45,16 @@ export class MemberOrder {
     return notice;
   }
 
+  /** Ends the waits of removed handlers, and for them. Their active runs may still undo the work of the `successors`. */
+  retire(now: Millis, successors: readonly string[]): void {
+    const notices = this.unfinished.filter(({ key }) => !this.#subscribers.has(key));
+    for (const { id } of notices.filter(({ isHeld }) => isHeld)) this.finish(now, id);
+    for (const notice of notices) {
+      notice.overtakenBy = [...new Set([...notice.overtakenBy, ...successors])];
+      this.#release(now, notice.member.name);
+    }
+  }
+
   /** True if the handler has an unfinished notice about the member, or has overtaken one. */
   involves(name: string, key: string): boolean {
     for (const notice of this.#byMember.get(name) ?? [])

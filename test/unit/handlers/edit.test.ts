@@ -73,3 +73,21 @@ it.each(['persistent', 'state'] as const)(
     await expect.poll(() => file('out')).toBe('\nold\nnew\n');
   },
 );
+
+it('logs the failed removals that are lost if a handler is removed without a successor', async () => {
+  const { runner, context } = realRunner(['member-leave=false']);
+  runner.dispatch({ type: 'member-leave', members: [member('web1')] });
+  await runner.handlers[0].finish();
+  runner.replace([]);
+  expect(context.lines.at(-1)).toMatch(/WARN.*outstanding events for web1/);
+});
+
+it('stops tracking the unacknowledged events of a removed persistent handler', async () => {
+  const retry = { attempts: 0, backoffMs: 600_000, maxBackoffMs: 600_000, jitter: 0 };
+  const spec = supervised('h', { run: 'cat > DIR/out', kind: 'persistent', acknowledge: true, retry });
+  const { runner, file } = supervisedRunner([spec], { limits: { stopWaitMs: 10 } });
+  runner.dispatch({ type: 'member-join', members: [member('web1')] });
+  await until(() => file('out') !== '');
+  runner.replace([]);
+  await expect.poll(() => runner.members.handOver().ledger.notices).toEqual([]);
+});

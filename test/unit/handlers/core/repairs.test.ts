@@ -62,6 +62,20 @@ describe('a handler that replaces another', () => {
     ]);
   });
 
+  it("repeats a removal if the other's join finishes after it", () => {
+    const scene = settled(LIST).event('join', 'c').reload(NEW).end(true, 1).event('leave', 'c').end(true, 1);
+    expect(scene.reload(NEW).drain()).toEqual(['list join c', 'new leave* c']);
+  });
+
+  it("does not wait for the other's events that never run", () => {
+    const scene = settled({ ...LIST, isConcurrent: true })
+      .event('leave', 'a')
+      .event('join', 'a')
+      .reload();
+    expect(scene.ledger.unfinished).toMatchObject([{ type: 'member-leave' }]);
+    expect(scene.restart().ledger.unfinished).toEqual([]);
+  });
+
   it('gets no removal of a member that has returned or is outside its selection', () => {
     const scene = settled(LIST).event('leave', 'a', WEB).end(false).event('leave', 'b', DB).end(false);
     scene.view.table.set('a', member('a'));
