@@ -204,9 +204,11 @@ export class MemberLedger {
       const hasUndone = isLate && isOk && mark.failure === undefined;
       for (const key of isTrue ? [] : new Set([...notice.overtakenBy, ...(hasUndone ? [notice.key] : [])]))
         this.#repeat(now, key, entry);
-      if (mark === undefined || isLate || (isTracked && !(isOk && isTrue))) continue;
+      // The later event may have been an update, which many scripts ignore.
+      const isMissedJoin = !isOk && isTrue && notice.type === 'member-join';
+      if (mark === undefined || (isLate && !isMissedJoin) || (isTracked && !(isOk && isTrue))) continue;
       if (isOk) this.#clearFailures(entry, notice);
-      if (notice.type !== 'member-reap') mark.settledId = id;
+      if (!isLate && notice.type !== 'member-reap') mark.settledId = id;
       const reported = mark.failure?.isExpired ? undefined : mark.failure;
       if (isOk || (reported !== undefined && !supersedes(notice.type, reported.type))) continue;
       mark.failure = { id, type: notice.type, at: now };

@@ -54,6 +54,15 @@ it.each(['join', 'update', 'reap'] as const)(
   },
 );
 
+it.each([
+  ['update', ['all failed a']],
+  ['leave', []],
+] as const)('if a join fails after a later %s has succeeded, reports %j', (type, problems) => {
+  expect(new Scene(ALL).event('join', 'a').event(type, 'a').end(true, 1).end(false).problems).toEqual(
+    problems,
+  );
+});
+
 it('expires each failure after its own day', () => {
   const scene = settled(LIST).pass(1).event('leave', 'a').end(false).pass(1).event('leave', 'b').end(false);
   expect(scene.pass(MAX_FAILURE_AGE_MS - 1).problems).toEqual(['list failed b']);
