@@ -1,6 +1,6 @@
 import type { MemberInfo } from '../../events/event.ts';
 import { fingerprint } from '../../features/policy/view.ts';
-import type { Mark, MemberRecord } from './types.ts';
+import type { LedgerState, Mark, MemberRecord } from './types.ts';
 
 export interface Entry {
   readonly id: number;
@@ -45,11 +45,11 @@ export class Entries {
   }
 
   /** Deletes the finished marks of the edited entries, and the entries without marks. Returns the records that differ. */
-  takeChanges(isFinished: (name: string, key: string, mark: Mark) => boolean): MemberRecord[] {
+  takeChanges(isFinished: (entry: Entry, key: string, mark: Mark) => boolean): MemberRecord[] {
     const changes: MemberRecord[] = [];
     for (const [entry, before] of this.#before) {
       const { member, marks } = entry;
-      for (const [key, mark] of marks) if (isFinished(member.name, key, mark)) marks.delete(key);
+      for (const [key, mark] of marks) if (isFinished(entry, key, mark)) marks.delete(key);
       if (marks.size === 0) this.#byName.delete(member.name);
       const record = recordOf(entry);
       const isSameMember = member === before.member || fingerprint(member) === fingerprint(before.member);
@@ -58,6 +58,32 @@ export class Entries {
     this.#before.clear();
     return changes;
   }
+}
+
+/** The state at an ordinary start: each handler may list its saved members, and none of them has been seen. */
+export function stateAtStart(records: readonly MemberRecord[]): LedgerState {
+  const kept = records.filter(({ handlers }) => handlers.length > 0);
+  return {
+    lastId: records.reduce((last, { id }) => Math.max(last, id), 0),
+    live: [],
+    unseen: kept.map(({ member }) => member.name),
+    entries: kept.map(({ id, member, handlers }) => ({
+      id,
+      member,
+      marks: Object.fromEntries(handlers.map((key) => [key, newMark()])),
+    })),
+    notices: [],
+  };
+}
+
+function newMark(): Mark {
+  return { state: 'known', settledId: 0 };
+}
+
+export function markOf({ marks }: Entry, key: string): Mark {
+  const mark = marks.get(key) ?? newMark();
+  marks.set(key, mark);
+  return mark;
 }
 
 function recordOf({ id, member, marks }: Entry): MemberRecord {

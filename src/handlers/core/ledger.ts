@@ -1,7 +1,7 @@
 import { ipText } from '../../base/address.ts';
 import type { Millis } from '../../base/machine.ts';
 import type { MemberEvent, MemberEventType, MemberInfo } from '../../events/event.ts';
-import { Entries, type Entry } from './entries.ts';
+import { Entries, type Entry, markOf } from './entries.ts';
 import { StartupGrace } from './grace.ts';
 import { MemberOrder } from './order.ts';
 import {
@@ -180,6 +180,9 @@ export class MemberLedger {
       this.#entries.edit(entry);
       if (isTrue && subscriber.types.has(type)) this.#send(now, key, entry, type, true);
       else if (isLive) mark.state = 'known';
+      // A member that has returned outside the selection gets no removal, so it stays in the pair's list.
+      for (const [other, { state }] of entry.marks)
+        if (isLive && state === 'removed' && this.#isPair(other, key)) this.#repeat(now, other, entry);
     }
     for (const entry of this.#liveEntries()) this.#present(now, subscriber, entry, { isOutdated: true });
   }
@@ -199,9 +202,9 @@ export class MemberLedger {
       if (notice === undefined || entry === undefined) continue;
       const mark = this.#entries.edit(entry).marks.get(notice.key);
       const isTrue = this.#isStillTrue(notice, entry.member);
-      // A persistent handler may finish an event after a later one.
+      // A persistent handler may finish an event after a later one. Even a failed run may have changed the list.
       const isLate = mark !== undefined && id < mark.settledId;
-      const hasUndone = isLate && isOk && mark.failure === undefined;
+      const hasUndone = isLate && mark.failure === undefined;
       for (const key of isTrue ? [] : new Set([...notice.overtakenBy, ...(hasUndone ? [notice.key] : [])]))
         this.#repeat(now, key, entry);
       // The later event may have been an update, which many scripts ignore.
@@ -261,11 +264,18 @@ export class MemberLedger {
     this.#evict();
     const expired = this.#expired;
     this.#expired = new Map();
-    const changes = this.#entries.takeChanges(
-      (name, key, { state, failure }) =>
-        state === 'removed' && failure === undefined && !this.#order.involves(name, key),
-    );
+    const changes = this.#entries.takeChanges((entry, key, mark) => this.#isFinished(entry, key, mark));
     return { deliveries: this.#order.take(), changes, expired };
+  }
+
+  /** The adding handler of a pair lists a member until the other has removed it. */
+  #isFinished(entry: Entry, key: string, { state, failure }: Mark): boolean {
+    if (state !== 'removed' || failure !== undefined || this.#order.involves(entry.member.name, key))
+      return false;
+    return ![...entry.marks].some(
+      ([other, mark]) =>
+        this.#isPair(key, other) && mark.state === 'removed' && !this.#isFinished(entry, other, mark),
+    );
   }
 
   /** A handler that is added while another is removed may be its edited or renamed form, so it gets the removal instead. */
@@ -385,11 +395,16 @@ export class MemberLedger {
 
   /** True if the handler, or another one that takes no joins, would remove the member at its departure. */
   #keepsList(key: string, { marks }: Entry): boolean {
-    return [...marks.keys()].some(
-      (other) =>
-        (other === key || !this.#takes(other, 'member-join')) &&
-        (this.#takes(other, 'member-leave') || this.#takes(other, 'member-failed')),
-    );
+    return this.#removes(key) || [...marks.keys()].some((other) => this.#isPair(key, other));
+  }
+
+  #isPair(adding: string, removing: string): boolean {
+    const addsOnly = this.#takes(adding, 'member-join') && !this.#removes(adding);
+    return addsOnly && this.#removes(removing) && !this.#takes(removing, 'member-join');
+  }
+
+  #removes(key: string): boolean {
+    return this.#takes(key, 'member-leave') || this.#takes(key, 'member-failed');
   }
 
   #takes(key: string, type: MemberEventType): boolean {
@@ -428,32 +443,6 @@ export class MemberLedger {
     this.#lastId += 1;
     return this.#lastId;
   }
-}
-
-/** The state at an ordinary start: each handler may list its saved members, and none of them has been seen. */
-export function stateAtStart(records: readonly MemberRecord[]): LedgerState {
-  const kept = records.filter(({ handlers }) => handlers.length > 0);
-  return {
-    lastId: records.reduce((last, { id }) => Math.max(last, id), 0),
-    live: [],
-    unseen: kept.map(({ member }) => member.name),
-    entries: kept.map(({ id, member, handlers }) => ({
-      id,
-      member,
-      marks: Object.fromEntries(handlers.map((key) => [key, newMark()])),
-    })),
-    notices: [],
-  };
-}
-
-function newMark(): Mark {
-  return { state: 'known', settledId: 0 };
-}
-
-function markOf({ marks }: Entry, key: string): Mark {
-  const mark = marks.get(key) ?? newMark();
-  marks.set(key, mark);
-  return mark;
 }
 
 function removalOf({ status }: MemberInfo): Removal {

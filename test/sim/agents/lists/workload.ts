@@ -10,6 +10,7 @@ import type { Action, Workload } from '../workload.ts';
 import { FORMS, List } from './list.ts';
 import { isIdle, ListScripts } from './scripts.ts';
 
+const SMALL_QUEUE = 2;
 const MAX_SETTLE_MS: Millis = 600_000;
 /** Longer than the coalescing of member events. */
 const QUIET_MS: Millis = 5_000;
@@ -36,7 +37,7 @@ export class ListWorkload implements Workload {
   readonly #scripts: ListScripts;
   readonly #lists = new Set<List>();
   readonly #unused: List[];
-  readonly #blocks: Record<string, object> = {};
+  readonly #blocks: Record<string, { queue: { limit: number }; [key: string]: unknown }> = {};
   #mayMissEdit = false;
 
   constructor(stage: Stage) {
@@ -92,12 +93,18 @@ export class ListWorkload implements Workload {
 
   async finish(): Promise<void> {
     const stage = this.#stage;
-    await this.#settle(() => this.unsettled());
-    for (const name of Object.keys(this.#blocks))
-      if (this.#problems([name]).some((text) => text.includes('failed or dropped'))) {
-        stage.count('failed member event that needs a sync');
-        this.#sync(name);
-      }
+    // A sync sends up to five kinds of event, so the smallest queue needs a second one.
+    for (const maxLimit of [Number.POSITIVE_INFINITY, SMALL_QUEUE]) {
+      await this.#settle(() => this.unsettled());
+      for (const [name, { queue }] of Object.entries(this.#blocks))
+        if (
+          queue.limit <= maxLimit &&
+          this.#problems([name]).some((text) => text.includes('failed or dropped'))
+        ) {
+          stage.count('failed member event that needs a sync');
+          this.#sync(name);
+        }
+    }
     await this.#settle(() => this.#violation('sync-repairs', /no longer selects|has not seen/));
     // The state sync of a restart may confirm a removal that is still waiting.
     if (this.#problems(Object.keys(this.#blocks)).some((text) => text.includes('has not seen'))) return;
@@ -141,7 +148,7 @@ export class ListWorkload implements Workload {
         concurrency,
         timeout: pick(random, ['2s', '5s', '10s', '40s']),
         retry: { attempts: pick(random, [1, 1, 3]) },
-        queue: { limit: pick(random, [2, 1_024, 1_024]) },
+        queue: { limit: pick(random, [SMALL_QUEUE, 1_024, 1_024]) },
         ...(list.isSelective && { members: { tags: { role: 'web|app' } } }),
       };
       this.host.note?.(`has the handler ${JSON.stringify(this.#blocks[name])}`);

@@ -79,6 +79,22 @@ it('reports a member outside the selection if the handler takes only one kind of
   expect(scene.event('update', 'a', DB).problems).toEqual(['list stranded a']);
 });
 
+describe('a member that returns outside the selection of a pair', () => {
+  const removal = (isOk: boolean) =>
+    settled(...PAIR.map((one) => ({ ...one, ...ONLY_WEB })))
+      .event('leave', 'a,b')
+      .end(isOk);
+
+  it('is reported after a failed removal, also after a reboot or a sync', () => {
+    expect(removal(false).crash().event('join', 'a,b', DB).problems).toEqual(['add stranded a,b']);
+    expect(removal(false).event('join', 'a,b', DB).sync('remove').problems).toEqual(['add stranded a,b']);
+  });
+
+  it('is not reported after a successful removal', () => {
+    expect(removal(true).crash().event('join', 'a,b', DB).problems).toEqual([]);
+  });
+});
+
 it('reports nothing for a handler without member events', () => {
   const { ledger } = settled(LIST).crash();
   expect(Object.values(ledger.outstanding(0, 'deploy')).flat()).toEqual([]);

@@ -287,9 +287,9 @@ describe('a result', () => {
     ]);
   });
 
-  it('is ignored if the event fails after a later event has succeeded', () => {
+  it('repeats the later event if an earlier one fails after it', () => {
     const scene = settled(LIST).event('leave', 'a').event('join', 'a').end(true, 1).end(false);
-    expect([scene.running, scene.problems]).toEqual([[], []]);
+    expect([scene.running, scene.problems]).toEqual([['list join* a'], []]);
   });
 
   it('is ignored if the handler has been removed', () => {

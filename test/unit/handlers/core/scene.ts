@@ -1,5 +1,6 @@
 import type { MemberEventType, MemberInfo } from '../../../../src/events/event.ts';
-import { MemberLedger, stateAtStart } from '../../../../src/handlers/core/ledger.ts';
+import { stateAtStart } from '../../../../src/handlers/core/entries.ts';
+import { MemberLedger } from '../../../../src/handlers/core/ledger.ts';
 import type { Delivery, MemberRecord, Subscriber } from '../../../../src/handlers/core/types.ts';
 import { workJson, workOfJson } from '../../../../src/handlers/saved.ts';
 import { member } from '../../events/samples.ts';
