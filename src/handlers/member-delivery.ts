@@ -13,7 +13,7 @@ import { digestOf } from '../wire/digest.ts';
 import { DEFAULT_HANDLER_LIMITS, type HandlerContext } from './context.ts';
 import { stateAtStart } from './core/entries.ts';
 import { MemberLedger } from './core/ledger.ts';
-import type { Notice, Outstanding, Subscriber } from './core/types.ts';
+import { isRemoval, type Notice, type Outstanding, type Subscriber } from './core/types.ts';
 import type { Handler, Job, QueuedHandler } from './handler.ts';
 import { type CarriedWork, readMembers, type SavedMember, savedMember } from './saved.ts';
 
@@ -73,7 +73,7 @@ export class MemberDelivery {
     const subscribers = [...this.#byKey]
       .map(([key, handler]) => subscriberOf(key, handler, self))
       .filter(({ types }) => types.size > 0);
-    if (subscribers.every(({ key }) => before.has(key)))
+    if (subscribers.every(({ key, types }) => before.has(key) || ![...types].some(isRemoval)))
       for (const [key, { spec }] of before) if (!this.#byKey.has(key)) this.#warnOfRemoved(key, spec.name);
     // A persistent handler's process ends with the agent's, and may have kept the members in memory.
     const forgetful = handlers.filter(({ spec }) => isNewProcess && spec.kind === 'persistent');
@@ -173,10 +173,12 @@ export class MemberDelivery {
 
   #warnOfRemoved(key: string, name: string): void {
     const { failed, unconfirmed } = this.#ledger.outstanding(this.#context.clock.hostNow(), key);
-    if (failed.length + unconfirmed.length === 0) return;
+    const pending = this.#ledger.unfinished.filter((notice) => notice.key === key && isRemoval(notice.type));
+    const names = new Set([...failed, ...unconfirmed, ...pending.map(({ member }) => member.name)]);
+    if (names.size === 0) return;
     this.#context.log(
       'WARN',
-      `Handler '${name}' was removed with outstanding events for ${listed([...failed, ...unconfirmed])}. No other handler gets them, so check its list by hand`,
+      `Handler '${name}' was removed with outstanding events for ${listed([...names])}. Its list may be wrong, so check it by hand`,
     );
   }
 

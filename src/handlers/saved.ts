@@ -40,6 +40,7 @@ const NOTICE_FIELDS = { id: s.count, type: s.oneOf(MEMBER_EVENT_TYPES), at: s.nu
 const MARK = s.object({
   state: s.oneOf(MARK_STATES),
   settledId: s.count,
+  joinedId: s.optional(s.count),
   failure: s.optional(s.object({ ...NOTICE_FIELDS, isExpired: s.optional(s.flag) })),
 });
 const CARRIED_WORK = s.object({

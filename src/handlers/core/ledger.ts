@@ -88,10 +88,10 @@ export class MemberLedger {
     for (const subscriber of subscribers) this.#subscribers.set(subscriber.key, subscriber);
     for (const notice of this.#inherited.splice(0))
       if (this.#subscribers.has(notice.key)) this.#order.add(now, notice);
-    this.#order.retire(
-      now,
-      added.map(({ key }) => key),
+    const successors = [...this.#subscribers.keys()].filter((other) =>
+      added.some(({ key }) => key === other || this.#isPair(key, other) || this.#isPair(other, key)),
     );
+    this.#order.retire(now, successors);
     for (const entry of this.#entries.values())
       for (const [key, mark] of entry.marks) {
         if (!this.#subscribers.has(key)) this.#passOn(entry, key, added);
@@ -182,7 +182,8 @@ export class MemberLedger {
       else if (isLive) mark.state = 'known';
       // A member that has returned outside the selection gets no removal, so it stays in the pair's list.
       for (const [other, { state }] of entry.marks)
-        if (isLive && state === 'removed' && this.#isPair(other, key)) this.#repeat(now, other, entry);
+        if (isLive && isRemoval(type) && state === 'removed' && this.#isPair(other, key))
+          this.#repeat(now, other, entry);
     }
     for (const entry of this.#liveEntries()) this.#present(now, subscriber, entry, { isOutdated: true });
   }
@@ -208,9 +209,10 @@ export class MemberLedger {
       for (const key of isTrue ? [] : new Set([...notice.overtakenBy, ...(hasUndone ? [notice.key] : [])]))
         this.#repeat(now, key, entry);
       // The later event may have been an update, which many scripts ignore.
-      const isMissedJoin = !isOk && isTrue && notice.type === 'member-join';
+      const isMissedJoin = !isOk && isTrue && notice.type === 'member-join' && id > (mark?.joinedId ?? 0);
       if (mark === undefined || (isLate && !isMissedJoin) || (isTracked && !(isOk && isTrue))) continue;
       if (isOk) this.#clearFailures(entry, notice);
+      if (isOk && notice.type === 'member-join') mark.joinedId = id;
       if (!isLate && notice.type !== 'member-reap') mark.settledId = id;
       const reported = mark.failure?.isExpired ? undefined : mark.failure;
       if (isOk || (reported !== undefined && !supersedes(notice.type, reported.type))) continue;
@@ -274,7 +276,8 @@ export class MemberLedger {
       return false;
     return ![...entry.marks].some(
       ([other, mark]) =>
-        this.#isPair(key, other) && mark.state === 'removed' && !this.#isFinished(entry, other, mark),
+        this.#isPair(key, other) &&
+        (isRemoval(mark.failure?.type ?? '') || this.#order.involves(entry.member.name, other)),
     );
   }
 

@@ -62,6 +62,8 @@ export interface Mark {
   state: (typeof MARK_STATES)[number];
   /** The latest notice that has a result. */
   settledId: number;
+  /** The latest join that has succeeded. */
+  joinedId?: number | undefined;
   /** An expired failure is no longer reported, but a sync still repairs it. */
   failure?: (Pick<Notice, 'id' | 'type' | 'at'> & { readonly isExpired?: boolean }) | undefined;
 }

@@ -74,13 +74,16 @@ it.each(['persistent', 'state'] as const)(
   },
 );
 
-it('logs the failed removals that are lost if a handler is removed without a successor', async () => {
-  const { runner, context } = realRunner(['member-leave=false']);
-  runner.dispatch({ type: 'member-leave', members: [member('web1')] });
-  await runner.handlers[0].finish();
-  runner.replace([]);
-  expect(context.lines.at(-1)).toMatch(/WARN.*outstanding events for web1/);
-});
+it.each(['failed', 'unfinished'])(
+  'logs the %s removals of a handler that has no successor',
+  async (state) => {
+    const { runner, expand, context } = realRunner(['member-leave=false']);
+    runner.dispatch({ type: 'member-leave', members: [member('web1')] });
+    if (state === 'failed') await runner.handlers[0].finish();
+    runner.replace(expand(['member-join=true']));
+    expect(context.lines.at(-1)).toMatch(/WARN.*outstanding events for web1/);
+  },
+);
 
 it('stops tracking the unacknowledged events of a removed persistent handler', async () => {
   const retry = { attempts: 0, backoffMs: 600_000, maxBackoffMs: 600_000, jitter: 0 };

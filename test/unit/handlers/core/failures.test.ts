@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { LATE_MS, MAX_FAILURE_AGE_MS } from '../../../../src/handlers/core/ledger.ts';
 import { member } from '../../events/samples.ts';
-import { DB, handler, LIST, ONLY_WEB, PAIR, Scene, settled, TIMEOUT_MS } from './scene.ts';
+import { DB, handler, LIST, ONLY_WEB, PAIR, Scene, settled, TIMEOUT_MS, WEB } from './scene.ts';
 
 const ALL = handler('all', 'join leave failed update reap');
 
@@ -57,6 +57,7 @@ it.each(['join', 'update', 'reap'] as const)(
 it.each([
   ['update', ['all failed a']],
   ['leave', []],
+  ['join', []],
 ] as const)('if a join fails after a later %s has succeeded, reports %j', (type, problems) => {
   expect(new Scene(ALL).event('join', 'a').event(type, 'a').end(true, 1).end(false).problems).toEqual(
     problems,
@@ -88,6 +89,19 @@ describe('a member that returns outside the selection of a pair', () => {
   it('is reported after a failed removal, also after a reboot or a sync', () => {
     expect(removal(false).crash().event('join', 'a,b', DB).problems).toEqual(['add stranded a,b']);
     expect(removal(false).event('join', 'a,b', DB).sync('remove').problems).toEqual(['add stranded a,b']);
+  });
+
+  it('is reported if only the adding handler has the selection', () => {
+    const scene = settled({ ...PAIR[0], ...ONLY_WEB }, PAIR[1])
+      .event('leave', 'a')
+      .event('join', 'a', DB);
+    expect(scene.end(false).sync('remove').problems).toEqual(['add stranded a']);
+  });
+
+  it('is not reported if only its reap has failed', () => {
+    const scene = settled({ ...PAIR[0], ...ONLY_WEB }, handler('remove', 'leave reap'));
+    scene.event('leave', 'a').end(true).event('reap', 'a', WEB).end(false);
+    expect(scene.event('join', 'a', DB).sync('remove').problems).toEqual([]);
   });
 
   it('is not reported after a successful removal', () => {

@@ -112,3 +112,17 @@ it('does not repeat a finished removal after a crash that interrupted another ha
   const scene = settled(LIST, PAIR[1]).event('failed', 'a,b').end(true);
   expect(scene.crash().pass(GRACE_MS).drain()).toEqual(['remove failed* a,b']);
 });
+
+it('repeats an event if the other half of the pair is replaced during its run', () => {
+  const [add, remove] = PAIR;
+  const adding = new Scene(...PAIR)
+    .event('join', 'a')
+    .event('leave', 'a')
+    .reload({ ...add, key: 'new' }, remove);
+  expect(adding.end(true, 1).drain()).toEqual(['add join a', 'remove leave* a']);
+  const removing = settled(...PAIR)
+    .event('leave', 'a')
+    .event('join', 'a')
+    .reload(add, { ...remove, key: 'new' });
+  expect(removing.end(true, 1).drain()).toEqual(['remove leave a', 'add join* a']);
+});
