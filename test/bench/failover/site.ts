@@ -16,6 +16,8 @@ export const AGENTS = [...BALANCERS, VOTER] as const;
 
 const ROOT = fileURLToPath(new URL('../../../', import.meta.url));
 const MAX_WAIT_MS = 90_000;
+/** The process name of an agent. Node.js 24 renames its main thread. */
+const AGENT_NAME = /^(node|reeve|MainThread)/;
 /** The time that the hosts get to become idle before a fault. */
 const SETTLE_MS = 3_000;
 
@@ -121,11 +123,11 @@ export class Site {
 
   /** Stops the agent and keepalived on a host gracefully. */
   stop(host: string): Promise<void> {
-    return this.#signal(host, /^(node|keepalived)/, 'SIGINT');
+    return this.#signal(host, new RegExp(`${AGENT_NAME.source}|^keepalived`), 'SIGINT');
   }
 
   killAgent(host: string): Promise<void> {
-    return this.#signal(host, /^node/, 'SIGKILL');
+    return this.#signal(host, AGENT_NAME, 'SIGKILL');
   }
 
   /** Silences a host and ends its programs. Its peers receive nothing, not even a TCP reset. */
