@@ -88,10 +88,12 @@ export class MemberLedger {
     for (const subscriber of subscribers) this.#subscribers.set(subscriber.key, subscriber);
     for (const notice of this.#inherited.splice(0))
       if (this.#subscribers.has(notice.key)) this.#order.add(now, notice);
-    const successors = [...this.#subscribers.keys()].filter((other) =>
-      added.some(({ key }) => key === other || this.#isPair(key, other) || this.#isPair(other, key)),
-    );
-    this.#order.retire(now, successors);
+    if (this.unfinished.some(({ key }) => !this.#subscribers.has(key))) {
+      const successors = [...this.#subscribers.keys()].filter((other) =>
+        added.some(({ key }) => key === other || this.#isPair(key, other) || this.#isPair(other, key)),
+      );
+      this.#order.retire(now, successors);
+    }
     for (const entry of this.#entries.values())
       for (const [key, mark] of entry.marks) {
         if (!this.#subscribers.has(key)) this.#passOn(entry, key, added);
