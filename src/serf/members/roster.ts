@@ -91,7 +91,7 @@ export class Roster {
     }
     this.#replace(hostPort({ ip: ipText(config.swim.addr) ?? '', port: config.swim.port }), self);
     // A stop that has expired meanwhile must not become a failure.
-    this.review(now, [...this.#leavers]);
+    this.review(now);
     if (config.peerStore?.roster?.isRekeyed) {
       // A planned restart keeps the members alive, although they may not have the new key.
       const resumed = members.filter(

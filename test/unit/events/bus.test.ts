@@ -110,6 +110,14 @@ describe('EventBus', () => {
     expect(bus.stats.subscribers).toBe(0);
   });
 
+  test('an event is not counted as published after the bus has closed', () => {
+    const bus = new EventBus();
+    bus.publish(user('a', 1));
+    bus.close();
+    bus.publish(user('b', 2));
+    expect(bus.stats.published).toBe(1);
+  });
+
   test('subscribing to a closed bus ends at once', async () => {
     const bus = new EventBus();
     bus.close();

@@ -1,22 +1,24 @@
-import { describe, expect, test } from 'vitest';
+import { describe, expect, test, vi } from 'vitest';
 import { Coalescer } from '../../../src/events/coalesce.ts';
 import { MAX_IDLE_WINDOWS } from '../../../src/events/coalesce-windows.ts';
-import { user } from './samples.ts';
+import { query, user } from './samples.ts';
 
 type Arrival = readonly [at: number, name: string, ltime: number, coalesce?: boolean];
+
+const CONFIG = {
+  coalescePeriodMs: 0,
+  quiescentPeriodMs: 0,
+  userCoalescePeriodMs: 3000,
+  userQuiescentPeriodMs: 1000,
+  userEventHoldMs: 100,
+};
 
 /** Feeds the arrivals to a coalescer, fires its timer on time, and returns each delivery as `TIME NAME LTIME`. */
 function deliveries(userEventHoldMs: number, arrivals: readonly Arrival[]): string[] {
   const out: string[] = [];
   let now = 0;
   const coalescer = new Coalescer(
-    {
-      coalescePeriodMs: 0,
-      quiescentPeriodMs: 0,
-      userCoalescePeriodMs: 3000,
-      userQuiescentPeriodMs: 1000,
-      userEventHoldMs,
-    },
+    { ...CONFIG, userEventHoldMs },
     (event) => void (event.type === 'user' && out.push(`${now} ${event.name} ${event.ltime}`)),
   );
   const runUntil = (end: number): void => {
@@ -103,10 +105,6 @@ describe('with a hold of 100 ms', () => {
     ).toEqual(['10 a 1', '10 a 2']);
   });
 
-  test('an event that does not coalesce is delivered at once if no event is held', () => {
-    expect(deliveries(100, [[0, 'a', 1, false]])).toEqual(['0 a 1']);
-  });
-
   test('an older event does not follow an event that was released early', () => {
     expect(
       deliveries(100, [
@@ -154,4 +152,24 @@ test.each([1000, Infinity])('with a hold of %s, all names share one window, as i
       [2500, 'a', 3],
     ]),
   ).toEqual(['1900 b 1', '1900 a 2', '3500 a 3']);
+});
+
+test.each([
+  ['the quiet period is 0', { userQuiescentPeriodMs: 0 }, [true]],
+  ['the only event does not coalesce', {}, [false]],
+  ['an event that does not coalesce follows a held event', {}, [true, false]],
+])('all events are delivered at once, and no timer remains, if %s', (_, config, flags) => {
+  const sink = vi.fn();
+  const coalescer = new Coalescer({ ...CONFIG, ...config }, sink);
+  const events = flags.map((coalesce, i) => user('a', i + 1, { coalesce }));
+  for (const event of events) coalescer.accept(0, event);
+  expect([sink.mock.calls.flat(), coalescer.nextDeadline()]).toEqual([events, Infinity]);
+});
+
+test('a query does not release a held event with the same name', () => {
+  const sink = vi.fn();
+  const coalescer = new Coalescer(CONFIG, sink);
+  coalescer.accept(0, user('a', 1, { coalesce: true }));
+  coalescer.accept(0, query('a'));
+  expect(sink.mock.calls).toMatchObject([[{ type: 'query' }]]);
 });

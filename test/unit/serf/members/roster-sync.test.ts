@@ -110,6 +110,13 @@ describe("an entry in a peer's roster", () => {
     expect(node.roster.evidenceOf('web').isConfirmed).toBe(true);
   });
 
+  it("corrects the start of a saved absence, even if the entry is unconfirmed and this node's roster is complete", () => {
+    const node = restartedNode();
+    node.mergeRoster(COMPLETE, LISTS_WEB);
+    node.mergeRoster({ absent: [absence({ absentMs: 5_000, unconfirmedMs: 9_000 })] });
+    expect(node.roster.absentSince('web')).toBe(-5_000);
+  });
+
   it('ends a saved absence if it shows that the absence has expired', () => {
     const node = restartedNode();
     node.mergeRoster({ absent: [absence({ absentMs: RECONNECT_MS + 1 })] });
@@ -250,6 +257,12 @@ it("ignores a peer's left member if this node lists that member, or if its name 
   const leftMembers = ['me', 'n'.repeat(MAX_NAME_CHARS + 1), 'n'.repeat(MAX_NAME_CHARS)];
   roster.merge(0, peerState({ leftMembers }));
   expect(leftMembers.map((name) => roster.evidenceOf(name).hasLeft)).toEqual([false, false, true]);
+});
+
+it("truncates a peer's oversized list of left members", () => {
+  const { roster } = steppedNode();
+  roster.merge(0, peerState({ leftMembers: Array.from({ length: 10_000 }, (_, i) => `n${i}`) }));
+  expect(['n0', 'n9999'].map((name) => roster.evidenceOf(name).hasLeft)).toEqual([true, false]);
 });
 
 describe('after a key change, the saved roster', () => {

@@ -1,4 +1,4 @@
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { CLOCK_REACH } from '../../../../src/serf/clocks/lamport.ts';
 import type { ResumeState } from '../../../../src/serf/config.ts';
 import { facts } from '../../../support/machines/serf-parts.ts';
@@ -151,6 +151,14 @@ describe('a member from the saved roster', () => {
       ['web'],
       [],
     ]);
+  });
+
+  it('is dropped from the address index once it has expired', () => {
+    const { roster, table, statuses } = restartedNode();
+    roster.review(RECONNECT_MS + 1);
+    const lookup = vi.spyOn(table, 'get');
+    statuses.joined(RECONNECT_MS + 2, SUCCESSOR);
+    expect(lookup).not.toHaveBeenCalledWith('web');
   });
 
   it('is not removed by a stale leave intent', () => {

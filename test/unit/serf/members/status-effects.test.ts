@@ -27,6 +27,15 @@ describe('a failed member whose address is reused', () => {
     expect(table.failed.size).toBe(0);
   });
 
+  it("is reaped even if many tag changes arrive between the successor's join and the failure", () => {
+    const { statuses, table } = steppedNode();
+    const busy = facts('busy', 9);
+    for (const member of [WEB, { ...WEB, name: 'new' }, busy]) statuses.joined(0, member);
+    for (let i = 0; i < 1_000; i += 1) statuses.updated(0, busy);
+    statuses.gone(0, 'web');
+    expect(table.get('web')).toBeUndefined();
+  });
+
   it('is gone if it had returned from an earlier stop', () => {
     const { leave, fail, statuses, departures } = steppedNode();
     leave(STOP);
@@ -171,4 +180,11 @@ it('reports each change of a member as a finding', () => {
     { type: 'leave', isLate: false },
     { type: 'reap' },
   ]);
+});
+
+it('keeps no timer for a member that has completed its leave', () => {
+  const node = steppedNode();
+  node.leave(STOP);
+  node.wake(60_000);
+  expect(node.deadlines.size).toBe(0);
 });

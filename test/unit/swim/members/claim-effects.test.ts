@@ -1,5 +1,6 @@
 import { describe, expect, it, vi } from 'vitest';
 import { MAX_BROADCASTS } from '../../../../src/swim/broadcasts/queue.ts';
+import { MAX_NAME_LENGTH } from '../../../../src/swim/members/admission.ts';
 import { MANY_MISSING } from '../../../../src/swim/members/credibility.ts';
 import { agentText } from '../../../../src/swim/members/versions.ts';
 import { encodeDead, encodeSuspect } from '../../../../src/swim/messages/messages.ts';
@@ -80,6 +81,15 @@ describe('an alive claim', () => {
     expect(takeNotices()).toEqual(['joined']);
   });
 
+  it.each([
+    ['has a name of the maximum length', facts('n'.repeat(MAX_NAME_LENGTH), 2)],
+    ['supports only one protocol version', { ...B, vsn: Uint8Array.of(2, 2, 2, 2, 5, 5) }],
+  ])('is accepted if the member %s', (_, claimed) => {
+    const { alive, takeNotices } = membershipBench();
+    alive(claimed, 1);
+    expect(takeNotices()).toEqual(['joined']);
+  });
+
   it('cannot take the name of a live member after the reclaim time', () => {
     const { alive, takeNotices } = membershipBench({ deadNodeReclaimTimeMs: 1_000 });
     alive(B, 1);
@@ -87,10 +97,11 @@ describe('an alive claim', () => {
     expect(takeNotices()).toEqual(['joined', 'conflict']);
   });
 
-  it('does not bring back a member that has a tombstone', () => {
+  it('does not bring back a member that has a tombstone, even at another address', () => {
     const { alive, tombstones, notices } = membershipBench();
     tombstones.addTombstone(0, 'b', undefined, 60_000);
     alive(B, 1);
+    alive(facts('b', 3), 1);
     expect(notices).toEqual([]);
   });
 
@@ -133,6 +144,16 @@ describe('a leave', () => {
     const enqueue = vi.spyOn(context.queue, 'enqueue');
     membership.dead(0, LEAVE);
     expect(enqueue.mock.lastCall?.[0]).toEqual(encodeDead({ ...LEAVE, node: 'b' }));
+  });
+
+  it('is ignored while the restarted member is expected to refute it, but a failure is accepted', () => {
+    const { alive, set, membership, takeNotices } = membershipBench();
+    set('c', 'alive');
+    membership.dead(0, LEAVE);
+    alive(B, 1);
+    membership.dead(0, LEAVE);
+    membership.dead(0, { name: 'b', incarnation: 1, from: 'c' });
+    expect(takeNotices()).toEqual(['joined', 'failed']);
   });
 
   it("does not make this node distrust the member's later claims", () => {

@@ -72,3 +72,11 @@ describe('an alive message', () => {
     expect(read()).not.toBe(read());
   });
 });
+
+it('evicts cached facts if peers keep sending new names', () => {
+  const alive = decodeAlive(bodyOf('first'));
+  const first = factsOf(alive, 'first', CONFIG);
+  expect(factsOf(alive, 'first', CONFIG)).toBe(first);
+  for (let i = 0; i < 100_000; i += 1) factsOf(alive, `n${i}`, CONFIG);
+  expect(factsOf(alive, 'first', CONFIG)).not.toBe(first);
+});

@@ -37,7 +37,7 @@ describe('incarnations', () => {
 
 it('derives a later incarnation from the clock after a restart, and a valid incarnation from a wrong clock', () => {
   const start = Date.UTC(2026, 0, 1);
-  for (const downMs of [1_000, 86_400_000, 365 * 86_400_000])
+  for (let downMs = 1_000; downMs < 365 * 86_400_000; downMs *= 2)
     expect(isLater(incarnationAt(start + downMs), incarnationAt(start))).toBe(true);
   for (const wallMs of [-5_000, start, Date.UTC(2200, 0, 1)])
     expect(incarnationAt(wallMs)).toSatisfy((value) => value >= 0 && value <= LAST);

@@ -1,6 +1,6 @@
 import { expect, it, vi } from 'vitest';
 import { WireError } from '../../../../src/base/errors.ts';
-import { receivesGossip } from '../../../../src/swim/members/table.ts';
+import { MAX_TOMBSTONES, receivesGossip } from '../../../../src/swim/members/table.ts';
 import { HERE, THERE } from '../../../support/machines/lone-swim.ts';
 import { facts } from '../../../support/machines/serf-parts.ts';
 import { swimBench } from '../context.ts';
@@ -85,4 +85,11 @@ it('tracks how the peers have listed this node since its first state sync', () =
   expect(visibility).toMatchObject({ isUnlisted: false, doubts: 3, listedAt: THERE });
   visibility.synced(4, 'here');
   expect(visibility).toMatchObject({ joinedAt: 1, doubts: 0, listedAt: undefined });
+});
+
+it('evicts the oldest tombstone above the limit, and reports the usage', () => {
+  const { members } = setup();
+  for (let i = 0; i <= MAX_TOMBSTONES; i += 1) members.addTombstone(0, facts(`n${i}`), 1, 60_000);
+  expect(['n0', 'n1'].map((name) => members.hasTombstone(name, 0))).toEqual([false, true]);
+  expect(members.tombstoneUsage).toMatchObject({ size: MAX_TOMBSTONES, limit: MAX_TOMBSTONES });
 });

@@ -136,6 +136,12 @@ describe('a member whose liveness connection has closed', () => {
     ]);
   });
 
+  it('is reported directly to only some successors in a large cluster of Serf agents', () => {
+    const node = setup({ relays: 50 });
+    expect(check(node)).toBe('dead');
+    expect(node.notified.length).toBeLessThan(node.context.rings.successors.length);
+  });
+
   it('is declared dead without notifications if this node is partitioned', () => {
     const node = setup();
     node.add(MANY_MISSING, 'dead');

@@ -1,5 +1,6 @@
 import { describe, expect, it, vi } from 'vitest';
 import type { SwimDelegate } from '../../../../src/swim/delegate.ts';
+import { FEATURE } from '../../../../src/swim/members/versions.ts';
 import { Prober, type ProberParts } from '../../../../src/swim/probe/prober.ts';
 import { recordingBench } from '../recording.ts';
 
@@ -31,6 +32,11 @@ function setup({ config = {}, delegate = {} as Partial<SwimDelegate>, score = 0,
   return { ...bench, prober, suspect, start, runTo };
 }
 
+it('sends the first ping within one probe interval of the start', () => {
+  const { start, context } = setup();
+  expect(start).toBeLessThanOrEqual(context.config.probeIntervalMs);
+});
+
 it('sends no suspicion with the ping to an alive member', () => {
   const { take } = setup();
   expect([take('ping').length, take('suspect')]).toEqual([1, []]);
@@ -60,6 +66,23 @@ describe('a failed probe', () => {
     prober.undeliverable(B);
     runTo(1_000);
     expect(suspect.mock.lastCall?.[1].unanswered).toEqual({ ...SILENCE, tcp: undefined });
+  });
+
+  it('requests and expects a nack only from relays whose protocol supports nacks', () => {
+    const { prober, set, runTo, take, context } = setup();
+    for (const [name, max] of Object.entries({ c: FEATURE.nack, old: FEATURE.nack - 1 })) {
+      const relay = set(name, 'alive');
+      relay.facts = { ...relay.facts, vsn: Uint8Array.of(1, max, 2, 2, 5, 5) };
+    }
+    runTo(500);
+    expect(
+      take('indirectPing')
+        .map(({ nack }) => nack)
+        .sort(),
+    ).toEqual([false, true]);
+    prober.nack(1);
+    runTo(1_000);
+    expect(context.awareness.score).toBe(0);
   });
 
   it("is logged with the member's name and address", () => {
@@ -179,4 +202,11 @@ it.each([
   if (status === 'purged') for (let i = 0; i < 4; i += 1) context.members.nextProbe('a', 1, 0);
   runTo(1_000);
   expect(prober.detours.has('b')).toBe(isKept);
+});
+
+it('records no further detour while too many members have a detour', () => {
+  const { prober, start, runTo } = setup();
+  runTo(500);
+  for (let i = 0; i < 5_000; i += 1) prober.detours.set(`n${i}`, 'others');
+  expect([prober.ack(start + 600, 1, null), prober.detours.has('b')]).toEqual([true, false]);
 });

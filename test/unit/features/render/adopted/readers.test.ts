@@ -1,5 +1,9 @@
 import { describe, expect, it } from 'vitest';
-import { haproxyBackends } from '../../../../../src/features/render/adopted/haproxy.ts';
+import {
+  defaultsOf,
+  haproxyBackends,
+  haproxySections,
+} from '../../../../../src/features/render/adopted/haproxy.ts';
 import { nginxUpstreams } from '../../../../../src/features/render/adopted/nginx.ts';
 import { optionSet, quoted, refusal } from '../../../../../src/features/render/adopted/section.ts';
 
@@ -38,9 +42,15 @@ describe('the HAProxy reader', () => {
     ['defaults x|default-server backup|defaults y|backend app from x|SERVER', true],
     ['defaults x|default-server backup|defaults y from x|backend app|SERVER', true],
     ['defaults x|default-server backup|defaults from x|backend app|SERVER', true],
+    ['defaults x from x|default-server backup|backend app|SERVER', true],
   ])('in "%s", inherits the backup option: %s', (lines, isBackup) => {
     const text = lines.replace('SERVER', 'server a web').replaceAll('|', '\n');
     expect(haproxyBackends(text).at(-1)?.servers).toMatchObject([{ isBackup }]);
+  });
+
+  it('finds the defaults of a backend that follows another section', () => {
+    const sections = haproxySections('defaults\nmode http\nfrontend db\nmode tcp\nbackend app');
+    expect(defaultsOf(sections, sections[2])).toMatchObject([{ words: ['mode', 'http'] }]);
   });
 
   it('locates backends and servers, and skips other sections and lines before the first section', () => {
