@@ -17,7 +17,7 @@ function named(result: IteratorResult<ClusterEvent, undefined>): string {
 }
 
 describe('EventBus', () => {
-  test('a subscriber gets every event from subscribe on, read or not, in order', async () => {
+  test('a subscriber receives every later event in order, even if it starts reading late', async () => {
     const bus = new EventBus();
     bus.publish(user('before', 1));
     const events = bus.subscribe(DEFAULTS);
@@ -27,7 +27,7 @@ describe('EventBus', () => {
     expect(await rest(events)).toEqual(['a', 'b']);
   });
 
-  test('readers that wait are handed events at once, and need no buffer', async () => {
+  test('waiting readers receive events at once, and need no buffer', async () => {
     const bus = new EventBus();
     const events = bus.subscribe({ ...DEFAULTS, capacity: 1 });
     const waiting = events.next();
@@ -94,7 +94,7 @@ describe('EventBus', () => {
     expect(bus.stats.subscribers).toBe(0);
   });
 
-  test('a signal that has aborted already gives an ended subscription', async () => {
+  test('a subscription ends at once if its signal has already aborted', async () => {
     const bus = new EventBus();
     const events = bus.subscribe({ ...DEFAULTS, signal: AbortSignal.abort() });
     expect(bus.stats.subscribers).toBe(0);

@@ -71,7 +71,7 @@ describe('with a hold of 100 ms', () => {
     ]);
   });
 
-  test('an older event of the same burst does not follow the delivered event, but an equal time does', () => {
+  test('an older event of the same burst does not follow the delivered event, but an event with an equal time does', () => {
     expect(
       deliveries(100, [
         [0, 'a', 5],

@@ -30,7 +30,7 @@ describe('ephemeral hosts', () => {
     ['-a -b c e1 e2 e3', 1, false],
     ['e1 e2 -e3 -e4 -e5', 1, false],
     ['e1 e2 -e3 -e4 -e5', 6, true],
-  ])('leave a restarted duty a quorum in "%s" after %i minutes: %s', (text, minutes, expected) => {
+  ])('in "%s", %i minutes after a restart, a duty has a quorum: %s', (text, minutes, expected) => {
     const [before, after] = [new RecentMembers(), new RecentMembers()];
     before.observe(0, clusterFacts(members(text.replaceAll('-', ''))), 3_600_000);
     after.restore(0, parseRecentlySeen(before.recentlySeen(0), 0));

@@ -51,7 +51,7 @@ describe('matches', () => {
     ['query:load', query('load'), true],
     ['query:load', query('uptime'), false],
     ['member-leave,user:deploy', user('deploy', 1), true],
-  ] as [string, ClusterEvent, boolean][])('%s on %o is %s', (text, event, expected) => {
+  ] as [string, ClusterEvent, boolean][])('the filter %s matches %o: %s', (text, event, expected) => {
     const filters = parseEventFilter(text);
     if ('invalid' in filters) throw new Error(filters.invalid);
     expect(matchesAny(filters, event)).toBe(expected);

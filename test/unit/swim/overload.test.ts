@@ -29,7 +29,7 @@ describe('a mass join', () => {
     return node.sent.length - before;
   };
 
-  it('is left to periodic gossip, and eager push returns afterwards', () => {
+  it('is spread only by periodic gossip, and eager push resumes afterwards', () => {
     const node = settled({ gossipIntervalMs: 200 });
     const pushed = Array.from({ length: 30 }, (_, n) => {
       node.pass(500);

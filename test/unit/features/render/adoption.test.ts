@@ -132,7 +132,7 @@ describe.each<Kind>([
   { program: 'nginx', provides: '', newline: '\n' },
   { program: 'nginx', provides: 'web', newline: '\r\n' },
 ])('%j', (kind) => {
-  test('refuses the drain of a late agent until its line is taken over', async () => {
+  test('refuses to drain a host whose agent started after the adoption, until its line is adopted', async () => {
     const site = await new Site(kind, 'alias:81', ONE).add();
     expect(await site.render(1, 2)).toMatch(/got an agent.*web2.*add again/);
     expect(site.layout).toEqual(['alias:81', BEGIN, ONE, END]);
@@ -142,7 +142,7 @@ describe.each<Kind>([
     expect([await site.render(), site.adoption.refusal(web(2))]).toEqual(['', undefined]);
   });
 
-  test("leaves a member's line outside the markers, and reloads when it is deleted", async () => {
+  test("leaves a member's line outside the markers, and reloads when that line is deleted", async () => {
     const site = new Site(kind, BEGIN, ONE, END, TWO);
     site.members.push(web(2));
     await (await site.add()).add();
@@ -155,7 +155,7 @@ describe.each<Kind>([
     expect([site.adoption.awaitsRender(web(2)), site.layout]).toEqual([false, [BEGIN, ONE, TWO, END]]);
   });
 
-  test('only warns of a backup, unless release 0.5.0 recorded it', async () => {
+  test('allows the drain of a backup server with a warning, unless release 0.5.0 adopted the file', async () => {
     const site = await new Site(kind, ONE, `${TWO} backup`).add();
     expect([await site.render(1, 2), site.layout]).toEqual(['', [BEGIN, ONE, END, TWO]]);
     expect(site.adoption.refusal(web(2))).toBeUndefined();
@@ -205,7 +205,7 @@ describe.each<Kind>([
     [`${ONE} backup`, /reeve maint on.*outside the markers$/],
     [`${ONE} check`, '-set server=check'],
     ['retries 3;', 'outside the markers'],
-  ])('logs %s when it discards it, and warns for an hour', async (line, fix) => {
+  ])('logs the discarded line %s, and warns for an hour', async (line, fix) => {
     const site = await new Site(kind, ONE).add();
     site.write(BEGIN, line, END);
     await site.render();

@@ -57,7 +57,7 @@ describe('saved peers', () => {
 
   it('list a rebooted host as alive, although its leave arrived while they did not know the host', () => {
     const { world, seed: balancer } = cluster(2);
-    // This buffers the intent that a peer may still be gossiping.
+    // The force-leave buffers a leave intent for the unknown host, as late gossip from a peer would.
     balancer.node.run((now, id) => balancer.node.serf.forceLeave(now, id, 'n5', false));
     world.run(20_000);
     boot(world, 5, [peer(1)]);
@@ -75,7 +75,7 @@ describe('saved peers', () => {
     expect(rebooted.alive()).toBe(2);
   });
 
-  it('are still contacted after the first has answered, so that islands merge', () => {
+  it('are still contacted after the first peer has answered, so that separate clusters merge', () => {
     const world = new World(1);
     const first = boot(world, 1, [peer(2), peer(3)]);
     boot(world, 2);
@@ -85,7 +85,7 @@ describe('saved peers', () => {
     expect(first.alive()).toBe(4);
   });
 
-  it('lose a member that leaves permanently or is force-left, but not one that a push/pull lists as left', () => {
+  it('exclude a member that leaves permanently or is force-left, but keep a member that a push/pull lists as left', () => {
     const { world, seed, others } = cluster(5);
     const [gone, stopped, forced] = others;
     gone!.store.willReturn = false;
@@ -100,7 +100,7 @@ describe('saved peers', () => {
     ]);
   });
 
-  it('do not pull in a host that has left, or another name at the same address', () => {
+  it('do not cause a join with a host that has left, or another name at the same address', () => {
     const world = new World(1);
     const left = boot(world, 2, [], true);
     addSerf(world, 'other', 3);

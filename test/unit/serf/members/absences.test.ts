@@ -63,7 +63,7 @@ it.each([
   expect([combine(first, second), combine(second, first)]).toMatchObject([expected, expected]);
 });
 
-it('keeps its own entry if both are confirmed, or if they differ only by network delay', () => {
+it('keeps its own entry if both entries are confirmed, or if they differ only by network delay', () => {
   expect(combine(entry(50_000), entry(0))).toEqual(entry(50_000));
   expect(combine(entry(50_000, 60_000), entry(50_100, 60_100))).toEqual(entry(50_000, 60_000));
 });

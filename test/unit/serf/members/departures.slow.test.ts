@@ -96,7 +96,7 @@ describe('the kind of a leave', () => {
     expect(webOn(lb)).toEqual([status, 'gone']);
   });
 
-  it('expires at the tombstone timeout, also on a node that learned it later', () => {
+  it('expires at the tombstone timeout, even on a node that learned of the leave later', () => {
     const { world, lb, web, add, leave } = cluster({ tombstoneTimeoutMs: 300_000 });
     leave(web, true);
     world.run(200_000);

@@ -17,7 +17,7 @@ describe('a leave intent', () => {
     [REMOVAL, 'gone', false],
     [{ ...STOP, prune: true }, 'gone', false],
     [{}, undefined, false],
-  ])('with %j has the kind %s, also on a peer (will return: %s)', (fields, kind, willReturn) => {
+  ])('with %j has the kind %s on this node and on a peer (will return: %s)', (fields, kind, willReturn) => {
     const [own, peer] = [steppedNode().departures, steppedNode().departures];
     expect(own.record(0, { ...LEAVE, ...fields })).toBe(kind !== undefined);
     peer.merge(0, own.shared(0));

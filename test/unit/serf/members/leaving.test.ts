@@ -139,7 +139,7 @@ describe('a force-leave', () => {
     expect([node.broadcast().node, node.sendUser.mock.calls.length]).toEqual(['web', 1]);
   });
 
-  it('is refused if too many are pending', () => {
+  it('is refused if too many force-leaves are pending', () => {
     const { context, statuses } = setup('reeve');
     statuses.leaveIntent = () => true;
     const leaving = new Leaving(context, statuses, { add() {} });

@@ -8,7 +8,7 @@ import { addSerf, type SerfNode, serfConfig } from '../../../support/machines/se
 const SECOND = 1_000;
 const at = (host: number) => ({ ip: `127.0.0.${host}`, port: 7946 });
 
-/** Adds a node that can be plugged in at another address. Its incarnations start at `lastIncarnation`. */
+/** Adds a node that can move to another address. Its incarnations start at `lastIncarnation`. */
 function addMovable(world: World, name: string, host: number, lastIncarnation: number) {
   let address = at(host);
   let network: NetworkEffects | undefined;

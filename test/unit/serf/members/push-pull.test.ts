@@ -60,7 +60,7 @@ it("advances the clocks to the peer's clocks", () => {
   expect([member.time, event.time, query.time]).toEqual([30, 40, 50]);
 });
 
-it("applies a peer's leave to a failed member, but not to a live member or one that joins later", () => {
+it("applies a peer's leave to a failed member, but not to a live member or a member that joins later", () => {
   const { table, statuses, departures, clock } = merged({
     leftMembers: ['web', 'db', 'late'],
     statusLTimes: new Map(Object.entries({ web: 10, db: 30 })),

@@ -17,7 +17,7 @@ function withFailure() {
     world.run(3_000);
     world.kill(b.address);
   };
-  /** The lines pass through a compaction, which must lose nothing. */
+  /** The snapshot's lines are compacted first, to check that compaction loses no state. */
   const start = (secondsAfterFailure = 5, lines = b.records): SerfNode => {
     const [written, compacted] = [new Snapshot(false), new Snapshot(false)];
     for (const line of lines) written.apply(stamped(line, 0));

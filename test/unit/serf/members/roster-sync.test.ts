@@ -306,7 +306,7 @@ describe('after a key change, the saved roster', () => {
   });
 });
 
-it('limits the entries that it adopts and shares, counts the others, and does not claim to be complete', () => {
+it('limits the entries that it adopts and shares, counts the dropped entries, and does not claim to be complete', () => {
   const node = steppedNode();
   const absent = Array.from({ length: 1_100 }, (_, i) => absence({ node: `n${i}`, unconfirmedMs: 90_000 }));
   node.mergeRoster({ ...COMPLETE, absent });

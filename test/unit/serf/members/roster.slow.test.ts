@@ -110,7 +110,7 @@ describe('the members that are expected back', () => {
   });
 });
 
-describe('the evidence about a member that is absent since the start', () => {
+describe('the evidence about a member that has been absent since the start', () => {
   const evidence = ({ serf }: Node) => serf.roster.evidenceOf('web');
 
   it.each([false, true])('is confirmed by a peer that kept running (has left: %s)', (hasLeft) => {
@@ -228,7 +228,7 @@ describe("a peer's roster", () => {
 });
 
 describe('the saved roster', () => {
-  it('collects tag changes, and has them after a delay or a shutdown', () => {
+  it('collects tag changes, and includes them after a delay or a shutdown', () => {
     const { world, rosters, lb, db, web } = cluster();
     for (let host = 4; host <= 20; host += 1) addSerf(world, `n${host}`, host, {}).join(lb);
     world.run(40_000);

@@ -48,15 +48,18 @@ describe('SWIM notifications', () => {
     ['updated', 'failed', 'failed', ['member-update x']],
     ['updated', 'leaving', 'leaving', ['member-update x']],
   ];
-  it.each(rows)('%s of a member that is %s: now %s, events %j', (notice, before, after, events) => {
-    const { on, statuses } = withMember(before);
-    if (notice === 'gone') statuses.gone(200, 'x');
-    else statuses[notice](200, facts('x'));
-    expect(statusOf(statuses)).toBe(after);
-    expect(on.eventSummaries()).toEqual(events);
-    expect(statuses.members.failed.size).toBe(after === 'failed' ? 1 : 0);
-    expect(statuses.members.left.size).toBe(after === 'left' ? 1 : 0);
-  });
+  it.each(rows)(
+    '%s of a member that is %s results in the status %s and the events %j',
+    (notice, before, after, events) => {
+      const { on, statuses } = withMember(before);
+      if (notice === 'gone') statuses.gone(200, 'x');
+      else statuses[notice](200, facts('x'));
+      expect(statusOf(statuses)).toBe(after);
+      expect(on.eventSummaries()).toEqual(events);
+      expect(statuses.members.failed.size).toBe(after === 'failed' ? 1 : 0);
+      expect(statuses.members.left.size).toBe(after === 'left' ? 1 : 0);
+    },
+  );
 
   it('a new member in a full table evicts the earliest left member first, then the earliest failed member', () => {
     const on = bench({ swim: { membersLimit: 4 } });
@@ -142,7 +145,7 @@ describe('SWIM notifications', () => {
     ]);
   });
 
-  it("Serf's lines are logged word for word", () => {
+  it('each change is logged with the same text as in Serf', () => {
     const { on, statuses } = withMember('unknown');
     statuses.joined(0, facts('x'));
     statuses.updated(0, facts('x'));
@@ -170,7 +173,7 @@ describe('a leave intent', () => {
     ['failed', true, 'unknown', ['member-leave x', 'member-reap x'], true],
   ];
   it.each(rows)(
-    'about a member that is %s, prune %s: now %s, events %j',
+    'about a member that is %s (prune: %s) results in the status %s and the events %j',
     (before, prune, after, events, again) => {
       const { on, statuses } = withMember(before, 10);
       expect(statuses.leaveIntent(300, { ltime: 20, node: 'x', prune })).toBe(again);
@@ -232,7 +235,7 @@ describe('a leave intent', () => {
     expect(statuses.members.get('me')).toMatchObject({ status: 'alive', statusLTime: 9 });
   });
 
-  it('about this node is refuted again later, for peers whose second-hand time equals that of the first refutation', () => {
+  it('about this node is refuted again later, for peers whose second-hand time equals the time of the first refutation', () => {
     const [us, peer] = [bench(), bench({ name: 'peer' })];
     const statuses = statusesOn(us);
     statuses.joined(0, facts('me'));
@@ -339,7 +342,7 @@ describe('pruning a leaving member', () => {
     return bed;
   }
 
-  it('waits as long as a leave takes and then erases it', () => {
+  it('waits as long as a leave takes and then erases the member', () => {
     const { on, statuses } = pruned();
     statuses.gone(1_000, 'x');
     expect(statusOf(statuses)).toBe('left');

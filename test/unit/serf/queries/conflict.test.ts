@@ -64,21 +64,21 @@ function vote(isThere = true) {
 
 describe('the name conflict vote', () => {
   it.each([
-    ['nobody answers', [], '0 / 0', false],
-    ['the only voter is for us', [FOR], '1 / 1', true],
-    ['the only voter is against us', [AGAINST], '0 / 1', false],
-    ['one of two', [FOR, AGAINST], '1 / 2', false],
-    ['two of three', [FOR, AGAINST, FOR], '2 / 3', true],
-    ['two of four', [FOR, AGAINST, FOR, AGAINST], '2 / 4', false],
-    ['a voter that knows nobody counts against us', [FOR, UNKNOWN], '1 / 2', false],
+    ['is lost if no member answers', [], '0 / 0', false],
+    ['is won if the only vote is for this node', [FOR], '1 / 1', true],
+    ['is lost if the only vote is against this node', [AGAINST], '0 / 1', false],
+    ['is lost with one of two votes', [FOR, AGAINST], '1 / 2', false],
+    ['is won with two of three votes', [FOR, AGAINST, FOR], '2 / 3', true],
+    ['is lost with two of four votes', [FOR, AGAINST, FOR, AGAINST], '2 / 4', false],
+    ['counts a voter that does not know the name against this node', [FOR, UNKNOWN], '1 / 2', false],
     [
-      'our address as mapped IPv6 is ours',
+      'counts a vote for the IPv4-mapped address of this node',
       [ballot({ addr: Buffer.from('00000000000000000000ffff0a000064', 'hex') })],
       '1 / 1',
       true,
     ],
     [
-      'answers that are no ballots do not count',
+      'ignores responses that are not valid votes',
       [FOR, Uint8Array.of(8, 0x80), Uint8Array.of(6, 0xc1), new Uint8Array(0)],
       '1 / 1',
       true,
@@ -117,7 +117,7 @@ describe('the name conflict vote', () => {
     expect(evictions).toHaveLength(1);
   });
 
-  it('asks about our name, and only one vote runs at a time', () => {
+  it('queries the name of this node, and only one vote runs at a time', () => {
     const { asked, noticed, answer, end } = vote();
     noticed();
     noticed();
@@ -181,7 +181,7 @@ describe('two lone nodes with one name', () => {
   it.each([
     [0, 1],
     [1, 0],
-  ])('exactly one exits if node %i joins node %i', (joiner, seed) => {
+  ])('exactly one node exits if node %i joins node %i', (joiner, seed) => {
     const { world, nodes } = meet(joiner, seed);
     world.run(10_000);
     expect(nodes.map(({ serf }) => serf.state)).toEqual(['alive', 'shutdown']);
@@ -189,7 +189,7 @@ describe('two lone nodes with one name', () => {
     expect(nodes[0].evictions).toEqual([]);
   });
 
-  it('the loser stays if its rival exits after the vote, as Serf does', () => {
+  it('the losing node keeps running if the other node exits after the vote, as a Serf agent would', () => {
     const { world, nodes } = meet(0, 1);
     const hasVoted = () => nodes[0].texts().join().includes('keeping the name');
     for (let ms = 0; ms < 10_000 && !hasVoted(); ms += 100) world.run(100);

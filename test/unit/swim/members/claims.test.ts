@@ -12,7 +12,7 @@ function bodyOf(node: string, incarnation = 1, port = 7946): Uint8Array {
 }
 
 describe('an alive message', () => {
-  it('that was read before gives the same claim', () => {
+  it('that was read before returns the cached claim', () => {
     expect(readAlive(bodyOf('again'), CONFIG)).toBe(readAlive(bodyOf('again'), CONFIG));
   });
 

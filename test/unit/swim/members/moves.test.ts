@@ -160,7 +160,7 @@ describe('this node', () => {
     expect(hosts()).toEqual([1, 8, 9, 10]);
   });
 
-  it("does not take a peer's record at another address for a move if it has never moved", () => {
+  it("does not treat a peer's record at another address as a move if this node has never moved", () => {
     const { moves, membership } = membershipBench();
     moves.listedAs({ facts: facts('a', 9), incarnation: 1 }, membership.self!);
     expect(moves.ownsName).toBe(false);

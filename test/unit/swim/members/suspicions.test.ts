@@ -103,8 +103,8 @@ describe('a suspicion', () => {
 });
 
 it.each([
-  ['is accepted if the accused member is silent', false, { proof: 'silent', by: 'c' }],
-  ['is dropped if the accused member answers', true, undefined],
+  ['is accepted if the reported member is silent', false, { proof: 'silent', by: 'c' }],
+  ['is dropped if the reported member answers', true, undefined],
 ])('a dead claim from a suspect %s', (_, answers, expected) => {
   const { set, membership, answerPings, death } = setup([]);
   set('c', 'suspect');

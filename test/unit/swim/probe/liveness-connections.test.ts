@@ -86,7 +86,7 @@ describe('outbound liveness connections', () => {
 });
 
 describe('an inbound TCP ping', () => {
-  it('from a reeve agent is held, and its end is reported only if the connection has lasted', () => {
+  it('from a reeve agent is held, and its closure is reported only if the connection has reached its minimum lifetime', () => {
     const { connections, ended } = setup();
     for (const end of [5_010, 9_000]) expect(connections.pinged(5_000, closingAt(end), 'alive0')).toBe(true);
     expect(ended.mock.calls).toEqual([[9_000, 'alive0']]);

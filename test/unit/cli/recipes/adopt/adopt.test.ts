@@ -96,7 +96,7 @@ test.each([
   await expect(plan(`backend app\n${body}\n`)).rejects.toThrow(message);
 });
 
-test('regenerates a section that reeve wrote, but never generates one inside another section', async () => {
+test('regenerates a section that reeve wrote, but never generates a section inside another section', async () => {
   expect(await plan(`${BEGIN}\nbackend app\nserver a web1:80\n${END}\n`)).toBeUndefined();
   await expect(plan(`backend b\n${BEGIN}\nserver a web1:80\n${END}\n`)).rejects.toThrow('-set backend=NAME');
 });
@@ -107,7 +107,7 @@ test('learns the same variables again from its own output', async () => {
   expect((await plan(await rendered(text), { earlier: new Map(Object.entries(vars)) }))?.vars).toEqual(vars);
 });
 
-test('keeps the IDs of the other servers when one leaves a consistent hash', async () => {
+test('keeps the IDs of the other servers when a server leaves a consistent hash', async () => {
   const text = 'defaults\n hash-type consistent\nbackend app\n server a web2:80\n';
   const all = await rendered(text);
   expect(all).toContain('web2 10.0.0.2:80 id 1\n');

@@ -65,7 +65,7 @@ test('warns if -set server replaces a weight', async () => {
   expect(await warnings('backend app|server a web1:80 weight 5', { chosen })).toContain('from 5 to 1');
 });
 
-test('does not refuse lines that are adopted already', async () => {
+test('does not refuse lines that are already adopted', async () => {
   const earlier = new Map(Object.entries({ adopted: 'app', port: '80', server: 'addr 10.1.0.1' }));
   const lines = 'backend app|# BEGIN reeve lb|server web1 10.0.0.1:80 addr 10.1.0.1|# END reeve lb';
   expect(await warnings(lines, { earlier })).toBe('');
@@ -77,7 +77,7 @@ test.each(['backup', 'disabled'])('does not adopt a line that inherits %s from d
   );
 });
 
-/** Repeats an adoption of empty markers, after the host of a static line has got an agent. */
+/** Repeats an adoption of empty markers, after an agent has started on the host of a static line. */
 function takeOver(lines: string, force = false): Promise<string> {
   const earlier = new Map(Object.entries({ adopted: 'app', port: '80', resolved: '' }));
   return warnings(`backend app|# BEGIN reeve lb|# END reeve lb|${lines}`, {
