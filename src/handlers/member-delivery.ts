@@ -120,6 +120,8 @@ export class MemberDelivery {
     // A persistent handler reports only that it has queued the event.
     const isOk = outcome?.ok === true && handler.spec.kind !== 'persistent';
     this.#run((now) => this.#ledger.settle(now, notices, isOk, true));
+    if (cause === 'rerun' && outcome !== undefined)
+      this.#run((now) => this.#ledger.correct(now, this.#keyOf(handler), event));
     return outcome;
   }
 

@@ -81,7 +81,7 @@ export class HandlerOperations {
     const event = this.#eventToRepeat(handler, run);
     this.#note(`Handler '${handler.spec.name}' is being rerun at a client's request`);
     const outcome = await this.#parts.runner.again(handler, event, 'rerun');
-    if (outcome !== undefined) return this.#outcomeRecord(outcome, event);
+    if (outcome !== undefined) return this.#outcomeRecord(outcome);
     const why = handler.status.holds.join('; ');
     throw refused(
       why === ''
@@ -149,8 +149,8 @@ export class HandlerOperations {
     this.#note(`'${name}' was approved to run once`);
   }
 
-  /** A false event causes only a warning, because it is also the way to test a notification script. */
-  #outcomeRecord({ ok, exit, output, errors }: RunOutcome, event: ClusterEvent | undefined): OutcomeRecord {
+  /** A false test event causes only a warning, because it is also the way to test a notification script. */
+  #outcomeRecord({ ok, exit, output, errors }: RunOutcome, event?: ClusterEvent): OutcomeRecord {
     const record = { ok, exit, stdout: textOf(output), stderr: textOf(errors) };
     if (event === undefined || !('members' in event)) return record;
     const live = new Set(

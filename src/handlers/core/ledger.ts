@@ -4,6 +4,7 @@ import type { MemberEvent, MemberEventType, MemberInfo } from '../../events/even
 import { Entries, type Entry, markOf } from './entries.ts';
 import { StartupGrace } from './grace.ts';
 import { MemberOrder } from './order.ts';
+import { HandlerRoles } from './roles.ts';
 import {
   type ClusterView,
   type Delivery,
@@ -37,6 +38,7 @@ export interface LedgerOutput {
 export class MemberLedger {
   readonly #view: ClusterView;
   readonly #subscribers = new Map<string, Subscriber>();
+  readonly #roles = new HandlerRoles(this.#subscribers);
   readonly #order = new MemberOrder(this.#subscribers);
   readonly #grace: StartupGrace;
   readonly #entries: Entries;
@@ -90,7 +92,7 @@ export class MemberLedger {
       if (this.#subscribers.has(notice.key)) this.#order.add(now, notice);
     if (this.unfinished.some(({ key }) => !this.#subscribers.has(key))) {
       const successors = [...this.#subscribers.keys()].filter((other) =>
-        added.some(({ key }) => key === other || this.#isPair(key, other) || this.#isPair(other, key)),
+        added.some(({ key }) => this.#roles.sharesList(key, other)),
       );
       this.#order.retire(now, successors);
     }
@@ -184,7 +186,7 @@ export class MemberLedger {
       else if (isLive) mark.state = 'known';
       // A member that has returned outside the selection gets no removal, so it stays in the pair's list.
       for (const [other, { state }] of entry.marks)
-        if (isLive && isRemoval(type) && state === 'removed' && this.#isPair(other, key))
+        if (isLive && isRemoval(type) && state === 'removed' && this.#roles.isPair(other, key))
           this.#repeat(now, other, entry);
     }
     for (const entry of this.#liveEntries()) this.#present(now, subscriber, entry, { isOutdated: true });
@@ -214,12 +216,27 @@ export class MemberLedger {
       const isMissedJoin = !isOk && isTrue && notice.type === 'member-join' && id > (mark?.joinedId ?? 0);
       if (mark === undefined || (isLate && !isMissedJoin) || (isTracked && !(isOk && isTrue))) continue;
       if (isOk) this.#clearFailures(entry, notice);
+      else this.#recordFailure(now, mark, notice);
       if (isOk && notice.type === 'member-join') mark.joinedId = id;
       if (!isLate && notice.type !== 'member-reap') mark.settledId = id;
-      const reported = mark.failure?.isExpired ? undefined : mark.failure;
-      if (isOk || (reported !== undefined && !supersedes(notice.type, reported.type))) continue;
-      mark.failure = { id, type: notice.type, at: now };
-      this.#expiresAt = Math.min(this.#expiresAt, now + MAX_FAILURE_AGE_MS);
+    }
+  }
+
+  /** After a rerun, sends the handler and its pair the status of each member for which the event is outdated. */
+  correct(now: Millis, key: string, { type, members }: MemberEvent): void {
+    for (const member of members) {
+      const { name } = member;
+      const alive = this.#view.liveMember(name);
+      const entry = this.#entryOf(alive ?? member);
+      if (this.#isStillTrue({ key, type, member }, entry.member)) continue;
+      for (const [other, { selects }] of this.#subscribers) {
+        if (!this.#roles.sharesList(key, other) || !selects(isPresence(type) ? member : entry.member))
+          continue;
+        markOf(entry, other).state = 'known';
+        this.#repeat(now, other, entry);
+      }
+      if (!this.#live.has(name) && !this.#unseen.has(name))
+        this.#catchUp(now, entry, alive === undefined ? this.#missedRemoval(entry) : 'member-failed');
     }
   }
 
@@ -278,7 +295,7 @@ export class MemberLedger {
       return false;
     return ![...entry.marks].some(
       ([other, mark]) =>
-        this.#isPair(key, other) &&
+        this.#roles.isPair(key, other) &&
         (isRemoval(mark.failure?.type ?? '') || this.#order.involves(entry.member.name, other)),
     );
   }
@@ -363,7 +380,7 @@ export class MemberLedger {
     return hasLeft || (member.status === 'left' && !isExpected) ? 'member-leave' : 'member-failed';
   }
 
-  #isStillTrue({ key, type, member }: Notice, current: MemberInfo): boolean {
+  #isStillTrue({ key, type, member }: Pick<Notice, 'key' | 'type' | 'member'>, current: MemberInfo): boolean {
     if (isPresence(type) !== this.#live.has(current.name) || hasMoved(member, current)) return false;
     const selects = this.#subscribers.get(key)?.selects;
     return !isPresence(type) || selects?.(member) === selects?.(current);
@@ -384,6 +401,12 @@ export class MemberLedger {
     }
   }
 
+  #recordFailure(now: Millis, mark: Mark, { id, type }: Notice): void {
+    if (mark.failure !== undefined && !mark.failure.isExpired && !supersedes(type, mark.failure.type)) return;
+    mark.failure = { id, type, at: now };
+    this.#expiresAt = Math.min(this.#expiresAt, now + MAX_FAILURE_AGE_MS);
+  }
+
   /** A success supersedes the handler's own failure. A join or removal also supersedes its opposite in a pair of handlers. */
   #clearFailures(entry: Entry, { id, key, type }: Notice): void {
     for (const [owner, mark] of entry.marks) {
@@ -393,27 +416,14 @@ export class MemberLedger {
       const isSuperseded =
         owner === key
           ? supersedes(type, failure.type)
-          : isOpposite && !this.#takes(owner, type) && !this.#takes(key, failure.type);
+          : isOpposite && !this.#roles.takes(owner, type) && !this.#roles.takes(key, failure.type);
       if (isSuperseded) mark.failure = undefined;
     }
   }
 
   /** True if the handler, or another one that takes no joins, would remove the member at its departure. */
   #keepsList(key: string, { marks }: Entry): boolean {
-    return this.#removes(key) || [...marks.keys()].some((other) => this.#isPair(key, other));
-  }
-
-  #isPair(adding: string, removing: string): boolean {
-    const addsOnly = this.#takes(adding, 'member-join') && !this.#removes(adding);
-    return addsOnly && this.#removes(removing) && !this.#takes(removing, 'member-join');
-  }
-
-  #removes(key: string): boolean {
-    return this.#takes(key, 'member-leave') || this.#takes(key, 'member-failed');
-  }
-
-  #takes(key: string, type: MemberEventType): boolean {
-    return this.#subscribers.get(key)?.types.has(type) === true;
+    return this.#roles.removes(key) || [...marks.keys()].some((other) => this.#roles.isPair(key, other));
   }
 
   #expire(entry: Entry, key: string, mark: Mark): void {

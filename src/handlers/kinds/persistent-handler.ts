@@ -43,7 +43,7 @@ export class PersistentHandler implements QueuedHandler {
   readonly #backlog: BacklogNotice;
   readonly #ended: Promise<void>;
   #process: RunningProgram | undefined;
-  #cancelBackoff: () => void = () => {};
+  #cancelBackoff: (() => void) | undefined;
   #pumping = false;
   #finishing = false;
   #isRestarting = false;
@@ -75,7 +75,7 @@ export class PersistentHandler implements QueuedHandler {
     const { queued, inFlight, counts } = this.#feed;
     const { delivered, dropped, givenUp } = counts;
     return {
-      state: this.#process === undefined ? 'retrying' : 'running',
+      state: this.#process !== undefined ? 'running' : this.#cancelBackoff ? 'retrying' : 'waiting',
       queued,
       running: this.#process === undefined ? 0 : 1,
       runs: this.#starts,
@@ -104,7 +104,7 @@ export class PersistentHandler implements QueuedHandler {
   reconfigure(spec: SupervisedSpec): void {
     this.#spec = spec;
     this.#isOutdated = true;
-    this.#cancelBackoff();
+    this.#cancelBackoff?.();
     this.#retireProcess();
   }
 
@@ -165,7 +165,7 @@ export class PersistentHandler implements QueuedHandler {
   }
 
   #stopProcess(graceMs: number): void {
-    this.#cancelBackoff();
+    this.#cancelBackoff?.();
     this.#process?.input?.end();
     this.#process?.stop(graceMs);
   }
@@ -221,7 +221,7 @@ export class PersistentHandler implements QueuedHandler {
     const pausing = new AbortController();
     this.#cancelBackoff = () => pausing.abort();
     await sleep(this.#parts.context.clock, ms, pausing.signal);
-    this.#cancelBackoff = () => {};
+    this.#cancelBackoff = undefined;
   }
 
   #runOnce(): ProgramRun {
@@ -270,7 +270,7 @@ export class PersistentHandler implements QueuedHandler {
   #pump(): void {
     const process = this.#process;
     if (process === undefined) {
-      if (this.#finishing && this.#feed.queued === 0) this.#cancelBackoff();
+      if (this.#finishing && this.#feed.queued === 0) this.#cancelBackoff?.();
       return;
     }
     let more = true;

@@ -69,6 +69,7 @@ it.each(['persistent', 'state'] as const)(
     await until(() => file('out') !== '');
     runner.replace([], [expand(supervised('h', { kind, run: 'echo new >> DIR/out; cat' }))]);
     await until(() => runner.history.of('h').length === 2);
+    if (kind === 'persistent') expect(runner.handlers[0].status.state).toBe('waiting');
     writeFileSync(join(folder, 'go'), '');
     await expect.poll(() => file('out')).toBe('\nold\nnew\n');
   },
@@ -93,4 +94,14 @@ it('stops tracking the unacknowledged events of a removed persistent handler', a
   await until(() => file('out') !== '');
   runner.replace([]);
   await expect.poll(() => runner.members.handOver().ledger.notices).toEqual([]);
+});
+
+it.each([
+  ['rerun', 'member-join\nmember-failed\n'],
+  ['test', 'member-join\n'],
+] as const)('corrects the join of an absent member only after a rerun (%s)', async (cause, expected) => {
+  const { runner, file } = realRunner(['echo $SERF_EVENT >> DIR/out']);
+  await runner.again(runner.handlers[0], { type: 'member-join', members: [member('web1')] }, cause);
+  await runner.stop();
+  expect(file('out')).toBe(expected);
 });
