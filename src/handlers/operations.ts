@@ -81,7 +81,7 @@ export class HandlerOperations {
     const event = this.#eventToRepeat(handler, run);
     this.#note(`Handler '${handler.spec.name}' is being rerun at a client's request`);
     const outcome = await this.#parts.runner.again(handler, event, 'rerun');
-    if (outcome !== undefined) return this.#outcomeRecord(outcome);
+    if (outcome !== undefined) return this.#outcomeRecord(outcome, event, 'rerun');
     const why = handler.status.holds.join('; ');
     throw refused(
       why === ''
@@ -128,7 +128,7 @@ export class HandlerOperations {
           ? selectEvent(handler.spec.filters, handler.spec.members, event, nodeName)
           : event;
       const outcome = await runner.again(handler, selected, 'test');
-      executed = outcome === undefined ? null : this.#outcomeRecord(outcome, selected);
+      executed = outcome === undefined ? null : this.#outcomeRecord(outcome, selected, 'test');
     }
     return {
       handler: handler.spec.name,
@@ -149,8 +149,12 @@ export class HandlerOperations {
     this.#note(`'${name}' was approved to run once`);
   }
 
-  /** A false test event causes only a warning, because it is also the way to test a notification script. */
-  #outcomeRecord({ ok, exit, output, errors }: RunOutcome, event?: ClusterEvent): OutcomeRecord {
+  /** A false event causes only a warning, because it is also the way to test a notification script. */
+  #outcomeRecord(
+    { ok, exit, output, errors }: RunOutcome,
+    event: ClusterEvent | undefined,
+    cause: 'rerun' | 'test',
+  ): OutcomeRecord {
     const record = { ok, exit, stdout: textOf(output), stderr: textOf(errors) };
     if (event === undefined || !('members' in event)) return record;
     const live = new Set(
@@ -166,7 +170,11 @@ export class HandlerOperations {
     const [kind, fix] = isPresence(event.type)
       ? ['departed or unknown', 'remove them by hand']
       : ['live', "add them again with 'reeve handlers sync NAME'"];
-    const warning = `this ${event.type} names ${kind} members (${listed(names)}). If the script maintains a list, it may now be wrong; ${fix}`;
+    const consequence =
+      cause === 'rerun'
+        ? "Their current status follows as a catch-up event, also for separate join and removal handlers. If the script's list stays wrong,"
+        : 'If the script maintains a list, it may now be wrong;';
+    const warning = `this ${event.type} names ${kind} members (${listed(names)}). ${consequence} ${fix}`;
     return { ...record, warning };
   }
 

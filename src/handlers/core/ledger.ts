@@ -230,7 +230,7 @@ export class MemberLedger {
       const entry = this.#entryOf(alive ?? member);
       if (this.#isStillTrue({ key, type, member }, entry.member)) continue;
       for (const [other, { selects }] of this.#subscribers) {
-        if (!this.#roles.sharesList(key, other) || !selects(isPresence(type) ? member : entry.member))
+        if (!this.#roles.canUndo(other, key, type) || !selects(isPresence(type) ? member : entry.member))
           continue;
         markOf(entry, other).state = 'known';
         this.#repeat(now, other, entry);
@@ -238,6 +238,7 @@ export class MemberLedger {
       if (!this.#live.has(name) && !this.#unseen.has(name))
         this.#catchUp(now, entry, alive === undefined ? this.#missedRemoval(entry) : 'member-failed');
     }
+    this.review(now);
   }
 
   /** True if the member is from before the start, and the handler gets its removal unless the member has returned. */

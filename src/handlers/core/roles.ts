@@ -22,6 +22,12 @@ export class HandlerRoles {
     return addsOnly && this.removes(removing) && !this.takes(removing, 'member-join');
   }
 
+  /** True if `other` may have to undo a run of `key`. A separate update script may add a member, as a join script does. */
+  canUndo(other: string, key: string, type: MemberEventType): boolean {
+    const updatesOnly = type === 'member-update' && !this.removes(key) && !this.takes(other, type);
+    return this.sharesList(key, other) || (updatesOnly && this.removes(other));
+  }
+
   sharesList(key: string, other: string): boolean {
     return key === other || this.isPair(key, other) || this.isPair(other, key);
   }

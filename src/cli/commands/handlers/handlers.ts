@@ -99,6 +99,7 @@ const ACTIONS: Readonly<Record<string, (work: Work) => Promise<number>>> = {
       ];
       return [`${head}: ${outcome.exit}`, ...lines].join('\n');
     });
+    warn(context, outcome.warning);
     return outcome.ok ? EXIT.ok : EXIT.error;
   },
   sync: async ({ client, context, format, name }) => {
@@ -111,7 +112,7 @@ const ACTIONS: Readonly<Record<string, (work: Work) => Promise<number>>> = {
     const request = { name, execute: flags.run, ...written };
     const result = await explained('Error testing the handler', client.call('handler-test', request));
     show(context, format, result, ({ paint }) => testText(result, paint));
-    if (result.executed?.warning) context.out.error(printable(`Warning: ${result.executed.warning}`));
+    warn(context, result.executed?.warning);
     return result.executed?.ok === false ? EXIT.error : EXIT.ok;
   },
   wait: async ({ client, context, format }) => {
@@ -231,4 +232,8 @@ export function writtenEvent(text: string): WrittenEvent {
   throw usageError(
     `'${text}' is not a valid event: use user:NAME=PAYLOAD, query:NAME=PAYLOAD, member-join=NODE, run:ID, or JSON`,
   );
+}
+
+function warn({ out }: CommandContext, warning: string | undefined): void {
+  if (warning !== undefined) out.error(printable(`Warning: ${warning}`));
 }

@@ -4,7 +4,7 @@ import { member } from '../../events/samples.ts';
 import { DB, handler, LIST, ONLY_WEB, PAIR, type Scene, settled, WEB } from './scene.ts';
 
 /** Returns the runs that follow a rerun of an event about the web server `a`. */
-function rerun(scene: Scene, key: string, type: 'join' | 'leave'): string[] {
+function rerun(scene: Scene, key: string, type: 'join' | 'leave' | 'update'): string[] {
   scene.drain();
   const event = { type: `member-${type}`, members: [member('a', WEB)] } as const;
   return scene.input(() => scene.ledger.correct(scene.now, key, event)).drain();
@@ -46,4 +46,15 @@ it('sends no leave for a member whose return is still damped', () => {
 it('keeps the grace period of a member from before the start', () => {
   const scene = settled(LIST).crash();
   expect([rerun(scene, 'list', 'join'), scene.pass(GRACE_MS).drain()]).toEqual([[], ['list failed* a,b']]);
+});
+
+it('removes a member from before the start again once the grace period has ended', () => {
+  expect(rerun(settled(LIST).crash().pass(GRACE_MS), 'list', 'join')).toEqual(['list failed* a']);
+});
+
+it('removes a departed member after a rerun of a separate update script', () => {
+  const others = [handler('all', 'join update failed'), handler('update', 'update')];
+  const scene = settled(...PAIR, ...others).event('failed', 'a');
+  expect(rerun(scene, 'update', 'update')).toEqual(['remove failed* a']);
+  expect(rerun(scene, 'all', 'update')).toEqual(['all failed* a']);
 });
