@@ -31,7 +31,7 @@ async function report(what: string, trial: (n: number) => Promise<number>): Prom
 }
 
 /** The agent's private memory plus its share of the pages that it has in common with the other agents. */
-function proportionalMiB({ pid }: Agent): number {
+export function proportionalMiB({ pid }: Agent): number {
   return Number(/^Pss: +(\d+)/m.exec(readFileSync(`/proc/${pid}/smaps_rollup`, 'utf8'))?.[1]) / 1_024;
 }
 

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { removeFolder } from '../support/remove-folder.ts';
 import { type Agent, median, sleep, startAgent, stopAll, usage } from './fleet.ts';
-import { measureOperations } from './fleet-operations.ts';
+import { measureOperations, proportionalMiB } from './fleet-operations.ts';
 import { installed, print } from './isolated.ts';
 
 /**
@@ -89,7 +89,7 @@ async function measure(kind: Agent['kind']): Promise<Result> {
   const memory = median(agents.map(({ pid }) => usage(pid).residentMiB)).toFixed(0);
   print(
     `${kind}: ${SIZE} agents ${state}; ${failures} false failures, ${suspicions} failed probes, ` +
-      `${cpuSeconds.toFixed(0)} s of CPU time, ${memory} MiB per agent`,
+      `${cpuSeconds.toFixed(0)} s of CPU time, ${memory} MiB per agent (PSS: ${median(agents.map(proportionalMiB)).toFixed(0)} MiB)`,
   );
   const result = { cpuSeconds, failures };
   if (kind === 'reeve' && values.services && !isOver()) await measureOperations(agents);
