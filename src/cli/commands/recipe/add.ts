@@ -55,7 +55,7 @@ const FLAGS = {
   reset: {
     type: 'boolean',
     describe:
-      'Drop the -set, -tag and -target options of the earlier installation. By default, they are kept. Adopted servers keep their port and options until -set changes them.',
+      'Drop the -set, -tag and -target options of the earlier installation. By default, they are kept. Adopted servers return to the port and options of their first adoption.',
   },
   name: {
     type: 'string',

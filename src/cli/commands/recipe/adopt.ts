@@ -71,7 +71,7 @@ export async function fitToTarget(
     text,
     section: isEveryService ? '*' : section,
     chosen: choice.values,
-    defaultOptions: values.get('server'),
+    defaultOptions: optionValues(recipe, { values: new Map(), tags: undefined }).get('server'),
     earlier: earlier && upgraded(earlier, request),
     force,
     candidates: () => candidatesOf(spec.policy.filter, directory, context),

@@ -133,19 +133,27 @@ function learn(
   const { text, chosen, force = false, defaultOptions = '' } = request;
   const program = PROGRAMS[request.program];
   const models = taken.length > 0 ? taken : moved.filter(({ line }) => !line.isReserve).slice(0, 1);
-  const port = learnPort(models, chosen.get('port') ?? known?.get('port')) ?? '80';
+  const original = (option: string): string | undefined =>
+    known?.get(`original_${option}`) ?? known?.get(option);
+  const port = learnPort(models, chosen.get('port') ?? original('port')) ?? '80';
   const takeover = { text, section, taken, models, known, chosen, force, port };
   const server =
-    chosen.get('server') ?? (known ? known.get('server') : learnOptions(models, program.weightPrefix));
+    chosen.get('server') ?? (known ? original('server') : learnOptions(models, program.weightPrefix));
   const { vars: learned, notes } = program.findings({ ...takeover, server: server ?? defaultOptions });
   if ('ids' in learned) refuseShift(moved, section);
-  const vars = {
+  const vars: Record<string, string> = {
     ...Object.fromEntries(known ?? []),
     ...learned,
     ...(server !== undefined && { server }),
     port,
   };
-  return { port, vars, notes };
+  const changed = ['port', 'server'].filter((option) => known && vars[option] !== known.get(option));
+  // The adopted lines are gone, so -reset needs a record of the values that a later -set replaced.
+  for (const option of changed) vars[`original_${option}`] = original(option) ?? defaultOptions;
+  const restored = changed
+    .filter((option) => !chosen.has(option))
+    .map((option) => `The option '${option}' returns to its adopted value '${vars[option]}'.`);
+  return { port, vars, notes: [...restored, ...notes] };
 }
 
 function lineNotes(

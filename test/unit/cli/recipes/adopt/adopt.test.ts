@@ -107,6 +107,30 @@ test('learns the same variables again from its own output', async () => {
   expect((await plan(await rendered(text), { earlier: new Map(Object.entries(vars)) }))?.vars).toEqual(vars);
 });
 
+test.each([
+  ['adopted lines', ' server a web1:81 maxconn 5', { port: '81', server: 'maxconn 5' }],
+  ['empty markers', `${BEGIN}\n${END}`, { port: '80', server: 'check' }],
+])('restores the port and options of %s when later overrides are dropped', async (_, body, expected) => {
+  let last = (await plan(`backend app\n${body}\n`))!;
+  const again = async (chosen = {}) => {
+    const earlier = new Map(Object.entries(last.vars));
+    last = (await plan(last.text, {
+      earlier,
+      chosen: new Map(Object.entries(chosen)),
+      defaultOptions: 'check',
+    }))!;
+    return last.vars;
+  };
+  for (const port of ['90', '91']) {
+    const chosen = { port, server: `maxconn ${port}` };
+    expect(await again(chosen)).toMatchObject(chosen);
+  }
+  const restored = await again();
+  expect(restored).toMatchObject(expected);
+  expect(last.notes.join()).toContain(`adopted value '${expected.port}'`);
+  expect(await again()).toEqual(restored);
+});
+
 test('keeps the IDs of the other servers when a server leaves a consistent hash', async () => {
   const text = 'defaults\n hash-type consistent\nbackend app\n server a web2:80\n';
   const all = await rendered(text);
