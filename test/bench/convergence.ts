@@ -5,12 +5,12 @@ import { type Agent, connect, sleep, startAgent, statuses, stopAll, timeUntil } 
 import { cleanUp, failures, line, path, verify } from './handlers-tools.ts';
 
 /**
- * Do scripts that add on join and remove on leave and failure end up with the live members? Each scenario gets five new
- * agents with the default profile, and the scripts run on the first. Run: npm run bench -- convergence
+ * Checks whether scripts that add members on join and remove them on leave or failure converge. Each scenario gets five new
+ * agents with the default profile, and the scripts run on the first agent. Run: npm run bench -- convergence
  */
 
 const HOSTS = [1, 2, 3, 4, 5];
-/** Longer than the minute for which reeve waits after a blackout. */
+/** This limit exceeds the minute for which reeve waits after a blackout. */
 const MAX_WAIT_MS = 90_000;
 
 class Site {
@@ -27,7 +27,7 @@ class Site {
     mkdirSync(this.#list);
   }
 
-  /** Configures a join script and a removal script. Without the removal's pause, configures no scripts. */
+  /** Configures a join script and a removal script that sleeps first. Configures no scripts if `pauseSeconds` is undefined. */
   configure(pauseSeconds: number | undefined): void {
     const each = (command: string): string => `cd ${this.#list} && cut -f1 | xargs ${command}`;
     const scripts = [

@@ -5,9 +5,9 @@ import { RpcClient } from '../../src/servers/rpc/client/client.ts';
 import { AGENT, kill, launch } from '../support/agents.ts';
 import { type Probe, until } from '../support/until.ts';
 
-/** Agents as processes, for benchmarks: ours and real Serf's, each on its own loopback address and default ports. */
+/** Runs reeve and Serf agents as processes for benchmarks. Each agent has its own loopback address and the default ports. */
 
-/** Certificates that it names are read by every start of Node.js, which would add 2 MiB and hide differences of time. */
+/** Node.js reads the extra CA certificates at every start, which would add 2 MiB and mask timing differences. */
 const ENV = { ...process.env, NODE_EXTRA_CA_CERTS: undefined };
 
 /** A packaged executable to measure in place of dist/. */
@@ -25,11 +25,11 @@ export interface Agent {
 const started: Agent[] = [];
 
 /**
- * Starts an agent; its output is kept to the last 64 KiB.
+ * Starts an agent, and keeps the last 64 KiB of its output.
  *
- * @param more `serf` is the program of a real agent. With `ownSession` the agent gets a processor like the only one of a host,
- *   also from Linux kernels that give each session the same share; a signal from the keyboard does not reach it then.
- *   `enter` are the words that start a program in a namespace
+ * @param more `serf` is the path of the Serf executable. `ownSession` starts the agent in its own session, so that it gets
+ *   a full CPU share on Linux kernels that schedule by session. The agent then receives no signals from the terminal.
+ *   `enter` is the command prefix that runs a program in a namespace.
  */
 export function startAgent(
   kind: Agent['kind'],
@@ -61,7 +61,7 @@ export function startAgent(
   return agent;
 }
 
-/** Starts agents `KIND-N` at `BLOCK.N`, one after the other, and waits until all see all. */
+/** Starts agents `KIND-N` at `BLOCK.N` in sequence, and waits until every agent lists all members as alive. */
 export async function formCluster(
   block: string,
   size: number,
@@ -84,7 +84,7 @@ export async function formCluster(
   return agents;
 }
 
-/** Ends every process started here, and nothing else. */
+/** Stops only the processes that this fleet started. */
 export async function stopAll(): Promise<void> {
   await Promise.all(started.map((agent) => kill(agent.process)));
 }
@@ -93,13 +93,13 @@ export function connect(agent: Agent): Promise<RpcClient> {
   return RpcClient.connect({ address: { host: agent.ip, port: 7373 } });
 }
 
-/** Names by status, as one agent sees them. */
+/** Returns the status that the agent reports for each member, by member name. */
 export async function statuses(agent: Agent): Promise<Map<string, string>> {
   await using client = await connect(agent);
   return new Map((await client.members()).map((member) => [member.name, member.status]));
 }
 
-/** Returns the milliseconds until `probe` holds. The fixed interval gives every measurement the same resolution and load. */
+/** Returns the milliseconds until `probe` succeeds. The fixed interval gives every measurement the same resolution and load. */
 export async function timeUntil(
   what: string,
   probe: Probe<true>,
@@ -111,7 +111,7 @@ export async function timeUntil(
   return performance.now() - from;
 }
 
-/** CPU seconds a process has used, and its resident MiB (proc(5)). */
+/** Returns the CPU time of a process in seconds, and its resident memory in MiB. See proc(5). */
 export function usage(pid: number): { readonly cpuSeconds: number; readonly residentMiB: number } {
   const stat = readFileSync(`/proc/${pid}/stat`, 'utf8');
   const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
@@ -127,7 +127,7 @@ export function median(values: readonly number[]): number {
 
 export { ENV, sleep };
 
-/** CPU seconds of a process, its living descendants, and all the children that any of them has waited for. */
+/** Returns the total CPU seconds of a process, its running descendants, and all the children that they have reaped. */
 export function treeCpuSeconds(pid: number): number {
   const ticks = new Map<number, { readonly parent: number; readonly ticks: number }>();
   for (const entry of readdirSync('/proc')) {
@@ -141,7 +141,7 @@ export function treeCpuSeconds(pid: number): number {
       const used = fields.slice(11, 15).reduce((sum, field) => sum + field, 0);
       ticks.set(Number(entry), { parent: fields[1] ?? 0, ticks: used });
     } catch {
-      // It has just ended.
+      // The process has exited since /proc was listed.
     }
   }
   const isBelow = (id: number): boolean => id === pid || (id > 1 && isBelow(ticks.get(id)?.parent ?? 0));

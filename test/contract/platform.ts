@@ -9,7 +9,7 @@ import { Stores } from '../../src/system/platform/stores.ts';
 import { TEXT, Topics } from '../../src/system/platform/topics.ts';
 import { needs } from '../support/machine.ts';
 
-/** Provides hosts of one kind, and lets their time pass. */
+/** Provides real or simulated hosts, and advances their time. */
 export interface PlatformLab {
   /** Creates a process on a new host. */
   create(): {
@@ -18,16 +18,16 @@ export interface PlatformLab {
     readonly port: number;
     readonly stateDir: string;
   };
-  /** Lets time pass until `work` has settled. */
+  /** Advances time until `work` has settled. */
   finish<T>(work: Promise<T>): Promise<T>;
-  /** Keeps the process from running for `ms`. An input becomes ready for it in the meantime, and `onInput` receives it. */
+  /** Stalls the process for `ms`. An input arrives during the stall, and is delivered to `onInput`. */
   stall(platform: Platform, ms: number, onInput: () => void): Promise<void>;
 }
 
 const LIVE = new AbortController().signal;
 const ECHO = { echo: { request: s.object({ n: s.count }), reply: s.object({ n: s.count }) } };
 
-/** The behavior on which features rely. Both the real and the simulated platform must pass. */
+/** Tests the behavior on which features rely. Both the real and the simulated platform must pass. */
 export function platformContract(name: string, createLab: () => PlatformLab): void {
   describe(`the ${name} platform`, () => {
     describe('clock', () => clockContract(createLab));
@@ -104,7 +104,7 @@ function diskContract(createLab: () => PlatformLab): void {
     return { lab, clock: platform.clock, disk, read };
   }
 
-  it('writes, lists, moves and removes files, and never during the call', async () => {
+  it('writes, lists, moves and removes files asynchronously', async () => {
     const { lab, disk, read } = open();
     expect(disk.list('runs')).toEqual([]);
     const written = disk.write('runs/a', bytesOfText('one'), LIVE);
@@ -198,7 +198,7 @@ function topicsContract(createLab: () => PlatformLab): void {
     expect([...b.topics.counters.values]).toEqual([['drop:direct-message', 1]]);
   });
 
-  it.each(['a', 'b'] as const)('answers a request from a to %s, but not during the call', async (member) => {
+  it.each(['a', 'b'] as const)('answers a request from a to %s asynchronously', async (member) => {
     const members = await pair();
     let isServed = false;
     members[member].topics.requests(ECHO).serve('echo', (_from, { n }) => {

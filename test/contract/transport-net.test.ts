@@ -4,7 +4,7 @@ import { needs } from '../support/machine.ts';
 import { until } from '../support/until.ts';
 import { type TransportLab, transportContract } from './transport.ts';
 
-/** Loopback sockets; each transport of a test has its own address, as two hosts would. */
+/** Creates transports on loopback sockets. The transports take the addresses in turn, to model separate hosts. */
 function loopbackLab(addresses: readonly string[]): () => TransportLab {
   return () => {
     let next = 0;
@@ -15,7 +15,7 @@ function loopbackLab(addresses: readonly string[]): () => TransportLab {
         return { ip, transport: new NetTransport({ ip, port: 0 }) };
       },
       runUntil: (done) => until(done),
-      // Precedes only assertions that nothing more happened, so a busy machine cannot fail them.
+      // This delay precedes only assertions that nothing more happened, so a busy machine cannot make them fail.
       settle: () => sleep(30),
     };
   };

@@ -2,16 +2,16 @@ import { afterEach, describe, expect, it, type TestOptions } from 'vitest';
 import type { Address, DatagramFailure, StreamId, StreamInput } from '../../src/base/machine.ts';
 import type { Ingress, Transport } from '../../src/runtime/network/transport.ts';
 
-/** A network under test: makes unstarted transports, each with an address of its own, and lets time pass. */
+/** A network under test. It creates unstarted transports, each with its own address, and advances time. */
 export interface TransportLab {
   create(): { readonly transport: Transport; readonly ip: string };
-  /** Lets the network work until `done` holds; throws after a bounded time. */
+  /** Runs the network until `done` returns true. Throws after a timeout. */
   runUntil(done: () => boolean): Promise<unknown>;
-  /** Lets the network work long enough for anything under way to arrive. */
+  /** Runs the network long enough for all data in flight to arrive. */
   settle(): Promise<void>;
 }
 
-/** Everything one ingress was told, streams by number. Bytes are copied because they are borrowed. */
+/** Records everything that an ingress receives, with streams keyed by ID. Bytes are copied because they are borrowed. */
 class Recorder implements Ingress {
   readonly datagrams: { from: Address; text: string }[] = [];
   readonly undelivered: { to: Address; why: DatagramFailure }[] = [];
@@ -33,7 +33,7 @@ class Recorder implements Ingress {
     this.streams.set(id, log);
     if (input.type === 'accepted') this.accepted.push(id);
     if (input.type === 'data') this.received += Buffer.from(input.bytes).toString('latin1');
-    // Data may arrive in any chunking: consecutive pieces count as one.
+    // Data may arrive in chunks of any size, so consecutive chunks are logged as one entry.
     const word = input.type === 'failed' ? `failed:${input.why}` : input.type;
     if (word !== 'data' || log.at(-1) !== 'data') log.push(word);
     this.onStream(id, input);
@@ -53,7 +53,7 @@ interface Node {
 
 const text = (value: string): Uint8Array => Buffer.from(value);
 
-/** What a machine may rely on, whatever network it lives on. */
+/** Tests the behavior that the protocol state machine requires of every transport. */
 export function transportContract(
   name: string,
   makeLab: () => TransportLab,
@@ -83,13 +83,13 @@ export function transportContract(
       lab = makeLab();
     });
 
-    it('says its port once it has started', async () => {
+    it('reports its port once it has started', async () => {
       const { transport } = lab.create();
       expect(transport.localPort).toBe(0);
       expect((await start()).transport.localPort).toBeGreaterThan(0);
     });
 
-    it('carries a datagram whole, and its source is where answers go', async () => {
+    it('delivers a datagram intact, with a source address that accepts replies', async () => {
       const [a, b] = [await start(), await start()];
       a.transport.sendDatagram(b.address, text('ping'));
       await lab.runUntil(() => b.seen.datagrams.length === 1);
@@ -99,7 +99,7 @@ export function transportContract(
       expect(a.seen.datagrams).toEqual([{ from: b.address, text: 'ack' }]);
     });
 
-    it('carries an empty datagram and one of 60,000 bytes', async () => {
+    it('delivers an empty datagram and a datagram of 60,000 bytes', async () => {
       const [a, b] = [await start(), await start()];
       a.transport.sendDatagram(b.address, text(''));
       a.transport.sendDatagram(b.address, new Uint8Array(60_000).fill(65));
@@ -109,14 +109,14 @@ export function transportContract(
       ]);
     });
 
-    it('sends to itself', async () => {
+    it('delivers a datagram that it sends to its own address', async () => {
       const a = await start();
       a.transport.sendDatagram(a.address, text('self'));
       await lab.runUntil(() => a.seen.datagrams.length === 1);
       expect(a.seen.datagrams[0]).toEqual({ from: a.address, text: 'self' });
     });
 
-    it('opens a stream: opened on one side, accepted on the other, and never during the call', async () => {
+    it('reports a new stream asynchronously, as opened to the client and as accepted to the server', async () => {
       const [a, b] = [await start(), await start()];
       const id = a.transport.openStream(b.address);
       expect(a.seen.log(id)).toEqual([]);
@@ -125,7 +125,7 @@ export function transportContract(
       expect(b.seen.log(b.seen.accepted[0] as StreamId)).toEqual(['accepted']);
     });
 
-    it('keeps the order of bytes both ways, in any chunking', async () => {
+    it('delivers bytes in order in both directions, regardless of chunking', async () => {
       const [a, b] = [await start(), await start()];
       const id = a.transport.openStream(b.address);
       await lab.runUntil(() => b.seen.accepted.length === 1 && a.seen.log(id).includes('opened'));
@@ -139,7 +139,7 @@ export function transportContract(
       expect(b.seen.received).toBe(long);
     });
 
-    it('delivers what was written before a close, then says ended, and nothing to the side that closed', async () => {
+    it('delivers pending data and then "ended" after a close, and does not notify the closing side', async () => {
       const [a, b] = [await start(), await start()];
       const id = a.transport.openStream(b.address);
       await lab.runUntil(() => a.seen.log(id).includes('opened'));
@@ -157,7 +157,7 @@ export function transportContract(
       expect(b.seen.log(inbound)).toEqual(['accepted', 'data', 'ended']);
     });
 
-    it('lets an acceptor answer and close although the dialler never ends its half', async () => {
+    it('lets the server reply and close while the client keeps its side open', async () => {
       const [a, b] = [await start(), await start()];
       b.seen.onStream = (inbound, input) => {
         if (input.type !== 'data') return;
@@ -172,7 +172,7 @@ export function transportContract(
       expect(a.seen.log(id)).toEqual(['opened', 'data', 'ended']);
     });
 
-    it('still carries an answer after the other side ended its half', async () => {
+    it('discards a reply without throwing after the peer has closed the stream', async () => {
       const [a, b] = [await start(), await start()];
       const late: StreamId[] = [];
       b.seen.onStream = (inbound, input) => {
@@ -187,7 +187,7 @@ export function transportContract(
       expect(a.seen.received).toBe('');
     });
 
-    it('says failed once, and only that, for a stream nobody accepts', async () => {
+    it('reports exactly one failure and no other event if the connection is refused', async () => {
       const [a, b] = [await start(), await start()];
       await stop(b);
       const id = a.transport.openStream(b.address);
@@ -196,7 +196,7 @@ export function transportContract(
       expect(a.seen.log(id)).toEqual(['failed:refused']);
     });
 
-    it('says nothing of a stream closed before it was open', async () => {
+    it('reports no events for a stream that is closed before it opens', async () => {
       const [a, b] = [await start(), await start()];
       const id = a.transport.openStream(b.address);
       a.transport.closeStream(id);
@@ -204,7 +204,7 @@ export function transportContract(
       expect(a.seen.log(id)).toEqual([]);
     });
 
-    it('ignores writes and closes of streams that are gone or never were', async () => {
+    it('ignores writes and closes for closed or unknown streams', async () => {
       const [a, b] = [await start(), await start()];
       const id = a.transport.openStream(b.address);
       await lab.runUntil(() => a.seen.log(id).includes('opened'));
@@ -217,7 +217,7 @@ export function transportContract(
       expect(b.seen.received).toBe('');
     });
 
-    it('never gives two streams one number', async () => {
+    it('assigns a unique ID to each stream', async () => {
       const [a, b] = [await start(), await start()];
       const dialled = [1, 2, 3].map(() => a.transport.openStream(b.address));
       const back = b.transport.openStream(a.address);
@@ -228,7 +228,7 @@ export function transportContract(
       expect(new Set(ofB).size).toBe(4);
     });
 
-    it('delivers nothing and does nothing after an abort, and the peer sees its streams end', async () => {
+    it('neither sends nor receives after an abort, and closes its streams to the peer', async () => {
       const [a, b] = [await start(), await start()];
       const id = a.transport.openStream(b.address);
       await lab.runUntil(() => b.seen.accepted.length === 1 && a.seen.log(id).includes('opened'));

@@ -5,7 +5,7 @@ import { installBuild } from '../support/lab/install.ts';
 import { canRunLab, MAX_LAB_START_MS, startLab } from '../support/lab/lab.ts';
 import { Load } from '../support/lab/load.ts';
 
-/** HAProxy neither checks nor retries, so a deployment on a host that still gets requests loses some. */
+/** HAProxy has no health checks or retries here, so a deployment on an undrained host loses requests. */
 
 const JOB = { run: 'touch /srv/down /srv/deployed; sleep 0.5; rm /srv/down', drain: true, drain_wait: '1s' };
 const WEB_SERVER = `
@@ -15,7 +15,7 @@ timeout 60 sh -c 'until curl -sf localhost; do sleep 0.1; done'`;
 const ADOPT = 'reeve recipe add haproxy -set backend=app -now';
 
 it.runIf(canRunLab('the rollout of agents'))(
-  'agents that arrive one at a time behind a serving HAProxy cost no request and no server its share',
+  'installing agents one at a time behind a live HAProxy loses no request and keeps every server in rotation',
   { timeout: MAX_LAB_START_MS + 180_000 },
   async () => {
     const names = ['web1', 'web2', 'web3'] as const;

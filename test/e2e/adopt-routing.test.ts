@@ -110,7 +110,7 @@ async function adopt(program: Program, text: string, { name = 'web1', weight }: 
   };
 }
 
-/** Returns the address and the headers that each request arrived with. Their order matters only for a hash. */
+/** Returns the server address and the headers of each request. Request order matters only for hash-based balancing. */
 async function routesOf(program: Program, text: string): Promise<readonly string[]> {
   const folder = folderOfTest();
   const [path, socketPath] = [`${folder}/conf`, `${folder}/socket`];

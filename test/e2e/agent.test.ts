@@ -57,13 +57,13 @@ const streaming = (agent: { readonly lines: readonly string[] }) => () =>
 const LOG = '    2026/11/20 20:17:46';
 
 describe('an agent', () => {
-  it('prints what Serf prints, from its start to a graceful leave', async () => {
+  it('prints the same output as Serf, from startup to a graceful leave', async () => {
     const agent = run(A, '-tag=role=web');
     await until(() => agent.lines.at(-1) === `${LOG} [INFO] agent: Received event: member-join`);
     agent.signals.push('SIGINT');
     expect(await agent.code).toBe(0);
     expect(agent.errors).toEqual([]);
-    // Events are merged for a second, so this one comes somewhere among the last lines.
+    // Events are coalesced for one second, so the position of this line varies.
     const late = `${LOG} [INFO] agent: Received event: member-leave`;
     expect(agent.lines.filter((line) => line !== late)).toEqual([
       '==> Starting Serf agent...',
@@ -91,7 +91,7 @@ describe('an agent', () => {
     ]);
   });
 
-  it('writes nothing but JSON lines when asked to', async () => {
+  it('writes only JSON lines with -log-format=json', async () => {
     const agent = run(A, '-log-format=json');
     await until(() => agent.lines.some((line) => line.includes('Received event: member-join')));
     const records = agent.lines.map((line) => JSON.parse(line) as Record<string, unknown>);
@@ -101,8 +101,8 @@ describe('an agent', () => {
     expect(records.map((record) => record.msg)).toContain(`Bind addr: '${A}:7946'`);
   });
 
-  it('joins at start, and logs it', async () => {
-    // The local profile allows a join only one second.
+  it('joins at startup with -join, and logs the join', async () => {
+    // The local profile allows only one second for a join.
     const seed = run(A, '-node=seed', '-profile=lan');
     await until(streaming(seed));
     const agent = run(B, `-join=${A}`, '-replay', '-profile=lan');
@@ -115,14 +115,14 @@ describe('an agent', () => {
     expect(agent.lines).toContain(`${LOG} [INFO] agent: joining: [${A}] replay: true`);
   });
 
-  it('whose join at start fails exits 1 and shows nothing of its log', async () => {
+  it('exits with 1 and prints no log if the join at startup fails', async () => {
     const agent = run(A, `-join=${B}`);
     expect(await agent.code).toBe(1);
     expect(agent.errors.join('\n')).toMatch(/^==> 1 error occurred:\n\t\* Failed to join 127\.86\.0\.2/);
     expect(agent.lines.at(-1)).toBe('==> Joining cluster...(replay: false)');
   });
 
-  it('ends with 0 after a leave by RPC, once that is answered', async () => {
+  it('replies to a leave request over RPC, and then exits with 0', async () => {
     const agent = run(A);
     await until(streaming(agent));
     await using client = await RpcClient.connect({ address: { host: A, port: 7373 } });
@@ -130,7 +130,7 @@ describe('an agent', () => {
     expect(await agent.code).toBe(0);
   });
 
-  it('ends with 1 at once on TERM, and frees its ports, socket and lock', async () => {
+  it('exits with 1 immediately on SIGTERM, and releases its ports, socket and lock', async () => {
     const words = [`-state-dir=${join(directory, 'state')}`];
     for (let round = 0; round < 2; round += 1) {
       const agent = run(A, ...words);
@@ -144,7 +144,7 @@ describe('an agent', () => {
     }
   });
 
-  it('gives up a retry join after its limit, and exits 1', async () => {
+  it('exits with 1 when -retry-join reaches its maximum number of attempts', async () => {
     const agent = run(A, `-retry-join=${B}`, '-retry-interval=1s', '-retry-max=1');
     expect(await agent.code).toBe(1);
     const own = agent.lines.filter((line) => /agent: joining|retry/.test(line));
@@ -158,22 +158,22 @@ describe('an agent', () => {
 
   it.each([
     [
-      'tags beside a tags file',
+      'tags combined with a tags file',
       ['-tag=a=b', '-tags-file=/none'],
       'setup the Serf agent: Tags config not allowed while using tag files',
     ],
     [
-      'a key beside a keyring',
+      'a key combined with a keyring',
       ['-encrypt=AAAAAAAAAAAAAAAAAAAAAA==', '-keyring-file=/none'],
       'setup the Serf agent: Encryption key not allowed while using a keyring',
     ],
     [
-      'a keyring that is not there',
+      'a missing keyring',
       ['-keyring-file=/none'],
       'setup the Serf agent: stat /none: no such file or directory',
     ],
     [
-      'a key of a wrong length',
+      'a key of the wrong length',
       ['-encrypt=AAAA'],
       'start the Serf agent: Error creating Serf: Failed to create memberlist: key size must be 16, 24 or 32 bytes',
     ],
@@ -194,7 +194,7 @@ describe('an agent', () => {
     expect(agent.errors).toEqual([`==> Failed to ${text}`]);
   });
 
-  it('names the process that has its gossip or RPC port', async () => {
+  it('names the process that is using its gossip or RPC port', async () => {
     const first = run(A);
     await until(streaming(first));
     const gossip = run(A, `-rpc-addr=${B}:7373`);
@@ -212,7 +212,7 @@ describe('an agent', () => {
     );
   });
 
-  it('blames no process for an address that this host does not have', async () => {
+  it('names no process if the bind address does not belong to this host', async () => {
     const everywhere = run(A, '-bind=0.0.0.0:17946', `-advertise=${A}:17946`);
     await until(streaming(everywhere));
     const stranger = run(A, '-bind=203.0.113.9:17946', `-rpc-addr=${B}:7373`);
@@ -249,7 +249,7 @@ describe('an agent', () => {
         /\[INFO\] agent: reloaded: tags, event_handlers, log_level \(\d+ keys unchanged\)$/,
       ),
     );
-    // The flag outranks the file: its bind never counted.
+    // The -bind flag overrides the file, so the changed `bind` key requires no restart.
     expect(agent.lines.some((line) => line.includes('restart'))).toBe(false);
     await client.event('x', null, false);
     await until(() => existsSync(seen) && readFileSync(seen, 'utf8') === 'new\n', { failFast: true });
@@ -267,7 +267,7 @@ describe('an agent', () => {
     expect(Object.fromEntries(same?.tags ?? [])).toEqual({ role: 'db', runtime: 'kept' });
   });
 
-  it('keeps tags changed at run time in the tags file, over a restart', async () => {
+  it('persists tags changed at run time in the tags file across a restart', async () => {
     const file = join(directory, 'tags.json');
     for (const expected of [{}, { a: '1' }]) {
       const agent = run(A, `-tags-file=${file}`);
@@ -282,7 +282,7 @@ describe('an agent', () => {
     }
   });
 
-  it('demands its RPC key, from a file, and never prints it', async () => {
+  it('requires the RPC key from -rpc-auth-file, and never prints the key', async () => {
     const key = join(directory, 'key');
     writeFileSync(key, 'hunter2\n', { mode: 0o600 });
     const agent = run(A, `-rpc-auth-file=${key}`, '-log-level=trace');

@@ -126,7 +126,7 @@ describe.runIf(canRunLab('the Ansible role'))(
     it('sets up the site, and changes nothing in a second run', async () => {
       await play();
       expect((await play()).match(/^changed: .*/gm)).toBeNull();
-      // The remaining runs save the time for the package.
+      // The remaining runs skip the package installation to save time.
       site.reeve_package = '';
       expect((await play(['--check', '--limit=lb1'])).match(/^changed: .*/gm)).toBeNull();
       lab.hosts.lb2.succeed('getent hosts web1');

@@ -4,7 +4,7 @@ import type { Host } from '../support/lab/host.ts';
 import { copyDebianPackage } from '../support/lab/install.ts';
 import { canRunLab, type Lab, MAX_LAB_START_MS, startLab } from '../support/lab/lab.ts';
 
-/** The package on a clean Debian 12 under its own systemd, without Node.js and without a way to the internet. */
+/** Tests the package on a clean Debian 12 host that runs systemd and has neither Node.js nor internet access. */
 
 /** Starts the agent of the second host. */
 const PEER = `dpkg -i /opt/reeve_*.deb
@@ -86,12 +86,12 @@ describe.runIf(canRunLab('the Debian package on a clean system'))('the Debian pa
     }
   });
 
-  it('is upgraded while its peers notice nothing, unless the new release refuses the configuration', async () => {
+  it('upgrades without a failure or leave event, and keeps the old agent if the configuration is rejected', async () => {
     const upgrade = (version: string): string =>
       succeed(`rm -rf /opt/new; dpkg-deb -R /opt/reeve.deb /opt/new
         sed -i 's/^Version: .*/Version: ${version}/' /opt/new/DEBIAN/control
         dpkg-deb -Znone -b /opt/new /opt/new.deb; dpkg -i /opt/new.deb`);
-    // The 8 seconds are the stimulus: the handler still runs when the package wants to restart the agent.
+    // The 8-second sleep ensures that the handler is still running when the package requests a restart of the agent.
     const slow =
       'until dpkg -s reeve | grep -q half-configured; do sleep 0.1; done; sleep 8; echo done >/var/lib/reeve/slow';
     succeed(`echo '{"event_handlers":["user:slow=${slow}"]}' >/etc/reeve/slow.json
@@ -108,7 +108,7 @@ describe.runIf(canRunLab('the Debian package on a clean system'))('the Debian pa
     const second = pid();
     expect(second).toBe(first);
     expect(succeed('reeve members')).toMatch(/^peer .*alive/m);
-    // The peer logs this update from the new process after any failure of the old one, and the update ends any suspicion.
+    // The peer receives this update after any failure of the old process, and the update refutes any suspicion.
     succeed('reeve tags -set upgraded=yes');
     await host.until('the new tag', () => peer.succeed(SEEN).includes('upgraded=yes'));
     peer.succeed('journalctl --sync');

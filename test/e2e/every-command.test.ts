@@ -6,7 +6,7 @@ import { type Daemon, startReeve, stopAll } from '../support/agents.ts';
 import { OWN_UID } from '../support/machine.ts';
 import { fakeContext } from '../unit/cli/fake-context.ts';
 
-// The address variables must win over the record of an installed service.
+// The address variables must take precedence over the record of an installed service.
 vi.mock('../../src/system/systemd/service-record.ts', async (original) => ({
   ...(await original<object>()),
   readServiceRecord: () => ({ rpcAddress: 'unix:/nonexistent/service.sock', rpcAuth: '' }),

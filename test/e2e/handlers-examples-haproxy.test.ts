@@ -57,7 +57,7 @@ const reloads = (): number =>
   existsSync(join(folder, 'reloads')) ? readFileSync(join(folder, 'reloads'), 'utf8').length / 2 : 0;
 
 describeWithHaproxy('haproxy handler', () => {
-  test('lists members of the role in order, drops failed ones at once, follows a new address and a changed tag', () => {
+  test('lists members of the role in order, removes failed members immediately, and applies address and tag changes', () => {
     handle('member-join', line('b', '10.0.0.2') + line('a', '10.0.0.1') + line('db', '10.0.0.9', 'db'));
     expect(servers()).toEqual(['a 10.0.0.1:80', 'b 10.0.0.2:80']);
     handle('member-failed', line('a', '10.0.0.1'));
@@ -72,7 +72,7 @@ describeWithHaproxy('haproxy handler', () => {
     expect(readdirSync(folder).sort()).toEqual(['haproxy.cfg', 'reloads']);
   });
 
-  test('neither writes nor reloads when the bytes are equal', () => {
+  test('neither writes nor reloads if the configuration is unchanged', () => {
     handle('member-join', line('a', '10.0.0.1'));
     expect(handle('member-update', line('a', '10.0.0.1') + line('db', '10.0.0.9', 'db')).status).toBe(0);
     expect(reloads()).toBe(1);
@@ -92,7 +92,7 @@ describeWithHaproxy('haproxy handler', () => {
     ['@SERVERS@', '10.0.0.1', 'role=web'],
     ['$&', '10.0.0.1', 'role=web'],
     ['a', '10.0.0', 'role=web'],
-  ])('leaves out %j at %j with tags %j, says so, and lists the others', (name, address, tags) => {
+  ])('omits %j at %j with tags %j, logs the omission, and lists the other members', (name, address, tags) => {
     const run = handle('member-join', line(name, address, 'web', tags) + line('ok', '10.0.0.2'));
     expect(run).toMatchObject({ status: 0, stderr: expect.stringContaining('left out') });
     expect(servers()).toEqual(['ok 10.0.0.2:80']);
@@ -103,7 +103,7 @@ describeWithHaproxy('haproxy handler', () => {
     expect(servers()).toEqual(['a 10.0.0.1:81']);
   });
 
-  test('a configuration that haproxy refuses never replaces the old one', () => {
+  test('keeps the old configuration if HAProxy rejects the new configuration', () => {
     handle('member-join', line('a', '10.0.0.1'));
     const before = readFileSync(config, 'utf8');
     writeFileSync(join(folder, 'template'), 'backend web\n  bogus directive\n  @SERVERS@ check\n');
@@ -113,7 +113,7 @@ describeWithHaproxy('haproxy handler', () => {
     expect(reloads()).toBe(1);
   });
 
-  test('a template without a place for servers is an error', () => {
+  test('fails if the template has no @SERVERS@ placeholder', () => {
     writeFileSync(join(folder, 'template'), 'backend web\n');
     const run = handle('member-join', line('a', '10.0.0.1'), { HAPROXY_TEMPLATE: join(folder, 'template') });
     expect(run).toMatchObject({ status: 1, stderr: expect.stringContaining('no line with @SERVERS@') });
@@ -155,7 +155,7 @@ describeWithHaproxy('haproxy handler', () => {
     expect(servers()).toEqual(['a 10.0.0.1:81']);
   });
 
-  test('real traffic: a server is added, one is killed, requests keep succeeding', {
+  test('serves real requests after a server is added and then killed', {
     timeout: 60_000,
   }, async () => {
     await using cluster = await startCluster();
@@ -184,7 +184,7 @@ const FRONT = { host: '127.41.7.1', port: 18_041 };
 const BACKEND_PORT = 18_042;
 const REQUEST_INTERVAL_MS = 10;
 
-/** A running haproxy, two servers behind it, the handler under a runner, and a steady stream of requests. */
+/** Starts HAProxy, two backend servers, a runner with the handler, and a steady stream of requests. */
 async function startCluster() {
   const backends = new Map<string, Server>();
   for (const [name, address] of Object.entries(ADDRESSES)) {
@@ -285,7 +285,7 @@ function startRunner(template: string, haproxy: ChildProcess): HandlerRunner {
   });
 }
 
-/** Asks the front for its answer again and again; remembers who answered lately. */
+/** Sends requests to the frontend continuously, and records which servers have responded recently. */
 function startLoad() {
   let recent: string[] = [];
   let answers = 0;

@@ -88,7 +88,7 @@ afterAll(async () => {
 });
 
 describe('a job on its target', () => {
-  it('receives its arguments as data, and appears in the run history without being repeatable there', async () => {
+  it('receives its arguments as data, and appears in the run history but cannot be rerun from it', async () => {
     const args = ['a b', '', `$(touch ${path('injected')})`, `'; exit 9; "`, '*'];
     expect(await run('show', ...args)).toMatchObject({
       state: 'succeeded',
@@ -179,7 +179,7 @@ describe('a job on its target', () => {
     expect(readFileSync(path('reboots'), 'utf8')).toBe('booted\n');
   });
 
-  it('delays a restart of the agent until the script has ended', async () => {
+  it('delays a restart of the agent until the script has exited', async () => {
     const gate = path('restart');
     const id = await detach('gated', gate);
     await until('the script', () => pidsOf(gate).length === 1);

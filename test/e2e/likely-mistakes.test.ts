@@ -59,7 +59,7 @@ describe('through pipes', () => {
     ['query q env=prod', "'-tag=env=^prod$' q", 'query -- q env=prod', "from 'web1': ran"],
     ['maint on web1', 'maint on -node=web1', 'maint on -- web1', 'lb is in maintenance'],
     ['maint on api', 'maint on -service=api', 'maint on -- api', 'lb is in maintenance'],
-  ])('%s warns and acts at once', async (line, meant, literal, result) => {
+  ])('%s warns and runs immediately', async (line, meant, literal, result) => {
     const { code, stdout, stderr } = await piped(line);
     expect(stderr.trimEnd().split('\n')).toEqual([
       expect.stringMatching(/^Warning: .* acts on .*lb/),
@@ -101,7 +101,7 @@ describe('on a terminal', needs({ program: 'script' }), () => {
     expect([await code, child.output()]).toEqual([130, expect.stringContaining('query -node=web1 e')]);
   });
 
-  it('the command acts after the countdown', async () => {
+  it('the command runs after the countdown', async () => {
     const startedAt = performance.now();
     const { child, code } = typed('query q -node=web1');
     expect(await code).toBe(0);
@@ -120,7 +120,7 @@ describe('on a terminal', needs({ program: 'script' }), () => {
     ['event e -rpc-addr=x', 0],
     ['maint on web1', 0],
     ['rtt lb --json', 1],
-  ])('serf %s gets no advice and exits %i', async (line, expected) => {
+  ])('serf %s prints no warning and exits with %i', async (line, expected) => {
     const serf = join(folderOfTest(), 'serf');
     symlinkSync(AGENT, serf);
     const { child, code } = typed(line, [process.execPath, serf]);

@@ -47,7 +47,7 @@ it('saves tags, but refuses to delete a tag that another file would restore', as
   expect((await web.members()).get('web')?.tags).toMatchObject({ role: 'web', rack: '7' });
 });
 
-it('leaves the old members behind in a restart with another key and join address', async () => {
+it('discards the old members when it restarts with a different key and join address', async () => {
   const [old, next] = await Promise.all([start('old', 3, KEY), start('next', 4, OTHER_KEY)]);
   const mover = await start('mover', 5, KEY, { retry_join: [old.ip] });
   await until(

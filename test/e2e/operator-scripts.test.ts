@@ -6,11 +6,11 @@ import type { Host } from '../support/lab/host.ts';
 import { copyDebianPackage } from '../support/lab/install.ts';
 import { canRunLab, type Lab, MAX_LAB_START_MS, startLab } from '../support/lab/lab.ts';
 
-/** Runs ordinary root scripts as handlers of the packaged service, and moves a host there from Debian's Serf service. */
+/** Runs ordinary root scripts as handlers of the packaged service, and migrates a host from Debian's Serf service. */
 
 const SERF_UNIT = '/lib/systemd/system/serf.service';
 
-/** For each handler: its command, which gets a word in `$word`, and a command that succeeds if it had its effect. */
+/** Each entry has the handler's command, which receives the payload in `$word`, and a command that verifies its effect. */
 const HANDLERS = {
   append: ['echo "192.0.2.1 $word" >> /etc/hosts', 'getent hosts $word'],
   sed: ['sed -i "1i 192.0.2.2 sed-$word" /etc/hosts', 'getent hosts sed-$word'],
@@ -90,9 +90,9 @@ describe.runIf(canRunLab("the operator's scripts"))("the operator's scripts unde
     await examplesFollow(lb, `web-${word}`);
   }
 
-  it('have their effect on a new installation', () => allHaveTheirEffect('before'));
+  it('take effect on a new installation', () => allHaveTheirEffect('before'));
 
-  it('have their effect after recipes are added, which need no restart and no drop-in', async () => {
+  it('take effect after recipes are added without a restart or a drop-in', async () => {
     const pid = lb.succeed('systemctl show -p MainPID reeve');
     lb.succeed('reeve recipe add hosts -now');
     // The script takes no lock, so the recipe must not write the file for the same event.

@@ -20,13 +20,13 @@ import { removeFolder } from '../support/remove-folder.ts';
 import { until } from '../support/until.ts';
 
 const ROOT = join(import.meta.dirname, '../..');
-/** A build may be due first. */
+/** The timeout allows for a build before packing. */
 const PACK_MS = 120_000;
 
 let folder: string;
 let installed: string;
 
-/** Unpacked where `npm install` would put it, with the dependencies it names and no others. */
+/** Unpacks the package where `npm install` would put it, with only its declared dependencies. */
 beforeAll(() => {
   folder = mkdtempSync(join(tmpdir(), 'reeve-package-'));
   const pack = ['pack', '--silent', '--ignore-scripts', '--pack-destination', folder];
@@ -44,7 +44,7 @@ beforeAll(() => {
 
 afterAll(() => removeFolder(folder));
 
-/** What the lockfile installs without development. */
+/** Returns the production dependencies in the lockfile. */
 function runtimePackages(): string[] {
   const lock = JSON.parse(readFileSync(join(ROOT, 'package-lock.json'), 'utf8')) as {
     packages: Record<string, { dev?: boolean; devOptional?: boolean; optional?: boolean }>;
@@ -59,7 +59,7 @@ function node(args: readonly string[]): string {
 }
 
 describe('a checkout', () => {
-  it('has its commands where npx finds them, also after an npx that came too early', () => {
+  it('links its commands for npx, even if npx has already run before the build', () => {
     const copy = join(folder, 'checkout');
     const npx = () => {
       // The test's own npm has put this checkout's commands on the PATH.
@@ -84,7 +84,7 @@ describe('the packed package', () => {
     expect(node([command, 'run', '-h'])).toMatch(/^Usage: reeve run/);
   });
 
-  it('ships a unit whose commands it accepts and that finds it wherever npm installs it', () => {
+  it('ships a systemd unit whose commands are valid and independent of the installation path', () => {
     const conf = join(folder, 'unit');
     mkdirSync(conf);
     const unit = readFileSync(join(installed, 'packaging/reeve.service'), 'utf8');
@@ -129,7 +129,7 @@ describe('the packed package', () => {
     expect(node([join(installed, packageJson.bin.agent), 'members', rpc, '-name=o.+'])).toMatch(/^old /);
   });
 
-  describe('has compiled code beside the program', () => {
+  describe('has a code cache next to the program', () => {
     const files = () => join(installed, packageJson.bin.agent, '..');
     const compiled = () =>
       readdirSync(files()).filter(
@@ -137,10 +137,10 @@ describe('the packed package', () => {
       );
     const version = () => node([join(installed, packageJson.bin.agent), 'version']);
 
-    it('that this Node.js takes as it is', () => {
+    it('that this Node.js version accepts without regenerating it', () => {
       const before = compiled().map((name) => statSync(join(files(), name)).mtimeMs);
       expect(before).toHaveLength(1);
-      // V8 takes code of other releases too, and crashes.
+      // V8 also accepts cached code from other releases and then crashes, so the file name identifies the release.
       expect(compiled()[0]).toContain(
         `${process.version}-${process.arch}-${statSync(process.execPath).size}`,
       );
@@ -148,7 +148,7 @@ describe('the packed package', () => {
       expect(compiled().map((name) => statSync(join(files(), name)).mtimeMs)).toEqual(before);
     });
 
-    it('and an agent takes what Node.js has compiled of its own modules', async () => {
+    it('and an agent still uses the code cache for the built-in modules of Node.js', async () => {
       const note = join(folder, 'note.cjs');
       const found = join(folder, 'found');
       const program = `
@@ -196,7 +196,7 @@ describe('the packed package', () => {
     });
   });
 
-  it('is a library: a node starts and stops', () => {
+  it('starts and stops a node when it is imported as a library', () => {
     writeFileSync(
       join(folder, 'use.mjs'),
       `import { Cluster } from 'reeve';
@@ -241,7 +241,7 @@ describe('the packed package', () => {
     );
   });
 
-  it('holds the licences of what is bundled, and no source map', () => {
+  it('contains the licences of the bundled libraries, and no source maps', () => {
     const notices = readFileSync(join(installed, 'dist/LICENSES.txt'), 'utf8');
     for (const name of ['msgpackr', 're2js']) expect(notices).toContain(`\n${name} `);
     const files = readdirSync(join(installed, 'dist'), { recursive: true }).map(String);

@@ -43,7 +43,7 @@ WantedBy=multi-user.target
 END
 systemctl enable bridge`;
 
-/** The shell blocks of a README section. */
+/** Returns the shell blocks of a README section. */
 function blocksOf(heading: string): string[] {
   const section = README.split('\n## ').find((text) => text.startsWith(`${heading}\n`)) ?? '';
   const blocks = [...section.matchAll(/^```sh\n([\s\S]*?)^```$/gm)].map(([, block = '']) => block);
@@ -51,7 +51,7 @@ function blocksOf(heading: string): string[] {
   return blocks;
 }
 
-/** The commands of a README section that has exactly `count` of them, one per line. */
+/** Returns the commands of a README section, one per line. Expects exactly `count` commands. */
 function commandsOf(heading: string, count: number): string[] {
   const commands = blocksOf(heading).join('').trim().split('\n');
   expect(commands, heading).toHaveLength(count);
@@ -136,7 +136,7 @@ onEachSystem("the README's cluster on $name", { timeout: MAX_TEST_MS }, ({ image
     expect(lb.succeed('reeve info')).toMatch(/encrypted = true/);
   });
 
-  it('gives the existing members to a new handler', async () => {
+  it('passes the existing members to a new handler', async () => {
     await onAll(blocksOf('Handlers and events').join(''));
     await shows(
       lb,
@@ -217,7 +217,7 @@ onEachSystem("the README's cluster on $name", { timeout: MAX_TEST_MS }, ({ image
     expect(lb.succeed('journalctl -b -u reeve')).not.toContain(BRIDGE_ADDRESS);
   });
 
-  it('follows a host whose address changes', async () => {
+  it('updates all hosts when the address of one host changes', async () => {
     await lab.hosts.web2.changeAddress('10.0.0.33');
     await everythingIsCorrect();
   });

@@ -8,7 +8,7 @@ import { canRunLab, type Lab, MAX_LAB_START_MS, startLab } from '../support/lab/
 /** Pastes the README's handler into a running cluster, and reboots its host while two other hosts depart. */
 
 const [HANDLER] = blocksUnder('README.md', '## Handlers and events', 'sh');
-/** This is below the grace period after a start, so only a peer's confirmation removes a member in time. */
+/** This limit is shorter than the startup grace period, so only a peer's confirmation removes a member in time. */
 const MAX_CATCH_UP_MS = 50_000;
 
 if (SERF_BIN === undefined)

@@ -7,7 +7,7 @@ import { folderOfTest } from '../support/folder.ts';
 import { describeWithSerf } from '../support/interop.ts';
 import { until } from '../support/until.ts';
 
-/** Recipes from nothing to files that follow a real cluster, as an operator would install them. */
+/** Installs recipes as an operator would, and checks that their files stay in sync with a real cluster. */
 
 let folder = '';
 const at = (name: string): string => join(folder, name);
@@ -21,7 +21,7 @@ afterEach(async () => {
   await stopAll();
 });
 
-/** Runs `reeve recipe …` and returns the command that it says is next. */
+/** Runs `reeve recipe …`, and returns the command that it suggests as the next step. */
 async function recipe(...words: readonly string[]): Promise<string> {
   const { code, stdout, stderr } = await reeveCli(['recipe', ...words, '-config-dir', at('conf'), '--json']);
   const warning = words[1] === 'nginx' ? expect.stringContaining('no running nginx') : '';
@@ -35,7 +35,7 @@ const shows = (name: string, content: string): Promise<unknown> =>
   });
 
 describeWithSerf('recipes in a cluster with a Serf agent', () => {
-  it('hosts keeps a failed member, ssh is added at run time, a load balancer drops the member, and removal undoes it', async () => {
+  it('keep a failed member in hosts but remove it from nginx, and can be added and removed at run time', async () => {
     writeFileSync(at('hosts'), '127.0.0.1\tlocalhost\n');
     const start = await recipe('add', 'hosts', '-target', at('hosts'));
     expect(start).toBe(`reeve run -config-dir=${at('conf')}`);
@@ -45,7 +45,7 @@ describeWithSerf('recipes in a cluster with a Serf agent', () => {
     const block = '# BEGIN reeve hosts\n127.85.1.1\tme\n127.85.1.2\tweb1\n# END reeve hosts\n';
     await shows('hosts', `127.0.0.1\tlocalhost\n${block}`);
 
-    // The agent of this directory is found and named: what it prints can be run as it stands.
+    // `recipe add` finds the agent that uses this directory, so the suggested command runs without editing.
     await recipe('add', 'ssh', '-target', at('ssh.conf'), '-set', 'check=true');
     const reload = await recipe('add', 'nginx', '-target', at('upstream'), '-set', 'reload=true');
     expect(reload).toBe(`kill -HUP ${ours.pid}`);
@@ -55,7 +55,7 @@ describeWithSerf('recipes in a cluster with a Serf agent', () => {
     const entry = 'Host web1\n    HostName 127.85.1.2\n';
     await until('the entry of ssh', () => text('ssh.conf').includes(entry), 30_000);
 
-    // Guards of a balancer would hold the last server: here they are taken out, as an operator may.
+    // The load balancer's guards would keep the last server, so the test disables them, as an operator may.
     const edited = JSON.parse(text('conf/nginx.json')) as { renderers: { nginx: Record<string, unknown> } };
     edited.renderers.nginx['guards'] = { allow_empty: true };
     writeFileSync(at('conf/nginx.json'), JSON.stringify(edited));

@@ -8,7 +8,7 @@ import { BadDisk, skipsBadDisk } from '../support/bad-disk.ts';
 import { folderOfTest } from '../support/folder.ts';
 import { frozenPath, frozenState, moveAddresses, recordsIn } from '../support/releases.ts';
 
-/** Everything that the releases since e3e6a95d store, as the current agent reports it. releases.test.ts covers keys, tags and runs. */
+/** Checks that the agent reads all state stored by releases since e3e6a95d. releases.test.ts covers keys, tags and runs. */
 
 afterEach(stopAll);
 
@@ -40,7 +40,7 @@ describe.each(['e3e6a95d', 'af3b0a62', '5403d9bd', '6567635e'])(
     const frozen = (name: string): string => frozenPath(release, `state/${name}`);
     const stored = (name: string) => JSON.parse(readFileSync(frozen(name), 'utf8'));
 
-    it('yields its settings, registrations, maintenance, job runs and history', async () => {
+    it('restores its settings, registrations, maintenance, job runs and history', async () => {
       const state = withoutPeers(frozenState(release));
       const { agent, ran } = await startOn(state, '127.28.68.1');
       const client = await RpcClient.connect({ address: { path: join(state, 'rpc.sock') } });
@@ -92,7 +92,7 @@ describe.each(['e3e6a95d', 'af3b0a62', '5403d9bd', '6567635e'])(
 
     // These files expire, so the agent's clock is set to the time when they were written.
     it.skipIf(skipsBadDisk('the votes and duties of a release'))(
-      'yields its check result, and its duties and votes with their epochs',
+      'restores its check result, and its duties and votes with their epochs',
       async () => {
         const disk = await BadDisk.open(folderOfTest());
         onTestFinished(() => disk.close());
@@ -122,7 +122,7 @@ describe.each(['af3b0a62', '5403d9bd', '6567635e'])('the peers and job units of 
       .toBe('alive');
   });
 
-  it('yield the result of a job whose unit ended during the upgrade', async () => {
+  it('provide the result of a job whose unit exited during the upgrade', async () => {
     const state = join(folderOfTest(), 'state');
     mkdirSync(state, { mode: 0o700 });
     execFileSync('tar', ['-xzf', frozenPath(release, 'job-unit.tar.gz'), '-C', state]);
@@ -141,7 +141,7 @@ describe.each(['af3b0a62', '5403d9bd', '6567635e'])('the peers and job units of 
 });
 
 describe.each(['5403d9bd', '6567635e'])('the roster of release %s', (release) => {
-  it('yields the absent members with their tags', async () => {
+  it('restores the absent members with their tags', async () => {
     const state = frozenState(release);
     moveAddresses(state, '127.28.68.2');
     // The roster expires, so the copy gets the current time.

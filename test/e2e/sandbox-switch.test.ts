@@ -9,7 +9,7 @@ import { canRunLab, type Lab, MAX_LAB_START_MS, startLab } from '../support/lab/
 import { Load } from '../support/lab/load.ts';
 import { removeFolder } from '../support/remove-folder.ts';
 
-/** 0.4.0, the last release whose unit has the sandbox built in. */
+/** The commit of 0.4.0, the last release whose unit has the sandbox built in. */
 const RELEASE = '5403d9bd';
 const MAX_BUILD_MS = 300_000;
 const DROP_INS = '/etc/systemd/system/reeve.service.d';

@@ -6,11 +6,11 @@ import { installBuild } from '../support/lab/install.ts';
 import { canRunLab, type Lab, MAX_LAB_START_MS, startLab } from '../support/lab/lab.ts';
 import type { CommandOutput } from '../support/lab/shell.ts';
 
-/** The unit as it ships, under a systemd that really runs, and what another user of that host can do. */
+/** Tests the shipped unit under a real systemd, including the permissions of an unprivileged user on the host. */
 
 const ROOT = join(import.meta.dirname, '../..');
 const NOBODY = 65_534;
-/** The port of a second agent, which tells what the cluster sees. */
+/** The RPC address of a second agent, which reports the membership from a peer's point of view. */
 const PEER = '-rpc-addr=127.0.0.1:7374';
 
 const CONFIG = {
@@ -20,7 +20,7 @@ const CONFIG = {
   handlers: { deploy: { run: 'echo the password is sesame', events: ['user:deploy'] } },
 };
 
-describe.runIf(canRunLab('the service under systemd'))('the unit as it ships', () => {
+describe.runIf(canRunLab('the service under systemd'))('the shipped systemd unit', () => {
   let lab: Lab<'one'>;
   let host: Host;
 
@@ -56,7 +56,7 @@ describe.runIf(canRunLab('the service under systemd'))('the unit as it ships', (
 
   const untilOnHost = (check: () => boolean): Promise<void> => host.until(String(check), check);
 
-  /** The commands in a section of a page, as root gives them. */
+  /** Returns the shell blocks in a section of a page. Removes `sudo`, because the tests run as root. */
   function blocksBelow(page: string, heading: string): readonly string[] {
     const text = `\n${readFileSync(join(ROOT, page), 'utf8')}`;
     expect(text, page).toContain(`\n${heading}`);
@@ -72,7 +72,7 @@ describe.runIf(canRunLab('the service under systemd'))('the unit as it ships', (
     /^one .* alive/m.test(seen().text) && /^peer .* alive/m.test(succeed('reeve members'));
   const state = (): string => host.run('systemctl is-active reeve').text.trim();
 
-  /** Installs or removes the drop-in by hand, as configuration management does. */
+  /** Installs or removes the drop-in file directly, as configuration management does. */
   async function setSandbox(isOn: boolean): Promise<void> {
     const path = '/etc/systemd/system/reeve.service.d/00-sandbox.conf';
     host.copy(join(ROOT, 'packaging/sandbox.conf'), '/root');
@@ -81,7 +81,7 @@ describe.runIf(canRunLab('the service under systemd'))('the unit as it ships', (
     await untilOnHost(hasJoined);
   }
 
-  it('starts, and has joined', async () => {
+  it('starts and joins the cluster', async () => {
     expect(state()).toBe('active');
     await untilOnHost(hasJoined);
     expect(succeed('reeve members')).toMatch(/^one .* alive +role=web$/m);
@@ -155,7 +155,7 @@ describe.runIf(canRunLab('the service under systemd'))('the unit as it ships', (
     await untilOnHost(() => /^peer .* alive/m.test(succeed('reeve members')));
   });
 
-  it('takes the key of docs/encryption.md, and says that it is alone while others have none', async () => {
+  it('uses a key installed as in docs/encryption.md, and reports peers that have no key', async () => {
     const blocks = blocksBelow('docs/encryption.md', '## Installing a key manually');
     const [make = '', use = ''] = blocks.map((block) => block.replace(/^.* \| ssh .*\n/m, ''));
     succeed(make + use.replace('restart', 'reload'));
@@ -170,7 +170,7 @@ describe.runIf(canRunLab('the service under systemd'))('the unit as it ships', (
     await untilOnHost(() => /^peer .* alive/m.test(succeed('reeve members')));
   });
 
-  it('opens its sandbox for a recipe with -now, also in a later call, and restarts only once', async () => {
+  it('extends its sandbox for a recipe with -now, even in a later call, and restarts only once', async () => {
     await setSandbox(true);
     expect(succeed('touch /etc/hosts; reeve recipe add hosts')).toContain('Next: reeve restart -service');
     const later = succeed('reeve recipe add hosts -now');
@@ -178,7 +178,7 @@ describe.runIf(canRunLab('the service under systemd'))('the unit as it ships', (
     expect(later).toContain('Ran: reeve restart -service');
     await untilOnHost(() => succeed('cat /etc/hosts').includes('10.88.0.3'));
     expect(succeed('reeve recipe add hosts -now')).toContain('Ran: reeve reload -service');
-    // This replaces the file, and the sandbox had opened the one that was there before.
+    // `sed -i` replaces the file, but the sandbox grants write access only to the original inode.
     succeed('sed -i /10.88.0.3/d /etc/hosts');
     expect(succeed('reeve recipe add hosts -now')).toMatch(/Ran: reeve (?:restart|reload) -service/);
     await untilOnHost(() => succeed('cat /etc/hosts').includes('10.88.0.3'));
@@ -235,7 +235,7 @@ describe.runIf(canRunLab('the service under systemd'))('the unit as it ships', (
     expect(succeed('reeve members')).toContain('role=db');
   });
 
-  it('follows a unit that fails and is started again', async () => {
+  it('updates its health tag when a checked unit fails and is restarted', async () => {
     const unit = '[Service]\nExecStart=/bin/sleep infinity\n';
     succeed(
       `printf '${unit}' >/etc/systemd/system/web.service; systemctl daemon-reload; systemctl start web`,
@@ -260,7 +260,7 @@ describe.runIf(canRunLab('the service under systemd'))('the unit as it ships', (
     const before = failures();
     // Only the restarted agent has this tag. Once the peer sees it, the crash can no longer lead to a failure.
     configure({ ...CONFIG, tags: { role: 'restarted' } });
-    // Not by its number: that is 0 where it does not run, which would kill the whole process group of these tests.
+    // The test avoids `kill PID`: the PID is 0 if the agent is not running, which would kill the tests' process group.
     const now = 'python3 -c "import time; print(time.monotonic())"';
     const killedAt = Number(succeed(`${now}; systemctl kill --kill-who=main -s KILL reeve`));
     const secondsUntil = (event: string): number =>
@@ -278,7 +278,7 @@ describe.runIf(canRunLab('the service under systemd'))('the unit as it ships', (
     if (tookSeconds < 1.25) expect(failures()).toBe(before);
   });
 
-  it('works on while its program is replaced, and runs the new one after a restart', () => {
+  it('keeps running while its files are replaced, and runs the new program after a restart', () => {
     const home = '/usr/lib/node_modules/reeve';
     succeed(`cp -r ${home} /tmp/new; rm -f /tmp/new/dist/bin/*-v[0-9]*; rm -rf ${home}; mv /tmp/new ${home}`);
     succeed('reeve event deploy');

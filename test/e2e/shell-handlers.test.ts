@@ -53,7 +53,7 @@ describe("the README's handler", () => {
 describe('hosts.sh', () => {
   const OWN = '127.0.0.1\tlocalhost\n192.0.2.1 gateway GW\r\n# web1\n\n';
 
-  it('follows joins, a new address and leaves, and keeps other lines', () => {
+  it('applies joins, address changes and leaves, and keeps other lines', () => {
     const handle = handlerFor('hosts.sh', OWN);
     const both = `${OWN}10.0.0.1 web1 # member\nfd00::1 web10 # member\n`;
     expect(handle('member-join', web('web1', '10.0.0.1') + web('web10', 'fd00::1')).text).toBe(both);

@@ -16,7 +16,7 @@ import { until } from '../support/until.ts';
 import { dispatchInTurn } from './differential.ts';
 
 /**
- * The same command, by Serf's command line and by ours, against the same agent. They run one after the other, because
+ * Runs the same command with the Serf CLI and the reeve CLI against one agent. The commands run in sequence, because
  * Serf may lose the replies to simultaneous queries.
  */
 async function both(daemon: Daemon, args: readonly string[], env: Record<string, string> = {}) {
@@ -25,7 +25,7 @@ async function both(daemon: Daemon, args: readonly string[], env: Record<string,
   return { theirs, ours };
 }
 
-/** Like `both`, for commands that wait until a query ends. Each starts when the agent has sent the previous query. */
+/** Like `both`, for commands that wait until a query ends. Each command starts after the previous query has been sent. */
 async function bothQuerying(daemon: Daemon, args: readonly string[]) {
   const clock = async (): Promise<string> =>
     JSON.parse((await daemon.cli(['info', '-format=json'], { via: 'serf' })).stdout).serf.query_time;
@@ -42,24 +42,24 @@ async function bothQuerying(daemon: Daemon, args: readonly string[]) {
   return { theirs, ours };
 }
 
-/** Serf prints errors on stdout, followed by help for usage errors; ours go to stderr, with a next step at times. */
+/** Extracts the error message. Serf prints it on stdout and may append help; reeve prints it on stderr and may append a hint. */
 function errorOf(result: Finished): string {
   const text = result.stdout.split(/^Usage: /m)[0] ?? '';
   return `${text}${result.stderr}`.replaceAll(/; .*$/gm, '').trim();
 }
 
-/** The same exit code and words; Serf's maps have no order, so neither have the lines. */
+/** Expects the same exit code and error message. Line order is ignored, because Serf's maps are unordered. */
 export function expectSameFailure(ours: Finished, theirs: Finished): void {
   const facts = (result: Finished) => ({ code: result.code, error: bag(errorOf(result)) });
   expect(facts(ours)).toEqual(facts(theirs));
 }
 
-/** Lines without order: maps in Serf have none. */
+/** Returns the lines in sorted order, because Serf's maps are unordered. */
 function bag(text: string): string[] {
   return text.split('\n').sort();
 }
 
-/** Rows of columns in one order, and the tags of the fourth column too. */
+/** Normalizes a table by sorting its rows and the tags in its fourth column. */
 function rows(text: string): string[] {
   return text
     .split('\n')
@@ -70,25 +70,25 @@ function rows(text: string): string[] {
     .sort();
 }
 
-/** With `-detailed` ours also tells the agent of each member that is one of ours. */
+/** Removes the fields that only reeve prints with `-detailed`, such as the agent version of each reeve member. */
 function withoutAgents(text: string): string {
   return text.replaceAll(/ {2,}Agent: reeve \S+|,\n *"(?:agent|since|reported_by)": "[^"]+"/g, '');
 }
 
-/** The blocks of a JSON list of members, in one order. */
+/** Splits a JSON member list into its outer structure and its sorted member objects. */
 function blocks(text: string): string[] {
   const member = /^ {4}\{\n[\s\S]*?^ {4}\}/gm;
   return [text.replace(member, '    {}'), ...(text.match(member) ?? []).sort()];
 }
 
-/** Who answers the two command lines. */
+/** The kind of agent that both CLIs connect to. */
 export interface Seat {
   readonly start: (options: DaemonOptions) => Promise<Daemon>;
-  /** The first half of its addresses, such as `127.81`. */
+  /** The first two octets of the agents' addresses, such as `127.81`. */
   readonly net: string;
 }
 
-/** Every command by both command lines against agents of one kind: same words, same exit codes. */
+/** Runs every command with both CLIs against agents of one kind, and expects the same output and exit codes. */
 export function describeCommandLines(seat: Seat): void {
   const { start, net } = seat;
 
@@ -149,7 +149,7 @@ export function describeCommandLines(seat: Seat): void {
     );
 
     it('info prints the same groups and keys', async () => {
-      // The two commands run one after the other at the agent, so its counters must have stopped changing.
+      // The two commands run in sequence, so the agent's counters must have stopped changing.
       await until('the join intent to be sent', async () =>
         (await a.cli(['info'], { via: 'serf' })).stdout.includes('intent_queue = 0\n'),
       );
@@ -171,7 +171,7 @@ export function describeCommandLines(seat: Seat): void {
       expect(keys(json.ours.stdout).length).toBe(keys(json.theirs.stdout).length);
     });
 
-    it('event prints the same and arrives as it was sent', async () => {
+    it('event prints the same output, and the event reaches another member', async () => {
       for (const args of [
         ['deploy', 'v1'],
         ['-coalesce=false', 'deploy', 'v2'],
@@ -210,7 +210,7 @@ export function describeCommandLines(seat: Seat): void {
       },
     );
 
-    it('tags changes them as Serf does', async () => {
+    it('tags sets and deletes tags as Serf does', async () => {
       const set = await b.cli(['tags', '-set', 'x=1', '-set', 'y=2=3'], { via: 'reeve' });
       expect(set).toEqual({ code: 0, stdout: 'Successfully updated agent tags\n', stderr: '' });
       expect(await b.cli(['tags', '-delete', 'x'], { via: 'reeve' })).toEqual(set);
@@ -218,17 +218,17 @@ export function describeCommandLines(seat: Seat): void {
       expect(await b.cli(['tags', '-delete', 'y'], { via: 'serf' })).toEqual(set);
     });
 
-    it('join prints the same when it works and when it does not', async () => {
+    it('join prints the same output on success and on failure', async () => {
       const good = await both(a, ['join', b.ip, `${net}.1.99`]);
       expect(good.ours).toEqual(good.theirs);
       expect(good.ours.stdout).toBe('Successfully joined cluster by contacting 1 nodes.\n');
       const bad = await both(a, ['join', '-replay', `${net}.1.99`]);
       expect(bad.ours.code).toBe(1);
-      // Below the same words ours says what to do.
+      // reeve prints Serf's error message, followed by a suggested fix.
       expect(errorOf(bad.ours).startsWith(`${errorOf(bad.theirs)}\n`)).toBe(true);
     });
 
-    it('reachability reaches everyone', async () => {
+    it('reachability contacts all live members', async () => {
       const { theirs, ours } = await bothQuerying(a, ['reachability']);
       expect(ours).toEqual(theirs);
       expect(ours.stdout).toContain('Successfully contacted all live nodes');
@@ -238,7 +238,7 @@ export function describeCommandLines(seat: Seat): void {
       );
     });
 
-    it('rtt estimates the same', async () => {
+    it('rtt prints the same estimate', async () => {
       const estimate = async (via: 'serf' | 'reeve', ...nodes: string[]) => {
         const { stdout } = await a.cli(['rtt', ...nodes], { via });
         const found = /^Estimated (.*) <-> (.*) rtt: (\d+\.\d{3}) ms\n$/.exec(stdout);
@@ -278,7 +278,7 @@ export function describeCommandLines(seat: Seat): void {
       expectSameFailure(ours, theirs);
     });
 
-    it('monitor shows the backlog and events, and ends with 0 when interrupted', async () => {
+    it('monitor shows the backlog and events, and exits with 0 when interrupted', async () => {
       const monitor = spawnReeve(['monitor', '-log-level=debug', `-rpc-addr=${a.rpcAddr}`]);
       await until('the backlog', () => monitor.output().includes('agent.ipc: Accepted client'));
       await a.cli(['event', '-coalesce=false', 'watched', 'pay']);
@@ -309,14 +309,14 @@ export function describeCommandLines(seat: Seat): void {
   });
 
   describe('removing members', () => {
-    it('force-leave, -prune, and leave', async () => {
+    it('force-leave marks a member as left, -prune removes a member, and leave stops the agent', async () => {
       const seed = await start({ name: 'seed', ip: `${net}.2.1` });
-      // The witness confirms what the seed suspects; alone it would wait six times as long.
+      // The witness confirms the seed's suspicions. Without confirmation, the suspicion timeout is six times as long.
       const joiner = (name: string, host: number): Promise<Daemon> =>
         start({ name, ip: `${net}.2.${host}`, args: [`-join=${seed.ip}`] });
       const [lost, gone] = await Promise.all([joiner('lost', 2), joiner('gone', 3)]);
       for (const { name } of [lost, gone]) await waitForMember(seed, name, 'alive');
-      // It joins last, so that it learns of the others from the join and not from gossip, which may miss it.
+      // The witness joins last, so that it learns the other members from the join. Gossip might not reach it.
       const witness = await joiner('witness', 4);
       await waitForMember(seed, witness.name, 'alive');
       await until('the witness to know everyone', async () => (await witness.members()).size === 4);
@@ -347,7 +347,7 @@ export function describeCommandLines(seat: Seat): void {
   });
 
   describe('keys', () => {
-    it('rotate in an encrypted cluster', async () => {
+    it('prints the same output during a key rotation in an encrypted cluster', async () => {
       const [first, second] = [
         Buffer.alloc(32, 1).toString('base64'),
         Buffer.alloc(32, 2).toString('base64'),
@@ -381,7 +381,7 @@ export function describeCommandLines(seat: Seat): void {
     const folder = mkdtempSync(join(tmpdir(), 'reeve-interop-'));
     afterAll(() => removeFolder(folder));
 
-    it('gives the key by flag or environment, and says when it is missing or wrong', async () => {
+    it('accepts the key from a flag or the environment, and reports a missing or wrong key', async () => {
       const file = join(folder, 'auth.json');
       writeFileSync(file, JSON.stringify({ rpc_auth: 'sesame' }));
       const agent = await start({ name: 'guarded', ip: `${net}.4.1`, args: [`-config-file=${file}`] });

@@ -10,17 +10,17 @@ import { describeWithSerf, SERF_BIN } from '../support/interop.ts';
 import { processHost } from '../support/process-host.ts';
 import { until } from '../support/until.ts';
 
-/** The same configuration to a real agent and to ours: accepted or refused alike, with the same words and effect. */
+/** Gives the same configuration to Serf and reeve, and expects both to accept or reject it with the same output. */
 
 const directory = folderOfFile();
 
 const REAL = '127.119.0.1';
 const OURS = '127.119.0.2';
 const READY = '==> Log data will now stream in as it occurs:';
-/** More than a start takes on a busy machine. */
+/** The timeout allows for a slow start on a busy machine. */
 const START_MS = 20_000;
 
-/** What a start printed before the log, its addresses made the same. */
+/** The output of an agent before its log begins, with the addresses normalized. */
 interface Start {
   readonly accepted: boolean;
   readonly lines: readonly string[];
@@ -28,7 +28,7 @@ interface Start {
 
 let count = 0;
 
-/** Files of one case in a folder of its own, the same for both; the arguments name them with FOLDER. */
+/** Writes the files of a test case to a new folder that both agents use. FOLDER is the placeholder for its path. */
 function prepared(files: Readonly<Record<string, unknown>>): string {
   count += 1;
   const folder = join(directory, String(count));
@@ -100,7 +100,7 @@ const one = (title: string, config: unknown, ...words: string[]): Case =>
 const KEY = Buffer.alloc(32, 7).toString('base64');
 
 const ACCEPTED: readonly Case[] = [
-  one('every key of Serf at once', {
+  one('all Serf keys in one file', {
     node_name: 'n',
     disable_coordinates: true,
     tags: { a: 'b', role: 'web' },
@@ -137,28 +137,28 @@ const ACCEPTED: readonly Case[] = [
     statsd_addr: '127.119.0.9:8125',
     broadcast_timeout: '7s',
   }),
-  one('keys in any case', { Node_Name: 'n', PROFILE: 'local' }),
-  one('null for a value', { node_name: null, tags: null, start_join: null, profile: 'local' }),
-  one('nothing', {}),
+  one('keys in upper or mixed case', { Node_Name: 'n', PROFILE: 'local' }),
+  one('null values', { node_name: null, tags: null, start_join: null, profile: 'local' }),
+  one('an empty object', {}),
   one('text after the object', '{"profile": "local"} trailing'),
-  one('a key twice', '{"profile": "lan", "profile": "wan", "start_join": ["x"], "start_join": []}'),
-  one('a flag over a file', { profile: 'wan', node_name: 'file' }, '-profile=local', '-node=flag'),
-  one('an empty flag over a file', { profile: 'wan', node_name: 'file' }, '-profile=', '-node='),
+  one('duplicate keys', '{"profile": "lan", "profile": "wan", "start_join": ["x"], "start_join": []}'),
+  one('a flag that overrides a file', { profile: 'wan', node_name: 'file' }, '-profile=local', '-node=flag'),
+  one('an empty flag for a key in a file', { profile: 'wan', node_name: 'file' }, '-profile=', '-node='),
   one('a role', { role: 'web' }),
   one('intervals that are too low', { retry_interval: '10ms', broadcast_timeout: '10ms' }),
   one('a rejoin without a snapshot', { rejoin_after_leave: true }),
   one('compression switched off', { enable_compression: true }, '-disable-compression'),
   one('an advertised address without a port', { advertise: '10.1.2.3' }),
-  one('a duration of zero, which does not count', { retry_interval: '0', broadcast_timeout: '0s' }),
+  one('a duration of zero, which is ignored', { retry_interval: '0', broadcast_timeout: '0s' }),
   one('an empty tags file', { tags_file: 'FOLDER/tags.json' }),
-  one('a negative protocol, which does not count', { protocol: -1 }),
+  one('a negative protocol, which is ignored', { protocol: -1 }),
   several(
-    'files of a folder by name',
+    'the files of a directory in name order',
     { '2.json': { node_name: 'two' }, '1.json': { node_name: 'one', profile: 'wan' }, 'a.txt': 'no' },
     '-config-dir=FOLDER',
   ),
   several(
-    'files in the order named',
+    'files in command-line order',
     { 'a.json': { node_name: 'a' }, b: { node_name: 'b' } },
     '-config-file=FOLDER/b',
     '-config-file=FOLDER/a.json',
@@ -167,46 +167,46 @@ const ACCEPTED: readonly Case[] = [
 ];
 
 const REFUSED: readonly Case[] = [
-  one('a log level', { log_level: 'foo' }),
-  one('a profile', { profile: 'foo' }),
-  one('a bind address', {}, '-bind=127.0.0.1:x:y'),
-  one('an advertised address', { advertise: '1.2.3.4:5:6' }),
-  one('an interface', { interface: 'nope0' }),
-  one('an event handler', { event_handlers: ['bogus=x'] }),
-  one('a key that is no base64', { encrypt_key: '!!!' }),
-  one('a key of a wrong length', { encrypt_key: 'AAAA' }),
+  one('an unknown log level', { log_level: 'foo' }),
+  one('an unknown profile', { profile: 'foo' }),
+  one('an invalid bind address', {}, '-bind=127.0.0.1:x:y'),
+  one('an invalid advertised address', { advertise: '1.2.3.4:5:6' }),
+  one('an unknown interface', { interface: 'nope0' }),
+  one('an invalid event handler', { event_handlers: ['bogus=x'] }),
+  one('a key that is not valid base64', { encrypt_key: '!!!' }),
+  one('a key of the wrong length', { encrypt_key: 'AAAA' }),
   one('a key and a keyring', { encrypt_key: KEY, keyring_file: 'FOLDER/none.json' }),
   one('a keyring that is missing', { keyring_file: 'FOLDER/none.json' }),
   one('tags and a tags file', { tags: { a: 'b' }, tags_file: 'FOLDER/t.json' }),
   one('a role and a tags file', { role: 'b', tags_file: 'FOLDER/t.json' }),
-  one('a protocol', { protocol: 9 }),
+  one('an unsupported protocol version', { protocol: 9 }),
   one('tags that are too big', { tags: { a: 'x'.repeat(600) } }),
-  one('a limit', { user_event_size_limit: 10_000 }),
-  one('a tag flag', {}, '-tag=foo'),
-  one('a duration flag', {}, '-retry-interval=5'),
+  one('an event size limit that is too high', { user_event_size_limit: 10_000 }),
+  one('a tag flag without a value', {}, '-tag=foo'),
+  one('a duration flag without a unit', {}, '-retry-interval=5'),
   several('a file that is missing', {}, '-config-file=FOLDER/none.json'),
 ];
 
-/** Ours adds places and hints below the first line; both refuse. */
+/** Both agents reject these files. reeve adds locations and hints below the first line of the error. */
 const UNREADABLE: readonly Case[] = [
   one('an unknown key', { bogus: 1 }),
-  one('a number for a text', { node_name: 5 }),
-  one('a text for a list', { event_handlers: 'x' }),
-  one('a text for a number', { protocol: '5' }),
+  one('a number instead of a string', { node_name: 5 }),
+  one('a string instead of a list', { event_handlers: 'x' }),
+  one('a string instead of a number', { protocol: '5' }),
   one('a list of objects', { start_join: [{}] }),
-  one('a list', []),
-  one('half an object', '{"a":'),
-  one('a duration without unit', { retry_interval: '5' }),
+  one('a list at the top level', []),
+  one('a truncated object', '{"a":'),
+  one('a duration without a unit', { retry_interval: '5' }),
 ];
 
-describeWithSerf('configuration files, a real agent and ours', () => {
+describeWithSerf('given the same configuration, Serf and reeve', () => {
   const both = ({ files, words }: Case) => {
     const folder = prepared(files);
     return Promise.all([real(words, folder), ours(words, folder)]);
   };
 
   describe('accept', () => {
-    it.each(ACCEPTED)('$title, and announce the same', async (given) => {
+    it.each(ACCEPTED)('$title, and print the same startup output', async (given) => {
       const [theirs, mine] = await both(given);
       expect(theirs.accepted).toBe(true);
       expect(mine).toEqual(theirs);
@@ -221,7 +221,7 @@ describeWithSerf('configuration files, a real agent and ours', () => {
       expect(mine.lines.at(-1)?.replace(/; did you mean .*/, '')).toBe(theirs.lines.at(-1));
     });
 
-    it.each(UNREADABLE)('$title, and say where it is', async (given) => {
+    it.each(UNREADABLE)('$title, and reeve reports the location', async (given) => {
       const [theirs, mine] = await both(given);
       expect([theirs.accepted, mine.accepted]).toEqual([false, false]);
       expect(mine.lines.join('\n')).toMatch(/c\.json:\d/);

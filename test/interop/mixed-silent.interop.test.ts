@@ -5,17 +5,17 @@ import { type HostNetwork, NO_NAMESPACES, namespaceNetwork } from '../support/ho
 import { describeWithSerf, SERF_BIN } from '../support/interop.ts';
 import { until } from '../support/until.ts';
 
-/** Hosts that are silent for a while or for ever, among real agents and ours; each has a network of its own. */
+/** Tests temporarily and permanently unresponsive hosts in a mixed cluster. Each host has its own network namespace. */
 
 const SERFS = ['s1', 's2', 's3', 's4'];
 const OURS = ['r1', 'r2', 'r3', 'r4'];
 const HOSTS = [...SERFS, ...OURS];
-/** Serf takes five to eight seconds, and a busy host longer. */
+/** Serf detects a failure in five to eight seconds, and takes longer on a busy host. */
 const FAILED_MS = 30_000;
-/** Within this time a push/pull delivers what gossip missed. */
+/** Within this time, a push/pull delivers any updates that gossip missed. */
 const ANTI_ENTROPY_MS = 75_000;
 
-/** What a real agent logs of members that are stopped, dark or dead, whoever else is in its cluster. */
+/** The warnings that Serf logs about paused, disconnected or dead members, even in a cluster without reeve agents. */
 const EXPECTED =
   /This agent was stalled|Refuting a suspect message|Was able to connect to [sr]4 but other probes failed|(Failed fallback (TCP )?ping|Push\/Pull with \S+ failed|Failed to send \S+).*(timeout|no route to host|refused|reset)/;
 
@@ -32,7 +32,7 @@ interface Host {
   readonly kill: (signal: NodeJS.Signals) => void;
 }
 
-/** Starts an agent in the namespace of its host. What it sees is read from its log: nobody outside can connect to it. */
+/** Starts an agent in its host's namespace. The test reads events from the log, because it cannot connect from outside. */
 function start(at: HostNetwork, name: string): Host {
   const kind = SERFS.includes(name) ? 'serf' : 'reeve';
   const ip = at.address(name);
@@ -46,7 +46,7 @@ function start(at: HostNetwork, name: string): Host {
 const told = ({ logs }: Host, event: string, name: string): boolean =>
   logs().includes(`EventMember${event}: ${name} `);
 
-/** Who was reported as failed, by whom. */
+/** Returns an `OBSERVER: MEMBER` entry for each reported failure. */
 const failures = (hosts: readonly Host[]): string[] =>
   hosts.flatMap((host) =>
     HOSTS.filter((name) => told(host, 'Failed', name)).map((name) => `${host.name}: ${name}`),
@@ -55,8 +55,8 @@ const failures = (hosts: readonly Host[]): string[] =>
 const describeWithNamespaces = NO_NAMESPACES === undefined ? describeWithSerf : describe.skip;
 if (NO_NAMESPACES !== undefined) console.warn(`Skipped: silent hosts, for no namespaces: ${NO_NAMESPACES}`);
 
-describeWithNamespaces('silent hosts among real agents and ours', () => {
-  it('are not declared failed after a short silence, and are declared failed by all members when dead', async () => {
+describeWithNamespaces('unresponsive hosts in a cluster of Serf and reeve agents', () => {
+  it('are not declared failed after a short outage, and are declared failed by all members when dead', async () => {
     const at = await namespaceNetwork(HOSTS);
     net = at;
     // The seed starts first, because Serf logs a warning if it tries to join before the seed is listening.
@@ -99,7 +99,7 @@ describeWithNamespaces('silent hosts among real agents and ours', () => {
     };
     await reachesAll('s1');
 
-    // Each sleep is the stimulus: the length of a silence.
+    // Each sleep sets how long the hosts are unresponsive.
     for (const ms of [2_000, 4_000]) {
       // The host of a stopped process still accepts connections.
       for (const name of ['s4', 'r4']) of(name).kill('SIGSTOP');
@@ -128,7 +128,7 @@ describeWithNamespaces('silent hosts among real agents and ours', () => {
     await die('s4', () => at.link('s4', false));
     await die('r3', () => of('r3').kill('SIGKILL'));
 
-    // Serf says no more than it does of its own kind: that it reached nobody there, and that it lives itself.
+    // Serf must log only the warnings that Serf peers would also cause: unreachable members and refuted suspicions.
     for (const host of SERFS.slice(0, 3).map(of)) {
       const complaints = host
         .logs()

@@ -15,42 +15,42 @@ import { removeFolder } from '../support/remove-folder.ts';
 import { until } from '../support/until.ts';
 
 /**
- * Clusters of real Serf agents and ours. Every suite runs against the installed Serf, and a second time against
- * the one that `REEVE_SERF_NEWER` names, if any.
+ * Forms mixed clusters of Serf and reeve agents. Every suite runs against the installed Serf, and a second time against
+ * the executable in `REEVE_SERF_NEWER`, if that variable is set.
  */
 
-/** One Serf release to form clusters with, and where its clusters live. */
+/** A Serf release to test against, and the address range of its clusters. */
 export interface Real {
   readonly binary: string;
-  /** The first member of a group's addresses: group 3, host 2 is 127.97.3.2, or 127.97.103.2 for the newer Serf. */
+  /** Returns the address of a host in a group. Host 2 of group 3 is 127.97.3.2, or 127.97.103.2 for the newer Serf. */
   readonly ip: (group: number, host: number) => string;
 }
 
 const NEWER = process.env['REEVE_SERF_NEWER'];
 const NEWER_GROUPS = 100;
 
-/** Within this time a push/pull delivers what gossip missed. With the lan profile the first one takes up to 60 seconds. */
+/** Within this time, a push/pull delivers updates that gossip missed. With the lan profile, that takes up to 60 seconds. */
 export const ANTI_ENTROPY_MS = 75_000;
 
 function real(binary: string, firstGroup: number): Real {
   return { binary, ip: (group, host) => `127.97.${firstGroup + group}.${host}` };
 }
 
-/** Runs `suite` once for each Serf there is; without any it is skipped, and the run says so. */
+/** Runs `suite` once for each available Serf release. If Serf is not installed, the suite is reported as skipped. */
 export function describeMixed(title: string, suite: (real: Real) => void): void {
   describeWithSerf(title, () => suite(real(SERF_BIN ?? 'serf', 0)));
   if (NEWER !== undefined) describe(`${title} (${NEWER})`, () => suite(real(NEWER, NEWER_GROUPS)));
 }
 
-/** What an agent's event handlers saw, from its start. Outlives a restart with the same recorder. */
+/** The events that an agent's handlers have received. They are kept if the agent restarts with the same recorder. */
 export interface Recorder {
-  /** Flags that make an agent record. */
+  /** The agent flags that add the recording handlers. */
   readonly flags: readonly string[];
-  /** User events in order of arrival: `NAME LTIME STDIN`, the last in base64. */
+  /** Returns the user events in order of arrival, as `NAME LTIME STDIN`. STDIN is encoded in base64. */
   userEvents(): string[];
   /** The payloads of the user events called `name`, in order of arrival. */
   payloads(name: string): string[];
-  /** What happened to a member, in order, without the `member-`: `join`, `failed`, ... */
+  /** Returns a member's event types in order, without the `member-` prefix, such as `join` and `failed`. */
   history(member: string): string[];
 }
 
@@ -58,7 +58,7 @@ const folder = mkdtempSync(join(tmpdir(), 'reeve-mixed-'));
 process.once('exit', () => removeFolder(folder));
 let recorders = 0;
 
-/** A folder that vanishes with the test process. */
+/** Creates a folder that is removed when the test process exits. */
 export function scratchFolder(): string {
   return mkdtempSync(join(folder, 'scratch-'));
 }
@@ -95,14 +95,14 @@ export interface Node extends Daemon {
   readonly seen: Recorder;
 }
 
-/** How a node is started; `kind` says whose agent it is. */
+/** The options of `startNode`. Pass `seen` to reuse an existing recorder. */
 export interface NodeOptions extends DaemonOptions {
   readonly seen?: Recorder;
 }
 
 /**
  * Starts an agent of either kind that records its events. The default profile is lan: the local profile sends each
- * broadcast only twice, which misses a member by chance, and its timeouts are too short for a busy machine.
+ * broadcast only twice, which can miss a member, and its timeouts are too short for a busy machine.
  */
 export async function startNode(real: Real, kind: Kind, options: NodeOptions): Promise<Node> {
   const { seen = recorder(), args = [], ...rest } = options;
@@ -111,7 +111,7 @@ export async function startNode(real: Real, kind: Kind, options: NodeOptions): P
   return { ...daemon, seen };
 }
 
-/** Two real agents and two of ours, joined through one another. */
+/** A cluster of two Serf agents and two reeve agents. */
 export interface Cluster {
   readonly s1: Node;
   readonly s2: Node;
@@ -121,8 +121,8 @@ export interface Cluster {
 }
 
 /**
- * Forms a cluster in group `group`, where s1 is the seed: ours joins a real agent and a real one joins ours. `args`
- * are flags for one node. Resolves when each lists all four as alive.
+ * Forms a cluster in `group`, with s1 as the seed. The reeve agents join through Serf, and s2 joins through reeve.
+ * `args` returns the flags for a node. Resolves when every agent lists all four members as alive.
  */
 export async function startCluster(
   real: Real,
@@ -168,18 +168,18 @@ export async function waitForAll(
   );
 }
 
-/** Waits until each of `observers` has lost `name` from its list. */
+/** Waits until none of `observers` lists `name`. */
 export async function waitForgotten(observers: readonly Daemon[], name: string): Promise<void> {
   for (const observer of observers)
     await until(`${observer.name} to forget ${name}`, async () => !(await observer.members()).has(name));
 }
 
-/** The member's entry, which has to be there. */
+/** Waits until `observer` lists the member, and returns the member's entry. */
 export async function memberOf(observer: Daemon, name: string): Promise<ListedMember> {
   return until(`${observer.name} to list ${name}`, async () => (await observer.members()).get(name));
 }
 
-/** Runs a client command of the daemon's own kind that has to succeed, and returns what it printed. */
+/** Runs a command with the CLI of the daemon's own kind, and returns its standard output. Throws if the command fails. */
 export async function succeed(daemon: Daemon, ...args: readonly string[]): Promise<string> {
   const { code, stdout, stderr } = await daemon.cli(args);
   if (code !== 0)
@@ -187,7 +187,7 @@ export async function succeed(daemon: Daemon, ...args: readonly string[]): Promi
   return stdout;
 }
 
-/** Flags for a join with the local profile. There a stream times out after one second, which is fatal for `-join`. */
+/** Returns the join flags for the local profile, whose one-second stream timeout would be fatal with `-join`. */
 export function retryJoinFlags(seedIp: string): string[] {
   return [`-retry-join=${seedIp}`, '-retry-interval=1s'];
 }
@@ -207,7 +207,7 @@ export async function leave(daemon: Daemon): Promise<number | null> {
   return daemon.gone;
 }
 
-/** Warnings and errors of an agent's log, without the dates. Omits stalls, which a busy test machine causes. */
+/** Returns the warnings and errors in an agent's log, without timestamps. Omits stalls, which a busy test machine causes. */
 export function complaints(daemon: Daemon): string[] {
   return daemon
     .logs()

@@ -14,7 +14,7 @@ import { member } from '../unit/events/samples.ts';
 import { fakeView } from '../unit/handlers/core/fake-view.ts';
 import { supervised } from '../unit/handlers/harness.ts';
 
-/** One step of a history: the cluster changes, and the event about it may be lost; time goes on; runs end well or not. */
+/** One step of a scenario: a membership change whose event may be lost, a delay, a restart or a reload. */
 type Step =
   | { readonly type: 'join' | 'leave' | 'retag'; readonly node: number; readonly heard: boolean }
   | { readonly type: 'wait'; readonly ms: number }
@@ -38,11 +38,11 @@ const step: fc.Arbitrary<Step> = fc.oneof(
   { weight: 1, arbitrary: fc.constant({ type: 'reload' as const }) },
 );
 
-/** A handler in virtual time: its program notes the members it was given, if it succeeds. */
+/** Runs a handler in virtual time. Each successful run records the members that it received. */
 class World {
   now = 0;
   table = new Map<string, MemberInfo>();
-  /** What the last run that succeeded saw; survives restarts, as a file does. */
+  /** The members that the last successful run received. Like a file, this value survives restarts. */
   seen: readonly string[] | undefined;
   #wakes: { readonly at: number; readonly wake: () => void }[] = [];
   #results: boolean[];
@@ -86,7 +86,7 @@ class World {
     this.now = end;
   }
 
-  /** From now on every run succeeds. */
+  /** Makes all later runs succeed. */
   calm(): void {
     this.#results = [];
   }
@@ -159,7 +159,7 @@ class World {
 
 const shown = ({ name, tags }: MemberInfo): string => `${name} ${tags.get('v') ?? ''}`;
 
-/** Lets promises that are ready settle. */
+/** Runs the pending promise callbacks. */
 async function settle(): Promise<void> {
   for (let i = 0; i < 12; i += 1) await Promise.resolve();
 }

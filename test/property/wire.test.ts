@@ -33,7 +33,7 @@ const node = fc.record({
   state: fc.integer({ min: 0, max: 3 }),
   vsn: bytes,
 });
-/** Bytes that compress: few values, long runs. */
+/** Generates compressible bytes, which have few distinct values and long runs. */
 const dull = fc
   .array(fc.tuple(fc.integer({ min: 0, max: 3 }), fc.nat(200)), { maxLength: 40 })
   .map((runs) => Uint8Array.from(runs.flatMap(([value, length]) => new Array<number>(length).fill(value))));
@@ -92,7 +92,7 @@ describe('every layer round-trips', () => {
     );
   });
 
-  it('LZW with a limit gives up exactly when the full output would reach it, however repetitive the input', () => {
+  it('LZW with a limit aborts exactly when the full output would reach the limit, however repetitive the input', () => {
     const alike = fc
       .integer({ min: 1, max: 256 })
       .chain((letters) =>
@@ -107,7 +107,7 @@ describe('every layer round-trips', () => {
     );
   });
 
-  it('compress messages', () => {
+  it('compressed messages', () => {
     fc.assert(
       fc.property(payload, fc.nat(400), (input, limit) => {
         const output = compressMessage(input) as Uint8Array;
@@ -122,7 +122,7 @@ describe('every layer round-trips', () => {
     );
   });
 
-  it('compounds, also when truncated', () => {
+  it('compound messages, even when truncated', () => {
     fc.assert(
       fc.property(fc.array(bytes, { maxLength: 127 }), fc.nat(100), (parts, cut) => {
         const whole = encodeCompound(parts);
@@ -161,7 +161,7 @@ describe('every layer round-trips', () => {
     );
   });
 
-  it('streams, in any chunks', () => {
+  it('streams, regardless of chunking', () => {
     fc.assert(
       fc.property(
         payload,
@@ -184,7 +184,7 @@ describe('every layer round-trips', () => {
   });
 });
 
-describe('msgpackr agrees with our codec where the dialects overlap', () => {
+describe("msgpackr agrees with reeve's codec where the dialects overlap", () => {
   interface Everything {
     readonly text: string;
     readonly flag: boolean;
@@ -210,7 +210,7 @@ describe('msgpackr agrees with our codec where the dialects overlap', () => {
     flag: fc.boolean(),
     big: fc.oneof(fc.maxSafeNat(), fc.nat(70_000)),
     small: fc.oneof(fc.integer(), fc.integer({ min: -200, max: 200 })),
-    // It writes negative zero as the integer 0.
+    // msgpackr encodes negative zero as the integer 0.
     float: fc.double({ noNaN: true }).map((value) => value + 0),
     blob: bytes,
     list: fc.array(fc.string({ maxLength: 40 }), { maxLength: 20 }),
@@ -218,7 +218,7 @@ describe('msgpackr agrees with our codec where the dialects overlap', () => {
   });
   const options = { useRecords: false, mapsAsObjects: false, variableMapSize: true };
 
-  it('we read what it writes: str8, bin and every integer', () => {
+  it('reeve decodes the output of msgpackr, including str8, bin and every integer type', () => {
     const packr = new Packr(options);
     fc.assert(
       fc.property(everything, (value) => {
@@ -231,7 +231,7 @@ describe('msgpackr agrees with our codec where the dialects overlap', () => {
     );
   });
 
-  it('it reads what we write, except bytes, which it decodes as strings', () => {
+  it('msgpackr decodes the output of reeve, except that it reads bytes as strings', () => {
     const unpackr = new Unpackr({ ...options, int64AsType: 'number' });
     fc.assert(
       fc.property(everything, (value) => {
@@ -242,7 +242,7 @@ describe('msgpackr agrees with our codec where the dialects overlap', () => {
     );
   });
 
-  it('a scan ends where its values end', () => {
+  it('a scan stops exactly at the end of a value that msgpackr encoded', () => {
     const packr = new Packr(options);
     fc.assert(
       fc.property(fc.jsonValue(), (value) => {
@@ -312,7 +312,7 @@ describe('malformed bytes cause only WireErrors', () => {
     vsn: new Uint8Array(6),
   });
   const seeds = [sample, alive, compressMessage(sample) as Uint8Array, encodeCompound([alive, sample])];
-  /** Real messages with bytes changed, cut out and cut off. */
+  /** Generates valid messages, and then corrupts or truncates them. */
   const mutated = fc
     .tuple(
       fc.constantFrom(...seeds),
@@ -342,7 +342,7 @@ describe('malformed bytes cause only WireErrors', () => {
     });
   }
 
-  it('unpacking drops and never throws', () => {
+  it('unpacking drops malformed messages and never throws', () => {
     fc.assert(
       fc.property(hostile, (input) => {
         let count = 0;

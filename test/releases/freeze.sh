@@ -86,7 +86,7 @@ if has_key jobs; then
   reeve services register -name=api -id=api-2 -port=9002 -tag=blue -weight=5
   reeve maint on -service=api migration
   echo 'some input' | reeve job run -stdin report weekly
-  # The failed run keeps the host drained, which gives the duties away.
+  # The failed run keeps the host drained, which releases its duties.
   cp state/duties.json duties.json
   reeve job run -stdin=false -batch=1 -min-healthy=0 upgrade v43 || true
 fi
@@ -102,7 +102,7 @@ kill -9 $web3
 await grep 'not-alive: web3' state/serf.snapshot
 if has_key duties; then
   await test -e owned
-  # Maintenance gives the duty away, so the file is saved while it still names one.
+  # Maintenance releases the duty, so the file is saved while it still lists the duty.
   [ -e duties.json ] || cp state/duties.json duties.json
   reeve maint on new disk
 fi
@@ -129,7 +129,7 @@ if has_roster; then
   install -D -m 644 joined/route "$here/$2/conf/route"
 fi
 
-# An adopted backend. The member app2 has a backup line, which stays outside the markers.
+# Records an adopted backend. The member app2 has a backup line, which stays outside the markers.
 if [ -e "$1/docs/adoption.md" ]; then
   mkdir -p adopted/conf
   cat >adopted/haproxy.cfg <<'CFG'

@@ -15,13 +15,13 @@ import { describeWithSerf } from '../support/interop.ts';
 import { until } from '../support/until.ts';
 
 /**
- * What everybody uses, once through with real processes: a cluster of two, a handler script, a rendered file and the
- * command line. The suites `interop` and `e2e` go into each of them.
+ * Tests the most common features with real processes: a two-member cluster, a handler script, a rendered file and the
+ * CLI. The `interop` and `e2e` suites cover each feature in depth.
  */
 
 afterAll(stopAll);
 
-/** Ours, with a handler that notes what happens and a renderer that lists who is alive. */
+/** Starts a reeve agent with a handler that logs events and a renderer that lists the live members. */
 function startOurs(folder: string, place: Pick<DaemonOptions, 'ip' | 'ports'>): Promise<Daemon> {
   const at = (name: string): string => join(folder, name);
   writeFileSync(
@@ -79,7 +79,7 @@ describe.concurrent('everyday use', () => {
     everyday(startSerf);
   });
 
-  describe('a cluster of our own agents', () => {
+  describe('a cluster of reeve agents', () => {
     everyday(startReeve);
   });
 });

@@ -16,7 +16,7 @@ import { removeFolder } from '../support/remove-folder.ts';
 
 afterEach(stopAll);
 
-describeWithChromium('the page, with real agents', () => {
+describeWithChromium('the web UI with real agents', () => {
   it('shows members that failed, left and returned, also after a reload', async () => {
     const browser = await startBrowser();
     onTestFinished(() => browser.close());
@@ -79,7 +79,7 @@ describeWithChromium('the page, with real agents', () => {
     await page.getByRole('group', { name: 'View' }).getByText('Services').click();
     await page.getByRole('button', { name: 'web 1 of 1 healthy' }).click();
     await page.locator('.instance').filter({ hasText: 'two' }).getByText(second.ip).waitFor();
-    // Before it had the token.
+    // The requests that the web UI sent before the token was entered failed with status 401.
     expect(complaints.filter((text) => !text.includes('status of 401'))).toEqual([]);
   });
 });

@@ -10,24 +10,24 @@ import { until } from './until.ts';
 /**
  * Starts the built program, Serf and other processes. `startReeve` and `startSerf` give each agent a loopback address with the
  * default ports, or the result of `onFreePorts`.
- * Call `stopAll` in `afterAll` or `afterEach`; whatever is forgotten dies with the test process.
+ * Call `stopAll` in `afterAll` or `afterEach`. Any remaining processes are killed when the test process exits.
  */
 
 /** The built program. `npm test` and `npm run bench` rebuild it if it is stale. */
 export const AGENT = join(import.meta.dirname, '../../dist/bin/agent.js');
 
-/** Both agents print this after `-join` has completed. They print `agent running!` and answer RPC requests before that. */
+/** Both agents print this line after `-join` has completed. They print `agent running!` and answer RPC requests earlier. */
 const STARTED = 'Log data will now stream in';
 const RPC_PORT = 7373;
-/** Above the ports of `npm start`, and below those that Linux and macOS give to outgoing connections. */
+/** The range starts above the ports of `npm start`, and stays below the ephemeral ports of Linux and macOS. */
 const FIRST_FREE_PORT = 20_000;
 const PORTS_PER_WORKER = 100;
 const MAX_WORKERS = 120;
 const START_TIMEOUT_MS = 30_000;
 const CLI_TIMEOUT_MS = 60_000;
-/** A graceful leave takes a second and a little gossip; after this long the daemon is killed. */
+/** A graceful leave takes slightly more than one second. The daemon is killed after this timeout. */
 const STOP_TIMEOUT_MS = 10_000;
-/** More than any test looks at. */
+/** No test reads more output than this limit. */
 const MAX_LOG_CHARS = 8 << 20;
 
 /**
@@ -36,11 +36,11 @@ const MAX_LOG_CHARS = 8 << 20;
  */
 export const LAN = '-profile=lan';
 
-/** What agents of both kinds log if they stall for a probe interval, or if a member does. */
+/** The warnings that reeve and Serf log if the agent or one of its peers stalls for a probe interval. */
 export const LATE_PROBE =
   /Refuting a suspect message|Was able to connect to |Failed fallback (TCP )?ping.*timeout/;
 
-/** What a finished program left. `code` is null when a signal ended it. */
+/** The exit code and output of a program. `code` is null if a signal terminated the program. */
 export interface Finished {
   readonly code: number | null;
   readonly stdout: string;
@@ -50,30 +50,30 @@ export interface Finished {
 export type Kind = 'serf' | 'reeve';
 
 export interface DaemonOptions {
-  /** Node name. */
+  /** The value of `-node`. */
   readonly name: string;
-  /** A loopback address nobody else uses, such as 127.81.4.2. */
+  /** A loopback address that no other test uses, such as 127.81.4.2. */
   readonly ip: string;
   /** Replaces the default ports, so that agents can share an address. */
   readonly ports?: { readonly gossip: number; readonly rpc: number };
-  /** More flags, after `-node`, `-bind`, `-rpc-addr`, `-profile=local` and `-log-level=debug`; later ones win. */
+  /** Additional flags. They follow and override `-node`, `-bind`, `-rpc-addr`, `-profile=local` and `-log-level=debug`. */
   readonly args?: readonly string[];
-  /** Another program than the one installed (Serf) or built here (ours). */
+  /** An executable to run instead of the installed Serf or the local build of reeve. */
   readonly binary?: string;
-  /** Words before the program, such as those that change its namespace or privileges. */
+  /** A command prefix, for example to change the program's namespace or privileges. */
   readonly within?: readonly string[];
   readonly env?: Readonly<Record<string, string>>;
 }
 
 export interface ProgramOptions extends SpawnOptions {
-  /** Words before the program, such as those that change its namespace or privileges. */
+  /** A command prefix, for example to change the program's namespace or privileges. */
   readonly within?: readonly string[];
-  /** By default, `env` adds to the test's environment. If false, it adds only to `PATH`. */
+  /** By default, the program inherits the test's environment in addition to `env`. If false, it inherits only `PATH`. */
   readonly inheritsEnv?: boolean;
 }
 
 export interface CliOptions extends ProgramOptions {
-  /** Whose command line: by default that of the daemon's own kind. */
+  /** Selects the Serf CLI or the reeve CLI. The default matches the daemon's kind. */
   readonly via?: Kind;
   readonly input?: string;
   readonly timeoutMs?: number;
@@ -87,20 +87,20 @@ export interface Daemon {
   readonly kind: Kind;
   readonly name: string;
   readonly ip: string;
-  /** `IP:PORT`. */
+  /** The RPC address, as `IP:PORT`. */
   readonly rpcAddr: string;
   readonly pid: number;
   /** Runs a client command against this agent: `cli(['members', '-format=json'])`. */
   cli(args: readonly string[], options?: CliOptions): Promise<Finished>;
-  /** The members it sees, by name. */
+  /** Returns the members that the agent lists, by name. */
   members(): Promise<Map<string, ListedMember>>;
-  /** Everything it has printed. */
+  /** Returns the agent's output so far. */
   logs(): string;
-  /** Sends a signal; the process stays ours to reap. */
+  /** Sends a signal. The process remains tracked for cleanup. */
   kill(signal: NodeJS.Signals): void;
-  /** Resolves with the exit code when it is gone; null when a signal ended it. */
+  /** Resolves with the exit code when the agent has exited, or with null if a signal terminated it. */
   readonly gone: Promise<number | null>;
-  /** Leaves gracefully (INT), or is killed when that takes too long; resolves with the exit code. */
+  /** Sends SIGINT for a graceful leave, and kills the agent after a timeout. Resolves with the exit code. */
   stop(): Promise<number | null>;
 }
 
@@ -115,7 +115,7 @@ export interface ListedMember {
 }
 
 const running = new Set<ChildProcess>();
-/** Who was started last at an address. */
+/** The most recently started process for each address. */
 const tenants = new Map<string, ChildProcess>();
 process.once('exit', () => {
   for (const child of running) child.kill('SIGKILL');
@@ -128,7 +128,7 @@ let lastPort = Promise.resolve(
     randomInt(PORTS_PER_WORKER / 2),
 );
 
-/** A port on 127.0.0.1 that is free for both UDP and TCP. */
+/** Returns a port on 127.0.0.1 that is free for both UDP and TCP. */
 export function nextFreePort(): Promise<number> {
   lastPort = lastPort.then(async (last) => {
     const port = await freePort('127.0.0.1', last + 1);
@@ -155,7 +155,7 @@ export function startReeve(options: DaemonOptions): Promise<Daemon> {
   return startDaemon('reeve', command, ['run'], options);
 }
 
-/** Stops every daemon started and not yet gone. */
+/** Kills every tracked process that is still running. */
 export async function stopAll(): Promise<void> {
   await Promise.all([...running].map(evict));
 }
@@ -168,17 +168,17 @@ async function evict(child: ChildProcess | undefined): Promise<void> {
   await until('a killed daemon to end', () => !running.has(child), 10_000);
 }
 
-/** Runs Serf's command line. */
+/** Runs the Serf CLI. */
 export function serfCli(args: readonly string[], options: CliOptions = {}): Promise<Finished> {
   return runProgram([serfBinary(), ...args], options);
 }
 
-/** Runs our command line. */
+/** Runs the reeve CLI. */
 export function reeveCli(args: readonly string[], options: CliOptions = {}): Promise<Finished> {
   return runProgram([...reeveCommand(), ...args], options);
 }
 
-/** Runs our command line synchronously, and returns its standard output. Throws if the command fails. */
+/** Runs the reeve CLI synchronously, and returns its standard output. Throws if the command fails. */
 export function reeveOutput(args: readonly string[], program = AGENT): string {
   return execFileSync(process.execPath, [program, ...args], {
     encoding: 'utf8',
@@ -222,7 +222,7 @@ function serfBinary(): string {
   return SERF_BIN;
 }
 
-/** Our command line, for use in a script. */
+/** Returns the command that runs reeve, for use in a script. */
 export function reeveCommand(): string[] {
   return [process.execPath, AGENT];
 }
@@ -278,7 +278,7 @@ async function startDaemon(
     pid: child.pid ?? -1,
     cli,
     members: async () => {
-      // The compiled one starts at once; ours would spend most of a poll in starting Node.js.
+      // The Serf CLI starts immediately, whereas the reeve CLI would spend most of each poll starting Node.js.
       const { stdout } = await cli(
         ['members', '-format=json'],
         SERF_BIN === undefined ? {} : { via: 'serf' },
@@ -299,7 +299,7 @@ async function startDaemon(
   };
 }
 
-/** Starts a program that dies with the test process, and by `stopAll`. The caller reads its output. */
+/** Starts a program that is killed by `stopAll` or when the test process exits. The caller reads the program's output. */
 export function launch(command: readonly string[], options: ProgramOptions = {}): ChildProcess {
   const [program = '', ...args] = [...(options.within ?? []), ...command];
   const child = spawn(program, args, {
@@ -322,14 +322,14 @@ export async function kill(child: ChildProcess | undefined): Promise<void> {
   if (child?.kill('SIGKILL')) await once(child, 'exit');
 }
 
-/** Sees to it that `child` dies with the test process, and by `stopAll`. */
+/** Ensures that `child` is killed by `stopAll` or when the test process exits. */
 export function track(child: ChildProcess): void {
   running.add(child);
   child.once('close', () => running.delete(child));
   child.once('error', () => running.delete(child));
 }
 
-/** Everything `child` has printed so far. */
+/** Collects the output of `child`. The returned function provides the output so far. */
 export function collect(child: ChildProcess): () => string {
   let text = '';
   const add = (chunk: Buffer): void => {
@@ -340,7 +340,7 @@ export function collect(child: ChildProcess): () => string {
   return () => text;
 }
 
-/** Runs a program to its end. */
+/** Runs a program, and waits until it exits. */
 export function runProgram(command: readonly string[], options: CliOptions = {}): Promise<Finished> {
   const stdin = options.input === undefined ? 'ignore' : 'pipe';
   const child = launch(command, { ...options, stdio: [stdin, 'pipe', 'pipe'] });
@@ -359,7 +359,7 @@ export function runProgram(command: readonly string[], options: CliOptions = {})
   });
 }
 
-/** The test's environment without what would lead a command to another agent. */
+/** Returns the test's environment without the variables that would direct a command to another agent. */
 function cleanEnv({ env: more, inheritsEnv = true }: ProgramOptions): NodeJS.ProcessEnv {
   const env: NodeJS.ProcessEnv = inheritsEnv ? { ...process.env } : { PATH: process.env['PATH'] };
   for (const name of ['SERF_RPC_ADDR', 'SERF_RPC_AUTH', 'REEVE_RPC_ADDR', 'REEVE_RPC_AUTH']) delete env[name];

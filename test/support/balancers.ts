@@ -14,7 +14,7 @@ export function startBalancer(program: 'haproxy' | 'nginx', ...args: string[]): 
   return child.pid!;
 }
 
-/** A main file with which nginx writes only to `folder`. */
+/** Returns a main configuration file that makes nginx write only to `folder`. */
 export function nginxMain(folder: string, http: string): string {
   const paths = ['client_body', 'proxy', 'fastcgi', 'uwsgi', 'scgi'].map(
     (kind) => `${kind}_temp_path ${folder}/${kind};`,

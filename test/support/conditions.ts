@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 
 /**
  * Gives the fast suites the same paths, file modes and time zone on every machine. A test of another umask or time zone
- * sets its own. Tests with real agents keep the machine's conditions.
+ * sets the value itself. Tests with real agents keep the machine's settings.
  */
 
 // reeve resolves symlinks, so its messages and the arguments of its scripts contain real paths.

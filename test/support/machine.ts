@@ -6,11 +6,11 @@ import { delimiter, join } from 'node:path';
 import { type TestOptions, TestRunner } from 'vitest';
 import { removeFolder } from './remove-folder.ts';
 
-/** Detects what this machine has, and skips the tests that need more. */
+/** Detects the capabilities of this machine, and skips the tests whose requirements are not met. */
 
 declare module 'vitest' {
   interface TaskMeta {
-    /** What a skipped test needs and this machine lacks. */
+    /** The unmet requirement that caused the test to be skipped. */
     lacks?: string;
   }
 }
@@ -52,7 +52,7 @@ function succeeds(script: string): boolean {
 
 const [hasIpv6, hasLoopbackRange] = await Promise.all([canListen('::1'), canListen('127.0.0.2')]);
 
-/** Returns the loopback address that a file has chosen for itself, or 127.0.0.1 if the machine has no other. */
+/** Returns a test file's preferred loopback address, or 127.0.0.1 if the machine has no other loopback address. */
 export function loopback(preferred: string): string {
   return hasLoopbackRange ? preferred : '127.0.0.1';
 }
@@ -65,7 +65,7 @@ const FEATURES = {
   '/proc': () => existsSync('/proc/self/fd'),
   '/dev/fd': () => existsSync('/dev/fd'),
   'extended attributes': () => succeeds('setfattr -n user.reeve -v x .'),
-  // A directory's mode does not stop root.
+  // A directory's mode does not prevent root from writing.
   'read-only directories': () => OWN_UID !== 0 || succeeds('chattr +i . && chattr -i .'),
 };
 
@@ -80,7 +80,7 @@ function firstLacking(all: readonly Need[]): string | undefined {
   return typeof need === 'object' ? `the program ${need.program}` : need;
 }
 
-/** Options that skip a test or suite if the machine lacks something: `it('…', needs('IPv6'), () => …)`. */
+/** Returns options that skip a test or suite if a requirement is not met: `it('…', needs('IPv6'), () => …)`. */
 export function needs(...all: readonly Need[]): TestOptions {
   const lacks = firstLacking(all);
   return lacks === undefined ? {} : { skip: true, meta: { lacks } };

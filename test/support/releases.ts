@@ -10,7 +10,7 @@ export function frozenPath(release: string, name: string): string {
   return join(import.meta.dirname, '../releases', release, name);
 }
 
-/** A copy of a release's state directory for the current test, with the private modes that git does not keep. */
+/** Copies a release's state directory for the current test, and restores the private modes that git does not keep. */
 export function frozenState(release: string): string {
   const directory = join(folderOfTest(), 'state');
   cpSync(frozenPath(release, 'state'), directory, { recursive: true });
@@ -24,7 +24,7 @@ export function moveAddresses(state: string, prefix: string): void {
     writeFileSync(path, readFileSync(path, 'utf8').replaceAll('127.0.0.', prefix));
 }
 
-/** The records in a JSON Lines file, sorted by id and without the format version. Of several lines with one id, the last one counts. */
+/** Returns the last record for each id in a JSON Lines file, sorted by id and without the format version. */
 export function recordsIn<T extends { readonly id: number }>(path: string): T[] {
   const lines = readFileSync(path, 'utf8').trimEnd().split('\n');
   const records = lines.map((line) => {

@@ -1,13 +1,13 @@
 import type { Reporter, TestModule } from 'vitest/node';
 
 /**
- * Prints each thing that the machine lacks, with the number of tests that were skipped for it (see `machine.ts`).
+ * Prints each unmet requirement, with the number of tests that were skipped because of it (see `machine.ts`).
  * With `REEVE_REQUIRE_INTEROP=1`, such a skip fails the run.
  */
 export class SkipReporter implements Reporter {
   onTestRunEnd(modules: readonly TestModule[]): void {
     for (const module of modules) {
-      // Some live tests have a condition of their own.
+      // Some live tests use their own skip condition instead of `needs`.
       const { length } = [...module.children.allTests('skipped')].filter((test) => !test.meta().lacks);
       if (length > 0) process.stdout.write(`    Skipped  ${length} in ${module.relativeModuleId}\n`);
     }

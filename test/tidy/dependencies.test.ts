@@ -5,7 +5,7 @@ import { OPTIONS } from '../../scripts/lib/bundle.mjs';
 import { pathsBelow, textOf } from './source.ts';
 
 // npm also lets a project import the dependencies of its dependencies, but pnpm does not.
-it('package.json declares every package that the sources, the scripts and the aliases of the bundler name', () => {
+it('package.json declares every package used by the sources, the scripts and the bundler aliases', () => {
   const imported = ['src', 'bin', 'scripts']
     .flatMap((folder) => pathsBelow(folder, ''))
     .filter((path) => /\.(tsx?|[cm]js)$/.test(path))

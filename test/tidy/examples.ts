@@ -5,16 +5,16 @@ import { parseFlags, splitLine, yargsArgs } from '../../src/cli/argv.ts';
 import { loadCommand, nameOf } from '../../src/cli/commands/index.ts';
 import type { Text } from './citations.ts';
 
-/** A piece of a page that somebody may copy. */
+/** A code example in the documentation that a reader may copy. */
 interface Example {
-  /** `README.md:12`. */
+  /** The file and line, such as `README.md:12`. */
   readonly place: string;
-  /** What stands behind the three backticks; empty for words within a sentence. */
+  /** The language of a fenced code block. It is empty for inline code. */
   readonly language: string;
   readonly text: string;
 }
 
-/** Blocks of code, and code within sentences. */
+/** Returns the fenced code blocks and the inline code of a page. */
 export function examplesOf({ path, text }: Text): readonly Example[] {
   const found = [...text.matchAll(/^```(\w*)\n([\s\S]*?)^```$|`([^`\n]+)`/gm)];
   return found.map(({ index, 1: language = '', 2: block, 3: words }) => ({
@@ -24,11 +24,11 @@ export function examplesOf({ path, text }: Text): readonly Example[] {
   }));
 }
 
-/** Where a command may begin: a line, or after what joins commands or runs another. */
+/** Matches where a command can begin: at the start of a line, after a shell operator, or after a prefix such as `sudo`. */
 const BEGINS = String.raw`(?:^\s*(?:\$ )?|[;&|(]\s*|\b(?:sudo(?: -u \w+)?|exec|then|do) |-a ')`;
 const CALL = new RegExp(`${BEGINS}reeve(?= |$)`, 'gm');
 
-/** The words of each call of `reeve`, as a shell would give them. */
+/** Returns the arguments of each `reeve` invocation, split as a shell would split them. */
 export function callsIn({ text }: Example): readonly (readonly string[])[] {
   const lines = text.replace(/\\\n\s*/g, '');
   return [...lines.matchAll(CALL)].map(({ index, 0: begin }) => {
@@ -39,7 +39,7 @@ export function callsIn({ text }: Example): readonly (readonly string[])[] {
   });
 }
 
-/** What is wrong with a call: a command or a flag that does not exist. */
+/** Returns an error message if the invocation uses an unknown command or flag. */
 export async function mistakeIn(words: readonly string[]): Promise<string | undefined> {
   const name = nameOf(words);
   if (/^(?:<|…|help$|-|\d|$)/.test(words[0] ?? '')) return undefined;
@@ -53,7 +53,7 @@ export async function mistakeIn(words: readonly string[]): Promise<string | unde
   return parseFlags(ready, builder) === undefined ? `'${name}' does not take '${rest.join(' ')}'` : undefined;
 }
 
-/** What an agent would say of an example that is a configuration; other files are left alone. */
+/** Returns the error that an agent would report for a configuration example. Ignores other examples. */
 export async function configMistake({ language, text }: Example): Promise<string | undefined> {
   if (!/^(?:jsonc?|yaml)$/.test(language) || !/^[\s{]*["\w]/.test(text)) return undefined;
   const path = language === 'yaml' ? 'c.yaml' : 'c.json';

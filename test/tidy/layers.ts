@@ -4,7 +4,7 @@ import { modulesOf, placeOf, type Source } from './source.ts';
 const COMMON = ['base', 'system', 'events', 'api', 'platform'] as const;
 const PROTOCOL = ['wire', 'coordinates', 'swim', 'serf'] as const;
 
-/** What every feature may import. */
+/** The layers that every feature may import. */
 const BELOW_FEATURES = [
   ...COMMON,
   ...PROTOCOL,
@@ -35,7 +35,7 @@ const FEATURES = {
   why: [...BELOW_FEATURES, 'discovery', 'health', 'render'],
 } as const;
 
-/** The layers that each layer may import, from the bottom up. Imports of types count like any other. */
+/** The layers that each layer may import, from the bottom up. The rules also apply to type-only imports. */
 export const ALLOWED = {
   base: [],
   wire: ['base'],
@@ -66,7 +66,7 @@ export const ALLOWED = {
   http: [...COMMON, 'history'],
   rpc: [...COMMON, 'history', 'wire', 'coordinates'],
   agent: [...BELOW_FEATURES, ...Object.keys(FEATURES), 'config', 'http', 'rpc'],
-  /** Runs in a browser. */
+  /** The web UI runs in a browser. */
   ui: ['base', 'events', 'api'],
   cli: [...COMMON, 'history', 'coordinates', 'rpc'],
   /** `src/index.ts`, the library's entry point. */
@@ -89,13 +89,13 @@ const JOB_SIGNING = /^src\/features\/jobs\/signing\/(?:sign|renewal)\.ts$/;
 /** The CLI explains a service from the instances that an agent lists. */
 const SERVICE_EXPLANATION = 'src/features/why/services.ts';
 
-/** The server's side of `rpc`, which `cli` may not use. */
+/** The server side of `rpc`, which `cli` may not import. */
 const RPC_SERVER_SIDE = /^src\/servers\/rpc\/server\//;
 
-/** The files of `events` that return async iterators; nothing pure may import them. */
+/** The files of `events` that return async iterators. Pure layers may not import them. */
 export const ASYNC_EVENTS: readonly string[] = ['src/events/bus.ts', 'src/events/subscription.ts'];
 
-/** Layers that are synchronous functions of their arguments. */
+/** The layers that contain only synchronous, deterministic code. */
 export const PURE: readonly string[] = [
   'base',
   'events',
@@ -127,7 +127,7 @@ const NESTED: Readonly<Record<string, string>> = {
   'index.ts': 'index',
 };
 
-/** The layer of a path, or undefined when it lies in none that the table knows. */
+/** Returns the layer of a path, or undefined if the path belongs to no layer in `ALLOWED`. */
 export function layerOf(path: string): Layer | undefined {
   const nested = Object.entries(NESTED).find(([folder]) => `${path}/`.startsWith(`src/${folder}/`));
   const [first, second] = path.replace(/^src\/(?:features\/|servers\/)?/, '').split('/');
@@ -135,7 +135,7 @@ export function layerOf(path: string): Layer | undefined {
   return names.find((name): name is Layer => name !== undefined && Object.hasOwn(ALLOWED, name));
 }
 
-/** Every import that points where it must not, one line each. */
+/** Returns one line for each import that violates the layering. */
 export function layerViolations(sources: readonly Source[]): string[] {
   return sources.flatMap((source) => {
     const from = layerOf(source.path);
@@ -169,8 +169,8 @@ function complaintAbout(path: string, from: Layer, target: string, lazy: boolean
 }
 
 /**
- * Files that import each other in a circle, and those between two circles, with what keeps them there. Whoever reads one
- * of them has to read all.
+ * Returns the files that are in an import cycle or between two cycles, each with the imports responsible.
+ * A file in a cycle cannot be understood without reading all the other files in that cycle.
  */
 export function circles(sources: readonly Source[]): string[] {
   return cyclesIn(new Map(sources.map((source) => [source.path, importsOf(source)])));
@@ -195,7 +195,7 @@ function cyclesBetween(sources: readonly Source[], folderOf: (path: string) => s
   return cyclesIn(imports);
 }
 
-/** Removes the nodes that nothing imports or that import nothing, until only cycles remain, and describes those. */
+/** Removes the nodes that have no importers or no imports until only cycles remain, and describes the cycles. */
 function cyclesIn(imports: Map<string, readonly string[]>): string[] {
   for (let before = 0; before !== imports.size; ) {
     before = imports.size;
@@ -209,7 +209,7 @@ function cyclesIn(imports: Map<string, readonly string[]>): string[] {
   );
 }
 
-/** The files of this project that a source names. */
+/** Returns the project files that a source file imports. */
 function importsOf(source: Source): string[] {
   return modulesOf(source)
     .filter(({ specifier }) => specifier.startsWith('.'))

@@ -27,7 +27,7 @@ export interface SiteOptions {
   readonly hasVoters: boolean;
 }
 
-/** The virtual IP of one of the two programs. */
+/** The virtual IP of either reeve or keepalived. */
 export interface VirtualIp {
   readonly ip: string;
   readonly pinger: Pinger;
@@ -130,7 +130,7 @@ export class Site {
     return this.#signal(host, AGENT_NAME, 'SIGKILL');
   }
 
-  /** Silences a host and ends its programs. Its peers receive nothing, not even a TCP reset. */
+  /** Disconnects a host and kills its processes. Its peers receive nothing, not even a TCP reset. */
   powerOff(host: string): void {
     this.net.connect(host, false);
     const monitors = [...this.reeve.monitor.pids, ...this.keepalived.monitor.pids];
@@ -171,7 +171,7 @@ export class Site {
     };
     await timeUntil(`only ${OWNER} has the addresses`, isMoved, MAX_WAIT_MS);
     await this.served(OWNER);
-    // Let the next fault fall at a random point between two heartbeats.
+    // The delay makes the next fault occur at a random point between two heartbeats.
     await sleep(Math.random() * 1_000);
   }
 

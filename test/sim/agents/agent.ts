@@ -24,7 +24,7 @@ const SILENT_UI = { heading() {}, detail() {}, error() {} };
 /** The log lines that report a bug in the agent. */
 const INTERNAL_ERROR = /^internal error|^Failed to handle a direct message/;
 
-/** `exit` is a graceful stop, and `restart` a completed handover to the next process. */
+/** `exit` is a graceful stop, and `restart` is a completed handover to the next process. */
 export type AgentEnd = 'crash' | 'power-loss' | 'exit' | 'restart';
 
 type Operation = keyof OperationHandlers;
@@ -89,7 +89,7 @@ export class Agent {
     for (const lose of this.#calls) lose();
   }
 
-  /** Ends the process. */
+  /** Terminates the process. */
   end(how: AgentEnd): void {
     if (!this.host.agents.delete(this)) return;
     this.process.kill({ powerLoss: how === 'power-loss' });
@@ -191,7 +191,7 @@ export class Agent {
   }
 }
 
-/** One direction of the pipe between the two processes of a restart. Messages pass through JSON, as they do there. */
+/** Simulates one direction of the pipe between the two processes of a restart. Like the real pipe, it carries JSON. */
 function mailbox(receiver: () => SimProcess) {
   const messages: unknown[] = [];
   let wake = (): void => undefined;

@@ -22,9 +22,9 @@ describe('whole agents with all features in a simulated cluster', () => {
     ['agree on a stopped member whose alive message has arrived after its leave', 66],
     ['agree on a failed member whose address only one of them has seen reused', 264],
     ['agree on a replaced member whose return some of them have missed', 384],
-    ["spare a duty's owner while the standby recovers from a stall", 267],
+    ["do not disrupt a duty's owner while the standby recovers from a stall", 267],
   ])('%s', async (_title, seed) => {
-    // These seeds lead to their situations only without the handlers' commands.
+    // These seeds reproduce their scenarios only without the commands of the handlers workload.
     const { handlers: _handlers, ...others } = WORKLOADS;
     expect((await tryAgents(seed, { workloads: Object.values(others) })).violation).toBeUndefined();
   });

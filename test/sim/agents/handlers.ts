@@ -23,7 +23,7 @@ export function shippedHandlers(agent: Agent, host: FeatureHost<AgentConfig>, { 
   const config = host.config();
   if (config.supervised.length + config.renderers.length === 0) return {};
   const { begin, runQuietly } = fakeRunner(agent);
-  // The file of the run history is not on the platform.
+  // The run history file bypasses the simulated platform, so it is disabled.
   const withoutHistoryFile = { ...config, values: { ...config.values, state_dir: '' } };
   agent.memberStore = new SimMemberStore(agent, host.stores);
   const runner = startHandlers(

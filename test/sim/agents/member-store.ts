@@ -4,7 +4,7 @@ import type { Agent } from './agent.ts';
 
 const NAME = 'handler-members.json';
 
-/** Stands in for the handlers' record file. It writes only what `save` has received, so that an omitted call has its effect. */
+/** Simulates the handlers' record file. It writes only records passed to `save`, so that a missing call loses data. */
 export class SimMemberStore implements RecordStore<SavedMember> {
   /** The records that are not yet certain to survive a power failure. */
   readonly unsynced = new Set<SavedMember>();

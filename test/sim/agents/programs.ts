@@ -13,20 +13,20 @@ export interface ScriptCall {
   readonly input: Uint8Array;
 }
 
-/** What a fake script will do. A script outlives its agent, but not a power failure. */
+/** The planned behavior of a fake script. A script survives the exit of its agent, but not a power failure. */
 export interface ScriptPlan {
   readonly tookMs: Millis;
   /** The exit code; 0 by default. */
   readonly code?: number;
   readonly output?: string;
-  /** Called when the script's process is gone. `isComplete` is false if it was terminated before it had done its work. */
+  /** Called when the script has exited. `isComplete` is false if the script was terminated before it finished. */
   onEnd?(isComplete: boolean): void;
 }
 
 /** Called when the script starts. */
 export type Script = (call: ScriptCall) => ScriptPlan;
 
-/** Starts a fake script. The agent learns the result only while its process runs. */
+/** Starts a fake script. The agent receives the result only if the agent's process is still running. */
 export function startScript(
   agent: Agent,
   spec: Pick<ProgramSpec, 'command' | 'timeoutMs'>,

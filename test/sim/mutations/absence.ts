@@ -1,9 +1,9 @@
 import type { Mutation } from './mutation.ts';
 
-/** Bugs in what an agent remembers about absent members. */
+/** Mutations of the code that tracks absent members. */
 export const ABSENCE_MUTATIONS: readonly Mutation[] = [
   {
-    name: 'absence: a new host does not learn who is expected back',
+    name: 'absence: a new host does not learn which members are expected back',
     scenarios: 'absence',
     file: 'src/serf/delegate.ts',
     from: 'this.#parts.roster.merge(now, decoded, suspects);',

@@ -2,9 +2,9 @@ import { spawnSync } from 'node:child_process';
 import { chmodSync } from 'node:fs';
 import { has } from '../machine.ts';
 
-/** Directories that even this process cannot write in: root is stopped by the flag of chattr(1), others by the mode. */
+/** Makes directories read-only for this process. Uses the immutable flag of chattr(1) for root, and the mode for other users. */
 
-/** Takes the right to write in a directory away, or gives it back; false where this machine cannot. */
+/** Revokes or restores write access to a directory. Returns false if this machine does not support the change. */
 export function setWritable(directory: string, writable: boolean): boolean {
   if (!has('root')) {
     chmodSync(directory, writable ? 0o755 : 0o555);

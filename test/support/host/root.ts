@@ -1,8 +1,8 @@
 import { has } from '../machine.ts';
 
 /**
- * The condition for `runIf` of a test that needs root. For other users, it prints why the test is skipped.
- * @param action what the test does that only root can do
+ * Returns the `runIf` condition for a test that needs root. For other users, prints why the test is skipped.
+ * @param action the operation that requires root
  */
 export function hasRootTo(action: string): boolean {
   const isRoot = has('root');

@@ -17,7 +17,7 @@ export interface Rack {
   readonly image: string;
 }
 
-/** A host whose PID 1 is systemd. Scripts run as root, also while the network is down. */
+/** A host whose PID 1 is systemd. Scripts run as root, and work even while the network is down. */
 export class Host {
   readonly name: string;
   /** The address of eth1, in a lab with a private network. */
@@ -64,7 +64,7 @@ export class Host {
     return this.#root.succeedAsync(script);
   }
 
-  /** The words that run a following command as root, until the next boot. */
+  /** Returns the prefix that runs a command as root on this host. The prefix is valid until the next boot. */
   commandPrefix(): readonly string[] {
     return [
       'nsenter',
@@ -192,7 +192,7 @@ export class Host {
   }
 }
 
-/** The PID of a host's systemd on this machine. It appears in init.scope only after it has left this machine's file system. */
+/** Returns the PID of a host's systemd on this machine. systemd enters init.scope only after the root file system is switched. */
 function initOf(rack: Rack, name: string): number | undefined {
   const pids = readIfPresent(join(rack.cgroup, name, 'payload/init.scope/cgroup.procs')).match(/\d+/g) ?? [];
   const init = pids.find((pid) => /^NSpid:.*\s1$/m.test(readIfPresent(`/proc/${pid}/status`)));

@@ -7,7 +7,7 @@ import { pass, startAgents } from '../trial.ts';
 
 const TARGET = '/etc/list';
 
-/** Four agents, each with a state handler and a renderer that never resync. */
+/** Starts four agents, each with a state handler and a renderer that never resync. */
 async function cluster() {
   const stage = new Stage(1, { hosts: 4 });
   const handled = new Map<Host, number>();

@@ -21,7 +21,7 @@ const STATE_FAULTS = /disk|state directory|backup|wall clock/;
 
 /**
  * One host lists the web servers of `Fleet` with a renderer or a state handler. Checks the invariants of `ListDeadlines`
- * and `ShrinkMonitor`, and that in the end the list is right and no hold is left, without any command.
+ * and `ShrinkMonitor`, and that the list converges and every hold ends without operator action.
  */
 export class BalancerWorkload implements Workload {
   readonly commands: Readonly<Record<string, Action>>;
@@ -35,7 +35,7 @@ export class BalancerWorkload implements Workload {
   #list: readonly string[] = [];
   #listedAt: Millis = 0;
   #mayLoseState = false;
-  /** False while the guards may not know the previous entries. They may then hold the whole list. */
+  /** False while the guards may lack the previous entries. The guards may then hold the whole list. */
   #knowsEntries = false;
 
   constructor(stage: Stage) {
@@ -74,7 +74,7 @@ export class BalancerWorkload implements Workload {
   onEnd({ host }: Agent): void {
     if (host !== this.#host) return;
     this.#deadlines = new ListDeadlines(this.#stage);
-    // The state is saved after the script has ended.
+    // The state is saved after the script has exited.
     const isUnsaved = this.#stage.world.now < this.#listedAt + 2 * MAX_SCRIPT_MS;
     if (this.#mayLoseState || isUnsaved) this.#shrinking.forget();
     if (this.#mayLoseState || isUnsaved) this.#knowsEntries = false;
@@ -93,7 +93,7 @@ export class BalancerWorkload implements Workload {
     return this.#removeDeadServers();
   }
 
-  /** The other workloads recover only afterwards: duties count a dead server for their quorum, and a drain waits for it. */
+  /** The other workloads need this removal to recover: duties count a dead server for their quorum, and a drain waits for it. */
   #removeDeadServers(): Violation | undefined {
     const names = new Set(this.#stage.allHosts.map(({ name }) => name));
     for (const host of this.#stage.hosts) {
@@ -116,7 +116,7 @@ export class BalancerWorkload implements Workload {
     if (this.#host.isAwake) this.#shrinking.partitioned(side.length, forMs);
   }
 
-  /** The renderer's `reload` command, or the handler's script. */
+  /** Simulates the renderer's `reload` command or the handler's script. */
   #apply({ agent, input }: ScriptCall): ScriptPlan {
     const lines = this.#kind === 'renderer' ? linesOfFile(this.#host) : linesOfInput(input);
     this.#host.note?.(`LISTS [${lines}]`);
@@ -146,7 +146,7 @@ export class BalancerWorkload implements Workload {
     return sightOf(agent, this.#policy.members.provides !== undefined);
   }
 
-  /** The names of the guards that are in force. */
+  /** Returns the names of the guards that have an active hold. */
   #holds(): readonly string[] {
     const { renderers, runner } = (this.#host.agent as Agent).features;
     return this.#kind === 'renderer'

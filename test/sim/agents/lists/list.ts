@@ -4,14 +4,14 @@ import type { MemberInfo } from '../../../../src/events/event.ts';
 const JOIN = ['member-join'];
 const REMOVALS = ['member-leave', 'member-failed'];
 
-/** The ways to keep a list: the events of each of its handlers. */
+/** The handler configurations that can maintain a list. Each entry has one array of events per handler. */
 export const FORMS = {
   script: [[...JOIN, ...REMOVALS]],
   pair: [JOIN, REMOVALS],
   updated: [['*']],
 } as const;
 
-/** A file that idempotent scripts keep. They add a member on a join, and remove it on a leave or a failure. */
+/** A file that idempotent scripts maintain. They add a member on a join, and remove it on a leave or a failure. */
 export class List {
   /** The events of each handler, by the handler's name. */
   readonly handlers: ReadonlyMap<string, readonly string[]>;
@@ -36,7 +36,7 @@ export class List {
     return !this.isSelective || role === 'web' || role === 'app';
   }
 
-  /** Does the script's work for one line of its input. */
+  /** Applies one line of the script's input to the list. */
   apply(type: string, [name = '', address = '', role]: readonly string[], isOrphan: boolean): void {
     if (type === 'member-reap') return;
     if (type === 'member-update' && !this.#addsOnUpdate && !this.lines.has(name)) return;
@@ -46,7 +46,7 @@ export class List {
     this.overwritten[isOrphan ? 'add' : 'delete'](name);
   }
 
-  /** Returns the members that are missing, outdated or wrongly listed without an excuse. */
+  /** Returns the members that are missing, outdated or wrongly listed, unless `forgotten` or `overwritten` explains the error. */
   errors(live: readonly MemberInfo[]): string[] {
     const selected = live.filter(({ tags }) => this.selects(tags.get('role')));
     const due = new Map(selected.map(({ name, addr }) => [name, ipText(addr)]));

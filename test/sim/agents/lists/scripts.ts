@@ -6,10 +6,10 @@ import type { List } from './list.ts';
 export const isIdle = ({ features }: Agent): boolean =>
   features.runner.handlers.every(({ status }) => status.state === 'idle');
 
-/** The scripts of the lists, which may be slow, fail or hang. Checks each run when it starts. */
+/** Simulates the scripts that maintain the lists. A script may be slow, fail or hang. Each run is checked when it starts. */
 export class ListScripts {
   isFaulty = false;
-  /** The runs on joins and catch-up events. A state sync may cause other events even in a quiet cluster. */
+  /** The number of runs for joins and catch-up events. A state sync may cause other events even in a stable cluster. */
   runs = 0;
   #latest: Agent | undefined;
   readonly #stage: Stage;

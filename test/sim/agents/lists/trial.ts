@@ -4,7 +4,7 @@ import type { TrialOptions } from '../trial.ts';
 import type { CreateWorkload } from '../workload.ts';
 import { ListWorkload } from './workload.ts';
 
-/** Web servers that come and go, also while the host with the lists is down or restarts. */
+/** Adds and removes web servers, even while the host that maintains the lists is down or restarting. */
 const servers: CreateWorkload = (stage) => {
   const { random, workloads, hosts } = stage;
   const { host } = workloads[0] as ListWorkload;
@@ -24,7 +24,7 @@ const servers: CreateWorkload = (stage) => {
   };
 };
 
-/** The workload of the classic handlers alone. */
+/** Runs only the workload of the classic handlers. */
 export const LIST_TRIAL: TrialOptions = {
   hosts: 2,
   workloads: [(stage) => new ListWorkload(stage), servers],

@@ -12,11 +12,11 @@ import { isIdle, ListScripts } from './scripts.ts';
 
 const SMALL_QUEUE = 2;
 const MAX_SETTLE_MS: Millis = 600_000;
-/** Longer than the coalescing of member events. */
+/** This period is longer than the coalescing period of member events. */
 const QUIET_MS: Millis = 5_000;
 
 /**
- * One host keeps lists of the members with classic handlers. Once the cluster is quiet, each list must be right, or `health`
+ * One host maintains member lists with classic handlers. Once the cluster is stable, each list must be correct, or `health`
  * must name the handler and the members. `handlers sync` must then repair the list, and `reeve restart` must run nothing.
  */
 export class ListWorkload implements Workload {
@@ -93,7 +93,7 @@ export class ListWorkload implements Workload {
 
   async finish(): Promise<void> {
     const stage = this.#stage;
-    // A sync sends up to five kinds of event, so the smallest queue needs a second one.
+    // A sync sends up to five kinds of event, so a handler with the smallest queue needs a second sync.
     for (const maxLimit of [Number.POSITIVE_INFINITY, SMALL_QUEUE]) {
       await this.#settle(() => this.unsettled());
       for (const [name, { queue }] of Object.entries(this.#blocks))
