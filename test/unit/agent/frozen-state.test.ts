@@ -20,7 +20,7 @@ function rig(release: string) {
   const warnings: string[] = [];
   const warn = (text: string): void => void warnings.push(text);
   const values = { state_dir: directory, history_size: 10_000, history_age: 1e10 };
-  /** The content of a JSON file, and an agent's context at the time when it was written. */
+  /** Returns the content of a JSON file, and an agent context whose clock shows the time when the file was written. */
   const open = (name: string) => {
     const { at: savedAt, version: _, ...content } = JSON.parse(readFileSync(join(directory, name), 'utf8'));
     const at: number = savedAt ?? content.roster.at;

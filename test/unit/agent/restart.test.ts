@@ -11,7 +11,7 @@ import { folderOfTest } from '../../support/folder.ts';
 const VALIDATED = { type: 'validated', identity: 'web at 10.0.0.1:7946' };
 const never = <T>(): Promise<T> => new Promise(() => undefined);
 
-/** A restart whose new processes send the given first messages, one each, and then wait. */
+/** Creates a restart in which each new process sends one message from `firsts` and then waits. */
 function restartWith(
   firsts: object[],
   prepareRestart: NonNullable<Feature['prepareRestart']>,
@@ -88,7 +88,7 @@ describe('Restart', () => {
     expect(prepared.needsReload()).toBe(false);
   });
 
-  it('keeps running if the configuration has become invalid after that reload', async () => {
+  it('keeps running if a reload during the restart finds an invalid configuration', async () => {
     const failed = { type: 'failed', error: 'bad key' };
     const { restart } = restartWith([VALIDATED, failed], () => restart.prepareReload());
     await expect(restart.operations.restart()).rejects.toThrow(/bad key.*keeps running/s);

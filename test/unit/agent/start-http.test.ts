@@ -50,7 +50,7 @@ it('a port in use does not stop the agent, is logged once, and is bound as soon 
   }
 });
 
-it('receives measurements once it is loaded', async () => {
+it('the HTTP server subscribes to metrics after it has loaded', async () => {
   const hub: { listener?: unknown } = {};
   const { logged, parts } = context(0, hub);
   const http = startHttp(parts, new FakeBackend());

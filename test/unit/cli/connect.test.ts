@@ -17,7 +17,7 @@ describe('the RPC address', () => {
     ['unix:/run/x.sock', { path: '/run/x.sock' }],
     ['unix:///run/x.sock', { path: '/run/x.sock' }],
     ['unix:./x.sock', { path: './x.sock' }],
-  ])('%s', (text, address) => {
+  ])('%s is parsed', (text, address) => {
     expect(parseRpcAddress(text)).toEqual(address);
   });
 
@@ -41,7 +41,7 @@ describe('connecting', () => {
     for (const folder of folders.splice(0)) removeFolder(folder);
   });
 
-  /** Hangs up on whoever comes, and remembers that somebody did. */
+  /** Starts a server that counts connections and closes each connection immediately. */
   async function listen(
     address: { readonly host: string; readonly port: number } | { readonly path: string },
   ) {
@@ -67,14 +67,14 @@ describe('connecting', () => {
   const here = { host: '127.0.0.1', port: 0 };
   const uid = OWN_UID;
 
-  it('the flag goes before the environment', async () => {
+  it('the flag takes precedence over the environment', async () => {
     const [flag, env] = [await listen(here), await listen(here)];
     const caller = { env: { SERF_RPC_ADDR: `127.0.0.1:${env.port}` }, uid };
     await expect(connectToAgent(`127.0.0.1:${flag.port}`, '', caller)).rejects.toThrow('client closed');
     expect([flag.count, env.count]).toEqual([1, 0]);
   });
 
-  it("this program's variable goes before Serf's, and an empty one does not count", async () => {
+  it('REEVE_RPC_ADDR takes precedence over SERF_RPC_ADDR unless it is empty', async () => {
     const [own, serf] = [await listen(here), await listen(here)];
     const env = { REEVE_RPC_ADDR: `127.0.0.1:${own.port}`, SERF_RPC_ADDR: `127.0.0.1:${serf.port}` };
     await expect(connectToAgent('', '', { env, uid })).rejects.toThrow('client closed');

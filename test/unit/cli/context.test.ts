@@ -4,11 +4,11 @@ import { bytesOfText } from '../../../src/base/bytes.ts';
 import { rawArgs } from '../../../src/cli/context.ts';
 import { needs } from '../../support/machine.ts';
 
-describe('the words of a command line', () => {
+describe('command-line arguments', () => {
   const shell = (script: string): Buffer => execFileSync('/bin/sh', ['-c', script]);
 
   it('keep every byte, including invalid UTF-8', needs('/proc'), () => {
-    // What Node.js says of its arguments, and what the kernel does.
+    // The script prints its arguments from process.argv, and then from /proc/self/cmdline.
     const print =
       "process.stdout.write(JSON.stringify(process.argv.slice(1)) + String.fromCharCode(10)); process.stdout.write(require('fs').readFileSync('/proc/self/cmdline'))";
     const out = shell(
@@ -24,7 +24,7 @@ describe('the words of a command line', () => {
     ]);
   });
 
-  it('fall back to those of Node.js if the kernel does not provide them', () => {
+  it('fall back to process.argv if the kernel does not provide them', () => {
     const fail = (): never => {
       throw new Error('no such file');
     };

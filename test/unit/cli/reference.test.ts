@@ -13,7 +13,7 @@ const codeIn = (text = ''): string[] => text.split('`').filter((_, at) => at % 2
 describe('docs/cli.md', () => {
   const page = readFileSync(new URL('../../../docs/cli.md', import.meta.url), 'utf8');
 
-  it('holds the reference of the commands as they are: npm run docs makes it', async () => {
+  it('contains the current command reference, which npm run docs generates', async () => {
     expect(page).toBe(await withReference(page));
   });
 
@@ -34,7 +34,7 @@ describe('docs/cli.md', () => {
     expect(rows.map((row) => page.split(row).length - 1)).toEqual([1, 1, 1, 1]);
   });
 
-  it('has a row in the JSON table for every command and action, which tells whether it has --json', () => {
+  it('has a row in the JSON table that states whether each command and action supports --json', () => {
     const rows = [...section('JSON').matchAll(/^\| (`.*) \| (.*) \|$/gm)].flatMap(([, names, fields = '']) =>
       codeIn(names).map((words) => ({
         name: words.replace(/ [-A-Z].*/, ''),
@@ -58,7 +58,7 @@ describe('docs/cli.md', () => {
     expect(named.sort()).toEqual(strict.map(([name]) => name).sort());
   });
 
-  it('is not generated into a page that has no place for the reference', async () => {
+  it('is not generated if the page lacks the markers for the reference', async () => {
     await expect(withReference('# A page\n')).rejects.toThrow('lacks the lines');
   });
 });

@@ -117,7 +117,7 @@ describe('handlers test', () => {
   });
 });
 
-it('exits with 1 and names the cause if a request does not fit the handlers', async () => {
+it('exits with 1 and names the cause if a request is invalid for the configured handlers', async () => {
   const { reeve } = await startAgent({ handlers: { deploy: DEPLOY } });
   for (const [line, error] of [
     ['log depoly', "No handler 'depoly'; this agent has 'deploy'"],
@@ -136,7 +136,7 @@ it('exits with 1 and names the cause if a request does not fit the handlers', as
     });
 });
 
-it('keeps the handlers if a reload has an invalid one', async () => {
+it('keeps the current handlers if a reload contains an invalid handler', async () => {
   const { reeve, json, configure } = await startAgent({ handlers: { deploy: DEPLOY } });
   configure({ handlers: { deploy: { run: 'true', events: ['member-jion'] } } });
   expect(await reeve('reload')).toMatchObject({ code: 1, stderr: expect.stringContaining('member-jion') });
@@ -146,7 +146,7 @@ it('keeps the handlers if a reload has an invalid one', async () => {
 it('counts a failed run, without a retry, if the answer to a query is too large', async () => {
   const load = { run: 'printf %2000s x', events: ['query'], retry: { attempts: 2 } };
   const { reeve, log, reaches } = await startAgent({ handlers: { load } });
-  // The command ends when the agent stops.
+  // The query command is not awaited, because it returns only when the agent stops.
   void reeve('query -timeout=1m load');
   await expect
     .poll(log, { interval: 5 })

@@ -16,10 +16,10 @@ import { removeFolder } from '../../support/remove-folder.ts';
 import { DEFAULT_GUARDS } from '../features/policy/samples.ts';
 import { fakeView } from './core/fake-view.ts';
 
-/** A context that remembers what handlers did. */
+/** A context that records the log lines and query responses of handlers. */
 class FakeContext implements HandlerContext {
   readonly lines: string[] = [];
-  /** Kept apart from `lines`, because any script can be slow on a busy machine. */
+  /** These warnings are separate from `lines`, because any script can be slow on a busy machine. */
   readonly slowWarnings: string[] = [];
   readonly answers: { readonly id: number; readonly text: string }[] = [];
   tags = new Map([['role', 'web']]);
@@ -50,7 +50,7 @@ class FakeContext implements HandlerContext {
   }
 }
 
-/** A runner over real shells, and a folder for what they write; both are gone after the test. */
+/** Creates a runner that starts real shells, and a folder for their output. Both are cleaned up after the test. */
 export function realRunner(specs: readonly string[], limits: Partial<HandlerLimits> = {}) {
   const folder = mkdtempSync(join(tmpdir(), 'handlers-'));
   const context = new FakeContext();
@@ -74,7 +74,7 @@ export function realRunner(specs: readonly string[], limits: Partial<HandlerLimi
   };
 }
 
-/** A supervised handler with every default, but for what the test is about. */
+/** Returns the spec of a supervised handler, with defaults for everything except `fields`. */
 export function supervised(
   name: string,
   fields: Partial<SupervisedSpec> & { readonly run: string },
@@ -105,7 +105,7 @@ export function supervised(
   };
 }
 
-/** A runner of supervised handlers; `DIR` in their commands is a folder that is gone after the test. */
+/** Creates a runner for supervised handlers. `DIR` in their commands expands to a temporary folder. */
 export function supervisedRunner(
   specs: readonly SupervisedSpec[],
   options: Partial<HandlerRunnerOptions> = {},
@@ -138,7 +138,7 @@ function textOf(path: string): string {
   }
 }
 
-/** True while a process with this id exists and is no zombie. */
+/** Returns true if the process exists and is not a zombie. */
 export function alive(pid: number): boolean {
   try {
     if (!has('/proc')) return process.kill(pid, 0);

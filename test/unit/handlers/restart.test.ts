@@ -12,7 +12,7 @@ import { supervised, supervisedRunner } from './harness.ts';
 
 const RECORD = 'echo $SERF_USER_EVENT >> DIR/out';
 
-/** One process of the agent, with one real handler. The restart's time limit runs in virtual time. */
+/** Simulates an agent process with one real handler. The restart's timeout runs in virtual time. */
 function startProcess(run: string, more: Partial<SupervisedSpec> = {}, options = {}) {
   const parts = supervisedRunner([supervised('h', { run, timeoutMs: 0, ...more })], options);
   const { spawn, pass, warnings } = virtualHost();

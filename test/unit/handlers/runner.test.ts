@@ -10,7 +10,7 @@ import { member, query, user } from '../events/samples.ts';
 import { alive, realRunner } from './harness.ts';
 
 const payload = (text: string): { payload: Uint8Array } => ({ payload: Buffer.from(text) });
-/** Makes this system one that offers no pipes until the test is over. */
+/** Makes pipes unavailable until the test ends. */
 function withoutPipes(): void {
   const { platform } = process;
   Object.defineProperty(process, 'platform', { value: 'elsewhere' });
@@ -22,7 +22,7 @@ function withoutPipes(): void {
 const awaitFile = (name: string): string => `while [ -d DIR ] && [ ! -e DIR/${name} ]; do sleep 0.01; done`;
 /** Timers of this length are held, so the tests decide when a handler times out. */
 const TIMEOUT_MS = 600;
-/** A limit that no test outlasts: a test that waited for it would time out. */
+/** A limit that is longer than the test timeout, so a test fails if it waits for this limit. */
 const HOUR_MS = 3_600_000;
 const openFiles = (): number => readdirSync('/proc/self/fd').length;
 
@@ -64,16 +64,16 @@ describe('a script', () => {
     },
   );
 
-  test('reads input larger than a pipe holds, whole and however slowly', async () => {
+  test('receives all of an input that exceeds the pipe buffer, even if it reads slowly', async () => {
     const { runner, file } = realRunner(['user=sleep 0.1; cksum > DIR/out; wc -c < DIR/out > DIR/done']);
     const big = Buffer.alloc(300_001, 'abcdefg');
     runner.dispatch(user('u', 1, { payload: big }));
     await runner.stop();
-    // One newline is added to a payload without one.
+    // The runner appends a newline if the payload does not end with a newline.
     expect(file('out')).toMatch(/ 300002\n$/);
   });
 
-  test('that is left behind with its input never gets the input of a later run', async () => {
+  test('whose child keeps stdin open does not leak the input of a later run to that child', async () => {
     const first = `exec 3<&0; (${awaitFile('second')}; cat <&3 > DIR/late; touch DIR/read) >/dev/null 2>&1 &`;
     const second = `touch DIR/second; ${awaitFile('read')}; cat >> DIR/out`;
     const script = `user=if [ "$SERF_USER_LTIME" = 1 ]; then ${first} else ${second}; fi`;
@@ -83,7 +83,7 @@ describe('a script', () => {
     expect([file('late'), file('out')]).toEqual(['input 1\n', 'input 2\n']);
   });
 
-  test('that left a child with its output open holds up neither its answer nor the next event, and the child lives', async () => {
+  test('whose child keeps stdout open delays neither its response nor the next event, and the child survives', async () => {
     const left = `(${awaitFile('go')}; echo late; echo late; echo lives >> DIR/left) &`;
     const { runner, context, folder, file } = realRunner([`*=${left} echo "$SERF_EVENT"`]);
     for (const id of [1, 2]) runner.dispatch(query('q', { id }));
@@ -93,7 +93,7 @@ describe('a script', () => {
     await until('the end of both children', () => file('left') === 'lives\nlives\n');
   });
 
-  test('answers after those before it, as in Serf, unless they take long', async () => {
+  test('responds after the preceding handlers, as in Serf, unless they are slow', async () => {
     // The second handler waits this long for the first.
     holdTimers(250);
     const { runner, context, folder } = realRunner([
@@ -107,7 +107,7 @@ describe('a script', () => {
     expect(context.answers.map(({ text }) => text)).toEqual(['first\n', 'second\n']);
   });
 
-  test('that hangs keeps no other from answering', async () => {
+  test('that hangs does not prevent other scripts from responding', async () => {
     const { runner, context } = realRunner(['query=exec sleep 600', 'query=echo second']);
     runner.dispatch(query('a', { id: 1 }));
     await until('the answer', () => context.answers.length === 1);
@@ -115,7 +115,7 @@ describe('a script', () => {
     await runner.abort();
   });
 
-  test('that cannot run says what is wrong with its file', async () => {
+  test('that cannot be executed is logged with the cause', async () => {
     const { runner, context, folder } = realRunner(['user:w=DIR/windows', 'user:r=DIR/no-right --now']);
     writeFileSync(`${folder}/windows`, '#!/bin/sh\r\necho\r\n', { mode: 0o755 });
     writeFileSync(`${folder}/no-right`, '#!/bin/sh\necho\n', { mode: 0o644 });
@@ -146,7 +146,7 @@ describe('a script', () => {
     expect(file('out').trim().split(/\s+/)).toEqual(['2', '2']);
   });
 
-  test('that never reads a megabyte of input ends normally', async () => {
+  test('that never reads a megabyte of input exits normally', async () => {
     const { runner, context } = realRunner(['user=exit 0']);
     runner.dispatch(user('u', 1, { payload: new Uint8Array(1 << 20) }));
     await runner.stop();
@@ -190,7 +190,7 @@ describe('a script', () => {
     expect(context.lines[0]).toContain(`generated ${all.length} bytes of output, truncated to 8192`);
   });
 
-  test('answers a query with its output as it is, or not at all when it printed nothing', async () => {
+  test('responds to a query with its unmodified output, and sends no response if the output is empty', async () => {
     const { runner, context } = realRunner(['query:a=printf "  x\\n\\n"', 'query:b=true']);
     runner.dispatch(query('a', { id: 5 }));
     runner.dispatch(query('b', { id: 6 }));
@@ -208,7 +208,7 @@ describe('a script', () => {
     );
   });
 
-  test('slower than a second is warned of once', async () => {
+  test('that runs longer than a second causes one warning', async () => {
     const second = holdTimers(1_000);
     const { runner, context, folder } = realRunner([`user=${awaitFile('go')}`]);
     runner.dispatch(user('u', 1));
@@ -231,7 +231,7 @@ describe('a script', () => {
     expect(context.answers[0]?.text.trim()).toBe('6e ff 80 27 25 5c e9 0a');
   });
 
-  test('sees neither the secrets of the agent nor those that the agent names', async () => {
+  test("does not inherit the agent's RPC key or encryption key", async () => {
     process.env['SERF_RPC_AUTH'] = 'hidden-1';
     process.env['REEVE_ENCRYPT_KEY'] = 'hidden-2';
     const { runner, context } = realRunner(['query=env']);
@@ -244,7 +244,7 @@ describe('a script', () => {
   });
 
   test(
-    'gets sockets where no pipe can be made, with the outputs still in order, and the log says so once',
+    'gets sockets if pipes are unavailable, which preserves the output order and logs one warning',
     needs('/proc'),
     async () => {
       withoutPipes();
@@ -256,7 +256,7 @@ describe('a script', () => {
     },
   );
 
-  test('with sockets still ends normally when it never reads a megabyte of input', async () => {
+  test('with sockets exits normally if it never reads a megabyte of input', async () => {
     withoutPipes();
     const { runner } = realRunner(['user=exit 0']);
     runner.dispatch(user('u', 1, { payload: new Uint8Array(1 << 20) }));
@@ -264,7 +264,7 @@ describe('a script', () => {
     expect(runner.handlers[0]?.status).toMatchObject({ runs: 1, failures: 0 });
   });
 
-  test('runs leave no descriptor behind', needs('/proc'), async () => {
+  test('leaks no file descriptors over repeated runs', needs('/proc'), async () => {
     const { runner } = realRunner(['user=cat']);
     runner.dispatch(user('u', 1, payload('x')));
     await until('the first run', () => runner.handlers[0]?.status.runs === 1);
@@ -287,7 +287,7 @@ describe('process groups', () => {
     process.kill(pid);
   });
 
-  test('the timeout ends the whole group', async () => {
+  test('a timeout terminates the whole process group', async () => {
     const timeout = holdTimers(TIMEOUT_MS);
     const { runner, context, file } = realRunner(['user=sleep 30 & echo $! > DIR/pid; wait'], {
       timeoutMs: TIMEOUT_MS,
@@ -300,7 +300,7 @@ describe('process groups', () => {
     expect(context.lines.at(-1)).toContain('ended after its timeout of 0.6s');
   });
 
-  test('one that ignores TERM gets KILL after the grace', async () => {
+  test('a script that ignores SIGTERM gets SIGKILL after the grace period', async () => {
     const script =
       'user=trap "" TERM; sh -c \'trap "" TERM; echo $$ > DIR/pid; while :; do sleep 0.05; done\'';
     const timeout = holdTimers(TIMEOUT_MS);
@@ -325,7 +325,7 @@ describe('process groups', () => {
 });
 
 describe('an abort', () => {
-  test('ends what runs within its short grace, also one that ignores TERM, and drops what waits', async () => {
+  test('kills running scripts after a short grace period, even if they ignore SIGTERM, and drops queued events', async () => {
     const script = 'user=trap "" TERM; echo $$ >> DIR/pids; while :; do sleep 0.05; done';
     const { runner, file } = realRunner([script], { abortGraceMs: 100, termGraceMs: HOUR_MS, timeoutMs: 0 });
     for (const n of [1, 2]) runner.dispatch(user('u', n));
@@ -334,7 +334,7 @@ describe('an abort', () => {
     expect(file('pids').trim().split('\n').map(Number).map(alive)).toEqual([false]);
   });
 
-  test('cuts a stop short that waits for a script to finish or to heed TERM', async () => {
+  test('interrupts a stop that is waiting for a script to finish or to exit on SIGTERM', async () => {
     const script =
       'user=trap "echo > DIR/term" TERM; echo $$ > DIR/pid; while :; do sleep 0.05; done 2> /dev/null';
     const limits = { abortGraceMs: 100, stopWaitMs: 50, termGraceMs: HOUR_MS, timeoutMs: 0 };
@@ -349,7 +349,7 @@ describe('an abort', () => {
     expect(context.lines.at(-1)).toContain('terminated because the agent is stopping');
   });
 
-  test('leaves a daemon alone that a finished script started', async () => {
+  test('does not kill a daemon that a finished script started', async () => {
     const { runner, file } = realRunner(['user=sleep 30 > /dev/null 2>&1 & echo $! > DIR/pid']);
     runner.dispatch(user('u', 1));
     await until('the run', () => runner.handlers[0]?.status.runs === 1);
@@ -361,7 +361,7 @@ describe('an abort', () => {
 });
 
 describe('HandlerRunner', () => {
-  test('a hung handler delays no other', async () => {
+  test('a hung handler does not delay other handlers', async () => {
     const { runner, file } = realRunner(['user=exec sleep 600', 'user=cat >> DIR/out'], {
       stopWaitMs: 0,
       timeoutMs: 0,
@@ -373,7 +373,7 @@ describe('HandlerRunner', () => {
     await runner.stop();
   });
 
-  test('a full queue drops and counts the oldest events, and logs when that starts and ends', async () => {
+  test('a full queue drops and counts the oldest events, and logs the start and end of the overflow', async () => {
     const script = 'user=read n; echo $n >> DIR/out; while [ ! -e DIR/go ]; do sleep 0.01; done';
     const { runner, context, folder, file } = realRunner([script], { queueLength: 3 });
     for (let n = 1; n <= 6; n += 1) runner.dispatch(user('u', n, payload(String(n))));
@@ -386,14 +386,14 @@ describe('HandlerRunner', () => {
     expect(warnings[1]).toMatch(/caught up, 2 events were dropped$/);
   });
 
-  test('a burst of ten thousand events waits for a slow script without a loss', async () => {
+  test('a burst of 10,000 events is queued for a slow script without loss', async () => {
     const { runner } = realRunner(['user=exec sleep 600'], { abortGraceMs: 100 });
     for (let n = 0; n <= 10_000; n += 1) runner.dispatch(user('u', n));
     expect(runner.handlers[0]?.status).toMatchObject({ running: 1, queued: 10_000, dropped: 0 });
     await runner.abort();
   });
 
-  test('a reload keeps the queue of a handler that stays, and a removed one finishes only its run', async () => {
+  test('a reload keeps the queue of an unchanged handler, and a removed handler finishes only its active run', async () => {
     const wait = 'while [ ! -e DIR/go ]; do sleep 0.01; done';
     const kept = `user=read n; echo "kept $n" >> DIR/out; ${wait}`;
     const gone = `user=read n; echo "gone $n" >> DIR/gone; ${wait}`;
@@ -441,7 +441,7 @@ describe('a module handler', () => {
     expect(context.lines).toEqual(['[INFO] q']);
   });
 
-  test('may log anything', async () => {
+  test('can log values that are not strings', async () => {
     const context = await run(
       'export function handle(_event, context) { for (const x of [undefined, 5, Symbol("s")]) context.log(x); }',
     );
@@ -457,7 +457,7 @@ describe('a module handler', () => {
     expect(context.lines).toEqual([expect.stringMatching(line)]);
   });
 
-  test('is aborted at its timeout and left behind after the grace', async () => {
+  test('is aborted at its timeout and abandoned after the grace period', async () => {
     const timeout = holdTimers(TIMEOUT_MS);
     const limits = { timeoutMs: TIMEOUT_MS, termGraceMs: 50 };
     const { runner, context, folder } = realRunner(['module=DIR/handler.mjs'], limits);

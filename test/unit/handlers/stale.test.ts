@@ -25,7 +25,7 @@ test.each([
   },
 );
 
-test('a persistent handler finds the mark in the line of a stale event', async () => {
+test('a persistent handler receives the stale flag in the JSON line of a stale event', async () => {
   const { runner, file } = supervisedRunner([supervised('h', { kind: 'persistent', run: 'cat > DIR/out' })]);
   runner.dispatch(FRESH);
   runner.dispatch(STALE);
@@ -57,7 +57,7 @@ test.each([
   },
 );
 
-test('the mark survives the JSON form that a restart and the run history use', () => {
+test('the stale flag survives the JSON encoding that a restart and the run history use', () => {
   expect(eventOfJson(eventJson(STALE))).toHaveProperty('stale', true);
   expect(eventOfJson(eventJson(FRESH))).not.toHaveProperty('stale');
 });

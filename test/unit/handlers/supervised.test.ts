@@ -10,7 +10,7 @@ import { alive, supervised, supervisedRunner } from './harness.ts';
 const payload = (text: string): { payload: Uint8Array } => ({ payload: Buffer.from(text) });
 
 describe('a supervised handler', () => {
-  test('gets the event as Serf hands it over, and its own name', async () => {
+  test("receives the event in Serf's format, and its own name in REEVE_HANDLER", async () => {
     const run = '{ echo "$SERF_EVENT $SERF_USER_EVENT $SERF_SELF_NAME $REEVE_HANDLER"; cat; } > DIR/out';
     const { runner, file } = supervisedRunner([supervised('h', { run })]);
     runner.dispatch(user('deploy', 2, payload('rev 7')));
@@ -18,7 +18,7 @@ describe('a supervised handler', () => {
     expect(file('out')).toBe('user deploy node-a h\nrev 7\n');
   });
 
-  test('answers a query with its standard output alone; the error output is kept apart', async () => {
+  test('responds to a query with only its stdout, and records stderr separately', async () => {
     const { runner, context } = supervisedRunner([supervised('h', { run: 'echo oops >&2; echo fine' })]);
     runner.dispatch(query('q', { id: 5 }));
     await runner.stop();
@@ -57,7 +57,7 @@ describe('a supervised handler', () => {
     );
   });
 
-  test('that succeeds at the second try is not tried again', async () => {
+  test('that succeeds on the second attempt is not retried again', async () => {
     const retry = { attempts: 0, backoffMs: 1, maxBackoffMs: 5, jitter: 0 };
     const run = 'if [ -e DIR/once ]; then echo done; else touch DIR/once; exit 1; fi';
     const { runner } = supervisedRunner([supervised('h', { run, retry })]);
@@ -67,7 +67,7 @@ describe('a supervised handler', () => {
     expect(runner.handlers[0]?.status).toMatchObject({ runs: 2, failures: 1 });
   });
 
-  test('that waits for its next try does not keep the agent from stopping', async () => {
+  test('that is waiting for a retry does not prevent the agent from stopping', async () => {
     const retry = { attempts: 0, backoffMs: 3_600_000, maxBackoffMs: 3_600_000, jitter: 0 };
     const { runner } = supervisedRunner([supervised('h', { run: 'exit 1', retry })], {
       limits: { stopWaitMs: 20 },
@@ -78,7 +78,7 @@ describe('a supervised handler', () => {
     expect(runner.handlers[0]?.status).toMatchObject({ runs: 1, failures: 1 });
   });
 
-  test('that a reload removed is not tried again', async () => {
+  test('that a reload removed is not retried', async () => {
     const retry = { attempts: 0, backoffMs: 5, maxBackoffMs: 5, jitter: 0 };
     const run = 'while [ ! -e DIR/go ]; do sleep 0.01; done; echo x >> DIR/tries; exit 1';
     const { runner, folder, file } = supervisedRunner([supervised('h', { run, retry })]);
@@ -102,7 +102,7 @@ describe('a supervised handler', () => {
     expect(existsSync(`${folder}/started-3`)).toBe(true);
   });
 
-  test('drops the newest event when that is its policy', async () => {
+  test('drops the newest event if its overflow policy is drop-newest', async () => {
     const run = 'read n; echo $n >> DIR/out; while [ ! -e DIR/go ]; do sleep 0.01; done';
     const queue = { limit: 2, overflow: 'drop-newest' } as const;
     const { runner, folder, file } = supervisedRunner([supervised('h', { run, queue })]);
@@ -113,7 +113,7 @@ describe('a supervised handler', () => {
     expect(file('out')).toBe('1\n2\n3\n');
   });
 
-  test('is ended by its own timeout, with the whole group', async () => {
+  test('is terminated with its process group after its own timeout', async () => {
     const run = 'sleep 30 & echo $! > DIR/pid; wait';
     const timeout = holdTimers(600);
     const { runner, context, file } = supervisedRunner([supervised('h', { run, timeoutMs: 600 })]);
@@ -127,7 +127,7 @@ describe('a supervised handler', () => {
     );
   });
 
-  test('is only concerned with the members it selects, and reads only those', async () => {
+  test('runs only for the members that it selects, and receives only those members', async () => {
     const members = viewFilter({ name: 'web-.*' });
     const { runner, file } = supervisedRunner([supervised('h', { run: 'cut -f1 >> DIR/out', members })]);
     runner.dispatch({ type: 'member-join', members: [member('db-1'), member('web-1')] });
@@ -137,7 +137,7 @@ describe('a supervised handler', () => {
     expect(runner.handlers[0]?.status.runs).toBe(1);
   });
 
-  test('runs in its directory; one that is missing is named', async () => {
+  test('runs in its configured directory, and logs the path if that directory is missing', async () => {
     const here = supervised('here', { run: 'pwd', directory: '/usr/lib' });
     const nowhere = supervised('nowhere', { run: 'pwd', directory: '/no/such' });
     const { runner, context } = supervisedRunner([here, nowhere]);
@@ -149,7 +149,7 @@ describe('a supervised handler', () => {
     );
   });
 
-  test('gets of the environment only what its list allows, and never a secret', async () => {
+  test('inherits only the allowed environment variables, and never a secret', async () => {
     process.env['HARMLESS'] = 'yes';
     process.env['REEVE_ENCRYPT_KEY'] = 'hidden-1';
     process.env['SERF_RPC_AUTH'] = 'hidden-2';

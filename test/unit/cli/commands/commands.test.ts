@@ -17,7 +17,7 @@ describe('members', () => {
   ];
   const client = { membersFiltered: async () => members };
 
-  it('as text are columns with sorted tags', async () => {
+  it('prints columns with sorted tags in text format', async () => {
     expect(await run(['members'], { client })).toEqual({
       code: 0,
       stdout: 'a   127.0.0.1:7946  alive   dc=e"<st,role=web\nb2  [::1]:7         failed\n',
@@ -35,7 +35,7 @@ describe('members', () => {
     );
   });
 
-  it.each([[['-format=json']], [['-format', 'json']], [['--json']]])('%j gives JSON', async (flags) => {
+  it.each([[['-format=json']], [['-format', 'json']], [['--json']]])('%j prints JSON', async (flags) => {
     const { stdout } = await run(['members', ...flags], { client });
     expect(stdout.split('\n').slice(0, 10)).toEqual([
       '{',
@@ -65,7 +65,7 @@ describe('members', () => {
     expect((await run(['members', '--json'], { client: none })).stdout).toBe('{\n  "members": null\n}\n');
   });
 
-  it('passes the filters on; -role is a tag and says that it is deprecated', async () => {
+  it('forwards the filters, and converts -role to a tag with a deprecation warning', async () => {
     const membersFiltered = vi.fn(async () => []);
     const { stdout } = await run(
       ['members', '-name=n.*', '-status', 'alive', '-tag', 'a=b=c', '-tag=d=', '-role=web'],
@@ -100,7 +100,7 @@ describe('members', () => {
     });
   });
 
-  it('a missing key is named with what to do', async () => {
+  it('suggests -rpc-auth if the agent requires authentication', async () => {
     const outcome = await run(['members'], {
       client: { membersFiltered: () => remote('Authentication required') },
     });
@@ -147,7 +147,7 @@ describe('event', () => {
     [['7', 'größe "x"'], '7', 'größe "x"', true],
     [['deploy', "'quoted'"], 'deploy', "'quoted'", true],
     [['deploy', '--no-coalesce'], 'deploy', '--no-coalesce', true],
-  ])('%j', async (words, name, payload, coalesce) => {
+  ])('parses the name, the payload and the coalesce flag from %j', async (words, name, payload, coalesce) => {
     const event = vi.fn(async () => undefined);
     await run(['event', ...words], { client: { event } });
     expect(event).toHaveBeenCalledWith(name, Buffer.from(payload), coalesce);
@@ -173,7 +173,7 @@ describe('event', () => {
 });
 
 describe('join, leave, force-leave, tags, info', () => {
-  it('join says how many answered', async () => {
+  it('join reports the number of contacted nodes', async () => {
     const join = vi.fn(async () => 2);
     expect(await run(['join', '-replay', 'a', 'b:1'], { client: { join } })).toMatchObject({
       code: 0,
@@ -198,7 +198,7 @@ describe('join, leave, force-leave, tags, info', () => {
     });
   });
 
-  it('a failed join also shows the next step, where there is one', async () => {
+  it('a failed join also shows the fix if the cause is known', async () => {
     const client = { join: () => remote('1 error occurred:\n\t* a: connection refused\n\n') };
     expect((await run(['join', 'a'], { client })).stderr).toBe(
       'Error joining the cluster: 1 error occurred:\n\t* a: connection refused\n' +
@@ -218,7 +218,7 @@ describe('join, leave, force-leave, tags, info', () => {
     });
   });
 
-  it('leave waits for the leave', async () => {
+  it('leave waits until the graceful leave is complete', async () => {
     expect(await run(['leave'], { client: { leave: async () => undefined } })).toEqual({
       code: 0,
       stdout: 'Graceful leave complete\n',
@@ -227,7 +227,7 @@ describe('join, leave, force-leave, tags, info', () => {
     });
   });
 
-  it('force-leave says nothing when it worked', async () => {
+  it('force-leave prints nothing on success', async () => {
     const forceLeave = vi.fn(async () => undefined);
     const client = { forceLeave, membersFiltered: async () => [member('db3', { status: 'failed' })] };
     expect(await run(['force-leave', '-prune', 'db3'], { client })).toMatchObject({
@@ -247,7 +247,7 @@ describe('join, leave, force-leave, tags, info', () => {
     });
   });
 
-  it('force-leave of an unknown name reports that and suggests a similar name', async () => {
+  it('force-leave reports an unknown name and suggests a similar name', async () => {
     const client = { forceLeave: async () => undefined, membersFiltered: async () => [member('web3')] };
     expect(await run(['force-leave', 'wbe3'], { client })).toMatchObject({
       code: 0,
@@ -262,7 +262,7 @@ describe('join, leave, force-leave, tags, info', () => {
     [['leave', 'web1'], "To remove the failed member web1, use 'reeve force-leave web1'"],
     [['tags', '-set', 'a=1', 'b=2'], 'but got: b=2; write -set or -delete before each tag'],
     [['keys', '-list', 'x'], "'keys' takes no arguments"],
-  ])('%j does nothing, since part of it would be ignored', async (words, message) => {
+  ])('%j is rejected, because an argument would be ignored', async (words, message) => {
     const outcome = await run(words);
     expect(outcome).toMatchObject({ code: 1, closed: 0, stderr: expect.stringContaining(message) });
   });
@@ -307,7 +307,7 @@ describe('join, leave, force-leave, tags, info', () => {
     expect((await run(['tags', '-delete', 'duty.vip'], { client })).stderr).toBe('');
   });
 
-  it('tags with nothing to do shows its help, exit 1', async () => {
+  it('tags without flags prints its help and exits with 1', async () => {
     const outcome = await run(['tags']);
     expect(outcome.code).toBe(1);
     expect(outcome.stdout).toMatch(/^Usage: reeve tags/);
@@ -332,7 +332,7 @@ describe('join, leave, force-leave, tags, info', () => {
     );
   });
 
-  it('info as JSON is the same object', async () => {
+  it('info prints the same fields as JSON', async () => {
     expect((await run(['info', '--json'], { client: { stats } })).stdout).toBe(
       '{\n  "agent": {\n    "name": "a"\n  },\n  "serf": {\n    "failed": "0",\n    "members": "3"\n  },\n  "tags": {}\n}\n',
     );
@@ -340,7 +340,7 @@ describe('join, leave, force-leave, tags, info', () => {
 });
 
 describe('keygen', () => {
-  it('prints 32 fresh bytes in base64', async () => {
+  it('prints 32 random bytes in base64', async () => {
     const [first, second] = [await run(['keygen']), await run(['keygen'])];
     expect(Buffer.from(first.stdout.trim(), 'base64')).toHaveLength(32);
     expect(first.stdout).toMatch(/^[A-Za-z0-9+/]{43}=\n$/);
@@ -392,7 +392,7 @@ describe('keys', () => {
     ['install', '==> Installing key on all members...\n==> Successfully installed key!\n'],
     ['use', '==> Changing primary key on all members...\n==> Successfully changed primary key!\n'],
     ['remove', '==> Removing key on all members...\n==> Successfully removed key!\n'],
-  ])('-%s', async (action, stdout) => {
+  ])('-%s sends the key to the agent and reports success', async (action, stdout) => {
     const keys = vi.fn(async () => report);
     expect(await run(['keys', `-${action}=k==`], { client: { keys } })).toMatchObject({ code: 0, stdout });
     expect(keys).toHaveBeenCalledWith({ action, key: 'k==' });
@@ -420,7 +420,7 @@ describe('keys', () => {
     });
   });
 
-  it('a failure names the nodes on stderr, exit 1', async () => {
+  it('a failure lists the nodes on stderr and exits with 1', async () => {
     const messages = new Map([
       ['node2', 'm2'],
       ['b', 'm1'],
@@ -434,14 +434,14 @@ describe('keys', () => {
     });
   });
 
-  it('a failure without member messages prints none', async () => {
+  it('a failure without member messages prints only the error', async () => {
     const keys = async () => ({ ...report, error: 'bad' });
     expect(
       (await run(['keys', '-use=x'], { client: { keys, membersFiltered: async () => [] } })).stderr,
     ).toBe('\nError changing primary key: bad\n');
   });
 
-  it('only one action at a time', async () => {
+  it('requires exactly one action', async () => {
     expect(await run(['keys', '-list', '-use=x'])).toMatchObject({
       code: 1,
       stdout: '',
@@ -457,7 +457,7 @@ describe('rtt', () => {
   it.each([
     ['distance and heights', at([0, 0.003], 0.001), at([0.004, 0], 0.002), '8.000'],
     ['adjustments', at([0, 0.003], 0, -0.001), at([0.004, 0], 0, -0.001), '3.000'],
-    ['adjustments that would make it negative do not count', at([0.001], 0, -1), at([0]), '1.000'],
+    ['no adjustments if they would make the estimate negative', at([0.001], 0, -1), at([0]), '1.000'],
   ])('adds %s', async (_title, a, b, ms) => {
     const coordinate = async (node: string) => (node === 'a' ? a : b);
     expect((await run(['rtt', 'a', 'b'], { client: { coordinate } })).stdout).toBe(
@@ -465,7 +465,7 @@ describe('rtt', () => {
     );
   });
 
-  it('as JSON has both names and milliseconds', async () => {
+  it('prints both names and the time in milliseconds as JSON', async () => {
     const client = { coordinate: async (node: string) => (node === 'a' ? at([0.0005]) : at([0])) };
     expect(JSON.parse((await run(['rtt', '--json', 'a', 'b'], { client })).stdout)).toEqual({
       nodes: ['a', 'b'],
@@ -473,7 +473,7 @@ describe('rtt', () => {
     });
   });
 
-  it('the second node is the agent itself', async () => {
+  it('uses the local agent as the second node by default', async () => {
     const client = {
       coordinate: async () => at([0], 0.0005),
       stats: async () => new Map([['agent', new Map([['name', 'me']])]]),

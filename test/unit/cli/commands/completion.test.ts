@@ -5,7 +5,7 @@ import { rejoined, unquoted } from '../../../../src/cli/commands/completion/comp
 import { COMMANDS, commandsBelow, loadCommand } from '../../../../src/cli/commands/index.ts';
 import { type FakeWorld, member, run } from '../fake-context.ts';
 
-/** What bash is offered at the end of a line: a trailing blank begins a new word. */
+/** Returns the bash completion candidates at the end of `line`. A trailing space begins a new word. */
 async function offered(line: string, world: FakeWorld = {}): Promise<string[]> {
   const { stdout } = await run(['completion', 'bash', '--', ...line.split(' ')], world);
   return stdout.split('\n').slice(0, -1);
@@ -56,11 +56,11 @@ describe('completion candidates', () => {
     ['recipe show hosts ha', []],
     ['completion ', ['bash', 'zsh', 'fish']],
     ['handlers r', ['rerun']],
-  ])('%j: %j', async (line, words) => {
+  ])('for %j are %j', async (line, words) => {
     expect(await offered(line)).toEqual(words);
   });
 
-  it('names of members, where an agent answers', async () => {
+  it('include member names if an agent responds', async () => {
     expect(await offered('force-leave ', MEMBERS)).toEqual(['web1', 'db1']);
     expect(await offered('rtt web1 d', MEMBERS)).toEqual(['db1']);
     expect(await offered('rtt web1 db1 ', MEMBERS)).not.toContain('web1');
@@ -136,7 +136,7 @@ describe('the scripts', () => {
   });
 });
 
-describe('words of a shell', () => {
+describe('shell words', () => {
   it('that bash split are rejoined as they were typed', () => {
     expect(rejoined(['query', '-format', '=', 'js'])).toEqual(['query', '-format=js']);
     expect(rejoined(['-rpc-addr', '=', '10.0.0.1', ':', '7373', ''])).toEqual([
@@ -147,7 +147,7 @@ describe('words of a shell', () => {
     expect(rejoined([])).toEqual([]);
   });
 
-  it('lose their quotes', () => {
+  it('have their quotes and escapes removed', () => {
     expect([`'a b'`, `"it's"`, 'a\\ b'].map(unquoted)).toEqual(['a b', 'its', 'a b']);
   });
 
@@ -162,7 +162,7 @@ describe('words of a shell', () => {
   });
 });
 
-it.each(Object.keys(COMMANDS))('%s: every flag that help shows is offered, and no other', async (name) => {
+it.each(Object.keys(COMMANDS))('%s completes exactly the flags that its help lists', async (name) => {
   const { builder } = (await loadCommand(name)) as Command;
   const shown = Object.keys(builder).map((flag) => `-${flag}`);
   expect((await offered(`${name} -`)).sort()).toEqual([...shown, '-help'].sort());

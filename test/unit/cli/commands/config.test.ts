@@ -21,7 +21,7 @@ const GOOD = file(
 );
 
 describe('config check', () => {
-  it('of a good configuration says so, exit 0', async () => {
+  it('reports success and exits with 0 if the configuration is valid', async () => {
     expect(await run(['config', 'check', GOOD, '-bind=127.0.0.1'])).toMatchObject({
       code: 0,
       stdout: 'ok: an agent would start with 4 keys from 1 file, 1 from flags\n',
@@ -109,14 +109,14 @@ describe('config check', () => {
     );
   });
 
-  it('points at a syntax error and says what it may come from', async () => {
+  it('reports the position and the likely cause of a syntax error', async () => {
     const path = file('syntax.json', '{\n  "bind": "10.0.0.1"\n  "tags": {}\n}');
     expect((await run(['config', 'check', path])).stderr).toContain(
       `${path}:3:3: invalid character '"' after object key:value pair, is a comma missing before this character?\n  1 | {\n`,
     );
   });
 
-  it('finds what is wrong with files the configuration names', async () => {
+  it('reports an error in a file that the configuration refers to', async () => {
     const path = file('files.json', `{\n"keyring_file": "${join(directory, 'none.json')}"\n}`);
     const { code, stderr } = await run(['config', 'check', path]);
     expect(code).toBe(1);
@@ -191,7 +191,7 @@ describe('config check', () => {
 });
 
 describe('config show', () => {
-  it('shows each value and where it came from, secrets as stars', async () => {
+  it('shows each value with its origin, and masks secrets', async () => {
     const { code, stdout } = await run(['config', 'show', '-origin', '-changed', GOOD, '-join=b', '-node=n']);
     expect(code).toBe(0);
     const from = (text: string): string => text.padEnd(`${GOOD}:4, -join`.length);
@@ -205,14 +205,14 @@ describe('config show', () => {
     expect(stdout).not.toContain(KEY);
   });
 
-  it('shows defaults too, and the name of the host', async () => {
+  it('includes the defaults and the host name', async () => {
     const { stdout } = await run(['config', 'show', '-json', '-origin']);
     const shown = JSON.parse(stdout) as Record<string, unknown>;
     expect(shown['profile']).toEqual({ value: 'lan', origin: [{ source: 'default' }] });
     expect(shown['node_name']).not.toMatchObject({ value: '' });
   });
 
-  it('of a configuration that would not start says why, exit 1', async () => {
+  it('prints the error and exits with 1 if the configuration is invalid', async () => {
     const outcome = await run(['config', 'show', '-profile=moon']);
     expect(outcome).toMatchObject({ code: 1, stdout: '', stderr: '-profile: Unknown profile: moon\n\n' });
   });
@@ -248,7 +248,7 @@ describe('config check of a staged file', () => {
     expect([code, stderr.includes(KEY)]).toEqual([1, false]);
   });
 
-  it('names -as if the file refers to another one, and then reads it in place of its destination', async () => {
+  it('suggests -as if the file depends on another file, and with -as reads it in place of its destination', async () => {
     const conf = folderOfTest();
     writeFileSync(join(conf, 'checks.json'), '{ "checks": { "app": { "run": "true" } } }');
     writeFileSync(join(conf, 'web.yaml'), 'invalid');

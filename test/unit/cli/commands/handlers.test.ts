@@ -43,12 +43,12 @@ describe('an event on the command line', () => {
     ['member-failed=a,b', { event: 'member-failed', names: ['a', 'b'] }],
     ['member-join', { event: 'member-join', names: [] }],
     ['{"event":"user"}', { event: 'user' }],
-  ])('%s', (text, expected) => {
+  ])('is parsed from %s', (text, expected) => {
     const written = writtenEvent(text);
     expect('event' in written ? JSON.parse(written.event) : written).toEqual(expected);
   });
 
-  test('may be a recorded one, and nothing else', () => {
+  test('may refer to a recorded run, and is rejected in any unknown form', () => {
     expect(writtenEvent('run:17')).toEqual({ run: 17 });
     for (const text of ['run:x', 'user', 'member-joined', ''])
       expect(() => writtenEvent(text)).toThrow('is not a valid event');
@@ -56,7 +56,7 @@ describe('an event on the command line', () => {
 });
 
 describe('reeve handlers', () => {
-  test('shows each handler on a line, and what holds it back below', () => {
+  test('prints one line per handler, followed by its holds', () => {
     expect(handlersText([hosts], options)).toBe(
       [
         'NAME   KIND   STATE  RUNS  FAILED  QUEUED  DROPPED  LAST RUN       COMMAND',
@@ -73,7 +73,7 @@ describe('reeve handlers', () => {
     expect(line).toMatch(/^user:deploy=\.\/hosts\.sh .* failed 1m ago$/);
   });
 
-  test('shows a run with its output, and no control character of it', () => {
+  test('shows a run with its output, and escapes control characters', () => {
     expect(shownText(runsText([last], options), true)).toBe(
       [
         'run 7  00:00:00  member-join, attempt 2',
@@ -85,7 +85,7 @@ describe('reeve handlers', () => {
     );
   });
 
-  test('shows an attempt of a renderer with what became of the file, or the step that failed', () => {
+  test('shows a render attempt with its outcome or its failed step', () => {
     const { stdout: _stdout, stderr: _stderr, ...common } = last;
     const attempt = {
       ...common,
@@ -105,7 +105,7 @@ describe('reeve handlers', () => {
     );
   });
 
-  test('shows what a handler would do', () => {
+  test('shows the verdict, command, environment, input and result of a handler test', () => {
     const text = testText(
       {
         handler: 'hosts',
@@ -134,7 +134,7 @@ describe('reeve handlers', () => {
     [59_999, '59s'],
     [3_600_000, '1h'],
     [90_000_000, '1d'],
-  ])('counts an age of %d ms as %s', (ms, text) => expect(ageText(ms)).toBe(text));
+  ])('formats an age of %d ms as %s', (ms, text) => expect(ageText(ms)).toBe(text));
 
   test.each([
     [['handlers', 'bogus'], "unknown action 'bogus'; use one of list, log, rerun, sync, test, wait, approve"],

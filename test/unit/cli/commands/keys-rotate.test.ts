@@ -39,7 +39,7 @@ function rotate(
 }
 
 it.each([3, 4, 5, 6, 7, 8])(
-  'an interruption at change %i keeps the cluster whole for another run',
+  'an interruption at change %i does not split the cluster, and a second run completes the rotation',
   async (at) => {
     const [a, b] = [member('a'), member('b')];
     let changes = 0;
@@ -57,7 +57,7 @@ it.each([3, 4, 5, 6, 7, 8])(
   },
 );
 
-it.each(['install', 'use'])('stops if someone else adds a key during %s', async (step) => {
+it.each(['install', 'use'])('stops if another client adds a key during %s', async (step) => {
   const a = member('a');
   const result = await rotate([a], (action) => {
     if (action === step) a.keys.push('other');
@@ -66,7 +66,7 @@ it.each(['install', 'use'])('stops if someone else adds a key during %s', async 
   expect(a.keys).toContain(OLD);
 });
 
-it('takes the new key back if a member cannot save it, unless -force is given', async () => {
+it('removes the new key if a member cannot save it, unless -force is given', async () => {
   const members = [member('a'), { ...member('b'), isDiskFull: true }];
   expect(await rotate(members)).toMatchObject({ code: 1, stderr: expect.stringContaining('b cannot save') });
   expect(members.map(({ keys }) => keys)).toEqual([[OLD], [OLD]]);

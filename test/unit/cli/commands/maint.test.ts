@@ -41,7 +41,7 @@ describe('maint', () => {
     });
   });
 
-  it('asks the agent with reason and time', async () => {
+  it('accepts a reason and sends the duration to the agent', async () => {
     const { client, asked } = clientOf(ON);
     const { code } = await run(['maint', 'on', 'new', 'disk', '-for=2h'], { client });
     expect(code).toBe(0);

@@ -6,7 +6,7 @@ it.each([
   { showsErrors: true, hasFile: true, isShown: false },
   { showsErrors: false, hasFile: false, isShown: false },
 ])(
-  'calls a tag temporary only on a terminal and without a tags file: %j',
+  'warns that a tag is temporary only on a terminal and without a tags file: %j',
   async ({ showsErrors, hasFile, isShown }) => {
     const client = { updateTags: async () => undefined, call: async () => ({ hasFile }) } as never;
     const { code, stderr } = await run(['tags', '-set', 'a=b'], { client, screen: { showsErrors } });

@@ -15,7 +15,7 @@ const MEMBERS = [
   { name: 'old', addr: '10.0.0.3:7946', tags: null, status: 'left' },
 ];
 
-/** An environment whose agent lists these members. */
+/** Returns an environment in which a fake agent lists `members`. */
 function environmentWith(members: readonly object[]): NodeJS.ProcessEnv {
   const folder = folderOfTest();
   const agent = join(folder, 'agent');
@@ -24,25 +24,29 @@ function environmentWith(members: readonly object[]): NodeJS.ProcessEnv {
   return { PATH, AGENT: agent, HOME: folder, LC_ALL: 'C.UTF-8' };
 }
 
-it('the dynamic inventory of Ansible asks an agent', needs({ program: 'python3' }), () => {
-  const env = environmentWith(MEMBERS);
-  const { stdout, stderr } = spawnSync('python3', [SCRIPT, '--list'], { env, encoding: 'utf8' });
-  expect(stderr).toBe('');
-  expect(JSON.parse(stdout)).toEqual({
-    _meta: {
-      hostvars: {
-        web1: { ansible_host: '10.0.0.1', ansible_port: 2222, reeve_status: 'alive' },
-        db1: { ansible_host: 'fd00::7', reeve_status: 'failed' },
+it(
+  "Ansible's dynamic inventory lists the members that the agent reports",
+  needs({ program: 'python3' }),
+  () => {
+    const env = environmentWith(MEMBERS);
+    const { stdout, stderr } = spawnSync('python3', [SCRIPT, '--list'], { env, encoding: 'utf8' });
+    expect(stderr).toBe('');
+    expect(JSON.parse(stdout)).toEqual({
+      _meta: {
+        hostvars: {
+          web1: { ansible_host: '10.0.0.1', ansible_port: 2222, reeve_status: 'alive' },
+          db1: { ansible_host: 'fd00::7', reeve_status: 'failed' },
+        },
       },
-    },
-    all: { hosts: ['web1', 'db1'], children: ['role_web_front', 'role_db'] },
-    role_web_front: { hosts: ['web1'] },
-    role_db: { hosts: ['db1'] },
-  });
-  if (findProgram('ansible-inventory', PATH) === undefined) return;
-  const real = spawnSync('ansible-inventory', ['-i', SCRIPT, '--host', 'web1'], { env, encoding: 'utf8' });
-  expect(JSON.parse(real.stdout)).toMatchObject({ ansible_host: '10.0.0.1', ansible_port: 2222 });
-});
+      all: { hosts: ['web1', 'db1'], children: ['role_web_front', 'role_db'] },
+      role_web_front: { hosts: ['web1'] },
+      role_db: { hosts: ['db1'] },
+    });
+    if (findProgram('ansible-inventory', PATH) === undefined) return;
+    const real = spawnSync('ansible-inventory', ['-i', SCRIPT, '--host', 'web1'], { env, encoding: 'utf8' });
+    expect(JSON.parse(real.stdout)).toMatchObject({ ansible_host: '10.0.0.1', ansible_port: 2222 });
+  },
+);
 
 it(
   'the dynamic inventory leaves out and reports members that Ansible would misread',

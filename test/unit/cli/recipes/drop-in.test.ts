@@ -41,7 +41,7 @@ describe('the systemd drop-in of a recipe', () => {
     ]);
   });
 
-  test('opens the directory that a symlinked target points into', () => {
+  test('grants write access to the directory that a symlinked target points into', () => {
     files.put('available/shop', '');
     symlinkSync('available/shop', files.path('shop'));
     expect(dropIn({}, { target: files.path('shop') })?.opened).toBe(realpathSync(files.path('available')));
@@ -88,7 +88,7 @@ describe('the systemd drop-in of a recipe', () => {
 
   test("adds the group of the target's directory", () => {
     files.put('etc/present', '');
-    // Root's own group would be left out.
+    // The drop-in omits root's group, so the directory needs another group.
     if (has('root')) chownSync(files.path('etc'), 0, 4321);
     const more = { writable: 'nothing', service: { SupplementaryGroups: ['$target_group?'] } };
     expect(dropIn(more, { target: files.path('etc/file') })?.lines).toEqual([

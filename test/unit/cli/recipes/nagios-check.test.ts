@@ -7,7 +7,7 @@ import { daemonPath } from '../../../../src/cli/recipes/checker.ts';
 import { folderOfTest } from '../../../support/folder.ts';
 import { needs } from '../../../support/machine.ts';
 
-/** The check of the recipe `nagios`: a new version within the whole configuration. */
+/** The `nagios` recipe, whose check script validates a staged file together with the rest of the Nagios configuration. */
 
 const RECIPE = join(recipeDirectory(), 'nagios');
 
@@ -19,7 +19,7 @@ beforeEach(() => {
 const hostOf = (name: string): string =>
   `define host {\n    use linux-server\n    host_name ${name}\n    address 10.0.0.1\n}\n`;
 
-/** Asks about a new version; `present` is what the target holds until then, `edit` what else the operator configured. */
+/** Runs the check on `staged`. `present` is the target's current content, and `edit` changes the main configuration. */
 function check(staged: string, present: string, edit = (main: string): string => main, included?: string) {
   const target = join(folder, 'hosts.cfg');
   writeFileSync(target, present);
@@ -47,17 +47,17 @@ describe('nagios-check.sh', needs({ program: 'nagios4' }), () => {
     expect(readdirSync(folder).sort()).toEqual(['.hosts.cfg.reeve-new', 'hosts.cfg', 'nagios.cfg']);
   });
 
-  test('refuses one with a name that another file defines, and says which', () => {
+  test('rejects a host that another file already defines, and prints its name', () => {
     const { status, stdout, stderr } = check(hostOf('gateway'), hostOf('web1'));
     expect(status).toBe(1);
     expect(`${stdout}${stderr}`).toMatch(/gateway/);
   });
 
-  test('refuses one that Nagios cannot read', () => {
+  test('rejects a file that Nagios cannot parse', () => {
     expect(check('define host {\n  nonsense\n', hostOf('web1')).status).toBe(1);
   });
 
-  test('says which line is missing where the configuration does not include the file', () => {
+  test('prints the missing line if the main configuration does not include the file', () => {
     const { status, stderr } = check(hostOf('web1'), '', (main) => main.replace('hosts.cfg', 'other.cfg'));
     expect([status, stderr]).toEqual([
       1,
@@ -65,8 +65,8 @@ describe('nagios-check.sh', needs({ program: 'nagios4' }), () => {
     ]);
   });
 
-  // A sandboxed agent can neither look into the directories of Nagios' user nor become that user.
-  test('needs no directory of Nagios and no other user', () => {
+  // A sandboxed agent can neither read the directories of the Nagios user nor switch to that user.
+  test('succeeds without access to the Nagios directories or the Nagios user', () => {
     const elsewhere = (main: string): string =>
       `${main.replaceAll(/^(\w+_(?:path|file))=.*(?<!cfg)$/gm, '$1=/nowhere/$1')}\n`
         .replaceAll(/^nagios_(user|group)=.*$/gm, '')
@@ -74,7 +74,7 @@ describe('nagios-check.sh', needs({ program: 'nagios4' }), () => {
     expect(check(hostOf('web1'), '', elsewhere)).toMatchObject({ status: 0, stderr: '' });
   });
 
-  test('takes paths relative to the main configuration, as Nagios does', () => {
+  test('resolves paths relative to the main configuration, as Nagios does', () => {
     const relative = (main: string): string => main.replace(`cfg_file=${folder}/`, 'cfg_file=');
     expect(check(hostOf('web1'), '', relative)).toMatchObject({ status: 0, stderr: '' });
     expect(check(hostOf('gateway'), '', relative).status).toBe(1);
@@ -94,7 +94,7 @@ describe('nagios-check.sh', needs({ program: 'nagios4' }), () => {
     expect(stderr).toMatch(new RegExp(`^Error in configuration file '${folder}/nagios.cfg' - Line 17`));
   });
 
-  test('says when it cannot be read', () => {
+  test('reports an error if the main configuration cannot be read', () => {
     const run = spawnSync(join(RECIPE, 'nagios-check.sh'), ['/nowhere.cfg'], { encoding: 'utf8' });
     expect(run).toMatchObject({ status: 1, stderr: '/nowhere.cfg cannot be read\n' });
   });

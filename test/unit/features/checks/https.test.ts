@@ -30,7 +30,7 @@ describe('an HTTPS check', needs({ program: 'openssl' }), () => {
     symlinkSync(at('missing'), at('certs/dangling.0'));
   });
 
-  /** Responds with the SNI name. Returns the port. */
+  /** Starts an HTTPS server that responds with the SNI name. Returns its port. */
   function serve(host?: string): Promise<number> {
     const pair = { key: readFileSync(at('web.key')), cert: readFileSync(at('web.pem')) };
     const server = createServer(pair, ({ socket }, response) =>
@@ -54,7 +54,7 @@ describe('an HTTPS check', needs({ program: 'openssl' }), () => {
       () => store(['ca.pem'], [], { SSL_CERT_FILE: at('other.pem') }),
     ],
     ['no store', 'failing', () => store([])],
-  ])('with its authority in %s is %s', async (_where, verdict, trust) => {
+  ])('with its certificate authority in %s is %s', async (_where, verdict, trust) => {
     expect(await probe(`HTTPS://127.0.0.1:${await serve()}/`, {}, trust())).toMatchObject({ verdict });
   });
 

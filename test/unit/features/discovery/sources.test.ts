@@ -45,7 +45,7 @@ describe('join sources', () => {
     expect(isSource(entry)).toBe(expected);
   });
 
-  it('addresses stay in place, sources give what they hold now, each address counts once', async () => {
+  it('expand to their current addresses, in order and without duplicates', async () => {
     const path = fileOf('seeds', '10.0.0.2\n# old: 10.0.0.9\n\n 10.0.0.3:7000 # the third \n10.0.0.1\n');
     const entries = ['10.0.0.1', `file:${path}`, 'exec:echo $SEED'];
     expect(await expandSources(entries, options)).toEqual({
@@ -71,7 +71,7 @@ describe('join sources', () => {
     ['exec:exit 3', /exit code 3/],
     ['exec:echo broken >&2; exit 1', /exit code 1: broken/],
     ['exec:echo file:/etc/seeds', /returned another join source, file:\/etc\/seeds/],
-  ])('%s alone is refused with its reason', async (entry, reason) => {
+  ])('%s fails with the cause if it is the only source', async (entry, reason) => {
     await expect(expandSources([entry], options)).rejects.toMatchObject({
       code: 'ERR_JOIN_SOURCE',
       message: expect.stringMatching(reason),
@@ -100,20 +100,20 @@ describe('an SRV source', () => {
     ]);
   });
 
-  it('is an error where the service is declared absent', async () => {
+  it('fails if the record declares the service unavailable', async () => {
     await expect(lookUpService('_serf._tcp.x', srv([{ name: '', port: 0, priority: 0 }]))).rejects.toThrow(
       'the service is not available; check the SRV record of _serf._tcp.x',
     );
   });
 
-  it(`gives at most ${MAX_SERVICE_RECORDS} places`, async () => {
+  it(`returns at most ${MAX_SERVICE_RECORDS} addresses`, async () => {
     const records = Array.from({ length: 100 }, (_, i) => ({ name: `h${i}`, port: 1, priority: 1 }));
     expect(await lookUpService('s', srv(records))).toHaveLength(MAX_SERVICE_RECORDS);
   });
 });
 
 describe('a command source', () => {
-  it('that takes too long is killed with all it started', async () => {
+  it('that times out is killed together with its child processes', async () => {
     const path = join(folder, 'child');
     const timeout = holdTimers(500);
     const run = runSource(`sleep 30 & echo $! > ${path}; wait`, { ...options, timeoutMs: 500 });
@@ -124,11 +124,11 @@ describe('a command source', () => {
     await expect.poll(() => alive(child)).toBe(false);
   });
 
-  it('that writes without end is killed', async () => {
+  it('that exceeds the output limit is killed', async () => {
     await expect(runSource('yes', options)).rejects.toThrow(`more than ${MAX_SOURCE_BYTES} bytes`);
   });
 
-  it('is not waited for when the agent stops', async () => {
+  it('is aborted when the agent stops', async () => {
     const controller = new AbortController();
     const run = runSource('sleep 30', { ...options, signal: controller.signal });
     controller.abort();
@@ -136,7 +136,7 @@ describe('a command source', () => {
   });
 });
 
-describe('join entries as people write them', () => {
+describe('free-form join entries', () => {
   it('are trimmed and split', async () => {
     const entries = [
       '10.0.0.1 ',

@@ -11,7 +11,7 @@ import { HANDLERS, RENDERERS } from '../../servers/http/runs.ts';
 
 const IN_SERVICE: MaintRecord = { node: 'self', on: false, notes: [] };
 
-/** A node in a cluster of two, all of it well; a test changes what is looked at. */
+/** Creates a healthy node in a cluster of two. A test changes the inputs of the health report through `given`. */
 function node() {
   const given = {
     state: 'alive',
@@ -108,7 +108,7 @@ describe('a node out of service', () => {
 });
 
 describe('the health of an agent', () => {
-  it('is good while nothing is wrong', () => {
+  it('is ok if there are no problems', () => {
     expect(node().health()).toEqual({
       node: 'self',
       status: 'ok',
@@ -120,16 +120,21 @@ describe('the health of an agent', () => {
   });
 
   it.each([
-    ['it hears nobody', { network: new Map([['peers', 'it hears nobody']]) }, 'critical peers', true],
-    ['it has lost its address', { network: new Map([['address', 'lost']]) }, 'critical address', false],
-    ['it leaves', { state: 'leaving' }, 'critical state', false],
-    ['it is slow', { score: '3' }, 'warning score', true],
-    ['only TCP gets through', { detours: new Map([['other', 'tcp']]) }, 'warning udp', true],
-    ['it has found nobody', { members: [member('self')] }, 'warning alone', true],
-    ['its snapshot lacks something', { behind: 1 }, 'warning snapshot', true],
-    ['a reload left something', { needsRestart: ['keyring_file'] }, 'warning settings', true],
+    [
+      'the node receives no gossip',
+      { network: new Map([['peers', 'it hears nobody']]) },
+      'critical peers',
+      true,
+    ],
+    ['the node has lost its address', { network: new Map([['address', 'lost']]) }, 'critical address', false],
+    ['the node is leaving', { state: 'leaving' }, 'critical state', false],
+    ['the node is slow', { score: '3' }, 'warning score', true],
+    ['a peer is reachable only over TCP', { detours: new Map([['other', 'tcp']]) }, 'warning udp', true],
+    ['the node has found no peers', { members: [member('self')] }, 'warning alone', true],
+    ['the snapshot is out of date', { behind: 1 }, 'warning snapshot', true],
+    ['a reloaded setting needs a restart', { needsRestart: ['keyring_file'] }, 'warning settings', true],
     ['a guard holds a file', { renderers: [...RENDERERS] }, 'warning renderer', true],
-  ])('says that %s', (_what, change, problem, ready) => {
+  ])('reports that %s', (_what, change, problem, ready) => {
     const { given, health } = node();
     Object.assign(given, change);
     expect([whats(health()), health().ready]).toEqual([[problem], ready]);
@@ -137,7 +142,7 @@ describe('the health of an agent', () => {
     for (const { text, next } of health().problems) expect([text, next]).not.toContain('');
   });
 
-  it('names unresponsive members before blaming this host, and ignores members that others can reach', () => {
+  it('names unresponsive members as the first possible cause, and ignores members that other peers can reach', () => {
     const { given, health } = node();
     Object.assign(given, { score: '2', suspects: new Set(['other']) });
     expect(health().problems[0]).toMatchObject({
@@ -198,7 +203,7 @@ describe('the health of an agent', () => {
   });
 });
 
-it('does not blame the firewall for the silence of a peer with another key', () => {
+it('does not suggest a firewall problem if the unresponsive peer has another key', () => {
   const { given, health } = node();
   given.members = [member('self')];
   given.network.set('peers', 'this node has received no gossip');

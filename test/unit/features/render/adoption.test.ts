@@ -104,7 +104,7 @@ class Site {
     return this;
   }
 
-  /** Resolves with the warnings of `health`. */
+  /** Renders the file, and resolves with the warnings that `health` would report. */
   async render(...numbers: number[]): Promise<string> {
     if (numbers.length > 0) this.members = numbers.map(web);
     const { done } = await this.adoption.beginRender();
@@ -131,7 +131,7 @@ describe.each<Kind>([
   { program: 'haproxy', provides: 'web', newline: '\n' },
   { program: 'nginx', provides: '', newline: '\n' },
   { program: 'nginx', provides: 'web', newline: '\r\n' },
-])('%j', (kind) => {
+])('an adopted file with %j', (kind) => {
   test('refuses to drain a host whose agent started after the adoption, until its line is adopted', async () => {
     const site = await new Site(kind, 'alias:81', ONE).add();
     expect(await site.render(1, 2)).toMatch(/got an agent.*web2.*add again/);

@@ -114,7 +114,7 @@ describe.each([
     return [...states.values()];
   }
 
-  it('at any step of a render is followed by the new file', async () => {
+  it('at any step of a render is repaired by the next render', async () => {
     if (kind === 'replaced') skipWithout('/proc');
     expect(await render(restore(holding({ f: GOOD })), true)).toBe(kind);
     for (const state of await crashes([holding({ f: GOOD })], true)) {
@@ -168,7 +168,7 @@ describe.each([
     ['no backup of a file without a block', {}, { block: undefined }, GOOD],
     ['a truncated backup', { '.f.reeve-old': GOOD.slice(0, 17) }, {}, GOOD],
     ['an empty backup', { '.f.reeve-old': '' }, {}, 'global\nlisten stats\n  bind :9000\n'],
-  ])('of 0.3.0 that left %s keeps the hand-written lines', async (_, backup, more, expected) => {
+  ])('in release 0.3.0 that left %s keeps the hand-written lines', async (_, backup, more, expected) => {
     const target = restore(holding({ f: GOOD, '.f.reeve-pending': '', ...backup }));
     expect([await render(target, false, more), text(target)]).toEqual(['ERR_RENDER_ROLLED_BACK', expected]);
   });

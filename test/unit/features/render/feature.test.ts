@@ -17,7 +17,7 @@ import { stallSync } from '../../../support/stalled-sync.ts';
 import { until } from '../../../support/until.ts';
 import { commands, host, REPLACED, sh, spec, withoutPolling } from './samples.ts';
 
-/** Attempts of renderers in the record that handlers have. */
+/** These tests cover how render attempts are recorded in the run history, which handlers also use. */
 
 let folder = '';
 const runners: RendererRunner[] = [];
@@ -97,8 +97,8 @@ describe('a renderer without a valid template', () => {
   });
 });
 
-describe('an attempt of a renderer', () => {
-  it('is on record with reason, change, outcome, commands and output, also after a restart', async () => {
+describe('a render attempt', () => {
+  it('is recorded with its reason, change, outcome, commands and output, and survives a restart', async () => {
     const history = open();
     const reload = sh('echo reloaded; echo hm >&2');
     const { runner, cluster } = await start(history, { commands: commands({ reload }) });
@@ -122,7 +122,7 @@ describe('an attempt of a renderer', () => {
     });
   });
 
-  it('names the step that failed and keeps what it printed; a retry counts', async () => {
+  it('records the failed step and its output, and numbers each retry', async () => {
     const history = open();
     const base = spec('');
     const policy = { ...base.policy, retry: { firstMs: 5, maxMs: 5 } };
@@ -139,7 +139,7 @@ describe('an attempt of a renderer', () => {
     expect(attempts(history).at(-2)).toMatchObject({ cause: 'retry', attempt: 2 });
   });
 
-  it('that waits for a stalled disk is reported, and does not hold up a stop', async () => {
+  it('that waits for a stalled disk is reported, and does not block a stop', async () => {
     const stall = await stallSync((path) => path.endsWith('.reeve-new'));
     const history = open();
     const { runner } = await start(history);
@@ -156,12 +156,12 @@ describe('an attempt of a renderer', () => {
     expect(existsSync(join(folder, 'f'))).toBe(false);
   });
 
-  it('is marked if the agent crashes or stops during it', async () => {
+  it('is marked as interrupted if the agent crashes or stops', async () => {
     const history = open();
     const reload = sh('touch "$REEVE_TARGET.began"; sleep 60');
     const { runner } = await start(history, { commands: commands({ reload }) });
     await until(() => existsSync(join(folder, 'f.began')));
-    // What an agent that is killed now leaves behind.
+    // A second history reads the state that the agent would leave if it were killed now.
     const next = new RunHistory({
       clock: SYSTEM_CLOCK,
       store: runFile(join(folder, 'runs.jsonl'), realStores(), () => undefined),
@@ -190,7 +190,7 @@ describe('an attempt of a renderer', () => {
     ]);
   });
 
-  it('is apart from the runs of a handler of the same name', async () => {
+  it('is recorded separately from the runs of a handler with the same name', async () => {
     const history = open();
     const about = 'x';
     const { id } = history.begin({ handler: 'hosts', cause: 'event', attempt: 1, about });

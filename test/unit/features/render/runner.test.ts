@@ -41,7 +41,7 @@ afterEach(async () => {
   await Promise.all(runners.splice(0).map((runner) => runner.stop(1_000)));
 });
 
-/** A runner of a template on disk, in a cluster that a test changes. */
+/** Creates a runner with a template on disk, and a fake cluster that the test can change. */
 async function rig(
   more: Parameters<typeof spec>[1] = {},
   template = HOSTS_TEMPLATE,
@@ -95,7 +95,7 @@ const outcomes = (runner: RendererRunner) => runner.report().attempts.map(({ out
 
 describe('a renderer in an agent', () => {
   it('does not change its file again until reload_interval has passed since the last reload', async () => {
-    // The clock stands still, so the whole interval is left when the second render begins.
+    // The clock is frozen, so the whole interval remains when the second render begins.
     vi.useFakeTimers({ toFake: ['performance'] });
     const interval = holdTimers(60_000);
     const { runner, cluster, target } = await rig({
@@ -249,7 +249,7 @@ describe('a renderer in an agent', () => {
       return await rig({ name, block });
     };
     const both = [await start('web'), await start('api')];
-    // The clock stands still, so a renderer that waited for another writer would never finish.
+    // The clock is frozen, so a renderer that waited for another writer would never finish.
     vi.useFakeTimers({ toFake: ['Date', 'performance'] });
     for (const { runner, cluster } of both) {
       cluster.members = [host('a', 2), host('b', 3), host('c', 4)];
@@ -301,7 +301,7 @@ describe('a renderer in an agent', () => {
     expect(runner.approve()).toBe(false);
   });
 
-  it('says that the directory of its file is missing, and nothing of members that would be lost', async () => {
+  it('reports a missing target directory instead of a hold for removed members', async () => {
     const target = files.path('none/f');
     const { runner, cluster } = await rig({ target });
     rmSync(dirname(target), { recursive: true, force: true });
@@ -312,7 +312,7 @@ describe('a renderer in an agent', () => {
     expect(runner.report().attempts[0]?.error).toBe(`${target}: ${dirname(target)} does not exist`);
   });
 
-  it('waits for the first push/pull without alarm', async () => {
+  it('waits for the first push/pull without logging a warning', async () => {
     const { runner, cluster, logs, gauges } = await rig();
     cluster.exchanges = 0;
     await runner.start();
@@ -380,7 +380,7 @@ describe('a renderer in an agent', () => {
     });
   });
 
-  it('takes a new template when asked to render or reload, and shows before what it would do', async () => {
+  it('previews a changed template, and applies it on a reload or a render request', async () => {
     const { runner, target } = await rig();
     await runner.start();
     await until(() => outcomes(runner).length === 1);
@@ -461,7 +461,7 @@ describe('a renderer in an agent', () => {
     expect(runner.report()).toMatchObject({ members: 1, leftOut: [] });
   });
 
-  it('lets a command finish when it stops, for a while; a reload that was cut off is left for the next start', async () => {
+  it('gives a command a grace period at shutdown, and leaves an interrupted reload for the next start', async () => {
     const slow = (seconds: string) =>
       commands({ reload: sh(`touch "$REEVE_TARGET.began"; sleep ${seconds}`) });
     const patient = await rig({ commands: slow('0.2') });
@@ -479,7 +479,7 @@ describe('a renderer in an agent', () => {
     expect([text(hasty.target), existsSync(files.path('.f.reeve-pending'))]).toEqual(['10.0.0.2 a\n', true]);
   });
 
-  it('is refused when its template is missing or bad, by name', async () => {
+  it('is rejected with its name if its template is missing or invalid', async () => {
     const bad = (template: string) => prepareRenderer(spec('/t', { template }));
     await expect(bad(files.path('nowhere'))).rejects.toThrow(
       /^Invalid renderer 'hosts': template .*no such file/,

@@ -12,7 +12,7 @@ import { folderOfTest } from '../../../support/folder.ts';
 import { has } from '../../../support/machine.ts';
 import { ALIVE_ONLY, DEFAULT_GUARDS, member } from '../policy/samples.ts';
 
-/** A directory of its own for each test of a file. */
+/** Creates a separate temporary directory for each test in the calling file. */
 export function scratch(): { readonly path: (name: string) => string } {
   let directory = '';
   beforeEach(() => {
@@ -71,14 +71,14 @@ export function host(name: string, last: number, tags: Record<string, string> = 
   return member(name, 'alive', tags, [10, 0, 0, last]);
 }
 
-/** Commands as a renderer has them, those not given absent. */
+/** Builds a renderer's commands. Omitted commands are undefined. */
 export function commands(
   given: Partial<Record<'check' | 'reload' | 'verify', readonly string[]>>,
 ): RendererSpec['commands'] {
   return { check: given.check, reload: given.reload, verify: given.verify };
 }
 
-/** A shell command; only tests write their commands so. */
+/** Returns the argument list that runs `script` in a shell. Only tests write commands in this form. */
 export function sh(script: string): readonly string[] {
   return ['/bin/sh', '-c', script];
 }
@@ -103,7 +103,7 @@ export async function run(
 export const text = (path: string): string => readFileSync(path, 'latin1');
 export const put = (path: string, content: string): void => writeFileSync(path, content, 'latin1');
 
-/** The outcome, or the code of the failure. */
+/** Returns the outcome of a render, or its error code if the render failed. */
 export function outcomeOf(result: RenderResult): string {
   return 'error' in result ? result.error.code : result.outcome;
 }

@@ -27,7 +27,7 @@ const A = host('a', 2);
 const B = host('b', 3);
 const FILE_OF_A = '10.0.0.2 a\n';
 
-/** What is beside a file: nothing of ours may stay. */
+/** Lists the directory of `path`, so that a test can detect leftover temporary files. */
 const beside = (path: string) => readdirSync(dirname(path)).sort();
 
 describe('a render', () => {
@@ -37,7 +37,7 @@ describe('a render', () => {
     expect([text(target), statSync(target).mode & 0o777, beside(target)]).toEqual([FILE_OF_A, 0o600, ['f']]);
   });
 
-  it('touches nothing when the bytes are equal, and reloads nothing', async () => {
+  it('neither writes nor reloads if the content is unchanged', async () => {
     const target = files.path('f');
     put(target, FILE_OF_A);
     utimesSync(target, 1, 1);
@@ -46,7 +46,7 @@ describe('a render', () => {
     expect([outcomeOf(result), result.commands, statSync(target).mtimeMs]).toEqual(['unchanged', [], 1_000]);
   });
 
-  it('keeps mode and owner, and is a new file of its own', needs('/proc'), async () => {
+  it('replaces the inode, and preserves mode and owner', needs('/proc'), async () => {
     const target = files.path('f');
     put(target, 'old');
     if (has('root')) chownSync(target, 1234, 1235);
@@ -59,7 +59,7 @@ describe('a render', () => {
     expect(mtimeMs).toBeGreaterThanOrEqual(before.mtimeMs);
   });
 
-  it('follows links, also to a file that is not there yet, and leaves them be', async () => {
+  it('follows and preserves symlinks, even if their target does not exist yet', async () => {
     const target = files.path('link');
     symlinkSync('second', target);
     symlinkSync(files.path('real'), files.path('second'));
@@ -80,7 +80,7 @@ describe('a render', () => {
     expect([text(files.path('other')), beside(target)]).toEqual([FILE_OF_A, ['f', 'other']]);
   });
 
-  it('is refused by its check before anything is touched', async () => {
+  it('leaves the target unchanged if the check fails', async () => {
     const target = files.path('f');
     put(target, 'old');
     const check = sh('cat "$REEVE_STAGED" > "$REEVE_TARGET.seen"; echo "line 1: bad" >&2; exit 3');
@@ -137,7 +137,7 @@ describe('a render', () => {
     expect([outcomeOf(result), existsSync(target)]).toEqual(['ERR_RENDER_ROLLED_BACK', false]);
   });
 
-  it('finishes what an earlier run left: reload and verify, though the bytes are right', async () => {
+  it('completes the pending reload of an earlier run, even if the content is unchanged', async () => {
     const target = files.path('f');
     put(target, FILE_OF_A);
     put(files.path('.f.reeve-old'), 'old\n');
@@ -146,7 +146,7 @@ describe('a render', () => {
     expect([outcomeOf(done), done.commands.length, beside(target)]).toEqual(['confirmed', 1, ['f']]);
   });
 
-  it('rolls back to the last good version, not to one that never worked', async () => {
+  it('rolls back to the last good version instead of an unverified version', async () => {
     const target = files.path('f');
     put(target, 'never verified\n');
     put(files.path('.f.reeve-old'), 'good\n');
@@ -195,9 +195,9 @@ describe('a render', () => {
 
   it.each([
     ['is a directory', () => files.path('')],
-    ['is in no directory', () => files.path('nowhere/f')],
+    ['is in a missing directory', () => files.path('nowhere/f')],
     ['is a device', () => '/dev/null'],
-  ])('says so when its target %s', async (_title, target) => {
+  ])('fails if its target %s', async (_title, target) => {
     const result = await run(spec(target()), [A]);
     expect(outcomeOf(result)).toBe('ERR_RENDER_TARGET');
   });
@@ -207,7 +207,7 @@ describe('root in a directory of another user', needs('root'), () => {
   it.each([
     ['of the target', 'f', 'ERR_RENDER_TARGET'],
     ['of the staged copy', '.f.reeve-new', 'created'],
-  ])('does not write through a symlink in the place %s', async (_title, name, outcome) => {
+  ])('does not write through a symlink at the path %s', async (_title, name, outcome) => {
     put(files.path('secret'), 'of root');
     mkdirSync(files.path('theirs'));
     chownSync(files.path('theirs'), 65_534, 65_534);
@@ -242,7 +242,7 @@ describe('a managed block', () => {
       '# mine\n# BEGIN x\n10.0.0.9 z\n# END x\n# yours\n',
     ],
     ['without a block', '# mine\n', '# mine\n# yours\n'],
-    ['that was not there', undefined, '# yours\n'],
+    ['that did not exist', undefined, '# yours\n'],
   ])(
     'that is rolled back keeps a line that was added in the meantime, in a file %s',
     async (_title, before, after) => {
@@ -325,7 +325,7 @@ describe('a managed block', () => {
     ]);
   });
 
-  it('leaves out a member that makes a marker, and refuses a template that does', async () => {
+  it('omits a member that produces a marker line, and rejects a template that contains a marker line', async () => {
     const target = files.path('f');
     const names = '{% for m in members %}\n{{ m.name }}\n{% endfor %}\n';
     const result = await run(spec(target, { block }), [A, host('# END x', 4), B], names);
@@ -336,7 +336,7 @@ describe('a managed block', () => {
     expect(outcomeOf(await run(spec(target, { block }), [A], `${names}# END x\n`))).toBe('ERR_RENDER_BLOCK');
   });
 
-  it('is refused where its markers are damaged', async () => {
+  it('is not written if its markers are damaged', async () => {
     const target = files.path('f');
     put(target, '# BEGIN x\n');
     expect(outcomeOf(await run(spec(target, { block }), [A]))).toBe('ERR_RENDER_BLOCK');

@@ -9,7 +9,7 @@ vi.mock('../../../../src/system/tcp-probe.ts');
 
 const ADDRESS = { ip: '10.0.0.1', port: 7946 };
 
-/** An agent that knows of a failed member, and could not join another one for this reason. */
+/** Creates an agent that lists a failed member. `unjoined` is the error from its attempt to join another peer. */
 function agent(unjoined: string) {
   const members = [member('self'), { ...member('web3'), port: 7947, status: 'failed' }];
   return {

@@ -46,7 +46,7 @@ it('reports a removal that fails after the reap has succeeded', () => {
 });
 
 it.each(['join', 'update', 'reap'] as const)(
-  'stops reporting a failed %s when the next one succeeds',
+  'stops reporting a failed %s when the next event of that type succeeds',
   (type) => {
     const scene = new Scene(ALL).event(type, 'a').end(false);
     expect(scene.problems).toEqual(['all failed a']);
@@ -64,7 +64,7 @@ it.each([
   );
 });
 
-it('expires each failure after its own day', () => {
+it('expires each failure one day after it occurred', () => {
   const scene = settled(LIST).pass(1).event('leave', 'a').end(false).pass(1).event('leave', 'b').end(false);
   expect(scene.pass(MAX_FAILURE_AGE_MS - 1).problems).toEqual(['list failed b']);
 });

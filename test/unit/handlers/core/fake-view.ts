@@ -1,7 +1,7 @@
 import type { AbsenceEvidence } from '../../../../src/events/absence.ts';
 import type { MemberInfo } from '../../../../src/events/event.ts';
 
-/** A node's knowledge for the ledger. A test sets the fields. */
+/** Creates a fake cluster view for the ledger. A test sets its fields directly. */
 export function fakeView() {
   const view = {
     table: new Map<string, MemberInfo>(),

@@ -14,7 +14,7 @@ describe('a reload', () => {
     expect(scene.reload().reload(LIST).drain()).toEqual(['list join* a,c']);
   });
 
-  it('sends only the lacking members if the selection or the filter widens', () => {
+  it('sends only the missing members if the selection or the filter widens', () => {
     const scene = settled({ ...LIST, ...ONLY_WEB }).event('join', 'db', DB);
     expect(scene.reload(LIST).drain()).toEqual(['list join* db']);
     expect(settled(handler('list', 'leave')).reload(LIST).drain()).toEqual(['list join* a,b']);
@@ -65,7 +65,7 @@ describe('after a start', () => {
     expect(scene.event('join', 'a').pass(GRACE_MS).drain()).toEqual(['list join a', 'list leave* b']);
   });
 
-  it('owes a failed member to a handler of leaves until it is forced out or forgotten', () => {
+  it('tracks a failed member for a member-leave handler until the member is forced to leave or forgotten', () => {
     const scene = settled(handler('retire', 'leave')).event('failed', 'a,b').crash().pass(GRACE_MS);
     expect([scene.drain(), scene.problems]).toEqual([[], []]);
     scene.view.evidence.set('a', { hasLeft: true }).set('b', { isExpected: false });
@@ -74,7 +74,7 @@ describe('after a start', () => {
 });
 
 describe('a restart', () => {
-  it('repeats nothing, except to a handler that has lost its memory, and keeps the failures', () => {
+  it('repeats events only to a handler that has lost its state, and keeps the failures', () => {
     const scene = settled(LIST).event('failed', 'b').end(false).restart().pass(GRACE_MS);
     expect([scene.drain(), scene.problems]).toEqual([[], ['list failed b']]);
     expect(scene.restart(['list']).drain()).toEqual(['list join* a']);
@@ -128,7 +128,7 @@ describe('an update', () => {
   });
 });
 
-it('sends a leave for a member that is pruned without one', () => {
+it('sends a leave for a member that is pruned without a leave event', () => {
   expect(settled(ALL).event('reap', 'a', { status: 'leaving' }).drain()).toEqual([
     'all leave* a',
     'all reap a',
@@ -206,7 +206,7 @@ it('writes a member once for all handlers, and again only if it changes', () => 
   expect(settled().written).toEqual([]);
 });
 
-describe('an error in a list', () => {
+describe("an error in a handler's member list", () => {
   it('stays reported if only updates follow a failed join', () => {
     const scene = new Scene(ALL).event('join', 'a').end(false);
     scene.event('update', 'a').end(false).event('update', 'a').end(true);
@@ -244,7 +244,7 @@ describe('a member outside the selection', () => {
     expect(scene.reload(LIST).drain()).toEqual(['list join* db']);
   });
 
-  it('is not sent again to a handler that has lost its memory', () => {
+  it('is not sent again to a handler that has lost its state', () => {
     const scene = settled({ ...ALL, ...ONLY_WEB })
       .event('update', 'a', DB)
       .end(true);
@@ -287,7 +287,7 @@ describe('a result', () => {
     ]);
   });
 
-  it('repeats the later event if an earlier one fails after it', () => {
+  it('repeats the later event if an earlier event fails after it', () => {
     const scene = settled(LIST).event('leave', 'a').event('join', 'a').end(true, 1).end(false);
     expect([scene.running, scene.problems]).toEqual([['list join* a'], []]);
   });
@@ -310,7 +310,7 @@ describe('a result', () => {
   });
 });
 
-it('owes a removal only to the handlers that listed the member before the start, until the member returns', () => {
+it('keeps a removal pending only for handlers that listed the member before the start, until the member returns', () => {
   const { ledger } = settled(LIST).crash().reload(LIST, ALL).event('join', 'b');
   expect([
     ledger.owesRemoval('list', 'a'),

@@ -52,7 +52,7 @@ it("keeps one member's events in order in a concurrent handler", () => {
   expect(scene.running).toEqual(['list leave a', 'list join c']);
 });
 
-it('repeats the latest event if an earlier one is acknowledged after it', () => {
+it('repeats the latest event if an earlier event is acknowledged after it', () => {
   const scene = settled(LIST).event('leave', 'a').event('join', 'a').end(true, 1);
   expect(scene.drain()).toEqual(['list leave a', 'list join* a']);
 });
@@ -64,7 +64,7 @@ it('holds nothing back if too many events of one member are unfinished', () => {
   expect(scene.running).toHaveLength(MAX_ORDERED_NOTICES + 1);
 });
 
-it('repeats nothing if the overtaken join is true again when it finishes', () => {
+it('repeats nothing if the member has rejoined by the time that the overtaken join finishes', () => {
   const scene = new Scene(LIST).event('join', 'a').event('leave', 'a').event('join', 'a');
   expect(scene.end(true, 1).end(true, 1).drain()).toEqual(['list join a']);
 });

@@ -31,7 +31,7 @@ it('forgets the unseen members of a handler that was removed before the start', 
   expect([scene.ledger.state.unseen, scene.reload(LIST).drain()]).toEqual([[], []]);
 });
 
-it('forgets a failed member at its reap, without an event for a handler of leaves', () => {
+it('forgets a failed member when it is reaped, without an event for a member-leave handler', () => {
   const scene = settled(handler('retire', 'leave')).event('failed', 'a,b');
   expect([scene.event('reap', 'a,b', { status: 'failed' }).drain(), scene.ledger.records()]).toEqual([
     [],
@@ -62,12 +62,12 @@ describe('a handler that replaces another', () => {
     ]);
   });
 
-  it("repeats a removal if the other's join finishes after it", () => {
+  it("repeats a removal if the old handler's join finishes after it", () => {
     const scene = settled(LIST).event('join', 'c').reload(NEW).end(true, 1).event('leave', 'c').end(true, 1);
     expect(scene.reload(NEW).drain()).toEqual(['list join c', 'new leave* c']);
   });
 
-  it("does not wait for the other's events that never run", () => {
+  it("does not wait for the old handler's events that never run", () => {
     const scene = settled({ ...LIST, isConcurrent: true })
       .event('leave', 'a')
       .event('join', 'a')

@@ -23,7 +23,7 @@ export function handler(key: string, types: string, more: Partial<Subscriber> = 
 
 const STATUSES = { join: 'alive', update: 'alive', leave: 'left', failed: 'failed', reap: 'left' } as const;
 
-/** Drives a ledger in virtual time. A delivery reads `HANDLER TYPE MEMBERS`, and `TYPE*` marks a catch-up event. */
+/** Drives a ledger in virtual time. A delivery is formatted as `HANDLER TYPE MEMBERS`; `TYPE*` marks a catch-up event. */
 export class Scene {
   view = fakeView();
   ledger = new MemberLedger(this.view, stateAtStart([]));
@@ -63,7 +63,7 @@ export class Scene {
     return this.input(() => this.ledger.settle(this.now, notices, isOk));
   }
 
-  /** Lets all runs succeed, including those that they release, and returns the runs. */
+  /** Completes all runs successfully, including runs that become unblocked, and returns the runs. */
   drain(): string[] {
     const runs = [];
     for (; this.#running.length > 0; this.end(true)) runs.push(this.running[0]);
@@ -89,7 +89,7 @@ export class Scene {
     return this.input(() => this.ledger.sync(this.now, key));
   }
 
-  /** Starts again from the written records alone. */
+  /** Simulates a crash by rebuilding the ledger from only the written records. */
   crash(handlers = this.#handlers): this {
     this.#running.length = 0;
     this.view = fakeView();
@@ -106,7 +106,7 @@ export class Scene {
     return this.input(() => this.ledger.resume(this.now, [...this.view.table.values()]));
   }
 
-  /** What `health` would report, as `HANDLER CAUSE MEMBERS`. */
+  /** The problems that `health` would report, formatted as `HANDLER CAUSE MEMBERS`. */
   get problems(): string[] {
     return this.#handlers.flatMap(({ key }) =>
       Object.entries(this.ledger.outstanding(this.now, key)).flatMap(([cause, names]) =>

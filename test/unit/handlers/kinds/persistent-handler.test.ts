@@ -13,7 +13,7 @@ const lines = (text: string) =>
     .filter((line) => line !== '')
     .map((line) => JSON.parse(line) as { id: number; payload: string; attempt?: number });
 
-/** Reads lines, notes them in `out`, and acknowledges each one. */
+/** A script that appends each input line to `out` and acknowledges it. */
 const ACKNOWLEDGING = [
   'while read -r line; do printf "%s\\n" "$line" >> DIR/out',
   'id=$(printf "%s" "$line" | cut -d: -f2 | cut -d, -f1)',
@@ -28,7 +28,7 @@ describe('a persistent handler', () => {
     for (let n = 1; n <= 500; n += 1) runner.dispatch(user('u', n, payload(`p${n}`)));
     await runner.stop();
     const read = lines(file('out'));
-    // The queue holds a hundred; the others came before the process could read.
+    // The queue holds 100 events. The excess is dropped, because it arrives before the process can read.
     expect(read.at(-1)).toEqual({ id: read.length, event: 'user', name: 'u', ltime: 500, payload: 'p500' });
     expect(file('pid').trim().split('\n')).toHaveLength(1);
     expect(runner.handlers[0]?.status.dropped).toBe(500 - read.length);
@@ -49,7 +49,7 @@ describe('a persistent handler', () => {
     );
   });
 
-  test('that acknowledges gets no more than its window, and nothing twice', async () => {
+  test('that uses acknowledgements receives no more events than its in-flight limit, and no duplicates', async () => {
     const run = 'head -n 3 > DIR/first; while [ ! -e DIR/go ]; do sleep 0.01; done; cat > DIR/rest';
     const spec = supervised('h', { kind, run, acknowledge: true, inFlight: 3 });
     const { runner, file } = supervisedRunner([spec], { limits: { stopWaitMs: 50 } });
@@ -58,7 +58,7 @@ describe('a persistent handler', () => {
     expect(runner.handlers[0]?.status).toMatchObject({ queued: 7, figures: { in_flight: 3, delivered: 0 } });
   });
 
-  test('what it did not acknowledge is sent again after a restart, first and in order', async () => {
+  test('receives its unacknowledged events again after a restart, first and in order', async () => {
     const run = `if [ ! -e DIR/died ]; then head -n 4 > DIR/lost; touch DIR/died; exit 1; fi; ${ACKNOWLEDGING}`;
     const retry = { attempts: 0, backoffMs: 1, maxBackoffMs: 5, jitter: 0 };
     const spec = supervised('h', { kind, run, acknowledge: true, inFlight: 4, retry });
@@ -100,7 +100,7 @@ describe('a persistent handler', () => {
     expect(context.answers).toEqual([{ id: 77, text: 'fine' }]);
   });
 
-  test('that hangs is ended after its timeout and started again', async () => {
+  test('that hangs is terminated after its timeout and restarted', async () => {
     const run = 'echo x >> DIR/lives; exec sleep 60';
     const timeout = holdTimers(200);
     const spec = supervised('h', { kind, run, acknowledge: true, timeoutMs: 200 });
@@ -138,7 +138,7 @@ describe('a persistent handler', () => {
     expect(existsSync(`${folder}/done`)).toBe(true);
   });
 
-  test('a reload that changes nothing leaves the process alone, a changed one gets a new process', async () => {
+  test('is restarted by a reload only if its configuration has changed', async () => {
     const spec = supervised('h', { kind, run: 'echo $$ >> DIR/pids; cat >> DIR/out' });
     const { runner, expand, file, folder } = supervisedRunner([spec]);
     await until('the process', () => file('pids') !== '');

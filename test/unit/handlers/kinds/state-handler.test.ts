@@ -18,7 +18,7 @@ const inputs = (text: string): StateInput[] =>
 const names = (members: StateInput['members']) => members.map(({ name }) => name);
 
 describe('a state handler', () => {
-  test('reads the whole view at the start and what is different at each change', async () => {
+  test('receives the full view at startup, and also the differences after each change', async () => {
     const { runner, context, file } = supervisedRunner([supervised('h', { kind, run: 'cat >> DIR/out' })]);
     context.table = [member('b', { tags: new Map([['role', 'web']]) }), member('a')];
     await until('the start', () => inputs(file('out')).length === 1, { failFast: true });
@@ -46,7 +46,7 @@ describe('a state handler', () => {
     expect(names(second?.changed ?? [])).toEqual(['a']);
   });
 
-  test('is skipped when the view has not changed since the last run, and runs again when the file of its settings changed', async () => {
+  test('is skipped if the view is unchanged since the last run, and runs again if its configuration changes', async () => {
     const spec = supervised('h', { kind, run: 'cat >> DIR/out' });
     const { runner, context, expand, file } = supervisedRunner([spec]);
     context.table = [member('a')];

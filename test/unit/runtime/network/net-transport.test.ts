@@ -46,7 +46,7 @@ async function dial(ip: string, port: number, allowHalfOpen = false): Promise<So
 }
 
 describe('NetTransport: binding', () => {
-  it('has one port for both protocols, also when the system chose it', async () => {
+  it('binds TCP and UDP to the same port, even if the system assigns the port', async () => {
     const { port, datagrams, inputs } = await start({ ip: IP, port: 0 });
     const udp = createSocket('udp4');
     cleanups.push(() => void udp.close());
@@ -152,7 +152,7 @@ describe('NetTransport: failures', () => {
 });
 
 describe('NetTransport: limits', () => {
-  it('closes connections above its limit and counts them; others go on', async () => {
+  it('closes and counts connections above its limit, and keeps the existing connections', async () => {
     const { transport, port, inputs } = await start({ ip: IP, port: 0 });
     const sockets = await Promise.all(Array.from({ length: MAX_INBOUND_STREAMS }, () => dial(IP, port)));
     await until(() => inputs.length === MAX_INBOUND_STREAMS);
@@ -184,7 +184,7 @@ describe('NetTransport: limits', () => {
     expect(transport.counters.get('drop:connection-limit')).toBeUndefined();
   });
 
-  it('refuses to dial above its limit, and dials again once a stream is gone', async () => {
+  it('refuses to dial above its limit, and dials again after a stream has closed', async () => {
     const { transport, inputs } = await start({ ip: IP, port: 0 });
     const server = createServer((socket) => void socket.on('error', () => {}).resume());
     await new Promise<void>((resolve) => server.listen(0, IP, resolve));
@@ -251,7 +251,7 @@ describe('TcpListener', () => {
     await listener.close();
   });
 
-  it('stays closed when it is closed during a pause', async () => {
+  it('stays closed if it is closed during the backoff after a failed accept', async () => {
     const servers: Server[] = [];
     const listener = await TcpListener.bind(0, {
       ip: IP,
@@ -275,7 +275,7 @@ describe('TcpListener', () => {
 });
 
 describe('unmapped', () => {
-  it('reads a mapped address as IPv4 and leaves every other alone', () => {
+  it('converts an IPv4-mapped address to IPv4, and returns other addresses unchanged', () => {
     expect(unmapped('::ffff:10.0.0.1')).toBe('10.0.0.1');
     for (const ip of ['::1', '10.0.0.1', '::ffff:a00:1', 'fe80::1%eth0']) expect(unmapped(ip)).toBe(ip);
   });

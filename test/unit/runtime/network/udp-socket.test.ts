@@ -22,7 +22,7 @@ it(
       },
       undeliverable: () => undefined,
     });
-    // Nothing is read while this runs.
+    // spawnSync blocks the event loop, so the socket is not read during the flood.
     const flood = `exec >/dev/udp/${IP}/${socket.port}; for ((i = 0; i < ${SENT}; i++)); do printf %1000s; done`;
     spawnSync('bash', ['-c', flood]);
     await until(() => counters.values.has('drop:receive-buffer'));

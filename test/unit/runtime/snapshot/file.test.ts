@@ -46,7 +46,7 @@ async function open(path: string, rejoinAfterLeave = false) {
 const seconds = (): number => Math.floor(Date.now() / 1_000);
 
 describe('a snapshot file', () => {
-  it('is made when missing, readable by all and writable by its owner', async () => {
+  it('is created with mode 0644 if it is missing', async () => {
     const path = fresh();
     const { file, log } = await open(path);
     expect(file.restoredConfig).toEqual({
@@ -63,7 +63,7 @@ describe('a snapshot file', () => {
     expect(log).toEqual([]);
   });
 
-  it('gives back what was recorded: nodes, failed ones, clocks and the least times of events and queries', async () => {
+  it('restores live nodes, failed nodes, clocks and the minimum Lamport times of events and queries', async () => {
     const path = fresh();
     const first = await open(path);
     for (const line of [
@@ -144,7 +144,7 @@ describe('an unfinished last line', () => {
   );
 });
 
-describe('a file of garbage', () => {
+describe('a corrupt file', () => {
   it('still lets the node start, with a few warnings', async () => {
     const noise = Uint8Array.from({ length: 300_000 }, (_, i) => (i * 7_919 + (i >> 3)) & 0xff);
     const { file, log } = await open(fresh(noise));
@@ -164,7 +164,7 @@ describe('a file of garbage', () => {
     await file.close();
   });
 
-  it('that is enormous is read from its end', async () => {
+  it('that exceeds the size limit has only its end read', async () => {
     const path = fresh();
     writeFileSync(path, 'alive: lost 10.0.0.1:1\n');
     truncateSync(path, 70 * 1024 * 1024);
@@ -222,7 +222,7 @@ describe('a file that another user has put at the snapshot path', needs('root'),
 describe('rewriting a file', () => {
   const bytes = (text: string): Uint8Array => Buffer.from(text);
 
-  it('goes through PATH.compact, keeps the mode, and appends go on', async () => {
+  it('uses PATH.compact, preserves the mode, and allows further appends', async () => {
     const path = fresh('old\n');
     chmodSync(path, 0o640);
     const disk = await SnapshotDisk.open(path);
@@ -246,7 +246,7 @@ describe('rewriting a file', () => {
     expect(readFileSync(link, 'utf8')).toBe('new\n');
   });
 
-  it('overwrites what a crash left in PATH.compact', async () => {
+  it('overwrites a PATH.compact file that a crash left behind', async () => {
     const path = fresh('old\n');
     writeFileSync(`${path}.compact`, 'half');
     const disk = await SnapshotDisk.open(path);
@@ -255,7 +255,7 @@ describe('rewriting a file', () => {
     expect(readFileSync(path, 'utf8')).toBe('new\n');
   });
 
-  it('keeps the old file and names it in the error when it fails', async () => {
+  it('keeps the old file and reports its path if the rewrite fails', async () => {
     const place = fresh();
     mkdirSync(place);
     const path = join(place, 's');

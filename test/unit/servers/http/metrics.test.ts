@@ -160,7 +160,7 @@ describe('/metrics', () => {
     expect(text).not.toContain('reeve_failed_member{');
   });
 
-  it('forgets a member that is back', async () => {
+  it('stops reporting a member that is no longer listed as failed', async () => {
     await using rigged = await busy();
     await rigged.get('/metrics');
     rigged.backend.nodeFigures = { ...rigged.backend.nodeFigures, members: [member('a', 'alive')] };

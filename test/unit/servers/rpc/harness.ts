@@ -6,7 +6,7 @@ import { AGENT_LIMITS, FrameReader } from '../../../../src/servers/rpc/wire/fram
 import { has, OWN_UID } from '../../../support/machine.ts';
 import { FakeBackend } from './fake-backend.ts';
 
-/** Plain objects of what the wire holds: maps by name, bytes as `0x…`, bigints as numbers. */
+/** Converts a decoded wire value for assertions: maps become objects, bytes become `0x…`, and safe bigints become numbers. */
 export function plain(value: unknown): unknown {
   if (value instanceof Map) {
     return Object.fromEntries([...value].map(([key, item]) => [String(plain(key)), plain(item)]));
@@ -16,7 +16,7 @@ export function plain(value: unknown): unknown {
   return typeof value === 'bigint' && value <= Number.MAX_SAFE_INTEGER ? Number(value) : value;
 }
 
-/** A client that speaks the protocol by hand. */
+/** A client that sends and receives raw RPC frames. */
 export class RawClient {
   readonly socket: Socket;
   readonly #reader = new FrameReader(AGENT_LIMITS);
@@ -60,7 +60,7 @@ export class RawClient {
     this.socket.write(Buffer.from(hex.replaceAll(' ', ''), 'hex'));
   }
 
-  /** The next `count` values; fewer when the server hangs up first. */
+  /** Returns the next `count` values, or fewer if the server closes the connection first. */
   async read(count: number): Promise<unknown[]> {
     while (this.#values.length < count && !this.#ended) {
       await new Promise<void>((resolve) => {
@@ -70,12 +70,12 @@ export class RawClient {
     return this.#values.splice(0, count);
   }
 
-  /** Everything until the server hangs up. */
+  /** Returns all values that arrive until the server closes the connection. */
   rest(): Promise<unknown[]> {
     return this.read(Number.POSITIVE_INFINITY);
   }
 
-  /** Sends a request and returns what comes back, `values` of them. */
+  /** Sends a request and returns the response. `values` is the number of values to read. */
   async ask(command: string, seq: number, body?: WireStruct, values = 1): Promise<unknown[]> {
     this.send(command, seq, body);
     return this.read(values);
@@ -92,7 +92,7 @@ export class RawClient {
 
 export const HOST = '127.0.0.1';
 
-/** A server on a free port with a scripted backend, and clients for it; disposing closes all. */
+/** Starts a server with a scripted backend on a free port. Disposing of the result closes the server and its clients. */
 export async function rig(more: Partial<RpcServerOptions> = {}, backend = new FakeBackend()) {
   const logs: string[] = [];
   const server = await RpcServer.listen({
@@ -110,7 +110,7 @@ export async function rig(more: Partial<RpcServerOptions> = {}, backend = new Fa
     server,
     logs,
     address,
-    /** A fresh connection; `handshake` false leaves it so. */
+    /** Opens a new connection, and performs the handshake unless `handshake` is false. */
     async client(options: { handshake?: boolean } = {}): Promise<RawClient> {
       const client = await RawClient.connect(address);
       clients.push(client);

@@ -52,7 +52,11 @@ describe('the default socket of an agent', () => {
       { ...owner, env: { XDG_RUNTIME_DIR: '/run/user/1' } },
       `/run/user/1/${NAME}`,
     ],
-    ['where no other user can take the name of root', { ...owner, uid: 0 }, `/run/reeve-0/${NAME}`],
+    [
+      'under /run for root, so that no other user can create the path first',
+      { ...owner, uid: 0 },
+      `/run/reeve-0/${NAME}`,
+    ],
     ['in a directory of the user under /tmp', owner, `/tmp/reeve-1234/${NAME}`],
     [
       'not in a relative runtime directory',
@@ -70,12 +74,12 @@ describe('the default socket of an agent', () => {
       `/tmp/reeve-1234/reeve-....x-1${NAMESPACE}.sock`,
     ],
     [
-      'where a group can get that may use the agent of root',
+      'in a directory that the group can reach if an agent running as root shares it',
       { ...owner, uid: 0, shared: true, env: { XDG_RUNTIME_DIR: '/run/user/0' } },
       `/run/reeve-0/${NAME}`,
     ],
     [
-      'for a group in the runtime directory, because systemd takes back a state directory at each reload',
+      "in the runtime directory if it is shared, because systemd resets a state directory's group at each reload",
       { ...owner, shared: true, stateDir: '/var/lib/x', env: { RUNTIME_DIRECTORY: '/run/x' } },
       '/run/x/rpc.sock',
     ],
@@ -85,12 +89,12 @@ describe('the default socket of an agent', () => {
 });
 
 describe('the directory of a socket', () => {
-  it('is made for its owner alone', async () => {
+  it('is created with access only for its owner', async () => {
     await prepareSocketDirectory(join(directory, 'd', 's.sock'), uid, makePrivateDirectory);
     expect(statSync(join(directory, 'd')).mode & 0o777).toBe(0o700);
   });
 
-  it('that others may write to is refused', async () => {
+  it('that other users can write to is refused', async () => {
     mkdirSync(join(directory, 'd'));
     chmodSync(join(directory, 'd'), 0o777);
     await expect(
@@ -105,7 +109,7 @@ describe('the directory of a socket', () => {
     ).rejects.toThrow(`run: chmod g-w ${directory}`);
   });
 
-  it('may be reached by a link of its own user or of root, as with DynamicUser', async () => {
+  it('may be reached through a symlink that its user or root owns, as with DynamicUser', async () => {
     mkdirSync(join(directory, 'private'), { mode: 0o700 });
     symlinkSync('private', join(directory, 'link'));
     const path = join(directory, 'link', NAME);
@@ -118,7 +122,7 @@ describe('the directory of a socket', () => {
     );
   });
 
-  it('may not be reached by a link of another user', needs('root'), async () => {
+  it("is refused if it is reached through another user's symlink", needs('root'), async () => {
     mkdirSync(join(directory, 'd'), { mode: 0o700 });
     symlinkSync('d', join(directory, 'link'));
     lchownSync(join(directory, 'link'), 4711, 4711);
@@ -127,7 +131,7 @@ describe('the directory of a socket', () => {
     ).rejects.toThrow('another user could have created');
   });
 
-  it('of another user is refused', async () => {
+  it('that another user owns is refused', async () => {
     await expect(
       prepareSocketDirectory(join(directory, 's.sock'), uid + 1, makePrivateDirectory),
     ).rejects.toThrow('must be a directory');
@@ -152,12 +156,12 @@ describe('a socket that a group may use', () => {
 });
 
 describe('a client without an address', () => {
-  it('finds the socket of an agent of its user', async () => {
+  it('finds the socket of an agent that runs as the same user', async () => {
     const path = await socketAt(join(directory, NAME));
     expect(socketCandidates({ XDG_RUNTIME_DIR: directory }, uid)[0]).toBe(path);
   });
 
-  it('does not trust a socket where others can write, nor one of another user', async () => {
+  it('ignores a socket that another user owns or that is in a world-writable directory', async () => {
     await socketAt(join(directory, NAME));
     expect(socketCandidates({ XDG_RUNTIME_DIR: directory }, uid + 1)).not.toContain(join(directory, NAME));
     chmodSync(directory, 0o777);
@@ -166,7 +170,7 @@ describe('a client without an address', () => {
 
   it('skips the socket of an agent in another network namespace', needs('/proc'), async () => {
     const path = join(directory, NAME);
-    // The kernel lists a socket under the name it was bound to; from another namespace it is not listed at all.
+    // A rename simulates another namespace: the kernel lists a socket only under the path that it was bound to.
     await socketAt(join(directory, 'elsewhere'));
     renameSync(join(directory, 'elsewhere'), path);
     expect(socketCandidates({ XDG_RUNTIME_DIR: directory }, uid)).not.toContain(path);

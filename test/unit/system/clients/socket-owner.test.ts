@@ -12,7 +12,7 @@ afterEach(() => {
   for (const close of closing.splice(0)) close();
 });
 
-/** A server, and the first connection it gets. */
+/** Starts a server. Returns its port and a promise of the first accepted connection. */
 async function listen(host: string): Promise<{ readonly port: number; readonly accepted: Promise<Socket> }> {
   const server: Server = createServer({ allowHalfOpen: true });
   const accepted = new Promise<Socket>((resolve) => server.once('connection', resolve));
@@ -22,12 +22,12 @@ async function listen(host: string): Promise<{ readonly port: number; readonly a
   return { port: (server.address() as { port: number }).port, accepted };
 }
 
-describe('the user at the other end', needs('/proc'), () => {
+describe('the user of a TCP peer', needs('/proc'), () => {
   it.each([
     ['IPv4', '127.0.0.1', '127.0.0.1'],
-    ['IPv4 at a server of IPv6', '::', '127.0.0.1'],
+    ['an IPv4 client of an IPv6 server', '::', '127.0.0.1'],
     ['IPv6', '::1', '::1'],
-  ])('is known by both sides: %s', async (_what, bound, host) => {
+  ])('is identified on both sides: %s', async (_what, bound, host) => {
     if (bound.includes(':')) skipWithout('IPv6');
     const { port, accepted } = await listen(bound);
     const client = connect(port, host);
@@ -36,7 +36,7 @@ describe('the user at the other end', needs('/proc'), () => {
     expect(await peerUser(client)).toBe(uid);
   });
 
-  it('is unknown once it has closed its socket, whatever the kernel shows then', async () => {
+  it("is unknown after the peer has closed its socket, regardless of the kernel's socket table", async () => {
     const { port, accepted } = await listen('127.0.0.1');
     const client = connect(port, '127.0.0.1');
     const socket = await accepted;
@@ -47,7 +47,7 @@ describe('the user at the other end', needs('/proc'), () => {
     expect(await peerUser(socket)).toBeUndefined();
   });
 
-  it('is another user of this host', needs('root'), async () => {
+  it('is identified if the peer runs as another local user', needs('root'), async () => {
     const { port, accepted } = await listen('127.0.0.1');
     const code = `require('node:net').connect(${port}, '127.0.0.1')`;
     const child = spawn(process.execPath, ['-e', code], { uid: NOBODY, gid: NOBODY, cwd: '/' });

@@ -45,7 +45,7 @@ const textOf = (name: string) => readFileSync(path(name), 'utf8');
 const modeOf = (name: string) => statSync(path(name)).mode & 0o777;
 
 describe('replacing a file', () => {
-  it('leaves nothing but the new content, readable by its owner alone', async () => {
+  it('leaves only the new file, which only its owner can read', async () => {
     await replaceFile(path('f'), 'one');
     await replaceFile(path('f'), 'two');
     expect(textOf('f')).toBe('two');
@@ -53,14 +53,14 @@ describe('replacing a file', () => {
     expect(readdirSync(directory)).toEqual(['f']);
   });
 
-  it('leaves one complete content after concurrent writes', async () => {
+  it('leaves one complete version after concurrent writes', async () => {
     const contents = ['a', 'b', 'c'].map((letter) => letter.repeat(100_000));
     await Promise.all(contents.map((content) => replaceFile(path('f'), content)));
     expect(contents).toContain(textOf('f'));
     expect(readdirSync(directory)).toEqual(['f']);
   });
 
-  it('removes the temporary files of crashed processes, but not those of running ones', async () => {
+  it('removes the temporary files of crashed processes, but not of running processes', async () => {
     const temporary = (pid: number) => `.reeve-${pid}-00000000-0000-0000-0000-000000000000.tmp`;
     for (const pid of [process.pid, process.ppid, 2 ** 23]) writeFileSync(path(temporary(pid)), '');
     await replaceFile(path('f'), 'one');
@@ -79,7 +79,7 @@ describe('replacing a file', () => {
     expect([textOf('f'), readdirSync(directory)]).toEqual(['old', ['f']]);
   });
 
-  it('preserves the mode of a file, and keeps a symlink a symlink', async () => {
+  it("preserves the file's mode and the symlinks to the file", async () => {
     mkdirSync(path('below'));
     writeFileSync(path('real'), 'old', { mode: 0o640 });
     symlinkSync('../real', path('below/link'));
@@ -108,7 +108,7 @@ describe('replacing a file', () => {
     place.close();
   });
 
-  it('reaches the same directory whatever is put in its place meanwhile', needs('/proc'), () => {
+  it('uses the original directory even if that directory is replaced in the meantime', needs('/proc'), () => {
     mkdirSync(path('d'));
     const place = locate(path('d/f'));
     renameSync(path('d'), path('moved'));
@@ -120,7 +120,7 @@ describe('replacing a file', () => {
 });
 
 describe('removing a file', () => {
-  it('succeeds if the file is missing, and spares the target of a symlink', async () => {
+  it('succeeds if the file is missing, and does not remove the target of a symlink', async () => {
     writeFileSync(path('real'), '');
     symlinkSync('real', path('link'));
     for (const name of ['link', 'link', 'no/f']) await removeFile(path(name));
@@ -128,8 +128,8 @@ describe('removing a file', () => {
   });
 });
 
-describe('writing over a file', () => {
-  it('leaves exactly the new content, shorter or longer', async () => {
+describe('overwriting a file', () => {
+  it('leaves exactly the new content, whether the file shrinks or grows', async () => {
     writeFileSync(path('f'), 'some text');
     const place = locate(path('f'));
     const known = statSync(path('f'));
@@ -138,7 +138,7 @@ describe('writing over a file', () => {
     await overwriteFile(place, Buffer.from('more than that'), known);
     expect(textOf('f')).toBe('more than that');
     expect(readState(place)?.bytes.toString()).toBe('more than that');
-    // Whoever put another file there must not be given the content.
+    // The content must not leak to an attacker who has replaced the file.
     renameSync(path('f'), path('g'));
     writeFileSync(path('f'), 'a trap');
     await expect(overwriteFile(place, Buffer.from('secret'), known)).rejects.toThrow(
@@ -160,7 +160,7 @@ describe('root in a directory of another user', needs('root'), () => {
     expect(textOf('secret')).toBe('of root');
   });
 
-  it('replaces a file there, which keeps its owner', async () => {
+  it('preserves the owner of a file that it replaces', async () => {
     writeFileSync(path('theirs/f'), 'old');
     chownSync(path('theirs/f'), NOBODY, NOBODY);
     await replaceFile(path('theirs/f'), 'new');
@@ -181,15 +181,15 @@ describe('root in a directory of another user', needs('root'), () => {
   });
 
   it.each([
-    ['a link', () => symlinkSync(path('secret'), path('theirs/f'))],
-    ['a second name', () => linkSync(path('secret'), path('theirs/f'))],
+    ['a symlink', () => symlinkSync(path('secret'), path('theirs/f'))],
+    ['a hard link', () => linkSync(path('secret'), path('theirs/f'))],
     ['a pipe', () => execFileSync('mkfifo', [path('theirs/f')])],
-  ])('appends to nothing behind %s', async (_what, plant) => {
+  ])('refuses to append to %s', async (_what, plant) => {
     plant();
     await expect(openToAppend(path('theirs/f'))).rejects.toThrow();
   });
 
-  it('changes no file that has taken the place of a socket', () => {
+  it('does not change a file that has replaced a socket', () => {
     symlinkSync(path('secret'), path('theirs/s'));
     const { mode, gid } = statSync(path('secret'));
     expect(() => changeSocket(path('theirs/s'), { mode: 0o666, gid: NOBODY })).toThrow('no longer a socket');
@@ -199,7 +199,7 @@ describe('root in a directory of another user', needs('root'), () => {
   it.each([
     ['to a file', () => symlinkSync(path('secret'), path('theirs/f')), 'theirs/f'],
     ['to a directory', () => symlinkSync(directory, path('theirs/d')), 'theirs/d/secret'],
-  ])('follows no link %s', async (_title, plant, name) => {
+  ])('does not follow a symlink %s', async (_title, plant, name) => {
     plant();
     await expect(replaceFile(path(name), 'new')).rejects.toThrow('another user could have created');
   });
@@ -226,8 +226,8 @@ describe('root in a directory of another user', needs('root'), () => {
   });
 });
 
-describe('a directory of the agent', () => {
-  it('is made with those above it, for its owner alone, and may be there', async () => {
+describe('a private directory', () => {
+  it('is created with its parents and mode 0700, and may already exist', async () => {
     await makePrivateDirectory(path('a/b/c'));
     await makePrivateDirectory(path('a/b/c'));
     expect(['a', 'a/b', 'a/b/c'].map(modeOf)).toEqual([0o700, 0o700, 0o700]);
@@ -239,7 +239,7 @@ describe('a directory of the agent', () => {
     await expect(makePrivateDirectory(path('f/a'))).rejects.toThrow('not a directory');
   });
 
-  it('is not made behind a link of another user', needs('root'), async () => {
+  it("is not created through another user's symlink", needs('root'), async () => {
     mkdirSync(path('theirs'));
     mkdirSync(path('of-root'));
     symlinkSync(path('of-root'), path('theirs/render'));

@@ -14,7 +14,7 @@ beforeEach(() => {
 
 const lock = (waitMs = 0): Promise<Lock | undefined> => lockFile(join(directory, 'lock'), directory, waitMs);
 
-/** Another process that has a lock until it is killed. */
+/** Starts a process that holds the lock on `path` until the process is killed. */
 async function holder(path: string): Promise<{ kill(): Promise<void> }> {
   const child = spawn('flock', ['-o', path, 'sh', '-c', 'echo locked; exec sleep 60'], {
     stdio: ['ignore', 'pipe', 'ignore'],
@@ -42,7 +42,7 @@ describe('a lock', needs({ program: 'flock' }), () => {
     expect(readdirSync(directory)).toEqual([]);
   });
 
-  it('is released when its holder exits, however it exits', async () => {
+  it('is released if its holder is killed', async () => {
     const other = await holder(join(directory, 'lock'));
     expect(await lock()).toBeUndefined();
     await other.kill();

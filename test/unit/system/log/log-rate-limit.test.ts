@@ -10,7 +10,7 @@ const complaint = (text: string): TraceRecord => ({
 });
 
 describe('LogRateLimiter', () => {
-  it('writes twenty complaints of a kind per window and counts the rest', () => {
+  it('logs 20 errors of one kind per window and counts the rest', () => {
     const flood = new LogRateLimiter();
     const written = Array.from({ length: 100 }, (_, i) => flood.admits(i, complaint(`nr ${i}`))).filter(
       Boolean,
@@ -22,19 +22,19 @@ describe('LogRateLimiter', () => {
     expect(flood.admits(10_001, complaint('again'))).toBe(true);
   });
 
-  it('kinds do not silence each other', () => {
+  it('limits each kind of message separately', () => {
     const flood = new LogRateLimiter();
     for (let i = 0; i < 100; i += 1) flood.admits(0, complaint('x'));
     expect(flood.admits(0, { level: 'ERR', source: 'serf', message: 'Another', text: 'y' })).toBe(true);
     expect(flood.admits(0, { level: 'ERR', source: 'agent.ipc', message: 'bad request' })).toBe(true);
   });
 
-  it('a slow trickle is always written', () => {
+  it('logs every message at a low rate', () => {
     const flood = new LogRateLimiter();
     for (let i = 0; i < 200; i += 1) expect(flood.admits(i * 1000, complaint('x'))).toBe(true);
   });
 
-  it('clients that come and go do not fill the disk', () => {
+  it('limits the log lines for short-lived client connections', () => {
     const flood = new LogRateLimiter();
     const visit = (port: number): TraceRecord => {
       return { level: 'DEBUG', source: 'agent.ipc', message: `Accepted client: 127.0.0.1:${port}` };

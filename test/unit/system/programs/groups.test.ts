@@ -4,15 +4,15 @@ import { describe, expect, it, onTestFinished } from 'vitest';
 import { signalChild, signalGroup, terminateGroup } from '../../../../src/system/programs/groups.ts';
 import { needs } from '../../../support/machine.ts';
 
-describe('a signal to a program that was started here', () => {
-  it('ends it', async () => {
+describe('a signal to a child process', () => {
+  it('terminates the child', async () => {
     const child = spawn('sleep', ['30']);
     const signal = new Promise((resolve) => child.once('exit', (_code, by) => resolve(by)));
     expect(signalChild(child, 'SIGKILL')).toBe(true);
     expect(await signal).toBe('SIGKILL');
   });
 
-  it('never reaches this process and its group, where the program could not be started', async () => {
+  it('is not sent to this process or its group if the child failed to start', async () => {
     const child = spawn('/no/such/program');
     const failed = new Promise((resolve) => child.once('error', resolve));
     const signalled: unknown[] = [];
@@ -23,7 +23,7 @@ describe('a signal to a program that was started here', () => {
   });
 });
 
-/** Starts a process group whose parent runs the given Perl code instead of reaping it. Resolves to the group's ID. */
+/** Starts a process group that runs the Perl code `setup`, and whose parent never reaps it. Resolves to the group's ID. */
 async function unreapedGroup(setup: string): Promise<number> {
   const script = `$| = 1; if (fork) { sleep 600 } else { setpgrp; ${setup} print "$$\\n"; sleep 600 }`;
   const parent = spawn('perl', ['-e', script], { stdio: ['ignore', 'pipe', 'inherit'] });

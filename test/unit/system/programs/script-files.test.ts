@@ -45,14 +45,14 @@ describe('a program of an agent that runs as root', needs('root'), () => {
     }
   };
 
-  it('runs where only root can change it', () => {
+  it('runs if only root can change it', () => {
     expect(refusal(line('SCRIPT'))).toBe('');
     expect(refusal([script])).toBe('');
   });
 
   it.each<[string, () => void, string]>([
     [
-      'that a group may write',
+      'if it is group-writable',
       () => {
         chownSync(script, 0, STRANGER);
         chmodSync(script, 0o775);
@@ -60,16 +60,16 @@ describe('a program of an agent that runs as root', needs('root'), () => {
       `because group ${STRANGER} can change the file; run: chmod go-w DIR/bin/h.sh`,
     ],
     [
-      'that everybody may write',
+      'if it is world-writable',
       () => chmodSync(script, 0o777),
       'because every user can change the file; run: chmod go-w DIR/bin/h.sh',
     ],
     [
-      'in a directory that everybody may write',
+      'in a world-writable directory',
       () => chmodSync(join(folder, 'bin'), 0o777),
       "because every user can change the file through 'DIR/bin'; run: chmod go-w DIR/bin",
     ],
-  ])('is refused %s, even after it has run before, and runs again once that is fixed', (_what, open, why) => {
+  ])('is refused %s, even after an earlier run, until the permissions are fixed', (_what, open, why) => {
     expect(refusal(line('SCRIPT --now'))).toBe('');
     open();
     expect(refusal(line('SCRIPT --now'))).toContain(`'DIR/bin/h.sh' is not run as root, ${why}`);
@@ -97,7 +97,7 @@ describe('a program of an agent that runs as root', needs('root'), () => {
     expect(refusal([link])).toContain("every user can change the file through 'DIR/shared'");
   });
 
-  it('is refused where another user was the first to take its name in a directory like /tmp', () => {
+  it('is refused if another user created its directory first in a sticky directory like /tmp', () => {
     const shared = join(folder, 'shared');
     const made = join(shared, 'hooks');
     mkdirSync(made, { recursive: true });
@@ -108,7 +108,7 @@ describe('a program of an agent that runs as root', needs('root'), () => {
     expect(refusal([join(made, 'h.sh')])).toContain(
       `user ${STRANGER} can change the file through 'DIR/shared/hooks'; run: chown root DIR/shared/hooks`,
     );
-    // He became root by sudo to start this agent.
+    // The owner of the directory is trusted if that user started the agent with sudo.
     vi.stubEnv('SUDO_UID', `${STRANGER}`);
     onTestFinished(() => void vi.unstubAllEnvs());
     writeFileSync(join(made, 'other.sh'), '#!/bin/sh\n', { mode: 0o755 });
@@ -128,7 +128,7 @@ describe('a program of an agent that runs as root', needs('root'), () => {
   });
 
   it.each(['sh /dev/stdin <SCRIPT', 'cat SCRIPT', 'echo now', '/bin/true SCRIPT', 'no-such-program', ''])(
-    'is not mixed up with what it only reads, as in %j',
+    'is not confused with a file that the command only reads, as in %j',
     (text) => {
       chmodSync(script, 0o777);
       expect(refusal(line(text))).toBe('');
@@ -151,9 +151,9 @@ describe('a program of an agent that runs as root', needs('root'), () => {
 describe('a script', () => {
   it.each([
     ['a file on the PATH', 'no-such-program'],
-    ['links in a circle', 'cat LOOP'],
-    ['a name below a file', 'ls SCRIPT/below'],
-    ['a word too long for a name', `echo /${'a'.repeat(300)}`],
+    ['a symlink loop', 'cat LOOP'],
+    ['a path below a regular file', 'ls SCRIPT/below'],
+    ['an overlong file name', `echo /${'a'.repeat(300)}`],
   ])('runs with %s, which is left to its shell to resolve', (_what, text) => {
     const loop = join(folder, 'loop');
     symlinkSync(loop, loop);
@@ -163,7 +163,7 @@ describe('a script', () => {
     expect(diagnoseCommand(line, 127, { path })).toBeUndefined();
   });
 
-  it('runs where the working directory has been removed', () => {
+  it('runs if the working directory has been removed', () => {
     const gone = vi.spyOn(process, 'cwd').mockImplementation(() => {
       throw new Error('ENOENT: no such file or directory, uv_cwd');
     });

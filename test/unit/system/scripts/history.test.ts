@@ -41,7 +41,7 @@ function open(): RunHistory {
 const start = (ltime: number, handler = 'h') =>
   ({ handler, cause: 'event', attempt: 1, about: user('u', ltime) }) as const;
 
-/** Notes a whole run. */
+/** Records a successful run, and waits until its start has been saved. */
 async function run(history: RunHistory, ltime: number, handler = 'h'): Promise<void> {
   const { id, saved } = history.begin(start(ltime, handler));
   history.end(handler, id, plainOutcome(true, 'exit status 0'));
@@ -94,7 +94,7 @@ describe('the run history', () => {
     expect(third.last('h')).toMatchObject({ state: 'interrupted', exit: 'the agent exited during the run' });
   });
 
-  test('writes the end of a run and the start of the next at once', async () => {
+  test('saves the end of a run and the start of the next run in one write', async () => {
     const file = await openFile(join(folder, 'any'), 'w');
     const write = vi.spyOn(Object.getPrototypeOf(file), 'appendFile');
     await file.close();
@@ -104,7 +104,7 @@ describe('the run history', () => {
     for (let n = 1; n < runs; n += 1) {
       await saved;
       history.end('h', id, plainOutcome(true, 'exit status 0'));
-      // What waits for the run goes on a few promises later.
+      // In the agent, the caller that awaits a run resumes a few microtasks later.
       for (let i = 0; i < 8; i += 1) await Promise.resolve();
       ({ id, saved } = history.begin(start(n)));
     }
@@ -146,7 +146,7 @@ describe('the run history', () => {
     expect(warnings).toEqual([]);
   });
 
-  test('keeps a bounded number of runs for each handler, and the file bounded too', async () => {
+  test('limits the number of runs per handler and the size of the file', async () => {
     const history = open();
     for (let n = 1; n <= MAX_RUNS_PER_HANDLER + 20; n += 1) await run(history, n);
     await run(history, 1, 'other');
@@ -168,7 +168,7 @@ describe('the run history', () => {
     expect(open().last('other')).toBeDefined();
   });
 
-  test('holds no content of an event that is too large, which then cannot be repeated', () => {
+  test('omits the content of an oversized event, so that the event cannot be rerun', () => {
     const history = new RunHistory({ clock: SYSTEM_CLOCK });
     const members = Array.from({ length: 500 }, (_, n) => member(`node-${n}`));
     history.begin({ handler: 'h', cause: 'event', attempt: 1, about: { type: 'member-join', members } });
@@ -182,7 +182,7 @@ describe('an interrupted run', () => {
   test.each([
     [true, ['1']],
     [false, []],
-  ])('is run again once where that is asked for (%s)', async (rerunInterrupted, expected) => {
+  ])('is repeated once only if rerunInterrupted is set (%s)', async (rerunInterrupted, expected) => {
     const dead = open();
     await dead.begin({
       handler: 'h',

@@ -28,7 +28,7 @@ const path = (name: string) => join(directory, name);
 const modeOf = (name: string) => statSync(path(name)).mode & 0o777;
 
 describe('the tags file', () => {
-  it('is JSON indented by two, sorted, without a newline at its end, and is read back', async () => {
+  it('is written as sorted JSON with two-space indentation and no final newline, and can be read back', async () => {
     const tags = new Map([
       ['role', 'web'],
       ['dc', 'e<1>'],
@@ -42,7 +42,7 @@ describe('the tags file', () => {
     expect(readTagsFile(path('t'))).toEqual(tags);
   });
 
-  it('that is not there yet holds nothing', () => {
+  it('is read as undefined if it does not exist', () => {
     expect(readTagsFile(path('none'))).toBeUndefined();
   });
 
@@ -52,7 +52,7 @@ describe('the tags file', () => {
     ['{', 'Failed to decode tags file: unexpected EOF (line 1, column 2)'],
     ['', 'Failed to decode tags file: unexpected end of JSON input'],
     ['{"a":"b"} {', "Failed to decode tags file: invalid character '{' after top-level value"],
-  ])('that holds %j is refused', (content, text) => {
+  ])('that contains %j is rejected', (content, text) => {
     writeFileSync(path('t'), content);
     expect(() => readTagsFile(path('t'))).toThrow(text);
   });
@@ -60,12 +60,12 @@ describe('the tags file', () => {
   it.each([
     ['null', new Map()],
     ['{"a":null}\n', new Map([['a', '']])],
-  ])('that holds %j is read as Go reads it', (content, tags) => {
+  ])('that contains %j is decoded as in Go', (content, tags) => {
     writeFileSync(path('t'), content);
     expect(readTagsFile(path('t'))).toEqual(tags);
   });
 
-  it('that cannot be written says why', async () => {
+  it('that cannot be written is reported with the cause', async () => {
     await expect(writeTagsFile(path('no/dir'), new Map())).rejects.toThrow(
       `Failed to write tags file: open ${path('no/dir')}: no such file or directory`,
     );
@@ -76,7 +76,7 @@ describe('the keyring file', () => {
   const first = new Uint8Array(32).fill(1);
   const second = new Uint8Array(16).fill(2);
 
-  it('keeps the order, the primary first, and is read back', async () => {
+  it('preserves the order of the keys, with the primary key first', async () => {
     await writeKeyringFile(path('k'), [second, first]);
     expect(readFileSync(path('k'), 'utf8')).toBe(
       '[\n  "AgICAgICAgICAgICAgICAg==",\n  "AQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQE="\n]',
@@ -93,7 +93,7 @@ describe('the keyring file', () => {
     ['["AAAA"]', 'Failed to restore keyring: key size must be 16, 24 or 32 bytes'],
     ['{"a":1}', 'not an array of base64 strings'],
     ['[1]', 'not an array of base64 strings'],
-  ])('that holds %s is refused', (content, text) => {
+  ])('that contains %s is rejected', (content, text) => {
     writeFileSync(path('k'), content, { mode: 0o600 });
     expect(() => readKeyringFile(path('k'))).toThrow(text.replace('DIR', directory));
   });
@@ -162,7 +162,7 @@ describe('the lock of a state directory', needs({ program: 'flock' }), () => {
     expect(readdirSync(path('theirs'))).toEqual([]);
   });
 
-  it('names a script that holds it by the command it was installed as', async () => {
+  it('names its holder by the installed command if the holder is a script', async () => {
     const command = path('installed-agent');
     writeFileSync(path('run.mjs'), 'setTimeout(() => {}, 30_000)');
     symlinkSync(path('run.mjs'), command);
@@ -186,18 +186,18 @@ describe('the lock of a state directory', needs({ program: 'flock' }), () => {
   });
 
   it.each([
-    ['a living process has', `${process.ppid} 1\n`],
-    ['nobody can have', 'nonsense'],
+    ['belongs to a running process', `${process.ppid} 1\n`],
+    ['is invalid', 'nonsense'],
   ])('left behind by a crash is stale, even with a PID that %s', async (_whose, content) => {
     await (await lock()).release();
     writeFileSync(path('state/agent.lock'), content);
     await (await lock()).release();
   });
 
-  it('is taken later where the directory cannot be made yet: the agent goes on meanwhile, and says so', async () => {
+  it('is retried with a warning if the directory cannot be created yet, and the agent keeps running', async () => {
     vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
     onTestFinished(() => void vi.useRealTimers());
-    // Nobody makes directories there, not even root.
+    // Even root cannot create a directory in /proc.
     symlinkSync('/proc', path('disk'));
     const told: string[] = [];
     const held = await lockStateDirectory(path('disk/state'), (text) => told.push(text));
@@ -215,7 +215,7 @@ describe('the lock of a state directory', needs({ program: 'flock' }), () => {
     await (await lock('disk/state')).release();
   });
 
-  it('says where a directory cannot be made', async () => {
+  it('fails with the path and the cause if a parent of the directory is a file', async () => {
     writeFileSync(path('file'), '');
     await expect(lock('file/state')).rejects.toThrow(/State directory '.*file\/state': .*not a directory/);
   });

@@ -9,7 +9,7 @@ import { CONFIG_TABLE } from '../../../../../src/agent/config/table/table.ts';
 import { folderOfTest } from '../../../../support/folder.ts';
 
 describe('a configuration directory', () => {
-  it('is its files in all syntaxes, in the order of their names', async () => {
+  it('loads its JSON and YAML files in name order', async () => {
     const folder = folderOfTest();
     const files = {
       '10-node.yaml': 'node_name: a',
@@ -24,7 +24,7 @@ describe('a configuration directory', () => {
     };
     for (const [name, text] of Object.entries(files)) writeFileSync(join(folder, name), text);
     mkdirSync(join(folder, '60-more.yaml'));
-    // An editor has this one open.
+    // An editor creates this symlink as a lock while the file is open.
     symlinkSync('somebody@host.42:1', join(folder, '.#10-node.json'));
     const sources = await readSources(CONFIG_TABLE, [folder]);
     const found = sources.map(({ path, read }) => [basename(path), 'layer' in read && read.layer[0]?.key]);
@@ -50,7 +50,7 @@ describe('a configuration file', () => {
     expect(await read('c.json', text)).toEqual({ layer: [] });
   });
 
-  it('is not empty if a comment is left open', async () => {
+  it('is rejected if it has an unterminated comment', async () => {
     expect(await read('c.json', '/* {"bind": "a"}')).toMatchObject({ faults: [{ code: 'ERR_JSON' }] });
   });
 
@@ -61,7 +61,7 @@ describe('a configuration file', () => {
     expect(source?.read).toMatchObject({ faults: [{ text: expect.stringContaining('the pipe is empty') }] });
   });
 
-  // With quadratic cost, each of these takes minutes and exceeds the test's timeout.
+  // If parsing took quadratic time, each case would take minutes and exceed the test's timeout.
   it.each([
     ['a repeated key', `{${'"role":"a",'.repeat(90_000)}}`, 0],
     ['unknown keys', `{${'"rolle":1,'.repeat(100_000)}}`, 50],

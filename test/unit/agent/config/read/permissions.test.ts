@@ -14,7 +14,7 @@ beforeEach(() => {
   writeFileSync(file, '{}');
 });
 
-describe("a configuration of root's agent", needs('root'), () => {
+describe('the configuration of an agent running as root', needs('root'), () => {
   it.each([
     [0o644, 0, false],
     [0o664, 0, false],
@@ -33,11 +33,11 @@ describe("a configuration of root's agent", needs('root'), () => {
     expect(() => refuseOtherWriters(file)).toThrow(`run: chmod go-w ${join(folder, 'conf')}`);
   });
 
-  it('may be a device or a pipe, which hold nothing for the next reload', () => {
+  it('may be a device or a pipe, because neither stores content for the next reload', () => {
     expect(() => refuseOtherWriters('/dev/null')).not.toThrow();
   });
 
-  it('is warned about where another user owns it or a directory above it', () => {
+  it('causes a warning if another user owns the file or a parent directory', () => {
     expect(ownerNotes([file])).toEqual([]);
     chownSync(join(folder, 'conf'), 4711, 4711);
     expect(ownerNotes([file])).toEqual([

@@ -13,7 +13,7 @@ function read(text: string) {
   return 'layer' in found ? found : { ...found, error: found.error.message };
 }
 
-/** The mistakes of a file: where, what, and what was probably meant. */
+/** Returns each error in the file with its position, message and suggestion. */
 function faults(text: string): readonly string[] {
   const found = read(text);
   if ('layer' in found) return [];
@@ -55,7 +55,7 @@ handlers:
     expect('layer' in yaml && yaml.layer[1]?.origin.at).toBe('c.yaml:3');
   });
 
-  it('may be empty, and hold keys without a value', () => {
+  it('may be empty or contain keys without a value', () => {
     expect(read('# nothing yet\n')).toEqual({ layer: [] });
     expect(read('bind:\ntags:\n')).toEqual({ layer: [] });
   });
@@ -101,7 +101,7 @@ handlers:
     expect(faults(text)).toEqual([expected]);
   });
 
-  it('stays within bounds whatever it holds', () => {
+  it('is rejected if it exceeds the limits on aliases, depth or size', () => {
     const laughs = [
       'a: &a [x]',
       ...[...'bcdefghij'].map((name, at) => {
@@ -173,7 +173,7 @@ describe('YAML anchors', () => {
 });
 
 describe('an excerpt of YAML', () => {
-  it('shows no secret, however it is written', () => {
+  it('hides secrets in plain values, under quoted keys and in block scalars', () => {
     const text = 'encrypt_key: hunter2\n"rpc_auth": hunter2 x\ntoken: |\n  hunter2\n  hunter2\nhere: @';
     const shown = (file: string) => excerpt(text, { ...placeFinder(file, text)(text.indexOf('@')), line: 6 });
     expect(shown('c.yaml').join('\n')).not.toContain('hunter2');

@@ -39,7 +39,7 @@ const json = (object: unknown) => `-config-file=${file('case.json', JSON.stringi
 const KEY = Buffer.alloc(32, 7).toString('base64');
 
 describe('settings', () => {
-  it('by default are those of Serf, named after the host', async () => {
+  it("have Serf's defaults, with the host name as the node name", async () => {
     const { config, notes } = await load([]);
     expect(notes).toEqual([]);
     expect(config).toMatchObject({
@@ -63,22 +63,22 @@ describe('settings', () => {
     ['-bind=[::1]', { ip: '::1', port: 7946 }],
     ['-bind=[::1]:5000', { ip: '::1', port: 5000 }],
     ['-bind=seed:5000', { ip: '10.9.9.9', port: 5000 }],
-  ])('%s is an address to bind', async (word, expected) => {
+  ])('accept %s as the bind address', async (word, expected) => {
     expect((await load([word])).config.bind).toEqual(expected);
   });
 
-  it('give an advertised address without port 7946, not the bind port', async () => {
+  it('default the advertised port to 7946 instead of the bind port', async () => {
     const { config } = await load(['-bind=127.0.0.1:5000', '-advertise=10.0.0.1']);
     expect(config.advertise).toEqual({ ip: '10.0.0.1', port: 7946 });
   });
 
-  it('take flags over the environment over files', async () => {
+  it('prefer flags to the environment, and the environment to files', async () => {
     const source = json({ rpc_auth: 'from-file', node_name: 'from-file', bind: '127.0.0.9' });
     const { config } = await load([source, '-node=from-flag'], { REEVE_RPC_AUTH: 'from-env' });
     expect([config.rpcAuth, config.nodeName, config.bind.ip]).toEqual(['from-env', 'from-flag', '127.0.0.9']);
   });
 
-  it('read files of a directory by name, only those that end in .json, the later over the earlier', async () => {
+  it('load the .json files of a directory in name order, so that later files take precedence', async () => {
     const dir = mkdtempSync(join(directory, 'd'));
     writeFileSync(join(dir, 'b.json'), '{"node_name":"b","start_join":["2"]}');
     writeFileSync(join(dir, 'a.json'), '{"node_name":"a","start_join":["1"]}');
@@ -118,7 +118,7 @@ describe('settings', () => {
     expect((await load(['-tag=dutiful=yes'])).notes).toEqual([]);
   });
 
-  it('raise intervals below one second, and say so', async () => {
+  it('raise intervals below one second to one second, with a warning', async () => {
     const { config, notes } = await load(['-retry-interval=1ms', '-broadcast-timeout=999ms']);
     expect(config.values).toMatchObject({ retry_interval: 1000, broadcast_timeout: 1000 });
     expect(notes).toEqual([
@@ -166,14 +166,14 @@ describe('settings', () => {
     expect((await load(['-iface=shared', duties('fd00:0::0100/64')])).config.bind.ip).toBe('fd00::1');
   });
 
-  it('decode the encryption key, from a file too', async () => {
+  it('decode the encryption key from a flag, a file or the environment', async () => {
     const path = file('key', `${KEY}\n`);
     expect((await load([`-encrypt=${KEY}`])).config.encryptKey).toEqual(new Uint8Array(32).fill(7));
     expect((await load([`-encrypt-key-file=${path}`])).config.encryptKey).toEqual(new Uint8Array(32).fill(7));
     expect((await load([], { REEVE_ENCRYPT_KEY: KEY })).config.encryptKey).toHaveLength(32);
   });
 
-  it('refuse a file with a secret that every user can read or write, without showing it', async () => {
+  it('reject a world-readable or world-writable secret file without printing the secret', async () => {
     for (const mode of [0o644, 0o604, 0o602]) {
       const path = file(`open${mode}`, 'hunter2', mode);
       const text = mode.toString(8);
@@ -185,7 +185,7 @@ describe('settings', () => {
     expect((await load([`-rpc-auth-file=${shared}`])).config.rpcAuth).toBe('hunter2');
   });
 
-  it('warn of a secret in a configuration file that every user can read, as Serf takes it', async () => {
+  it('only warn about a secret in a world-readable configuration file, because Serf accepts that file', async () => {
     const path = file('c.json', '{"rpc_auth":"hunter2"}', 0o644);
     const { config, notes } = await load([`-config-file=${path}`]);
     expect(config.rpcAuth).toBe('hunter2');
@@ -197,7 +197,7 @@ describe('settings', () => {
   });
 });
 
-describe('a wrong setting', () => {
+describe('an invalid setting', () => {
   it.each([
     [
       '-event-handler=bogus=x',
@@ -228,51 +228,51 @@ describe('a wrong setting', () => {
     ['-handler-timeout=-1s', "Invalid 'handler_timeout' (-handler-timeout): must not be negative"],
     ['-config-file=/no/such', "Error reading '/no/such': open /no/such: no such file or directory"],
     ['-rpc-auth-file=/no/such', 'Invalid rpc_auth_file: open /no/such: no such file or directory'],
-  ])('%s is refused with its text', async (word, text) => {
+  ])('%s is rejected with the expected message', async (word, text) => {
     await expect(load([word])).rejects.toThrow(expect.objectContaining({ message: text }));
   });
 
   it.each([
     ['-mdns-iface=nope', 'Invalid mDNS network interface: route ip+net: no such network interface'],
     ['-mdns-disable-ipv4', 'Invalid mDNS configuration: both IPv4 and IPv6 are disabled'],
-  ])('of multicast DNS is refused: %s', async (word, text) => {
+  ])('for multicast DNS is rejected: %s', async (word, text) => {
     const words = ['-discover=x', '-mdns-disable-ipv6', word];
     await expect(load(words)).rejects.toThrow(expect.objectContaining({ message: text }));
     await expect(load(words.slice(0, 2))).resolves.toBeDefined();
   });
 
-  it('of an interface is judged against an explicit address', async () => {
+  it('is rejected if the interface does not have the bind address', async () => {
     await expect(load(['-iface=eth0', '-bind=10.0.0.1'])).rejects.toThrow(
       "Interface 'eth0' has no '10.0.0.1' address",
     );
   });
 
-  it('that gives a secret twice is refused', async () => {
+  it('is rejected if a secret is set both inline and in a file', async () => {
     const path = file('key2', KEY);
     await expect(load([`-encrypt=${KEY}`, `-encrypt-key-file=${path}`])).rejects.toThrow(
       "'encrypt_key' and 'encrypt_key_file' are mutually exclusive",
     );
   });
 
-  it('of a history too long for the next start to read is refused', async () => {
+  it('is rejected if history_size is too large to load at the next start', async () => {
     await expect(load([json({ history_size: 100_000 })])).resolves.toBeDefined();
     await expect(load([json({ history_size: 100_001 })])).rejects.toThrow(
       /^Invalid 'history_size' \(.*\): must not be above 100000$/,
     );
   });
 
-  it('of an event hold outside 0s to 1s is refused', async () => {
+  it('is rejected if event_hold is outside 0s to 1s', async () => {
     const hold = async (text?: string) => (await load([json({ event_hold: text })])).config.values.event_hold;
     expect([await hold(), await hold('0s'), await hold('1s')]).toEqual([100, 0, 1000]);
     await expect(hold('1001ms')).rejects.toThrow(/^Invalid 'event_hold' \(.*\): must not be above 1s$/);
     await expect(hold('-1ms')).rejects.toThrow('must not be negative');
   });
 
-  it('in a file that Serf would accept without effect stays without effect', async () => {
+  it('in a file is ignored if Serf also ignores it', async () => {
     await expect(load([json({ enable_syslog: false, syslog_facility: 'DAEMON' })])).resolves.toBeDefined();
   });
 
-  it('is found in the order of Serf: flags, files, handlers, interface, level, addresses, key, profile', async () => {
+  it("is reported in Serf's order: flags, files, handlers, interface, level, addresses, key, profile", async () => {
     const wrong = [
       ['-tag=foo', 'Invalid tag'],
       ['-config-file=/no/such', 'Error reading'],

@@ -42,7 +42,7 @@ describe('recipe', () => {
 });
 
 describe('recipe add', () => {
-  it('says what it wrote, what it keeps, and the one command that is left', async () => {
+  it('prints the written files, the managed target and the next command', async () => {
     const { code, stdout } = await add();
     expect(code).toBe(0);
     expect(stdout).toContain(`${files.path('conf/hosts.json')}    configuration, new`);
@@ -72,12 +72,12 @@ describe('recipe add', () => {
     });
   });
 
-  it('makes what the agent’s own check accepts', async () => {
+  it('writes a configuration that passes config check', async () => {
     await add();
     expect((await run(['config', 'check', files.path('conf')])).code).toBe(0);
   });
 
-  // Only shown: the drop-in's place is the system's.
+  // These cases use -dry-run, because the drop-in would be written to a system directory.
   it.each([
     ['memcached', [], 'ReadWritePaths=-/etc/default'],
     ['hosts', [], 'ReadWritePaths=-/etc/hosts'],
@@ -99,13 +99,13 @@ describe('recipe add', () => {
     expect(JSON.parse((await add(...given)).stdout).missing).toEqual([]);
   });
 
-  it('with -dry-run shows the difference and writes nothing', async () => {
+  it('with -dry-run prints a diff and writes nothing', async () => {
     const { stdout } = await add('-dry-run', '-set', 'domain=example.net');
     expect(stdout).toContain('+      "vars": { "domain": "example.net" },');
     expect(() => readdirSync(files.path('conf'))).toThrow();
   });
 
-  it('again keeps the options of before and writes nothing', async () => {
+  it('keeps the earlier options and writes nothing if it is repeated', async () => {
     await add('-set', 'domain=example.net');
     const { code, stdout } = await run(['recipe', 'add', 'hosts', ...conf()]);
     expect([code, stdout]).toEqual([
@@ -177,7 +177,7 @@ describe('recipe add', () => {
     },
   );
 
-  it('refuses to write over an edited file, and does so by force', async () => {
+  it('overwrites an edited file only with -force', async () => {
     await add();
     files.put('conf/hosts.liquid', 'mine\n');
     const refused = await add();
@@ -205,7 +205,7 @@ describe('recipe add', () => {
       '{"renderers":{"hosts":{"template":"/t","target":"/f"}}}',
       'the configuration already has renderers.hosts',
     ],
-  ])('writes nothing where the configuration is %j', async (text, why) => {
+  ])('writes nothing if the existing configuration is %j', async (text, why) => {
     files.put('conf/agent.json', text);
     const { code, stderr } = await add();
     expect(code).toBe(1);
@@ -214,7 +214,7 @@ describe('recipe add', () => {
     expect(readdirSync(files.path('conf'))).toEqual(['agent.json']);
   });
 
-  it('writes nothing where another renderer keeps the whole file', async () => {
+  it('writes nothing if another renderer manages the whole file', async () => {
     const other = { renderers: { other: { template: '/t', target: files.path('hosts') } } };
     files.put('conf/agent.json', JSON.stringify(other));
     const { code, stderr } = await add();
@@ -223,7 +223,7 @@ describe('recipe add', () => {
     expect(readdirSync(files.path('conf'))).toEqual(['agent.json']);
   });
 
-  it('says what is missing on this host', async () => {
+  it('reports the directories and programs that are missing on this host', async () => {
     const words = ['-target', files.path('none/f'), '-set', 'reload=no-such-program x'];
     const { code, stdout } = await run(['recipe', 'add', 'haproxy', ...conf(), ...words]);
     expect(code).toBe(0);
@@ -241,7 +241,7 @@ describe('recipe add', () => {
 });
 
 describe('recipe list, show, test and remove', () => {
-  it('list shows which are installed, and which of those were edited', async () => {
+  it('list marks installed and edited recipes', async () => {
     await add();
     files.put('conf/hosts.liquid', 'mine\n');
     expect((await run(['recipe', 'list', ...conf()])).stdout).toMatch(/^hosts .* hosts \(edited\)$/m);
@@ -252,7 +252,7 @@ describe('recipe list, show, test and remove', () => {
     });
   });
 
-  it('list says which copies a newer recipe would change', async () => {
+  it('list marks an installed copy as outdated if the recipe has changed', async () => {
     await add();
     const older = files.text('conf/hosts.liquid').replace('m.addr', ' m.addr');
     const record = JSON.parse(files.text('conf/hosts.recipe'));
@@ -283,7 +283,7 @@ describe('recipe list, show, test and remove', () => {
     expect(await test()).toMatchObject({ code: 0, stdout: expect.not.stringContaining('recipe add') });
   });
 
-  it('test goes on when one copy cannot be read', async () => {
+  it('test continues if an installed copy cannot be read', async () => {
     await add();
     await add('-name', 'other', '-tag', 'role=db');
     files.put('conf/hosts.json', '{');
@@ -294,7 +294,7 @@ describe('recipe list, show, test and remove', () => {
     expect(stdout).toContain('1 of 3 failed.');
   });
 
-  it('show has the page, the states, the options and where the files are', async () => {
+  it('show prints the documentation, member statuses, options and file paths', async () => {
     const { stdout } = await run(['recipe', 'show', 'hosts']);
     for (const text of [
       '# hosts',
@@ -314,18 +314,18 @@ describe('recipe list, show, test and remove', () => {
   it.each(recipeNames(recipeDirectory()))('show of %s fits a terminal of 80 columns', (name) => {
     const recipe = findRecipe(recipeDirectory(), name);
     const lines = shown(recipe, `reeve recipe add ${name}`, 80).flatMap((text) => text.split('\n'));
-    // Where the package is installed is nobody's choice here.
+    // Lines with the installation path are exempt, because the test cannot control its length.
     const long = lines.filter((line) => cells(line) > 80 && !line.includes(recipe.folder));
     expect(long).toEqual([]);
     for (const { what } of recipe.options.values()) expect(lines.join(' ')).toContain(what.split(' ')[0]);
   });
 
-  it('show says which options have to be given', async () => {
+  it('show includes the required options in the install command', async () => {
     const { stdout } = await run(['recipe', 'show', 'keepalived']);
     expect(stdout).toContain('Install: reeve recipe add keepalived -set address=…');
   });
 
-  it('test runs the recipe and its installed copies, and fails when a copy does', async () => {
+  it('test runs the recipe and its installed copies, and fails if a copy fails', async () => {
     await add('-name', 'mine');
     const good = await run(['recipe', 'test', 'hosts', ...conf()]);
     expect(good).toMatchObject({ code: 0, stderr: '' });
@@ -358,7 +358,7 @@ describe('recipe list, show, test and remove', () => {
     expect(readdirSync(files.path('conf'))).toEqual([]);
   });
 
-  it('remove -clean takes the block out, also one whose markers were changed', async () => {
+  it('remove -clean removes the block, even if its markers were customized', async () => {
     await add();
     const changed = files.text('conf/hosts.json').replace('"comment": "#"', '"begin": "# <", "end": "# >"');
     files.put('conf/hosts.json', changed);
@@ -369,7 +369,7 @@ describe('recipe list, show, test and remove', () => {
     expect(files.text('hosts')).toBe('127.0.0.1 localhost\n');
   });
 
-  it('remove -clean says that an agent that runs would put the block back', needs('/proc'), async () => {
+  it('remove -clean warns that a running agent would restore the block', needs('/proc'), async () => {
     await add();
     files.put('hosts', '# BEGIN reeve hosts\n10.0.0.1\ta\n# END reeve hosts\n');
     const pid = await startFakeAgent();

@@ -27,7 +27,7 @@ export const KEY = encodeBase64(CLUSTER.key);
 export const OTHER_KEY = encodeBase64(new Uint8Array(32).fill(2));
 
 /**
- * The host `web1`, next to a cluster with the member `seed`. Its configuration directory is real. Its interfaces, its
+ * Simulates the host `web1` and a cluster with the member `seed`. The configuration directory is real. The interfaces, the
  * agent, systemd and the cluster are scripted through the modules that the test file mocks. Time passes only in `sleep`.
  */
 export class FakeHost {
@@ -37,9 +37,9 @@ export class FakeHost {
   readonly listed = new Map<string, { ip: string; state: 'alive' | 'failed' }>([
     ['seed', { ip: SEED, state: 'alive' }],
   ]);
-  /** Why an address does not answer a probe; undefined if it answers. */
+  /** Returns the reason why a probe of the address fails, or undefined if the probe succeeds. */
   missAt = (ip: string): Miss['reason'] | undefined => (ip === SEED ? undefined : 'refused');
-  /** What the agent reports once it runs. */
+  /** The state that the running agent reports. */
   readonly agent = {
     keys: [] as string[],
     hasPeer: false,

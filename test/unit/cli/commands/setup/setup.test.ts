@@ -10,7 +10,7 @@ import { FOREIGN_UID, has, needs } from '../../../../support/machine.ts';
 import { run } from '../../fake-context.ts';
 import { CLUSTER, FakeHost, KEY, OTHER_KEY, SEED, SELF, TOKEN } from './fake-host.ts';
 
-// These are all the ways in which the commands reach systemd, other processes and the network. `FakeHost` scripts them.
+// The commands reach systemd, other processes and the network only through these functions. `FakeHost` scripts them.
 const mocking = vi.hoisted(() => (name: string) => async (original: () => Promise<object>) => ({
   ...(await original()),
   [name]: vi.fn(),
@@ -219,7 +219,7 @@ describe('join TOKEN', () => {
     expect(await new FakeHost(config).refuse('join', TOKEN)).toMatch(error);
   });
 
-  it('retries until -timeout ends, and then notifies the agent of the failure', async () => {
+  it('retries until -timeout expires, and then notifies the agent of the failure', async () => {
     const host = new FakeHost();
     await host.startAgent();
     host.missAt = () => 'refused';
@@ -344,7 +344,7 @@ describe('with a systemd unit', () => {
     expect(await host.refuse('join', TOKEN)).toContain("10.0.0.9:7946 already has the name 'web1'");
   });
 
-  it('join gives up after two minutes if a silent member keeps the name', async () => {
+  it('join gives up after two minutes if an unresponsive member keeps the name', async () => {
     const host = new FakeHost();
     host.installUnit();
     host.listed.set('web1', { ip: '10.0.0.9', state: 'alive' });

@@ -23,7 +23,7 @@ describe('the signers file, compared with ssh-keygen -Y verify', needs({ program
   });
   afterEach(() => void vi.unstubAllEnvs());
 
-  /** Each character of `template` is one byte of the file. */
+  /** Asserts that reeve and ssh-keygen agree, and returns their verdict. Each character of `template` is one byte of the file. */
   function compare(template: string, identities = ['alice'], zone = 'UTC', now = NOW): boolean {
     const text = template.replaceAll('KEY', key).replaceAll('BLOB', key.split(' ')[1] ?? '');
     writeFileSync(path, text, { encoding: 'latin1', mode: 0o644 });

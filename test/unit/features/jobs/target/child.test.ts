@@ -21,7 +21,7 @@ const VARIABLES = {
 
 const isRunning = (pid: number): boolean => statusOf(pid)?.hasExited === false;
 
-/** Starts a job, and waits until the job has printed the PID of its work. */
+/** Starts a job, and waits until the job has printed the PID of its worker process. */
 async function startJob(line: string, environment = VARIABLES) {
   const pool = new ChannelPool(() => undefined);
   const launch = { file: '/bin/sh', args: ['-c', line], environment, apart: false };
@@ -43,17 +43,17 @@ async function startJob(line: string, environment = VARIABLES) {
 }
 
 describe('a job that is a child of the agent', needs('/proc'), () => {
-  // The command substitution ends when the work has printed its PID and the work's parent has exited.
+  // The command substitution returns when the worker has printed its PID and the worker's parent has exited.
   const orphan = (prefix: string, redirection: string): string =>
     `exec 3>&1; echo $(${prefix} sh -c 'echo $$; exec sleep 30 ${redirection} 2>&- 3>&-' &); exec sleep 30`;
 
   it.each([
     ['is in another process group', 'timeout 30 sh -c "$WORK"; true'],
     ['is a descendant without any mark', `env -i setsid sh -c 'echo $$; exec sleep 30 >&- 2>&-'; true`],
-    ['ignores TERM', `setsid sh -c "trap '' TERM; $WORK"; true`],
-    ['has only the environment', orphan('setsid', '>&-')],
-    ['has only the output', orphan('env -i setsid', '>&3')],
-    ['has only the session', orphan('env -i', '>&-')],
+    ['ignores SIGTERM', `setsid sh -c "trap '' TERM; $WORK"; true`],
+    ["shares only the job's environment", orphan('setsid', '>&-')],
+    ["shares only the job's output", orphan('env -i setsid', '>&3')],
+    ["shares only the job's session", orphan('env -i', '>&-')],
   ])('terminates a process that %s', async (_how, line) => {
     const { script, pid } = await startJob(line);
     script.stop(50);
@@ -61,7 +61,7 @@ describe('a job that is a child of the agent', needs('/proc'), () => {
     expect(isRunning(pid)).toBe(false);
   });
 
-  it('spares the processes of other runs, rounds and agents, and the other children of the agent', async () => {
+  it("does not terminate the processes of other runs, rounds and agents, or the agent's other children", async () => {
     const { script } = await startJob(VARIABLES.WORK);
     const changes = [{ REEVE_JOB_ID: 'other' }, { REEVE_JOB_ROUND: '1' }, { SERF_SELF_NAME: 'web2' }];
     const others = await Promise.all(

@@ -16,7 +16,7 @@ import { removeFolder } from '../../../../support/remove-folder.ts';
 const REQUEST = { id: '20260101-000000-abcdef', job: 'deploy', round: 1, args: [] } as unknown as JobRequest;
 const PATH = '/usr/bin:/bin';
 
-/** Also waits for the reader of the output, which outlives the wrapper and shares its stdout. */
+/** Runs the wrapper. Also waits for the output reader, which outlives the wrapper and shares its stdout. */
 const runWrapper = ({ path }: UnitDirectory): Promise<unknown> =>
   once(
     spawn('/bin/sh', ['./run.sh'], { cwd: path, env: { PATH }, stdio: ['ignore', 'pipe', 'ignore'] }),
@@ -78,7 +78,7 @@ describe('a script in a unit', needs('/proc'), () => {
     ['kill -KILL $$', { how: 'signalled', reason: 'signal: killed' }],
     ['kill 0', { how: 'signalled', reason: 'signal: terminated' }],
     ['no-such-program 2>&-', { how: 'exited', exitCode: 127 }],
-  ])('reports how "%s" has ended', async (line, end) => {
+  ])('reports the exit status of "%s"', async (line, end) => {
     expect(await setUp().run(['sh', '-c', line])).toMatchObject({ ...end, text: '' });
   });
 
@@ -186,7 +186,7 @@ it.each([
   ['0::/system.slice/reeve.service\n', true],
   ['0::/user.slice/user-0.slice/session-1.scope\n', false],
   ['0::/user.slice/user-1000.slice/user@1000.service/app.slice/reeve.service\n', false],
-])('recognises whether %j is a service of the system', (cgroups, isService) => {
+])('recognises whether %j is a system service', (cgroups, isService) => {
   expect(isSystemService({ INVOCATION_ID: '1' }, cgroups)).toBe(isService);
   expect(isSystemService({}, cgroups)).toBe(false);
 });

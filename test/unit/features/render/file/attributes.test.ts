@@ -21,7 +21,7 @@ import {
   text,
 } from '../samples.ts';
 
-/** What a file has besides its content, and where it may not be replaced. */
+/** These tests cover file metadata, and targets that cannot be replaced by a rename. */
 
 const files = scratch();
 
@@ -29,11 +29,11 @@ const files = scratch();
 const attributesOf = (path: string): string =>
   execFileSync('getfattr', ['--absolute-names', '--only-values', '-d', path], { encoding: 'utf8' });
 
-describe('the swap of a file', () => {
+describe('replacing a file', () => {
   it.each([
-    ['by renaming', {}],
-    ['and back again, when it does not verify', { commands: commands({ verify: ['false'] }) }],
-  ])('keeps its extended attributes, %s', needs('extended attributes'), async (_how, more) => {
+    ['after a rename', {}],
+    ['after a failed verification is rolled back', { commands: commands({ verify: ['false'] }) }],
+  ])('preserves its extended attributes %s', needs('extended attributes'), async (_how, more) => {
     const target = files.path('f');
     put(target, 'old\n');
     execFileSync('setfattr', ['-n', 'user.reeve', '-v', 'x', target]);
@@ -45,7 +45,7 @@ describe('the swap of a file', () => {
   });
 
   it(
-    'keeps owner, group and mode, also through a roll-back; a check sees the new version with them',
+    'preserves owner, group and mode, also in the staged file and after a rollback',
     needs('/proc'),
     async () => {
       const target = files.path('f');
@@ -100,7 +100,7 @@ describe('a target whose directory is read-only', needs('read-only directories')
       spare,
     });
 
-  it('is an error that names the next step, and the file stays as it is', async () => {
+  it('causes an error that includes the fix, and is not changed', async () => {
     readOnly('theirs\n');
     const result = await rendered(undefined, {
       commands: commands({ reload: sh('touch "$REEVE_TARGET.ran"') }),
@@ -112,7 +112,7 @@ describe('a target whose directory is read-only', needs('read-only directories')
     expect([text(target()), readdirSync(etc()), result.commands]).toEqual(['theirs\n', ['hosts'], []]);
   });
 
-  it('is an error that says what to create if the file is also missing', async () => {
+  it('causes an error that suggests creating the file if the file is missing', async () => {
     readOnly(undefined);
     const result = await rendered(files.path('spare'));
     expect('error' in result && result.error.message).toMatch(
@@ -121,7 +121,7 @@ describe('a target whose directory is read-only', needs('read-only directories')
     expect(readdirSync(files.path('spare'))).toEqual([]);
   });
 
-  it('is written in place with a state directory, which keeps the journal and everything else', async () => {
+  it('is written in place if a state directory can hold the journal and the staged file', async () => {
     readOnly('theirs\n');
     const { ino, mode } = statSync(target());
     const check = sh('test "$(dirname "$REEVE_STAGED")" = "$0"'.replace('$0', files.path('spare')));
@@ -135,14 +135,14 @@ describe('a target whose directory is read-only', needs('read-only directories')
     expect([readdirSync(etc()), readdirSync(files.path('spare'))]).toEqual([['hosts'], []]);
   });
 
-  it('gets its old content back in place when the reload fails', async () => {
+  it('is rolled back in place if the reload fails', async () => {
     readOnly('theirs\n');
     const result = await rendered(files.path('spare'), { commands: commands({ reload: ['false'] }) });
     expect(outcomeOf(result)).toBe('ERR_RENDER_ROLLED_BACK');
     expect([text(target()), readdirSync(files.path('spare'))]).toEqual(['theirs\n', []]);
   });
 
-  it('is an error if the file does not exist yet, even with a journal', async () => {
+  it('causes an error if the file does not exist yet, even with a journal', async () => {
     readOnly(undefined);
     const result = await rendered(files.path('spare'));
     expect(outcomeOf(result)).toBe('ERR_RENDER_TARGET');

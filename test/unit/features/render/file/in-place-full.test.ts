@@ -11,7 +11,7 @@ const files = scratch();
 const BEFORE = Buffer.from('the old lines\n');
 const AFTER = Buffer.from('new lines, and more of them than before\n');
 
-/** Fills the disk, so that the target file can hold only `room` bytes. */
+/** Simulates a full disk on which the target file can hold only `room` bytes. */
 async function limitTarget(room: number): Promise<void> {
   const sample = await open(import.meta.filename);
   await sample.close();
@@ -25,7 +25,7 @@ async function limitTarget(room: number): Promise<void> {
 }
 
 describe('a write in place on a full disk', needs('/proc'), () => {
-  it('is undone and leaves nothing behind', async () => {
+  it('is rolled back and leaves no temporary files', async () => {
     const paths = await openTarget(files.path('f'));
     put(paths.file, BEFORE.toString());
     await limitTarget(BEFORE.length);
@@ -33,9 +33,9 @@ describe('a write in place on a full disk', needs('/proc'), () => {
     expect([text(paths.file), readdirSync(dirname(paths.file))]).toEqual([BEFORE.toString(), ['f']]);
   });
 
-  it('that was cut off is undone at the next start where it cannot be completed', async () => {
+  it('that was interrupted is rolled back at the next start if it cannot be completed', async () => {
     const paths = await openTarget(files.path('f'));
-    // The write that leaves the journal finds no file.
+    // The target does not exist yet, so this write fails and leaves its journal behind.
     await expect(writeInPlace(paths, BEFORE, AFTER)).rejects.toThrow('ENOENT');
     expect(existsSync(paths.journal)).toBe(true);
     put(paths.file, 'new lld lines\n');

@@ -3,7 +3,7 @@ import { type FileSample, QuietPeriod } from '../../../../../src/features/render
 
 const SECOND = 1_000;
 
-/** The first second at which the file may be written. Each entry of `changes` is the file from that second on. */
+/** Returns the first second at which the file may be written. `changes` maps a second to the file's new state. */
 function writtenAfter(known: number, changes: Readonly<Record<number, Partial<FileSample>>>): number {
   const settling = new QuietPeriod(known);
   let look: FileSample = { identity: '', ageMs: 0, lines: known, isOpen: false, isNew: false };
@@ -20,10 +20,15 @@ function writtenAfter(known: number, changes: Readonly<Record<number, Partial<Fi
   return Number.POSITIVE_INFINITY;
 }
 
-describe('a file that others have changed is written', () => {
+describe('a file that another process has changed is written', () => {
   it.each([
-    ['three seconds later when all lines are there', 2, { 0: { lines: 2 } }, 3],
-    ['also when nothing tells who has it open', 2, { 0: { lines: 3, isOpen: undefined } }, 3],
+    ['three seconds later if no lines are missing', 2, { 0: { lines: 2 } }, 3],
+    [
+      'three seconds later even if open files cannot be detected',
+      2,
+      { 0: { lines: 3, isOpen: undefined } },
+      3,
+    ],
     ['at once if a rename has replaced it, even with fewer lines', 2, { 0: { lines: 1, isNew: true } }, 0],
     [
       'three seconds later if a new file with fewer lines was written under its final name',
@@ -31,22 +36,22 @@ describe('a file that others have changed is written', () => {
       { 0: { lines: 1, isNew: true, endsWithWrite: true } },
       3,
     ],
-    ['half a minute later when lines are gone from it', 2, { 0: { lines: 1 } }, 30],
+    ['30 seconds later if lines are missing', 2, { 0: { lines: 1 } }, 30],
     [
-      'half a minute later when who made it anew may go on',
+      '30 seconds later if the process that recreated it may still be writing',
       2,
       { 0: { lines: 1, isNew: true, isOpen: undefined } },
       30,
     ],
-    ['three seconds after the missing lines are back', 2, { 0: { lines: 1 }, 20: { lines: 2 } }, 23],
-    ['five minutes later when nobody brings a line back', 2, { 0: { lines: 0 } }, 300],
+    ['three seconds after the missing lines are restored', 2, { 0: { lines: 1 }, 20: { lines: 2 } }, 23],
+    ['five minutes later if it stays empty', 2, { 0: { lines: 0 } }, 300],
     [
-      'when who has it open closes it, however long he pauses',
+      'when the writer closes it, even after long pauses between writes',
       1,
       { 0: { lines: 1, isOpen: true }, 20: { lines: 2 }, 40: { lines: 3 }, 100: { isOpen: false } },
       100,
     ],
-    ['five minutes later when somebody keeps it open', 1, { 0: { lines: 1, isOpen: true } }, 300],
+    ['five minutes later if a process keeps it open', 1, { 0: { lines: 1, isOpen: true } }, 300],
   ] as const)('%s', (_title, known, changes, seconds) => {
     expect(writtenAfter(known, changes)).toBe(seconds);
   });

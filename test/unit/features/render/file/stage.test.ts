@@ -8,7 +8,7 @@ import { put, scratch } from '../samples.ts';
 const files = scratch();
 
 it(
-  'a new version takes owner and mode from the file that was read, not from one that replaced it',
+  'staging fails instead of copying owner and mode if the target was replaced after it was read',
   needs('/proc'),
   async () => {
     const target = await openTarget(files.path('f'));

@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { needs } from '../../../../support/machine.ts';
 import { host, outcomeOf, put, run, scratch, sh, spec, text } from '../samples.ts';
 
-/** What root's renderer does in a directory of another user, who may put anything there at any time. */
+/** These tests run a renderer as root in a directory whose owner can create or replace files at any time. */
 
 const files = scratch();
 const STRANGER = 4711;
@@ -18,7 +18,7 @@ describe('a target in a directory of another user (skipped without root)', needs
   }
   const roots = (): string => text(files.path('root/f'));
 
-  it('is written where it was found, even if the directory is replaced by a symlink in the meantime', async () => {
+  it('is written in its original directory, even if a symlink replaces that directory in the meantime', async () => {
     const target = theirs();
     put(target, 'old\n');
     const swap = `mv ${files.path('theirs')} ${files.path('moved')}; ln -s ${files.path('root')} ${files.path('theirs')}`;

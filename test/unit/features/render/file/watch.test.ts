@@ -31,7 +31,7 @@ function watched(): string {
   return target;
 }
 
-/** What `quiet` says, and after how many seconds. */
+/** Returns the result of `quiet` and the number of seconds that the call took. */
 async function asked(): Promise<readonly [answer: string | undefined, seconds: number]> {
   const began = Date.now();
   let answer: readonly [string | undefined] | undefined;
@@ -50,7 +50,7 @@ describe('a watched file', () => {
     expect(await watch.mayBeContinued()).toBe(true);
   });
 
-  it('is given some seconds after a change', async () => {
+  it('may be written three seconds after a change', async () => {
     put(watched(), 'one\ntwo\nthree\n');
     expect(await asked()).toEqual([undefined, 3]);
     expect(await watch.mayBeContinued()).toBe(false);
@@ -107,7 +107,7 @@ describe('a watched file', () => {
     expect(await watch.mayBeContinued()).toBe(false);
   });
 
-  it('is not written any more once the agent ends', async () => {
+  it('is not written after the agent stops', async () => {
     put(watched(), '');
     const asking = watch.quiet();
     await vi.advanceTimersByTimeAsync(1_000);

@@ -55,13 +55,13 @@ describe('permissions of unprivileged clients on a port without a key', () => {
     ['read', [...SHARED, ...READ]],
     ['use', [...SHARED, ...READ, ...USE]],
     ['all', [...SHARED, ...READ, ...USE, ...SERF]],
-  ] as const)('%s: exactly these commands', (others, expected) => {
+  ] as const)('%s allows exactly the expected commands', (others, expected) => {
     const open = (Object.keys(COMMANDS) as CommandName[]).filter((command) => isOpenToAll(command, others));
     expect(open.sort()).toEqual([...expected].sort());
   });
 
   it.each(OTHERS_MAY)(
-    '%s: a command that is refused reaches no agent, and the connection stays',
+    'with %s, a denied command does not reach the agent, and the connection stays open',
     async (others) => {
       await using rigged = await rig({ ...STRANGER, others });
       const client = await rigged.client();
@@ -78,7 +78,7 @@ describe('permissions of unprivileged clients on a port without a key', () => {
     },
   );
 
-  it('the default lets them send events and not read keys', async () => {
+  it('allow sending events but not listing keys by default', async () => {
     await using rigged = await rig(STRANGER);
     const client = await rigged.client();
     expect(await client.ask('event', 1, { Name: 'x' })).toEqual([ok(1)]);
@@ -86,7 +86,7 @@ describe('permissions of unprivileged clients on a port without a key', () => {
     expect(answer).toMatchObject({ Error: expect.stringContaining("'list-keys' requires root") });
   });
 
-  it('they see which events have handlers and the status of renderers, but not commands or their output', async () => {
+  it('expose the handled events and the status of renderers, but not commands or their output', async () => {
     const backend = new FakeBackend();
     const failure = 'idle, 2 members; failed: check failed, the file was not touched: nginx: exit 1: sesame';
     backend.stats = () =>

@@ -43,7 +43,7 @@ async function abandon(path: string): Promise<void> {
 const MIB = 1024 * 1024;
 
 describe('listening', () => {
-  it('TCP and unix sockets serve the same agent; addresses name the ports the system chose', async () => {
+  it('TCP and unix sockets serve the same agent, and the addresses include system-assigned ports', async () => {
     const path = socketPath();
     await using server = await listen([{ host: HOST, port: 0 }, { path }]);
     expect(server.addresses).toEqual([{ host: HOST, port: expect.any(Number) }, { path }]);
@@ -77,7 +77,7 @@ describe('listening', () => {
     },
   );
 
-  it('a unix socket is for its owner only, and is gone after close', async () => {
+  it('a unix socket is accessible only to its owner, and is removed on close', async () => {
     const path = socketPath();
     const umask = process.umask(0o022);
     const server = await listen([{ path }]);
@@ -88,7 +88,7 @@ describe('listening', () => {
     expect(existsSync(path)).toBe(false);
   });
 
-  it('the socket of a dead process is replaced, one that answers is not', async () => {
+  it('a stale socket is replaced, but a socket with a listener is not', async () => {
     const path = socketPath();
     await abandon(path);
     await using server = await listen([{ path }]);
@@ -133,7 +133,7 @@ describe('listening', () => {
     expect(statSync(path).size).toBe(8);
   });
 
-  it('what another user has put in the place of its socket is moved aside', needs('root'), async () => {
+  it("another user's file at the socket path is moved aside", needs('root'), async () => {
     const path = socketPath();
     chmodSync(dirname(path), 0o1777);
     writeFileSync(path, 'a trap');
@@ -143,7 +143,7 @@ describe('listening', () => {
     expect(readFileSync(join(dirname(path), aside ?? ''), 'utf8')).toBe('a trap');
   });
 
-  it('a missing directory and a path too long for a socket are named', async () => {
+  it('a missing directory or an overlong socket path is reported with the cause', async () => {
     await expect(listen([{ path: join(folder, 'nope', 's') }])).rejects.toMatchObject({
       code: 'ERR_RPC_LISTEN',
       message: expect.stringMatching(/create .*nope first/),
@@ -154,7 +154,7 @@ describe('listening', () => {
     });
   });
 
-  it('a taken port fails in words Serf uses, and nothing stays open', async () => {
+  it("a port in use fails with Serf's message, and no listener stays open", async () => {
     const other = createServer().listen(0, HOST);
     await new Promise((resolve) => other.once('listening', resolve));
     const { port } = other.address() as { port: number };
@@ -167,7 +167,7 @@ describe('listening', () => {
     other.close();
   });
 
-  it('a unix socket is private also where a thread may not set the umask', async () => {
+  it('a unix socket is private even in a worker thread, which cannot set the umask', async () => {
     vi.resetModules();
     vi.doMock('node:worker_threads', () => ({ isMainThread: false }));
     const { openListener } = await import('../../../../../src/servers/rpc/server/listener.ts');
@@ -196,7 +196,7 @@ describe('connections', () => {
     expect(await first.ask('stop', 2, { Stop: 0 })).toEqual([ok(2)]);
   });
 
-  it('half a request does not make a client busy', async () => {
+  it('a client with an incomplete request can be evicted as idle', async () => {
     await using rigged = await rig({ maxClients: 1 });
     const half = await rigged.client();
     half.send('event', 1);
@@ -234,7 +234,7 @@ describe('connections', () => {
     expect(rigged.server.counters.get('drop:rpc-unread')).toBe(1);
   });
 
-  it('a user who holds all connection slots loses one to another user, even if busy', async () => {
+  it('a user who holds all connection slots loses a slot to another user, even if all slots are busy', async () => {
     const users = [FOREIGN_UID, FOREIGN_UID, FOREIGN_UID + 1];
     await using rigged = await rig({ maxClients: 2, userOf: async () => users.shift() });
     const first = await rigged.client();
@@ -258,7 +258,7 @@ describe('connections', () => {
     expect(await far.ask('stop', 2, { Stop: 0 })).toEqual([ok(2)]);
   });
 
-  it('close hangs up on every client, ends every subscription and leaves nothing open', async () => {
+  it('close disconnects every client, cancels every subscription and stops listening', async () => {
     const rigged = await rig();
     const client = await rigged.client();
     const halfway = await rigged.client({ handshake: false });
@@ -273,7 +273,7 @@ describe('connections', () => {
     await expect(RawClient.connect(rigged.address)).rejects.toThrow('ECONNREFUSED');
   });
 
-  it('close does not wait for a request that never ends', async () => {
+  it('close does not wait for a request that never completes', async () => {
     const rigged = await rig();
     rigged.backend.onJoin = () => new Promise(() => {});
     const client = await rigged.client();

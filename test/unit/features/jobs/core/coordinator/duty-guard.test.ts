@@ -51,7 +51,7 @@ describe('a run that affects a duty', () => {
 
   it.each([
     ['is ready', [], 1_000],
-    ['has used up the timeout', ['web1'], 30_000],
+    ['has timed out', ['web1'], 30_000],
   ])('delays the owner despite a ready standby, until a rebooted candidate %s', (_, starting, waitMs) => {
     const rig = new Rig(webs(2), {}, { reboot: true });
     const duty = vip([...webs(2), 'b'], { owners: ['web2'] });
@@ -118,7 +118,7 @@ describe('a run that affects a duty', () => {
     [vip(webs(2), { older: ['web2'] }), /older release on web2/],
     [vip(webs(2), { report: undefined }), /no candidate has answered/],
     [vip(['web1']), /only candidate/],
-  ])('warns only about what it cannot protect (%#)', async (duty, warning) => {
+  ])('warns only about a duty that it cannot protect (%#)', async (duty, warning) => {
     const rig = new Rig(webs(3), {}, { reboot: true });
     const plan = await planDuties(
       webs(3),

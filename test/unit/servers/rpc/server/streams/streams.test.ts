@@ -75,7 +75,7 @@ describe('stream', () => {
     expect(await client.ask('stop', 9, { Stop: 3 })).toEqual([ok(9)]);
   });
 
-  it('a bad filter and a Seq in use are refused; a stopped Seq is free again', async () => {
+  it('an invalid filter and a Seq in use are rejected, and a stopped Seq can be reused', async () => {
     await using rigged = await rig();
     const client = await rigged.client();
     for (const type of ['User', 'member', 'member-join,bad', 'member-join,', ' user']) {
@@ -93,7 +93,7 @@ describe('stream', () => {
     expect(await client.read(2)).toEqual([ok(1), expect.objectContaining({ Name: 'seen' })]);
   });
 
-  it('nothing that happened before is delivered, and nothing precedes the answer', async () => {
+  it('earlier events are not delivered, and no record precedes the response', async () => {
     await using rigged = await rig();
     const client = await rigged.client();
     rigged.backend.eventFeed.push(user('before'));
@@ -133,7 +133,7 @@ describe('stream', () => {
 });
 
 describe('slow clients', () => {
-  it('a client that stops reading loses events, which are counted and logged; others lose none', async () => {
+  it('only a client that stops reading loses events, which are counted and logged', async () => {
     await using rigged = await rig();
     const { eventFeed } = rigged.backend;
     const slow = await rigged.client();
@@ -151,11 +151,11 @@ describe('slow clients', () => {
     expect(rigged.logs).toContain(`[WARN] agent.ipc: Dropping event to ipc.client: 127.0.0.1:${port}`);
     eventFeed.push(user('last'));
     expect(await fast.read(2)).toEqual([ok(1), expect.objectContaining({ Name: 'last' })]);
-    // Events that do not match are nothing lost.
+    // Events that the filter rejects do not count as dropped.
     const dropped = rigged.server.counters.get('drop:rpc-event') ?? 0;
     eventFeed.push({ type: 'member-leave', members: [] });
     expect(rigged.server.counters.get('drop:rpc-event') ?? 0).toBe(dropped);
-    // Reading again, it goes on with whole records, and is told what it missed where it missed it.
+    // When the client resumes reading, it receives complete records, and a gap record in place of the dropped events.
     const sent = { Event: 'user', LTime: 1, Coalesce: false };
     const names: string[] = [];
     eventFeed.push(user('after'));
@@ -193,7 +193,7 @@ describe('slow clients', () => {
     expect(SLOW_CLIENT_BYTES).toBeLessThan(MAX_UNREAD_BYTES);
   });
 
-  it('a client that leaves query records unread beyond the limit is cut off', async () => {
+  it('a client whose unread query records exceed the limit is disconnected', async () => {
     const backend = new FakeBackend();
     const payload = new Uint8Array(1024 * 1024);
     let ended = false;
@@ -234,7 +234,7 @@ describe('slow clients', () => {
     expect(rigged.logs.filter((text) => text.includes('Dropping logs to ipc.client'))).toHaveLength(1);
     const dropped = rigged.server.counters.get('drop:rpc-logs') ?? 0;
     expect(dropped).toBeGreaterThanOrEqual(20);
-    // Reading again, it finds a line that counts what is missing: a text to clients that know nothing of gaps.
+    // When the client resumes reading, it receives the number of dropped lines. Clients that ignore `Dropped` see a log line.
     client.socket.resume();
     let gap: unknown;
     for (let i = 0; gap === undefined && i < 5000; i += 1) {
@@ -258,7 +258,7 @@ describe('monitor', () => {
     await Promise.all([eventFeed.subscribed(1), logFeed.subscribed(1)]);
     logFeed.push('[INFO] agent: Requesting user event send: deploy');
     eventFeed.push({ type: 'user', ltime: 1, name: 'deploy', payload: null, coalesce: false });
-    // The agent writes it when it has the event, while earlier lines are still on their way.
+    // The agent logs the next line when it receives the event, while earlier lines are still being sent.
     for (let step = 0; step < 5; step += 1) await Promise.resolve();
     logFeed.push('[INFO] agent: Received event: user-event: deploy');
     expect(await client.read(6)).toEqual([
@@ -271,7 +271,7 @@ describe('monitor', () => {
     ]);
   });
 
-  it('the backlog comes first, at the level and above, one newline less, never empty', async () => {
+  it('sends the backlog first, filtered by level, without trailing newlines or empty lines', async () => {
     await using rigged = await rig();
     rigged.backend.backlog = ['d [DEBUG] no', 'i [INFO] one\n', '', '\n', 'plain', 'two\nlines\n'];
     const client = await rigged.client();
@@ -305,7 +305,7 @@ describe('monitor', () => {
     expect(await client.ask('monitor', 5, { LogLevel: 'TRACE' })).toEqual([ok(5)]);
   });
 
-  it('the acceptance of the client itself is in the log', async () => {
+  it('an accepted client is logged', async () => {
     await using rigged = await rig();
     const client = await rigged.client();
     expect(rigged.logs).toEqual([`[DEBUG] agent.ipc: Accepted client: 127.0.0.1:${client.socket.localPort}`]);
@@ -319,7 +319,7 @@ describe('monitor', () => {
     ['no level', 'ERR', true],
     ['] [DEBUG', 'ERR', true],
     ['a ] b [DEBUG] c', 'ERR', false],
-  ] as const)('the line "%s" at %s: %s', (line, level, passes) => {
+  ] as const)('the line "%s" passes the level %s: %s', (line, level, passes) => {
     expect(passesLevel(line, level)).toBe(passes);
   });
 });
@@ -347,7 +347,7 @@ describe('query', () => {
     }
   });
 
-  it('done waits for the deadline even when all have answered', async () => {
+  it('sends done at the deadline, even if all members have responded', async () => {
     await using rigged = await rig();
     let deadline: () => void = () => {};
     rigged.backend.onQuery = async function* () {
@@ -361,7 +361,7 @@ describe('query', () => {
     expect(await client.read(2)).toEqual([ok(1), { Type: 'done', From: '', Payload: null }]);
   });
 
-  it('every field reaches the backend; nanoseconds become milliseconds; negative ones pass', async () => {
+  it('passes every field to the backend, and converts timeouts to milliseconds even if they are negative', async () => {
     await using rigged = await rig();
     const client = await rigged.client();
     const body = { FilterNodes: ['a'], FilterTags: { role: 'w' }, Name: 'q', Payload: 'p', RelayFactor: 255 };
@@ -411,7 +411,7 @@ describe('query', () => {
     expect(await client.ask('query', 5, { Name: '_serf_ping', Payload: new Uint8Array(0) })).toEqual([ok(5)]);
   });
 
-  it('a query that cannot start is an error without records; one that breaks later still ends', async () => {
+  it('a query that cannot start returns an error without records, and a query that fails later still sends done', async () => {
     await using rigged = await rig();
     rigged.backend.failures = { query: new CodedError('ERR_SIZE', 'query exceeds limit of 1024 bytes') };
     const client = await rigged.client();
@@ -419,7 +419,7 @@ describe('query', () => {
       failed(1, 'query exceeds limit of 1024 bytes'),
     ]);
     rigged.backend.failures = {};
-    // biome-ignore lint/correctness/useYield: it breaks before its first record
+    // biome-ignore lint/correctness/useYield: the generator throws before its first record
     rigged.backend.onQuery = async function* () {
       throw new Error('gone');
     };
@@ -433,7 +433,7 @@ describe('query', () => {
 });
 
 describe('respond', () => {
-  it('ids count from 1 per connection and copy, and belong to their connection', async () => {
+  it('each connection has its own query IDs, which start at 1 and increase with each delivered copy', async () => {
     await using rigged = await rig();
     const { backend } = rigged;
     const one = await rigged.client();
@@ -455,7 +455,7 @@ describe('respond', () => {
     expect(backend.calls).toEqual([['respond', 71, 'hi']]);
   });
 
-  it("the backend's refusals pass through and the id stays", async () => {
+  it('a backend error is returned to the client, and the ID stays valid', async () => {
     await using rigged = await rig();
     const client = await rigged.client();
     await client.ask('stream', 1, { Type: 'query' });
@@ -468,7 +468,7 @@ describe('respond', () => {
     expect(await client.ask('respond', 3, { ID: 1, Payload: 'x' })).toEqual([ok(3)]);
   });
 
-  it('an id is unknown after the deadline of its query', async () => {
+  it('an ID is unknown after the deadline of its query', async () => {
     let now = 0;
     await using rigged = await rig({ now: () => now });
     const client = await rigged.client();
@@ -483,7 +483,7 @@ describe('respond', () => {
     ]);
   });
 
-  it('expired ids are freed, and a flood is bounded', () => {
+  it('expired IDs are freed, and the number of pending IDs is limited', () => {
     let now = 0;
     const pending = new PendingQueries(() => now);
     for (let i = 0; i < 5000; i += 1) pending.register(i, 10 + i);
