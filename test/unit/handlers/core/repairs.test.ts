@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { GRACE_MS } from '../../../../src/handlers/core/grace.ts';
 import { MAX_FAILURE_AGE_MS } from '../../../../src/handlers/core/ledger.ts';
 import { member } from '../../events/samples.ts';
-import { DB, handler, LIST, ONLY_WEB, settled, WEB } from './scene.ts';
+import { DB, handler, LIST, ONLY_WEB, PAIR, settled, WEB } from './scene.ts';
 
 it('sends the failed members to a handler that starts to take failures', () => {
   const scene = settled(handler('list', 'join leave')).event('failed', 'a');
@@ -43,6 +43,30 @@ it('sends an added handler no join for a member whose departure is still being c
   const scene = settled();
   scene.view.table.delete('a');
   expect(scene.reload(LIST).drain()).toEqual(['list join* b']);
+});
+
+it("syncs one half of a pair without repeating the other half's join", () => {
+  const scene = settled(...PAIR)
+    .event('leave', 'a')
+    .end(false)
+    .event('join', 'a');
+  expect(scene.sync('remove').drain()).toEqual(['add join a']);
+});
+
+it('does not deliver a manual run a second time', () => {
+  const scene = settled(LIST);
+  scene.input(() => scene.ledger.track(0, 'list', { type: 'member-join', members: [member('a')] }));
+  expect(scene.running).toEqual([]);
+});
+
+it('does not report a failed update that finishes after a later update has succeeded', () => {
+  const scene = settled(handler('list', 'join update')).event('update', 'a').event('update', 'a');
+  expect(scene.end(true, 1).end(false).problems).toEqual([]);
+});
+
+it('sends no update for a removed member that returns outside the selection', () => {
+  const scene = settled(handler('web', 'join update leave', ONLY_WEB)).event('leave', 'a');
+  expect(scene.event('join', 'a', DB).drain()).toEqual(['web leave a']);
 });
 
 describe('a handler that replaces another', () => {
