@@ -37,7 +37,7 @@ const address = (n: number): string => `127.91.${n >> 7}.${(n & 127) + 1}`;
 
 const folder = mkdtempSync(join(tmpdir(), 'reeve-mass-join-'));
 
-/** Gives each agent a service that all agents have, and one of ten other services, a job and a state directory. */
+/** Gives each agent a job, a state directory and two services: a shared service and one of ten others. */
 function servicesOf(n: number): string[] {
   const path = join(folder, `${n}.json`);
   const services = { metrics: { port: 9100 }, [`app${n % 10}`]: { port: 8080 } };

@@ -15,7 +15,7 @@ vi.mock('../../src/system/systemd/service-record.ts', async (original) => ({
 const IP = '127.173.2.1';
 const RUN = '20261226-060102-k3x9qa';
 
-/** The arguments of each form of each command. With --json, a form that starts with ! fails on this bare agent. */
+/** The argument lists to test for each command. A leading ! marks a list that fails with --json on the test agent. */
 const FORMS: Record<keyof typeof COMMANDS, readonly string[]> = {
   checks: [''],
   completion: ['!bash'],

@@ -234,6 +234,10 @@ export class MemberLedger {
           continue;
         markOf(entry, other).state = 'known';
         this.#repeat(now, other, entry);
+        const needsUpdate =
+          other === key && type === 'member-update' && !this.#roles.takes(key, 'member-join');
+        if (needsUpdate && this.#live.has(name) && selects(entry.member))
+          this.#send(now, key, entry, type, true);
       }
       if (!this.#live.has(name) && !this.#unseen.has(name))
         this.#catchUp(now, entry, alive === undefined ? this.#missedRemoval(entry) : 'member-failed');

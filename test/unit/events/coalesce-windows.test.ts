@@ -36,7 +36,7 @@ function deliveries(userEventHoldMs: number, arrivals: readonly Arrival[]): stri
   return out;
 }
 
-/** Events with the name `a` and rising Lamport times. */
+/** Returns events named `a` that arrive at `times`, with increasing Lamport times. */
 const burst = (...times: number[]): Arrival[] => times.map((at, i) => [at, 'a', i + 1]);
 
 describe('with a hold of 100 ms', () => {

@@ -152,7 +152,7 @@ function learn(
   for (const option of changed) vars[`original_${option}`] = original(option) ?? defaultOptions;
   const restored = changed
     .filter((option) => !chosen.has(option))
-    .map((option) => `The option '${option}' returns to its adopted value '${vars[option]}'.`);
+    .map((option) => `The option '${option}' returns to its earlier value '${vars[option]}'.`);
   return { port, vars, notes: [...restored, ...notes] };
 }
 

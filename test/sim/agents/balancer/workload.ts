@@ -93,7 +93,7 @@ export class BalancerWorkload implements Workload {
     return this.#removeDeadServers();
   }
 
-  /** The other workloads need this removal to recover: duties count a dead server for their quorum, and a drain waits for it. */
+  /** Removes dead servers, because duties count them towards a quorum and drains wait for them. */
   #removeDeadServers(): Violation | undefined {
     const names = new Set(this.#stage.allHosts.map(({ name }) => name));
     for (const host of this.#stage.hosts) {

@@ -100,6 +100,16 @@ describe('a handler that replaces another', () => {
     expect(scene.restart().ledger.unfinished).toEqual([]);
   });
 
+  it('repeats a late removal for each added handler, but not for an unchanged handler', () => {
+    const [kept, second] = [
+      { ...LIST, key: 'kept' },
+      { ...LIST, key: 'second' },
+    ];
+    const scene = settled(LIST, kept).event('join', 'c').reload(NEW, second, kept).event('leave', 'c');
+    while (scene.running.length > 1) scene.end(true, 1);
+    expect(scene.drain()).toEqual(['list join c', 'new leave* c', 'second leave* c']);
+  });
+
   it('gets no removal of a member that has returned or is outside its selection', () => {
     const scene = settled(LIST).event('leave', 'a', WEB).end(false).event('leave', 'b', DB).end(false);
     scene.view.table.set('a', member('a'));

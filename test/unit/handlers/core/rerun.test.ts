@@ -58,3 +58,8 @@ it('removes a departed member after a rerun of a separate update script', () => 
   expect(rerun(scene, 'update', 'update')).toEqual(['remove failed* a']);
   expect(rerun(scene, 'all', 'update')).toEqual(['all failed* a']);
 });
+
+it('sends a separate update script the current address', () => {
+  const scene = settled(...PAIR, handler('update', 'update')).event('update', 'a', { port: 1 });
+  expect(rerun(scene, 'update', 'update')).toEqual(['update update* a']);
+});

@@ -12,7 +12,7 @@ function setup(alive: number, config: Partial<SwimConfig> = {}) {
   const { context, acks, sender } = bench;
   bench.add(alive, 'alive');
   const repeater = new SuspicionRepeater(context, new SuspectPings(context, acks, sender), sender);
-  /** Returns the names in the suspicions that were sent between the last call and `end`. */
+  /** Returns the members named in the suspect messages sent between the previous call and the time `end`. */
   const namesBy = (end: number): string[] => {
     bench.runUntil(end);
     return [...new Set(bench.take('suspect').map(({ node }) => node))].sort();

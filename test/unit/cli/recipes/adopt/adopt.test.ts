@@ -127,7 +127,7 @@ test.each([
   }
   const restored = await again();
   expect(restored).toMatchObject(expected);
-  expect(last.notes.join()).toContain(`adopted value '${expected.port}'`);
+  expect(last.notes.join()).toContain(`earlier value '${expected.port}'`);
   expect(await again()).toEqual(restored);
 });
 
