@@ -2,6 +2,7 @@ import { chmodSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { folderOfFile, folderOfTest } from '../../../support/folder.ts';
+import { OWN_UID } from '../../../support/machine.ts';
 import { run } from '../fake-context.ts';
 
 const directory = folderOfFile();
@@ -27,6 +28,13 @@ describe('config check', () => {
       stdout: 'ok: an agent would start with 4 keys from 1 file, 1 from flags\n',
       stderr: '',
     });
+  });
+
+  it('suggests sudo only to a user who cannot read a file', async () => {
+    const path = file('unreadable.json', '{');
+    chmodSync(path, 0);
+    const { code, stderr } = await run(['config', 'check', path]);
+    expect([code, stderr.includes('use sudo')]).toEqual([1, OWN_UID !== 0]);
   });
 
   it('warns when a file overrides a value from another file, without showing the values', async () => {
