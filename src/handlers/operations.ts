@@ -172,7 +172,7 @@ export class HandlerOperations {
       : ['live', "add them again with 'reeve handlers sync NAME'"];
     const consequence =
       cause === 'rerun'
-        ? "This handler and its join or removal counterparts now get the current status if they take that event. If the script's list stays wrong,"
+        ? "Their current status follows as a catch-up event, for this handler and for separate join and removal handlers, if they take the catch-up event's type. If the script's list stays wrong,"
         : 'If the script maintains a list, it may now be wrong;';
     const warning = `this ${event.type} names ${kind} members (${listed(names)}). ${consequence} ${fix}`;
     return { ...record, warning };

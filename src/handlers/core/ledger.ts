@@ -230,13 +230,12 @@ export class MemberLedger {
       const entry = this.#entryOf(alive ?? member);
       if (this.#isStillTrue({ key, type, member }, entry.member)) continue;
       for (const [other, { selects }] of this.#subscribers) {
-        if (!this.#roles.canUndo(other, key, type) || !selects(isPresence(type) ? member : entry.member))
-          continue;
+        const isUpdateDue = type === 'member-update' && this.#live.has(name) && selects(entry.member);
+        const isSelected = isUpdateDue || selects(isPresence(type) ? member : entry.member);
+        if (!this.#roles.canUndo(other, key, type) || !isSelected) continue;
         markOf(entry, other).state = 'known';
         this.#repeat(now, other, entry);
-        const needsUpdate =
-          other === key && type === 'member-update' && !this.#roles.takes(key, 'member-join');
-        if (needsUpdate && this.#live.has(name) && selects(entry.member))
+        if (isUpdateDue && other === key && !this.#roles.takes(key, 'member-join'))
           this.#send(now, key, entry, type, true);
       }
       if (!this.#live.has(name) && !this.#unseen.has(name))

@@ -126,9 +126,7 @@ function show(inspection: Inspection, context: CommandContext): void {
   }
   out.error(`${plural(diagnostics.length, 'error')}: an agent would not start with this configuration.`);
   if (process.getuid?.() !== 0 && diagnostics.some(({ text }) => text.endsWith('permission denied')))
-    out.error(
-      'This result applies only to your user, who cannot read some files. To check a service, use sudo.',
-    );
+    out.error("Your user cannot read some files. To check the service's configuration, use sudo.");
 }
 
 function sourcesText({ origins }: MergedConfig<ConfigValues>, files: number): string {

@@ -3,10 +3,10 @@ import { GRACE_MS } from '../../../../src/handlers/core/grace.ts';
 import { member } from '../../events/samples.ts';
 import { DB, handler, LIST, ONLY_WEB, PAIR, type Scene, settled, WEB } from './scene.ts';
 
-/** Returns the runs that follow a rerun of an event about the web server `a`. */
-function rerun(scene: Scene, key: string, type: 'join' | 'leave' | 'update'): string[] {
+/** Returns the runs that follow a rerun of an event about the member `a`. */
+function rerun(scene: Scene, key: string, type: 'join' | 'leave' | 'update', tags = WEB): string[] {
   scene.drain();
-  const event = { type: `member-${type}`, members: [member('a', WEB)] } as const;
+  const event = { type: `member-${type}`, members: [member('a', tags)] } as const;
   return scene.input(() => scene.ledger.correct(scene.now, key, event)).drain();
 }
 
@@ -62,4 +62,9 @@ it('removes a departed member after a rerun of a separate update script', () => 
 it('sends a separate update script the current address', () => {
   const scene = settled(...PAIR, handler('update', 'update')).event('update', 'a', { port: 1 });
   expect(rerun(scene, 'update', 'update')).toEqual(['update update* a']);
+});
+
+it('adds a selected member again after a rerun of its earlier exit from the selection', () => {
+  const scene = settled(handler('web', 'join update leave', ONLY_WEB));
+  expect(rerun(scene, 'web', 'update', DB)).toEqual(['web join* a']);
 });
