@@ -98,6 +98,10 @@ export async function writeDebianPackage(
   add(`${documents}/LICENSES.txt.gz`, zipped(licences));
   // Minimal images exclude /usr/share/doc.
   add('usr/share/reeve/reeve.cdx.json', release.sbom);
+  for (const name of ['hosts.sh', 'haproxy.sh']) {
+    const script = readFileSync(join(ROOT, 'handlers-examples/scripts', name));
+    add(`usr/share/reeve/handlers/${name}`, script, 0o755);
+  }
   const time = new Date(date * 1_000).toUTCString().replace('GMT', '+0000');
   add(
     `${documents}/changelog.gz`,

@@ -1,4 +1,4 @@
-import { execFileSync, spawnSync } from 'node:child_process';
+import { spawnSync } from 'node:child_process';
 import { readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
@@ -31,22 +31,8 @@ function handlerFor(script: string, content: string) {
 describe("the README's handler", () => {
   const [block] = blocksUnder('README.md', '## Handlers and events', 'sh');
 
-  it.each(['getting-started.md', 'handlers.md'])('is the same in %s', (page) => {
+  it.each(['getting-started.md', 'handlers.md', 'upgrade.md'])('is the same in %s', (page) => {
     expect(readFileSync(join(import.meta.dirname, '../../docs', page), 'utf8')).toContain(block);
-  });
-
-  it('treats dots literally, and changes only its own lines', () => {
-    const file = join(folderOfTest(), 'hosts');
-    const script = block.split(/END'?\n/)[1]?.replace('/etc/hosts', '"$0"') ?? '';
-    const handle = (event: string, input: string): string => {
-      execFileSync('bash', ['--norc', '-ec', script, file], { env: { PATH, SERF_EVENT: event }, input });
-      return readFileSync(file, 'utf8');
-    };
-    const others = '10.0.0.7 a-b # member\n192.0.2.1 a.b';
-    writeFileSync(file, others);
-    for (const address of ['10.0.0.1', 'fd00::1'])
-      expect(handle('member-join', web('a.b', address))).toBe(`${others}\n${address} a.b # member\n`);
-    expect(handle('member-failed', INVALID + web('a.b', 'fd00::1'))).toBe(`${others}\n`);
   });
 });
 
