@@ -105,7 +105,8 @@ export function* composeInSteps(input: ComposeInput): Steps<Composed> {
   );
   yield;
   const text = generated + (adopted?.kept ?? '');
-  refuseNothing(input, text, split.inside ?? '');
+  // An empty block is correct if the rest of the file already lists the members.
+  if (listed.members.length > 0 || !listed.hasForeign) refuseNothing(input, text, split.inside ?? '');
   input.onBlock?.(split.inside ?? '', text);
   return {
     bytes: Buffer.from(joinBlock(split, text, block), 'latin1'),
@@ -137,15 +138,16 @@ const NO_WORDS: readonly string[] = [];
  * Excludes members whose name is already taken. The name is the value of `field`. A name is taken if another
  * member uses that name, or if `foreign` (the words outside the block) contains the name. The comparison
  * ignores case and the domain. If members spell one name differently, the lowercase spelling without the
- * domain wins. If no member uses that spelling, the first spelling wins.
+ * domain wins. If no member uses that spelling, the first spelling wins. `hasForeign` is true if `foreign`
+ * contains the name of any member.
  */
 function unique(
   members: readonly MemberInfo[],
   field: string | undefined,
   foreign: Iterable<string>,
   domain = '',
-): { members: readonly MemberInfo[]; leftOut: LeftOut[] } {
-  if (field === undefined) return { members, leftOut: [] };
+): { members: readonly MemberInfo[]; leftOut: LeftOut[]; hasForeign: boolean } {
+  if (field === undefined) return { members, leftOut: [], hasForeign: false };
   const suffix = domain === '' ? '' : `.${domain.toLowerCase()}`;
   const bare = (word: string): string => shortName(word, domain);
   const spellings = new Map<string, string>();
@@ -179,7 +181,7 @@ function unique(
     } else return true;
     return false;
   });
-  return { members: listed, leftOut };
+  return { members: listed, leftOut, hasForeign: taken.size > 0 };
 }
 
 /**
