@@ -1,8 +1,10 @@
-import { cpSync, readdirSync } from 'node:fs';
+import { execSync } from 'node:child_process';
+import { cpSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, describe, expect, it } from 'vitest';
 import { startReeve, stopAll } from '../support/agents.ts';
 import { folderOfTest } from '../support/folder.ts';
+import { blocksUnder } from '../support/guides.ts';
 import { until } from '../support/until.ts';
 
 afterEach(stopAll);
@@ -32,5 +34,39 @@ describe('a clone of a state directory', () => {
 
     const again = await start('web1', '127.138.35.1');
     expect((await again.cli(['members'])).stdout).toMatch(/maint=making an image/);
+  });
+});
+
+describe('a host from a machine image that was prepared as docs/operations.md describes', () => {
+  it("removes the original and the members that have left since from a handler's list", async () => {
+    const folder = folderOfTest();
+    const [hosts, state] = [join(folder, 'hosts'), join(folder, 'state')];
+    const script = join(folder, 'hosts.sh');
+    cpSync(join(import.meta.dirname, '../../handlers-examples/scripts/hosts.sh'), script);
+    writeFileSync(hosts, '');
+    const lists = (names: string) =>
+      until(
+        names,
+        () =>
+          readFileSync(hosts, 'utf8')
+            .match(/\w+(?= #)/g)
+            ?.sort()
+            .join(' ') === names,
+      );
+    const seed = '-join=127.138.35.3';
+    const args = [seed, `-state-dir=${state}`, `-event-handler=*=HOSTS_FILE=${hosts} ${script}`];
+    await startReeve({ name: 'stays', ip: '127.138.35.3' });
+    const leaves = await startReeve({ name: 'leaves', ip: '127.138.35.4', args: [seed] });
+    const original = await startReeve({ name: 'original', ip: '127.138.35.5', args });
+    await lists('leaves original stays');
+
+    await original.stop();
+    const [procedure] = blocksUnder('docs/operations.md', '## Machine images and clones', 'sh');
+    execSync(procedure.replace(/^systemctl .*/m, '').replaceAll('/var/lib/reeve', state));
+    expect(readdirSync(state)).toEqual(['handler-members.jsonl']);
+    await leaves.cli(['leave']);
+
+    await startReeve({ name: 'clone', ip: '127.138.35.6', args });
+    await lists('clone stays');
   });
 });
