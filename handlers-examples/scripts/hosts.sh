@@ -7,19 +7,35 @@ case $SERF_EVENT in
   member-join | member-update | member-leave | member-reap) ;;
   *) exit 0 ;; # A failed member may return, so its name stays until it is reaped.
 esac
-new=$(mktemp "$file.XXXXXX")
+
+# In a container or a sandbox, the file may be a mount point, even in a read-only directory. It is then written in place.
+directory=$(dirname "$file") template=$file.XXXXXX in_place=
+if [ -w "$file" ] && [ ! -w "$directory" ]; then template=${TMPDIR:-/tmp}/hosts.XXXXXX in_place=1; fi
+copy_to() { if [ "$in_place" ]; then cat "$file" > "$1"; else cp -p "$file" "$1"; fi; }
+replace_with() {
+  sync -d "$1" # Otherwise, a power cut after the rename can leave the file empty.
+  if [ ! "$in_place" ] && mv "$1" "$file" 2> /dev/null; then
+    sync -d "$directory" || true # Some file systems cannot sync a directory.
+  else
+    cat "$1" 1<> "$file" # Unlike >, this never empties the file.
+    truncate -s "$(wc -c < "$1")" "$file"
+    sync -d "$file"
+  fi
+}
+
+new=$(mktemp "$template")
 trap 'rm -f "$new"' EXIT
-cp -p "$file" "$new"
+trap 'exit 1' INT TERM
+copy_to "$new"
 while IFS=$(printf '\t') read -r name address _; do
-  case $name in '' | [.-]* | *[!A-Za-z0-9.-]*) printf 'Skipped invalid name: %s\n' "$name" >&2; continue ;; esac
+  case $name in '' | localhost | [.-]* | *[!A-Za-z0-9._-]*) printf 'Skipped invalid name: %s\n' "$name" >&2; continue ;; esac
   case $address in '' | *[!0-9a-f.:]*) echo "Skipped $name: invalid address" >&2; continue ;; esac
   case $SERF_EVENT in member-join | member-update) line="$address $name # member" ;; *) line= ;; esac
   # Replace this member's marked line. A name that another line defines is never added.
   text=$(awk -v name="$name" -v line="$line" '
-    $2 == name "" && / # member$/ { if (line) print line; line = ""; next }
+    $2 == name "" && /[ \t]# member[ \t\r]*$/ { if (line) print line; line = ""; next }
     { print; sub(/[#\r].*/, ""); for (i = 2; i <= NF; i++) if (tolower($i) == tolower(name)) line = "" }
     END { if (line) print line }' "$new" && echo .)
   printf %s "${text%.}" > "$new"
 done
-# In a container, /etc/hosts is a mount point, which can only be written in place.
-cmp -s "$new" "$file" || mv "$new" "$file" 2> /dev/null || cat "$new" > "$file"
+cmp -s "$new" "$file" || replace_with "$new"

@@ -39,7 +39,9 @@ describe.runIf(canRunLab("the README's handler")).each(PEER_PROGRAMS)(
     }, MAX_LAB_START_MS);
     afterAll(() => lab?.close());
 
-    it('removes the hosts that left or lost power during a reboot', { timeout: 240_000 }, async () => {
+    it('removes a host that left during a reboot, and keeps a failed one until it is removed', {
+      timeout: 240_000,
+    }, async () => {
       const { lb, stays, leaves, dies } = lab.hosts;
       const original = lb.succeed('cat /etc/hosts');
       const lists = (...hosts: Host[]): Promise<void> => {
@@ -55,6 +57,10 @@ describe.runIf(canRunLab("the README's handler")).each(PEER_PROGRAMS)(
       await dies.cutPower();
       await lb.powerOn();
 
+      await lists(stays, dies);
+      const hasFailed = () => stays.succeed(`${program} members -status=failed`).includes(dies.name);
+      await stays.until('the failure is detected', hasFailed);
+      stays.succeed(`${program} force-leave ${dies.name}.example`);
       await lists(stays);
       expect(lb.succeed("sed '/# member$/d' /etc/hosts")).toBe(original);
       expect(lb.run('reeve health').text).not.toContain('etc-hosts');

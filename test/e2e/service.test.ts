@@ -114,7 +114,9 @@ describe.runIf(canRunLab('the service under systemd'))('the shipped systemd unit
     succeed(blocksBelow('docs/handlers.md', '# ').join(''));
     await untilOnHost(() => succeed('cat /etc/hosts').includes('10.88.0.3 peer # member'));
     const tryOut = 'reeve handlers test etc-hosts -event member-join=peer -run';
-    succeed("printf '#!/bin/sh\\ncat >> /var/log/joined.log\\n' > /etc/reeve/etc-hosts.sh");
+    succeed(
+      "sed -i 's,/usr/.*/hosts.sh,cat >> /var/log/joined.log,' /etc/reeve/etc-hosts.json; reeve reload",
+    );
     succeed(`${tryOut}; grep peer /var/log/joined.log`);
     // Retries would delay the manual run.
     succeed(`sed -i 's/"attempts": 5/"attempts": 1/' /etc/reeve/etc-hosts.json`);

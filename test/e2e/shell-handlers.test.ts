@@ -4,13 +4,15 @@ import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { folderOfTest } from '../support/folder.ts';
 import { blocksUnder } from '../support/guides.ts';
+import { needs } from '../support/machine.ts';
 
 const SCRIPTS = join(import.meta.dirname, '../../handlers-examples/scripts');
 const PATH = `${process.env['PATH']}:/usr/sbin`;
 const INVALID = ['a b', '$(id)', '-x', 'a\\nb', '.*'].map((name) => `${name}\t10.0.0.9\tweb\t\n`).join('');
 const web = (name: string, address: string) => `${name}\t${address}\tweb\trole=web\n`;
 
-function handlerFor(script: string, content: string) {
+/** `within` is a command that runs the script, in the folder of the file. */
+function handlerFor(script: string, content: string, within: readonly string[] = []) {
   const folder = folderOfTest();
   const file = join(folder, 'file');
   writeFileSync(file, content, { mode: 0o640 });
@@ -22,7 +24,12 @@ function handlerFor(script: string, content: string) {
       HAPROXY_CONFIG: file,
       HAPROXY_RELOAD: reload,
     };
-    const { status, stdout, stderr } = spawnSync(join(SCRIPTS, script), { env, input, encoding: 'utf8' });
+    const { status, stdout, stderr } = spawnSync('env', [...within, join(SCRIPTS, script)], {
+      cwd: folder,
+      env,
+      input,
+      encoding: 'utf8',
+    });
     expect([readdirSync(folder), statSync(file).mode & 0o777]).toEqual([['file'], 0o640]);
     return { status, stderr, isReloaded: stdout.includes('reloaded'), text: readFileSync(file, 'utf8') };
   };
@@ -48,6 +55,13 @@ describe('hosts.sh', () => {
     expect(handle('member-join', web('web1', '10.0.0.2')).text).toBe(both.replace('10.0.0.1', '10.0.0.2'));
     handle('member-leave', web('web1', '10.0.0.2'));
     expect(handle('member-reap', web('web10', 'fd00::1')).text).toBe(OWN);
+  });
+
+  it('fills an empty file, but never with localhost, and empties it again', () => {
+    const handle = handlerFor('hosts.sh', '');
+    const input = web('web1', '10.0.0.1') + web('localhost', '10.0.0.9');
+    expect(handle('member-join', input).text).toBe('10.0.0.1 web1 # member\n');
+    expect(handle('member-leave', input)).toMatchObject({ status: 0, text: '' });
   });
 
   it('skips invalid names and names that other lines define', () => {
@@ -103,3 +117,44 @@ describe.runIf(spawnSync('haproxy', ['-v'], { env: { PATH } }).status === 0)(
     });
   },
 );
+
+const canMount = spawnSync('unshare', ['--mount', 'mount', '--bind', '/tmp', '/tmp']).status === 0;
+const MOUNT_FILE = 'mount --bind "$PWD/file" "$PWD/file"';
+const MOUNTS = {
+  writable: MOUNT_FILE,
+  'read-only': `mount --bind "$PWD" "$PWD"; ${MOUNT_FILE}; mount -o remount,bind,ro "$PWD"`,
+};
+
+for (const { script, program, own, line } of [
+  { script: 'hosts.sh', program: 'awk', own: '10.0.0.7 a_b-c # member\n', line: '10.0.0.1 a_b.c # member' },
+  {
+    script: 'haproxy.sh',
+    program: 'haproxy',
+    own: 'listen web\n  bind 127.0.0.1:8080\n',
+    line: '    server a_b.c 10.0.0.1:80 check # member',
+  },
+]) {
+  describe(`the file of ${script}`, needs({ program }), () => {
+    const input = web('a_b.c', '10.0.0.1');
+    const text = `${own}${line}\n`;
+
+    it.each(['', '\r\n', ' \t\n'])('loses a marked line that ends in %j when the member leaves', (end) => {
+      expect(handlerFor(script, own + line + end)('member-leave', input).text).toBe(own);
+    });
+
+    it('stays unchanged if the new content cannot be synced', () => {
+      const bin = folderOfTest();
+      writeFileSync(join(bin, 'sync'), '#!/bin/sh\ncat "$2" >&2; exit 1\n', { mode: 0o755 });
+      const result = handlerFor(script, own, [`PATH=${bin}:${PATH}`])('member-join', input);
+      expect(result).toMatchObject({ status: 1, text: own, stderr: expect.stringContaining(text) });
+    });
+
+    it.runIf(canMount).each(Object.entries(MOUNTS))('can be a mount point in a %s directory', (_, mount) => {
+      const handle = handlerFor(script, own, ['unshare', '--mount', 'sh', '-ec', `${mount}; exec "$0"`]);
+      expect(handle('member-join', input)).toMatchObject({ status: 0, text });
+      if (script === 'haproxy.sh')
+        expect(handle('member-leave', input, 'false')).toMatchObject({ status: 1, text });
+      expect(handle('member-leave', input)).toMatchObject({ status: 0, text: own });
+    });
+  });
+}
