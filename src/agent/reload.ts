@@ -112,7 +112,9 @@ export async function reload({ agent, started, log, ui, load }: ReloadOptions): 
     warnings: checked.notes,
   };
   try {
-    await agent.apply(config, needsRestart);
+    const notes = await agent.apply(config, needsRestart);
+    for (const note of notes) log.write('INFO', 'agent', oneLine(note));
+    if (notes.length > 0) outcome = { ...outcome, notes };
   } catch (error) {
     ui.error(`Failed to update tags: ${messageOf(error)}`);
     outcome = new CodedError(

@@ -130,9 +130,9 @@ export class RunningAgent {
   /**
    * Applies the reloadable keys, which have already been validated. `needsRestart` lists the keys that changed but
    * are not applied. Rejects if the new tags could not be gossiped. In that case, all other keys have already been
-   * applied.
+   * applied. Resolves with the features' notes for the operator.
    */
-  async apply(config: AgentConfig, needsRestart: readonly string[]): Promise<void> {
+  async apply(config: AgentConfig, needsRestart: readonly string[]): Promise<readonly string[]> {
     const { log, tags } = this.#parts.host;
     const changed = tags.reconfigured(this.config.tags, config.tags);
     this.#lifecycle.config = config;
@@ -142,6 +142,7 @@ export class RunningAgent {
     // Start all reloads in the same tick, so that no event is handled with a mix of old and new values.
     await Promise.all(this.#parts.all.map((feature) => feature.reload?.(config)));
     if (changed !== undefined) await tags.replace(changed);
+    return this.#parts.all.flatMap((feature) => feature.reloadNotes?.() ?? []);
   }
 
   /** Stops everything. A graceful stop lets handlers finish. Any other stop terminates handlers immediately. */

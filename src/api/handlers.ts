@@ -1,3 +1,4 @@
+import { listed } from '../base/format.ts';
 import * as s from './schema.ts';
 
 /** The handler records that `reeve handlers -json` prints. */
@@ -84,6 +85,8 @@ export const HANDLER_RECORD = s.object({
   kind: s.text,
   command: s.text,
   last: s.nullable(RUN_RECORD),
+  /** Present if the handler takes removals, but the agent has no state directory. */
+  no_catch_up: s.optional(s.flag),
 });
 export type HandlerRecord = s.Infer<typeof HANDLER_RECORD>;
 
@@ -171,3 +174,8 @@ export const SETTLING_STEP =
 
 /** Advice for the operator while instances stay in a view because all of these instances fail their checks. */
 export const ALL_FAILING_STEP = "run 'reeve checks' on an affected host, and fix the service or its check";
+
+export function noCatchUpText(names: readonly string[]): string {
+  const who = listed(names.map((name) => `'${name}'`));
+  return `Without a state directory, ${names.length === 1 ? `handler ${who} gets` : `handlers ${who} get`} no catch-up for members that depart while the agent is stopped. Start the agent with -state-dir`;
+}

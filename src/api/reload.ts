@@ -7,6 +7,8 @@ export const RELOAD_RECORD = s.object({
   /** The keys that have changed since startup, and take effect only after a restart. */
   needs_restart: s.texts,
   warnings: s.texts,
+  /** Side effects, such as the handlers that get a join for every live member. */
+  notes: s.optional(s.texts),
 });
 export type ReloadRecord = s.Infer<typeof RELOAD_RECORD>;
 

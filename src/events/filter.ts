@@ -62,3 +62,7 @@ function parseEntry(entry: string): EventFilter | undefined {
   const member = MEMBER_EVENT_TYPES.find((known) => known === entry);
   return member === undefined ? undefined : { type: member };
 }
+
+export function memberTypesOf(filters: readonly EventFilter[]): ReadonlySet<MemberEventType> {
+  return new Set(MEMBER_EVENT_TYPES.filter((type) => matchesAny(filters, { type, members: [] })));
+}

@@ -22,6 +22,8 @@ export interface Feature<C = unknown> {
   /** Validates a new configuration before a reload changes anything. A rejection cancels the reload. */
   prepareReload?(config: C): Promise<void>;
   reload?(config: C): Promise<void> | void;
+  /** Returns the effects of the latest reload that the operator may not expect. */
+  reloadNotes?(): readonly string[];
   /**
    * Returns problems for `reeve health`. Unprivileged users can read the problems, so a problem must not contain
    * commands or command output.

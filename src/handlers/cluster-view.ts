@@ -15,6 +15,10 @@ export function clusterView({ cluster, config }: FeatureHost<ClusterFactsConfig>
       const member = cluster.directory.member(name);
       return member !== undefined && isLive(member) ? member : undefined;
     },
+    isInTable: (name) => cluster.directory.member(name) !== undefined,
+    isStandalone: () =>
+      !cluster.roster.isSynced && cluster.directory.size === 1 && cluster.remembered().length === 0,
+    hasTombstone: (name) => cluster.roster.hasTombstone(name),
     evidenceOf(name) {
       const evidence = cluster.roster.evidenceOf(name);
       const isLastMember = cluster.directory.size === 1 && hasNoJoinTargets(cluster, config());

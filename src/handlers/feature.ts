@@ -1,9 +1,11 @@
 import { join } from 'node:path';
+import { noCatchUpText, shortNames } from '../api/handlers.ts';
 import type { Feature } from '../features/feature.ts';
 import { watchCatalog } from '../features/host/catalog-changes.ts';
 import { type ClusterFactsConfig, steadyFacts } from '../features/host/cluster-facts.ts';
 import { GuardStateFile } from '../features/host/guard-state.ts';
 import type { FeatureHost } from '../features/host/host.ts';
+import { readBootId } from '../features/jobs/target/host-identity.ts';
 import type { Renderers } from '../features/render/feature.ts';
 import { withoutRefusalPrefix } from '../serf/queries/answer.ts';
 import { oneLine } from '../system/log/log-rate-limit.ts';
@@ -11,13 +13,14 @@ import type { RecordStore } from '../system/platform/record-file.ts';
 import { RunHistory } from '../system/scripts/history.ts';
 import { carriedRuns, runFile } from '../system/scripts/history-file.ts';
 import { sandboxHints } from '../system/scripts/sandbox.ts';
+import { workJson, workOfJson } from './carried.ts';
 import { clusterView, isLive } from './cluster-view.ts';
-import type { HandlerParts } from './handler.ts';
+import type { Handler, HandlerParts } from './handler.ts';
 import { HandlerOperations, type JobNames } from './operations.ts';
 import { handlerProblems } from './problems.ts';
 import { HandlerRestart } from './restart.ts';
-import { HandlerRunner } from './runner.ts';
-import { memberFile, type SavedMember, workJson, workOfJson } from './saved.ts';
+import { HandlerRunner, hasQueue } from './runner.ts';
+import { memberFile, type SavedMember } from './saved.ts';
 import type { HandlerSpec } from './spec.ts';
 import type { SupervisedSpec } from './supervised.ts';
 
@@ -52,6 +55,7 @@ export function handlersFeature(
   };
   const stopWatching = watchCatalog(host.clock, host.services, wakeEarly);
   const stopWatchingSettings = host.clusterSettings?.onChange(wakeEarly);
+  let reloadNotes: readonly string[] = [];
   return {
     operations: {
       handlers: () => operations.list(),
@@ -67,7 +71,13 @@ export function handlersFeature(
     onEvent: (event) => restart.dispatch(event),
     prepareRestart: () => restart.drain(),
     cancelRestart: () => restart.cancel(),
-    reload: (config) => runner.replace(config.handlers, config.supervised),
+    reload(config) {
+      const fresh = new Set(runner.replace(config.handlers, config.supervised));
+      reloadNotes = namesOf(runner, (handler) => fresh.has(handler)).map(
+        (name) => `Handler '${name}' gets a member-join for every live member, so it must be idempotent`,
+      );
+    },
+    reloadNotes: () => reloadNotes,
     problems: () =>
       handlerProblems(
         operations.list(),
@@ -86,6 +96,7 @@ export function startHandlers(
   host: FeatureHost<HandlersConfig>,
   runProgram?: HandlerParts['runProgram'],
   memberStore?: RecordStore<SavedMember>,
+  bootId: string | undefined = readBootId(),
 ): HandlerRunner {
   const { env, cluster, log, metrics, config, history, stores } = host;
   const { handlers, supervised, values } = config();
@@ -94,6 +105,7 @@ export function startHandlers(
   const carried = workOfJson(stores.carry('handler-work', () => workJson(runner.members.handOver())));
   const runner: HandlerRunner = new HandlerRunner({
     carried,
+    bootId,
     adopted: stores.isRestarted && carried === undefined ? cluster.members().filter(isLive) : undefined,
     memberStore: stateDir === '' ? memberStore : memberFile(join(stateDir, MEMBERS_NAME), stores, warn),
     handlers,
@@ -130,5 +142,13 @@ export function startHandlers(
       memory: new GuardStateFile(host, 'handler'),
     },
   });
+  const unrecorded = namesOf(runner, (handler) => hasQueue(handler) && runner.members.lacksRecord(handler));
+  if (unrecorded.length > 0) warn(noCatchUpText(unrecorded));
   return runner;
+}
+
+/** Returns the names of the matching handlers, in the form that is safe to show. */
+function namesOf({ handlers }: HandlerRunner, matches: (handler: Handler) => boolean): string[] {
+  const names = shortNames(handlers.map(({ spec }) => spec));
+  return handlers.flatMap((handler, at) => (matches(handler) ? (names[at] ?? []) : []));
 }

@@ -6,6 +6,7 @@ import type { RunOutcome } from '../system/scripts/outcome.ts';
 import type { ProgramParts, runSupervised } from '../system/scripts/program.ts';
 import type { HandlerContext, HandlerLimits } from './context.ts';
 import type { HandlerKind, SupervisedSpec } from './supervised.ts';
+import type { Turns } from './turns.ts';
 
 /** The interface between the runner and all kinds of handlers. */
 
@@ -84,6 +85,9 @@ export interface HandlerParts extends ProgramParts {
   readonly context: HandlerContext;
   readonly limits: HandlerLimits;
   readonly history: RunHistory;
+  readonly turns: Turns;
+  /** Reports a new process or a newly loaded module. See `MemberLedger.lostMemory`. */
+  readonly lostMemory: (handler: QueuedHandler, skipsFailed?: boolean) => void;
   /** Replaces the programs of classic and state handlers in the simulator. */
   readonly runProgram?: typeof runSupervised | undefined;
 }

@@ -3,80 +3,77 @@ import { bytesOfText } from '../base/bytes.ts';
 import { listed } from '../base/format.ts';
 import type { Millis } from '../base/machine.ts';
 import { plural } from '../base/text.ts';
-import { MEMBER_EVENT_TYPES, type MemberEvent, type MemberInfo } from '../events/event.ts';
-import { matchesAny } from '../events/filter.ts';
+import type { MemberEvent, MemberInfo } from '../events/event.ts';
+import { memberTypesOf } from '../events/filter.ts';
 import { selects } from '../features/policy/view.ts';
 import type { Cancel } from '../system/platform/clock.ts';
 import type { RecordStore } from '../system/platform/record-file.ts';
 import type { RunOutcome } from '../system/scripts/outcome.ts';
 import { digestOf } from '../wire/digest.ts';
+import type { CarriedWork } from './carried.ts';
 import { DEFAULT_HANDLER_LIMITS, type HandlerContext } from './context.ts';
-import { stateAtStart } from './core/entries.ts';
 import { MemberLedger } from './core/ledger.ts';
+import { stateAtStart } from './core/records.ts';
+import { addsAndRemoves, takesRemovals } from './core/roles.ts';
+import { rekey } from './core/succession.ts';
 import { isRemoval, type Notice, type Outstanding, type Subscriber } from './core/types.ts';
 import type { Handler, Job, QueuedHandler } from './handler.ts';
-import { type CarriedWork, readMembers, type SavedMember, savedMember } from './saved.ts';
+import { type Boot, readMembers, type SavedMember, savedMember } from './saved.ts';
 
 export interface MemberDeliveryOptions {
   readonly context: HandlerContext;
   /** Undefined without a state directory. */
   readonly memberStore?: RecordStore<SavedMember> | undefined;
   readonly carried?: CarriedWork | undefined;
+  readonly bootId?: string | undefined;
 }
 
 /** Connects the ledger to the handlers' queues, the clock and the state directory. */
 export class MemberDelivery {
   readonly #context: HandlerContext;
   readonly #store: RecordStore<SavedMember> | undefined;
+  readonly #boot: Boot;
   readonly #ledger: MemberLedger;
   readonly #byKey = new Map<string, QueuedHandler>();
   readonly #keys = new Map<Handler, string>();
   /** The jobs that are about to be queued. A full queue settles a job at once, which may release further jobs. */
   readonly #outbox: (Job & { readonly key: string })[];
   readonly #watchers = new Set<() => void>();
+  /** The keys of the handlers that take joins. */
+  #joinTakers: ReadonlySet<string> = new Set();
   #isQueuing = false;
   #cancelTimer: Cancel | undefined;
   #isClosed = false;
 
-  constructor({ context, memberStore, carried }: MemberDeliveryOptions) {
+  constructor({ context, memberStore, carried, bootId }: MemberDeliveryOptions) {
+    const { clock, view } = context;
     this.#context = context;
     this.#store = memberStore;
-    const saved = memberStore?.load(() => this.#ledger.records().map(savedMember)) ?? [];
-    this.#ledger = new MemberLedger(context.view, carried?.ledger ?? stateAtStart(readMembers(saved)));
+    this.#boot = { clock, bootId };
+    const all = (): SavedMember[] => this.#ledger.records().map((record) => savedMember(record, this.#boot));
+    const saved = readMembers(memberStore?.load(all) ?? [], this.#boot);
+    this.#ledger = new MemberLedger(view, carried?.ledger ?? stateAtStart(clock.hostNow(), saved), saved);
     this.#outbox = [...(carried?.jobs ?? [])];
-    // The previous process may have had no state directory.
-    if (saved.length === 0)
-      for (const record of this.#ledger.records()) void memberStore?.save(savedMember(record));
   }
 
-  /** Replaces the handlers. `adopted` lists the members that some have received from a release without a ledger. */
+  /**
+   * Replaces the handlers, and returns those that begin to take joins. `adopted` lists the members that some have received
+   * from a release without a ledger.
+   */
   configure(
     handlers: readonly QueuedHandler[],
     isNewProcess: boolean,
     adopted?: { readonly members: readonly MemberInfo[]; readonly by: readonly Handler[] },
-  ): void {
+  ): readonly QueuedHandler[] {
     const before = new Map(this.#byKey);
-    this.#byKey.clear();
-    this.#keys.clear();
-    const copies = new Map<string, number>();
-    for (const handler of handlers) {
-      const { kind, name, fingerprint } = handler.spec;
-      const identity = kind === 'script' || kind === 'module' ? fingerprint : name;
-      const copy = (copies.get(identity) ?? 0) + 1;
-      copies.set(identity, copy);
-      // An entry of `event_handlers` may be long, and the key is stored with every member.
-      const key = digestOf(bytesOfText(`${copy} ${identity}`));
-      this.#byKey.set(key, handler);
-      this.#keys.set(handler, key);
-    }
+    const edited = this.#assignKeys(handlers);
+    if (edited.size > 0) rekey(this.#ledger.state, edited);
     const self = this.#context.self().name;
     const subscribers = [...this.#byKey]
       .map(([key, handler]) => subscriberOf(key, handler, self))
       .filter(({ types }) => types.size > 0);
-    if (subscribers.every(({ key, types }) => before.has(key) || ![...types].some(isRemoval)))
+    if (subscribers.every(({ key, types }) => before.has(key) || !takesRemovals(types)))
       for (const [key, { spec }] of before) if (!this.#byKey.has(key)) this.#warnOfRemoved(key, spec.name);
-    // A persistent handler's process ends with the agent's, and may have kept the members in memory.
-    const forgetful = handlers.filter(({ spec }) => isNewProcess && spec.kind === 'persistent');
     const lost = this.#outbox.filter(({ key }) => !this.#byKey.has(key)).length;
     if (lost > 0)
       this.#context.log(
@@ -89,12 +86,37 @@ export class MemberDelivery {
         subscribers.filter(({ key }) => keys.has(key)),
         adopted?.members ?? [],
       );
-      this.#ledger.configure(
-        now,
-        subscribers,
-        forgetful.map((handler) => this.#keyOf(handler)),
-      );
+      this.#ledger.configure(now, subscribers);
+      for (const handler of isNewProcess ? handlers.filter(endsWithAgent) : [])
+        this.#ledger.lostMemory(this.#keyOf(handler));
     });
+    const hadJoins = new Set([...this.#joinTakers].map((key) => edited.get(key) ?? key));
+    this.#joinTakers = new Set(
+      subscribers.filter(({ types }) => types.has('member-join')).map(({ key }) => key),
+    );
+    return [...this.#joinTakers].flatMap((key) => (hadJoins.has(key) ? [] : (this.#byKey.get(key) ?? [])));
+  }
+
+  /** Returns the new key of each handler whose entry was edited, by its old key. */
+  #assignKeys(handlers: readonly QueuedHandler[]): ReadonlyMap<string, string> {
+    const before = new Map(this.#keys);
+    const edited = new Map<string, string>();
+    this.#byKey.clear();
+    this.#keys.clear();
+    const copies = new Map<string, number>();
+    for (const handler of handlers) {
+      const { kind, name, fingerprint } = handler.spec;
+      const identity = kind === 'script' || kind === 'module' ? fingerprint : name;
+      const copy = (copies.get(identity) ?? 0) + 1;
+      copies.set(identity, copy);
+      // An entry of `event_handlers` may be long, and the key is stored with every member.
+      const key = digestOf(bytesOfText(`${copy} ${identity}`));
+      this.#byKey.set(key, handler);
+      this.#keys.set(handler, key);
+      const oldKey = before.get(handler) ?? key;
+      if (oldKey !== key) edited.set(oldKey, key);
+    }
+    return edited;
   }
 
   adoptFailure(handler: Handler, event: MemberEvent): void {
@@ -110,7 +132,18 @@ export class MemberDelivery {
   }
 
   resume(members: readonly MemberInfo[]): void {
-    this.#run((now) => this.#ledger.resume(now, members));
+    this.#run(() => this.#ledger.resume(members));
+  }
+
+  /** Sends the live members to a handler that may have kept its list in memory. */
+  lostMemory(handler: QueuedHandler, skipsFailed = false): void {
+    if (addsAndRemoves(memberTypesOf(handler.spec.filters)))
+      this.#run(() => this.#ledger.lostMemory(this.#keyOf(handler), skipsFailed));
+  }
+
+  /** True if the handler misses the removals that happen while the agent is stopped. */
+  lacksRecord({ spec }: QueuedHandler): boolean {
+    return this.#store === undefined && takesRemovals(memberTypesOf(spec.filters));
   }
 
   /** Runs a handler on an event that does not come from the cluster. */
@@ -119,9 +152,8 @@ export class MemberDelivery {
     const outcome = await handler.again(event, cause);
     // A persistent handler reports only that it has queued the event.
     const isOk = outcome?.ok === true && handler.spec.kind !== 'persistent';
-    this.#run((now) => this.#ledger.settle(now, notices, isOk, true));
-    if (cause === 'rerun' && outcome !== undefined)
-      this.#run((now) => this.#ledger.correct(now, this.#keyOf(handler), event));
+    const origin = cause === 'test' || outcome === undefined ? 'test' : 'rerun';
+    this.#run((now) => this.#ledger.settle(now, notices, isOk, origin));
     return outcome;
   }
 
@@ -167,7 +199,8 @@ export class MemberDelivery {
     return { ledger: this.#ledger.state, jobs };
   }
 
-  close(): void {
+  close(isRestarting: boolean): void {
+    if (!isRestarting) this.#run(() => this.#ledger.stop());
     this.#isClosed = true;
     this.#cancelTimer?.();
     void this.#store?.close();
@@ -192,12 +225,12 @@ export class MemberDelivery {
   #run<T>(input: (now: Millis) => T): T {
     const { clock } = this.#context;
     const result = input(clock.hostNow());
-    const { deliveries, changes, expired } = this.#ledger.take();
-    for (const record of changes) void this.#store?.save(savedMember(record));
+    const { deliveries, changes, expired } = this.#ledger.take(clock.hostNow());
+    for (const record of changes) void this.#store?.save(savedMember(record, this.#boot));
     for (const [key, names] of expired)
       this.#context.log(
         'WARN',
-        `The failed events of handler '${this.#byKey.get(key)?.spec.name}' for ${listed(names)} have expired, so 'reeve health' no longer reports them. The handler's list may still be wrong; repair it with 'reeve handlers sync'`,
+        `The failed events of handler '${this.#byKey.get(key)?.spec.name}' for ${listed(names)} have expired, so 'reeve health' no longer reports them. The handler's list may still be wrong; if the script is idempotent, repair the list with 'reeve handlers sync'`,
       );
     for (const delivery of deliveries) this.#outbox.push({ ...delivery, cause: 'event' });
     this.#queue();
@@ -225,9 +258,14 @@ export class MemberDelivery {
 function subscriberOf(key: string, { spec }: QueuedHandler, self: string): Subscriber {
   return {
     key,
-    types: new Set(MEMBER_EVENT_TYPES.filter((type) => matchesAny(spec.filters, { type, members: [] }))),
+    types: memberTypesOf(spec.filters),
     selects: (member) => selects(spec.members, member, self),
     timeoutMs: spec.timeoutMs || DEFAULT_HANDLER_LIMITS.timeoutMs,
     isConcurrent: spec.concurrency > 1,
   };
+}
+
+/** True if the handler may keep its members in memory that ends with the agent's process. */
+function endsWithAgent({ spec: { kind, filters } }: QueuedHandler): boolean {
+  return kind === 'persistent' || (kind === 'module' && addsAndRemoves(memberTypesOf(filters)));
 }

@@ -18,7 +18,7 @@ import { oneLine } from '../system/log/log-rate-limit.ts';
 import { within } from '../system/platform/clock.ts';
 import type { RunOutcome } from '../system/scripts/outcome.ts';
 import { isLive } from './cluster-view.ts';
-import { LATE_MS } from './core/ledger.ts';
+import { LATE_MS } from './core/outstanding.ts';
 import { isPresence } from './core/types.ts';
 import type { Handler } from './handler.ts';
 import { eventOfJson } from './input/event-json.ts';
@@ -59,6 +59,7 @@ export class HandlerOperations {
         state: held > 0 && status.state === 'idle' ? 'waiting' : status.state,
         queued: status.queued + held,
         last: withoutContent(runner.history.last(spec.name)),
+        ...(hasQueue(handler) && runner.members.lacksRecord(handler) && { no_catch_up: true }),
       };
     });
   }
@@ -169,7 +170,7 @@ export class HandlerOperations {
     if (names.length === 0) return record;
     const [kind, fix] = isPresence(event.type)
       ? ['departed or unknown', 'remove them by hand']
-      : ['live', "add them again with 'reeve handlers sync NAME'"];
+      : ['live', "add them again with 'reeve handlers sync NAME', if the script is idempotent"];
     const consequence =
       cause === 'rerun'
         ? "Their current status follows as a catch-up event, for this handler and for separate join and removal handlers, if they take the catch-up event's type. If the script's list stays wrong,"

@@ -51,7 +51,7 @@ export function memberProblems(
   const findings = [
     failed.length > 0 && {
       text: `${who} failed or dropped the last event for ${listed(failed)}, so its list may be wrong`,
-      next: `see ${command('log', name)}, fix the cause, and run ${command('sync', name)}`,
+      next: `see ${command('log', name)}, fix the cause, and run ${command('sync', name)}, which repeats all joins, so the script must be idempotent`,
     },
     late.length > 0 && {
       text: `events for ${listed(late)} have waited over a minute for ${who}`,

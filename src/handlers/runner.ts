@@ -13,15 +13,17 @@ import { recordedRun } from '../system/scripts/runner.ts';
 import type { NamedProgram } from '../system/scripts/spec.ts';
 import { DEFAULT_HANDLER_LIMITS, type HandlerLimits } from './context.ts';
 import { isRemoval } from './core/types.ts';
+import { matchEntries } from './entry-matching.ts';
 import type { Handler, HandlerParts, QueuedHandler } from './handler.ts';
 import { eventOfJson } from './input/event-json.ts';
 import { EventHandler } from './kinds/event-handler.ts';
 import { PersistentHandler } from './kinds/persistent-handler.ts';
-import { classicWork, scriptFingerprint, scriptHandler } from './kinds/scripts.ts';
+import { classicWork, EntryHandler } from './kinds/scripts.ts';
 import { StateHandler } from './kinds/state-handler.ts';
 import { MemberDelivery, type MemberDeliveryOptions } from './member-delivery.ts';
 import type { HandlerSpec } from './spec.ts';
 import type { SupervisedSpec } from './supervised.ts';
+import { Turns } from './turns.ts';
 
 export interface HandlerRunnerOptions extends MemberDeliveryOptions, Pick<HandlerParts, 'runProgram'> {
   /** The entries of `event_handlers`. */
@@ -55,7 +57,16 @@ export class HandlerRunner implements ProgramRunner {
       context.log('WARN', `Handlers get sockets instead of pipes, so they cannot open /dev/stdin: ${reason}`);
     });
     const limits = { ...DEFAULT_HANDLER_LIMITS, ...options.limits };
-    this.#parts = { context, limits, pool, runProgram, history: this.history, inherited: { ...process.env } };
+    this.#parts = {
+      context,
+      limits,
+      pool,
+      runProgram,
+      history: this.history,
+      inherited: { ...process.env },
+      turns: new Turns(context),
+      lostMemory: (handler, skipsFailed) => this.members.lostMemory(handler, skipsFailed),
+    };
     const supervised = options.supervised ?? [];
     this.members = new MemberDelivery(options);
     this.#replace(options.handlers, supervised);
@@ -142,27 +153,48 @@ export class HandlerRunner implements ProgramRunner {
   /**
    * Replaces the set of handlers. A handler that is in both the old and the new set keeps its queue and its current
    * run, even if it is edited. A removed handler finishes its current run and loses its queued events.
+   *
+   * @returns the handlers that get a join for every live member
    */
-  replace(handlers: readonly HandlerSpec[], supervised: readonly SupervisedSpec[] = []): void {
-    if (this.#stopped !== undefined) return;
+  replace(handlers: readonly HandlerSpec[], supervised: readonly SupervisedSpec[] = []): readonly Handler[] {
+    if (this.#stopped !== undefined) return [];
+    const persistent = this.#handlers.filter((handler) => handler instanceof PersistentHandler);
+    const specs = new Set(persistent.map(({ spec }) => spec));
+    const names = new Set(this.#handlers.map(({ spec }) => spec.name));
     this.#replace(handlers, supervised);
     if (this.#isRestarting) this.setRestarting(true);
-    this.members.configure(this.#handlers.filter(hasQueue), false);
+    const fresh = new Set<Handler>(this.members.configure(this.#handlers.filter(hasQueue), false));
+    for (const handler of this.#handlers) {
+      if (!(handler instanceof PersistentHandler) || specs.has(handler.spec)) continue;
+      // An edit starts a new process.
+      if (!handler.mayKeepList || !names.has(handler.spec.name)) continue;
+      this.members.lostMemory(handler);
+      fresh.add(handler);
+    }
+    return [...fresh];
   }
 
   #replace(handlers: readonly HandlerSpec[], supervised: readonly SupervisedSpec[]): void {
-    const kept = new Set(this.#handlers);
-    const byFingerprint = indexedRemover(kept, ({ spec }) => spec.fingerprint);
-    const byName = indexedRemover(kept, ({ spec }) => spec.name);
-    const scripts = handlers.map(
-      (spec) => byFingerprint(scriptFingerprint(spec)) ?? scriptHandler(spec, this.#parts),
+    const before = this.#handlers;
+    const matches = matchEntries(
+      before.filter((old) => old instanceof EntryHandler),
+      handlers,
+    );
+    const scripts = handlers.map((entry, at) => {
+      const old = matches[at];
+      if (old?.entry.text !== entry.text) old?.edit(entry);
+      return old ?? new EntryHandler(entry, this.#parts);
+    });
+    const byName = new Map(
+      before.filter((old) => !(old instanceof EntryHandler)).map((old) => [old.spec.name, old]),
     );
     const named = supervised.map((spec) => {
-      const old = byName(spec.name, ({ spec: { kind } }) => kind !== 'script' && kind !== 'module');
+      const old = byName.get(spec.name);
       return old === undefined ? newHandler(spec, this.#parts) : this.#edit(old, spec);
     });
     this.#handlers = [...scripts, ...named];
-    for (const handler of kept) this.#retire(handler);
+    const kept = new Set(this.#handlers);
+    for (const handler of before) if (!kept.has(handler)) this.#retire(handler);
   }
 
   /**
@@ -189,7 +221,7 @@ export class HandlerRunner implements ProgramRunner {
     do await Promise.all(handlers.map((handler) => handler.finish()));
     while (handlers.some((handler) => handler instanceof EventHandler && handler.isBusy));
     cancel();
-    this.members.close();
+    this.members.close(this.#isRestarting);
     this.#parts.pool.close();
     // The agent waits for the last write with a time limit, together with all other writes.
     void this.history.close();
@@ -202,7 +234,6 @@ export class HandlerRunner implements ProgramRunner {
         old.finish().then(() => this.#parts.pool.acquire(input, launch));
       const handler = newHandler(spec, { ...this.#parts, pool: { acquire } });
       if (hasQueue(old) && hasQueue(handler)) for (const job of old.takeQueue()) handler.enqueue(job);
-      this.#retire(old);
       return handler;
     }
     if (old.spec.fingerprint === spec.fingerprint) {
@@ -291,24 +322,4 @@ function endAll(handlers: readonly Handler[], graceMs: number): void {
     handler.clear();
     handler.stop(graceMs);
   }
-}
-
-/**
- * Returns a function that removes the first handler with a given key. The handlers are indexed by key so that a reload takes
- * linear time.
- */
-function indexedRemover(handlers: Set<Handler>, keyOf: (handler: Handler) => string) {
-  const index = new Map<string, Set<Handler>>();
-  for (const handler of handlers)
-    index.set(keyOf(handler), (index.get(keyOf(handler)) ?? new Set<Handler>()).add(handler));
-  return (key: string, matches = (_: Handler): boolean => true): Handler | undefined => {
-    const candidates = index.get(key) ?? new Set();
-    for (const handler of candidates) {
-      if (!handlers.has(handler) || !matches(handler)) continue;
-      handlers.delete(handler);
-      candidates.delete(handler);
-      return handler;
-    }
-    return undefined;
-  };
 }

@@ -34,3 +34,15 @@ export function parseHandlerSpec(text: string): HandlerSpec {
   }
   return { text, kind, filters, command };
 }
+
+/** A redirection of output at the end of a command, such as `>>log`, `2>&1` or `&>"my log"`. */
+const LAST_REDIRECTION = /(?:\s\d|&)?>[>&|]?\s*(?:[^\s'"`;|&<>()\\]|\\.|'[^']*'|"[^"]*"|\([^()]*\))+$/;
+
+/** Returns the command without its trailing output redirections. */
+export function withoutRedirections(command: string): string {
+  for (let rest = command.trim(); ; ) {
+    const shorter = rest.replace(LAST_REDIRECTION, '').trimEnd();
+    if (shorter === rest) return rest;
+    rest = shorter;
+  }
+}

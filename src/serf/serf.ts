@@ -317,7 +317,7 @@ export class Serf implements Machine {
     return this.#parts.roster.unlisted(name);
   }
 
-  get roster(): Pick<Roster, 'isSynced' | 'evidenceOf'> {
+  get roster(): Pick<Roster, 'isSynced' | 'evidenceOf' | 'hasTombstone'> {
     return this.#parts.roster;
   }
 

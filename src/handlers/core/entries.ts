@@ -1,91 +1,143 @@
-import type { MemberInfo } from '../../events/event.ts';
+import type { Millis } from '../../base/machine.ts';
 import { fingerprint } from '../../features/policy/view.ts';
-import type { LedgerState, Mark, MemberRecord } from './types.ts';
+import { deadlineOf, expire } from './marks.ts';
+import type { MemberOrder } from './order.ts';
+import { catchUpEvents, lastDeparture } from './reconcile.ts';
+import { recordOf } from './records.ts';
+import type { HandlerRoles } from './roles.ts';
+import type { ClusterView, Entry, LedgerRecord, Mark, Notice, Subscriber } from './types.ts';
 
-export interface Entry {
-  readonly id: number;
-  /** The member as of its latest event. */
-  member: MemberInfo;
-  /** By the key of the handler. */
-  readonly marks: Map<string, Mark>;
+/** If more departed members than this have an entry, the oldest entries are evicted. */
+export const MAX_DEPARTED = 32_768;
+
+export interface EntryChanges {
+  readonly changes: readonly LedgerRecord[];
+  /** The members that are no longer reported although their event never succeeded, by handler. */
+  readonly expired: ReadonlyMap<string, readonly string[]>;
 }
 
-/** The members that some handler may list. This class finds the records that must be written again. */
+/** Keeps each entry for as long as it matters, and finds the records that must be written again. */
 export class Entries {
+  /** The entries with `isUnseen`, as of the last `take`. */
+  readonly unseen = new Set<Entry>();
+  readonly #view: ClusterView;
+  readonly #roles: HandlerRoles;
+  readonly #order: MemberOrder;
   readonly #byName = new Map<string, Entry>();
-  /** The entries that may have changed since `takeChanges`, each with its record from before. */
-  readonly #before = new Map<Entry, MemberRecord>();
+  readonly #departed = new Set<Entry>();
+  readonly #edited = new Set<Entry>();
+  readonly #saved: Map<number, LedgerRecord>;
+  #deadline: Millis = Number.POSITIVE_INFINITY;
 
-  constructor(entries: readonly Entry[]) {
-    for (const entry of entries) this.#byName.set(entry.member.name, entry);
-  }
-
-  get size(): number {
-    return this.#byName.size;
+  constructor(view: ClusterView, roles: HandlerRoles, order: MemberOrder, saved: readonly LedgerRecord[]) {
+    this.#view = view;
+    this.#roles = roles;
+    this.#order = order;
+    this.#saved = new Map(saved.filter(hasMarks).map((record) => [record.id, record]));
   }
 
   get(name: string): Entry | undefined {
     return this.#byName.get(name);
   }
 
-  /** The oldest entry comes first. */
-  values(): IterableIterator<Entry> {
-    return this.#byName.values();
+  values(): Entry[] {
+    return [...this.#byName.values()];
   }
 
-  /** Call this method before changing an entry's member or its set of marks. A new entry is added. */
+  /** The entries that may have changed since the last `take`. */
+  get edited(): ReadonlySet<Entry> {
+    return this.#edited;
+  }
+
+  /** Call this method for every entry that changes. A new entry is added. */
   edit(entry: Entry): Entry {
     this.#byName.set(entry.member.name, entry);
-    if (!this.#before.has(entry)) this.#before.set(entry, recordOf(entry));
+    this.#edited.add(entry);
     return entry;
   }
 
-  records(): MemberRecord[] {
-    return [...this.values()].map(recordOf);
+  records(): LedgerRecord[] {
+    return [...this.#saved.values()];
   }
 
-  /** Deletes the finished marks of the edited entries, and the entries without marks. Returns the records that differ. */
-  takeChanges(isFinished: (entry: Entry, key: string, mark: Mark) => boolean): MemberRecord[] {
-    const changes: MemberRecord[] = [];
-    for (const [entry, before] of this.#before) {
-      const { member, marks } = entry;
-      for (const [key, mark] of marks) if (isFinished(entry, key, mark)) marks.delete(key);
-      if (marks.size === 0) this.#byName.delete(member.name);
-      const record = recordOf(entry);
-      const isSameMember = member === before.member || fingerprint(member) === fingerprint(before.member);
-      if (!isSameMember || record.handlers.join() !== before.handlers.join()) changes.push(record);
+  nextDeadline(): Millis {
+    return this.#deadline;
+  }
+
+  tick(now: Millis): void {
+    if (now < this.#deadline) return;
+    this.#deadline = Number.POSITIVE_INFINITY;
+    for (const entry of this.#byName.values())
+      for (const mark of entry.marks.values())
+        if (deadlineOf(mark) <= now) this.edit(entry);
+        else this.#deadline = Math.min(this.#deadline, deadlineOf(mark));
+  }
+
+  take(now: Millis): EntryChanges {
+    const expired = new Map<string, string[]>();
+    const report = (key: string, { member }: Entry): void => {
+      if (expired.get(key)?.push(member.name) === undefined) expired.set(key, [member.name]);
+    };
+    for (const entry of this.#edited) {
+      for (const [key, mark] of entry.marks) if (expire(now, mark)) report(key, entry);
+      this.#prune(entry);
     }
-    this.#before.clear();
-    return changes;
+    for (const entry of this.#departed) {
+      if (this.#departed.size <= MAX_DEPARTED) break;
+      for (const [key, mark] of entry.marks) if (mark.failure !== undefined) report(key, entry);
+      this.edit(entry).marks.clear();
+      this.#prune(entry);
+    }
+    const changes = [...this.#edited].flatMap((entry) => this.#save(entry) ?? []);
+    this.#edited.clear();
+    return { changes, expired };
+  }
+
+  #prune(entry: Entry): void {
+    const { name } = entry.member;
+    const pending = this.#order.about(name);
+    for (const [key, mark] of entry.marks) {
+      const subscriber = this.#roles.subscribers.get(key);
+      if (subscriber === undefined || !this.#matters(entry, mark, subscriber, pending))
+        entry.marks.delete(key);
+      else this.#deadline = Math.min(this.#deadline, deadlineOf(mark));
+    }
+    const isDeparted = entry.state !== 'live' && entry.marks.size > 0;
+    if (entry.state !== 'live' && !isDeparted) this.#byName.delete(name);
+    this.#departed[isDeparted ? 'add' : 'delete'](entry);
+    // A member that is unseen for the first time needs a review, which a tick starts.
+    if (isDeparted && entry.isUnseen && !this.unseen.has(entry)) this.#deadline = Number.NEGATIVE_INFINITY;
+    this.unseen[isDeparted && entry.isUnseen ? 'add' : 'delete'](entry);
+  }
+
+  #matters(entry: Entry, mark: Mark, subscriber: Subscriber, pending: readonly Notice[]): boolean {
+    const { state, marks } = entry;
+    const { key, types } = subscriber;
+    if (mark.isSelected || mark.unsyncedUntil !== undefined || state === 'unconfirmed') return true;
+    const failed = [...marks].flatMap(([owner, { failure }]) => (failure ? { ...failure, key: owner } : []));
+    if ([...pending, ...failed].some((run) => this.#roles.affects(run, subscriber))) return true;
+    if (state === 'live') return lastDeparture(mark, key) === undefined;
+    if (catchUpEvents(entry, mark, subscriber).length > 0) return true;
+    // The member table may still hold a replaced member, whose real events the handler must not get.
+    if (entry.isReaped) return entry.isUnseen && this.#view.isInTable(entry.member.name);
+    return entry.hasFailed && (types.has('member-reap') || (state === 'failed' && types.has('member-leave')));
+  }
+
+  /** Returns the entry's record if it differs from the saved one. */
+  #save(entry: Entry): LedgerRecord | undefined {
+    const before = this.#saved.get(entry.id);
+    if (before === undefined && entry.marks.size === 0) return undefined;
+    const record = recordOf(entry, this.#roles, this.#order.about(entry.member.name));
+    if (hasMarks(record)) this.#saved.set(entry.id, record);
+    else this.#saved.delete(entry.id);
+    return before !== undefined && isSame(before, record) ? undefined : record;
   }
 }
 
-/** The state at an ordinary start: each handler may list its saved members, and none of them has been seen. */
-export function stateAtStart(records: readonly MemberRecord[]): LedgerState {
-  const kept = records.filter(({ handlers }) => handlers.length > 0);
-  return {
-    lastId: records.reduce((last, { id }) => Math.max(last, id), 0),
-    live: [],
-    unseen: kept.map(({ member }) => member.name),
-    entries: kept.map(({ id, member, handlers }) => ({
-      id,
-      member,
-      marks: Object.fromEntries(handlers.map((key) => [key, newMark()])),
-    })),
-    notices: [],
-  };
+function hasMarks({ handlers, told = {} }: LedgerRecord): boolean {
+  return handlers.length + Object.keys(told).length > 0;
 }
 
-function newMark(): Mark {
-  return { state: 'known', settledId: 0 };
-}
-
-export function markOf({ marks }: Entry, key: string): Mark {
-  const mark = marks.get(key) ?? newMark();
-  marks.set(key, mark);
-  return mark;
-}
-
-function recordOf({ id, member, marks }: Entry): MemberRecord {
-  return { id, member, handlers: [...marks.keys()] };
+function isSame({ member: a, ...before }: LedgerRecord, { member: b, ...after }: LedgerRecord): boolean {
+  return JSON.stringify(before) === JSON.stringify(after) && (a === b || fingerprint(a) === fingerprint(b));
 }

@@ -1,5 +1,6 @@
 import type { Millis } from '../../base/machine.ts';
 import type { MemberInfo } from '../../events/event.ts';
+import { effectOf } from './roles.ts';
 import type { Delivery, Notice, Subscriber } from './types.ts';
 
 /** If more notices about one member are unfinished, none of them waits. The handlers' queues then limit their number. */
@@ -26,40 +27,36 @@ export class MemberOrder {
   }
 
   add(now: Millis, notice: Notice): void {
-    const { name } = notice.member;
     this.#byId.set(notice.id, notice);
-    this.#byMember.set(name, (this.#byMember.get(name) ?? new Set<Notice>()).add(notice));
-    this.#release(now, name);
+    for (const name of namesOf(notice))
+      this.#byMember.set(name, (this.#byMember.get(name) ?? new Set<Notice>()).add(notice));
+    this.#release(now, notice.member.name);
   }
 
   /** Removes a notice, and releases the notices that waited for it. */
   finish(now: Millis, id: number): Notice | undefined {
     const notice = this.#byId.get(id);
     if (notice === undefined) return undefined;
-    const { name } = notice.member;
     this.#byId.delete(id);
-    const others = this.#byMember.get(name);
-    others?.delete(notice);
-    if (others?.size === 0) this.#byMember.delete(name);
-    if (this.#deadlines.has(name)) this.#release(now, name);
+    for (const name of namesOf(notice)) {
+      const others = this.#byMember.get(name);
+      others?.delete(notice);
+      if (others?.size === 0) this.#byMember.delete(name);
+      if (this.#deadlines.has(name)) this.#release(now, name);
+    }
     return notice;
   }
 
-  /** Ends the waits of removed handlers, and for them. Their active runs may still undo the work of the `successors`. */
-  retire(now: Millis, successors: readonly string[]): void {
-    const notices = this.unfinished.filter(({ key }) => !this.#subscribers.has(key));
-    for (const { id } of notices.filter(({ isHeld }) => isHeld)) this.finish(now, id);
-    for (const notice of notices) {
-      notice.overtakenBy = [...new Set([...notice.overtakenBy, ...successors])];
-      this.#release(now, notice.member.name);
-    }
+  /** Ends the waits of removed handlers, and for them. */
+  retire(now: Millis): void {
+    const held = this.unfinished.filter(({ key, isHeld }) => isHeld && !this.#subscribers.has(key));
+    for (const { id } of held) this.finish(now, id);
+    for (const name of [...this.#deadlines.keys()]) this.#release(now, name);
   }
 
-  /** True if the handler has an unfinished notice about the member, or has overtaken one. */
-  involves(name: string, key: string): boolean {
-    for (const notice of this.#byMember.get(name) ?? [])
-      if (notice.key === key || notice.overtakenBy.includes(key)) return true;
-    return false;
+  /** The unfinished notices about a member. */
+  about(name: string): Notice[] {
+    return [...(this.#byMember.get(name) ?? [])].filter(({ member }) => member.name === name);
   }
 
   tick(now: Millis): void {
@@ -99,7 +96,7 @@ export class MemberOrder {
     const waiting = new Set<string>();
     this.#deadlines.delete(name);
     for (const notice of notices) {
-      if (!notice.isHeld || waiting.has(notice.key)) continue;
+      if (!notice.isHeld || notice.successor === name || waiting.has(notice.key)) continue;
       const earlier = notices.filter((other) => other.id < notice.id && this.#mustPrecede(other, notice));
       const waitMs = earlier.reduce((ms, other) => Math.max(ms, this.#timeoutMs(other)), 0);
       const until = notice.at + Math.min(waitMs, this.#timeoutMs(notice));
@@ -108,8 +105,6 @@ export class MemberOrder {
         this.#deadlines.set(name, Math.min(until, this.#deadlines.get(name) ?? until));
         continue;
       }
-      for (const other of earlier)
-        if (!other.overtakenBy.includes(notice.key)) other.overtakenBy = [...other.overtakenBy, notice.key];
       notice.isHeld = false;
       this.#released.push(notice);
     }
@@ -120,13 +115,14 @@ export class MemberOrder {
     const [first, second] = [this.#subscribers.get(earlier.key), this.#subscribers.get(later.key)];
     if (first === undefined || second === undefined) return false;
     if (first === second) return first.isConcurrent;
-    // A handler that adds on a join may also add on an update.
-    const effect =
-      earlier.type === 'member-update' && first.types.has('member-join') ? 'member-join' : earlier.type;
-    return !first.types.has(later.type) && !second.types.has(effect);
+    return !first.types.has(later.type) && !second.types.has(effectOf(first.types, earlier.type));
   }
 
   #timeoutMs({ key }: Notice): Millis {
     return this.#subscribers.get(key)?.timeoutMs ?? 0;
   }
+}
+
+function namesOf({ member, successor }: Notice): string[] {
+  return successor === undefined ? [member.name] : [member.name, successor];
 }

@@ -18,6 +18,12 @@ export interface Subscriber {
 export interface ClusterView {
   /** Returns the member unless it has failed, has left or is unknown. */
   liveMember(name: string): MemberInfo | undefined;
+  /** True if the member is in the member table, whatever its status. Its next change then causes a real event. */
+  isInTable(name: string): boolean;
+  /** True if this host has left its cluster or has never had one, and has not joined a cluster since. */
+  isStandalone(): boolean;
+  /** True if the member has left, and its reap is not due yet. */
+  hasTombstone(name: string): boolean;
   evidenceOf(name: string): AbsenceEvidence;
   /** True after the first state sync, or if no member is expected with which to sync. */
   isSynced(): boolean;
@@ -25,19 +31,20 @@ export interface ClusterView {
   requestSync(): void;
 }
 
-/** One event about one member, on its way to one handler. `M` is another type only in serialized state. */
-export interface Notice<M = MemberInfo> {
+/** One event about one member, on its way to one handler. */
+export interface Notice {
   /** Increases in the order of the events. */
   readonly id: number;
-  readonly key: string;
+  /** Changes if a reload edits the handler's entry. */
+  key: string;
   readonly type: MemberEventType;
-  readonly member: M;
+  readonly member: MemberInfo;
   readonly isCatchUp: boolean;
   readonly at: Millis;
   /** True while the notice waits for an earlier one. */
   isHeld: boolean;
-  /** The handlers that received a later notice about the member, because they could not wait any longer. */
-  overtakenBy: readonly string[];
+  /** The member that has taken over this member's address. Its events wait for this notice too. */
+  readonly successor?: string | undefined;
 }
 
 /** An event for a handler's queue. Its result must be reported to `MemberLedger.settle`, even if it is dropped. */
@@ -47,45 +54,64 @@ export interface Delivery {
   readonly notices: readonly number[];
 }
 
-/**
- * What a handler was last sent about a member. In every state but `removed`, the handler is owed the member's departure.
- *
- * - `known`: no join since the agent started, or the handler takes none
- * - `joined`: a join
- * - `exited`: an update, because the member exited the selection
- * - `stranded`: nothing, although the member exited the selection, because the handler takes no updates
- * - `removed`: the departure
- */
-export const MARK_STATES = ['known', 'joined', 'exited', 'stranded', 'removed'] as const;
-
-export interface Mark {
-  state: (typeof MARK_STATES)[number];
-  /** The latest notice that has a result. */
-  settledId: number;
-  /** The latest join that has succeeded. */
-  joinedId?: number | undefined;
-  /** An expired failure is no longer reported, but a sync still repairs it. */
-  failure?: (Pick<Notice, 'id' | 'type' | 'at'> & { readonly isExpired?: boolean }) | undefined;
+/** An event about one member that a script has been told. `id` is that of the notice. */
+export interface Run extends Pick<Notice, 'id' | 'key' | 'type' | 'member'> {
+  /** False if the run is unfinished, has failed or was dropped. */
+  readonly isOk: boolean;
 }
 
-/** What a start needs to know about a member. A record without handlers deletes the member. */
-export interface MemberRecord {
+/** What one handler's list has been told about one member. A mark without runs means "may be listed". */
+export interface Mark {
+  /** True while the member is live and the handler selects it. */
+  isSelected: boolean;
+  /** The last id before `isSelected` changed. Only later events describe the member as it is now. */
+  since: number;
+  /** The latest run of each type, of the handler and of its partners, in finishing order. */
+  runs: readonly Run[];
+  /** An expired failure is no longer reported, but a sync still repairs it. */
+  failure?: (Pick<Notice, 'id' | 'type' | 'at'> & { readonly isExpired?: boolean }) | undefined;
+  /** When the removal first failed, if that was before the start. */
+  failingSince?: Millis | undefined;
+  /** Until when a power cut may undo the script's removal. */
+  unsyncedUntil?: Millis | undefined;
+}
+
+/** A member's state according to the events so far. It is `unconfirmed` from the start until there is evidence. */
+export const MEMBER_STATES = ['live', 'unconfirmed', 'failed', 'left'] as const;
+
+export interface Entry {
+  readonly id: number;
+  /** The member as of its latest event. */
+  member: MemberInfo;
+  state: (typeof MEMBER_STATES)[number];
+  isReaped: boolean;
+  /** True if the member has failed since it was last live, so that the handlers are owed its leave and its reap. */
+  hasFailed: boolean;
+  /** True if the member has not been live since the start, so that no real event about it may ever arrive. */
+  isUnseen: boolean;
+  /** By the key of the handler. */
+  readonly marks: Map<string, Mark>;
+}
+
+/** What a start needs to know about a member. A record without `handlers` and `told` deletes the member. */
+export interface LedgerRecord {
   readonly id: number;
   readonly member: MemberInfo;
+  /** The handlers that may list the member. */
   readonly handlers: readonly string[];
+  /** The last departure event of each handler that has finished one. */
+  readonly told?: Readonly<Record<string, MemberEventType>>;
+  /** The handlers in `told` that may list the member after a power cut. */
+  readonly unsynced?: readonly string[];
+  readonly failingSince?: Readonly<Record<string, Millis>>;
+  readonly hasFailed?: boolean;
 }
 
 /** The whole ledger, as `reeve restart` passes it on. */
-export interface LedgerState<M = MemberInfo> {
+export interface LedgerState {
   readonly lastId: number;
-  readonly live: readonly string[];
-  readonly unseen: readonly string[];
-  readonly entries: readonly {
-    readonly id: number;
-    readonly member: M;
-    readonly marks: Readonly<Record<string, Mark>>;
-  }[];
-  readonly notices: readonly Notice<M>[];
+  readonly entries: readonly Entry[];
+  readonly notices: readonly Notice[];
 }
 
 /** The members for which a handler's list may be wrong, by cause. */
@@ -99,13 +125,11 @@ export interface Outstanding {
   readonly stranded: readonly string[];
 }
 
-export type Removal = 'member-leave' | 'member-failed';
-
-export function isRemoval(type: string): type is Removal {
+export function isRemoval(type: string): boolean {
   return type === 'member-leave' || type === 'member-failed';
 }
 
 /** True if an event of this type is about a live member. */
-export function isPresence(type: MemberEventType): boolean {
+export function isPresence(type: MemberEventType): type is 'member-join' | 'member-update' {
   return type === 'member-join' || type === 'member-update';
 }

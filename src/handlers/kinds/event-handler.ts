@@ -2,7 +2,7 @@ import type { HandlerStatus, RunCause } from '../../api/handlers.ts';
 import { NO_BYTES } from '../../base/bytes.ts';
 import { Ring } from '../../base/ring.ts';
 import type { ClusterEvent } from '../../events/event.ts';
-import { matches, matchesAny } from '../../events/filter.ts';
+import { matches, matchesAny, memberTypesOf } from '../../events/filter.ts';
 import { sleep } from '../../system/platform/clock.ts';
 import type { ProgramRun, RunOutcome } from '../../system/scripts/outcome.ts';
 import { backoffAfter, triesAgain } from '../../system/scripts/retry.ts';
@@ -19,6 +19,7 @@ import {
 import { selectEvent } from '../input/selection.ts';
 import { isSkipped, SKIPPED_AS_STALE, skippedText } from '../input/stale.ts';
 import type { SupervisedSpec } from '../supervised.ts';
+import type { Turn } from '../turns.ts';
 import { BacklogNotice, pushWithin } from './backlog.ts';
 
 export interface EventWork {
@@ -44,6 +45,7 @@ export class EventHandler implements QueuedHandler {
   readonly #running = new Set<ProgramRun>();
   /** Aborting this controller ends the current backoffs. */
   #backoffs = new AbortController();
+  #awaitedTurn: Turn | undefined;
   #isCleared = false;
   #workers = 0;
   #idle: (() => void)[] = [];
@@ -67,10 +69,18 @@ export class EventHandler implements QueuedHandler {
   }
 
   get status(): HandlerStatus {
-    const queued = this.#waiting.size + (this.#parked?.length ?? 0);
+    const waitingTurns = this.#awaitedTurn === undefined ? 0 : 1;
+    const queued = waitingTurns + this.#waiting.size + (this.#parked?.length ?? 0);
     const running = this.#running.size;
     return {
-      state: running > 0 ? 'running' : this.isBusy ? 'retrying' : queued > 0 ? 'waiting' : 'idle',
+      state:
+        running > 0
+          ? 'running'
+          : this.isBusy && waitingTurns === 0
+            ? 'retrying'
+            : queued > 0
+              ? 'waiting'
+              : 'idle',
       queued,
       running,
       runs: this.#runs,
@@ -188,6 +198,7 @@ export class EventHandler implements QueuedHandler {
 
   #endBackoffs(): void {
     this.#backoffs.abort();
+    this.#awaitedTurn?.end();
     this.#backoffs = new AbortController();
   }
 
@@ -231,12 +242,32 @@ export class EventHandler implements QueuedHandler {
       }
       // An edit may have narrowed the filters.
       if (job.cause === 'event' && !matchesAny(this.spec.filters, job.event)) return this.#drop(job);
+      const turn = this.#takeTurn(job);
+      if (turn?.ready !== undefined && !(await this.#awaitTurn(turn))) continue;
       outcome = await this.#attempt(job, attempt);
+      turn?.end();
       if (outcome.ok || outcome.isFinal || !triesAgain(attempt, this.spec.retry)) break;
       retryAt = clock.hostNow() + backoffAfter(attempt, this.spec.retry, random.float());
       attempt += 1;
     }
     job.settled?.(outcome);
+  }
+
+  #takeTurn({ event }: Job): Turn | undefined {
+    const { name, filters, concurrency } = this.spec;
+    const takesTurns = 'members' in event && concurrency === 1;
+    return takesTurns ? this.#parts.turns.take(name, memberTypesOf(filters)) : undefined;
+  }
+
+  /** Returns false, and gives up the turn, if a stop, a restart or an edit has intervened. */
+  async #awaitTurn(turn: Turn): Promise<boolean> {
+    const { signal } = this.#backoffs;
+    this.#awaitedTurn = turn;
+    await turn.ready;
+    this.#awaitedTurn = undefined;
+    const mayRun = !signal.aborted && this.#running.size < this.spec.concurrency;
+    if (!mayRun) turn.end();
+    return mayRun;
   }
 
   async #attempt(job: Job, attempt: number): Promise<RunOutcome> {

@@ -36,6 +36,7 @@ export class Feed {
     /** The number of events that were abandoned because they were still unacknowledged after the last attempt. */
     givenUp: 0,
   };
+  lastDelivered: Job | undefined;
   readonly #owner: { readonly spec: SupervisedSpec };
   /** `offer` enforces the limit, which a reload may change. */
   readonly #waiting = new Ring<Job>(Number.POSITIVE_INFINITY);
@@ -96,6 +97,22 @@ export class Feed {
     return handle;
   }
 
+  /** The oldest event that the process has not acknowledged. */
+  get oldestInFlight(): Job | undefined {
+    return this.#inFlight.values().next().value;
+  }
+
+  /** Drops the queued events that match. */
+  drop(matches: (job: Job) => boolean): number {
+    const [again, waiting] = [this.#again.splice(0), this.#waiting.takeAll()];
+    for (const job of again) if (!matches(job)) this.#again.push(job);
+    for (const job of waiting) if (!matches(job)) this.#waiting.push(job);
+    const lost = [...again, ...waiting].filter(matches);
+    this.counts.dropped += lost.length;
+    for (const job of lost) job.settled?.(undefined);
+    return lost.length;
+  }
+
   /** Call after the process has exited. Unacknowledged events are resent unless they have used up their attempts. */
   restarted(): void {
     const { attempts } = this.#owner.spec.retry;
@@ -114,16 +131,10 @@ export class Feed {
     return [...this.#again.splice(0), ...this.#waiting.takeAll()];
   }
 
-  clear(): number {
-    const lost = this.takeQueue();
-    this.counts.dropped += lost.length;
-    for (const job of lost) job.settled?.(undefined);
-    return lost.length;
-  }
-
-  #delivered({ settled }: Sent): void {
+  #delivered(sent: Sent): void {
     this.counts.delivered += 1;
-    settled?.(DELIVERED);
+    this.lastDelivered = sent;
+    sent.settled?.(DELIVERED);
   }
 
   #fresh(): Sent | undefined {

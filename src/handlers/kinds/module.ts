@@ -17,6 +17,8 @@ export interface ModuleHandlerOptions {
   readonly limits: HandlerLimits;
   /** True if the event is a query that awaits a response. False for a replayed query. */
   readonly isAsked: boolean;
+  /** Receives the module's function, which is new if the file has changed, or null if the module cannot be loaded. */
+  readonly onLoad?: ((handle: ModuleHandler | null) => void) | undefined;
 }
 
 /**
@@ -60,7 +62,12 @@ export function runModuleHandler(options: ModuleHandlerOptions): ProgramRun {
 
 async function call(options: ModuleHandlerOptions, signal: AbortSignal): Promise<void> {
   const { event, context, isAsked } = options;
-  const handle = await load(options.path);
+  let handle: ModuleHandler | null = null;
+  try {
+    handle = await load(options.path);
+  } finally {
+    options.onLoad?.(handle);
+  }
   signal.throwIfAborted();
   await handle(event, {
     self: context.self(),

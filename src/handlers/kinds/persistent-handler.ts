@@ -3,6 +3,7 @@ import { bytesOfText } from '../../base/bytes.ts';
 import { CodedError, messageOf } from '../../base/errors.ts';
 import { jsonText, plural } from '../../base/text.ts';
 import { type ClusterEvent, describeEvent } from '../../events/event.ts';
+import { memberTypesOf } from '../../events/filter.ts';
 import { eventJson } from '../../events/json.ts';
 import { sleep } from '../../system/platform/clock.ts';
 import { exitText } from '../../system/programs/programs.ts';
@@ -11,6 +12,7 @@ import { type ProgramRun, plainOutcome, type RunOutcome } from '../../system/scr
 import { lastLine, launchOf, outcomeOf, supervisedVariables } from '../../system/scripts/program.ts';
 import { backoffAfter } from '../../system/scripts/retry.ts';
 import { recordedRun } from '../../system/scripts/runner.ts';
+import { addsAndRemoves } from '../core/roles.ts';
 import {
   type DryRun,
   type HandlerParts,
@@ -23,6 +25,7 @@ import { selectEvent } from '../input/selection.ts';
 import { isSkipped, SKIPPED_AS_STALE, skippedText } from '../input/stale.ts';
 import type { SupervisedSpec } from '../supervised.ts';
 import { BacklogNotice } from './backlog.ts';
+import { CatchUpBreaker, isCatchUpJoin, MAX_CATCH_UP_EXITS } from './crash-loop.ts';
 import { acknowledgementIn, Feed, lineSplitter } from './feed.ts';
 
 /** Lines are combined into one write of up to this many characters, to reduce the number of system calls. */
@@ -41,6 +44,7 @@ export class PersistentHandler implements QueuedHandler {
   readonly #parts: HandlerParts;
   readonly #feed: Feed;
   readonly #backlog: BacklogNotice;
+  readonly #breaker = new CatchUpBreaker();
   readonly #ended: Promise<void>;
   #process: RunningProgram | undefined;
   #cancelBackoff: (() => void) | undefined;
@@ -69,6 +73,11 @@ export class PersistentHandler implements QueuedHandler {
 
   get spec(): SupervisedSpec {
     return this.#spec;
+  }
+
+  /** True if each new process gets the live members. */
+  get mayKeepList(): boolean {
+    return this.spec.acknowledge && addsAndRemoves(memberTypesOf(this.spec.filters));
   }
 
   get status(): HandlerStatus {
@@ -150,7 +159,7 @@ export class PersistentHandler implements QueuedHandler {
   }
 
   clear(): void {
-    const lost = this.#isRestarting ? 0 : this.#feed.clear();
+    const lost = this.#isRestarting ? 0 : this.#feed.drop(() => true);
     if (lost === 0) return;
     this.#parts.context.log(
       'WARN',
@@ -184,11 +193,20 @@ export class PersistentHandler implements QueuedHandler {
     while (!this.#isDone) {
       const startedAt = this.#parts.context.clock.now();
       const deliveredBefore = this.#feed.counts.delivered;
+      const cancel = this.#parts.context.clock.after(STABLE_MS, () => {
+        const isStuck = this.#feed.inFlight > 0 && this.#feed.counts.delivered === deliveredBefore;
+        if (!isStuck && this.#breaker.stabilized()) this.#parts.lostMemory(this);
+      });
       const outcome = await this.#runOnce().done;
-      this.#sendAgain();
-      if (this.#isDone || this.#isOutdated) continue;
+      cancel();
       const wasGood = this.#parts.context.clock.now() - startedAt >= STABLE_MS;
       const wasUseful = this.spec.acknowledge && this.#feed.counts.delivered > deliveredBefore;
+      const suspect =
+        this.#feed.oldestInFlight ?? (wasUseful && !wasGood ? this.#feed.lastDelivered : undefined);
+      this.#sendAgain();
+      if (this.mayKeepList && !this.#finishing)
+        this.#catchUp(wasUseful, this.#isOutdated ? undefined : suspect);
+      if (this.#isDone || this.#isOutdated) continue;
       failures = wasGood || wasUseful ? 1 : failures + 1;
       if (!outcome.ok) this.#failures += 1;
       await this.#backOff(
@@ -196,6 +214,18 @@ export class PersistentHandler implements QueuedHandler {
         backoffAfter(failures, this.spec.retry, this.#parts.context.random.float()),
       );
     }
+  }
+
+  /** Queues the live members for the next process, unless they keep ending the process. */
+  #catchUp(hadMemory: boolean, suspect: Job | undefined): void {
+    if (hadMemory) this.#parts.lostMemory(this, true);
+    if (!this.#breaker.exited(suspect)) return;
+    this.#feed.drop(isCatchUpJoin);
+    const { name } = this.spec;
+    this.#parts.context.log(
+      'ERR',
+      `Handler '${name}' has exited ${MAX_CATCH_UP_EXITS} times on a catch-up member-join, so its next process lacks the live members. Fix the handler, and run 'reeve handlers sync ${name}'`,
+    );
   }
 
   #sendAgain(): void {

@@ -1,6 +1,7 @@
 import { asBuffer } from '../../base/bytes.ts';
 import { CodedError, messageOf } from '../../base/errors.ts';
 import { type ClusterEvent, describeEvent } from '../../events/event.ts';
+import type { ModuleHandler } from '../../events/module-handler.ts';
 import { viewFilter } from '../../features/policy/view.ts';
 import { within } from '../../system/platform/clock.ts';
 import { eventVariables, handlerEnvironment } from '../../system/scripts/environment.ts';
@@ -12,7 +13,7 @@ import type { HandlerParts, Job } from '../handler.ts';
 import type { HandlerSpec } from '../spec.ts';
 import type { SupervisedSpec } from '../supervised.ts';
 import { EventHandler, type EventWork } from './event-handler.ts';
-import { runModuleHandler } from './module.ts';
+import { type ModuleHandlerOptions, runModuleHandler } from './module.ts';
 
 /**
  * Describes a supervised `classic` handler. The handler gets Serf's environment and input. If the event is a query, the
@@ -35,36 +36,57 @@ export function classicWork(spec: SupervisedSpec, parts: HandlerParts): EventWor
 }
 
 /**
- * Creates the handler for a script or module from `event_handlers`. The text of the configuration entry is the
- * handler's name. The handler uses Serf's queue and messages, and never retries a failed run.
+ * The handler for a script or module from `event_handlers`. The text of the configuration entry is the handler's name.
+ * The handler uses Serf's queue and messages, and never retries a failed run.
  */
-export function scriptHandler(spec: HandlerSpec, parts: HandlerParts): EventHandler {
-  const { context, limits } = parts;
-  return new EventHandler(
-    {
-      spec: {
-        name: spec.text,
-        kind: spec.kind,
-        shown: spec.command,
-        fingerprint: scriptFingerprint(spec),
-        queue: { limit: limits.queueLength, overflow: 'drop-oldest' },
-        filters: spec.filters,
-        members: viewFilter({}),
-        timeoutMs: limits.timeoutMs,
-        concurrency: 1,
-        skipStale: false,
-        retry: { attempts: 1, backoffMs: 0, maxBackoffMs: 0, jitter: 0 },
-      },
-      run: (job) => startInOrder(job.event, (earlier) => start(spec, job, parts, earlier)),
-      environment: (event) => handlerEnvironment(event, { inherited: {}, self: context.self() }),
-    },
-    parts,
-  );
+export class EntryHandler extends EventHandler {
+  entry: HandlerSpec;
+  readonly #parts: HandlerParts;
+  /** The module's function from the latest load, or null if that load failed. */
+  #loaded: ModuleHandler | null | undefined;
+
+  constructor(entry: HandlerSpec, parts: HandlerParts) {
+    super(
+      entryWork(entry, parts, (handle) => this.#onLoad(handle)),
+      parts,
+    );
+    this.entry = entry;
+    this.#parts = parts;
+  }
+
+  edit(entry: HandlerSpec): void {
+    this.entry = entry;
+    this.reconfigure(entryWork(entry, this.#parts, (handle) => this.#onLoad(handle)));
+  }
+
+  #onLoad(handle: ModuleHandler | null): void {
+    if (handle !== null && this.#loaded !== undefined && handle !== this.#loaded)
+      this.#parts.lostMemory(this);
+    this.#loaded = handle;
+  }
 }
 
-/** Identifies an `event_handlers` entry across reloads. Identical entries have the same fingerprint. */
-export function scriptFingerprint({ text }: HandlerSpec): string {
-  return `event_handlers:${text}`;
+type OnLoad = ModuleHandlerOptions['onLoad'];
+
+function entryWork(spec: HandlerSpec, parts: HandlerParts, onLoad: OnLoad): EventWork {
+  const { context, limits } = parts;
+  return {
+    spec: {
+      name: spec.text,
+      kind: spec.kind,
+      shown: spec.command,
+      fingerprint: `event_handlers:${spec.text}`,
+      queue: { limit: limits.queueLength, overflow: 'drop-oldest' },
+      filters: spec.filters,
+      members: viewFilter({}),
+      timeoutMs: limits.timeoutMs,
+      concurrency: 1,
+      skipStale: false,
+      retry: { attempts: 1, backoffMs: 0, maxBackoffMs: 0, jitter: 0 },
+    },
+    run: (job) => startInOrder(job.event, (earlier) => start(spec, job, parts, earlier, onLoad)),
+    environment: (event) => handlerEnvironment(event, { inherited: {}, self: context.self() }),
+  };
 }
 
 /**
@@ -98,11 +120,12 @@ async function start(
   { event, cause }: Job,
   parts: HandlerParts,
   earlier: Promise<unknown> | undefined,
+  onLoad: OnLoad,
 ): Promise<ProgramRun> {
   const { context, limits, inherited } = parts;
   // If a query is replayed from the run history, no client is waiting for the response.
   const isAsked = event.type === 'query' && cause === 'event';
-  if (kind === 'module') return runModuleHandler({ path: command, event, context, limits, isAsked });
+  if (kind === 'module') return runModuleHandler({ path: command, event, context, limits, isAsked, onLoad });
   const run = await runHandlerProgram({
     parts,
     who: `Script '${command}'`,

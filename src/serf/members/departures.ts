@@ -18,6 +18,8 @@ interface Entry {
   /** Undefined if the kind is unknown or the member has returned. The entry then only rejects older reports. */
   kind: Departure | undefined;
   hasReturned?: boolean;
+  /** Known only from the intent itself. */
+  readonly isPruned?: boolean;
   /** Also true for a member that is `gone` only because it was drained before it stopped. */
   willReturn: boolean;
   /** The time of the leave intent. Unlike the status time of a left member, it does not grow with every push/pull. */
@@ -43,6 +45,10 @@ export class Departures {
   of(name: string): Departure | undefined {
     const kind = this.#entries.get(name)?.kind;
     return kind === undefined || this.#members.get(name)?.status === 'alive' ? undefined : kind;
+  }
+
+  hasTombstone(name: string): boolean {
+    return this.of(name) !== undefined && this.#entries.get(name)?.isPruned !== true;
   }
 
   leftAt(name: string): Millis | undefined {
@@ -73,7 +79,7 @@ export class Departures {
   record(now: Millis, { node, ltime, prune, isGone, willReturn }: LeaveIntent): boolean {
     const kind = prune || isGone ? 'gone' : willReturn ? 'stopped' : undefined;
     return (
-      this.#put(node, { kind, willReturn: willReturn === true && !prune, ltime, at: now }) &&
+      this.#put(node, { kind, willReturn: willReturn === true && !prune, isPruned: prune, ltime, at: now }) &&
       kind !== undefined
     );
   }

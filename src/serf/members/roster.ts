@@ -125,6 +125,11 @@ export class Roster {
     return this.#witnessed !== undefined;
   }
 
+  /** True while a node that kept running would list the member as left. */
+  hasTombstone(name: string): boolean {
+    return this.#departures().hasTombstone(name);
+  }
+
   evidenceOf(name: string): AbsenceEvidence {
     const departures = this.#departures();
     const missing = this.#missing.get(name);

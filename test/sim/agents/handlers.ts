@@ -30,6 +30,7 @@ export function shippedHandlers(agent: Agent, host: FeatureHost<AgentConfig>, { 
     { ...host, config: () => withoutHistoryFile },
     async (spec, _parts, work) => begin(spec, work, 'change', 1),
     agent.memberStore,
+    `boot ${agent.host.machine.boots}`,
   );
   const renderers = new Renderers(host, runner.history, fakeFiles(agent));
   const handlers = add(handlersFeature(host, runner, renderers));

@@ -198,3 +198,13 @@ describe('a state handler', () => {
     });
   });
 });
+
+it('warns once that removals need a state directory, and names the handlers that a reload sends all joins', async () => {
+  const { reeve, configure, log } = await startAgent({ event_handlers: ['member-leave=true', 'user=cat'] });
+  expect(log().match(/handler 'true' gets no catch-up.*-state-dir/g)).toHaveLength(1);
+  expect((await reeve('handlers')).stdout).toMatch(/handler 'true' gets no catch-up.*-state-dir/);
+  configure({ event_handlers: ['member-leave=true >&2', 'member-join=cat'] });
+  expect((await reeve('reload')).stdout.match(/Handler '\w+' gets a member-join/g)).toEqual([
+    "Handler 'cat' gets a member-join",
+  ]);
+});

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
+import { workJson, workOfJson } from '../../../src/handlers/carried.ts';
 import { HandlerRestart, MAX_HELD_EVENTS } from '../../../src/handlers/restart.ts';
-import { workJson, workOfJson } from '../../../src/handlers/saved.ts';
 import type { SupervisedSpec } from '../../../src/handlers/supervised.ts';
 import { SYSTEM_CLOCK } from '../../../src/runtime/platform.ts';
 import { RunHistory } from '../../../src/system/scripts/history.ts';

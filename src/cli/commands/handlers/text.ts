@@ -1,8 +1,10 @@
-import type {
-  HandlerRecord,
-  HandlerSyncRecord,
-  HandlerTestRecord,
-  RunRecord,
+import {
+  type HandlerRecord,
+  type HandlerSyncRecord,
+  type HandlerTestRecord,
+  noCatchUpText,
+  type RunRecord,
+  shortNames,
 } from '../../../api/handlers.ts';
 import { formatDuration } from '../../../base/duration.ts';
 import { capital } from '../../../base/format.ts';
@@ -61,6 +63,8 @@ export function handlersText(handlers: readonly HandlerRecord[], options: TextOp
     lines.push(body[i] ?? '');
     for (const hold of handler.holds) lines.push(paint.yellow(`${GAP}held: ${printable(hold)}`));
   });
+  const unrecorded = shortNames(handlers).filter((_, at) => handlers[at]?.no_catch_up);
+  if (unrecorded.length > 0) lines.push('', paint.yellow(`${printable(noCatchUpText(unrecorded))}.`));
   return lines.join('\n');
 }
 

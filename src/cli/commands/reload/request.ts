@@ -55,6 +55,7 @@ export function showReload(record: ReloadRecord, { out, program }: CommandContex
   const { applied, needs_restart: keys, warnings } = record;
   for (const warning of warnings) out.error(`Warning: ${warning.replace(/^Warning: /, '')}`);
   out.line(`Configuration reloaded: ${applied.length === 0 ? 'no key' : applied.join(', ')} changed`);
+  for (const note of record.notes ?? []) out.line(note);
   if (keys.length > 0)
     out.line(`These keys take effect only after a restart ('${program} restart'): ${keys.join(', ')}`);
 }

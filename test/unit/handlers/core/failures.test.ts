@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { LATE_MS, MAX_FAILURE_AGE_MS } from '../../../../src/handlers/core/ledger.ts';
+import { MAX_FAILURE_AGE_MS } from '../../../../src/handlers/core/marks.ts';
+import { LATE_MS } from '../../../../src/handlers/core/outstanding.ts';
 import { member } from '../../events/samples.ts';
 import { DB, handler, LIST, ONLY_WEB, PAIR, Scene, settled, TIMEOUT_MS, WEB } from './scene.ts';
 

@@ -5,11 +5,17 @@ import type { MemberInfo } from '../../../../src/events/event.ts';
 export function fakeView() {
   const view = {
     table: new Map<string, MemberInfo>(),
-    evidence: new Map<string, Partial<AbsenceEvidence>>(),
+    evidence: new Map<string, Partial<AbsenceEvidence & { hasTombstone: boolean }>>(),
+    /** The failed and left members in the member table. */
+    departed: new Set<string>(),
+    hasCluster: true,
     hasSynced: true,
     hasHalf: true,
     syncRequests: 0,
     liveMember: (name: string) => view.table.get(name),
+    isInTable: (name: string) => view.table.has(name) || view.departed.has(name),
+    isStandalone: () => !view.hasCluster,
+    hasTombstone: (name: string) => view.evidence.get(name)?.hasTombstone === true,
     evidenceOf: (name: string) => ({
       hasLeft: false,
       isConfirmed: false,

@@ -1,6 +1,8 @@
 import { describe, expect, it } from 'vitest';
+import { MAX_DEPARTED } from '../../../../src/handlers/core/entries.ts';
 import { GRACE_MS } from '../../../../src/handlers/core/grace.ts';
-import { LATE_MS, MAX_DEPARTED, MAX_FAILURE_AGE_MS } from '../../../../src/handlers/core/ledger.ts';
+import { MAX_FAILURE_AGE_MS } from '../../../../src/handlers/core/marks.ts';
+import { LATE_MS } from '../../../../src/handlers/core/outstanding.ts';
 import { member } from '../../events/samples.ts';
 import { DB, handler, LIST, ONLY_WEB, PAIR, Scene, settled, TIMEOUT_MS, WEB } from './scene.ts';
 
@@ -69,7 +71,7 @@ describe('after a start', () => {
     const scene = settled(handler('retire', 'leave')).event('failed', 'a,b').crash().pass(GRACE_MS);
     expect([scene.drain(), scene.problems]).toEqual([[], []]);
     scene.view.evidence.set('a', { hasLeft: true }).set('b', { isExpected: false });
-    expect([scene.review().drain(), scene.ledger.records()]).toEqual([['retire leave* a'], []]);
+    expect([scene.review().drain(), scene.pass(60_000).ledger.records()]).toEqual([['retire leave* a'], []]);
   });
 });
 
@@ -99,10 +101,10 @@ describe('an update', () => {
     const scene = settled({ ...LIST, ...ONLY_WEB }, { ...ALL, ...ONLY_WEB }).event('join', 'c', DB);
     expect(scene.event('update', 'a', WEB).drain()).toEqual(['all update a']);
     expect(scene.event('update', 'a', { ...WEB, addr: Uint8Array.of(10, 9, 9, 9) }).drain()).toEqual([
-      'list join* a',
       'all update a',
+      'list join* a',
     ]);
-    expect(scene.event('update', 'c', WEB).drain()).toEqual(['list join* c', 'all update c']);
+    expect(scene.event('update', 'c', WEB).drain()).toEqual(['all update c', 'list join* c']);
   });
 
   it('is sent once or reported if the member exits the selection, and the departure still follows', () => {
@@ -177,7 +179,7 @@ describe('a failed event', () => {
     const scene = settled(LIST).event('leave', 'a').end(false);
     const rerun = (type: 'member-join' | 'member-leave') =>
       scene.input(() =>
-        scene.ledger.settle(0, scene.ledger.track(0, 'list', { type, members: [member('a')] }), true, true),
+        scene.ledger.settle(0, scene.ledger.track(0, 'list', { type, members: [member('a')] }), true, 'test'),
       );
     expect(rerun('member-join').problems).toEqual(['list failed a']);
     expect(rerun('member-leave').problems).toEqual([]);
@@ -224,7 +226,7 @@ describe("an error in a handler's member list", () => {
 
   it("is repaired if a join finishes after the member's exit from the selection", () => {
     const scene = new Scene({ ...ALL, ...ONLY_WEB, isConcurrent: true });
-    scene.event('join', 'a', WEB).event('update', 'a', DB).pass(TIMEOUT_MS).end(true, 1);
+    scene.event('join', 'a', WEB).event('update', 'a', DB).pass(TIMEOUT_MS);
     expect(scene.drain()).toEqual(['all join a', 'all update* a']);
   });
 });
@@ -305,7 +307,7 @@ describe('a result', () => {
       type: 'member-join',
       members: [member('db', DB), member('unknown')],
     });
-    scene.input(() => scene.ledger.settle(0, ids, true, true));
+    scene.input(() => scene.ledger.settle(0, ids, true, 'test'));
     expect([scene.running, scene.problems]).toEqual([[], []]);
   });
 });

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { GRACE_MS } from '../../../../src/handlers/core/grace.ts';
-import { MAX_FAILURE_AGE_MS } from '../../../../src/handlers/core/ledger.ts';
+import { MAX_FAILURE_AGE_MS } from '../../../../src/handlers/core/marks.ts';
 import { member } from '../../events/samples.ts';
 import { DB, handler, LIST, ONLY_WEB, PAIR, settled, WEB } from './scene.ts';
 
@@ -28,7 +28,7 @@ it('remembers the members of several earlier starts', () => {
 
 it('forgets the unseen members of a handler that was removed before the start', () => {
   const scene = settled(LIST).crash([]).pass(GRACE_MS);
-  expect([scene.ledger.state.unseen, scene.reload(LIST).drain()]).toEqual([[], []]);
+  expect([scene.ledger.state.entries, scene.reload(LIST).drain()]).toEqual([[], []]);
 });
 
 it('forgets a failed member when it is reaped, without an event for a member-leave handler', () => {
@@ -39,10 +39,10 @@ it('forgets a failed member when it is reaped, without an event for a member-lea
   ]);
 });
 
-it('sends an added handler no join for a member whose departure is still being coalesced', () => {
+it('sends an added handler the join of a member whose departure is still being coalesced, and then the departure', () => {
   const scene = settled();
   scene.view.table.delete('a');
-  expect(scene.reload(LIST).drain()).toEqual(['list join* b']);
+  expect(scene.reload(LIST).event('leave', 'a').drain()).toEqual(['list join* a,b', 'list leave a']);
 });
 
 it("syncs one half of a pair without repeating the other half's join", () => {

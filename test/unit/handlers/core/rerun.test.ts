@@ -7,7 +7,9 @@ import { DB, handler, LIST, ONLY_WEB, PAIR, type Scene, settled, WEB } from './s
 function rerun(scene: Scene, key: string, type: 'join' | 'leave' | 'update', tags = WEB): string[] {
   scene.drain();
   const event = { type: `member-${type}`, members: [member('a', tags)] } as const;
-  return scene.input(() => scene.ledger.correct(scene.now, key, event)).drain();
+  return scene
+    .input(() => scene.ledger.settle(scene.now, scene.ledger.track(scene.now, key, event), true, 'rerun'))
+    .drain();
 }
 
 it('sends nothing after a rerun of an event that is still true', () => {
@@ -18,9 +20,10 @@ it('sends nothing after a rerun of an event that is still true', () => {
 it('removes a departed member again, but only from the list of the handler or its pair', () => {
   const scene = settled(LIST, ...PAIR).event('failed', 'a');
   expect(rerun(scene, 'list', 'join')).toEqual(['list failed* a']);
-  scene.view.evidence.set('a', { hasLeft: true });
+  scene.event('leave', 'a').drain();
+  scene.pass(60_000).view.evidence.set('a', { hasLeft: true });
   expect(rerun(scene, 'add', 'join')).toEqual(['remove leave* a']);
-  expect(scene.ledger.records()).toMatchObject([{ member: { name: 'b' } }]);
+  expect(scene.pass(60_000).ledger.records()).toMatchObject([{ member: { name: 'b' } }]);
 });
 
 it('adds a live member again after a rerun of its removal', () => {

@@ -1,8 +1,9 @@
 import type { MemberEventType, MemberInfo } from '../../../../src/events/event.ts';
-import { stateAtStart } from '../../../../src/handlers/core/entries.ts';
+import { workJson, workOfJson } from '../../../../src/handlers/carried.ts';
 import { MemberLedger } from '../../../../src/handlers/core/ledger.ts';
-import type { Delivery, MemberRecord, Subscriber } from '../../../../src/handlers/core/types.ts';
-import { workJson, workOfJson } from '../../../../src/handlers/saved.ts';
+import { stateAtStart } from '../../../../src/handlers/core/records.ts';
+import type { Delivery, LedgerRecord, Subscriber } from '../../../../src/handlers/core/types.ts';
+import { readMembers, savedMember } from '../../../../src/handlers/saved.ts';
 import { member } from '../../events/samples.ts';
 import { fakeView } from './fake-view.ts';
 
@@ -23,12 +24,15 @@ export function handler(key: string, types: string, more: Partial<Subscriber> = 
 
 const STATUSES = { join: 'alive', update: 'alive', leave: 'left', failed: 'failed', reap: 'left' } as const;
 
+/** Gives each name its own port, because a new name at a known address replaces that member. */
+export const placeOf = (name: string) => ({ port: 7946 + Number.parseInt(name, 36) - 10 });
+
 /** Drives a ledger in virtual time. A delivery is formatted as `HANDLER TYPE MEMBERS`; `TYPE*` marks a catch-up event. */
 export class Scene {
   view = fakeView();
-  ledger = new MemberLedger(this.view, stateAtStart([]));
+  ledger = new MemberLedger(this.view, stateAtStart(0, []));
   now = 0;
-  readonly written: MemberRecord[] = [];
+  readonly written: LedgerRecord[] = [];
   readonly expired: string[] = [];
   #handlers: Subscriber[] = [];
   readonly #running: Delivery[] = [];
@@ -50,7 +54,9 @@ export class Scene {
   }
 
   event(type: keyof typeof STATUSES, names: string, fields: Partial<MemberInfo> = {}): this {
-    const members = names.split(',').map((name) => member(name, { status: STATUSES[type], ...fields }));
+    const members = names
+      .split(',')
+      .map((name) => member(name, { status: STATUSES[type], ...placeOf(name), ...fields }));
     for (const one of members) {
       if (one.status === 'alive') this.view.table.set(one.name, one);
       else this.view.table.delete(one.name);
@@ -90,20 +96,28 @@ export class Scene {
   }
 
   /** Simulates a crash by rebuilding the ledger from only the written records. */
-  crash(handlers = this.#handlers): this {
+  crash(handlers = this.#handlers, isPowerCut = false): this {
     this.#running.length = 0;
     this.view = fakeView();
     const records = new Map(this.written.map((record) => [record.id, record]));
-    this.ledger = new MemberLedger(this.view, stateAtStart([...records.values()]));
+    const clock = { wall: () => this.now + 1e12, hostNow: () => this.now };
+    const json = [...records.values()].map((record) => savedMember(record, { clock, bootId: 'old' }));
+    const saved = readMembers(json, { clock, bootId: isPowerCut ? 'new' : 'old' });
+    this.ledger = new MemberLedger(this.view, stateAtStart(this.now, saved), saved);
     return this.reload(...handlers);
+  }
+
+  reboot(): this {
+    return this.crash(this.#handlers, true);
   }
 
   restart(forgetful: string[] = []): this {
     const work = workOfJson(JSON.parse(JSON.stringify(workJson({ ledger: this.ledger.state, jobs: [] }))));
     if (work === undefined) throw new Error('the state does not match its schema');
-    this.ledger = new MemberLedger(this.view, work.ledger);
-    this.input(() => this.ledger.configure(this.now, this.#handlers, forgetful));
-    return this.input(() => this.ledger.resume(this.now, [...this.view.table.values()]));
+    this.ledger = new MemberLedger(this.view, work.ledger, this.ledger.records());
+    this.input(() => this.ledger.configure(this.now, this.#handlers));
+    for (const key of forgetful) this.input(() => this.ledger.lostMemory(key));
+    return this.input(() => this.ledger.resume([...this.view.table.values()]));
   }
 
   /** The problems that `health` would report, formatted as `HANDLER CAUSE MEMBERS`. */
@@ -117,7 +131,7 @@ export class Scene {
 
   input(action: () => void): this {
     action();
-    const { deliveries, changes, expired } = this.ledger.take();
+    const { deliveries, changes, expired } = this.ledger.take(this.now);
     this.#running.push(...deliveries);
     this.written.push(...changes);
     for (const [key, names] of expired) this.expired.push(`${key} ${names}`);

@@ -1,0 +1,45 @@
+import type { ClusterView, Entry } from './types.ts';
+
+/** Infers from the roster which departure events a host that kept running would have had about an unseen member. */
+
+export type DepartureType = 'member-failed' | 'member-leave' | 'member-reap';
+
+/** Applies a real or an inferred departure. */
+export function depart(entry: Entry, type: DepartureType): void {
+  if (type === 'member-reap') {
+    entry.isReaped = true;
+    return;
+  }
+  entry.state = type === 'member-leave' ? 'left' : 'failed';
+  entry.hasFailed ||= entry.state === 'failed';
+  if (entry.member.status !== entry.state) entry.member = { ...entry.member, status: entry.state };
+}
+
+export function missedRemoval({ member, state }: Entry, view: ClusterView): DepartureType {
+  const { hasLeft, isExpected } = view.evidenceOf(member.name);
+  // The roster has no record of a Serf agent's leave from before the start.
+  const hadLeft = member.status === 'left' && !isExpected;
+  return hasLeft || hadLeft || state === 'left' ? 'member-leave' : 'member-failed';
+}
+
+/** Returns the next departure for which there is evidence. */
+export function nextDeparture(
+  entry: Entry,
+  view: ClusterView,
+  isGraceOver: boolean,
+): DepartureType | undefined {
+  const { name, status } = entry.member;
+  if (view.liveMember(name) !== undefined) return undefined;
+  const { isConfirmed, isExpected } = view.evidenceOf(name);
+  const removal = missedRemoval(entry, view);
+  if (entry.state === 'unconfirmed') {
+    // A host without a cluster cannot observe a failure.
+    if (removal === 'member-failed' && status !== 'failed' && view.isStandalone()) return undefined;
+    return isConfirmed || isGraceOver ? removal : undefined;
+  }
+  if (view.isInTable(name)) return undefined;
+  if (entry.state === 'failed' && removal === 'member-leave') return removal;
+  return entry.hasFailed && !entry.isReaped && !isExpected && !view.hasTombstone(name)
+    ? 'member-reap'
+    : undefined;
+}

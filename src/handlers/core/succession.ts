@@ -1,0 +1,41 @@
+import { markOf, recordRun } from './marks.ts';
+import { lastDeparture } from './reconcile.ts';
+import type { Entry, LedgerState, Subscriber } from './types.ts';
+
+/** Moves the marks of handlers that a reload has edited or removed. */
+
+/** @param keys the new key of each edited handler, by its old key */
+export function rekey({ entries, notices }: LedgerState, keys: ReadonlyMap<string, string>): void {
+  const renamed = (key: string): string => keys.get(key) ?? key;
+  for (const notice of notices) notice.key = renamed(notice.key);
+  for (const { marks } of entries) {
+    const before = [...marks];
+    marks.clear();
+    for (const [key, mark] of before)
+      marks.set(renamed(key), { ...mark, runs: mark.runs.map((run) => ({ ...run, key: renamed(run.key) })) });
+  }
+}
+
+/** A handler that is added while another is removed may be its edited or renamed form, so it gets the missing departures. */
+export function inherit(
+  entry: Entry,
+  current: ReadonlyMap<string, Subscriber>,
+  added: readonly Subscriber[],
+): void {
+  const { id, member, marks } = entry;
+  const removed = [...marks].filter(([key]) => !current.has(key));
+  const told = removed.map(([key, mark]) =>
+    mark.failure === undefined ? lastDeparture(mark, key) : undefined,
+  );
+  const isOwed = told.includes(undefined);
+  if (!isOwed && (entry.isReaped || !told.includes('member-failed'))) return;
+  for (const { key } of added.filter(({ selects }) => selects(member))) {
+    const mark = markOf(entry, key);
+    if (!isOwed)
+      recordRun(
+        mark,
+        { id, key, type: entry.state === 'left' ? 'member-leave' : 'member-failed', member },
+        true,
+      );
+  }
+}
