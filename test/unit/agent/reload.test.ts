@@ -122,7 +122,7 @@ describe('a reload', () => {
     writeFileSync(path, 'two');
     const log: string[] = [];
     await reload({
-      agent: { config, check: async () => undefined, apply: async () => undefined },
+      agent: { config, check: async () => undefined, apply: async () => [] },
       started: config,
       log: { write: (level, source, text) => void log.push(`[${level}] ${source}: ${text}`) },
       ui: memoryAnnouncer(),
@@ -146,7 +146,7 @@ describe('a reload', () => {
         apply: (config, needsRestart) => {
           applied = config;
           waiting = needsRestart;
-          return Promise.resolve();
+          return Promise.resolve([]);
         },
       },
       log: { write: (level, source, text) => void log.push(`[${level}] ${source}: ${text}`) },
