@@ -6,6 +6,7 @@ import { viewHost } from '../features/dns/view-host.ts';
 import type { Feature } from '../features/feature.ts';
 import { healthFeature } from '../features/health/feature.ts';
 import type { FeatureHost } from '../features/host/host.ts';
+import { readBootId } from '../features/jobs/target/host-identity.ts';
 import { JobScripts } from '../features/jobs/target/scripts.ts';
 import type { JobSystem } from '../features/jobs/target/system.ts';
 import { Renderers } from '../features/render/feature.ts';
@@ -26,7 +27,7 @@ export interface HostFeatureSources {
 /** Creates the features that run programs, write rendered files, or use the host's other network interfaces and ports. */
 export function createHostFeatures(host: FeatureHost<AgentConfig>, sources: HostFeatureSources) {
   const { add } = sources;
-  const runner = startHandlers(host);
+  const runner = startHandlers(host, readBootId());
   const renderers = new Renderers(host, runner.history);
   const handlers = add(handlersFeature(host, runner, renderers));
   add(renderers);

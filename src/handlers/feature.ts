@@ -5,7 +5,6 @@ import { watchCatalog } from '../features/host/catalog-changes.ts';
 import { type ClusterFactsConfig, steadyFacts } from '../features/host/cluster-facts.ts';
 import { GuardStateFile } from '../features/host/guard-state.ts';
 import type { FeatureHost } from '../features/host/host.ts';
-import { readBootId } from '../features/jobs/target/host-identity.ts';
 import type { Renderers } from '../features/render/feature.ts';
 import { withoutRefusalPrefix } from '../serf/queries/answer.ts';
 import { oneLine } from '../system/log/log-rate-limit.ts';
@@ -94,9 +93,9 @@ export function handlersFeature(
 /** Starts the handlers. Loads their runs and members if there is a state directory. The simulator passes the optional parts. */
 export function startHandlers(
   host: FeatureHost<HandlersConfig>,
+  bootId: string | undefined,
   runProgram?: HandlerParts['runProgram'],
   memberStore?: RecordStore<SavedMember>,
-  bootId: string | undefined = readBootId(),
 ): HandlerRunner {
   const { env, cluster, log, metrics, config, history, stores } = host;
   const { handlers, supervised, values } = config();

@@ -28,9 +28,9 @@ export function shippedHandlers(agent: Agent, host: FeatureHost<AgentConfig>, { 
   agent.memberStore = new SimMemberStore(agent, host.stores);
   const runner = startHandlers(
     { ...host, config: () => withoutHistoryFile },
+    `boot ${agent.host.machine.boots}`,
     async (spec, _parts, work) => begin(spec, work, 'change', 1),
     agent.memberStore,
-    `boot ${agent.host.machine.boots}`,
   );
   const renderers = new Renderers(host, runner.history, fakeFiles(agent));
   const handlers = add(handlersFeature(host, runner, renderers));
