@@ -18,7 +18,7 @@ import type { Handler, HandlerParts, QueuedHandler } from './handler.ts';
 import { eventOfJson } from './input/event-json.ts';
 import { EventHandler } from './kinds/event-handler.ts';
 import { PersistentHandler } from './kinds/persistent-handler.ts';
-import { classicWork, EntryHandler } from './kinds/scripts.ts';
+import { classicWork, ScriptEntry } from './kinds/scripts.ts';
 import { StateHandler } from './kinds/state-handler.ts';
 import { MemberDelivery, type MemberDeliveryOptions } from './member-delivery.ts';
 import type { HandlerSpec } from './spec.ts';
@@ -45,6 +45,7 @@ export class HandlerRunner implements ProgramRunner {
   readonly members: MemberDelivery;
   readonly #parts: HandlerParts & { readonly pool: ChannelPool };
   #handlers: readonly Handler[] = [];
+  #entries: readonly ScriptEntry[] = [];
   /** Handlers that were removed by a reload. Each handler stays in this set until its last run finishes. */
   readonly #retired = new Set<Handler>();
   #isRestarting = false;
@@ -176,23 +177,16 @@ export class HandlerRunner implements ProgramRunner {
 
   #replace(handlers: readonly HandlerSpec[], supervised: readonly SupervisedSpec[]): void {
     const before = this.#handlers;
-    const matches = matchEntries(
-      before.filter((old) => old instanceof EntryHandler),
-      handlers,
-    );
-    const scripts = handlers.map((entry, at) => {
-      const old = matches[at];
-      if (old?.entry.text !== entry.text) old?.edit(entry);
-      return old ?? new EntryHandler(entry, this.#parts);
-    });
-    const byName = new Map(
-      before.filter((old) => !(old instanceof EntryHandler)).map((old) => [old.spec.name, old]),
+    const byName = new Map(before.slice(this.#entries.length).map((old) => [old.spec.name, old]));
+    const matches = matchEntries(this.#entries, handlers);
+    this.#entries = handlers.map(
+      (entry, at) => matches[at]?.edit(entry) ?? new ScriptEntry(entry, this.#parts),
     );
     const named = supervised.map((spec) => {
       const old = byName.get(spec.name);
       return old === undefined ? newHandler(spec, this.#parts) : this.#edit(old, spec);
     });
-    this.#handlers = [...scripts, ...named];
+    this.#handlers = [...this.#entries.map(({ handler }) => handler), ...named];
     const kept = new Set(this.#handlers);
     for (const handler of before) if (!kept.has(handler)) this.#retire(handler);
   }

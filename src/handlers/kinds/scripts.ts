@@ -36,34 +36,33 @@ export function classicWork(spec: SupervisedSpec, parts: HandlerParts): EventWor
 }
 
 /**
- * The handler for a script or module from `event_handlers`. The text of the configuration entry is the handler's name.
+ * A script or module from `event_handlers`, with its handler. The text of the configuration entry is the handler's name.
  * The handler uses Serf's queue and messages, and never retries a failed run.
  */
-export class EntryHandler extends EventHandler {
+export class ScriptEntry {
   entry: HandlerSpec;
+  readonly handler: EventHandler;
   readonly #parts: HandlerParts;
   /** The module's function from the latest load, or null if that load failed. */
   #loaded: ModuleHandler | null | undefined;
 
   constructor(entry: HandlerSpec, parts: HandlerParts) {
-    super(
-      entryWork(entry, parts, (handle) => this.#onLoad(handle)),
-      parts,
-    );
     this.entry = entry;
     this.#parts = parts;
+    this.handler = new EventHandler(entryWork(entry, parts, this.#onLoad), parts);
   }
 
-  edit(entry: HandlerSpec): void {
+  edit(entry: HandlerSpec): this {
+    if (entry.text !== this.entry.text) this.handler.reconfigure(entryWork(entry, this.#parts, this.#onLoad));
     this.entry = entry;
-    this.reconfigure(entryWork(entry, this.#parts, (handle) => this.#onLoad(handle)));
+    return this;
   }
 
-  #onLoad(handle: ModuleHandler | null): void {
+  readonly #onLoad = (handle: ModuleHandler | null): void => {
     if (handle !== null && this.#loaded !== undefined && handle !== this.#loaded)
-      this.#parts.lostMemory(this);
+      this.#parts.lostMemory(this.handler);
     this.#loaded = handle;
-  }
+  };
 }
 
 type OnLoad = ModuleHandlerOptions['onLoad'];
