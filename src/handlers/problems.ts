@@ -59,7 +59,7 @@ export function memberProblems(
     },
     unconfirmed.length > 0 && {
       text: `${who} may still list ${listed(unconfirmed)}, which this agent has not seen since it started`,
-      next: `wait: the removal follows ${GRACE_MS / 1_000}s after the first contact with a peer, once half of the members are up. If a host is gone, run 'reeve force-leave NAME'`,
+      next: `wait: the removal follows ${GRACE_MS / 1_000}s after the first contact with a peer, once half of the members are up. If this host has left its cluster, run 'reeve join'. If a host is gone, run 'reeve force-leave NAME'`,
     },
     stranded.length > 0 && {
       text: `${who} may still list ${listed(stranded)}, which its 'members' filter no longer selects`,

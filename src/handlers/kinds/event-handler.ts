@@ -25,6 +25,8 @@ import { BacklogNotice, pushWithin } from './backlog.ts';
 export interface EventWork {
   readonly spec: QueuedHandler['spec'] & Pick<SupervisedSpec, 'queue' | 'retry' | 'skipStale'>;
   readonly run: (job: Job) => ProgramRun | Promise<ProgramRun>;
+  /** Resolves to true if the next run will not know what the earlier runs were told. */
+  readonly losesMemory?: () => Promise<boolean>;
   /** Returns the environment variables that a run gets in addition to those inherited from the agent. */
   readonly environment: (event: ClusterEvent) => Readonly<Record<string, string>>;
 }
@@ -209,6 +211,8 @@ export class EventHandler implements QueuedHandler {
   async #drain(): Promise<void> {
     this.#workers += 1;
     while (this.#workers <= this.spec.concurrency) {
+      const { losesMemory } = this.#work;
+      if (losesMemory && this.#waiting.size > 0 && (await losesMemory())) this.#catchUpFirst();
       const job = this.#waiting.shift();
       if (job === undefined) break;
       await this.#execute(job);
@@ -217,6 +221,13 @@ export class EventHandler implements QueuedHandler {
     if (this.#workers > 0) return;
     for (const resolve of this.#idle.splice(0)) resolve();
     this.#backlog.caughtUp();
+  }
+
+  /** Otherwise the next event would make the handler write an incomplete list. */
+  #catchUpFirst(): void {
+    const jobs = this.#waiting.takeAll();
+    this.#parts.lostMemory(this);
+    for (const job of jobs) this.#waiting.push(job);
   }
 
   async #execute(job: Job): Promise<void> {

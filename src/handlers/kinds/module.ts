@@ -17,8 +17,6 @@ export interface ModuleHandlerOptions {
   readonly limits: HandlerLimits;
   /** True if the event is a query that awaits a response. False for a replayed query. */
   readonly isAsked: boolean;
-  /** Receives the module's function, which is new if the file has changed, or null if the module cannot be loaded. */
-  readonly onLoad?: ((handle: ModuleHandler | null) => void) | undefined;
 }
 
 /**
@@ -62,12 +60,7 @@ export function runModuleHandler(options: ModuleHandlerOptions): ProgramRun {
 
 async function call(options: ModuleHandlerOptions, signal: AbortSignal): Promise<void> {
   const { event, context, isAsked } = options;
-  let handle: ModuleHandler | null = null;
-  try {
-    handle = await load(options.path);
-  } finally {
-    options.onLoad?.(handle);
-  }
+  const handle = await load(options.path);
   signal.throwIfAborted();
   await handle(event, {
     self: context.self(),
@@ -87,16 +80,23 @@ async function call(options: ModuleHandlerOptions, signal: AbortSignal): Promise
   });
 }
 
-async function load(path: string): Promise<ModuleHandler> {
-  refuseForeignProgram([resolve(path)]);
-  // Build a URL that is unique to the current version of the file. Node.js keeps one cache of symlink targets, and
-  // another cache of modules by URL. The version is based on ctime, because a deployment may preserve mtime.
+/**
+ * Returns a URL that is unique to the current version of the file. Node.js keeps one cache of symlink targets, and
+ * another cache of modules by URL. The version is based on ctime, because a deployment may preserve mtime.
+ */
+export async function versionedUrl(path: string): Promise<string> {
   const url = pathToFileURL(await realpath(path));
   const { ino, ctimeMs } = await stat(url);
   url.searchParams.set('version', `${ino}-${ctimeMs}`);
+  return url.href;
+}
+
+async function load(path: string): Promise<ModuleHandler> {
+  refuseForeignProgram([resolve(path)]);
+  const url = await versionedUrl(path);
   // The installed build imports modules through its launcher (bin/launch.ts).
   const launcher: unknown = Reflect.get(globalThis, Symbol.for('reeve.import'));
-  const module: unknown = await (typeof launcher === 'function' ? launcher(url.href) : import(url.href));
+  const module: unknown = await (typeof launcher === 'function' ? launcher(url) : import(url));
   if (typeof module === 'object' && module !== null && 'handle' in module) {
     const { handle } = module;
     if (typeof handle === 'function') return handle as ModuleHandler;

@@ -1,7 +1,7 @@
 import { asBuffer } from '../../base/bytes.ts';
 import { CodedError, messageOf } from '../../base/errors.ts';
 import { type ClusterEvent, describeEvent } from '../../events/event.ts';
-import type { ModuleHandler } from '../../events/module-handler.ts';
+import { memberTypesOf } from '../../events/filter.ts';
 import { viewFilter } from '../../features/policy/view.ts';
 import { within } from '../../system/platform/clock.ts';
 import { eventVariables, handlerEnvironment } from '../../system/scripts/environment.ts';
@@ -9,11 +9,12 @@ import type { ProgramRun, RunOutcome } from '../../system/scripts/outcome.ts';
 import { runHandlerProgram, runSupervised, supervisedVariables } from '../../system/scripts/program.ts';
 import { scriptLaunch } from '../../system/scripts/spawn-spec.ts';
 import { handlerInput } from '../../system/scripts/stdin.ts';
+import { addsAndRemoves } from '../core/roles.ts';
 import type { HandlerParts, Job } from '../handler.ts';
 import type { HandlerSpec } from '../spec.ts';
 import type { SupervisedSpec } from '../supervised.ts';
 import { EventHandler, type EventWork } from './event-handler.ts';
-import { type ModuleHandlerOptions, runModuleHandler } from './module.ts';
+import { runModuleHandler, versionedUrl } from './module.ts';
 
 /**
  * Describes a supervised `classic` handler. The handler gets Serf's environment and input. If the event is a query, the
@@ -43,31 +44,39 @@ export class ScriptEntry {
   entry: HandlerSpec;
   readonly handler: EventHandler;
   readonly #parts: HandlerParts;
-  /** The module's function from the latest load, or null if that load failed. */
-  #loaded: ModuleHandler | null | undefined;
+  /** The version of the module at its last event. Empty if the file was missing. */
+  #version: string | undefined;
 
   constructor(entry: HandlerSpec, parts: HandlerParts) {
     this.entry = entry;
     this.#parts = parts;
-    this.handler = new EventHandler(entryWork(entry, parts, this.#onLoad), parts);
+    this.handler = new EventHandler(this.#work(), parts);
   }
 
   edit(entry: HandlerSpec): this {
-    if (entry.text !== this.entry.text) this.handler.reconfigure(entryWork(entry, this.#parts, this.#onLoad));
+    const isEdited = entry.text !== this.entry.text;
     this.entry = entry;
+    if (isEdited) this.handler.reconfigure(this.#work());
     return this;
   }
 
-  readonly #onLoad = (handle: ModuleHandler | null): void => {
-    if (handle !== null && this.#loaded !== undefined && handle !== this.#loaded)
-      this.#parts.lostMemory(this.handler);
-    this.#loaded = handle;
-  };
+  #work(): EventWork {
+    const { kind, filters } = this.entry;
+    const mayKeepList = kind === 'module' && addsAndRemoves(memberTypesOf(filters));
+    return {
+      ...entryWork(this.entry, this.#parts),
+      ...(mayKeepList && { losesMemory: () => this.#hasChanged() }),
+    };
+  }
+
+  async #hasChanged(): Promise<boolean> {
+    const before = this.#version;
+    this.#version = await versionedUrl(this.entry.command).catch(() => '');
+    return before !== undefined && this.#version !== before;
+  }
 }
 
-type OnLoad = ModuleHandlerOptions['onLoad'];
-
-function entryWork(spec: HandlerSpec, parts: HandlerParts, onLoad: OnLoad): EventWork {
+function entryWork(spec: HandlerSpec, parts: HandlerParts): EventWork {
   const { context, limits } = parts;
   return {
     spec: {
@@ -83,7 +92,7 @@ function entryWork(spec: HandlerSpec, parts: HandlerParts, onLoad: OnLoad): Even
       skipStale: false,
       retry: { attempts: 1, backoffMs: 0, maxBackoffMs: 0, jitter: 0 },
     },
-    run: (job) => startInOrder(job.event, (earlier) => start(spec, job, parts, earlier, onLoad)),
+    run: (job) => startInOrder(job.event, (earlier) => start(spec, job, parts, earlier)),
     environment: (event) => handlerEnvironment(event, { inherited: {}, self: context.self() }),
   };
 }
@@ -119,12 +128,11 @@ async function start(
   { event, cause }: Job,
   parts: HandlerParts,
   earlier: Promise<unknown> | undefined,
-  onLoad: OnLoad,
 ): Promise<ProgramRun> {
   const { context, limits, inherited } = parts;
   // If a query is replayed from the run history, no client is waiting for the response.
   const isAsked = event.type === 'query' && cause === 'event';
-  if (kind === 'module') return runModuleHandler({ path: command, event, context, limits, isAsked, onLoad });
+  if (kind === 'module') return runModuleHandler({ path: command, event, context, limits, isAsked });
   const run = await runHandlerProgram({
     parts,
     who: `Script '${command}'`,

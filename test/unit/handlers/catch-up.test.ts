@@ -56,7 +56,7 @@ it('runs separate join and leave scripts one at a time', async () => {
 });
 
 it.each([
-  ['module', 'b,a'],
+  ['module', 'a,b'],
   ['member-join,module', 'b'],
 ])('sends a changed module with the filter %s the members %s', async (filter, names) => {
   const { runner, folder, context } = realRunner([`${filter}=DIR/list.mjs`]);
