@@ -24,6 +24,12 @@ const MAX_SAVE_DELAY_MS: Millis = 600_000;
 const MAX_SHARED_ABSENCES = 1024;
 const MAX_REMOVED = 2048;
 
+interface Removal {
+  readonly ltime: LamportTime;
+  /** True if the member was reaped or replaced after a failure, and so has never left. */
+  readonly isFailure: boolean;
+}
+
 /** Decides which absent members are expected back, also if this node is new or has restarted (docs/protocol/departures.md). */
 export class Roster {
   readonly #context: SerfContext;
@@ -31,8 +37,8 @@ export class Roster {
   readonly #departures: () => Departures;
   /** The members from the saved roster or a peer's roster that have not been seen since. */
   readonly #missing = new Map<string, Absence>();
-  /** The Lamport time of each removal. It outlasts the tombstone, because a partitioned peer may still list the member. */
-  readonly #removed = new Map<string, LamportTime>();
+  /** A removal outlasts the tombstone, because a partitioned peer may still list the member. */
+  readonly #removed = new Map<string, Removal>();
   /** The members that the snapshot lists as failed, but that were removed while this node was down. */
   readonly #omitted = new Set<string>();
   /** The names of the missing and left members, by address. Several of them may have used one address in turn. */
@@ -143,7 +149,7 @@ export class Roster {
         ? isCovered({ validAt: this.#previousSaveAt }, this.#completeSince)
         : missing.validAt === undefined;
     return {
-      hasLeft: hasDeparture || isRemoved || witnessed === 'left',
+      hasLeft: !this.#removed.get(name)?.isFailure && (hasDeparture || isRemoved || witnessed === 'left'),
       isConfirmed: isRemoved || isKnownToPeer || witnessed !== undefined,
       isExpected: missing !== undefined,
     };
@@ -206,7 +212,8 @@ export class Roster {
       else if (!isEphemeral(member)) this.#saveSoon(now, isTagChange);
       this.#omitted.delete(name);
       if (member.status === 'alive') this.#removed.delete(name);
-      else if (event.type === 'member-reap' && !isEphemeral(member)) this.#recordRemoval(name);
+      else if (event.type === 'member-reap' && !isEphemeral(member))
+        this.#recordRemoval(name, member.status === 'failed');
       if (event.type !== 'member-leave' || isEphemeral(member)) continue;
       this.#addPlace(place, name);
       this.#leavers.add(name);
@@ -215,6 +222,8 @@ export class Roster {
 
   /** Handles a leave intent that a member or an operator has sent. */
   leaveIntent(now: Millis, name: string): void {
+    const removal = this.#removed.get(name);
+    if (removal?.isFailure) this.#removed.set(name, { ...removal, isFailure: false });
     if (this.#missing.has(name) || this.#leavers.has(name)) this.#saveSoon(now);
     if (this.#missing.has(name) && !this.#departures().willReturn(name)) this.#remove(now, name);
   }
@@ -333,7 +342,7 @@ export class Roster {
   /** Discards the leaves from which a failed member had returned. Returns false if the member is gone. */
   #mergeKind(now: Millis, { node, isStopped, ltime }: SharedAbsence): boolean {
     const departures = this.#departures();
-    if (isStopped || ltime <= (this.#removed.get(node) ?? -1)) return departures.willReturn(node);
+    if (isStopped || ltime <= (this.#removed.get(node)?.ltime ?? -1)) return departures.willReturn(node);
     departures.returned(now, node, ltime);
     if (departures.of(node) !== undefined) return departures.willReturn(node);
     if (this.#leavers.delete(node)) this.#saveSoon(now);
@@ -380,17 +389,18 @@ export class Roster {
     this.#places.delete(place);
     for (const name of names) {
       this.#missing.delete(name);
+      const isFailure = this.#departures().of(name) === undefined && this.#table.get(name)?.status !== 'left';
       this.#departures().replaced(name);
       this.#context.effects.memberChanged?.(name);
       // Peers cannot learn that a failed member was replaced, so a record of that would make this node disagree indefinitely.
-      if (this.#departures().of(name) !== undefined) this.#recordRemoval(name);
+      if (this.#departures().of(name) !== undefined) this.#recordRemoval(name, isFailure);
     }
     return names.length > 0;
   }
 
-  #recordRemoval(name: string): void {
+  #recordRemoval(name: string, isFailure = false): void {
     const ltime = this.#departures().leaveLTime(name) ?? this.#context.clocks.member.time;
-    keepNewest(this.#removed, name, ltime, MAX_REMOVED);
+    keepNewest(this.#removed, name, { ltime, isFailure }, MAX_REMOVED);
   }
 
   #remove(now: Millis, name: string): void {

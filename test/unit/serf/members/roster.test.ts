@@ -68,10 +68,10 @@ describe('a listed member', () => {
   });
 
   it.each([
-    [WEB, REMOVED],
+    [WEB, { ...REMOVED, hasLeft: false }],
     [EPHEMERAL_WEB, UNKNOWN],
   ])(
-    'counts as removed from its reap until its return, unless it is ephemeral (case %#)',
+    'counts as removed, but not as left, from its reap until its return, unless it is ephemeral (case %#)',
     (member, evidence) => {
       const node = steppedNode();
       node.fail(member);
