@@ -66,7 +66,7 @@ const PARTS = {
     'bin/agent.ts',
     'src/servers/rpc/client/client.ts',
     'src/servers/rpc/socket-path.ts',
-    ...['event', 'info', 'join', 'leave', 'members/members', 'query/query', 'tags', 'version'].map(
+    ...['event/event', 'info', 'join', 'leave', 'members/members', 'query/query', 'tags', 'version'].map(
       (name) => `src/cli/commands/${name}.ts`,
     ),
   ],

@@ -20,6 +20,7 @@ const NODE_STATE: readonly string[] = [
   'coordinated-runs',
   'duties.json',
   'job-runs',
+  'lost-events.json',
   'maintenance.json',
   PEERS_FILE,
   'registered-services.json',

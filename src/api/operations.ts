@@ -1,5 +1,6 @@
 import { CHECK_RECORD } from './checks.ts';
 import { DUTY_ANSWER, DUTY_LIST } from './duties.ts';
+import { EVENT_REPORT, EVENT_SEND_REQUEST } from './event-results.ts';
 import {
   HANDLER_RECORD,
   HANDLER_SYNC_RECORD,
@@ -168,7 +169,7 @@ export const OPERATIONS = {
     access: 'never',
   },
   'handler-rerun': {
-    request: s.request({ name: s.text, run: s.count }),
+    request: s.request({ name: s.text, run: s.count, lost: s.optional(s.text) }),
     reply: OUTCOME_RECORD,
     access: 'never',
     isSlow: true,
@@ -185,6 +186,8 @@ export const OPERATIONS = {
     access: 'never',
     isSlow: true,
   },
+  'event-send': { request: EVENT_SEND_REQUEST, reply: EVENT_REPORT, access: 'use' },
+  'event-results': { request: s.request({ id: s.text }), reply: EVENT_REPORT, access: 'use' },
   jobs: {
     request: NOTHING,
     reply: jobs.JOB_LIST,

@@ -5,6 +5,7 @@ import type { CommandContext } from './command.ts';
 import { connectToAgent } from './connect.ts';
 import { programName } from './main.ts';
 import { streamOutput } from './output.ts';
+import { hasPipedInput } from './piped-input.ts';
 import { processScreen } from './screen.ts';
 
 /**
@@ -22,6 +23,7 @@ export function processContext(): CommandContext {
     out: streamOutput(process.stdout, process.stderr),
     screen: processScreen(process.env),
     stdin: () => process.stdin,
+    hasPipedInput,
     connect: (flags) => connectToAgent(flags['rpc-addr'], flags['rpc-auth'], caller),
     complete: async (shell, args) => {
       const { answerShell } = await import('./commands/completion/complete.ts');

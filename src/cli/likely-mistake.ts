@@ -31,6 +31,11 @@ export function givesAdvice({ program }: Pick<CommandContext, 'program'>): boole
   return program !== 'serf';
 }
 
+/** Also false in a handler, whose standard input is always a pipe, and whose stderr may become a query's response. */
+export function isOperatorCall(context: Pick<CommandContext, 'program' | 'env'>): boolean {
+  return givesAdvice(context) && context.env['SERF_EVENT'] === undefined;
+}
+
 /**
  * Warns on stderr. If hosts are at stake and stderr is a terminal, also counts down. Call this function before
  * `context.interrupted`, so that Ctrl-C kills the process, which also ends a shell loop around it.
@@ -79,7 +84,7 @@ function selecting(line: TypedLine, which: string, ...rest: readonly string[]): 
 }
 
 /** True if the line has arguments after the name, and neither `--` nor a flag that selects hosts. */
-export function mayMeanHosts({ args, given, dashesAt }: TypedLine): boolean {
+function mayMeanHosts({ args, given, dashesAt }: TypedLine): boolean {
   return (
     args.length > 1 &&
     dashesAt === undefined &&

@@ -1,6 +1,7 @@
 import { bytesOfText } from '../base/bytes.ts';
 import { type CommandContext, failure, payloadAdvice, usageError } from './command.ts';
 import type { FlagTable } from './flags.ts';
+import { isOperatorCall } from './likely-mistake.ts';
 
 /** No datagram holds more. The agent checks the exact limit. */
 const MAX_PAYLOAD_BYTES = 65_536;
@@ -16,6 +17,10 @@ export async function readPayload(
   context: CommandContext,
 ): Promise<Uint8Array | null> {
   if (!stdin) {
+    if (text === undefined && isOperatorCall(context) && context.hasPipedInput?.())
+      context.out.error(
+        `Warning: standard input is not read, so the ${kind} has no payload. To send it, run: ${context.program} ${kind} -stdin NAME`,
+      );
     if (text === undefined) return null;
     if (['-', '-stdin', '--stdin'].includes(text))
       context.out.error(

@@ -40,5 +40,10 @@ export function isStopped({ status, expectedBack }: Pick<MemberInfo, 'status' | 
   return status === 'left' && expectedBack === true;
 }
 
+/** True if the member has failed or is expected back. */
+export function isAbsent(member: Pick<MemberInfo, 'status' | 'expectedBack'>): boolean {
+  return member.status === 'failed' || isStopped(member);
+}
+
 /** A host that has been stopped for longer than this is not just rebooting. */
 export const MAX_REBOOT_MINUTES = 10;

@@ -1,4 +1,4 @@
-import { compareTimes } from '../base/lamport-time.ts';
+import { compareTimes, type LamportTime } from '../base/lamport-time.ts';
 import { exactTimeOf, type UserEvent } from './event.ts';
 
 /**
@@ -30,6 +30,12 @@ export class HeldUserEvents {
       this.#size += 1;
       held.push(event);
     }
+  }
+
+  /** The Lamport time of the held events with this name. */
+  timeOf(name: string): LamportTime | undefined {
+    const first = this.#byName.get(name)?.[0];
+    return first && exactTimeOf(first);
   }
 
   /** Removes and returns the held events with this name, in order of arrival. */

@@ -1,4 +1,4 @@
-import type { LamportTime } from '../base/lamport-time.ts';
+import { type LamportTime, laterOf } from '../base/lamport-time.ts';
 import type { Millis } from '../base/machine.ts';
 import { keepNewest } from '../base/newest.ts';
 import { compareEvents, HeldUserEvents } from './coalesce-users.ts';
@@ -65,6 +65,10 @@ export class UserEventWindows {
     return this.#deadline;
   }
 
+  holds(name: string, time: LamportTime): boolean {
+    return this.#held.timeOf(name) === time;
+  }
+
   /** Holds an event. The caller must first take the events that are due at `now`. */
   hold(now: Millis, event: UserEvent): void {
     const key = this.#isShared ? '' : event.name;
@@ -89,11 +93,14 @@ export class UserEventWindows {
     this.#updateDeadline();
   }
 
-  /** Removes and returns the events that are due at `now`, ordered by Lamport time. */
+  /** Removes and returns the events that are due at `now` and all older ones, ordered by Lamport time. */
   takeDue(now: Millis): UserEvent[] {
     if (this.#isShared) return now < this.#deadline ? [] : this.takeAll();
     const due = [...this.#holding].filter(([, { releaseAt }]) => releaseAt <= now);
     const events = due.flatMap(([name]) => this.#release(name));
+    const newest = events.map(exactTimeOf).reduce(laterOf, 0);
+    for (const name of [...this.#holding.keys()])
+      if ((this.#held.timeOf(name) ?? newest) < newest) events.push(...this.#release(name));
     this.#updateDeadline();
     return events.sort(compareEvents);
   }

@@ -1,3 +1,4 @@
+import type { LamportTime } from '../base/lamport-time.ts';
 import type { Millis } from '../base/machine.ts';
 import { HeldMembers } from './coalesce-members.ts';
 import { UserEventWindows, type UserWindowConfig } from './coalesce-windows.ts';
@@ -18,7 +19,7 @@ export interface CoalesceConfig extends UserWindowConfig {
 /**
  * Merges bursts of events (serf.md 15.3). Unlike Serf's coalescer, this class never hides or repeats a member's
  * transition. If a join and an update fall in one window, both are emitted, in order. Before a non-coalescing user
- * event is emitted, the held events with the same name are released. Events with different names may be reordered.
+ * event is emitted, the held events with the same name are released. Coalescing user events stay in order.
  * Queries are never held. The first membership change after a quiet period is held only briefly, so that handlers react
  * immediately. `userEventHoldMs` does the same for user events.
  */
@@ -54,6 +55,10 @@ export class Coalescer {
   tick(now: Millis): void {
     if (this.#memberWindow.deadline() <= now) this.#flushMembers();
     if (this.#users.deadline() <= now) this.#emit(this.#users.takeDue(now));
+  }
+
+  holds(name: string, time: LamportTime): boolean {
+    return this.#users.holds(name, time);
   }
 
   /** Releases all held events when the node stops. */

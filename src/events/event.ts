@@ -98,6 +98,8 @@ export interface UserEvent extends EventTime {
   readonly coalesce: boolean;
   /** Present only if this node had already received an event with the same name and a higher Lamport time. */
   readonly stale?: true;
+  /** Present only if the event came from the first state sync after a start, so that it may be old or a repetition. */
+  readonly replayed?: true;
 }
 
 /** A query from a member. Use `id` to respond. Only one response is allowed, which must be sent before the deadline. */

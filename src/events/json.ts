@@ -25,7 +25,7 @@ interface MessageJson extends PayloadJson {
 /** An event as plain data, in the form that persistent handlers receive. */
 export type EventJson =
   | { readonly event: MemberEventType; readonly members: readonly MemberJson[]; readonly catch_up?: boolean }
-  | (MessageJson & { readonly event: 'user'; readonly stale?: boolean })
+  | (MessageJson & { readonly event: 'user'; readonly stale?: boolean; readonly replayed?: boolean })
   | (MessageJson & { readonly event: 'query'; readonly source: string; readonly timeout_ms: number });
 
 const UTF8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
@@ -51,6 +51,7 @@ export function eventJson(event: ClusterEvent): EventJson {
         ltime: event.ltime,
         ...payloadJson(event.payload),
         ...(event.stale && { stale: true }),
+        ...(event.replayed && { replayed: true }),
       };
     case 'query':
       return {

@@ -14,14 +14,16 @@ import { carriedRuns, runFile } from '../system/scripts/history-file.ts';
 import { sandboxHints } from '../system/scripts/sandbox.ts';
 import { workJson, workOfJson } from './carried.ts';
 import { clusterView, isLive } from './cluster-view.ts';
-import type { Handler, HandlerParts } from './handler.ts';
+import { type Handler, type HandlerParts, hasQueue } from './handler.ts';
 import { HandlerOperations, type JobNames } from './operations.ts';
 import { handlerProblems } from './problems.ts';
 import { HandlerRestart } from './restart.ts';
-import { HandlerRunner, hasQueue } from './runner.ts';
+import { HandlerRunner } from './runner.ts';
 import { memberFile, type SavedMember } from './saved.ts';
 import type { HandlerSpec } from './spec.ts';
 import type { SupervisedSpec } from './supervised.ts';
+import { serveOutcomes } from './user-events/topic.ts';
+import { EventWaits } from './user-events/waits.ts';
 
 const HISTORY_NAME = 'handler-runs.jsonl';
 const MEMBERS_NAME = 'handler-members.jsonl';
@@ -54,12 +56,16 @@ export function handlersFeature(
   };
   const stopWatching = watchCatalog(host.clock, host.services, wakeEarly);
   const stopWatchingSettings = host.clusterSettings?.onChange(wakeEarly);
+  const waits = new EventWaits(host);
+  serveOutcomes(host, runner.users.outcomes, (name) => runner.users.takers(name).length > 0);
   let reloadNotes: readonly string[] = [];
   return {
     operations: {
       handlers: () => operations.list(),
       'handler-log': ({ name, limit }) => operations.runs(name, limit),
-      'handler-rerun': ({ name, run }) => operations.rerun(name, run),
+      'handler-rerun': ({ name, run, lost }) => operations.rerun(name, run, lost),
+      'event-send': (request) => waits.send(request),
+      'event-results': ({ id }) => waits.results(id),
       'handler-sync': ({ name }) => operations.sync(name),
       'handler-test': (request) => operations.test(request),
       approve({ name }) {
@@ -81,8 +87,10 @@ export function handlersFeature(
       handlerProblems(
         operations.list(),
         runner.handlers.map((one) => runner.members.outstanding(one)),
+        runner.handlers.map((one) => runner.users.lossesOf(one)),
       ),
     stop() {
+      waits.stop();
       stopWatching();
       stopWatchingSettings?.();
       return runner.abort();
@@ -104,6 +112,7 @@ export function startHandlers(
   const carried = workOfJson(stores.carry('handler-work', () => workJson(runner.members.handOver())));
   const runner: HandlerRunner = new HandlerRunner({
     carried,
+    stores,
     bootId,
     adopted: stores.isRestarted && carried === undefined ? cluster.members().filter(isLive) : undefined,
     memberStore: stateDir === '' ? memberStore : memberFile(join(stateDir, MEMBERS_NAME), stores, warn),

@@ -2,7 +2,7 @@ import type { HandlerStatus, RunCause } from '../api/handlers.ts';
 import type { Millis } from '../base/machine.ts';
 import { type ClusterEvent, describeEvent } from '../events/event.ts';
 import type { RunHistory } from '../system/scripts/history.ts';
-import type { RunOutcome } from '../system/scripts/outcome.ts';
+import { plainOutcome, type RunOutcome } from '../system/scripts/outcome.ts';
 import type { ProgramParts, runSupervised } from '../system/scripts/program.ts';
 import type { HandlerContext, HandlerLimits } from './context.ts';
 import type { HandlerKind, SupervisedSpec } from './supervised.ts';
@@ -33,7 +33,7 @@ export function notConcerned(event: ClusterEvent | undefined): string {
 export interface Handler {
   readonly spec: CommonSpec;
   readonly status: HandlerStatus;
-  /** Offers an event; the handler applies its own filters. Never blocks and never throws. */
+  /** Offers a query, or any event to a state handler. The handler applies its own filters. Never blocks and never throws. */
   offer(event: ClusterEvent): void;
   /** Runs the handler on an earlier event or a test event. Resolves with undefined if no run took place. */
   again(event: ClusterEvent | undefined, cause: RunCause): Promise<RunOutcome | undefined>;
@@ -61,9 +61,21 @@ export interface Job {
   readonly attempt?: number | undefined;
   /** When the next attempt may start, on the host's monotonic clock. */
   readonly retryAt?: Millis | undefined;
-  /** Called with the outcome of the job's last run, or with undefined if the job is dropped. */
-  readonly settled?: ((outcome: RunOutcome | undefined) => void) | undefined;
+  readonly settled?: Settled | undefined;
 }
+
+/** Receives the outcome of a job's last run, or undefined and the reason if the job is dropped. */
+export type Settled = (outcome: RunOutcome | undefined, reason?: string) => void;
+
+/** The outcome of an event that was written to a process that sends no acknowledgements. */
+export const UNCONFIRMED = plainOutcome(true, 'written');
+
+export const DROP_REASONS = {
+  full: 'its queue was full',
+  cleared: 'it was removed, or the agent stopped',
+  filtered: 'a reload changed its filter',
+  unacknowledged: 'it never acknowledged the event',
+} as const;
 
 /** False if a client waits for the job's result, which only this process can send. */
 export function survivesRestart({ event, cause }: Job): boolean {
@@ -72,13 +84,18 @@ export function survivesRestart({ event, cause }: Job): boolean {
 
 /** A handler that receives single events, unlike a state handler. Its member events come from the ledger. */
 export interface QueuedHandler extends Handler {
-  readonly spec: CommonSpec & Pick<SupervisedSpec, 'filters' | 'members' | 'timeoutMs' | 'concurrency'>;
+  readonly spec: CommonSpec &
+    Pick<SupervisedSpec, 'filters' | 'members' | 'timeoutMs' | 'concurrency' | 'skipStale'>;
   /** Queues a job regardless of the selection of members. */
   enqueue(job: Job): void;
   /** While this is set, `clear` keeps the jobs that survive a restart. */
   setRestarting(isRestarting: boolean): void;
   /** Removes and returns the unfinished jobs that survive a restart. */
   takeQueue(): Job[];
+}
+
+export function hasQueue(handler: Handler): handler is QueuedHandler {
+  return handler.spec.kind !== 'state';
 }
 
 export interface HandlerParts extends ProgramParts {

@@ -19,6 +19,7 @@ import { rekey } from './core/succession.ts';
 import { isRemoval, type Notice, type Outstanding, type Subscriber } from './core/types.ts';
 import type { Handler, Job, QueuedHandler } from './handler.ts';
 import { type Boot, readMembers, type SavedMember, savedMember } from './saved.ts';
+import type { UserDelivery } from './user-delivery.ts';
 
 export interface MemberDeliveryOptions {
   readonly context: HandlerContext;
@@ -32,6 +33,8 @@ export interface MemberDeliveryOptions {
 export class MemberDelivery {
   readonly #context: HandlerContext;
   readonly #store: RecordStore<SavedMember> | undefined;
+  /** Records the results of the user events in the queues that a restart has passed on. */
+  readonly #users: Pick<UserDelivery, 'track'>;
   readonly #boot: Boot;
   readonly #ledger: MemberLedger;
   readonly #byKey = new Map<string, QueuedHandler>();
@@ -45,7 +48,11 @@ export class MemberDelivery {
   #cancelTimer: Cancel | undefined;
   #isClosed = false;
 
-  constructor({ context, memberStore, carried, bootId }: MemberDeliveryOptions) {
+  constructor(
+    { context, memberStore, carried, bootId }: MemberDeliveryOptions,
+    users: Pick<UserDelivery, 'track'>,
+  ) {
+    this.#users = users;
     const { clock, view } = context;
     this.#context = context;
     this.#store = memberStore;
@@ -248,7 +255,11 @@ export class MemberDelivery {
     for (const { key, ...job } of this.#outbox) {
       const settled = (outcome: RunOutcome | undefined): void =>
         this.#run((now) => this.#ledger.settle(now, job.notices ?? [], outcome?.ok === true));
-      this.#byKey.get(key)?.enqueue({ ...job, settled });
+      const handler = this.#byKey.get(key);
+      handler?.enqueue({
+        ...job,
+        settled: job.event.type === 'user' ? this.#users.track(handler, job.event) : settled,
+      });
     }
     this.#outbox.length = 0;
     this.#isQueuing = false;

@@ -20,11 +20,11 @@ import type { RunOutcome } from '../system/scripts/outcome.ts';
 import { isLive } from './cluster-view.ts';
 import { LATE_MS } from './core/outstanding.ts';
 import { isPresence } from './core/types.ts';
-import type { Handler } from './handler.ts';
-import { eventOfJson } from './input/event-json.ts';
+import { type Handler, hasQueue } from './handler.ts';
+import { eventOfJson, eventOfRecord } from './input/event-json.ts';
 import { selectEvent } from './input/selection.ts';
 import { memberProblems } from './problems.ts';
-import { eventOfRecord, type HandlerRunner, hasQueue } from './runner.ts';
+import type { HandlerRunner } from './runner.ts';
 
 export interface JobNames {
   /** The configured jobs. An error message points out that a name belongs to a job. */
@@ -77,9 +77,10 @@ export class HandlerOperations {
     return limit === 0 ? runs : runs.slice(0, limit);
   }
 
-  async rerun(name: string, run: number): Promise<OutcomeRecord> {
+  async rerun(name: string, run: number, lost?: string): Promise<OutcomeRecord> {
     const handler = this.#find(name);
-    const event = this.#eventToRepeat(handler, run);
+    const event =
+      (run === 0 ? this.#lostEvent(handler, lost) : undefined) ?? this.#eventToRepeat(handler, run);
     this.#note(`Handler '${handler.spec.name}' is being rerun at a client's request`);
     const outcome = await this.#parts.runner.again(handler, event, 'rerun');
     if (outcome !== undefined) return this.#outcomeRecord(outcome, event, 'rerun');
@@ -207,6 +208,24 @@ export class HandlerOperations {
     const known = handlers.map((one) => `'${one.spec.name}'`).join(', ');
     const hint = known === '' ? 'this agent has none' : `this agent has ${known}`;
     throw new CodedError('ERR_HANDLER_UNKNOWN', `No handler '${name}'; ${hint}`);
+  }
+
+  /** Returns the handler's newest lost user event, or the one with this name. */
+  #lostEvent(handler: Handler, name: string | undefined): ClusterEvent | undefined {
+    const { users } = this.#parts.runner;
+    if (name === undefined && handler.spec.kind === 'persistent') return undefined;
+    const loss = users.lossesOf(handler).findLast(({ event }) => event.name === (name ?? event.name));
+    if (loss === undefined && name === undefined) return undefined;
+    if (loss === undefined)
+      throw refused(
+        `Handler '${handler.spec.name}' has not lost an event '${name}'; to repeat a run, give its -id`,
+      );
+    // A script that skips replayed events must not skip this run.
+    const { replayed: _replayed, ...event } = loss.event;
+    if (!users.hasPending(handler, event.name)) return event;
+    throw refused(
+      `Handler '${handler.spec.name}' has not finished a later event '${event.name}', which a rerun could undo; wait for its result`,
+    );
   }
 
   /**

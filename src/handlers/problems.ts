@@ -4,20 +4,23 @@ import { listed } from '../base/format.ts';
 import { shellWord } from '../base/text.ts';
 import { GRACE_MS } from './core/grace.ts';
 import type { Outstanding } from './core/types.ts';
+import type { Loss } from './user-events/lost.ts';
 
 type Finding = Pick<HealthProblem, 'text' | 'next'>;
 
-/** Reports the handlers that are held, that have failed, or whose list may be wrong. Both lists have the same order. */
+/** Reports the handlers that are held, that have failed, or whose list may be wrong. All lists have the same order. */
 export function handlerProblems(
   handlers: readonly HandlerRecord[],
   outstanding: readonly Outstanding[] = [],
+  losses: readonly (readonly Loss[])[] = [],
 ): readonly HealthProblem[] {
   const names = shortNames(handlers);
   return handlers.flatMap((handler, index) => {
     const [name = '', members] = [names[index], outstanding[index]];
     return [
       ...(members === undefined ? [] : memberProblems(name, members)),
-      ...runProblems(name, handler, members),
+      ...lossProblems(name, handler, losses[index] ?? []),
+      ...runProblems(name, handler, members, losses[index]),
     ].map((finding): HealthProblem => ({ what: 'handler', severity: 'warning', ...finding }));
   });
 }
@@ -26,6 +29,7 @@ function runProblems(
   name: string,
   { state, holds, last, warnings = [] }: HandlerRecord,
   members?: Outstanding,
+  losses?: readonly Loss[],
 ): Finding[] {
   const who = `handler '${name}'`;
   const [hold] = holds;
@@ -37,10 +41,34 @@ function runProblems(
   }
   if (last?.state !== 'failed')
     return warnings.map((text) => ({ text: `${who}: ${text}`, next: ALL_FAILING_STEP }));
-  // After its last attempt, a member event is reported with its members, for as long as it matters.
+  // After its last attempt, an event is reported with its members or its name, for as long as it matters.
   const isMemberEvent = members !== undefined && last.cause === 'event' && last.event.startsWith('member-');
-  if (isMemberEvent && state !== 'retrying') return [];
+  const isLoss =
+    losses !== undefined &&
+    last.event.startsWith('user-event') &&
+    (last.cause === 'event' || losses.length > 0);
+  if ((isMemberEvent || isLoss) && state !== 'retrying') return [];
   return [{ text: `the last run of ${who} failed`, next: `see ${command('log', name)}` }];
+}
+
+const LOSS_TEXTS = {
+  failed: 'failed on',
+  dropped: 'dropped',
+  interrupted: 'was stopped before it had finished',
+} as const;
+
+function lossProblems(name: string, { kind }: HandlerRecord, losses: readonly Loss[]): Finding[] {
+  return losses.map(({ event, cause }) => {
+    // Without a flag, a rerun takes the newest lost event, or restarts a persistent process.
+    const flag = losses.length > 1 || kind === 'persistent' ? ` -lost=${shellWord(event.name)}` : '';
+    const rerun = flag.includes("'")
+      ? `this command: reeve handlers rerun ${shellWord(name)}${flag}`
+      : command('rerun', name, flag);
+    return {
+      text: `handler '${name}' ${LOSS_TEXTS[cause]} the user event '${event.name}'`,
+      next: `see ${command('log', name)}; if the event should still run here, fix the cause and run ${rerun}`,
+    };
+  });
 }
 
 export function memberProblems(
@@ -69,7 +97,7 @@ export function memberProblems(
   return findings.filter((finding) => finding !== false);
 }
 
-function command(action: string, name: string): string {
+function command(action: string, name: string, flags = ''): string {
   const word = shellWord(name) === name ? name : `"${name}"`;
-  return `'reeve handlers ${action} ${word}'`;
+  return `'reeve handlers ${action} ${word}${flags}'`;
 }

@@ -1,8 +1,8 @@
 import type { RunCause, RunRecord } from '../api/handlers.ts';
 import { NO_BYTES } from '../base/bytes.ts';
-import { jsonIn } from '../base/text.ts';
 import type { ClusterEvent, MemberInfo } from '../events/event.ts';
 import type { Balancer } from '../features/policy/balancer.ts';
+import type { Stores } from '../system/platform/stores.ts';
 import { RunningProgram, type ScriptResult } from '../system/programs/running-program.ts';
 import { ChannelPool } from '../system/scripts/channels.ts';
 import { RunHistory } from '../system/scripts/history.ts';
@@ -14,8 +14,8 @@ import type { NamedProgram } from '../system/scripts/spec.ts';
 import { DEFAULT_HANDLER_LIMITS, type HandlerLimits } from './context.ts';
 import { isRemoval } from './core/types.ts';
 import { matchEntries } from './entry-matching.ts';
-import type { Handler, HandlerParts, QueuedHandler } from './handler.ts';
-import { eventOfJson } from './input/event-json.ts';
+import { type Handler, type HandlerParts, hasQueue, type Settled } from './handler.ts';
+import { eventOfRecord } from './input/event-json.ts';
 import { EventHandler } from './kinds/event-handler.ts';
 import { PersistentHandler } from './kinds/persistent-handler.ts';
 import { classicWork, ScriptEntry } from './kinds/scripts.ts';
@@ -24,6 +24,7 @@ import { MemberDelivery, type MemberDeliveryOptions } from './member-delivery.ts
 import type { HandlerSpec } from './spec.ts';
 import type { SupervisedSpec } from './supervised.ts';
 import { Turns } from './turns.ts';
+import { UserDelivery } from './user-delivery.ts';
 
 export interface HandlerRunnerOptions extends MemberDeliveryOptions, Pick<HandlerParts, 'runProgram'> {
   /** The entries of `event_handlers`. */
@@ -31,6 +32,7 @@ export interface HandlerRunnerOptions extends MemberDeliveryOptions, Pick<Handle
   readonly supervised?: readonly SupervisedSpec[] | undefined;
   /** The members that the handlers received before a restart from a release without a ledger. */
   readonly adopted?: readonly MemberInfo[] | undefined;
+  readonly stores?: Pick<Stores, 'open'> | undefined;
   readonly limits?: Partial<HandlerLimits> | undefined;
   /** Where runs are recorded. Defaults to an in-memory history. */
   readonly history?: RunHistory | undefined;
@@ -43,6 +45,7 @@ export interface HandlerRunnerOptions extends MemberDeliveryOptions, Pick<Handle
 export class HandlerRunner implements ProgramRunner {
   readonly history: RunHistory;
   readonly members: MemberDelivery;
+  readonly users: UserDelivery;
   readonly #parts: HandlerParts & { readonly pool: ChannelPool };
   #handlers: readonly Handler[] = [];
   #entries: readonly ScriptEntry[] = [];
@@ -69,8 +72,11 @@ export class HandlerRunner implements ProgramRunner {
       lostMemory: (handler, skipsFailed) => this.members.lostMemory(handler, skipsFailed),
     };
     const supervised = options.supervised ?? [];
-    this.members = new MemberDelivery(options);
+    this.users = new UserDelivery(context, options.stores);
+    this.members = new MemberDelivery(options, this.users);
     this.#replace(options.handlers, supervised);
+    this.users.configure(this.#handlers, (name) => this.history.last(name) === undefined);
+    for (const { spec } of this.#handlers) this.users.adopt(this.history.last(spec.name));
     const { adopted, memberStore } = options;
     // A handler that has never run was added with the upgrade. Without a state directory, the history may be incomplete.
     const by = this.#handlers.filter(
@@ -90,19 +96,30 @@ export class HandlerRunner implements ProgramRunner {
     return this.#handlers;
   }
 
-  /** Offers the event to every handler. Ignored after `stop`. */
+  /** Passes the event to every handler that takes it. After `stop`, only the loss of a user event is recorded. */
   dispatch(event: ClusterEvent): void {
+    if (event.type === 'user') this.users.event(event, this.#stopped !== undefined);
     if (this.#stopped !== undefined) return;
-    const isMemberEvent = 'members' in event;
-    if (isMemberEvent) this.members.event(event);
-    for (const handler of this.#handlers) if (!isMemberEvent || !hasQueue(handler)) handler.offer(event);
+    if ('members' in event) this.members.event(event);
+    for (const handler of this.#handlers)
+      if (event.type === 'query' || !hasQueue(handler)) handler.offer(event);
   }
 
   /** Runs a handler on an earlier event or a test event. Resolves with undefined if no run took place. */
-  again(handler: Handler, event: ClusterEvent | undefined, cause: RunCause): Promise<RunOutcome | undefined> {
-    return event !== undefined && 'members' in event
-      ? this.members.again(handler, event, cause)
-      : handler.again(event, cause);
+  async again(
+    handler: Handler,
+    event: ClusterEvent | undefined,
+    cause: RunCause,
+  ): Promise<RunOutcome | undefined> {
+    if (event !== undefined && 'members' in event) return this.members.again(handler, event, cause);
+    const settled: Settled = (outcome) => {
+      if (outcome?.ok && event?.type === 'user' && cause !== 'test') this.users.succeeded(handler, event);
+    };
+    // A persistent handler returns as soon as it has queued the event.
+    if (handler instanceof PersistentHandler) return handler.again(event, cause, settled);
+    const outcome = await handler.again(event, cause);
+    settled(outcome);
+    return outcome;
   }
 
   /** While this is set, the queued events are kept for the next process. */
@@ -163,6 +180,7 @@ export class HandlerRunner implements ProgramRunner {
     const specs = new Set(persistent.map(({ spec }) => spec));
     const names = new Set(this.#handlers.map(({ spec }) => spec.name));
     this.#replace(handlers, supervised);
+    this.users.configure(this.#handlers, (name) => !names.has(name));
     if (this.#isRestarting) this.setRestarting(true);
     const fresh = new Set<Handler>(this.members.configure(this.#handlers.filter(hasQueue), false));
     for (const handler of this.#handlers) {
@@ -216,6 +234,7 @@ export class HandlerRunner implements ProgramRunner {
     while (handlers.some((handler) => handler instanceof EventHandler && handler.isBusy));
     cancel();
     this.members.close(this.#isRestarting);
+    this.users.close();
     this.#parts.pool.close();
     // The agent waits for the last write with a time limit, together with all other writes.
     void this.history.close();
@@ -289,15 +308,6 @@ export class HandlerRunner implements ProgramRunner {
     if (event === undefined || !('members' in event) || !isRemoval(event.type)) return event;
     return event.members.every(({ name }) => this.members.owesRemoval(handler, name)) ? undefined : event;
   }
-}
-
-export function hasQueue(handler: Handler): handler is QueuedHandler {
-  return handler.spec.kind !== 'state';
-}
-
-/** Returns the event of a run, or undefined if the run's record does not contain the event. */
-export function eventOfRecord({ content }: RunRecord): ClusterEvent | undefined {
-  return content === undefined ? undefined : eventOfJson(jsonIn(content));
 }
 
 function newHandler(spec: SupervisedSpec, parts: HandlerParts): Handler {

@@ -110,6 +110,11 @@ export class Cluster {
     return this.#node.serf.directory;
   }
 
+  /** @internal The user events that this node has received. */
+  get userEventLog(): Serf['userEventLog'] {
+    return this.#node.serf.userEventLog;
+  }
+
   /** @internal What is known about the members that this node has not seen since its start. */
   get roster(): Serf['roster'] {
     return this.#node.serf.roster;

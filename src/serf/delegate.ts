@@ -51,7 +51,7 @@ export interface DelegateParts {
   readonly queues: SerfQueues;
   readonly joins: Joins;
   readonly farTimes: ClockJumpGuard;
-  readonly roster: Pick<Roster, 'shared' | 'merge' | 'review'>;
+  readonly roster: Pick<Roster, 'isSynced' | 'shared' | 'merge' | 'review'>;
   readonly remembered: RememberedFailures;
   readonly flapping: FlappingMembers;
   readonly recorder: Recorder;
@@ -179,7 +179,8 @@ export class SerfDelegate implements SwimDelegate {
     if (this.#context.swim.members.size > 1) this.#isNew = false;
     const isUp = (name: string): boolean => this.#isUp(name);
     const { clocks } = this.#context;
-    mergePushPull(now, decoded, from, { ...this.#parts, clocks, ignoreOld, isNew, isUp });
+    const isFirst = !this.#parts.roster.isSynced;
+    mergePushPull(now, decoded, from, { ...this.#parts, clocks, ignoreOld, isNew, isFirst, isUp });
     recorder.synced();
     if (isBack) spreadEventClock(now, this.#context, decoded.eventLTime);
     this.#parts.remembered.reconcile(now, decoded, left, joining && from.isAsked);

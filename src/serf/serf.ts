@@ -20,6 +20,7 @@ import { Swim } from '../swim/swim.ts';
 import { MAX_PROTOCOL, MIN_PROTOCOL, SWIM_PROTOCOL, serfConfigErrors } from './config.ts';
 import { SerfContext, type SerfOptions, type SerfState } from './context.ts';
 import type { Coordinate } from './coordinates/vivaldi/coordinate.ts';
+import { type UserEventLog, userEventLog } from './events/receipts.ts';
 import type { Departure } from './members/departures.ts';
 import { sortedInfos } from './members/infos.ts';
 import type { Roster } from './members/roster.ts';
@@ -315,6 +316,10 @@ export class Serf implements Machine {
 
   unlistedMember(name: string): MemberInfo | undefined {
     return this.#parts.roster.unlisted(name);
+  }
+
+  get userEventLog(): UserEventLog {
+    return userEventLog(this.#context, this.#parts.userEvents, this.#parts.pipeline);
   }
 
   get roster(): Pick<Roster, 'isSynced' | 'evidenceOf' | 'hasTombstone'> {

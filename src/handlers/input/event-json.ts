@@ -1,8 +1,9 @@
+import type { RunRecord } from '../../api/handlers.ts';
 import * as s from '../../api/schema.ts';
 import type { ServiceInstance } from '../../api/services.ts';
 import { ipBytes } from '../../base/address.ts';
 import { NO_BYTES } from '../../base/bytes.ts';
-import { byName } from '../../base/text.ts';
+import { byName, jsonIn } from '../../base/text.ts';
 import {
   type ClusterEvent,
   MEMBER_EVENT_TYPES,
@@ -32,6 +33,7 @@ const MESSAGE = s.object({
   payload: s.or(s.text, undefined),
   payload_base64: s.or(s.text, ''),
   stale: s.or(s.flag, false),
+  replayed: s.or(s.flag, false),
   source: s.or(s.text, ''),
 });
 export const MEMBER = s.object({
@@ -62,10 +64,33 @@ export function eventOfJson(json: unknown): ClusterEvent | undefined {
     };
   const message = s.parse(MESSAGE, json);
   if (message === undefined) return undefined;
-  const { event: type, name, ltime, payload: text, payload_base64: base64, stale, source } = message;
+  const {
+    event: type,
+    name,
+    ltime,
+    payload: text,
+    payload_base64: base64,
+    stale,
+    replayed,
+    source,
+  } = message;
   const payload = text === undefined ? Buffer.from(base64, 'base64') : Buffer.from(text);
-  if (type === 'user') return { type, name, ltime, payload, coalesce: false, ...(stale && { stale }) };
+  if (type === 'user')
+    return {
+      type,
+      name,
+      ltime,
+      payload,
+      coalesce: false,
+      ...(stale && { stale }),
+      ...(replayed && { replayed }),
+    };
   return { type, name, ltime, payload, id: 0, sourceNode: source, timeoutMs: 0 };
+}
+
+/** Returns the event of a run, or undefined if the run's record does not contain the event. */
+export function eventOfRecord({ content }: RunRecord): ClusterEvent | undefined {
+  return content === undefined ? undefined : eventOfJson(jsonIn(content));
 }
 
 export function memberOfJson({ addr, tags, ...member }: s.Infer<typeof MEMBER>): MemberInfo {

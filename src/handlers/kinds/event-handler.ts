@@ -9,21 +9,23 @@ import { backoffAfter, triesAgain } from '../../system/scripts/retry.ts';
 import { recordedRun } from '../../system/scripts/runner.ts';
 import { handlerInput } from '../../system/scripts/stdin.ts';
 import {
+  DROP_REASONS,
   type DryRun,
   type HandlerParts,
   type Job,
   notConcerned,
   type QueuedHandler,
+  type Settled,
   survivesRestart,
 } from '../handler.ts';
 import { selectEvent } from '../input/selection.ts';
-import { isSkipped, SKIPPED_AS_STALE, skippedText } from '../input/stale.ts';
+import { isSkipped, SKIPPED_AS_STALE } from '../input/stale.ts';
 import type { SupervisedSpec } from '../supervised.ts';
 import type { Turn } from '../turns.ts';
 import { BacklogNotice, pushWithin } from './backlog.ts';
 
 export interface EventWork {
-  readonly spec: QueuedHandler['spec'] & Pick<SupervisedSpec, 'queue' | 'retry' | 'skipStale'>;
+  readonly spec: QueuedHandler['spec'] & Pick<SupervisedSpec, 'queue' | 'retry'>;
   readonly run: (job: Job) => ProgramRun | Promise<ProgramRun>;
   /** Resolves to true if the next run will not know what the earlier runs were told. */
   readonly losesMemory?: () => Promise<boolean>;
@@ -100,16 +102,23 @@ export class EventHandler implements QueuedHandler {
   }
 
   offer(event: ClusterEvent): void {
-    if (!matchesAny(this.spec.filters, event)) return;
-    if (isSkipped(this.spec, event)) this.#parts.context.log('INFO', skippedText(this.spec.name, event));
-    else this.enqueue({ event, cause: 'event' });
+    if (matchesAny(this.spec.filters, event)) this.enqueue({ event, cause: 'event' });
   }
 
   enqueue(job: Job): void {
     const { event, cause, attempt } = job;
     const copies = attempt === undefined ? this.#timesOf(event) : 1;
-    for (let copy = 1; copy < copies; copy += 1) this.#push({ event, cause, attempt: 1 });
-    this.#push({ ...job, attempt: attempt ?? 1 });
+    // Every run of a user event must succeed. For a list, only the last run matters.
+    let failure: Parameters<Settled> | undefined;
+    const settled: Settled = (...result) => {
+      if (event.type === 'user' && !result[0]?.ok) failure ??= result;
+    };
+    for (let copy = 1; copy < copies; copy += 1) this.#push({ event, cause, attempt: 1, settled });
+    this.#push({
+      ...job,
+      attempt: attempt ?? 1,
+      settled: (...result) => job.settled?.(...(failure ?? result)),
+    });
   }
 
   again(event: ClusterEvent | undefined, cause: RunCause): Promise<RunOutcome | undefined> {
@@ -163,7 +172,7 @@ export class EventHandler implements QueuedHandler {
         `Dropped ${lost.length} events that were queued for handler '${this.spec.name}'`,
       );
     }
-    for (const job of lost) this.#drop(job);
+    for (const job of lost) this.#drop(job, 'cleared');
   }
 
   stop(graceMs: number): void {
@@ -182,20 +191,20 @@ export class EventHandler implements QueuedHandler {
 
   #push(job: Job): void {
     if (this.#queueOf(job) === this.#parked) this.#parked.push(job);
-    else if (this.#isCleared) this.#drop(job);
+    else if (this.#isCleared) this.#drop(job, 'cleared');
     else {
       const lost = pushWithin(this.#waiting, job, this.spec.queue);
       if (lost !== undefined) {
         this.#backlog.lost();
-        this.#drop(lost);
+        this.#drop(lost, 'full');
       }
     }
     this.#startWorkers();
   }
 
-  #drop(job: Job): void {
+  #drop(job: Job, reason: keyof typeof DROP_REASONS): void {
     this.#dropped += 1;
-    job.settled?.(undefined);
+    job.settled?.(undefined, DROP_REASONS[reason]);
   }
 
   #endBackoffs(): void {
@@ -252,7 +261,8 @@ export class EventHandler implements QueuedHandler {
         continue;
       }
       // An edit may have narrowed the filters.
-      if (job.cause === 'event' && !matchesAny(this.spec.filters, job.event)) return this.#drop(job);
+      if (job.cause === 'event' && !matchesAny(this.spec.filters, job.event))
+        return this.#drop(job, 'filtered');
       const turn = this.#takeTurn(job);
       if (turn?.ready !== undefined && !(await this.#awaitTurn(turn))) continue;
       outcome = await this.#attempt(job, attempt);

@@ -2,7 +2,7 @@ import { Ring } from '../../base/ring.ts';
 import { jsonIn, jsonText } from '../../base/text.ts';
 import { eventJson } from '../../events/json.ts';
 import { plainOutcome } from '../../system/scripts/outcome.ts';
-import type { Job } from '../handler.ts';
+import { DROP_REASONS, type Job, UNCONFIRMED } from '../handler.ts';
 import type { SupervisedSpec } from '../supervised.ts';
 import { pushWithin } from './backlog.ts';
 
@@ -62,7 +62,7 @@ export class Feed {
     const lost = pushWithin(this.#waiting, job, this.#owner.spec.queue);
     if (lost === undefined) return true;
     this.counts.dropped += 1;
-    lost.settled?.(undefined);
+    lost.settled?.(undefined, DROP_REASONS.full);
     return false;
   }
 
@@ -76,7 +76,7 @@ export class Feed {
     if (sent === undefined) return undefined;
     // Without acknowledgements, a line counts as delivered once it is written.
     if (acknowledge) this.#inFlight.set(sent.id, sent);
-    else this.#delivered(sent);
+    else this.#delivered(sent, UNCONFIRMED);
     if (sent.event.type === 'query') this.#trackQuery(sent.id, sent.event.id);
     const again = sent.attempt === 1 ? {} : { attempt: sent.attempt };
     return `${jsonText({ id: sent.id, ...eventJson(sent.event), ...again })}\n`;
@@ -109,7 +109,7 @@ export class Feed {
     for (const job of waiting) if (!matches(job)) this.#waiting.push(job);
     const lost = [...again, ...waiting].filter(matches);
     this.counts.dropped += lost.length;
-    for (const job of lost) job.settled?.(undefined);
+    for (const job of lost) job.settled?.(undefined, DROP_REASONS.cleared);
     return lost.length;
   }
 
@@ -121,7 +121,7 @@ export class Feed {
     for (const sent of unacknowledged) {
       if (attempts > 0 && sent.attempt >= attempts) {
         this.counts.givenUp += 1;
-        sent.settled?.(undefined);
+        sent.settled?.(undefined, DROP_REASONS.unacknowledged);
       } else this.#again.push({ ...sent, attempt: sent.attempt + 1 });
     }
     this.#again.sort((a, b) => a.id - b.id);
@@ -131,10 +131,10 @@ export class Feed {
     return [...this.#again.splice(0), ...this.#waiting.takeAll()];
   }
 
-  #delivered(sent: Sent): void {
+  #delivered(sent: Sent, outcome = DELIVERED): void {
     this.counts.delivered += 1;
     this.lastDelivered = sent;
-    sent.settled?.(DELIVERED);
+    sent.settled?.(outcome);
   }
 
   #fresh(): Sent | undefined {

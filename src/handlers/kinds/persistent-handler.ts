@@ -3,7 +3,7 @@ import { bytesOfText } from '../../base/bytes.ts';
 import { CodedError, messageOf } from '../../base/errors.ts';
 import { jsonText, plural } from '../../base/text.ts';
 import { type ClusterEvent, describeEvent } from '../../events/event.ts';
-import { memberTypesOf } from '../../events/filter.ts';
+import { matchesAny, memberTypesOf } from '../../events/filter.ts';
 import { eventJson } from '../../events/json.ts';
 import { sleep } from '../../system/platform/clock.ts';
 import { exitText } from '../../system/programs/programs.ts';
@@ -19,10 +19,11 @@ import {
   type Job,
   notConcerned,
   type QueuedHandler,
+  type Settled,
   survivesRestart,
 } from '../handler.ts';
 import { selectEvent } from '../input/selection.ts';
-import { isSkipped, SKIPPED_AS_STALE, skippedText } from '../input/stale.ts';
+import { isSkipped, SKIPPED_AS_STALE } from '../input/stale.ts';
 import type { SupervisedSpec } from '../supervised.ts';
 import { BacklogNotice } from './backlog.ts';
 import { CatchUpBreaker, isCatchUpJoin, MAX_CATCH_UP_EXITS } from './crash-loop.ts';
@@ -96,12 +97,7 @@ export class PersistentHandler implements QueuedHandler {
   }
 
   offer(event: ClusterEvent): void {
-    const { context } = this.#parts;
-    if (this.#finishing) return;
-    const part = selectEvent(this.spec.filters, this.spec.members, event, context.self().name);
-    if (part === undefined) return;
-    if (isSkipped(this.spec, part)) context.log('INFO', skippedText(this.spec.name, part));
-    else this.enqueue({ event: part, cause: 'event' });
+    if (!this.#finishing && matchesAny(this.spec.filters, event)) this.enqueue({ event, cause: 'event' });
   }
 
   enqueue(job: Job): void {
@@ -127,12 +123,16 @@ export class PersistentHandler implements QueuedHandler {
   }
 
   /** Sends the event to the process. If `event` is undefined, restarts the process instead. */
-  again(event: ClusterEvent | undefined, cause: RunCause): Promise<RunOutcome | undefined> {
+  again(
+    event: ClusterEvent | undefined,
+    cause: RunCause,
+    settled?: Settled,
+  ): Promise<RunOutcome | undefined> {
     if (event === undefined) {
       this.#stopProcess(this.spec.stopGraceMs);
       return Promise.resolve(plainOutcome(true, 'the process is started again'));
     }
-    this.enqueue({ event, cause });
+    this.enqueue({ event, cause, settled });
     return Promise.resolve(plainOutcome(true, `handed to the process (${describeEvent(event)})`));
   }
 

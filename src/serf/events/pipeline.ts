@@ -1,3 +1,4 @@
+import type { LamportTime } from '../../base/lamport-time.ts';
 import type { Millis } from '../../base/machine.ts';
 import { Coalescer } from '../../events/coalesce.ts';
 import type { ClusterEvent, QueryEvent } from '../../events/event.ts';
@@ -42,6 +43,11 @@ export class EventPipeline {
     if (event.type === 'query' && event.name.startsWith(INTERNAL_PREFIX)) this.#internal(now, event);
     else if ('members' in event) this.flapping.accept(now, event);
     else this.#coalescer.accept(now, event.type === 'user' ? this.stale.mark(event) : event);
+  }
+
+  /** True if a newer user event of this name has arrived, and this one is not waiting for its release. */
+  isSuperseded(name: string, time: LamportTime): boolean {
+    return this.stale.isStale(name, time) && !this.#coalescer.holds(name, time);
   }
 
   tick(now: Millis): void {

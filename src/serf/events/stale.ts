@@ -25,10 +25,14 @@ export class StaleEvents {
     return this.record(event.name, exactTimeOf(event)) ? event : { ...event, stale: true };
   }
 
+  isStale(name: string, time: LamportTime): boolean {
+    const newest = this.#newest.get(name);
+    return newest !== undefined && time < newest && newest <= movedBy(time, MAX_STALE_TICKS);
+  }
+
   /** Records the time of an event. Returns false if the event is stale. */
   record(name: string, time: LamportTime): boolean {
-    const newest = this.#newest.get(name);
-    if (newest !== undefined && time < newest && newest <= movedBy(time, MAX_STALE_TICKS)) return false;
+    if (this.isStale(name, time)) return false;
     if (!this.#newest.delete(name)) this.#chars += name.length;
     this.#newest.set(name, time);
     while (this.#newest.size > MAX_EVENT_NAMES || this.#chars > MAX_EVENT_NAME_CHARS) {

@@ -158,7 +158,7 @@ export class UserEvents {
   }
 
   /** Handles a user event. Returns true if the event is new and should be rebroadcast (serf.md 9.1). */
-  receive(now: Millis, message: UserEventMessage): boolean {
+  receive(now: Millis, message: UserEventMessage, isReplayed = false): boolean {
     const { counters, clocks } = this.#context;
     const clock = clocks.event;
     const { ltime, name, payload } = message;
@@ -182,6 +182,7 @@ export class UserEvents {
       name,
       payload,
       coalesce: message.coalesce,
+      ...(isReplayed && { replayed: true }),
     });
     return true;
   }

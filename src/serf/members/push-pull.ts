@@ -64,6 +64,8 @@ export interface MergeTargets {
   readonly ignoreOld: boolean;
   /** True if the peer is the first member that this node has met. */
   readonly isNew: boolean;
+  /** True for the first state sync after a start. */
+  readonly isFirst: boolean;
   /** Returns true for a member, other than this node, that SWIM considers live after merging the peer's state. */
   readonly isUp: (name: string) => boolean;
 }
@@ -112,7 +114,7 @@ export function mergePushPull(
       continue;
     }
     for (const { name, payload } of events) {
-      userEvents.receive(now, { ltime, name, payload, coalesce: false });
+      userEvents.receive(now, { ltime, name, payload, coalesce: false }, targets.isFirst);
     }
   }
   farTimes.unexplained(unexplained, from);

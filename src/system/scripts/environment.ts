@@ -16,9 +16,11 @@ export const SECRET_VARIABLES: readonly string[] = [
   'REEVE_ENCRYPT_KEY',
 ];
 
-/** Set only for a stale user event. It is never inherited, because an inherited value would mark every event as stale. */
 const STALE_VARIABLE = 'REEVE_EVENT_STALE';
 const CATCH_UP_VARIABLE = 'REEVE_EVENT_CATCH_UP';
+const REPLAYED_VARIABLE = 'REEVE_EVENT_REPLAYED';
+/** These variables are never inherited, because an inherited value would mark every event. */
+const EVENT_FLAGS = [STALE_VARIABLE, CATCH_UP_VARIABLE, REPLAYED_VARIABLE];
 
 /** The local node, as currently listed in the member table. */
 export interface ProgramSelf {
@@ -62,8 +64,7 @@ export function supervisedEnvironment(
 ): ProgramEnvironment {
   const variables: Record<string, string> = {};
   for (const [name, value] of Object.entries(inherited)) {
-    const isEventFlag = name === STALE_VARIABLE || name === CATCH_UP_VARIABLE;
-    if (value === undefined || isEventFlag || SECRET_VARIABLES.includes(name)) continue;
+    if (value === undefined || EVENT_FLAGS.includes(name) || SECRET_VARIABLES.includes(name)) continue;
     if (rule.inherit?.includes(name) ?? true) variables[name] = value;
   }
   if (user !== undefined) Object.assign(variables, { HOME: user.home, USER: user.name, LOGNAME: user.name });
@@ -122,6 +123,7 @@ export function* eventVariables(event: ClusterEvent): Generator<readonly [string
       yield ['SERF_USER_EVENT', event.name];
       yield ['SERF_USER_LTIME', String(exactTimeOf(event))];
       if (event.stale) yield [STALE_VARIABLE, '1'];
+      if (event.replayed) yield [REPLAYED_VARIABLE, '1'];
       return;
     case 'query':
       yield ['SERF_QUERY_NAME', event.name];

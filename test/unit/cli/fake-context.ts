@@ -70,7 +70,7 @@ export function fakeContext(world: FakeWorld = {}) {
     keys: unexpected,
     leave: unexpected,
     members: async () => [],
-    membersFiltered: async () => [],
+    membersFiltered: () => client.members(),
     monitor: unexpected,
     previewRenderer: unexpected,
     query: unexpected,

@@ -2,9 +2,17 @@ import type { EventFilter } from '../../../events/filter.ts';
 import { INTERNAL_PREFIX } from '../../../serf/queries/params.ts';
 import type { AgentConfig } from '../config.ts';
 
-/** Returns warnings about handlers whose filters are valid but match nothing. */
+/** Returns warnings about handlers whose filters are valid but match nothing, and about repeated entries. */
 export function filterWarnings({ handlers, supervised }: AgentConfig): readonly string[] {
+  const counts = new Map<string, number>();
+  for (const { text } of handlers) counts.set(text, (counts.get(text) ?? 0) + 1);
   return [
+    ...[...counts]
+      .filter(([, count]) => count > 1)
+      .map(
+        ([text, count]) =>
+          `Warning: event handler '${text}' is listed ${count} times, so it runs ${count === 2 ? 'twice' : `${count} times`} for each event. The lists of all files and flags add up; remove the duplicate`,
+      ),
     ...handlers.flatMap(({ command, filters }) =>
       filters.flatMap(problemsOf).map((text) => `Warning: event handler '${command}': ${text}`),
     ),

@@ -43,7 +43,13 @@ const FLAGS = {
     type: 'number',
     range: COUNT,
     value: 'run',
-    describe: 'For rerun: the ID of the recorded run. Default: the last run.',
+    describe:
+      'For rerun: the ID of the recorded run. Default: the newest lost user event, or else the last run.',
+  },
+  lost: {
+    type: 'string',
+    value: 'event',
+    describe: "For rerun: the name of a lost user event that 'health' reports.",
   },
   limit: {
     type: 'number',
@@ -65,6 +71,7 @@ interface Work {
     readonly event: string;
     readonly run: boolean;
     readonly id: number;
+    readonly lost: string;
     readonly limit: number;
   };
 }
@@ -89,7 +96,7 @@ const ACTIONS: Readonly<Record<string, (work: Work) => Promise<number>>> = {
   rerun: async ({ client, context, format, name, flags }) => {
     const outcome = await explained(
       'Error running the handler again',
-      client.call('handler-rerun', { name, run: flags.id }),
+      client.call('handler-rerun', { name, run: flags.id, ...(flags.lost !== '' && { lost: flags.lost }) }),
     );
     show(context, format, outcome, ({ paint }) => {
       const head = outcome.ok ? paint.green('ok') : paint.red('failed');

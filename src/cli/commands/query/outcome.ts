@@ -2,6 +2,8 @@ import { RE2JS } from 're2js';
 import { bytesOfText, textOfBytes } from '../../../base/bytes.ts';
 import { messageOf } from '../../../base/errors.ts';
 import type { QueryParams } from '../../../base/requests.ts';
+import { byName } from '../../../base/text.ts';
+import { isAbsent } from '../../../events/absence.ts';
 import { isEphemeral } from '../../../events/ephemeral.ts';
 import type { MemberInfo } from '../../../events/event.ts';
 import type { Subscription } from '../../../events/subscription.ts';
@@ -114,17 +116,16 @@ export function queryTargets(
   );
 }
 
-/** Returns the sorted names of the failed members that match a query's filters and are not ephemeral. */
-export function failedMatches(
+/** Returns the absent members that match a query's filters and are not ephemeral, sorted by name. */
+export function absentMatches(
   members: readonly MemberInfo[],
   { filterNodes, filterTags }: Pick<QueryParams, 'filterNodes' | 'filterTags'>,
-): readonly string[] {
+): readonly MemberInfo[] {
   const passes = tagTest(filterTags);
   return members
-    .filter((member) => member.status === 'failed' && !isEphemeral(member) && passes(member))
-    .map(({ name }) => name)
-    .filter((name) => filterNodes.length === 0 || filterNodes.includes(name))
-    .sort();
+    .filter((member) => isAbsent(member) && !isEphemeral(member) && passes(member))
+    .filter(({ name }) => filterNodes.length === 0 || filterNodes.includes(name))
+    .sort(byName);
 }
 
 function tagTest(tags: ReadonlyMap<string, string>): (member: MemberInfo) => boolean {

@@ -1,6 +1,7 @@
 import { parseDuration } from '../../../base/duration.ts';
 import type { QueryUntil } from '../../../base/requests.ts';
 import { plural } from '../../../base/text.ts';
+import type { MemberInfo } from '../../../events/event.ts';
 import { PING_QUERY } from '../../../servers/rpc/protocol.ts';
 import {
   type CommandContext,
@@ -14,11 +15,11 @@ import {
 } from '../../command.ts';
 import { FORMAT_FLAGS, RPC_FLAGS } from '../../flags.ts';
 import { flagAsPayload, refuseExtraArguments } from '../../late-flag.ts';
-import { hostAsArgument, tagAsPayload, warnOfMistakes } from '../../likely-mistake.ts';
+import { hostAsArgument, isOperatorCall, tagAsPayload, warnOfMistakes } from '../../likely-mistake.ts';
 import type { Output } from '../../output.ts';
 import { PAYLOAD_FLAGS, readPayload } from '../../payload.ts';
 import { nameText } from '../../style.ts';
-import { failedMatches, type QueryOutcome, QueryTally, queryTargets, startQuery } from './outcome.ts';
+import { absentMatches, type QueryOutcome, QueryTally, queryTargets, startQuery } from './outcome.ts';
 import { partialMatch } from './partial-match.ts';
 import { groupReport, jsonReport, linesReport, type QueryReport, textReport } from './report.ts';
 
@@ -38,7 +39,7 @@ export const command = defineCommand({
   ],
   describe: [
     'Sends a query to the cluster. Each node runs its handlers for that query name and returns their standard output. The query ends when every targeted live member has responded or the timeout expires. On a terminal, members that did not respond are listed.',
-    'With --strict, members that did not respond are always listed on standard error. The exit code is 0 if all targets responded, 3 if a response reports failure, or 4 if a response is missing. A node named with -node counts as a target even if the node is not a live member. Standard error also lists the failed members that match the filters. A failed member affects the exit code only if you name that member with -node.',
+    'With --strict, members that did not respond are always listed on standard error. The exit code is 0 if all targets responded, 3 if a response reports failure, or 4 if a response is missing. A node named with -node counts as a target even if the node is not a live member. Standard error also lists the failed and stopped members that match the filters. Such a member affects the exit code only if you name that member with -node.',
     'A response counts as a failure if its first line starts with ERROR, FAIL, FAILED, FAILURE or CRITICAL, followed by a colon, " - " or the end of the line. A response also counts as a failure if it is a JSON object that has "ok": false or a non-empty "error".',
   ].join('\n\n'),
   builder: {
@@ -116,7 +117,10 @@ export const command = defineCommand({
     };
     const late = await flagAsPayload(line, flags, context, (members) => queryTargets(members, request));
     return withAgent(context, flags, async (client) => {
-      const members = await explained('Error sending query', client.members());
+      const members = await explained(
+        'Error sending query',
+        flags.strict && isOperatorCall(context) ? client.membersFiltered({ absent: true }) : client.members(),
+      );
       const asked = queryTargets(members, request);
       const targets = members.filter((member) => asked.has(member.name));
       await warnOfMistakes(
@@ -138,7 +142,7 @@ export const command = defineCommand({
       report.finished(outcome);
       if (flags.strict || isHumanOutput(flags, context)) reportMissing(outcome, context);
       if (!flags.strict) return EXIT.ok;
-      reportFailedMembers(failedMatches(members, request), outcome, context);
+      reportAbsentMembers(absentMatches(members, request), outcome, context);
       return strictExit(outcome, context.out);
     });
   },
@@ -211,20 +215,22 @@ function reportMissing({ missing, acks }: QueryOutcome, { out, screen }: Command
 }
 
 /**
- * Lists the failed members that missed the query. A member that replied is omitted, because that member has
+ * Lists the absent members that missed the query. A member that replied is omitted, because that member has
  * recovered.
  */
-function reportFailedMembers(
-  failed: readonly string[],
+function reportAbsentMembers(
+  absent: readonly MemberInfo[],
   { acks, answers }: QueryOutcome,
   { out, screen }: CommandContext,
 ): void {
   const replied = new Set([...acks, ...answers.keys()]);
-  const names = failed.filter((name) => !replied.has(name)).map((name) => nameText(name, screen));
-  if (names.length === 0) return;
-  out.error(
-    `The query matches ${plural(names.length, 'failed member')}, which did not answer: ${nameList(names)}`,
-  );
+  for (const [wanted, noun] of Object.entries({ failed: 'failed member', left: 'stopped member' })) {
+    const names = absent
+      .filter(({ name, status }) => status === wanted && !replied.has(name))
+      .map(({ name }) => nameText(name, screen));
+    if (names.length > 0)
+      out.error(`The query matches ${plural(names.length, noun)}, which did not answer: ${nameList(names)}`);
+  }
 }
 
 /**

@@ -1,0 +1,75 @@
+import { EVENT_RESULTS, type EventResult, type MemberResult } from '../../../api/event-results.ts';
+import { listed, span } from '../../../base/format.ts';
+import { plural, shellWord } from '../../../base/text.ts';
+import type { CommandContext } from '../../command.ts';
+import { tableLines } from '../../layout.ts';
+import { type Paint, palette, printable } from '../../style.ts';
+
+/** In a larger cluster, a terminal shows rows only for the members that need attention. */
+const MAX_ROWS = 20;
+
+const isFine = ({ result }: MemberResult): boolean => result === 'succeeded' || result === 'no handler';
+
+export function resultLines(members: readonly MemberResult[], { screen, program }: CommandContext): string[] {
+  const { green, red, yellow, dim } = palette(screen.colours);
+  const paints: Partial<Record<EventResult, Paint>> = {
+    succeeded: green,
+    failed: red,
+    dropped: red,
+    'no handler': dim,
+  };
+  const isLarge = screen.interactive && members.length > MAX_ROWS;
+  const rows = EVENT_RESULTS.flatMap((wanted) => members.filter(({ result }) => result === wanted))
+    .filter((member) => !(isLarge && isFine(member)))
+    .map((member) => [
+      printable(member.name),
+      (paints[member.result] ?? yellow)(member.result),
+      printable(detailOf(member, program)),
+    ]);
+  const advice = `Absent members may never get this event. If a host is gone, remove it with '${program} force-leave NAME'.`;
+  const hasAbsent = members.some(({ result }) => result === 'absent');
+  return [
+    ...tableLines(rows).map((line) => line.trimEnd()),
+    ...(hasAbsent ? [advice] : []),
+    summary(members),
+  ];
+}
+
+function detailOf(
+  { name, result, reason, duration_ms: ms, handlers }: MemberResult,
+  program: string,
+): string {
+  const names = handlers.filter((one) => one.result === result).map((one) => one.name);
+  const [first = ''] = names;
+  if (result === 'failed') {
+    const word = /^[\w.-]+ \(\d+\)$/.test(first) ? `"${first}"` : shellWord(first);
+    return `${reason}; on ${name}, see '${program} handlers log ${word}'`;
+  }
+  if (reason !== undefined || names.length === 0) return reason ?? '';
+  const who = `${names.length > 1 ? 'handlers' : 'handler'} ${listed(names.map((one) => `'${one}'`))}`;
+  return ms === undefined ? who : `${span(ms)}  ${who}`;
+}
+
+/** The members that count as successes although their handlers may have ignored the event. */
+export function countUnfiltered(members: readonly MemberResult[]): number {
+  return members.filter(
+    ({ result, handlers }) => result === 'succeeded' && handlers.every((one) => one.unfiltered),
+  ).length;
+}
+
+export function summary(members: readonly MemberResult[]): string {
+  const counts = EVENT_RESULTS.flatMap((wanted) => {
+    const { length } = members.filter(({ result }) => result === wanted);
+    return length === 0 ? [] : `${length} ${wanted === 'no handler' ? 'without a handler' : wanted}`;
+  });
+  const unfiltered = countUnfiltered(members);
+  const doubt = `; on ${plural(unfiltered, 'member')}, only unfiltered handlers ran, which may have ignored the event`;
+  return counts.join(', ') + (unfiltered > 0 ? doubt : '');
+}
+
+export function progressLine(members: readonly MemberResult[]): string {
+  const names = members.filter(({ final }) => !final).map(({ name }) => name);
+  const failed = members.filter(({ result }) => result === 'failed').length;
+  const done = `${members.length - names.length} of ${members.length} finished${failed > 0 ? `, ${failed} failed` : ''}`;
+  return printable(`${done}; waiting for ${listed(names)}`);
+}

@@ -1,0 +1,106 @@
+import type { EventOutcome } from '../../api/event-results.ts';
+import { backoffMs } from '../../base/backoff.ts';
+import { CodedError } from '../../base/errors.ts';
+import type { Millis } from '../../base/machine.ts';
+import type { FeatureHost } from '../../features/host/host.ts';
+import { sleep } from '../../system/platform/clock.ts';
+import type { Requests } from '../../system/platform/topics.ts';
+import { type EventId, MAX_NAMED_HANDLERS } from './outcomes.ts';
+import { plainResult, TOPICS } from './topic.ts';
+
+const FIRST_POLL_MS: Millis = 40;
+/** The backoff ends at this interval, or in a large cluster at the interval that gives 100 requests per second. */
+const SLOW_POLL_MS: Millis = 1_000;
+const POLL_MS_PER_MEMBER: Millis = 10;
+const MAX_REQUEST_MS: Millis = 4_000;
+/** Leaves some connections of the direct channel to jobs and settings. */
+const MAX_OPEN_REQUESTS = 32;
+const MAX_TEXT_LENGTH = 200;
+
+const UNSUPPORTED = ['ERR_DIRECT_UNSUPPORTED', 'ERR_DIRECT_TOPIC'];
+export const CANNOT_REPORT = plainResult(
+  'unknown',
+  true,
+  'it runs Serf or an older reeve, which reports no results',
+);
+export const SILENT = plainResult(
+  'unknown',
+  false,
+  'it has not answered; check that TCP is open on its gossip port',
+);
+
+export type PollHost = Pick<FeatureHost, 'clock' | 'cluster' | 'topics'>;
+
+export interface SentEvent {
+  readonly id: EventId;
+  readonly sentAt: Millis;
+  readonly signal: AbortSignal;
+  readonly results: Map<string, EventOutcome>;
+}
+
+/** Asks members for the outcome of events that this agent has sent. */
+export class OutcomePoller {
+  readonly #host: PollHost;
+  readonly #requests: Requests<typeof TOPICS>;
+  /** The polls that wait for a connection, at most one for each member and event. */
+  readonly #waiting: (() => void)[] = [];
+  #open = 0;
+
+  constructor(host: PollHost) {
+    this.#host = host;
+    this.#requests = host.topics.requests(TOPICS);
+  }
+
+  /** Updates the member's result until it is final or the signal aborts. Never rejects. */
+  async follow(name: string, sent: SentEvent): Promise<void> {
+    const { signal, results } = sent;
+    const backoff = {
+      firstMs: FIRST_POLL_MS,
+      maxMs: Math.max(SLOW_POLL_MS, results.size * POLL_MS_PER_MEMBER),
+    };
+    for (let polls = 0; results.get(name)?.final === false && !signal.aborted; polls += 1) {
+      await sleep(this.#host.clock, backoffMs(backoff, polls));
+      if (this.#open++ >= MAX_OPEN_REQUESTS)
+        await new Promise<void>((resolve) => this.#waiting.push(resolve));
+      const outcome = signal.aborted ? SILENT : await this.#ask(name, sent);
+      this.#open -= 1;
+      this.#waiting.shift()?.();
+      const known = results.get(name) ?? SILENT;
+      // One handler's failure is certain, even if the member goes away before its other handlers have finished.
+      const isCertain = outcome.result === 'unknown' && ['failed', 'dropped'].includes(known.result);
+      if (!signal.aborted) results.set(name, isCertain ? { ...known, final: outcome.final } : outcome);
+    }
+  }
+
+  async #ask(name: string, { id, sentAt }: SentEvent): Promise<EventOutcome> {
+    const { clock, cluster } = this.#host;
+    const status = cluster.directory.member(name)?.status ?? 'left';
+    if (status === 'failed' || status === 'left')
+      return plainResult(
+        'unknown',
+        true,
+        `it ${status === 'left' ? 'stopped' : 'failed'} before it reported a result`,
+      );
+    const ageMs = clock.now() - sentAt;
+    try {
+      const { uptimeMs, outcome } = await this.#requests.ask(name, 'event.outcome', id, {
+        timeoutMs: MAX_REQUEST_MS,
+      });
+      return uptimeMs < ageMs
+        ? plainResult('unknown', true, 'it restarted before it reported a result')
+        : bounded(outcome);
+    } catch (error) {
+      return error instanceof CodedError && UNSUPPORTED.includes(error.code) ? CANNOT_REPORT : SILENT;
+    }
+  }
+}
+
+function bounded(outcome: EventOutcome): EventOutcome {
+  const clip = <T extends { readonly reason?: string }>(one: T): T =>
+    one.reason === undefined ? one : { ...one, reason: one.reason.slice(0, MAX_TEXT_LENGTH) };
+  const handlers = outcome.handlers.slice(0, MAX_NAMED_HANDLERS);
+  return {
+    ...clip(outcome),
+    handlers: handlers.map((one) => ({ ...clip(one), name: one.name.slice(0, MAX_TEXT_LENGTH) })),
+  };
+}
