@@ -63,11 +63,11 @@ describe('with a hold of 100 ms', () => {
     expect(deliveries(100, arrivals)).toEqual(expected);
   });
 
-  test('a burst of one name does not delay another name', () => {
+  test('a burst of one name neither delays another name nor is overtaken by it', () => {
     expect(deliveries(100, [...burst(0, 10), [20, 'b', 3], [70, 'c', 4]])).toEqual([
+      '120 a 2',
       '120 b 3',
       '170 c 4',
-      '1010 a 2',
     ]);
   });
 

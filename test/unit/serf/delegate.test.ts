@@ -411,6 +411,19 @@ describe('push/pull', () => {
     expect(seen.events.filter((event) => event.type === 'user')).toHaveLength(count);
   });
 
+  it('marks only the events of the first state sync as replayed', () => {
+    const { delegate, seen, up } = node({ isReturning: true });
+    up.set('x', member('x', 1));
+    for (const ltime of [3, 4]) {
+      const events = [{ ltime, events: [{ name: 'reboot', payload: null }] }];
+      delegate.mergeRemoteState(0, state({ eventLTime: 5, events }), false);
+    }
+    expect(seen.events.filter(({ type }) => type === 'user').map(({ replayed }) => replayed)).toEqual([
+      true,
+      undefined,
+    ]);
+  });
+
   it('after first contact, only a join that ignores old events raises the minimum time, and only while it runs', () => {
     const { serf, delegate, seen, up } = node({ isReturning: true });
     up.set('x', member('x', 1));

@@ -1,0 +1,135 @@
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { describe, expect, it } from 'vitest';
+import { MAX_FAILURE_AGE_MS } from '../../../src/handlers/core/marks.ts';
+import { LostEvents, MAX_LOST_NAMES } from '../../../src/handlers/user-events/lost.ts';
+import { handlerEnvironment } from '../../../src/system/scripts/environment.ts';
+import { folderOfTest } from '../../support/folder.ts';
+import { until } from '../../support/until.ts';
+import { user } from '../events/samples.ts';
+import { startAgent } from './lone-agent.ts';
+
+const deploy = (run: string, more = {}) => ({
+  handlers: { deploy: { run, events: ['user:deploy'], ...more } },
+});
+
+describe('event -wait', () => {
+  it.each([
+    ['a success', deploy('grep -x v42'), 0, /web1 +succeeded .*handler 'deploy'\n1 succeeded\n/],
+    ['no handler', {}, 1, /web1 +no handler/],
+    [
+      'the worse of two handlers',
+      { ...deploy('exit 3'), event_handlers: ['true'] },
+      1,
+      /failed +handler 'deploy': exit status 3;/,
+    ],
+    ['an unfiltered handler', { event_handlers: ['true'] }, 0, /on 1 member, only unfiltered handlers/],
+    ['a process without acknowledge', deploy('cat', { kind: 'persistent' }), 2, /unknown .*acknowledge/],
+  ])('reports %s', async (_, config, code, text) => {
+    const { reeve } = await startAgent(config);
+    expect(await reeve('event -wait deploy v42')).toMatchObject({
+      code,
+      stdout: expect.stringMatching(text),
+    });
+  });
+
+  it('counts only the last attempt of a retry, but both runs of two filters', async () => {
+    const failsOnce = () => `! mkdir ${folderOfTest()}/tried`;
+    const { reeve } = await startAgent({
+      ...deploy(failsOnce(), { retry: { attempts: 2, backoff: '10ms' } }),
+      event_handlers: [`user,user:deploy=${failsOnce()}`],
+    });
+    const [{ handlers }] = JSON.parse((await reeve('event -wait -json deploy')).stdout).members;
+    expect(handlers).toMatchObject([{ result: 'failed' }, { name: 'deploy', result: 'succeeded' }]);
+  });
+
+  it('reveals neither the command line nor the output', async () => {
+    const { reeve } = await startAgent({
+      event_handlers: ['user=/secret/deploy.sh secret', 'module=/secret/m.mjs'],
+    });
+    const { code, stdout } = await reeve('event -wait -json deploy');
+    expect([code, stdout]).toEqual([1, expect.not.stringContaining('secret')]);
+  });
+
+  it('reports a run at the timeout, and an event that a full queue drops', async () => {
+    const { reeve } = await startAgent(deploy('sleep 60', { queue: { limit: 1, overflow: 'drop-newest' } }));
+    expect(await reeve('event -wait -timeout=1500ms deploy')).toMatchObject({
+      code: 2,
+      stdout: expect.stringContaining('1 running'),
+    });
+    await reeve('event -coalesce=false deploy');
+    expect((await reeve('event -wait deploy')).stdout).toMatch(/dropped .*queue was full/);
+    expect((await reeve('health')).stdout).toContain("dropped the user event 'deploy'");
+    expect((await reeve('handlers rerun deploy')).stderr).toContain('could undo');
+  });
+});
+
+describe('a lost user event', () => {
+  it('stays reported through other events and an edit, until its name succeeds', async () => {
+    const { reeve, configure } = await startAgent({ event_handlers: ['user=grep ok'] });
+    for (const event of ['deploy bad', 'migrate bad', 'flush ok']) await reeve(`event -wait ${event}`);
+    configure({ event_handlers: ['user=cat'] });
+    await reeve('reload');
+    expect((await reeve('health')).stdout).toContain("'reeve handlers rerun cat -lost=deploy'");
+    await reeve('handlers rerun cat -lost=deploy');
+    expect((await reeve('health')).stdout).toMatch(
+      /^WARNING: handler 'cat' failed on the user event 'migrate'\n/,
+    );
+    await reeve('event -wait migrate');
+    expect((await reeve('health')).stdout).not.toContain('handler');
+  });
+
+  it('is saved while it is queued, and the newest one is rerun after the next start', async () => {
+    const folder = folderOfTest();
+    const file = join(folder, 'lost-events.json');
+    const config = { ...deploy(`[ -e ${folder}/go ] || sleep 60; cat`), state_dir: folder };
+    const first = await startAgent(config);
+    for (const version of ['v41', 'v42']) await first.reeve(`event -coalesce=false deploy ${version}`);
+    await until(() => existsSync(file) && readFileSync(file, 'utf8').includes('v42'));
+    await first.stop();
+    writeFileSync(join(folder, 'go'), '');
+    const { reeve } = await startAgent(config);
+    expect((await reeve('health')).stdout).toContain("'reeve handlers rerun deploy'");
+    expect((await reeve('handlers rerun deploy')).stdout).toContain('v42');
+    await until(() => !existsSync(file));
+  });
+
+  const loss = (event) => ({ handler: 'h', event, cause: 'failed', at: 0 }) as const;
+
+  it('ends after a day, but not by the success of an older or a simultaneous event', () => {
+    const lost = new LostEvents();
+    lost.add(loss(user('deploy', 5)));
+    lost.succeeded('h', user('deploy', 4));
+    lost.succeeded('h', user('deploy', 5, { payload: Buffer.from('other') }));
+    expect([lost.all(MAX_FAILURE_AGE_MS - 1).length, lost.all(MAX_FAILURE_AGE_MS).length]).toEqual([1, 0]);
+  });
+
+  it('is not recorded after a newer event has succeeded', () => {
+    const lost = new LostEvents();
+    lost.succeeded('h', user('deploy', 5));
+    lost.add(loss(user('deploy', 4)));
+    expect(lost.all(0)).toEqual([]);
+  });
+
+  it('is evicted by the losses of too many other names', () => {
+    const lost = new LostEvents();
+    const evicted = Array.from({ length: MAX_LOST_NAMES + 1 }, (_, at) => lost.add(loss(user(`e${at}`, at))));
+    expect(evicted.filter(Boolean)).toMatchObject([{ event: { name: 'e0' } }]);
+  });
+});
+
+it('warns at a reload about identical entries', async () => {
+  const { reeve, configure } = await startAgent({});
+  configure({ event_handlers: ['user=cat', 'query=cat', 'user=cat'] });
+  expect((await reeve('reload')).stderr.match(/'.*' is listed 2 times/g)).toEqual([
+    "'user=cat' is listed 2 times",
+  ]);
+});
+
+it('sets REEVE_EVENT_REPLAYED only for a replayed event', () => {
+  const source = { inherited: { REEVE_EVENT_REPLAYED: '1' }, self: { name: 'a', tags: new Map() } };
+  const flags = [{ replayed: true }, {}].map(
+    (more) => handlerEnvironment(user('a', 1, more), source)['REEVE_EVENT_REPLAYED'],
+  );
+  expect(flags).toEqual(['1', undefined]);
+});
