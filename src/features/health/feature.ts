@@ -29,5 +29,5 @@ export function healthFeature(
     'cluster-health': () => survey.report(),
     'member-list': () => members.list(),
   } satisfies Feature['operations'];
-  return { operations, network, members, featureProblems };
+  return { operations, network, members, survey, featureProblems };
 }

@@ -46,6 +46,10 @@ interface Reply {
   readonly absent?: AbsentInstances;
 }
 
+function waitMsFor(rttMs: number): number {
+  return Math.min(MIN_ANSWER_WAIT_MS + Math.round(WAITED_ROUND_TRIPS * rttMs), MAX_ANSWER_WAIT_MS);
+}
+
 /** Asks the live members for their problems when a client wants them, and answers the same request from other members. */
 export class HealthSurvey {
   readonly #host: Host;
@@ -54,6 +58,8 @@ export class HealthSurvey {
   readonly #answers = new Map<string, Reply & { readonly at: number }>();
   /** The members for which the last survey had no time, in the order in which the next one asks them. */
   #skipped = new Set<string>();
+  /** Simultaneous clients share the request to a member. */
+  readonly #open = new Map<string, Promise<Answer>>();
   /** Simultaneous clients share one survey. */
   #running: Promise<ClusterHealth> | undefined;
 
@@ -72,6 +78,18 @@ export class HealthSurvey {
       this.#running = undefined;
     });
     return this.#running;
+  }
+
+  /** Asks only one live member, so that the others cannot delay its answer. */
+  async answerOf({ name, agent }: MemberInfo): Promise<Answer> {
+    const { cluster, rttMs } = this.#host;
+    if (name === cluster.localMember().name) return this.#ownProblems();
+    if (agent === undefined) return 'unsupported';
+    // A running survey still needs the answers that it has collected.
+    if (this.#running === undefined) this.#expireAnswers();
+    return (
+      this.#answers.get(name)?.answer ?? this.#refresh(name, waitMsFor(rttMs(name) ?? this.#slowestRttMs()))
+    );
   }
 
   async #survey(): Promise<ClusterHealth> {
@@ -103,27 +121,45 @@ export class HealthSurvey {
   async #refreshAnswers(): Promise<void> {
     const { clock, rttMs } = this.#host;
     const startedAt = clock.now();
-    for (const [name, { at }] of this.#answers)
-      if (startedAt - at >= MAX_ANSWER_AGE_MS) this.#answers.delete(name);
+    this.#expireAnswers();
     const places = new Map([...this.#skipped].map((name, at) => [name, at]));
     this.#skipped = new Set();
-    const peers = this.#peers();
-    const measured = peers.flatMap(({ name }) => rttMs(name) ?? []);
-    const slowestMs = measured.length === 0 ? ASSUMED_RTT_MS : measured.reduce((a, b) => Math.max(a, b));
-    const queue = peers
+    const slowestMs = this.#slowestRttMs();
+    const queue = this.#peers()
       .filter(({ name }) => !this.#answers.has(name))
       .sort((a, b) => (places.get(a.name) ?? places.size) - (places.get(b.name) ?? places.size))
       .values();
     const work = async (): Promise<void> => {
       for (const { name, agent } of queue) {
-        const travelMs = Math.round(WAITED_ROUND_TRIPS * (rttMs(name) ?? slowestMs));
-        const waitMs = Math.min(MIN_ANSWER_WAIT_MS + travelMs, MAX_ANSWER_WAIT_MS);
+        const waitMs = waitMsFor(rttMs(name) ?? slowestMs);
         if (agent === undefined) this.#answers.set(name, { answer: 'unsupported', at: clock.now() });
         else if (clock.now() + waitMs > startedAt + MAX_SURVEY_MS) this.#skipped.add(name);
-        else this.#answers.set(name, { ...(await this.#ask(name, waitMs)), at: clock.now() });
+        else await this.#refresh(name, waitMs);
       }
     };
     await Promise.all(Array.from({ length: MAX_OPEN_REQUESTS }, work));
+  }
+
+  #expireAnswers(): void {
+    const now = this.#host.clock.now();
+    for (const [name, { at }] of this.#answers) if (now - at >= MAX_ANSWER_AGE_MS) this.#answers.delete(name);
+  }
+
+  #slowestRttMs(): number {
+    const measured = this.#peers().flatMap(({ name }) => this.#host.rttMs(name) ?? []);
+    return measured.length === 0 ? ASSUMED_RTT_MS : measured.reduce((a, b) => Math.max(a, b));
+  }
+
+  #refresh(name: string, timeoutMs: number): Promise<Answer> {
+    const open =
+      this.#open.get(name) ??
+      this.#ask(name, timeoutMs).then((reply) => {
+        this.#open.delete(name);
+        this.#answers.set(name, { ...reply, at: this.#host.clock.now() });
+        return reply.answer;
+      });
+    this.#open.set(name, open);
+    return open;
   }
 
   async #ask(name: string, timeoutMs: number): Promise<Reply> {

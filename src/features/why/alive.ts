@@ -58,7 +58,7 @@ export function explainLiving(facts: WhyContext, member: KnownMember): Explanati
   // Other members do not notice a restart that takes less than a second. Suggest that the user ask the agent on the
   // member's own host.
   const ask = `To see whether ${node} was restarted: on ${hostOf(member.address)}, reeve why ${shellWord(node)}`;
-  const isWell = sentences.length === 0 && facts.hasImpairedServices !== true;
+  const isWell = sentences.length === 0 && facts.hasProblems !== true;
   return {
     verdict: found.find(({ verdict }) => verdict !== undefined)?.verdict ?? plain,
     sentences: isWell ? [`The history shows no problems with ${node}.`] : sentences,

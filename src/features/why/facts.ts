@@ -31,8 +31,8 @@ export interface WhyFacts {
   /** The result of probing the port of a second node with the same name, if such a node was seen recently. */
   readonly rivalPort?: WhyFacts['port'];
   readonly keys?: KeyEvidence;
-  /** True if one of the member's services is not passing. */
-  readonly hasImpairedServices?: boolean;
+  /** True if one of the member's services is not passing, or if `reeve status` has a problem for the member. */
+  readonly hasProblems?: boolean;
 }
 
 /** The facts, plus derived values that all explanations use. */

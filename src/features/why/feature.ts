@@ -6,6 +6,7 @@ import { Expressions } from '../../system/expressions.ts';
 import type { Feature } from '../feature.ts';
 import type { MemberRecords } from '../health/member-records.ts';
 import type { NetworkMonitor } from '../health/network-monitor.ts';
+import type { HealthSurvey } from '../health/survey.ts';
 import type { FeatureHost } from '../host/host.ts';
 import type { Renderers } from '../render/feature.ts';
 import type { WhyConfig } from './operations.ts';
@@ -16,6 +17,7 @@ const MAX_MEMBER_HISTORY = 200;
 interface Sources {
   readonly network: NetworkMonitor;
   readonly members: MemberRecords;
+  readonly survey: HealthSurvey;
   readonly renderers: Renderers;
   readonly featureProblems: () => readonly HealthProblem[];
 }

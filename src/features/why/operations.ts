@@ -9,11 +9,14 @@ import { distance } from '../../serf/coordinates/vivaldi/coordinate.ts';
 import type { Clock } from '../../system/platform/clock.ts';
 import { probePort } from '../../system/tcp-probe.ts';
 import { incompatiblePeers } from '../discovery/incompatible-peers.ts';
+import type { Answer } from '../health/cluster-health.ts';
 import type { NetworkMonitor } from '../health/network-monitor.ts';
+import type { HealthSurvey } from '../health/survey.ts';
 import type { FeatureHost } from '../host/host.ts';
 import type { Renderers } from '../render/feature.ts';
 import { explainDuties } from './duties.ts';
 import type { WhyFacts } from './facts.ts';
+import { explainBlockedUdp, explainProblems } from './problems.ts';
 import { explainMemberServices, explainNamedService } from './services.ts';
 import { explain, lastConflictOf } from './why.ts';
 
@@ -30,14 +33,19 @@ export interface WhyConfig {
 
 type Parts = {
   readonly network: Pick<NetworkMonitor, 'problems'>;
+  readonly survey: Pick<HealthSurvey, 'answerOf'>;
   readonly renderers: Pick<Renderers, 'reports'>;
   readonly featureProblems: () => readonly HealthProblem[];
 };
 type Host = Pick<FeatureHost<WhyConfig>, 'cluster' | 'history' | 'services' | 'config' | 'now'>;
 
-interface PortProbes extends Pick<WhyFacts, 'port' | 'rivalPort'> {
+interface Findings extends Pick<WhyFacts, 'port' | 'rivalPort'> {
   /** True if the probes show that no gossip arrives because other agents are down, not because of this host's network. */
   readonly isSilenceExplained?: boolean;
+  /** What a live member reports about itself. */
+  readonly health?: Answer;
+  /** True if only TCP reaches the member, and `health` does not show that. */
+  readonly isUdpBlocked?: boolean;
 }
 
 type Probe = (address: string) => Promise<WhyFacts['port']>;
@@ -61,6 +69,7 @@ export function sharedProbe(clock: Clock): Probe {
 /**
  * Like `explainMember`, but first probes the member's port if the member has failed or left. Also probes the port of
  * any second node with the same name. The history alone may not show whether these nodes are running now.
+ * A live member is asked for its problems.
  */
 export async function examineMember(
   host: Host,
@@ -76,7 +85,9 @@ export async function examineMember(
   const peers = parts.network.problems().has('peers')
     ? host.cluster.members().filter(({ name, status }) => name !== self && status !== 'left')
     : [];
-  const [port, rivalPort, ...peerPorts] = await Promise.all([
+  const isAlive = member?.status === 'alive';
+  const [health, port, rivalPort, ...peerPorts] = await Promise.all([
+    isAlive ? parts.survey.answerOf(member) : [],
     ask(isGone ? addressOf(member) : undefined),
     ask(lastConflictOf(node, host.history.journal, host.now())?.address),
     ...peers.slice(0, MAX_PROBED_PEERS).map((peer) => ask(addressOf(peer))),
@@ -85,7 +96,10 @@ export async function examineMember(
   const isDown = (answer: WhyFacts['port']): boolean =>
     answer === 'refused' || (answer === 'accepts' && peers.length === 1 && peers[0]?.status === 'failed');
   const isSilenceExplained = port === 'refused' || peerPorts.every(isDown);
-  return explainMember(host, parts, node, { port, rivalPort, isSilenceExplained });
+  const reportsUdp = typeof health !== 'string' && health.some(({ what }) => what === 'udp');
+  const isUdpBlocked =
+    isAlive && node !== self && !reportsUdp && host.cluster.peerHealth().detours.get(node) === 'tcp';
+  return explainMember(host, parts, node, { port, rivalPort, isSilenceExplained, health, isUdpBlocked });
 }
 
 function addressOf({ addr, port }: Pick<MemberInfo, 'addr' | 'port'>): string {
@@ -96,7 +110,12 @@ function addressOf({ addr, port }: Pick<MemberInfo, 'addr' | 'port'>): string {
  * Explains the status of a member, a service or an unknown name. Also reports incompatible peers. If a rendered file
  * still lists a departed member because a guard blocks the update, reports that file too.
  */
-export function explainMember(host: Host, parts: Parts, node: string, answers: PortProbes = {}): Explanation {
+export function explainMember(
+  host: Host,
+  parts: Parts,
+  node: string,
+  { health = [], isUdpBlocked = false, ...answers }: Findings = {},
+): Explanation {
   const incompatible = incompatiblePeers(host.cluster);
   const held = parts.renderers.reports().filter(({ kept = [] }) => kept.includes(node));
   const member = membersWithAbsent(host.cluster).find(({ name }) => name === node);
@@ -105,16 +124,27 @@ export function explainMember(host: Host, parts: Parts, node: string, answers: P
   const updates = host.history.journal.entries({ types: ['update'], node: (name) => name === node });
   const services =
     member && explainMemberServices(host.services, { member, isSelf, updates, now: host.now() });
-  const hasImpairedServices = services?.isImpaired === true;
-  const found = service ?? explainStatus(host, parts.network, node, { ...answers, hasImpairedServices });
+  const isTroubled = typeof health === 'string' ? health === 'silent' : health.length > 0;
+  const hasProblems = services?.isImpaired === true || isTroubled || isUdpBlocked;
+  const found = service ?? explainStatus(host, parts.network, node, { ...answers, hasProblems });
   const duties = explainDuties({ node, member, isSelf }, parts.featureProblems());
+  const alone = incompatible.map(({ text }) => `${capital(text)}.`);
+  const problems = [
+    ...(isUdpBlocked ? [explainBlockedUdp(node)] : []),
+    // On another member, "this node" in the same text means that member.
+    explainProblems({ node, isSelf }, health, [
+      ...duties.sentences,
+      ...(isSelf ? [...alone, found.verdict, ...found.sentences] : []),
+    ]),
+  ];
   return {
     ...found,
     sentences: [
-      ...incompatible.map(({ text }) => `${capital(text)}.`),
+      ...alone,
       ...found.sentences,
       ...(services?.sentences ?? []),
       ...duties.sentences,
+      ...problems.flatMap(({ sentences }) => sentences),
       ...held.map(
         ({ target, holds }) =>
           `${target} on this node still lists ${node}, because a guard is blocking the removal: ${holds[0]?.text}.`,
@@ -129,6 +159,7 @@ export function explainMember(host: Host, parts: Parts, node: string, answers: P
       ...found.next,
       ...(services?.next ?? []),
       ...duties.next,
+      ...problems.flatMap(({ next }) => next),
     ],
   };
 }
@@ -137,7 +168,7 @@ function explainStatus(
   { cluster, history, config, now }: Host,
   network: Parts['network'],
   node: string,
-  { isSilenceExplained, ...answers }: PortProbes & Pick<WhyFacts, 'hasImpairedServices'>,
+  { isSilenceExplained, ...answers }: Findings & Pick<WhyFacts, 'hasProblems'>,
 ): Explanation {
   const hasCoordinates = !config().values.disable_coordinates;
   const own = hasCoordinates ? cluster.coordinate() : undefined;

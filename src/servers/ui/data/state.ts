@@ -6,7 +6,7 @@ import type { PublicHandlerStatus, PublicRendererStatus } from '../../../api/pub
 import type { ServiceRecord } from '../../../api/services.ts';
 import type { SettingList } from '../../../api/settings.ts';
 import { type MemberHistories, memberHistoriesOf } from '../model/lanes.ts';
-import { inOrder } from '../model/members.ts';
+import { inOrder, problemsByMember } from '../model/members.ts';
 import { finder, findServices } from '../model/search.ts';
 import { isOut, serviceStatusOf } from '../model/service-status.ts';
 import { failingByMember, summariesOf } from '../model/services.ts';
@@ -67,8 +67,10 @@ export const failingServices = computed(() => {
     hosts.map(({ name }) => name),
   );
 });
+/** For each live member, the problems that it reports. */
+export const memberProblems = computed(() => problemsByMember(clusterHealth.value?.problems ?? []));
 export const members = computed<readonly MemberRecord[]>(() =>
-  inOrder(answer.value?.members ?? [], failingServices.value),
+  inOrder(answer.value?.members ?? [], failingServices.value, memberProblems.value),
 );
 export const memberHistories = computed<MemberHistories>(() => memberHistoriesOf(past.value));
 

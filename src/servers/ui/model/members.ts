@@ -1,4 +1,4 @@
-import type { MemberRecord } from '../../../api/health.ts';
+import type { ClusterProblem, MemberRecord } from '../../../api/health.ts';
 import type { HistoryEntry } from '../../../api/history.ts';
 import type { MemberStatus } from '../../../events/event.ts';
 import { isOut } from './service-status.ts';
@@ -9,30 +9,43 @@ const ORDER: Readonly<Record<string, number>> = {
   leaving: 1,
   out: 2,
   'service-failing': 3,
-  alive: 4,
-  left: 5,
+  problems: 4,
+  alive: 5,
+  left: 6,
 };
 
 const names = new Intl.Collator('en', { numeric: true });
 
 /**
  * Sorts members for display. Failed members come first, with the most recent failure at the top. Next are members that
- * are out of service, and then members with a failing service. Members that have left come last. Names are in natural
- * order (`web9` before `web10`).
+ * are out of service, and then members with a failing service or another problem. Members that have left come last.
+ * Names are in natural order (`web9` before `web10`).
  */
 export function inOrder(
   members: readonly MemberRecord[],
   failingServices: ReadonlyMap<string, unknown> = new Map(),
+  problems: ReadonlyMap<string, unknown> = new Map(),
 ): MemberRecord[] {
   const groupOf = (member: MemberRecord): string => {
     if (isOut(member)) return 'out';
-    return member.status === 'alive' && failingServices.has(member.name) ? 'service-failing' : member.status;
+    if (member.status !== 'alive') return member.status;
+    if (failingServices.has(member.name)) return 'service-failing';
+    return problems.has(member.name) ? 'problems' : 'alive';
   };
   const ranks = new Map(members.map((member) => [member, ORDER[groupOf(member)] ?? 0]));
   const rank = (member: MemberRecord): number => ranks.get(member) ?? 0;
   return [...members].sort(
     (a, b) => rank(a) - rank(b) || newestFailure(a, b) || names.compare(a.name, b.name),
   );
+}
+
+export function problemsByMember(
+  problems: readonly ClusterProblem[],
+): ReadonlyMap<string, readonly ClusterProblem[]> {
+  const found = new Map<string, ClusterProblem[]>();
+  for (const problem of problems)
+    for (const name of problem.members ?? []) found.set(name, [...(found.get(name) ?? []), problem]);
+  return found;
 }
 
 function newestFailure(a: MemberRecord, b: MemberRecord): number {

@@ -2,10 +2,10 @@ import type { JSX, RefObject } from 'preact';
 import { useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks';
 import type { MemberRecord } from '../../../api/health.ts';
 import { MAINT_TAG } from '../../../api/service.ts';
-import { failingServices, members, now, selected, shown, stale } from '../data/state.ts';
+import { failingServices, memberProblems, members, now, selected, shown, stale } from '../data/state.ts';
 import { columnWidthsOf, tagsTextOf } from '../model/columns.ts';
 import { dutiesOf, dutyLabelsOf } from '../model/duties.ts';
-import { briefTimeOf, listOf, rttOf } from '../model/format.ts';
+import { briefTimeOf, countOf, listOf, rttOf } from '../model/format.ts';
 import { statusLabelOf } from '../model/members.ts';
 import { isOut, SERVICE_STATUS_LABELS, serviceStatusOf } from '../model/service-status.ts';
 import { Cursor } from './cursor.tsx';
@@ -162,6 +162,29 @@ function failingLabelOf(services: readonly string[]): JSX.Element | string {
   );
 }
 
+interface Mark {
+  readonly className: string;
+  readonly shape: string;
+  readonly label: JSX.Element | string;
+  readonly title?: string;
+}
+
+/** Returns the most important reason why a member's row needs attention. */
+function markOf(member: MemberRecord): Mark | undefined {
+  const isAlive = member.status === 'alive';
+  const failing = isAlive && !isOut(member) ? failingServices.value.get(member.name) : undefined;
+  if (failing !== undefined) {
+    const title = `Failing: ${failing.join(', ')}`;
+    return { className: 'service-failing', shape: 'failing', label: failingLabelOf(failing), title };
+  }
+  const unfit = serviceStatusOf(member);
+  if (unfit !== undefined) return { className: unfit, shape: unfit, label: SERVICE_STATUS_LABELS[unfit] };
+  const problems = isAlive ? memberProblems.value.get(member.name) : undefined;
+  if (problems === undefined) return undefined;
+  const title = problems.map(({ text }) => text).join('\n');
+  return { className: 'has-problems', shape: 'warning', label: countOf(problems.length, 'problem'), title };
+}
+
 interface RowProps {
   readonly member: MemberRecord;
   readonly index: number;
@@ -172,14 +195,13 @@ interface RowProps {
 function Row({ member, index, tabbable, move }: RowProps): JSX.Element {
   const { name, status: state, since, self, rtt_ms: rtt, address, tags } = member;
   const unfit = serviceStatusOf(member);
-  const failing = state === 'alive' && !isOut(member) ? failingServices.value.get(name) : undefined;
-  const problem = failing === undefined ? unfit && SERVICE_STATUS_LABELS[unfit] : failingLabelOf(failing);
+  const mark = markOf(member);
   const duties = dutiesOf(member);
   const tagsText = tagsTextOf(member);
   return (
     <button
       type="button"
-      class={`row ${state} ${failing === undefined ? (unfit ?? '') : 'service-failing'}`}
+      class={`row ${state} ${mark?.className ?? ''}`}
       data-row={index}
       data-member={name}
       tabIndex={tabbable ? 0 : -1}
@@ -189,7 +211,7 @@ function Row({ member, index, tabbable, move }: RowProps): JSX.Element {
         selected.value = selected.value === name ? '' : name;
       }}
     >
-      <StatusIcon shape={failing === undefined ? (unfit ?? state) : 'failing'} />
+      <StatusIcon shape={mark?.shape ?? state} />
       <span class="who">
         <span class="name" title={name}>
           {name}
@@ -206,10 +228,10 @@ function Row({ member, index, tabbable, move }: RowProps): JSX.Element {
           </span>
         )}
       </span>
-      <span class="state" title={failing && `Failing: ${failing.join(', ')}`}>
+      <span class="state" title={mark?.title}>
         {state === 'alive' ? <span class="hidden">alive</span> : statusLabelOf(member)}
         {state !== 'alive' && since !== undefined && ` ${briefTimeOf(Date.parse(since), now.value)}`}
-        {state === 'alive' && (problem ?? (self ? 'this node' : rtt !== undefined && rttOf(rtt)))}
+        {state === 'alive' && (mark?.label ?? (self ? 'this node' : rtt !== undefined && rttOf(rtt)))}
       </span>
       <span class="address" title={address}>
         {address}

@@ -3,7 +3,7 @@ import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks';
 import type { MemberRecord } from '../../../api/health.ts';
 import type { HistoryEntry, MemberDetail } from '../../../api/history.ts';
 import { read } from '../data/api.ts';
-import { memberHistories, members, now, query, selected, services } from '../data/state.ts';
+import { memberHistories, memberProblems, members, now, query, selected, services } from '../data/state.ts';
 import { dutiesOf } from '../model/duties.ts';
 import { describeEntry, entriesAbout, exactTimeOf, rttOf, timeOf } from '../model/format.ts';
 import { statusLabelOf } from '../model/members.ts';
@@ -65,7 +65,11 @@ function useWhy(name: string): [MemberDetail | undefined, string] {
   const [found, setFound] = useState<MemberDetail>();
   const [error, setError] = useState('');
   const last = memberHistories.value.of.get(name)?.at(-1)?.id;
-  // `last` is a dependency, because a newer history entry makes the fetched details out of date.
+  const problems = memberProblems.value
+    .get(name)
+    ?.map(({ text }) => text)
+    .join();
+  // A newer history entry or a change of the problems makes the fetched details out of date.
   useEffect(() => {
     let isWanted = true;
     read<MemberDetail>(`v1/members/${encodeURIComponent(name)}`).then(
@@ -79,26 +83,32 @@ function useWhy(name: string): [MemberDetail | undefined, string] {
     return () => {
       isWanted = false;
     };
-  }, [name, last]);
+  }, [name, last, problems]);
   return [found?.member.name === name ? found : undefined, error];
 }
 
-function Why({ answer: { why } }: { answer: MemberDetail }): JSX.Element {
+function Why({ answer: { member, why } }: { answer: MemberDetail }): JSX.Element {
+  // `MemberProblems` already shows these problems and their steps.
+  const shown = (member.status === 'alive' && memberProblems.value.get(member.name)) || [];
+  const sentences = why.sentences.filter((one) => !shown.some(({ text }) => one.endsWith(`: ${text}.`)));
+  const steps = why.next.filter(
+    (one) => !shown.some(({ next }) => one.toLowerCase().endsWith(next.toLowerCase())),
+  );
   return (
     <div class="why">
       <p class="verdict">
         <Prose text={why.verdict} />
       </p>
-      {why.sentences.map((sentence) => (
+      {sentences.map((sentence) => (
         <p key={sentence}>
           <Prose text={sentence} />
         </p>
       ))}
-      {why.next.length > 0 && (
+      {steps.length > 0 && (
         <>
           <h3>Next steps</h3>
           <ul>
-            {why.next.map((step) => (
+            {steps.map((step) => (
               <li key={step}>
                 <Prose text={step} />
               </li>

@@ -1,6 +1,6 @@
 import type { JSX } from 'preact';
 import type { ClusterProblem } from '../../../api/health.ts';
-import { clusterHealth } from '../data/state.ts';
+import { clusterHealth, memberProblems } from '../data/state.ts';
 import { countOf, listOf, sentence } from '../model/format.ts';
 import { Prose } from './prose.tsx';
 import { StatusIcon } from './status-icon.tsx';
@@ -31,16 +31,9 @@ export function Problems(): JSX.Element | null {
   );
 }
 
-/** Lists the problems that one member reports, or explains why they are unknown. */
+/** Lists the problems that one member reports. If they are unknown, the member's explanation gives the reason. */
 export function MemberProblems({ name }: { name: string }): JSX.Element | null {
-  const { problems = [], silent = [], not_asked = [], skipped = [] } = clusterHealth.value ?? {};
-  if (skipped.includes(name))
-    return <p class="quiet">This member has not been asked for its problems yet.</p>;
-  if (silent.includes(name))
-    return <p class="quiet">This member did not answer, so its problems are unknown.</p>;
-  if (not_asked.includes(name))
-    return <p class="quiet">This member cannot report problems (Serf or an older reeve).</p>;
-  const own = problems.filter(({ members }) => members?.includes(name));
+  const own = memberProblems.value.get(name) ?? [];
   if (own.length === 0) return null;
   return (
     <>

@@ -61,6 +61,22 @@ it('warns about silent members, but not about ephemeral hosts, Serf or older rel
   expect(state.asked).toEqual(['mute', 'old', 'spot']);
 });
 
+it('asks only the wanted member, and shares its answer for three seconds', async () => {
+  const { survey, state } = rig([reeve('a'), reeve('b')], { a: [DOWN], b: [] });
+  const wanted = [reeve('a'), reeve('a'), reeve('lb'), member('serf')];
+  expect(await Promise.all(wanted.map((one) => survey.answerOf(one)))).toEqual([
+    [DOWN],
+    [DOWN],
+    [DISK],
+    'unsupported',
+  ]);
+  expect(state.asked).toEqual(['a']);
+  await survey.report();
+  state.now = 3_000;
+  await survey.answerOf(reeve('a'));
+  expect(state.asked).toEqual(['a', 'b', 'a']);
+});
+
 it('asks a member once in three seconds, however many clients there are', async () => {
   const { survey, state } = rig([reeve('a')], { a: [] });
   await Promise.all([survey.report(), survey.report()]);

@@ -24,7 +24,13 @@ it('a member whose name is not valid UTF-8 is found by its name in the JSON outp
     history: { journal },
   };
   const records = new MemberRecords({ ...host, network } as never);
-  const sources = { network, featureProblems: () => [], members: records, renderers: { reports: () => [] } };
+  const sources = {
+    network,
+    survey: { answerOf: () => [] },
+    featureProblems: () => [],
+    members: records,
+    renderers: { reports: () => [] },
+  };
   const { operations } = whyFeature(host as never, sources as never);
   for (const name of ['caf\udce9', 'caf\ufffd']) {
     const { member, why, history } = await operations.member({ name });

@@ -73,6 +73,7 @@ it.each([
       featureProblems: () => [],
       network: { problems: () => new Map([['peers', 'no gossip']]) },
       renderers: { reports: () => [] },
+      survey: { answerOf: () => [] },
       members: { list: () => ({ members: host.cluster.members() }) },
     };
     const clock = { after: vi.fn() };
@@ -81,6 +82,42 @@ it.each([
     expect((await operations.member({ name: 'web3' })).why.verdict).toContain(verdict);
     for (const name of ['web3', 'self'])
       expect((await operations.why({ name })).next.join().includes('Fix the network')).toBe(isNetwork);
+  },
+);
+
+const FAILING = { what: 'handler', text: "handler 'a' failed", next: 'see its log' };
+const BLOCKED = { what: 'udp', text: 'UDP is blocked', next: 'allow UDP' };
+
+it.each([
+  ['web1', [FAILING], undefined, ["web1 reports: handler 'a' failed."], 'On web1: see its log'],
+  ['self', [FAILING], undefined, ["self reports: handler 'a' failed."], 'See its log'],
+  ['web1', [BLOCKED], 'tcp', ['web1 reports: UDP is blocked.'], 'On web1: allow UDP'],
+  ['web1', 'unsupported', 'tcp', ['UDP is blocked', 'cannot report'], 'Allow UDP'],
+  ['web1', 'silent', undefined, ['did not answer'], 'TCP is open'],
+  ['web1', [], undefined, ['no problems'], 'restarted'],
+])(
+  'explains the live member %s with the health %j and the detour %s',
+  async (name, health, detour, sentences, step) => {
+    const host = agent('connection refused');
+    const members = [member('self'), member('web1')];
+    const cluster = {
+      ...host.cluster,
+      members: () => members,
+      peerHealth: () => ({ detours: new Map([[name, detour]]) }),
+    };
+    const sources = {
+      featureProblems: () => [],
+      network: { problems: () => new Map() },
+      renderers: { reports: () => [] },
+      survey: { answerOf: () => health },
+      members: { list: () => ({ members }) },
+    };
+    const { operations } = whyFeature({ ...host, cluster } as never, sources as never);
+    for (const why of [await operations.why({ name }), (await operations.member({ name })).why])
+      expect(why).toMatchObject({
+        sentences: sentences.map((part) => expect.stringContaining(part)),
+        next: [expect.stringContaining(step)],
+      });
   },
 );
 

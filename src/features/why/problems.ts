@@ -1,0 +1,31 @@
+import { capital } from '../../base/format.ts';
+import type { Answer } from '../health/cluster-health.ts';
+import type { PartialExplanation } from './facts.ts';
+
+/** Reports that this node reaches the member only over TCP. A Serf agent cannot report that itself. */
+export function explainBlockedUdp(node: string): PartialExplanation {
+  return {
+    sentences: [`Only TCP works between this node and ${node}; UDP is blocked.`],
+    next: [`Allow UDP on the gossip port in both directions, in the firewalls of this host and of ${node}`],
+  };
+}
+
+/** Lists the problems that `reeve status` shows for a live member, apart from those that `explained` already has. */
+export function explainProblems(
+  { node, isSelf }: { readonly node: string; readonly isSelf: boolean },
+  answer: Answer,
+  explained: readonly string[],
+): PartialExplanation {
+  if (answer === 'unsupported')
+    return { sentences: [`${node} cannot report its own problems (Serf or an older reeve).`], next: [] };
+  if (typeof answer === 'string')
+    return {
+      sentences: [`${node} did not answer a request for its health, and may have problems.`],
+      next: [`On ${node}: run 'reeve health', check the load, and check that TCP is open on the gossip port`],
+    };
+  const problems = answer.filter(({ text }) => !explained.includes(`${capital(text)}.`));
+  return {
+    sentences: problems.map(({ text }) => `${node} reports: ${text}.`),
+    next: [...new Set(problems.map(({ next }) => (isSelf ? capital(next) : `On ${node}: ${next}`)))],
+  };
+}
