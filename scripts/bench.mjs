@@ -127,6 +127,17 @@ const BENCHMARKS = {
     file: 'test/bench/jobs/main.ts',
     needsBuild: true,
   },
+  'event-wait': {
+    summary: 'Time of `event -wait` with a trivial handler on 24 hosts, compared with consul exec',
+    file: 'test/bench/jobs/main.ts',
+    args: ['--event'],
+    needsBuild: true,
+  },
+  'event-latency': {
+    summary: 'Time until a handler runs for a user event or a member event, compared with another build',
+    file: 'test/bench/events/latency.ts',
+    needsBuild: true,
+  },
   failover: {
     summary: 'Outage of a virtual IP after power loss, handovers and restarts, compared with keepalived',
     file: 'test/bench/failover/main.ts',
@@ -178,6 +189,10 @@ const BENCHMARKS = {
   scale: {
     summary: 'Traffic, convergence and cost in large clusters (simulated)',
     file: 'test/bench/scale/scale.ts',
+  },
+  'event-scale': {
+    summary: 'Time and traffic of `event -wait` with up to 400 members (simulated)',
+    file: 'test/bench/events/scale.ts',
   },
   coordinates: { summary: 'Accuracy of network coordinates (simulated)', file: 'test/bench/coordinates.ts' },
   evaluation: {

@@ -110,7 +110,7 @@ describeWithChromium('the page', () => {
     expect(errors).toEqual([]);
   });
 
-  it("shows a member's own problems in its panel", async () => {
+  it("shows a member's own problems in its panel, and marks its row", async () => {
     const { url, cluster } = await standIn({ count: 3 });
     const [, affected, other] = cluster.members.map(({ name }) => name);
     Object.assign(cluster, { affected: new Set([affected]) });
@@ -118,6 +118,7 @@ describeWithChromium('the page', () => {
     const { page } = await visit(browser, `${url}#member=${affected}`);
     const problem = page.locator('.member').getByText("the last run of handler 'flush' failed");
     await problem.waitFor();
+    expect(await page.locator('.row.has-problems .name').allTextContents()).toEqual([affected]);
     await page.locator(`[data-member="${other}"]`).click();
     await page.getByRole('heading', { name: other }).waitFor();
     expect(await problem.count()).toBe(0);

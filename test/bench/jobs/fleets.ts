@@ -31,7 +31,7 @@ function configFlag(folder: string, ip: string, seed: string, config: object): s
   return `-config-file=${path}`;
 }
 
-export function startReeve(folder: string, size: number): FleetCommand {
+export function startReeve(folder: string, size: number, command: readonly string[]): FleetCommand {
   const seed = '127.24.1.1';
   for (const ip of addresses('127.24.1', size)) {
     const config = {
@@ -39,12 +39,13 @@ export function startReeve(folder: string, size: number): FleetCommand {
       rpc_addr: `${ip}:7373`,
       state_dir: join(folder, ip),
       jobs: { noop: { run: 'true' } },
+      event_handlers: ['user:noop=true'],
     };
     start(process.execPath, [AGENT, 'run', configFlag(folder, ip, seed, config)]);
   }
   return {
-    argv: [process.execPath, AGENT, 'job', 'run', `-rpc-addr=${seed}:7373`, 'noop'],
-    succeeded: (stdout) => Number(/: (\d+) succeeded/.exec(stdout)?.[1] ?? 0),
+    argv: [process.execPath, AGENT, ...command, `-rpc-addr=${seed}:7373`, 'noop'],
+    succeeded: (stdout) => Number(/(?:^|: )(\d+) succeeded/m.exec(stdout)?.[1] ?? 0),
   };
 }
 

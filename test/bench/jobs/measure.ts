@@ -11,7 +11,11 @@ import { type FleetCommand, startConsul, startReeve, startSsh } from './fleets.t
 /** The measurements of the jobs benchmark. main.ts runs this program in a network namespace. */
 
 const { values } = parseArgs({
-  options: { nodes: { type: 'string', default: '24' }, trials: { type: 'string', default: '7' } },
+  options: {
+    nodes: { type: 'string', default: '24' },
+    trials: { type: 'string', default: '7' },
+    event: { type: 'boolean' },
+  },
 });
 const SIZE = Number(values.nodes);
 const TRIALS = Number(values.trials);
@@ -57,10 +61,11 @@ async function measure(label: string, command: FleetCommand): Promise<number> {
 }
 
 const folder = mkdtempSync(join(tmpdir(), 'reeve-bench-'));
-const [consul, sshd, ansible] = ['consul', 'sshd', 'ansible'].map(installed);
+const words = values.event ? ['event', '-wait'] : ['job', 'run'];
+const [consul, sshd, ansible] = ['consul', ...(values.event ? [] : ['sshd', 'ansible'])].map(installed);
 try {
   print(`${SIZE} hosts, ${TRIALS} trials; load average ${loadavg()[0]?.toFixed(1)}`);
-  const reeve = await measure('reeve job run', startReeve(folder, SIZE));
+  const reeve = await measure(`reeve ${words.join(' ')}`, startReeve(folder, SIZE, words));
   await stopAll();
   const compare = async (label: string, command: FleetCommand): Promise<void> =>
     print(`reeve / ${label}: ${(reeve / (await measure(label, command))).toFixed(2)}`);

@@ -1,5 +1,6 @@
 import { exitWithUsage, readArguments, wholeNumber } from '../../../scripts/lib/arguments.ts';
 import { BALANCER_TRIAL } from './balancer/trial.ts';
+import { RESULT_TRIAL } from './events/results.ts';
 import { PATCHING_TRIAL } from './jobs/trial.ts';
 import { LIST_TRIAL } from './lists/trial.ts';
 import { tryAgents } from './trial.ts';
@@ -12,6 +13,7 @@ const USAGE = `npm run sim -- agents --seeds 200        the number of seeds
                       --workloads A,B    run only these of: ${Object.keys(WORKLOADS).join(', ')}
                       --churn            run only the balancer's workload, for longer and in every seed
                       --handlers         run only the classic handlers' workload, with servers that come and go
+                      --events           run only 'event -wait', with handlers that are slow or fail
                       --patching         only drain or reboot the hosts of a duty, without faults
                       --trace            print the faults, the commands and the agents' logs`;
 
@@ -21,6 +23,7 @@ const { values } = readArguments(USAGE, {
   workloads: { type: 'string' },
   churn: { type: 'boolean', default: false },
   handlers: { type: 'boolean', default: false },
+  events: { type: 'boolean', default: false },
   patching: { type: 'boolean', default: false },
   trace: { type: 'boolean', default: false },
 });
@@ -31,6 +34,7 @@ const workloads = values.workloads
   .map((name) => WORKLOADS[name] ?? exitWithUsage(USAGE, `There is no workload '${name}'`));
 const options = (values.churn && BALANCER_TRIAL) ||
   (values.handlers && LIST_TRIAL) ||
+  (values.events && RESULT_TRIAL) ||
   (values.patching && PATCHING_TRIAL) || { workloads };
 const print = (line: string): void => void process.stdout.write(`${line}\n`);
 

@@ -1,6 +1,7 @@
 import { execFileSync, spawnSync } from 'node:child_process';
 import { readdirSync, symlinkSync } from 'node:fs';
-import { join } from 'node:path';
+import { join, relative } from 'node:path';
+import { AGENT } from '../agents.ts';
 
 const ROOT = join(import.meta.dirname, '../../..');
 
@@ -19,10 +20,24 @@ export function earlierDebianPackage(commit: string, work: string): string {
   return join(release, deb);
 }
 
-function buildRelease(commit: string, cwd: string): string {
+/** Bundles a commit's program below `work`, without the slow type check, and returns its path. */
+export function earlierProgram(commit: string, work: string): string {
+  const cwd = join(work, commit);
+  checkOut(commit, cwd);
+  const script =
+    "import('./scripts/lib/bundle.mjs').then(({ bundleAll }) => bundleAll(path.resolve('dist')))";
+  execFileSync(process.execPath, ['-e', script], { cwd, stdio: 'pipe' });
+  return join(cwd, relative(ROOT, AGENT));
+}
+
+function checkOut(commit: string, cwd: string): void {
   execFileSync('git', ['clone', '--quiet', '--shared', '--no-checkout', ROOT, cwd]);
   execFileSync('git', ['checkout', '--quiet', commit], { cwd });
   symlinkSync(join(ROOT, 'node_modules'), join(cwd, 'node_modules'));
+}
+
+function buildRelease(commit: string, cwd: string): string {
+  checkOut(commit, cwd);
   execFileSync('npm', ['run', 'package', '--', '--quick'], { cwd, stdio: 'pipe' });
   return join(cwd, 'release');
 }
