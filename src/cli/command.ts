@@ -78,6 +78,8 @@ export interface CommandContext {
    * this method is called, those signals kill the process.
    */
   interrupted(...others: readonly NodeJS.Signals[]): AbortSignal;
+  /** Ends the process by SIGINT. A shell continues its loop or script after Ctrl-C if the command merely exits. */
+  exitAsInterrupted?(): Promise<void>;
 }
 
 /**

@@ -36,6 +36,10 @@ export function processContext(): CommandContext {
       for (const signal of ['SIGINT', 'SIGTERM', ...others]) process.once(signal, abort);
       return controller.signal;
     },
+    exitAsInterrupted: async () => {
+      await context.out.flush();
+      process.kill(process.pid, 'SIGINT');
+    },
   };
   return context;
 }

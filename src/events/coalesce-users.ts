@@ -32,6 +32,10 @@ export class HeldUserEvents {
     }
   }
 
+  get events(): UserEvent[] {
+    return [...this.#byName.values()].flat();
+  }
+
   /** The Lamport time of the held events with this name. */
   timeOf(name: string): LamportTime | undefined {
     const first = this.#byName.get(name)?.[0];
@@ -48,7 +52,7 @@ export class HeldUserEvents {
 
   /** Removes and returns all held events, ordered by Lamport time. */
   take(): UserEvent[] {
-    const events = [...this.#byName.values()].flat();
+    const { events } = this;
     this.#byName.clear();
     this.#size = 0;
     return events.sort(compareEvents);

@@ -65,8 +65,8 @@ export class UserEventWindows {
     return this.#deadline;
   }
 
-  holds(name: string, time: LamportTime): boolean {
-    return this.#held.timeOf(name) === time;
+  get events(): readonly UserEvent[] {
+    return this.#held.events;
   }
 
   /** Holds an event. The caller must first take the events that are due at `now`. */

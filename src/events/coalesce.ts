@@ -1,4 +1,3 @@
-import type { LamportTime } from '../base/lamport-time.ts';
 import type { Millis } from '../base/machine.ts';
 import { HeldMembers } from './coalesce-members.ts';
 import { UserEventWindows, type UserWindowConfig } from './coalesce-windows.ts';
@@ -57,8 +56,8 @@ export class Coalescer {
     if (this.#users.deadline() <= now) this.#emit(this.#users.takeDue(now));
   }
 
-  holds(name: string, time: LamportTime): boolean {
-    return this.#users.holds(name, time);
+  get heldUserEvents(): readonly UserEvent[] {
+    return this.#users.events;
   }
 
   /** Releases all held events when the node stops. */

@@ -3,6 +3,7 @@ import { type RunRecord, shortNames } from '../api/handlers.ts';
 import type { Millis } from '../base/machine.ts';
 import { exactTimeOf, type UserEvent } from '../events/event.ts';
 import { matchesAny } from '../events/filter.ts';
+import type { Cluster } from '../runtime/cluster.ts';
 import type { Cancel } from '../system/platform/clock.ts';
 import type { Store, Stores } from '../system/platform/stores.ts';
 import { AGENT_STOPPING, type RunOutcome } from '../system/scripts/outcome.ts';
@@ -14,7 +15,7 @@ import { type Loss, LostEvents, lossesJson, lossesOfJson, MAX_LOST_NAMES } from 
 import { eventId, Outcomes } from './user-events/outcomes.ts';
 
 /** Most runs end sooner, and cause no write. The snapshot records an event later, so a crash in this time repeats it. */
-const SAVE_DELAY_MS: Millis = 100;
+const SAVE_DELAY_MS: Millis = 250;
 
 /** The part of a run's result that may leave the host. The rest can quote the command line or a module's error. */
 const PUBLIC_EXIT =
@@ -36,6 +37,7 @@ export class UserDelivery {
   #handlers: ReadonlyMap<QueuedHandler, string> = new Map();
   #saved: readonly Loss[];
   #cancelSave: Cancel | undefined;
+  #held: () => readonly UserEvent[] = () => [];
 
   constructor(context: HandlerContext, stores?: Pick<Stores, 'open'>) {
     this.#context = context;
@@ -69,6 +71,12 @@ export class UserDelivery {
         if (isNew(spec.name)) this.#lost.add({ ...loss, handler: spec.name });
     this.#lost.keepOnly(names);
     this.#save();
+  }
+
+  /** A crash also loses the events that are held for coalescing, because the snapshot counts them as received. */
+  watchHeld(cluster: Pick<Cluster, 'onUserEventHeld' | 'userEventLog'>): void {
+    this.#held = () => cluster.userEventLog.held();
+    cluster.onUserEventHeld(() => this.#saveLater());
   }
 
   /** The handlers whose filters match an event of this name, with their short names. */
@@ -160,7 +168,11 @@ export class UserDelivery {
 
   #saveSoon(): void {
     if (this.#pending.size === 0) this.#save();
-    else this.#cancelSave ??= this.#context.clock.after(SAVE_DELAY_MS, () => this.#save());
+    else this.#saveLater();
+  }
+
+  #saveLater(): void {
+    this.#cancelSave ??= this.#context.clock.after(SAVE_DELAY_MS, () => this.#save());
   }
 
   /** Saves what would be lost if the agent crashed now. */
@@ -170,7 +182,12 @@ export class UserDelivery {
     const now = this.#context.clock.wall();
     const table = new LostEvents();
     for (const loss of this.#lost.all(now)) table.add(loss);
-    for (const { handler, event, at } of this.#pending) {
+    const held = this.#held().flatMap((event) =>
+      this.takers(event.name).flatMap(([handler]) =>
+        isSkipped(handler.spec, event) ? [] : { handler, event, at: now },
+      ),
+    );
+    for (const { handler, event, at } of [...this.#pending, ...held]) {
       const loss = { handler: handler.spec.name, event, at, cause: 'interrupted' } as const;
       if (!this.#lost.isSuperseded(loss)) table.add(loss);
     }

@@ -115,6 +115,11 @@ export class Cluster {
     return this.#node.serf.userEventLog;
   }
 
+  /** @internal Sets the listener for changes of `userEventLog.held`. A release is an ordinary event instead. */
+  onUserEventHeld(listener: () => void): void {
+    this.#node.onUserEventHeld = listener;
+  }
+
   /** @internal What is known about the members that this node has not seen since its start. */
   get roster(): Serf['roster'] {
     return this.#node.serf.roster;

@@ -56,6 +56,7 @@ export class SerfNode {
   readonly #observerCounters = new Counters();
   readonly #queries = new Map<OperationId, RunningQuery>();
   readonly #controller = new AbortController();
+  onUserEventHeld: (() => void) | undefined;
   #snapshot: SnapshotFile | undefined;
   #follower: AddressFollower | undefined;
   readonly #onAbort = (): void => void this.shutdown();
@@ -247,6 +248,7 @@ export class SerfNode {
         this.services.memberChanged(name);
         if (this.settings?.announcement()) this.#outbox.push(() => this.settings?.memberChanged(name));
       },
+      userEventHeld: () => this.onUserEventHeld && this.#outbox.push(this.onUserEventHeld),
       settingsAnnouncement: () => this.settings?.announcement(),
       settingsAnnounced: (text) => this.#outbox.push(() => this.settings?.announced(text)),
       settle: (operation, outcome) => this.#operations.settle(operation, outcome),

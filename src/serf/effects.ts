@@ -61,6 +61,8 @@ export interface SerfEffects extends NetworkEffects {
    * the calls include the changes that cause no event. Read the member only after the current input has been handled.
    */
   memberChanged?(name: string): void;
+  /** A user event has arrived, and may be held for coalescing. */
+  userEventHeld?(): void;
   /** Returns the text that announces this node's cluster settings in a push/pull. An empty text is not sent. */
   settingsAnnouncement?(): string | undefined;
   /** Reports the announcement of cluster settings in a peer's push/pull. */

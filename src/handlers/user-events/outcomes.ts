@@ -39,6 +39,10 @@ export class Outcomes {
     return progress;
   }
 
+  receivedAt(id: EventId): Millis | undefined {
+    return this.#events.get(keyOf(id))?.receivedAt;
+  }
+
   of(id: EventId): EventOutcome | undefined {
     const progress = this.#events.get(keyOf(id));
     if (progress === undefined) return undefined;

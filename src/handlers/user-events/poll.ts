@@ -15,6 +15,8 @@ const POLL_MS_PER_MEMBER: Millis = 10;
 const MAX_REQUEST_MS: Millis = 4_000;
 /** Leaves some connections of the direct channel to jobs and settings. */
 const MAX_OPEN_REQUESTS = 32;
+/** Allows for the drift between two hosts' clocks. */
+const MAX_CLOCK_RATIO = 1.05;
 const MAX_TEXT_LENGTH = 200;
 
 const UNSUPPORTED = ['ERR_DIRECT_UNSUPPORTED', 'ERR_DIRECT_TOPIC'];
@@ -81,14 +83,17 @@ export class OutcomePoller {
         true,
         `it ${status === 'left' ? 'stopped' : 'failed'} before it reported a result`,
       );
-    const ageMs = clock.now() - sentAt;
+    const askedAfterMs = clock.now() - sentAt;
     try {
-      const { uptimeMs, outcome } = await this.#requests.ask(name, 'event.outcome', id, {
+      const { uptimeMs, ageMs, outcome } = await this.#requests.ask(name, 'event.outcome', id, {
         timeoutMs: MAX_REQUEST_MS,
       });
-      return uptimeMs < ageMs
-        ? plainResult('unknown', true, 'it restarted before it reported a result')
-        : bounded(outcome);
+      if (uptimeMs < askedAfterMs)
+        return plainResult('unknown', true, 'it restarted before it reported a result');
+      // If this agent has missed an identical event, both have the same Lamport time.
+      if (ageMs > (clock.now() - sentAt) * MAX_CLOCK_RATIO)
+        return plainResult('unknown', true, 'it took the event for an identical earlier one; send it again');
+      return bounded(outcome);
     } catch (error) {
       return error instanceof CodedError && UNSUPPORTED.includes(error.code) ? CANNOT_REPORT : SILENT;
     }

@@ -13,7 +13,7 @@ export const TOPICS = {
       name: s.text,
       digest: s.text,
     }),
-    reply: s.object({ uptimeMs: s.number, outcome: EVENT_OUTCOME }),
+    reply: s.object({ uptimeMs: s.number, ageMs: s.number, outcome: EVENT_OUTCOME }),
   },
 };
 
@@ -39,6 +39,7 @@ export function serveOutcomes(
   };
   topics.requests(TOPICS).serve('event.outcome', (_from, id) => ({
     uptimeMs: Math.ceil(clock.now() - startedAt),
+    ageMs: Math.max(0, Math.floor(clock.now() - (outcomes.receivedAt(id) ?? Number.POSITIVE_INFINITY))),
     outcome: outcomes.of(id) ?? undelivered(id),
   }));
 }

@@ -5,6 +5,7 @@ import { span } from '../../base/format.ts';
 import type { Millis } from '../../base/machine.ts';
 import { isAbsent, membersWithAbsent } from '../../events/absence.ts';
 import type { MemberInfo } from '../../events/event.ts';
+import { type ClusterFactsConfig, hasJoinAddresses } from '../../features/host/cluster-facts.ts';
 import type { FeatureHost } from '../../features/host/host.ts';
 import { statusOriginOf } from '../../runtime/history/reader.ts';
 import { type Cancel, sleep, within } from '../../system/platform/clock.ts';
@@ -25,7 +26,7 @@ interface Wait extends SentEvent {
   cancelExpiry?: Cancel;
 }
 
-type Host = PollHost & Pick<FeatureHost, 'history' | 'random'>;
+type Host = PollHost & Pick<FeatureHost<ClusterFactsConfig>, 'config' | 'history' | 'random'>;
 
 /** Sends the events of `reeve event -wait`, and collects their results while the command asks for them. */
 export class EventWaits {
@@ -39,20 +40,25 @@ export class EventWaits {
   }
 
   send({ name, payload = '', hasPayload, coalesce, timeoutMs }: EventSendRequest): EventReport {
-    const { clock, cluster, random } = this.#host;
+    const { clock, cluster, config, random } = this.#host;
     if (this.#waits.size >= MAX_WAITS)
       throw refused(
         `${MAX_WAITS} commands are already waiting for events, so nothing was sent; try again later`,
       );
     const bytes = payload === '' && !hasPayload ? null : decodeBase64(payload);
     const id = eventId(cluster.userEventLog.nextTime, name, bytes);
-    cluster.userEvent(name, bytes, { coalesce });
     const members = membersWithAbsent(cluster).filter(
       (member) => member.status !== 'left' || isAbsent(member),
     );
+    if (members.length === 1 && !cluster.roster.isSynced && hasJoinAddresses(config()))
+      throw refused(
+        "this agent has not reached its cluster yet, so nothing was sent; see 'reeve health', or omit -wait to send the event to this host alone",
+      );
+    const sentAt = clock.now();
+    cluster.userEvent(name, bytes, { coalesce });
     const results = new Map(members.map((member) => [member.name, this.#initialResult(member)]));
     const over = new AbortController();
-    const sent = { id, sentAt: clock.now(), signal: over.signal, results };
+    const sent = { id, sentAt, signal: over.signal, results };
     void Promise.all(members.map((member) => this.#poller.follow(member.name, sent))).then(() =>
       over.abort(),
     );

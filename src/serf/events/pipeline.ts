@@ -1,7 +1,6 @@
-import type { LamportTime } from '../../base/lamport-time.ts';
 import type { Millis } from '../../base/machine.ts';
 import { Coalescer } from '../../events/coalesce.ts';
-import type { ClusterEvent, QueryEvent } from '../../events/event.ts';
+import type { ClusterEvent, QueryEvent, UserEvent } from '../../events/event.ts';
 import type { SerfContext } from '../context.ts';
 import { INTERNAL_PREFIX } from '../queries/params.ts';
 import { FlappingMembers } from './flapping.ts';
@@ -45,9 +44,8 @@ export class EventPipeline {
     else this.#coalescer.accept(now, event.type === 'user' ? this.stale.mark(event) : event);
   }
 
-  /** True if a newer user event of this name has arrived, and this one is not waiting for its release. */
-  isSuperseded(name: string, time: LamportTime): boolean {
-    return this.stale.isStale(name, time) && !this.#coalescer.holds(name, time);
+  get heldUserEvents(): readonly UserEvent[] {
+    return this.#coalescer.heldUserEvents;
   }
 
   tick(now: Millis): void {

@@ -1,4 +1,5 @@
 import type { LamportTime } from '../../base/lamport-time.ts';
+import { exactTimeOf, type UserEvent } from '../../events/event.ts';
 import type { SerfContext } from '../context.ts';
 import type { EventPipeline } from './pipeline.ts';
 import type { UserEvents } from './user-events.ts';
@@ -9,6 +10,8 @@ export type Receipt = 'missing' | 'ignored' | 'coalesced' | 'received';
 export interface UserEventLog {
   /** The Lamport time of the next event that this node sends. */
   readonly nextTime: LamportTime;
+  /** The events that wait for the end of their coalescing window. */
+  held(): readonly UserEvent[];
   receiptOf(ltime: LamportTime, name: string): Receipt;
 }
 
@@ -19,10 +22,12 @@ export function userEventLog(
 ): UserEventLog {
   return {
     nextTime: clocks.event.time,
+    held: () => pipeline.heldUserEvents,
     receiptOf(ltime, name) {
       const event = events.at(ltime).find((one) => one.name === name);
       if (event === undefined) return ltime < events.minTime ? 'ignored' : 'missing';
-      return event.coalesce && pipeline.isSuperseded(name, ltime) ? 'coalesced' : 'received';
+      const isHeld = pipeline.heldUserEvents.some((one) => one.name === name && exactTimeOf(one) === ltime);
+      return event.coalesce && !isHeld && pipeline.stale.isStale(name, ltime) ? 'coalesced' : 'received';
     },
   };
 }

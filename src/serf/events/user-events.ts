@@ -184,6 +184,7 @@ export class UserEvents {
       coalesce: message.coalesce,
       ...(isReplayed && { replayed: true }),
     });
+    if (message.coalesce) this.#context.effects.userEventHeld?.();
     return true;
   }
 

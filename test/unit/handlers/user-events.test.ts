@@ -1,12 +1,14 @@
-import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, readFileSync, watch, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished } from 'vitest';
 import { MAX_FAILURE_AGE_MS } from '../../../src/handlers/core/marks.ts';
 import { LostEvents, MAX_LOST_NAMES } from '../../../src/handlers/user-events/lost.ts';
+import { OutcomePoller, SILENT } from '../../../src/handlers/user-events/poll.ts';
+import { SYSTEM_CLOCK } from '../../../src/runtime/platform.ts';
 import { handlerEnvironment } from '../../../src/system/scripts/environment.ts';
 import { folderOfTest } from '../../support/folder.ts';
 import { until } from '../../support/until.ts';
-import { user } from '../events/samples.ts';
+import { member, user } from '../events/samples.ts';
 import { startAgent } from './lone-agent.ts';
 
 const deploy = (run: string, more = {}) => ({
@@ -41,6 +43,14 @@ describe('event -wait', () => {
     });
     const [{ handlers }] = JSON.parse((await reeve('event -wait -json deploy')).stdout).members;
     expect(handlers).toMatchObject([{ result: 'failed' }, { name: 'deploy', result: 'succeeded' }]);
+  });
+
+  it('is refused while the agent has not reached its join addresses', async () => {
+    const { reeve } = await startAgent({ ...deploy('cat'), retry_join: ['127.0.0.1:1'] });
+    expect(await reeve('event -wait deploy')).toMatchObject({
+      code: 1,
+      stderr: expect.stringContaining('nothing was sent'),
+    });
   });
 
   it('reveals neither the command line nor the output', async () => {
@@ -94,6 +104,18 @@ describe('a lost user event', () => {
     await until(() => !existsSync(file));
   });
 
+  it('is saved while it is held for coalescing', async () => {
+    const folder = folderOfTest();
+    const { reeve } = await startAgent({ ...deploy('cat'), state_dir: folder, event_hold: '1s' });
+    const saved = new Promise((resolve) => {
+      const watcher = watch(folder, (_, name) => name === 'lost-events.json' && resolve(name));
+      onTestFinished(() => watcher.close());
+    });
+    await reeve('event deploy v1');
+    expect(await saved).toBe('lost-events.json');
+    await until(() => !existsSync(join(folder, 'lost-events.json')));
+  });
+
   const loss = (event) => ({ handler: 'h', event, cause: 'failed', at: 0 }) as const;
 
   it('ends after a day, but not by the success of an older or a simultaneous event', () => {
@@ -132,4 +154,16 @@ it('sets REEVE_EVENT_REPLAYED only for a replayed event', () => {
     (more) => handlerEnvironment(user('a', 1, more), source)['REEVE_EVENT_REPLAYED'],
   );
   expect(flags).toEqual(['1', undefined]);
+});
+
+it('does not count the outcome of an identical earlier event', async () => {
+  const outcome = { result: 'succeeded', final: true, handlers: [] };
+  const poller = new OutcomePoller({
+    clock: SYSTEM_CLOCK,
+    cluster: { directory: { member } },
+    topics: { requests: () => ({ ask: async () => ({ uptimeMs: 1e9, ageMs: 60_000, outcome }) }) },
+  });
+  const results = new Map([['web1', SILENT]]);
+  await poller.follow('web1', { sentAt: SYSTEM_CLOCK.now(), signal: AbortSignal.any([]), results });
+  expect(results.get('web1')).toMatchObject({ result: 'unknown', final: true });
 });

@@ -27,7 +27,14 @@ export async function sendAndWait(
 ): Promise<number> {
   const { out } = context;
   const first = await explained('Error sending event', client.call('event-send', request), STEPS);
-  const members = await follow(client, first, format === 'text' && context.screen.interactive, context);
+  const signal = context.interrupted();
+  const members = await follow(
+    client,
+    first,
+    signal,
+    format === 'text' && context.screen.interactive,
+    context,
+  );
   if (format === 'json')
     out.line(
       goJson({ event: request.name, ltime: first.ltime, members, only_unfiltered: countUnfiltered(members) }),
@@ -35,16 +42,18 @@ export async function sendAndWait(
   else out.line(resultLines(members, context).join('\n'));
   if (members.every(({ result }) => result === 'no handler'))
     out.error(`No member has a handler for '${request.name}', so nothing ran. Check the name.`);
+  if (signal.aborted && (context.screen.showsErrors || context.screen.interactive))
+    await context.exitAsInterrupted?.();
   return exitCodeOf(members);
 }
 
 async function follow(
   client: AgentClient,
   first: EventReport,
+  signal: AbortSignal,
   showsProgress: boolean,
-  { out, screen, interrupted }: CommandContext,
+  { out, screen }: CommandContext,
 ): Promise<readonly MemberResult[]> {
-  const signal = interrupted();
   let report = first;
   let failure: string | undefined;
   try {
