@@ -78,7 +78,8 @@ export function ownDisk(disk: Disk, name: string, wall: number, warn: (text: str
       ...disk,
       read: (file) => (isHidden(file) ? undefined : disk.read(file)),
       list: (directory) => (isHidden(directory) ? [] : disk.list(directory)),
-      write: (file, bytes, signal) => claim(signal).then(() => disk.write(file, bytes, signal)),
+      write: (file, bytes, signal, isReserved) =>
+        claim(signal).then(() => disk.write(file, bytes, signal, isReserved)),
       remove: async (file) => (isHidden(file) ? undefined : disk.remove(file)),
     },
   };

@@ -6,7 +6,7 @@ import * as s from './schema.ts';
 /** Defines the tags that members use to announce duties. Also defines the records that `reeve duty list -json` prints. */
 
 /**
- * The tag that lists a member's duties as `name:weight:flags:digest`, such as `nightly,vip:3:l:1x8f2k`. Trailing parts
+ * The tag that lists a member's duties as `name:weight:flags:voters:address`, such as `nightly,vip:3:l:1x8f2k`. Trailing parts
  * that have their default value are omitted. Older agents read only the name and the weight, and ignore a duty with
  * weight 0.
  */
@@ -69,6 +69,8 @@ export interface DutyStatus {
   readonly isStuck?: true;
   /** A hash of the voters that the member has configured for the duty, or an empty string if the duty has no voters. */
   readonly votersDigest: string;
+  /** A hash of the duty's virtual IP. Absent if there is none, and in releases up to 0.6.0. */
+  readonly addressDigest?: string;
 }
 
 const REASON_FLAGS = { checks: 'c', backoff: 'b', unfit: 'u' } as const;
@@ -84,6 +86,10 @@ const FLAGS = {
 /** Returns a short hash with which members compare their sorted lists of voters. */
 export function votersDigestOf(voters: readonly string[]): string {
   return voters.length === 0 ? '' : (hashName(JSON.stringify(voters), FNV_OFFSET) >>> 0).toString(36);
+}
+
+export function addressDigestOf(ip: string): string {
+  return (hashName(ip, FNV_OFFSET) >>> 0).toString(36);
 }
 
 /**
@@ -112,12 +118,14 @@ export function withoutCountFlags(tags: ReadonlyMap<string, string>): ReadonlyMa
 }
 
 function statusText(status: DutyStatus): string {
-  const { weight, ineligible, votersDigest } = status;
+  const { weight, ineligible, votersDigest, addressDigest = '' } = status;
   const flags: string[] = Object.entries(FLAGS).map(([key, flag]) =>
     status[key as keyof typeof FLAGS] ? flag : '',
   );
   if (ineligible !== undefined) flags.push(REASON_FLAGS[ineligible]);
-  return [ineligible === undefined ? weight : 0, flags.join(''), votersDigest].join(':').replace(/:+$/, '');
+  return [ineligible === undefined ? weight : 0, flags.join(''), votersDigest, addressDigest]
+    .join(':')
+    .replace(/:+$/, '');
 }
 
 /** The duties that a member has configured, including those for which it is not eligible. A Serf agent has none. */
@@ -125,7 +133,7 @@ export function dutyStatusesOf({ tags, agent }: Tagged): ReadonlyMap<string, Dut
   const text = agent === undefined ? '' : (tags.get(OFFERS_TAG) ?? '');
   const statuses = new Map<string, DutyStatus>();
   for (const word of text.split(',')) {
-    const [name = '', weight = '1', flags = '', votersDigest = ''] = word.split(':');
+    const [name = '', weight = '1', flags = '', votersDigest = '', addressDigest = ''] = word.split(':');
     if (name === '' || !/^\d{1,4}$/.test(weight) || Number(weight) > MAX_WEIGHT) continue;
     const ineligible = INELIGIBLE_REASONS.find((reason) => flags.includes(REASON_FLAGS[reason]));
     statuses.set(name, {
@@ -138,6 +146,7 @@ export function dutyStatusesOf({ tags, agent }: Tagged): ReadonlyMap<string, Dut
       isFailing: flags.includes(FLAGS.isFailing),
       ...(flags.includes(FLAGS.isStuck) && { isStuck: true }),
       votersDigest,
+      ...(addressDigest !== '' && { addressDigest }),
     });
   }
   return statuses;

@@ -5,6 +5,8 @@ import type { ClusterEvent, QueryEvent } from '../events/event.ts';
 /** What the new process of a restart reports about its configuration. Releases up to 0.3.0 report nothing. */
 export interface NextConfig {
   readonly dutyNames?: readonly string[];
+  /** The virtual IP and interface of each of these duties. Releases up to 0.6.0 report none. */
+  readonly dutyPlacements?: readonly string[];
 }
 
 /** The hooks through which the agent drives a feature. `src/agent/features.ts` lists the features. */

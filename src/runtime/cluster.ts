@@ -139,6 +139,11 @@ export class Cluster {
     return this.#node.isClosing ? 'shutdown' : this.#node.serf.state;
   }
 
+  /** @internal True after `shutdownForRestart`. */
+  get isHandedOver(): boolean {
+    return this.#node.isHandedOver;
+  }
+
   /** Aborted when this node stops for any reason. */
   get signal(): AbortSignal {
     return this.#node.signal;

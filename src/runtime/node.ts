@@ -73,6 +73,8 @@ export class SerfNode {
    */
   #isHolding = true;
   #isClosing = false;
+  /** True if the node has stopped, and another process continues as this member. */
+  isHandedOver = false;
 
   /** The constructor has no side effects. It throws a CodedError if the bind address is not an IP address. */
   constructor(options: ClusterOptions, platform: Platform) {
@@ -225,6 +227,7 @@ export class SerfNode {
   shutdown(isRestart = false): Promise<void> {
     if (!this.#isClosing) {
       this.#isClosing = true;
+      this.isHandedOver = isRestart;
       if (this.#pump.machine === undefined) {
         // If the node is still starting, aborting the signal makes `start` fail and clean up.
         this.#controller.abort();

@@ -12,6 +12,7 @@ import {
   replaceFile,
   syncDirectory,
 } from '../system/files/files.ts';
+import { diskObstacle, writeReserved } from '../system/files/reserved-file.ts';
 import { locate, refuseUntrustedPath } from '../system/files/safe-path.ts';
 import { MAX_STATE_FILE_BYTES } from '../system/files/state-file.ts';
 import type { Clock } from '../system/platform/clock.ts';
@@ -77,9 +78,10 @@ function systemDisk(path: string): Disk {
         return codeOf(error) === 'ENOENT' ? [] : failPlainly(error);
       }
     },
-    write: (name, bytes, signal) =>
+    obstacle: () => diskObstacle(path),
+    write: (name, bytes, signal, isReserved) =>
       prepare(name)
-        .then((file) => replaceFile(file, bytes, STATE_FILE_MODE, signal))
+        .then((file) => (isReserved ? writeReserved : replaceFile)(file, bytes, STATE_FILE_MODE, signal))
         .catch(failPlainly),
     remove: (name) => removeFile(join(path, name)).catch(failPlainly),
     async sync() {

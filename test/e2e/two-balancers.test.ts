@@ -31,6 +31,14 @@ END
 systemctl enable haproxy; systemctl restart haproxy
 echo '{ "checks": { "app": { "http": "http://127.0.0.1/", "interval": "1s" } } }' >/etc/reeve/app.json`;
 
+const FILL_STATE_DIRECTORY = `
+systemctl stop reeve; cp -a /var/lib/reeve /run/state
+mount -t tmpfs -o size=4m,mode=700 tmpfs /var/lib/reeve; cp -a /run/state/. /var/lib/reeve
+systemctl start reeve; cat /dev/zero >/var/lib/reeve/filler || true`;
+const RESTORE_STATE_DIRECTORY = `
+rm -r /var/lib/reeve/filler /run/state; systemctl stop reeve; cp -a /var/lib/reeve /run/state
+umount /var/lib/reeve; cp -a /run/state/. /var/lib/reeve; systemctl start reeve`;
+
 /** A retry would hide a request to a stopped server. The access log would bury the journal that a failed test prints. */
 const balancerFor = (webs: readonly Host[]) => `
 sed -i -e '/^defaults/a retries 0' -e '/log.global/d' -e '/httplog/d' /etc/haproxy/haproxy.cfg
@@ -133,6 +141,25 @@ describe.runIf(hasKeepalived && canRunLab('two load balancers'))(
       await expect.poll(runs, { timeout: MAX_RUN_MS - 30_000, interval: 2_000 }).toMatch(/5 succeeded/);
       await on(fleet, 'test ! -e /run/old-boot');
       await losesOnlyAtMoves([lb1, lb2]);
+    });
+
+    it("fail over at a reboot and at a power cut while the third voter's disk is full", async () => {
+      const { web1 } = lab.hosts;
+      await shows(web3, 'reeve health -all', /^OK/);
+      web1.succeed(FILL_STATE_DIRECTORY);
+      await shows(web1, 'reeve health', /is full|no space left/);
+      const [first, second] = lb1.succeed('reeve duty').includes('owned by lb1') ? [lb1, lb2] : [lb2, lb1];
+      await web3.succeedAsync(`reeve job run -node=${first.name} reboot`);
+      await isOwner(second);
+      await losesOnlyAtMoves([lb1, lb2]);
+      await shows(first, 'reeve duty -json | grep -c \'"voting"\'', /^3/);
+      const cutAt = Date.now();
+      await second.cutPower();
+      await isOwner(first);
+      await losesOnlyAtMoves([first], [cutAt, cutAt + MAX_OPEN_MS]);
+      await second.powerOn();
+      web1.succeed(RESTORE_STATE_DIRECTORY);
+      await shows(web3, 'reeve health -all', /^OK/);
     });
 
     it('are not rebooted while the third voter is off', async () => {

@@ -1,5 +1,6 @@
 import { CodedError, messageOf } from '../../base/errors.ts';
 import { VERSION } from '../../base/release.ts';
+import { placementOf } from '../../features/duties/virtual-ips.ts';
 import { type Clock, within } from '../../system/platform/clock.ts';
 import type { AgentConfig } from '../config/config.ts';
 import { type FromPredecessor, type FromSuccessor, type Handover, identityOf } from './messages.ts';
@@ -31,7 +32,10 @@ export async function takeOver(predecessor: Partner, config: AgentConfig): Promi
 
 /** Reports that the configuration is valid, and waits until the old agent has stopped. */
 export async function awaitHandover(predecessor: Partner, config: AgentConfig): Promise<Takeover> {
-  const next = { dutyNames: config.duties.map(({ rule }) => rule.name) };
+  const next = {
+    dutyNames: config.duties.map(({ rule }) => rule.name),
+    dutyPlacements: config.duties.map(({ program }) => placementOf(program)),
+  };
   send(predecessor, { type: 'validated', identity: identityOf(config), next });
   const message = (await predecessor.receive()) as FromPredecessor;
   if (message.type !== 'start')

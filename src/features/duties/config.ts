@@ -17,6 +17,7 @@ import { namedProgram, PROGRAM_FIELDS } from '../../system/scripts/config.ts';
 import type { NamedProgram } from '../../system/scripts/spec.ts';
 import { DEFAULT_LEASE_MS, DUTY_FIELDS, MAX_LEASE_MS, MAX_VOTERS } from './config-keys.ts';
 import { type DutyRule, statusOfRule } from './core/ownership.ts';
+import { virtualIpOf } from './virtual-ips.ts';
 
 /** The configuration keys `duties` and `recipe_duties`: singleton jobs that fail over between members. */
 
@@ -101,6 +102,8 @@ function dutySpec(name: string, block: Block, sources: DutySources): DutySpec {
     return programOf(name, new Map([...shared, ['command', command], ['timeout', timeoutMs]]), sources);
   };
   const timeoutMs = duty.timeout ?? PROBE_TIMEOUT_MS;
+  const program = hasProgram(block) ? programOf(name, block, sources) : undefined;
+  const virtualIp = virtualIpOf(program);
   return {
     rule: {
       name,
@@ -113,8 +116,9 @@ function dutySpec(name: string, block: Block, sources: DutySources): DutySpec {
       voters: [...voters].sort(compareText),
       checks: [...new Set(checks)],
       hasRank: rank !== undefined,
+      ...(virtualIp !== undefined && { virtualIp }),
     },
-    program: hasProgram(block) ? programOf(name, block, sources) : undefined,
+    program,
     verify: verify && { program: probe(verify, timeoutMs), intervalMs: duty.verify_interval },
     rank: rank && probe(rank, Math.min(timeoutMs || PROBE_TIMEOUT_MS, PROBE_TIMEOUT_MS)),
   };

@@ -28,6 +28,7 @@ import { DutyPrograms, type DutyRunner } from './programs.ts';
 import { DutyReporter, type ReporterParts } from './reporter.ts';
 import { DutyRestart } from './restart.ts';
 import { openDutyStore } from './state.ts';
+import { placementOf } from './virtual-ips.ts';
 
 /** How long a stopping agent waits for its duty programs to finish and for other members to learn of the release. */
 const RELEASE_MS = 10_000;
@@ -218,8 +219,13 @@ export class DutyManager implements Feature<DutiesConfig> {
     return this.#duties.leases.counters.values;
   }
 
-  prepareRestart(next: NextConfig): Promise<void> {
-    return this.#restart.prepare(next);
+  /** A duty whose virtual IP changes is released like a removed one, because only this process knows the old address. */
+  prepareRestart({ dutyNames, dutyPlacements }: NextConfig): Promise<void> {
+    const isKept = (name: string, at: number): boolean => {
+      const old = placementOf(this.#specs.get(name)?.program);
+      return old === '' || old === (dutyPlacements?.[at] ?? old);
+    };
+    return this.#restart.prepare(dutyNames === undefined ? {} : { dutyNames: dutyNames.filter(isKept) });
   }
 
   /**

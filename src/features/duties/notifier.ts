@@ -5,6 +5,7 @@ import { backoffAfter } from '../../system/scripts/retry.ts';
 import type { ProgramRunner } from '../../system/scripts/runner.ts';
 import type { NamedProgram } from '../../system/scripts/spec.ts';
 import type { Duty, DutyTransition } from './core/duty.ts';
+import { placementOf } from './virtual-ips.ts';
 
 /** After this many failed `lost` notifications the duty is released anyway, so that another member can take over. */
 const MAX_LOSS_ATTEMPTS = 3;
@@ -37,6 +38,8 @@ export interface NotifierParts {
 export class DutyNotifier {
   readonly #parts: NotifierParts;
   #isNotifying = false;
+  /** The first program of the latest `acquired`, until a `lost` has succeeded. */
+  #acquiredBy: NamedProgram | undefined;
   #run:
     | { readonly transition: DutyTransition; readonly run: ProgramRun; readonly graceMs: number }
     | undefined;
@@ -52,6 +55,12 @@ export class DutyNotifier {
 
   get isRunningProgram(): boolean {
     return this.#run !== undefined;
+  }
+
+  /** True if this host may have a virtual IP that the current program does not know. */
+  get hasOldAddress(): boolean {
+    const old = placementOf(this.#acquiredBy);
+    return old !== '' && old !== placementOf(this.#parts.programs()[0]);
   }
 
   /** Checks for a pending transition, and aborts a notification that has become obsolete. */
@@ -114,6 +123,11 @@ export class DutyNotifier {
    */
   async #runPrograms(transition: DutyTransition, attempt: number): Promise<string | undefined> {
     const { duty, work, handlers, programs, leaseMs } = this.#parts;
+    if (this.#acquiredBy !== undefined && this.hasOldAddress) {
+      await this.#releaseOldAddress(this.#acquiredBy);
+      if (this.#isAbandoned || duty.pendingTransition !== transition) return undefined;
+    }
+    if (transition === 'acquired') this.#acquiredBy = programs()[0];
     let error: string | undefined;
     for (const spec of programs()) {
       const run = handlers.begin(spec, work(transition), attempt === 1 ? 'event' : 'retry', attempt);
@@ -127,7 +141,21 @@ export class DutyNotifier {
       const isObsolete = this.#isAbandoned || duty.pendingTransition !== transition;
       if (isObsolete || (!ok && transition === 'acquired')) break;
     }
+    if (transition === 'lost' && error === undefined) this.#acquiredBy = undefined;
     return error;
+  }
+
+  async #releaseOldAddress(old: NamedProgram): Promise<void> {
+    const { duty, work, handlers, logError } = this.#parts;
+    const run = handlers.begin(old, work('lost'), 'reload', 1);
+    this.#acquiredBy = undefined;
+    this.#run = { transition: 'lost', run, graceMs: old.stopGraceMs };
+    const { ok, exit, errors } = await run.done;
+    this.#run = undefined;
+    if (!ok)
+      logError(
+        `Duty '${duty.rule.name}': cannot release the previous address ${placementOf(old)} (${exit}${lastLine(errors)}), so this host may keep it. Remove it with 'ip address del'`,
+      );
   }
 
   async #backOff(transition: DutyTransition, failures: number): Promise<void> {

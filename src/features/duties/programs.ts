@@ -123,8 +123,10 @@ export class DutyPrograms {
     const fingerprint = [program, additionalProgram, verify?.program, rank]
       .map((one) => one?.fingerprint)
       .join();
-    if (fingerprint !== this.#fingerprint) this.#parts.duty.supervision.reset();
+    if (fingerprint === this.#fingerprint) return;
     this.#fingerprint = fingerprint;
+    this.#parts.duty.supervision.reset();
+    if (this.#notifier.hasOldAddress) this.#parts.duty.repeatAcquired();
   }
 
   #verify(): void {

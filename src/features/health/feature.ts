@@ -5,6 +5,7 @@ import type { HealthConfig } from './config.ts';
 import { type HealthSources, healthOf } from './health.ts';
 import { MemberRecords } from './member-records.ts';
 import { NetworkMonitor } from './network-monitor.ts';
+import { watchScore } from './score.ts';
 import { HealthSurvey } from './survey.ts';
 
 /** How long a report waits for the checks on request. A later result appears in the next report. */
@@ -16,6 +17,7 @@ export function healthFeature(
   refreshProblems: () => Promise<unknown>,
 ) {
   const network = new NetworkMonitor(host);
+  const raisedForMs = watchScore(host);
   const members = new MemberRecords({ ...host, network });
   const survey: HealthSurvey = new HealthSurvey(
     { ...host, rttMs: (name) => members.rttMs(name) },
@@ -24,7 +26,7 @@ export function healthFeature(
   const operations = {
     health: async () => {
       await within(host.clock, MAX_REFRESH_MS, refreshProblems());
-      return healthOf({ ...host, network, featureProblems });
+      return healthOf({ ...host, network, featureProblems, raisedForMs: raisedForMs() });
     },
     'cluster-health': () => survey.report(),
     'member-list': () => members.list(),

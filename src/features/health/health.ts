@@ -9,15 +9,20 @@ import type { FeatureHost } from '../host/host.ts';
 import { bridgeProblems } from './bridge-address.ts';
 import type { HealthConfig } from './config.ts';
 import type { NetworkMonitor } from './network-monitor.ts';
+import { scoreOf } from './score.ts';
 
 /** A member is probed about once per probe interval, at random. These limits, in intervals, make a false report unlikely. */
 const MAX_INTERVALS_UNTIL_FIRST_PING = 6;
 const MAX_INTERVALS_BETWEEN_PINGS = 15;
+/** One lost probe gives a score of 1, which is reported only if it lasts this long. */
+const MIN_RAISED_MS = 30_000;
 
 export interface HealthSources
   extends Pick<FeatureHost<HealthConfig>, 'clock' | 'cluster' | 'config' | 'needsRestart'> {
   readonly network: Pick<NetworkMonitor, 'problems'>;
   readonly featureProblems: () => readonly HealthProblem[];
+  /** How long the health score has been above 0. */
+  readonly raisedForMs?: number;
 }
 
 const NETWORK_STEPS = {
@@ -32,10 +37,11 @@ const ORDER: readonly string[] = ['maint', 'check', 'score', 'renderer', 'handle
 /** Computes the agent's health. Messages omit commands and their output, which may contain secrets. */
 export function healthOf(sources: HealthSources): HealthRecord {
   const { cluster } = sources;
-  const score = Number(cluster.stats().get('health_score') ?? 0);
+  const score = scoreOf(cluster);
+  const state = cluster.isHandedOver ? 'alive' : cluster.state;
   const unlisted = visibilityProblems(sources);
   const problems = [
-    ...lifeProblems(sources),
+    ...lifeProblems(state),
     ...networkProblems(sources),
     ...bridgeProblems(sources),
     // Acks go to the advertised address, so a wrong address also looks like blocked UDP.
@@ -51,18 +57,17 @@ export function healthOf(sources: HealthSources): HealthRecord {
   return {
     node: cluster.localMember().name,
     status: isCritical ? 'critical' : problems.length > 0 ? 'warning' : 'ok',
-    live: cluster.state !== 'shutdown',
+    live: state !== 'shutdown',
     // Readiness does not require peers: in a two-node cluster, the survivor must keep serving.
-    ready: cluster.state === 'alive' && !sources.network.problems().has('address'),
+    ready: state === 'alive' && !sources.network.problems().has('address'),
     score,
     problems,
   };
 }
 
-function lifeProblems({ cluster }: HealthSources): readonly HealthProblem[] {
-  if (cluster.state === 'alive') return [];
-  const text =
-    cluster.state === 'leaving' ? 'this node is leaving the cluster' : 'this node has left the cluster';
+function lifeProblems(state: HealthSources['cluster']['state']): readonly HealthProblem[] {
+  if (state === 'alive') return [];
+  const text = state === 'leaving' ? 'this node is leaving the cluster' : 'this node has left the cluster';
   return [{ what: 'state', severity: 'critical', text, next: 'restart the agent to rejoin the cluster' }];
 }
 
@@ -119,8 +124,8 @@ function flappingLinks({ cluster }: HealthSources): readonly HealthProblem[] {
 }
 
 /** Reports a high health score, which can be caused by unreachable members or by an overloaded local host. */
-function slowness(score: number, { cluster }: HealthSources): readonly HealthProblem[] {
-  if (score === 0) return [];
+function slowness(score: number, { cluster, raisedForMs = 0 }: HealthSources): readonly HealthProblem[] {
+  if (score === 0 || (score === 1 && raisedForMs < MIN_RAISED_MS)) return [];
   const { suspects } = cluster.peerHealth();
   const silent = cluster.members().filter(({ name, status }) => status === 'failed' || suspects.has(name));
   const missing = silent.filter((member) => !isEphemeral(member)).map(({ name }) => name);

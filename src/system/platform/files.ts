@@ -178,7 +178,8 @@ export async function writeUnlessNewer(
   name: string,
   bytes: Uint8Array | undefined,
   signal: AbortSignal,
+  isReserved = false,
 ): Promise<void> {
   if (isNewer(disk, name)) throw new Error(NEWER);
-  await (bytes === undefined ? disk.remove(name) : disk.write(name, bytes, signal));
+  await (bytes === undefined ? disk.remove(name) : disk.write(name, bytes, signal, isReserved));
 }

@@ -28,6 +28,8 @@ export interface StoreSpec<T> extends WriteReport {
   readonly current: (isRestart: boolean) => object | undefined;
   /** Full sentences that say what happens if the file cannot be read at startup, and how to recover. */
   readonly ifUnreadable: string;
+  /** See `Disk.write`. `parse` must then detect a torn file. */
+  readonly isReserved?: boolean;
 }
 
 /** One value in the state directory. */
@@ -74,6 +76,10 @@ export class Stores {
     return this.#parts.disk !== undefined;
   }
 
+  get isReadOnly(): boolean {
+    return this.#parts.disk?.obstacle() === 'read-only';
+  }
+
   /** True if this process has replaced another in a planned restart. */
   get isRestarted(): boolean {
     return this.#parts.inherited !== undefined;
@@ -93,7 +99,8 @@ export class Stores {
     const writer = this.writer(this.files.pathOf(spec.file), spec);
     const write = async (signal: AbortSignal): Promise<void> => {
       const json = spec.current(false);
-      if (disk !== undefined) await writeUnlessNewer(disk, spec.file, json && jsonBytes(json), signal);
+      if (disk !== undefined)
+        await writeUnlessNewer(disk, spec.file, json && jsonBytes(json), signal, spec.isReserved);
     };
     const save = () => (disk === undefined ? Promise.resolve(undefined) : writer.write(write));
     // Null means that the file is out of date and must be removed.
@@ -131,12 +138,20 @@ export class Stores {
     return writer;
   }
 
-  /** Reports the files of newer releases, and one file for each subject that cannot be saved. */
+  /** Reports the files of newer releases, and one file for each subject that cannot be saved, or else a disk that takes no writes. */
   problems(): readonly HealthProblem[] {
     const problems = this.files.newerProblems();
     for (const { problem, path, subject } of this.#pending)
       if (problem !== undefined && !problems.has(path)) problems.set(subject, problem);
-    return [...problems.values()];
+    const { disk } = this.#parts;
+    const obstacle = problems.size === 0 ? disk?.obstacle() : undefined;
+    if (obstacle === undefined) return [...problems.values()];
+    const text = `the state directory '${disk?.path}' is ${obstacle}, so changes would be lost in a crash, and jobs cannot start`;
+    const next =
+      obstacle === 'full'
+        ? "free some space; see 'df -h' and 'df -i'"
+        : "check its permissions, and look for disk errors with 'dmesg'";
+    return [{ what: 'state', severity: 'warning', text, next }];
   }
 
   /** Tries to finish all writes, for at most `limitMs`. */

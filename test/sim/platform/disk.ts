@@ -11,7 +11,7 @@ export type Files = ReadonlyMap<string, Uint8Array>;
 export class SimDisk {
   /** How long each `fsync` takes. Replacing a file needs one before the rename and one after it. */
   syncMs: Millis = 1;
-  /** A full disk can still remove and rename files. */
+  /** A full disk can still remove and rename files, and overwrite a reserved file. */
   isFull = false;
   isReadOnly = false;
   /** If true, each `fsync` stalls the whole process, as a synchronous call does. */
@@ -94,8 +94,9 @@ export class SimDisk {
         const from = directory === '.' ? 0 : directory.length + 1;
         return [...new Set(below(directory).map(([name]) => name.slice(from).split('/')[0] as string))];
       },
-      write: async (name, bytes, signal) => {
-        await begin(true);
+      obstacle: () => (this.isReadOnly ? 'read-only' : this.isFull ? 'full' : undefined),
+      write: async (name, bytes, signal, isReserved) => {
+        await begin(!(isReserved && this.#visible.has(name)));
         await sync();
         signal.throwIfAborted();
         await commit([[name, bytes]]);

@@ -1,4 +1,4 @@
-import { type DutyPhase, type DutyStatus, ownedBy } from '../../../api/duties.ts';
+import { addressDigestOf, type DutyPhase, type DutyStatus, ownedBy } from '../../../api/duties.ts';
 import type { Verdict } from '../../../api/service.ts';
 import type { Millis } from '../../../base/machine.ts';
 import { plural } from '../../../base/text.ts';
@@ -88,6 +88,7 @@ export class Duty {
     return {
       ...statusOfRule(this.#rule),
       isFailing,
+      ...(this.#rule.virtualIp !== undefined && { addressDigest: addressDigestOf(this.#rule.virtualIp) }),
       ...(isStuck && { isStuck }),
       ...(ineligible && { ineligible: ineligible.reason }),
     };

@@ -33,6 +33,8 @@ export interface DutyRule {
   readonly checks: readonly string[];
   /** True if a `rank` command orders the candidates. */
   readonly hasRank: boolean;
+  /** The address that the duty's program manages. */
+  readonly virtualIp?: string;
 }
 
 /**

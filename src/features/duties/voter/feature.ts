@@ -1,10 +1,14 @@
 import * as s from '../../../api/schema.ts';
+import { bytesOfText } from '../../../base/bytes.ts';
+import { digestOf } from '../../../wire/digest.ts';
 import type { Feature } from '../../feature.ts';
 import type { FeatureHost } from '../../host/host.ts';
 import { isLeaseNumber, MAX_LEASE_MS } from '../core/paxos-lease/messages.ts';
 import { MAX_VOTER_DUTIES, type VoterState } from '../core/paxos-lease/voter.ts';
 import { VoterService } from '../core/paxos-lease/voter-service.ts';
 import { rawMessages } from '../messages.ts';
+
+const DISK_CHECK_MS = 1_000;
 
 const VOTER_STATE = s.object({
   votes: s.list(
@@ -39,13 +43,21 @@ export function voterFeature({
     consequence: 'it refuses to vote for new lease holders',
     ifUnreadable: `This agent does not vote on leases during its first ${MAX_LEASE_MS / 1_000} seconds, and then replaces the file.`,
     parse: parseVoterState,
-    current: (isRestart) => (isRestart ? service.stop() : service.durableState()),
+    isReserved: true,
+    current: (isRestart) => (isRestart ? service.stop() : withChecksum(service.durableState())),
   });
+  let disk = { isReadOnly: false, checkedAt: Number.NEGATIVE_INFINITY };
+  const cannotSave = (): boolean => {
+    if (clock.now() - disk.checkedAt >= DISK_CHECK_MS)
+      disk = { isReadOnly: stores.isReadOnly, checkedAt: clock.now() };
+    return disk.isReadOnly || store.failure !== undefined;
+  };
   // The previous agent process must have stopped voting by now, because this process has bound the gossip port.
   const service: VoterService = new VoterService({
     direct: rawMessages(topics),
     now: () => clock.now(),
     state: store.initial,
+    cannotSave,
     save: (onEnd) => void store.save().then((unsaved) => onEnd(unsaved === undefined)),
   });
   return {
@@ -55,6 +67,14 @@ export function voterFeature({
   } satisfies Feature<unknown>;
 }
 
+function withChecksum(state: VoterState | undefined): object | undefined {
+  return state && { ...state, checksum: checksumOf(state) };
+}
+
+function checksumOf({ votes, evictedEpoch }: VoterState): string {
+  return digestOf(bytesOfText(JSON.stringify([votes, evictedEpoch])));
+}
+
 /**
  * Parses the saved votes. Returns undefined if any part is invalid, because a voter that has lost a record must
  * abstain.
@@ -62,6 +82,9 @@ export function voterFeature({
 function parseVoterState(json: unknown): VoterState | undefined {
   const state = s.parse(VOTER_STATE, json);
   if (state === undefined || state.votes.length > MAX_VOTER_DUTIES) return undefined;
+  // Earlier releases write no checksum, and never overwrite the file in place.
+  const saved = json as VoterState & { readonly checksum?: unknown };
+  if (saved.checksum !== undefined && saved.checksum !== checksumOf(saved)) return undefined;
   const numbers = state.votes.flatMap((vote) => [
     vote.ballotLimit,
     vote.highestEpoch,

@@ -1,3 +1,4 @@
+import type { DutyAvailability } from '../../../api/duties.ts';
 import type { JobCandidate } from '../../../api/jobs.ts';
 import { formatDuration } from '../../../base/duration.ts';
 import { CodedError } from '../../../base/errors.ts';
@@ -8,6 +9,7 @@ import { type Clock, sleep } from '../../../system/platform/clock.ts';
 import type { Unsaved } from '../../../system/platform/writer.ts';
 import { isInMaintenance } from '../../policy/balancer.ts';
 import { awaitSave } from '../await-save.ts';
+import { lostMajority } from '../core/coordinator/duty-guard.ts';
 import { LEGACY_DRAIN_WAIT_MS } from '../core/drain-wait.ts';
 import type { DrainPeers } from '../core/messages.ts';
 import type { CheckSelection } from '../core/target/parts.ts';
@@ -25,6 +27,8 @@ const CHECKS_POLL_MS = 50;
 /** A unit must be running in two polls in a row, because a program may exit right after its start. */
 const UNITS_POLL_MS = 500;
 const DUTIES_POLL_MS = 200;
+/** Long enough for a voter that has just started, and abstains for 10 s. */
+const MAX_VOTERS_WAIT_MS = 20_000;
 /**
  * How long a drain waits before it concludes that no other candidate can take a duty. In a rolling run, the successor may
  * have left maintenance mode only a moment ago.
@@ -68,6 +72,7 @@ export interface DrainerParts {
     held(): readonly string[];
     /** Describes each duty that this host has not released, and each duty in `held` that a successor has yet to acquire. */
     handovers(held: ReadonlySet<string>, isSettled: boolean): Promise<readonly string[]>;
+    availability(isAffected: (candidate: string) => boolean): Promise<readonly DutyAvailability[]>;
   };
 }
 
@@ -150,6 +155,7 @@ export class Drainer implements DrainService {
       throw new CodedError('ERR_DRAIN', `the drain was ${failure} by ${missing}`);
     }
     await this.#awaitHandovers(beganAt, { ...options, duties });
+    const leftMs = Math.max(0, beganAt + options.timeoutMs - clock.now());
     const legacyMs = peers.legacy || hasLegacy ? LEGACY_DRAIN_WAIT_MS - (clock.now() - beganAt) : 0;
     const waits = [
       [legacyMs, 'members that cannot confirm a drain'],
@@ -162,6 +168,8 @@ export class Drainer implements DrainService {
       signal.throwIfAborted();
       this.#requireMaintenance();
     }
+    if (options.sparesVoters)
+      await this.#awaitVoters({ ...options, timeoutMs: Math.min(leftMs, MAX_VOTERS_WAIT_MS) });
     const units = await this.#parts.balancerUnits();
     this.#requireMaintenance();
     return [...units.keys()].filter((unit) => units.get(unit));
@@ -237,6 +245,24 @@ export class Drainer implements DrainService {
     throw new CodedError(
       'ERR_DRAIN',
       `the duties were not handed over within ${formatDuration(timeoutMs)} (${problems}), so the job was not started; see 'reeve duty list', or raise -drain-timeout`,
+    );
+  }
+
+  /** A voter may have failed since the coordinator's check, and only a handover shows whether it can save a new vote. */
+  async #awaitVoters(options: WaitOptions): Promise<void> {
+    const { clock, self, duties, members } = this.#parts;
+    const read = async (): Promise<readonly string[]> =>
+      (await duties.availability(() => true)).flatMap(({ name, report }) => {
+        const isMissing = (voter: string): boolean =>
+          report?.not_voting.includes(voter) === true ||
+          !members().some((one) => one.name === voter && one.status === 'alive');
+        return lostMajority(self, { name, voters: report?.voters ?? [] }, isMissing) ?? [];
+      });
+    const problems = await pollUntilClear(clock, read, DUTIES_POLL_MS, options);
+    if (problems === undefined) return;
+    throw new CodedError(
+      'ERR_DRAIN',
+      `${problems}, so the job was not started; see 'reeve duty', or override this with -min-healthy=0`,
     );
   }
 

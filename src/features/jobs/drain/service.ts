@@ -23,6 +23,8 @@ export interface DrainOptions extends WaitOptions {
   readonly extraWaitMs: number;
   /** The duties that the host held before the drain, possibly under an earlier agent process. */
   readonly duties?: readonly string[] | undefined;
+  /** True if the host will reboot, and every duty must keep a majority of its voters meanwhile. */
+  readonly sparesVoters?: boolean;
 }
 
 /** Takes this host out of service for a job, and returns the host to service afterwards. */

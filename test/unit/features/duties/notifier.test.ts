@@ -41,7 +41,7 @@ function rig(duty = new Duty(rule(), 0)) {
         return { done: promise, stop: (graceMs) => void stopped.push(graceMs) };
       },
     },
-    programs: () => [{ stopGraceMs: 5_000 } as SupervisedSpec],
+    programs: () => [{ command: [], stopGraceMs: 5_000 } as SupervisedSpec],
     evaluate: () => teller.wake(),
   });
   const said = () => runs.map(({ work }) => work.subject);

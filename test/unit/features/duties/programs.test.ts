@@ -146,3 +146,21 @@ it("an additional program runs after the recipe's program, and receives lost eve
   await pass(0);
   expect(runs).toEqual(['recipe duty-acquired', 'own duty-acquired', 'recipe duty-lost', 'own duty-lost']);
 });
+
+it.each([
+  ['10.0.0.2/32 eth0', ['old duty-lost', 'new duty-acquired']],
+  ['10.0.0.1/32 eth1', ['old duty-lost', 'new duty-acquired']],
+  ['10.0.0.1/32 eth0', []],
+])(
+  'releases a virtual IP only if a reload changes its place, and keeps the duty: %s',
+  async (words, expected) => {
+    const address = (name, args) => ({
+      program: { ...program(name), command: ['address.sh', ...args.split(' ')] },
+    });
+    const { state, runs, duty } = rig(address('old', '10.0.0.1/32 eth0'));
+    await pass(3_000);
+    state.spec = address('new', words);
+    await pass(3_000);
+    expect([runs, duty.epoch]).toEqual([['old duty-acquired', ...expected], 500]);
+  },
+);

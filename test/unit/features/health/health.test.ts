@@ -68,7 +68,7 @@ function node() {
       ...rendererProblems(given.renderers),
     ],
   } as unknown as HealthSources;
-  return { given, health: () => healthOf(sources) };
+  return { given, sources, health: () => healthOf(sources) };
 }
 
 const whats = ({ problems }: ReturnType<typeof healthOf>): string[] =>
@@ -209,4 +209,20 @@ it('does not suggest a firewall problem if the unresponsive peer has another key
   given.network.set('peers', 'this node has received no gossip');
   given.unjoined = ['the nodes have different encrypt keys'];
   expect(health().problems[0]).toMatchObject({ what: 'peers', next: expect.stringContaining('join -force') });
+});
+
+it('warns about a health score of 1 only after 30 s', () => {
+  const { given, sources } = node();
+  given.score = '1';
+  expect([29_000, 30_000].map((raisedForMs) => whats(healthOf({ ...sources, raisedForMs })))).toEqual([
+    [],
+    ['warning score'],
+  ]);
+});
+
+it('stays healthy while a restart hands the node over', () => {
+  const { given, sources, health } = node();
+  given.state = 'shutdown';
+  sources.cluster.isHandedOver = true;
+  expect(health()).toMatchObject({ status: 'ok', live: true, ready: true });
 });

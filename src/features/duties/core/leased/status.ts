@@ -86,7 +86,8 @@ function voterStatuses(
   return voters.map((name) => {
     const report = proposer.reports.of(now, name);
     const hasOtherHolder = holder !== undefined && report?.vote === 'held' && report.holder !== holder;
-    return { name, state: stateOf(report?.vote), ...(hasOtherHolder && { hasOtherHolder }) };
+    const state = report?.cannotSave ? 'unavailable' : stateOf(report?.vote);
+    return { name, state, ...(hasOtherHolder && { hasOtherHolder }) };
   });
 }
 

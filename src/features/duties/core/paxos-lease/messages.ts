@@ -79,6 +79,8 @@ export interface LeaseReply {
    * the claim's proposal as soon as its record is on disk.
    */
   readonly isReserved: boolean;
+  /** True if the voter could not save a new grant. It still renews a saved one, so only reports use this field. */
+  readonly cannotSave: boolean;
 }
 
 /** Wraps the codec `kind`, so that decoding throws if a value fails `isValid`. */
@@ -128,6 +130,7 @@ const REPLY = struct<LeaseReply>({
   epoch: ['Epoch', leaseNumber, 'omit-empty'],
   remainingMs: ['Remaining', duration, 'omit-empty'],
   isReserved: ['Reserved', bool, 'omit-empty'],
+  cannotSave: ['CannotSave', bool, 'omit-empty'],
 });
 
 export function encodeLeaseRequest(request: LeaseRequest): Uint8Array {

@@ -14,6 +14,7 @@ export interface VoterReport {
   readonly freeAt: Millis;
   /** True if the voter has reserved the lease for the claim with which this node inquired. */
   readonly isReserved: boolean;
+  readonly cannotSave: boolean;
 }
 
 /**
@@ -35,11 +36,11 @@ export class VoterReports {
     now: Millis,
     voter: string,
     askedAt: Millis,
-    { vote, holder, epoch, remainingMs, isReserved }: LeaseReply,
+    { vote, holder, epoch, remainingMs, isReserved, cannotSave }: LeaseReply,
   ): void {
     if (askedAt < (this.#reports.get(voter)?.askedAt ?? -Infinity)) return;
     const freeAt = vote === 'unavailable' ? Infinity : now + remainingMs;
-    this.#reports.set(voter, { vote, askedAt, holder, epoch, freeAt, isReserved });
+    this.#reports.set(voter, { vote, askedAt, holder, epoch, freeAt, isReserved, cannotSave });
   }
 
   /** Returns the voter's latest reply, or undefined if the voter has not answered recently. */

@@ -12,6 +12,8 @@ export interface VoterParts {
   readonly state: VoterState | undefined;
   /** Begins to write `durableState`. Calls `onEnd` when the write has ended, but not during this call. */
   readonly save: (onEnd: (isSaved: boolean) => void) => void;
+  /** True if the next `save` would probably fail. */
+  readonly cannotSave?: () => boolean;
 }
 
 /** Answers the lease requests that arrive on the direct channel. */
@@ -21,7 +23,7 @@ export class VoterService {
   readonly #now: () => Millis;
   #isStopped = false;
 
-  constructor({ direct, now, state, save }: VoterParts) {
+  constructor({ direct, now, state, save, cannotSave }: VoterParts) {
     this.#now = now;
     this.#voter = new Voter({
       startedAt: now(),
@@ -32,7 +34,11 @@ export class VoterService {
         }),
       reply: (to, reply) => {
         this.counters.add(`lease.voter.${reply.vote}`);
-        direct.send(to, LEASE_REPLY_TOPIC, encodeLeaseReply(reply));
+        direct.send(
+          to,
+          LEASE_REPLY_TOPIC,
+          encodeLeaseReply({ ...reply, cannotSave: cannotSave?.() === true }),
+        );
       },
     });
     direct.onMessage(LEASE_REQUEST_TOPIC, (from, payload) => {

@@ -70,7 +70,7 @@ export interface VoterOptions {
    * ended, but not during this call.
    */
   readonly save: () => void;
-  readonly reply: (to: string, reply: LeaseReply) => void;
+  readonly reply: (to: string, reply: Omit<LeaseReply, 'cannotSave'>) => void;
 }
 
 /**

@@ -11,6 +11,8 @@ export interface Finding extends Pick<HealthProblem, 'text' | 'next'> {
   readonly key: string;
   readonly what: 'duty' | 'duty-script' | 'duty-lease';
   readonly delayMs: Millis;
+  /** The problem is critical once the condition has lasted this long. */
+  readonly criticalMs?: Millis;
   /** The text to write to the history when the problem ends. */
   readonly resolved: string;
 }
@@ -26,6 +28,8 @@ export const SETTLE_MS: Millis = 5_000;
 const STARTUP_MS: Millis = 10_000;
 /** How long an election waits for the results of `rank`. */
 const MAX_RANK_MS: Millis = 15_000;
+/** A virtual IP that has no owner for this long is an outage. */
+const MAX_UNOWNED_IP_MS: Millis = 30_000;
 const MAX_NAMES = 5;
 
 /** The longest time for which a duty has no owner during a normal failover or start. */
@@ -49,6 +53,7 @@ export function findingsOf(survey: DutySurvey, failoverMs: Millis): readonly Fin
       'stuck',
     ),
     ...stuckOn(survey.name, survey.retiring, 'retiring'),
+    ...addressFindings(survey),
     ...leaseFindings(survey),
     ...voterFindings(survey),
   ];
@@ -71,6 +76,7 @@ function vacancy(survey: DutySurvey, failoverMs: Millis): Finding[] {
       key: NO_OWNER,
       what: 'duty',
       delayMs: isBlocked ? SETTLE_MS : failoverMs,
+      ...(local?.duty.rule.virtualIp !== undefined && { criticalMs: MAX_UNOWNED_IP_MS }),
       text: `duty '${name}' has no owner${eligible.length === 0 ? cause : ''}`,
       next: `run 'reeve duty' on a candidate to see why it does not take the duty${removal}`,
       resolved: 'the duty has an owner again',
@@ -123,6 +129,20 @@ export function failedRelease(name: string): Finding {
     next: `run 'reeve handlers log duty.${name}', and stop the work manually`,
     resolved: 'the failure to release the duty is no longer reported',
   };
+}
+
+function addressFindings({ name, local, withOtherAddress }: DutySurvey): Finding[] {
+  if (withOtherAddress.length === 0) return [];
+  return [
+    {
+      key: 'address',
+      what: 'duty-script',
+      delayMs: SETTLE_MS,
+      text: `duty '${name}' has the address ${local?.duty.rule.virtualIp} here, but a different address on ${listed(withOtherAddress)}, so only one of them is up, and a failover changes it`,
+      next: 'set the same address on every candidate; for a second virtual IP, add its recipe under another name with -name',
+      resolved: 'the candidates agree about the address',
+    },
+  ];
 }
 
 function leaseFindings({ name, lease, voterGroups }: DutySurvey): Finding[] {

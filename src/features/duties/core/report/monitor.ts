@@ -73,7 +73,8 @@ export class DutyMonitor {
     const conditions = new Map<string, Condition>();
     for (const finding of findings) {
       const { since = now, isReported: wasReported = false } = tracked.conditions.get(finding.key) ?? {};
-      const isReported = wasReported || now - since >= finding.delayMs;
+      const isReported =
+        wasReported || now - since >= Math.min(finding.delayMs, finding.criticalMs ?? Infinity);
       conditions.set(finding.key, { finding, since, isReported });
       if (isReported && !wasReported) this.#outputs.record(name, finding.text);
     }
@@ -82,7 +83,13 @@ export class DutyMonitor {
     tracked.conditions = conditions;
     return [...conditions.values()]
       .filter(({ isReported }) => isReported)
-      .map(({ finding: { what, text, next } }) => ({ what, severity: 'warning', text, next, duty: name }));
+      .map(({ finding: { what, text, next, criticalMs = Infinity }, since }) => ({
+        what,
+        severity: now - since >= criticalMs ? 'critical' : 'warning',
+        text,
+        next,
+        duty: name,
+      }));
   }
 
   #failoverMs(now: Millis, { name, local, eligible: [candidate] }: DutySurvey, tracked: Tracked): Millis {

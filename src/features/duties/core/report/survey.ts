@@ -1,4 +1,5 @@
 import {
+  addressDigestOf,
   type DutyRecord,
   type DutyStatus,
   dutyStatusesOf,
@@ -48,6 +49,8 @@ export interface DutySurvey extends Pick<DutyRecord, 'name' | 'owners' | 'offere
   readonly retiring: readonly string[];
   /** The alive candidates that have a lease configured, grouped by their list of voters. */
   readonly voterGroups: readonly (readonly string[])[];
+  /** The alive candidates whose virtual IP differs from this node's. */
+  readonly withOtherAddress: readonly string[];
   readonly lease: LeaseRecord | undefined;
 }
 
@@ -106,8 +109,15 @@ function surveyDuty(name: string, candidates: readonly Candidate[], sources: Sur
       .map((one) => ({ node: one.member.name, reason: exclusionOf(one) })),
     failing: live.filter(({ status }) => status?.isFailing).map(({ member }) => member.name),
     voterGroups: voterGroupsOf(live),
+    withOtherAddress: withOtherAddress(live, local?.duty.rule.virtualIp),
     lease: local?.lease === undefined ? announcedLease(candidates) : localLease(local, local.lease, sources),
   };
+}
+
+function withOtherAddress(live: readonly Candidate[], ip: string | undefined): string[] {
+  if (ip === undefined) return [];
+  const own = addressDigestOf(ip);
+  return live.filter(({ status }) => (status?.addressDigest ?? own) !== own).map(({ member }) => member.name);
 }
 
 function actingOwners(self: string, owners: DutyRecord['owners'], local: LocalDuty | undefined): string[] {

@@ -181,6 +181,7 @@ export class Execution {
         ...this.#wait(at, drainTimeoutMs),
         extraWaitMs: rules.drainWaitMs,
         duties: baseline?.duties,
+        ...(this.#attempt.sparesVoters && { sparesVoters: true }),
       };
       if (error === undefined)
         this.#work.cancelWait = drain.awaitDrained(peers, wait, this.#work.guard(drained));

@@ -91,7 +91,11 @@ export interface TargetDrain {
   leave(settled: Settled<undefined>): void;
   awaitDrained(
     peers: DrainPeers,
-    wait: DrainWait & { readonly extraWaitMs: number; readonly duties?: readonly string[] | undefined },
+    wait: DrainWait & {
+      readonly extraWaitMs: number;
+      readonly duties?: readonly string[] | undefined;
+      readonly sparesVoters?: boolean;
+    },
     settled: Settled<readonly string[] | undefined>,
   ): Cancel;
   awaitReturned(peers: DrainPeers, wait: DrainWait, settled: Settled<string | undefined>): Cancel;

@@ -188,6 +188,7 @@ class StartRequest {
       rules,
       drainTimeoutMs: run.plan.rollout.drainTimeoutMs,
       ...(rules.drain && peers && { peers }),
+      ...(rules.reboot && run.duties && run.plan.rollout.minHealthy !== 0 && { sparesVoters: true }),
     };
     // A job without a drain needs only one write before it starts.
     const state = rules.drain ? 'draining' : isPaused() ? 'starting' : 'running';

@@ -55,6 +55,8 @@ const ATTEMPT = s.object({
   rules: JOB_RULES,
   /** Set if the job drains the host. */
   peers: s.optional(DRAIN_PEERS),
+  /** True if the voters of the duties are checked again after the drain. */
+  sparesVoters: s.optional(s.flag),
   drainTimeoutMs: s.duration,
   /** True if an earlier run had left the host drained. Only a job that succeeds ends that maintenance. */
   wasDrained: s.flag,

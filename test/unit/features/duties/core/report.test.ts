@@ -1,4 +1,5 @@
 import { expect, it } from 'vitest';
+import { addressDigestOf } from '../../../../../src/api/duties.ts';
 import type { MemberInfo } from '../../../../../src/events/event.ts';
 import { Duty } from '../../../../../src/features/duties/core/duty.ts';
 import type { LeaseStatus } from '../../../../../src/features/duties/core/leased/status.ts';
@@ -136,4 +137,26 @@ it.each([
   const members = [host('a', OWNER), host('b'), host('c'), host('d'), host('dead', {}, FAILED)];
   at(0, ...members);
   expect(at(10, ...members).texts).toEqual([`voter dead of duty 'vip' is unreachable${risk}`]);
+});
+
+const withAddress = () =>
+  observer({ duty: new Duty(rule({ virtualIp: '10.0.0.100' }), 0), lease: undefined });
+
+it('reports a candidate with another virtual IP, but not one whose release announces none', () => {
+  const offering = (ip: string) => ({ duties: `vip:1:::${addressDigestOf(ip)}` });
+  const members = [host('a', OWNER), host('b', offering('10.0.0.100')), host('c', offering('10.0.0.10'))];
+  const { at } = withAddress();
+  expect(at(0, ...members).texts).toEqual([]);
+  expect(at(5, ...members).problems).toMatchObject([
+    { text: expect.stringContaining('different address on c,'), next: expect.stringContaining('-name') },
+  ]);
+});
+
+it('makes a virtual IP without an owner critical after 30 s, on its candidates only', () => {
+  const severities = ({ at }) =>
+    [0, 6, 29, 30].map((seconds) => at(seconds, host('b')).problems[0]?.severity).slice(2);
+  expect([severities(withAddress()), severities(observer())]).toEqual([
+    ['warning', 'critical'],
+    ['warning', 'warning'],
+  ]);
 });

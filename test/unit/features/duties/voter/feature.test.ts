@@ -40,13 +40,14 @@ async function start(
   } as never);
   const feature = voterFeature({ clock, stores, topics });
   await host.pass(uptimeMs);
-  const vote = async (from: string, payload = encodeLeaseRequest(REQUEST)) => {
+  const ask = async (from: string, payload = encodeLeaseRequest(REQUEST)) => {
     receive(from, payload);
     await host.pass(100);
     const reply = replies.pop();
-    return reply && decodeLeaseReply(reply)?.vote;
+    return reply && decodeLeaseReply(reply);
   };
-  return { feature, stores, vote };
+  const vote = async (...request: Parameters<typeof ask>) => (await ask(...request))?.vote;
+  return { feature, stores, vote, ask };
 }
 
 describe('the voter of an agent', () => {
@@ -69,15 +70,17 @@ describe('the voter of an agent', () => {
     expect([await second.vote('b'), await second.vote('a')]).toEqual(['held', 'accepted']);
   });
 
-  it.each(['', '{"votes":[{"duty":"vip"}],"evictedEpoch":0}', '{"votes":[],"evictedEpoch":1e300}'])(
-    'warns and abstains if its file is damaged: %j',
-    async (content) => {
-      const host = virtualHost();
-      host.disk.replace(new Map([['votes.json', Buffer.from(content)]]));
-      expect(await (await start(host, 0)).vote('a')).toBe('abstaining');
-      expect(host.warnings).toEqual([expect.stringContaining('does not vote on leases')]);
-    },
-  );
+  it.each([
+    '',
+    '{"votes":[{"duty":"vip"}],"evictedEpoch":0}',
+    '{"votes":[],"evictedEpoch":1e300}',
+    '{"votes":[],"evictedEpoch":0,"checksum":"torn"}',
+  ])('warns and abstains if its file is damaged: %j', async (content) => {
+    const host = virtualHost();
+    host.disk.replace(new Map([['votes.json', Buffer.from(content)]]));
+    expect(await (await start(host, 0)).vote('a')).toBe('abstaining');
+    expect(host.warnings).toEqual([expect.stringContaining('does not vote on leases')]);
+  });
 
   it('does not vote and reports a problem if a newer release wrote its file', async () => {
     const host = virtualHost();
@@ -87,6 +90,27 @@ describe('the voter of an agent', () => {
     host.disk.replace(new Map());
     expect([await vote('a'), stores.problems()]).toEqual(['accepted', []]);
   });
+
+  it.each([
+    ['full', 'isFull', false, 'accepted'],
+    ['read-only', 'isReadOnly', true, 'unavailable'],
+  ])(
+    'on a %s disk reports the disk, and whether it can save, before a write',
+    async (word, fault, cannotSave, next) => {
+      const host = virtualHost();
+      const { vote, ask, stores } = await start(host, MAX_LEASE_MS);
+      await vote('a');
+      host.disk[fault] = true;
+      await host.pass(1_000);
+      expect(await ask('a')).toMatchObject({ vote: 'accepted', cannotSave });
+      expect(stores.problems()).toMatchObject([{ text: expect.stringContaining(`is ${word}`) }]);
+      await host.pass(3_000);
+      expect(await vote('b', encodeLeaseRequest({ ...REQUEST, claim: 2, ballot: 2, epoch: 51 }))).toBe(next);
+      host.disk[fault] = false;
+      await host.pass(5_000);
+      expect([(await ask('a'))?.cannotSave, stores.problems()]).toEqual([false, []]);
+    },
+  );
 
   it('counts and drops a malformed request', async () => {
     const { feature, vote } = await start(virtualHost(), 0);

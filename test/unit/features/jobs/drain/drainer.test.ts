@@ -48,6 +48,7 @@ function rig(cluster: Record<string, LocalBalancers | CodedError>) {
     saved: Promise.resolve<string | undefined>(undefined),
     checks: [{ name: 'up', services: ['db'], isFailing: false }] as CheckState[],
     handovers: [] as string[],
+    notVoting: [] as string[],
     units: new Map<string, boolean>(),
     isRechecking: false,
     inFlight: 0,
@@ -86,7 +87,13 @@ function rig(cluster: Record<string, LocalBalancers | CodedError>) {
       beginForJob: () => state.saved,
       endForJob: () => state.saved,
     },
-    duties: { held: () => [], handovers: async (held) => (held.has('vip') ? state.handovers : []) },
+    duties: {
+      availability: async () => [
+        { name: 'vip', report: { voters: ['a', 'b', 'web1'], not_voting: state.notVoting } },
+      ],
+      held: () => [],
+      handovers: async (held) => (held.has('vip') ? state.handovers : []),
+    },
     checks: {
       checkStates: () => state.checks,
       recheck(until, isWanted) {
@@ -392,4 +399,16 @@ describe('the selection of checks', () => {
     expect(unlistedReply(CHECKS, ['up', 'cache']).services).toEqual(['db-primary']);
     expect(unlistedReply(CHECKS, undefined).services).toEqual([]);
   });
+});
+
+it.each([
+  ['ends when the voter has recovered', [], 'done'],
+  ['fails at the timeout', ['b'], 'without a majority of its 3 voters (unavailable: b)'],
+])('a drain before a reboot waits for a voter that cannot vote, and %s', async (_, notVoting, text) => {
+  const { drainer, state, options } = rig({ a: PLAIN, b: PLAIN });
+  state.notVoting = ['b'];
+  const outcome = watch(drainer.awaitDrained(peers([]), { ...options, sparesVoters: true }));
+  expect(await outcome(5_000)).toBe('pending');
+  state.notVoting = notVoting;
+  expect(await outcome(6_000)).toContain(text);
 });

@@ -19,6 +19,7 @@ const REPLY: LeaseReply = {
   holder: 'lb1',
   remainingMs: 10_000,
   isReserved: true,
+  cannotSave: true,
 };
 
 describe('lease messages', () => {
