@@ -55,7 +55,7 @@ const CARRIED_WORK = s.object({
         member: MEMBER,
         isCatchUp: s.flag,
         isHeld: s.flag,
-        successor: s.optional(s.text),
+        successors: s.optional(s.texts),
       }),
     ),
   }),

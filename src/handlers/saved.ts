@@ -4,7 +4,7 @@ import { MEMBER_EVENT_TYPES } from '../events/event.ts';
 import { memberJson } from '../events/json.ts';
 import type { Clock } from '../system/platform/clock.ts';
 import { RecordFile, type RecordStore, type RecordStores } from '../system/platform/record-file.ts';
-import { afterPowerCut } from './core/records.ts';
+import { afterReboot } from './core/records.ts';
 import type { LedgerRecord } from './core/types.ts';
 import { MEMBER, memberOfJson } from './input/event-json.ts';
 
@@ -18,6 +18,7 @@ const SAVED_MEMBER = s.object({
   unsynced: s.optional(s.texts),
   /** The boot to which `unsynced` applies. */
   bootId: s.optional(s.text),
+  isStopped: s.optional(s.flag),
   /** In Unix milliseconds. */
   failingSince: s.optional(s.map(s.number)),
   hasFailed: s.optional(s.flag),
@@ -56,7 +57,7 @@ export function readMembers(saved: readonly SavedMember[], { clock, bootId }: Bo
       member: memberOfJson(json.member),
       ...failureTimes(json, (at) => clock.hostNow() - Math.max(0, clock.wall() - at)),
     };
-    return record.unsynced !== undefined && savedBootId !== bootId ? afterPowerCut(record) : record;
+    return record.unsynced !== undefined && savedBootId !== bootId ? afterReboot(record) : record;
   });
 }
 

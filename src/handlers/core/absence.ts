@@ -1,8 +1,22 @@
+import type { Millis } from '../../base/machine.ts';
 import type { ClusterView, Entry } from './types.ts';
 
 /** Infers from the roster which departure events a host that kept running would have had about an unseen member. */
 
 export type DepartureType = 'member-failed' | 'member-leave' | 'member-reap';
+
+/** Longer than the coalescing period of member events. */
+export const REAL_REAP_WAIT_MS: Millis = 5_000;
+
+/** A member that the snapshot has restored leaves the member table either with a real reap, or without any event. */
+export function realReapDeadline(
+  now: Millis,
+  { member, realReapUntil = now }: Entry,
+  view: ClusterView,
+): Millis | undefined {
+  if (view.isInTable(member.name)) return Number.POSITIVE_INFINITY;
+  return now < realReapUntil ? Math.min(realReapUntil, now + REAL_REAP_WAIT_MS) : undefined;
+}
 
 /** Applies a real or an inferred departure. */
 export function depart(entry: Entry, type: DepartureType): void {
@@ -15,11 +29,14 @@ export function depart(entry: Entry, type: DepartureType): void {
   if (entry.member.status !== entry.state) entry.member = { ...entry.member, status: entry.state };
 }
 
-export function missedRemoval({ member, state }: Entry, view: ClusterView): DepartureType {
+export function missedRemoval({ member, state, realReapUntil }: Entry, view: ClusterView): DepartureType {
   const { hasLeft, isExpected } = view.evidenceOf(member.name);
   // The roster has no record of a Serf agent's leave from before the start.
   const hadLeft = member.status === 'left' && !isExpected;
-  return hasLeft || hadLeft || state === 'left' ? 'member-leave' : 'member-failed';
+  // The roster also counts the reap of a failed member as a leave.
+  const isOnlyReaped =
+    realReapUntil !== undefined && !view.isInTable(member.name) && !view.hasTombstone(member.name);
+  return (hasLeft && !isOnlyReaped) || hadLeft || state === 'left' ? 'member-leave' : 'member-failed';
 }
 
 /** Returns the next departure for which there is evidence. */
@@ -39,6 +56,7 @@ export function nextDeparture(
   }
   if (view.isInTable(name)) return undefined;
   if (entry.state === 'failed' && removal === 'member-leave') return removal;
+  if (entry.realReapUntil !== undefined) return undefined;
   return entry.hasFailed && !entry.isReaped && !isExpected && !view.hasTombstone(name)
     ? 'member-reap'
     : undefined;

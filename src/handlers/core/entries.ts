@@ -20,6 +20,8 @@ export interface EntryChanges {
 export class Entries {
   /** The entries with `isUnseen`, as of the last `take`. */
   readonly unseen = new Set<Entry>();
+  /** True after a clean stop. */
+  isStopped = false;
   readonly #view: ClusterView;
   readonly #roles: HandlerRoles;
   readonly #order: MemberOrder;
@@ -67,6 +69,7 @@ export class Entries {
   tick(now: Millis): void {
     if (now < this.#deadline) return;
     this.#deadline = Number.POSITIVE_INFINITY;
+    for (const entry of this.unseen) if (Number.isFinite(entry.realReapUntil)) this.edit(entry);
     for (const entry of this.#byName.values())
       for (const mark of entry.marks.values())
         if (deadlineOf(mark) <= now) this.edit(entry);
@@ -96,6 +99,9 @@ export class Entries {
   #prune(entry: Entry): void {
     const { name } = entry.member;
     const pending = this.#order.about(name);
+    if (!entry.isUnseen) entry.realReapUntil = undefined;
+    else if (this.#view.isInTable(name)) entry.realReapUntil = Number.POSITIVE_INFINITY;
+    this.#deadline = Math.min(this.#deadline, entry.realReapUntil ?? this.#deadline);
     for (const [key, mark] of entry.marks) {
       const subscriber = this.#roles.subscribers.get(key);
       if (subscriber === undefined || !this.#matters(entry, mark, subscriber, pending))
@@ -118,8 +124,9 @@ export class Entries {
     if ([...pending, ...failed].some((run) => this.#roles.affects(run, subscriber))) return true;
     if (state === 'live') return lastDeparture(mark, key) === undefined;
     if (catchUpEvents(entry, mark, subscriber).length > 0) return true;
-    // The member table may still hold a replaced member, whose real events the handler must not get.
-    if (entry.isReaped) return entry.isUnseen && this.#view.isInTable(entry.member.name);
+    // The real events that are still to come must not repeat the inferred ones.
+    if (entry.realReapUntil !== undefined) return true;
+    if (entry.isReaped) return false;
     return entry.hasFailed && (types.has('member-reap') || (state === 'failed' && types.has('member-leave')));
   }
 
@@ -127,7 +134,7 @@ export class Entries {
   #save(entry: Entry): LedgerRecord | undefined {
     const before = this.#saved.get(entry.id);
     if (before === undefined && entry.marks.size === 0) return undefined;
-    const record = recordOf(entry, this.#roles, this.#order.about(entry.member.name));
+    const record = recordOf(entry, this.#roles, this.#order.about(entry.member.name), this.isStopped);
     if (hasMarks(record)) this.#saved.set(entry.id, record);
     else this.#saved.delete(entry.id);
     return before !== undefined && isSame(before, record) ? undefined : record;

@@ -1,7 +1,7 @@
 import type { Millis } from '../../base/machine.ts';
 import { byName } from '../../base/text.ts';
 import type { MemberEvent, MemberInfo } from '../../events/event.ts';
-import { type DepartureType, depart, missedRemoval, nextDeparture } from './absence.ts';
+import { type DepartureType, depart, missedRemoval, nextDeparture, realReapDeadline } from './absence.ts';
 import { Entries, type EntryChanges } from './entries.ts';
 import { StartupGrace } from './grace.ts';
 import { forgetJoin, markOf, recordFailure, recordRun, select } from './marks.ts';
@@ -115,7 +115,7 @@ export class MemberLedger {
   /** Applies the live members after a restart, which causes no events, and may have dropped the other members. */
   resume(members: readonly MemberInfo[]): void {
     for (const entry of this.#editAll()) {
-      entry.isUnseen = true;
+      entry.isUnseen ||= !entry.isReaped;
       if (entry.state === 'live') entry.state = 'unconfirmed';
     }
     for (const member of members) this.#liveEntry(member);
@@ -135,6 +135,8 @@ export class MemberLedger {
     if (this.#entries.unseen.size === 0) return;
     const isGraceOver = this.#grace.check(now);
     for (const entry of this.#entries.unseen) {
+      const until = realReapDeadline(now, entry, this.#view);
+      if (until !== entry.realReapUntil) this.#entries.edit(entry).realReapUntil = until;
       const next = (): DepartureType | undefined => nextDeparture(entry, this.#view, isGraceOver);
       for (let type = next(); type !== undefined; type = next())
         this.#sender.inferred(now, this.#entries.edit(entry), type);
@@ -172,8 +174,8 @@ export class MemberLedger {
 
   /** Records a clean stop, after which a new boot does not indicate a power cut. */
   stop(): void {
-    for (const { marks } of this.#editAll())
-      for (const mark of marks.values()) mark.unsyncedUntil = undefined;
+    this.#entries.isStopped = true;
+    this.#editAll();
   }
 
   /** True if the member is from before the start, and the handler gets its removal unless the member has returned. */
@@ -207,15 +209,18 @@ export class MemberLedger {
   /** A script that keys by address would delete the new host if the old name's removal came after its join. */
   #endReplaced(now: Millis, members: readonly MemberInfo[]): void {
     if (this.#entries.unseen.size === 0) return;
-    const owners = new Map(members.map((member) => [placeOf(member), member.name]));
+    const owners = new Map<string, string[]>();
+    for (const member of members) {
+      const [place, known] = [placeOf(member), this.#entries.get(member.name)];
+      if (known?.state !== 'live' || placeOf(known.member) !== place)
+        owners.set(place, [...(owners.get(place) ?? []), member.name]);
+    }
     const names = new Set(members.map(({ name }) => name));
     for (const entry of this.#entries.unseen) {
       const { member } = entry;
-      const successor = owners.get(placeOf(member));
-      if (successor === undefined || names.has(member.name) || this.#view.liveMember(member.name)) continue;
-      const known = this.#entries.get(successor);
-      if (known?.state !== 'live' || placeOf(known.member) !== placeOf(member))
-        this.#sender.replaced(now, this.#entries.edit(entry), successor);
+      const successors = owners.get(placeOf(member));
+      if (successors === undefined || names.has(member.name) || this.#view.liveMember(member.name)) continue;
+      for (const successor of successors) this.#sender.replaced(now, this.#entries.edit(entry), successor);
     }
   }
 

@@ -28,9 +28,16 @@ export class MemberOrder {
 
   add(now: Millis, notice: Notice): void {
     this.#byId.set(notice.id, notice);
-    for (const name of namesOf(notice))
-      this.#byMember.set(name, (this.#byMember.get(name) ?? new Set<Notice>()).add(notice));
+    this.#index(notice);
     this.#release(now, notice.member.name);
+  }
+
+  /** Makes the later notices about `successor` wait for the unfinished notices about the member that it replaces. */
+  precede(name: string, successor: string): void {
+    for (const notice of this.about(name)) {
+      notice.successors = [...new Set(notice.successors).add(successor)];
+      this.#index(notice);
+    }
   }
 
   /** Removes a notice, and releases the notices that waited for it. */
@@ -91,12 +98,17 @@ export class MemberOrder {
     }));
   }
 
+  #index(notice: Notice): void {
+    for (const name of namesOf(notice))
+      this.#byMember.set(name, (this.#byMember.get(name) ?? new Set<Notice>()).add(notice));
+  }
+
   #release(now: Millis, name: string): void {
     const notices = [...(this.#byMember.get(name) ?? [])];
     const waiting = new Set<string>();
     this.#deadlines.delete(name);
     for (const notice of notices) {
-      if (!notice.isHeld || notice.successor === name || waiting.has(notice.key)) continue;
+      if (!notice.isHeld || notice.member.name !== name || waiting.has(notice.key)) continue;
       const earlier = notices.filter((other) => other.id < notice.id && this.#mustPrecede(other, notice));
       const waitMs = earlier.reduce((ms, other) => Math.max(ms, this.#timeoutMs(other)), 0);
       const until = notice.at + Math.min(waitMs, this.#timeoutMs(notice));
@@ -123,6 +135,6 @@ export class MemberOrder {
   }
 }
 
-function namesOf({ member, successor }: Notice): string[] {
-  return successor === undefined ? [member.name] : [member.name, successor];
+function namesOf({ member, successors = [] }: Notice): string[] {
+  return [member.name, ...successors];
 }

@@ -7,7 +7,12 @@ import { type Entry, isPresence, type LedgerRecord, type LedgerState, type Notic
 
 /** Converts between the ledger's entries and the records in the state directory. */
 
-export function recordOf(entry: Entry, roles: HandlerRoles, pending: readonly Notice[]): LedgerRecord {
+export function recordOf(
+  entry: Entry,
+  roles: HandlerRoles,
+  pending: readonly Notice[],
+  isStopped: boolean,
+): LedgerRecord {
   const [handlers, unsynced]: [string[], string[]] = [[], []];
   const told: Record<string, MemberEventType> = {};
   const failingSince: Record<string, Millis> = {};
@@ -29,14 +34,15 @@ export function recordOf(entry: Entry, roles: HandlerRoles, pending: readonly No
     member: entry.member,
     handlers,
     ...(Object.keys(told).length > 0 && { told }),
-    ...(unsynced.length > 0 && { unsynced }),
+    ...(unsynced.length > 0 && { unsynced, ...(isStopped && { isStopped }) }),
     ...(Object.keys(failingSince).length > 0 && { failingSince }),
     ...(entry.hasFailed && { hasFailed: true }),
   };
 }
 
-/** Treats the removals that may not have reached the disk as not done. */
-export function afterPowerCut({ told = {}, unsynced = [], ...record }: LedgerRecord): LedgerRecord {
+/** Unless the agent had stopped cleanly, treats the removals that may not have reached the disk as not done. */
+export function afterReboot({ told = {}, unsynced = [], ...record }: LedgerRecord): LedgerRecord {
+  if (record.isStopped) return { ...record, told };
   const kept = Object.entries(told).filter(([key]) => !unsynced.includes(key));
   return { ...record, handlers: [...record.handlers, ...unsynced], told: Object.fromEntries(kept) };
 }

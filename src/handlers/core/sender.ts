@@ -62,21 +62,23 @@ export class Sender {
       );
     });
     depart(entry, type);
+    entry.isUnseen &&= type !== 'member-reap';
     for (const subscriber of this.#subscribers.values()) select(entry, subscriber, this.#lastId);
     for (const { key } of receivers) this.#send(now, entry, { key, type, isCatchUp: false });
   }
 
   /** Applies a departure that has no real event. Like a real event, it does not wait for pending runs. */
-  inferred(now: Millis, entry: Entry, type: DepartureType, successor?: string): void {
+  inferred(now: Millis, entry: Entry, type: DepartureType): void {
     depart(entry, type);
-    for (const subscriber of this.#subscribers.values()) this.#catchUp(now, entry, subscriber, successor);
+    for (const subscriber of this.#subscribers.values()) this.#catchUp(now, entry, subscriber);
   }
 
   /** Ends an unseen member whose address has passed to `successor`. */
   replaced(now: Millis, entry: Entry, successor: string): void {
     // On a host without a cluster, the member is the host's own former name, which has not failed.
     const removal = this.#view.isStandalone() ? 'member-leave' : missedRemoval(entry, this.#view);
-    for (const type of [removal, 'member-reap'] as const) this.inferred(now, entry, type, successor);
+    for (const type of [removal, 'member-reap'] as const) this.inferred(now, entry, type);
+    this.#order.precede(entry.member.name, successor);
     // A handler that takes neither event keeps its mark for as long, in case a leave becomes known.
     for (const mark of entry.marks.values())
       if (mark.runs.length === 0) mark.unsyncedUntil = now + UNSYNCED_MS;
@@ -97,20 +99,20 @@ export class Sender {
     this.#catchUp(now, entry, subscriber);
   }
 
-  #catchUp(now: Millis, entry: Entry, subscriber: Subscriber, successor?: string): void {
+  #catchUp(now: Millis, entry: Entry, subscriber: Subscriber): void {
     const { key } = subscriber;
     select(entry, subscriber, this.#lastId);
     const mark = entry.marks.get(key);
     if (mark === undefined) return;
     for (const type of catchUpEvents(entry, mark, subscriber, this.#hasReturned(entry)))
-      this.#send(now, entry, { key, type, isCatchUp: true, successor });
+      this.#send(now, entry, { key, type, isCatchUp: true });
   }
 
   #hasReturned({ state, member }: Entry): boolean {
     return state !== 'live' && this.#view.liveMember(member.name) !== undefined;
   }
 
-  #send(now: Millis, entry: Entry, what: Pick<Notice, 'key' | 'type' | 'isCatchUp' | 'successor'>): void {
+  #send(now: Millis, entry: Entry, what: Pick<Notice, 'key' | 'type' | 'isCatchUp'>): void {
     const notice = { ...what, id: this.nextId(), member: entry.member, at: now, isHeld: true };
     recordRun(markOf(entry, what.key), notice, false);
     this.#order.add(now, notice);

@@ -43,8 +43,8 @@ export interface Notice {
   readonly at: Millis;
   /** True while the notice waits for an earlier one. */
   isHeld: boolean;
-  /** The member that has taken over this member's address. Its events wait for this notice too. */
-  readonly successor?: string | undefined;
+  /** The members that have taken over this member's address. Their events wait for this notice too. */
+  successors?: readonly string[] | undefined;
 }
 
 /** An event for a handler's queue. Its result must be reported to `MemberLedger.settle`, even if it is dropped. */
@@ -87,8 +87,10 @@ export interface Entry {
   isReaped: boolean;
   /** True if the member has failed since it was last live, so that the handlers are owed its leave and its reap. */
   hasFailed: boolean;
-  /** True if the member has not been live since the start, so that no real event about it may ever arrive. */
+  /** True if the member has had no real join or reap since the start, so that no real event about it may ever arrive. */
   isUnseen: boolean;
+  /** Until when an unseen member may get a real reap. Infinite while the member is in the member table. */
+  realReapUntil?: Millis | undefined;
   /** By the key of the handler. */
   readonly marks: Map<string, Mark>;
 }
@@ -103,6 +105,8 @@ export interface LedgerRecord {
   readonly told?: Readonly<Record<string, MemberEventType>>;
   /** The handlers in `told` that may list the member after a power cut. */
   readonly unsynced?: readonly string[];
+  /** True if the agent has stopped cleanly, so that a new boot does not indicate a power cut. */
+  readonly isStopped?: boolean;
   readonly failingSince?: Readonly<Record<string, Millis>>;
   readonly hasFailed?: boolean;
 }

@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { REAL_REAP_WAIT_MS } from '../../../../src/handlers/core/absence.ts';
 import { GRACE_MS } from '../../../../src/handlers/core/grace.ts';
 import { MAX_FAILURE_AGE_MS, UNSYNCED_MS } from '../../../../src/handlers/core/marks.ts';
 import { member } from '../../events/samples.ts';
@@ -65,6 +66,20 @@ describe('a new name at the address of an unseen member', () => {
     expect(waiting().pass(TIMEOUT_MS).running).toHaveLength(2);
   });
 
+  it('waits for a removal that was sent before the new name appeared', () => {
+    const scene = replaced(...PAIR)
+      .pass(GRACE_MS)
+      .event('join', 'c', placeOf('a'));
+    expect(scene.running).toEqual(['remove failed* a']);
+    expect(scene.end(true).running).toEqual(['add join c']);
+  });
+
+  it('waits for the removal even if another new name has the same address', () => {
+    const scene = replaced(...PAIR).event('join', 'c,d', placeOf('a'));
+    expect(scene.running).toEqual(['remove failed* a']);
+    expect(scene.end(true).running).toEqual(['add join c,d']);
+  });
+
   it('ends no member that is alive at another address', () => {
     const scene = replaced(LIST);
     scene.view.table.set('a', member('a', { port: 1 }));
@@ -84,6 +99,41 @@ describe('a failed member', () => {
     expect(scene.restart().review().drain()).toEqual(['all reap* a']);
     expect(scene.event('reap', 'a').pass(UNSYNCED_MS).drain()).toEqual([]);
     expect(scene.ledger.records()).toHaveLength(1);
+  });
+
+  it.each([
+    ['expires', (scene: Scene) => scene.review(), ['all reap a']],
+    ['is replaced', (scene: Scene) => scene.event('join', 'c', placeOf('a')), ['all reap* a', 'all join c']],
+  ])('gets one reap and no leave if it %s while its real reap is being coalesced', (_, input, events) => {
+    const scene = done(settled(ALL).event('failed', 'a')).crash();
+    scene.view.departed.add('a');
+    withoutA(scene).pass(GRACE_MS).view.departed.delete('a');
+    scene.view.evidence.set('a', { hasLeft: true, isExpected: false });
+    expect(input(scene).event('reap', 'a', { status: 'failed' }).drain()).toEqual(events);
+  });
+
+  it('gets its reap if it leaves the member table without an event', () => {
+    const scene = done(settled(ALL).event('failed', 'a')).crash();
+    scene.view.departed.add('a');
+    withoutA(scene).pass(GRACE_MS).view.departed.delete('a');
+    scene.view.evidence.set('a', { isExpected: false });
+    expect(scene.review().pass(REAL_REAP_WAIT_MS).drain()).toEqual(['all reap* a']);
+  });
+
+  it('gets no second reap if a start restores it after its replacement', () => {
+    const scene = done(withoutA(settled(ALL).crash()).event('join', 'c', placeOf('a')));
+    scene
+      .input(() => scene.ledger.stop())
+      .reboot()
+      .view.departed.add('a');
+    scene.reload(ALL).view.departed.delete('a');
+    expect(scene.event('join', 'c', placeOf('a')).event('reap', 'a').drain()).toEqual(['all join c']);
+  });
+
+  it('gets no leave from a restart after its real reap', () => {
+    const scene = done(settled(handler('hosts', 'join leave reap')).event('failed', 'a').event('reap', 'a'));
+    scene.view.evidence.set('a', { hasLeft: true, isExpected: false });
+    expect(scene.restart().review().drain()).toEqual([]);
   });
 
   it('is not reported by a host without a cluster until the host has joined one', () => {
@@ -123,6 +173,12 @@ describe('a removal in the last minute', () => {
           .reboot(),
       ),
     ).toEqual(['remove failed* a']);
+  });
+
+  it('is repeated after a power cut that follows a clean stop and a start in the same boot', () => {
+    const stopped = (scene = removed(LIST)) => scene.input(() => scene.ledger.stop());
+    expect(repeats(stopped().crash().reboot())).toEqual(['list failed* a']);
+    expect(repeats(stopped().reboot().reboot())).toEqual([]);
   });
 
   it('is not repeated after a crash, a clean stop or a later power cut', () => {
