@@ -48,9 +48,17 @@ const SAVED = s.object({
   left: s.optional(s.flag),
   /** True from a failed `reeve join TOKEN` until the agent has a peer. */
   joinFailed: s.optional(s.flag),
+  /** The node whose peers were set aside, until the agent has a peer. */
+  formerName: s.optional(s.text),
   /** Only in the restart state: the previous process had already found its cluster. */
   met: s.optional(s.flag),
 });
+
+/** True if this content of the file shows that its node belongs to a cluster. */
+export function hasCluster(json: unknown): boolean {
+  const { peers = [], formerName } = s.parse(SAVED, json) ?? {};
+  return peers.length > 0 || formerName !== undefined;
+}
 
 type Host = Pick<StartupHost, 'clock' | 'stores'>;
 
@@ -66,6 +74,7 @@ export class PeerFile implements PeerStore {
   #hasLeft: boolean;
   #hasMet: boolean;
   #hasFailedJoin: boolean;
+  #formerName: string | undefined;
   #willReturn = true;
   #isSaveDue = false;
 
@@ -85,6 +94,7 @@ export class PeerFile implements PeerStore {
         ...(this.#roster && { roster: this.#roster, keyDigests: this.#keyDigests }),
         ...(this.#hasLeft && { left: true }),
         ...(this.#hasFailedJoin && { joinFailed: true }),
+        ...(this.#formerName !== undefined && { formerName: this.#formerName }),
         ...(isRestart && { met: this.#hasMet }),
       }),
     });
@@ -95,6 +105,7 @@ export class PeerFile implements PeerStore {
     this.#peers = this.initial;
     this.#hasLeft = left && !rejoinAfterLeave;
     this.#hasMet = met;
+    this.#formerName = this.#store.initial?.formerName;
     this.#hasFailedJoin = this.#store.initial?.joinFailed === true;
     const before = this.#store.initial?.keyDigests ?? this.#keyDigests;
     const isRekeyed =
@@ -125,6 +136,15 @@ export class PeerFile implements PeerStore {
     return this.#hasFailedJoin;
   }
 
+  get formerName(): string | undefined {
+    return this.#formerName;
+  }
+
+  peersSetAside(formerName: string): void {
+    this.#formerName = formerName;
+    this.#saveSoon();
+  }
+
   joinFailed(): void {
     if (this.#peers.length > 0) return;
     this.#hasFailedJoin = true;
@@ -133,7 +153,7 @@ export class PeerFile implements PeerStore {
 
   /** Makes an agent that has left, or has failed to join, the first member of a cluster. */
   acceptJoins(): void {
-    if (this.#hasLeft || this.#hasFailedJoin) this.save(this.#peers);
+    if (this.#hasLeft || this.#hasFailedJoin || this.#formerName !== undefined) this.save(this.#peers);
   }
 
   met(): void {
@@ -145,6 +165,7 @@ export class PeerFile implements PeerStore {
     this.#peers = peers;
     this.#hasLeft = false;
     this.#hasFailedJoin = false;
+    this.#formerName = undefined;
     this.#saveSoon();
   }
 
@@ -174,6 +195,7 @@ export class PeerFile implements PeerStore {
     this.#hasLeft = true;
     this.#peers = [];
     this.#roster = undefined;
+    this.#formerName = undefined;
     void this.#store.save();
     await leave();
     const saved = this.#store.saved().then((reason) => ({ reason }));

@@ -49,7 +49,7 @@ export async function prepareHost(
     const lock = await surroundings.lockStateDirectory(values.state_dir, warn);
     cleanups.push(() => lock.release());
   }
-  const { stores, isClone } = await openStores(lifecycle, takeover?.handover.features, (text) =>
+  const { stores, isClone, formerMember } = await openStores(lifecycle, takeover?.handover.features, (text) =>
     warn(oneLine(text)),
   );
   const read = readStartState(
@@ -90,6 +90,7 @@ export async function prepareHost(
   };
   const keys = keyringFile?.inherited ?? state.keys;
   const peerStore = stores.hasDirectory ? new PeerFile(startup, values.rejoin_after_leave, keys) : undefined;
+  if (formerMember !== undefined) peerStore?.peersSetAside(formerMember);
   const saveKeyring: ClusterHooks['saveKeyring'] =
     keyringFile &&
     ((next, waitMs) => {
@@ -104,7 +105,7 @@ async function openStores(
   lifecycle: Lifecycle,
   inherited: RestartState | undefined,
   warn: (text: string) => void,
-): Promise<{ stores: Stores; isClone: boolean }> {
+): Promise<{ stores: Stores; isClone: boolean; formerMember: string | undefined }> {
   const { config, platform, cleanups } = lifecycle;
   const { clock } = platform;
   const { state_dir: path } = config.values;
@@ -125,7 +126,7 @@ async function openStores(
     if (unsaved.length > 0 && !lifecycle.isRestarting)
       warn(`The latest changes to ${listed(unsaved)} are lost, because they could not be saved`);
   });
-  return { stores, isClone: owned?.isForeign === true };
+  return { stores, isClone: owned?.isForeign === true, formerMember: owned?.formerMember };
 }
 
 /** Starts the node, and returns everything that features need while it runs. */

@@ -1,3 +1,4 @@
+import { statSync } from 'node:fs';
 import { hostPort } from '../base/address.ts';
 import { CodedError, messageOf } from '../base/errors.ts';
 import { readPort, splitHostPort } from '../base/host-port.ts';
@@ -12,6 +13,7 @@ import {
   shareSocket,
 } from '../servers/rpc/socket-path.ts';
 import { makePrivateDirectory } from '../system/files/files.ts';
+import { seen } from '../system/programs/open-files.ts';
 import { ownerOfPort, userOfPort } from '../system/programs/processes.ts';
 import { sleep } from '../system/timers.ts';
 import { busyPortHint } from './busy-port.ts';
@@ -20,6 +22,7 @@ import type { AgentContext } from './process-host.ts';
 
 /** Interval between attempts to open the unix socket. */
 const RETRY_MS = 60_000;
+const STICKY = 0o1000;
 
 interface TcpAddress {
   readonly host: string;
@@ -71,7 +74,7 @@ async function listenAt(
     wanted === ''
       ? defaultSocketPath({
           rpcAddress: values.rpc_addr === NO_PORT ? DEFAULT_RPC_ADDRESS : values.rpc_addr,
-          stateDir: values.state_dir,
+          stateDir: isShared(values.state_dir, uid) ? undefined : values.state_dir,
           env,
           uid,
           shared: config.rpcSocketGroup !== undefined,
@@ -94,6 +97,12 @@ async function listenAt(
     void openLater(context, openSocket);
   }
   return server;
+}
+
+/** True for a directory of another user, or a sticky one, such as a container's volume. A socket there could be replaced. */
+function isShared(directory: string, uid: number): boolean {
+  const stats = seen(() => statSync(directory), undefined);
+  return stats !== undefined && uid >= 0 && (stats.uid !== uid || (stats.mode & STICKY) !== 0);
 }
 
 /**

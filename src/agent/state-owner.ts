@@ -2,7 +2,7 @@ import * as s from '../api/schema.ts';
 import type { Disk } from '../system/platform/disk.ts';
 import { jsonBytes, parseFile, writeUnlessNewer } from '../system/platform/files.ts';
 import type { Write, WriteReport } from '../system/platform/writer.ts';
-import { PEERS_FILE } from './peer-file.ts';
+import { hasCluster, PEERS_FILE } from './peer-file.ts';
 
 /** The file that names the node to which a state directory belongs. */
 export const OWNER_FILE = 'node.json';
@@ -34,6 +34,8 @@ export interface OwnedDisk {
   readonly claim: Write | undefined;
   /** True if the directory belonged to another node. */
   readonly isForeign?: true;
+  /** The name of that node, if it had a cluster. */
+  readonly formerMember?: string;
 }
 
 /**
@@ -71,9 +73,11 @@ export function ownDisk(disk: Disk, name: string, wall: number, warn: (text: str
     await claiming;
   };
   const isHidden = (file: string): boolean => !isClaimed && NODE_STATE.includes(file.split('/')[0] ?? '');
+  const peers = parseFile(() => disk.read(PEERS_FILE), hasCluster);
   return {
     claim,
     isForeign: true,
+    ...(peers !== undefined && 'value' in peers && peers.value && { formerMember: owner }),
     disk: {
       ...disk,
       read: (file) => (isHidden(file) ? undefined : disk.read(file)),

@@ -65,6 +65,7 @@ export type ClusterQuery = Pick<QueryParams, 'name'> & Partial<QueryParams>;
  * fails, every command fails with ERR_BROKEN. Stop the node with `shutdown`, `await using` or its abort signal.
  */
 export class Cluster {
+  #leaving: Promise<unknown> | undefined;
   readonly #node: SerfNode;
   readonly #failures = new JoinFailures();
 
@@ -226,10 +227,15 @@ export class Cluster {
 
   /**
    * Leaves the cluster gracefully, which takes a second or more. This node keeps answering peers until `shutdown` is
-   * called.
+   * called. Concurrent calls share one leave.
    */
   async leave(): Promise<void> {
-    await this.#node.operate((now, serf, operation) => serf.leave(now, operation));
+    this.#leaving ??= this.#node
+      .operate((now, serf, operation) => serf.leave(now, operation))
+      .finally(() => {
+        this.#leaving = undefined;
+      });
+    await this.#leaving;
   }
 
   /** @internal Leaves as `leave` does, and announces that this host no longer serves. */

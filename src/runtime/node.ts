@@ -283,7 +283,11 @@ export class SerfNode {
 
   #evicted(reason: string): void {
     void this.shutdown();
-    this.#options.onEvict?.(reason);
+    if (this.#options.onEvict !== undefined) this.#options.onEvict(reason);
+    else
+      process.emitWarning(
+        `The cluster node '${this.serf.localMember().name}' has lost its name to another member, and has shut down: ${reason}. Give each instance its own nodeName, or start again from onEvict`,
+      );
   }
 
   #failed(cause: unknown, input: string): void {

@@ -36,7 +36,13 @@ export function checkOptions(options: ClusterOptions): void {
   if (tags !== undefined) argument.tags('tags', tags);
   if (keys !== undefined) {
     if (!Array.isArray(keys)) argument.refuse('keys', 'a list of keys', keys);
-    for (const key of keys) argument.bytes('each of keys', key);
+    for (const key of keys)
+      if (!(key instanceof Uint8Array))
+        argument.refuse(
+          'each of keys',
+          "bytes (decode a key from 'reeve keygen' with Buffer.from(text, 'base64'))",
+          key,
+        );
   }
   if (trace !== undefined && typeof trace?.note !== 'function') {
     argument.refuse('trace', 'an object with a note() method', trace);

@@ -59,7 +59,11 @@ describe.skipIf(NO_DEBIAN !== undefined)('the container image', () => {
   }, PREPARE_MS);
   afterAll(() => removeFolder(folder));
 
-  it('runs a healthy agent as an unprivileged user, which leaves when the container is stopped', () => {
+  it.each([
+    ['its own user', ''],
+    ['root', 'root'],
+    ['an arbitrary UID', '12345'],
+  ])('runs a healthy agent as %s, which leaves when the container is stopped', (_, given) => {
     const steps = stepsOf(readFileSync(join(ROOT, 'packaging/Dockerfile'), 'utf8'));
     const one = (word: string): string => steps.find((step) => step.word === word)?.rest ?? '';
     const words = (word: string): string =>
@@ -71,12 +75,14 @@ describe.skipIf(NO_DEBIAN !== undefined)('the container image', () => {
       const source = from.startsWith('release/') ? join(dirname(release), from) : join(ROOT, from);
       return [`install -D ${quoted(source)} .${to}`];
     });
-    const user = one('USER');
+    const user = given || one('USER');
     const inside = `chroot . setpriv --reuid=${user} --regid=${user} --clear-groups`;
     const container = `
-      env --default-signal=INT ${inside} ${words('ENTRYPOINT')} ${words('CMD')} &
+      install -m ${user === 'root' ? 600 : 644} ${quoted(join(ROOT, 'packaging/debian/reeve.json'))} etc/reeve
+      env --default-signal=INT ${inside} ${words('ENTRYPOINT')} ${given === '' ? words('CMD') : '-tag=role=web'} &
       for try in $(seq 100); do ${inside} ${words('HEALTHCHECK')} && break; sleep 0.1; done
       echo "healthy after $try"
+      ${inside} reeve health && stat -c "mode %a" var/lib/reeve
       kill -s ${one('STOPSIGNAL').replace('SIG', '')} $!
       wait $!
       echo "exit code $?"`;
@@ -90,6 +96,7 @@ describe.skipIf(NO_DEBIAN !== undefined)('the container image', () => {
     const { stdout, stderr } = spawnSync('unshare', unshare, { env, encoding: 'utf8', timeout: 60_000 });
     const said = `${stdout}${stderr}`;
     expect(said).toMatch(/^healthy after \d\d?$/m);
+    expect(said).toContain(given === '12345' ? 'mode 1777' : 'mode 755');
     expect(said).toContain('Gracefully shutting down');
     expect(said).toMatch(/^exit code 0$/m);
   });

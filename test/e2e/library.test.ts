@@ -66,7 +66,7 @@ describe('three nodes in one process', () => {
     expect(replies.sort()).toEqual(['ack a', 'ack b', 'ack c', 'c 0.7']);
     expect((await a.query({ name: 'unanswered', timeoutMs: 50 }).next()).done).toBe(true);
 
-    await c.leave();
+    await Promise.all([c.leave(), c.leave()]);
     expect(c.state).toBe('left');
     await until(() => statuses(a) === 'a=alive b=alive c=left');
     expect(told.filter((line) => line.endsWith(' c'))).toEqual(['member-join c', 'member-leave c']);

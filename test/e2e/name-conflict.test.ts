@@ -1,4 +1,4 @@
-import { expect, it } from 'vitest';
+import { expect, it, vi } from 'vitest';
 import { start } from '../support/library-clusters.ts';
 
 it('in a name conflict, peers keep the node they already knew, and the later node reports why it stops', async () => {
@@ -26,4 +26,13 @@ it('in a name conflict, peers keep the node they already knew, and the later nod
     const twin = node.members().find(({ name }) => name === 'twin');
     expect([twin?.status, [...(twin?.addr ?? [])].join('.')]).toEqual(['alive', '127.105.5.4']);
   }
+});
+
+it('a node without onEvict emits a process warning when it loses its name', async () => {
+  const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
+  await start('voter', '127.105.5.6');
+  await (await start('twin', '127.105.5.7')).join(['127.105.5.6']);
+  await (await start('twin', '127.105.5.8')).join(['127.105.5.6']);
+  await expect.poll(() => warn.mock.calls.join(), { timeout: 30_000 }).toMatch(/'twin' has lost its name/);
+  warn.mockRestore();
 });

@@ -31,7 +31,7 @@ export const command = defineCommand({
   describe: [
     "Reports the agent's health. The first line is a summary for monitoring systems. Exit codes: 0 healthy, 1 warning, 2 critical or agent unreachable.",
     "With -all, the command reports the same problems as 'reeve status': those of all members, failed members and unhealthy services.",
-    'With -live or -ready, the command checks only liveness or readiness, and ignores warnings. The exit code is then 0 or 2.',
+    'With -live, -ready or -reachable, the command checks only those conditions, and ignores warnings. The exit code is then 0 or 2.',
   ].join('\n\n'),
   builder: {
     all: { type: 'boolean', describe: 'Report the problems of the whole cluster.' },
@@ -39,6 +39,10 @@ export const command = defineCommand({
     ready: {
       type: 'boolean',
       describe: 'Check only readiness: whether other members can rely on this node.',
+    },
+    reachable: {
+      type: 'boolean',
+      describe: 'Check only that no live peer fails to reach or list this node. A lone agent passes.',
     },
     ...FORMAT_FLAGS,
     ...RPC_FLAGS,
@@ -52,8 +56,10 @@ export const command = defineCommand({
         .flatMap((line) => wrapHanging(line, wrapWidth(screen)))
         .join('\n');
     try {
-      if (flags.all && (flags.live || flags.ready))
-        throw new Error('-live and -ready check only this agent, so they cannot be combined with -all');
+      if (flags.all && (flags.live || flags.ready || flags.reachable))
+        throw new Error(
+          '-live, -ready and -reachable check only this agent, so they cannot be combined with -all',
+        );
       return await withAgent(context, flags, async (client) => {
         const paint = palette(screen.colours);
         const report = flags.all ? clusterReport(client, paint) : localReport(client, flags, paint);
@@ -77,7 +83,7 @@ interface Report {
   readonly text: string;
 }
 
-type Probes = Readonly<Record<'live' | 'ready', boolean>>;
+type Probes = Readonly<Record<'live' | 'ready' | 'reachable', boolean>>;
 
 async function localReport(client: AgentClient, asked: Probes, paint: Palette): Promise<Report> {
   const record = await client.call('health');
@@ -104,9 +110,13 @@ async function clusterReport(client: AgentClient, paint: Palette): Promise<Repor
   };
 }
 
-/** Returns the health status to report. With `-live` or `-ready`, the status depends only on liveness or readiness. */
+/** Returns the health status to report. If probes are selected, only they decide. */
 function statusAsked(health: HealthRecord, asked: Probes): HealthRecord['status'] {
-  if (!asked.live && !asked.ready) return health.status;
+  if (!asked.live && !asked.ready && !asked.reachable) return health.status;
+  const isUnreachable = health.problems.some(
+    ({ what, severity }) => severity === 'critical' && (what === 'advertise' || what === 'unlisted'),
+  );
+  if (asked.reachable && isUnreachable) return 'critical';
   return (health.live || !asked.live) && (health.ready || !asked.ready) ? 'ok' : 'critical';
 }
 

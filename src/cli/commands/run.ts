@@ -1,3 +1,5 @@
+import { existsSync } from 'node:fs';
+import { resolve } from 'node:path';
 import { FILE_FLAGS } from '../../agent/config/read/flags.ts';
 import { CONFIG_KEYS, groupOf, specOf } from '../../agent/config/table/table.ts';
 import { currentProcess } from '../../agent/process-host.ts';
@@ -5,10 +7,10 @@ import { AgentProcesses } from '../../agent/restart/processes.ts';
 import type { KeySpec } from '../../base/config-spec.ts';
 import { TRACE_LEVELS } from '../../base/trace.ts';
 import { prepareExit } from '../../system/stalled-exit.ts';
-import { defineCommand } from '../command.ts';
+import { type CommandContext, defineCommand } from '../command.ts';
 import { isSingleExecutable } from '../embedded-assets.ts';
 import { pageFiles } from '../entry.ts';
-import type { Flag, FlagTable, Offer } from '../flags.ts';
+import type { Flag, FlagTable, GivenFlag, Offer } from '../flags.ts';
 
 /**
  * Maps configuration types to flag types. Durations are passed on as strings, so that an invalid duration is reported
@@ -30,21 +32,37 @@ export const command = defineCommand({
   describe: [
     'Runs an agent until it is interrupted. Each agent is one node of a cluster. On the first interrupt, the agent stops gracefully. On SIGHUP, the agent reloads its configuration.',
     'An event handler is a shell command. By default, a handler runs for all events. To run a handler for only some events, write the handler as FILTER=SCRIPT, such as member-join,member-leave=SCRIPT, user:NAME=SCRIPT or query:NAME=SCRIPT.',
+    'With -state-dir, the agent joins the cluster of a join token in REEVE_JOIN_TOKEN, or in the file that REEVE_JOIN_TOKEN_FILE names.',
   ].join('\n\n'),
   builder: runFlags(),
-  handler: async ({ _: args }, { out }, given) => {
+  handler: async ({ _: args }, context, given) => {
     if (args.length > 0)
-      out.error(
+      context.out.error(
         `==> Warning: ignoring the first non-flag argument and everything after it: ${args.join(' ')}`,
       );
+    const flags = await withToken(given, context);
     const { runAgent } = await import('../../agent/agent.ts');
     const processes = new AgentProcesses(isSingleExecutable());
     await processes.findRelay();
-    const code = await processes.exitCode(await runAgent(given, currentProcess(pageFiles, processes)));
+    const code = await processes.exitCode(await runAgent(flags, currentProcess(pageFiles, processes)));
     await prepareExit(code);
     return code;
   },
 });
+
+/** Adds the flags for a join token in the environment, and the configuration that an earlier token has left. */
+async function withToken(
+  given: readonly GivenFlag[],
+  context: CommandContext,
+): Promise<readonly GivenFlag[]> {
+  const directory = given.findLast(({ name }) => name === 'state-dir')?.value;
+  const path = directory ? resolve(directory, 'token-config.json') : undefined;
+  const hasToken = context.env['REEVE_JOIN_TOKEN'] || context.env['REEVE_JOIN_TOKEN_FILE'];
+  const seeds = hasToken ? await (await import('./run-token.ts')).applyToken(path, context) : [];
+  return path !== undefined && existsSync(path)
+    ? [{ name: 'config-file', value: path }, ...given, ...seeds]
+    : given;
+}
 
 /** All flags of `run`: `-config-file`, `-config-dir` and the flags from the configuration table. */
 export function runFlags(): FlagTable {

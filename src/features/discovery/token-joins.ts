@@ -21,9 +21,18 @@ const JOIN_FAILED: HealthProblem = {
   next: "repeat 'reeve join TOKEN'; to start a new cluster instead, run 'reeve init'",
 };
 
+function setAsideProblems(formerName: string | undefined): HealthProblem[] {
+  if (formerName === undefined) return [];
+  const text = `this node is alone: its state directory belonged to ${formerName}, so it has set the saved peers aside`;
+  const next =
+    "run 'reeve join ADDRESS', and give a container a fixed --hostname or REEVE_JOIN_TOKEN; to stay alone, run 'reeve leave' and start the agent again";
+  return [{ what: 'alone', severity: 'warning', text, next }];
+}
+
 /** What an agent without peers remembers across restarts. */
 interface JoinState {
   readonly hasFailedJoin: boolean;
+  readonly formerName: string | undefined;
   joinFailed(): void;
   acceptJoins(): void;
 }
@@ -71,6 +80,6 @@ export function tokenJoinFeature({ cluster, random, topics }: FeatureHost, state
         return {};
       },
     },
-    problems: () => (state?.hasFailedJoin ? [JOIN_FAILED] : []),
+    problems: () => (state?.hasFailedJoin ? [JOIN_FAILED] : setAsideProblems(state?.formerName)),
   } satisfies Feature;
 }

@@ -166,6 +166,7 @@ export const LIFE_KEYS = {
   },
   ephemeral: {
     ...SWITCH,
+    flag: 'ephemeral',
     own: true,
     reloadable: true,
     doc: 'This host is never expected back, like a spot instance. Its absence is not a problem, and the other members reap it five minutes after it stops or fails.',

@@ -59,6 +59,9 @@ describe('reeve health', () => {
     [{ status: 'critical', ready: false }, ['-ready'], 2],
     [{ status: 'critical', live: false }, ['-live'], 2],
     [{ status: 'critical', live: false }, ['-live', '-ready'], 2],
+    [{ status: 'critical', problems: [{ ...CUT_OFF, what: 'advertise' }] }, ['-ready'], 0],
+    [{ status: 'critical', problems: [{ ...CUT_OFF, what: 'advertise' }] }, ['-ready', '-reachable'], 2],
+    [{ status: 'critical', problems: [CUT_OFF] }, ['-reachable'], 0],
   ] as const)('of %j with %j exits with %i', async (record, words, code) => {
     const found = await health(record, ...words);
     expect(found.code).toBe(code);

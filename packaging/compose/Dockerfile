@@ -1,0 +1,8 @@
+# Adds the agent to a Debian-based image. The container runs $START, which starts a daemon, and then the agent.
+ARG BASE
+FROM $BASE
+USER root
+COPY --from=reeve /usr/local/bin/reeve /usr/local/bin/container-entry /usr/local/bin/
+HEALTHCHECK --interval=30s --timeout=5s --start-period=10s CMD ["reeve", "health", "-ready", "-reachable"]
+STOPSIGNAL SIGINT
+ENTRYPOINT ["sh", "-ec", "sh -c \"$START\"; exec container-entry run -state-dir=/var/lib/reeve \"$@\"", "sh"]

@@ -1,0 +1,49 @@
+import { existsSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { readKeyringFile, writeKeyringFile } from '../../agent/config/files/keyring-file.ts';
+import { hostPort } from '../../base/address.ts';
+import { equalBytes } from '../../base/bytes.ts';
+import { messageOf } from '../../base/errors.ts';
+import { hideTokens } from '../../base/token-text.ts';
+import { makePrivateDirectory, replaceFile } from '../../system/files/files.ts';
+import { readTextAsync } from '../../system/files/read-text.ts';
+import { type CommandContext, failure } from '../command.ts';
+import type { GivenFlag } from '../flags.ts';
+import { decodeToken } from '../join-token.ts';
+
+const MAX_TOKEN_BYTES = 4_096;
+
+/**
+ * Saves the key and the label of the join token in the environment, and returns the flags that join its members.
+ *
+ * @param configPath the configuration file to write, in the state directory
+ */
+export async function applyToken(
+  configPath: string | undefined,
+  { env, out }: CommandContext,
+): Promise<GivenFlag[]> {
+  const { REEVE_JOIN_TOKEN: text, REEVE_JOIN_TOKEN_FILE: file = '' } = env;
+  try {
+    if (configPath === undefined)
+      throw failure('its key needs a state directory; add -state-dir=/var/lib/reeve');
+    // Docker's secrets are readable by every user, so the file's mode is not checked.
+    const { key, label, addresses } = decodeToken(text || (await readTextAsync(file, MAX_TOKEN_BYTES)));
+    const keyring = join(dirname(configPath), 'keyring.json');
+    const isNew = !existsSync(keyring);
+    await makePrivateDirectory(dirname(configPath));
+    if (isNew) await writeKeyringFile(keyring, [key]);
+    else if (!readKeyringFile(keyring).some((saved) => equalBytes(saved, key)))
+      out.error(
+        `==> Using the saved keys instead of the join token's. If this host has missed a key rotation, delete ${keyring}`,
+      );
+    if (isNew || !existsSync(configPath))
+      await replaceFile(configPath, `${JSON.stringify({ keyring_file: keyring, label })}\n`);
+    return addresses.map((address) => ({ name: 'retry-join', value: hostPort(address) }));
+  } catch (error) {
+    throw failure(
+      hideTokens(
+        `Cannot use REEVE_JOIN_TOKEN${text ? '' : '_FILE'}, so the agent does not start: ${messageOf(error)}`,
+      ),
+    );
+  }
+}
