@@ -33,7 +33,15 @@ export function shippedHandlers(agent: Agent, host: FeatureHost<AgentConfig>, { 
     agent.memberStore,
   );
   const renderers = new Renderers(host, runner.history, fakeFiles(agent));
-  const handlers = add(handlersFeature(host, runner, renderers));
+  const feature = handlersFeature(host, runner, renderers);
+  const handlers = add({
+    ...feature,
+    onEvent(event) {
+      if ('members' in event)
+        for (const workload of agent.host.workloads) workload.onMemberEvent?.(agent, event);
+      feature.onEvent(event);
+    },
+  });
   return { runner: Object.assign(runner, { begin, runQuietly }), handlers, renderers: add(renderers) };
 }
 

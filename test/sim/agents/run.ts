@@ -12,7 +12,7 @@ const USAGE = `npm run sim -- agents --seeds 200        the number of seeds
                       --from 1           the first seed
                       --workloads A,B    run only these of: ${Object.keys(WORKLOADS).join(', ')}
                       --churn            run only the balancer's workload, for longer and in every seed
-                      --handlers         run only the classic handlers' workload, with servers that come and go
+                      --handlers         run only the handlers' workload, with all kinds of script and changing servers
                       --events           run only 'event -wait', with handlers that are slow or fail
                       --patching         only drain or reboot the hosts of a duty, without faults
                       --trace            print the faults, the commands and the agents' logs`;

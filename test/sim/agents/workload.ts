@@ -1,5 +1,6 @@
 import type { Surroundings } from '../../../src/agent/surroundings.ts';
 import type { Millis } from '../../../src/base/machine.ts';
+import type { MemberEvent } from '../../../src/events/event.ts';
 import type { Agent, AgentEnd } from './agent.ts';
 import type { FaultName } from './faults.ts';
 import type { Host } from './host.ts';
@@ -28,6 +29,8 @@ export interface Workload {
   /** Called when an agent has started, also after `reeve restart`. */
   onStart?(agent: Agent): void;
   onEnd?(agent: Agent, how: AgentEnd): void;
+  /** Called on a host with handlers, before they are offered the event. */
+  onMemberEvent?(agent: Agent, event: MemberEvent): void;
   onLog?(agent: Agent, level: string, text: string): void;
   /** Called after every event, so it must be cheap. */
   check?(): void;

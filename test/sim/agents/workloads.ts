@@ -22,6 +22,6 @@ export const WORKLOADS: Readonly<Record<string, CreateWorkload>> = {
   'last-instance': lastInstanceWorkload,
   handover: handoverWorkload,
   events: (stage) => new EventWorkload(stage),
-  handlers: (stage) => new ListWorkload(stage),
+  handlers: (stage) => new ListWorkload(stage, ['script', 'pair', 'updated']),
   absence: (stage) => absenceWorkload(stage),
 };

@@ -67,6 +67,13 @@ export class SimMachine {
     for (const process of this.#processes) process.stall(ms);
   }
 
+  /** Boots again after a graceful shutdown, which loses no writes. */
+  reboot(): void {
+    for (const name of [...this.disk.files.keys(), ...this.disk.durableFiles.keys()])
+      this.disk.syncFile(name);
+    this.losePower();
+  }
+
   /** Ends all processes without closing their connections. The host's clocks start again from zero. */
   losePower(): void {
     for (const process of [...this.#processes]) process.kill({ powerLoss: true });

@@ -51,10 +51,32 @@ export class Fleet {
 
   add(): void {
     if (this.servers.size >= MAX_SERVERS) return;
-    const { random, addedHosts } = this.#stage;
     const { size } = this.#numbers;
     const number = this.#reuse('address', (host) => this.#numbers.get(host)) ?? FIRST_NUMBER + size;
     const name = this.#reuse('name', (host) => host.name) ?? `web${size + 1}`;
+    this.#start(number, name);
+  }
+
+  /** Ends a server, which returns within `ms` at its address under a new name. */
+  rename(ms: Millis): void {
+    const stage = this.#stage;
+    this.#withServer((server) => {
+      const number = this.#numbers.get(server) as number;
+      this.#retire(server);
+      this.#doAny(server, {
+        'is killed': () => server.losePower(FOR_GOOD),
+        stops: () => server.stop(FOR_GOOD),
+      });
+      stage.endAfter(upTo(stage.random, [ms]), () => {
+        server.losePower(FOR_GOOD);
+        if ([...stage.addedHosts].every((host) => this.#numbers.get(host) !== number))
+          this.#start(number, `web${this.#numbers.size + 1}`);
+      });
+    });
+  }
+
+  #start(number: number, name: string): void {
+    const { random, addedHosts } = this.#stage;
     const server = new Host(this.#stage, number, { name, seed: random.below(2 ** 31), workloads: [] });
     Object.assign(server.config, {
       tags: { role: 'web' },

@@ -2,6 +2,7 @@ import type { Agent, AgentEnd } from '../agent.ts';
 import type { ScriptCall, ScriptPlan } from '../programs.ts';
 import { pick, type Stage, upTo } from '../stage.ts';
 import type { List } from './list.ts';
+import { describeRun, eventOf, type Run, runOf } from './run.ts';
 
 export const isIdle = ({ features }: Agent): boolean =>
   features.runner.handlers.every(({ status }) => status.state === 'idle');
@@ -9,13 +10,13 @@ export const isIdle = ({ features }: Agent): boolean =>
 /** Simulates the scripts that maintain the lists. A script may be slow, fail or hang. Each run is checked when it starts. */
 export class ListScripts {
   isFaulty = false;
-  /** The number of runs for joins and catch-up events. A state sync may cause other events even in a stable cluster. */
-  runs = 0;
+  /** The runs for joins and catch-up events. A state sync may cause other events even in a stable cluster. */
+  readonly runs: { readonly list: List; readonly run: Run }[] = [];
   #latest: Agent | undefined;
   readonly #stage: Stage;
   readonly #failureRate: number;
   /** The active runs, without those of crashed agents. */
-  readonly #active = new Set<{ readonly handler: string }>();
+  readonly #active = new Set<Run>();
   /** The members that have been alive since the queues were last empty, so that no earlier leave can be waiting. */
   readonly #alive = new Set<string>();
 
@@ -39,45 +40,42 @@ export class ListScripts {
   }
 
   /** The script's arguments are the handler's name and its `concurrency`. */
-  start(list: List, { agent, args: [handler = '', concurrency], env, input }: ScriptCall): ScriptPlan {
-    const type = env.get('SERF_EVENT') ?? '';
+  start(list: List, call: ScriptCall): ScriptPlan {
+    const run = runOf(call);
+    const { handler, type } = run;
     if (!type.startsWith('member-')) return { tookMs: 1 };
     const stage = this.#stage;
+    const { agent } = call;
     const { host } = agent;
-    const lines = Buffer.from(input)
-      .toString()
-      .trimEnd()
-      .split('\n')
-      .map((line) => line.split('\t'));
-    const names = lines.map(([name = '']) => name);
-    const event = env.has('REEVE_EVENT_CATCH_UP') ? `catch-up ${type}` : type;
-    const what = `${handler} on ${event} of ${names}`;
-    const run = { handler };
+    const concurrency = call.args[1];
+    const names = run.lines.map(({ name }) => name);
+    const [event, what] = [eventOf(run), describeRun(run)];
     this.#active.add(run);
     this.#latest = agent;
-    if (type === 'member-join' || event !== type) this.runs += 1;
+    if (type === 'member-join' || run.isCatchUp) this.runs.push({ list, run });
     stage.count(`handler run on ${event}`);
     host.note?.(`runs ${what}`);
     if ([...this.#active].filter((other) => other.handler === handler).length > Number(concurrency))
       stage.fail('handler-concurrency', `${host.name} runs ${what} beyond a concurrency of ${concurrency}`);
-    if (event === 'catch-up member-leave' && names.some((name) => this.#alive.has(name)))
+    if (/^catch-up member-(leave|reap)/.test(event) && names.some((name) => this.#alive.has(name)))
       stage.fail('no-leave-for-live', `${host.name} runs ${what}, although it knows of no departure`);
     if (type === 'member-join') for (const name of names) list.forgotten.delete(name);
-    const plan = this.#plan();
+    const plan = this.#plan(list);
+    const finish = list.begin(run);
     const onEnd = (isComplete: boolean): void => {
       const isOrphan = !this.#active.delete(run) && agent !== this.#latest;
       const isOk = isComplete && plan.code === undefined;
       // A script may fail before or after it has changed the file.
-      if (isOk || stage.random.below(3) === 0) for (const line of lines) list.apply(type, line, isOrphan);
-      host.note?.(`${what} has ${isOk ? 'succeeded' : 'failed'}; the list is ${[...list.lines.keys()]}`);
+      finish({ hasWritten: isOk || stage.random.below(3) === 0, isOrphan });
+      host.note?.(`${what} has ${isOk ? 'succeeded' : 'failed'}; the list is ${list.names}`);
     };
     return { ...plan, onEnd };
   }
 
-  #plan(): ScriptPlan {
+  #plan({ kind }: List): ScriptPlan {
     const { random } = this.#stage;
     const tookMs = upTo(random, this.isFaulty ? [20, 20, 1_000, 6_000] : [20]);
-    if (!this.isFaulty || random.float() >= this.#failureRate) return { tookMs };
+    if (!this.isFaulty || kind.settings?.isReliable || random.float() >= this.#failureRate) return { tookMs };
     return random.below(3) === 0 ? { tookMs: Number.POSITIVE_INFINITY } : { tookMs, code: 1 };
   }
 }

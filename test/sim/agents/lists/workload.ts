@@ -1,13 +1,16 @@
 import type { Millis } from '../../../../src/base/machine.ts';
-import { shuffle } from '../../../../src/base/random.ts';
-import type { MemberInfo } from '../../../../src/events/event.ts';
+import { seededRandom, shuffle } from '../../../../src/base/random.ts';
+import type { MemberEvent, MemberInfo } from '../../../../src/events/event.ts';
 import type { Agent, AgentEnd } from '../agent.ts';
 import type { Host } from '../host.ts';
 import { attempt } from '../ledger.ts';
 import { pick, type Stage, type Violation } from '../stage.ts';
 import { isFormed, pass, passUntil } from '../trial.ts';
 import type { Action, Workload } from '../workload.ts';
-import { FORMS, List } from './list.ts';
+import { createList, type Form } from './forms.ts';
+import { failedMembers } from './kinds.ts';
+import type { List } from './list.ts';
+import { describeRun } from './run.ts';
 import { isIdle, ListScripts } from './scripts.ts';
 
 const SMALL_QUEUE = 2;
@@ -20,7 +23,7 @@ const QUIET_MS: Millis = 5_000;
  * must name the handler and the members. `handlers sync` must then repair the list, and `reeve restart` must run nothing.
  */
 export class ListWorkload implements Workload {
-  readonly commands: Readonly<Record<string, Action>> = {
+  readonly commands: Record<string, Action> = {
     'add or edit a handler': () => {
       this.#configure(this.#unused.pop() ?? this.#someList());
       this.host.reload();
@@ -38,11 +41,13 @@ export class ListWorkload implements Workload {
   readonly #lists = new Set<List>();
   readonly #unused: List[];
   readonly #blocks: Record<string, { queue: { limit: number }; [key: string]: unknown }> = {};
+  readonly #hasFaultyScripts: boolean;
   #mayMissEdit = false;
 
-  constructor(stage: Stage) {
+  constructor(stage: Stage, forms: readonly Form[], hasFaultyScripts = true) {
     const { random, hosts } = stage;
     this.#stage = stage;
+    this.#hasFaultyScripts = hasFaultyScripts;
     this.#scripts = new ListScripts(stage);
     // A slow run delays a restart, which the deadlines of the balancer do not allow for.
     this.host = pick(
@@ -51,11 +56,21 @@ export class ListWorkload implements Workload {
     );
     this.host.config['handlers'] = this.#blocks;
     this.host.keepsSnapshot = true;
+    const writeback = seededRandom(stage.seed, 'writeback');
     this.host.machine.disk.onLoss.push((what) => {
-      if (what === 'any') this.#forget([...this.#lists].flatMap(({ lines }) => [...lines.keys()]));
+      for (const list of this.#lists) {
+        if (what === 'any') this.#forget(list.names);
+        else if (list.file.losePower(stage.world.now, writeback)) {
+          stage.count("power cut that undoes a script's edit");
+          this.host.note?.(`the list of ${[...list.handlers.keys()]} is ${list.names} again`);
+        }
+      }
     });
-    const forms = Object.keys(FORMS) as (keyof typeof FORMS)[];
-    this.#unused = forms.map((form) => new List(form, random.below(2) === 0));
+    if (forms.includes('memory'))
+      this.commands["restart a handler's process"] = () => {
+        if (this.host.isAwake && !this.#agent.isExiting) this.#restartProcesses();
+      };
+    this.#unused = forms.map((form) => createList(this.host, form, random.below(2) === 0));
     shuffle(this.#unused, random);
     for (const list of this.#unused.splice(random.below(forms.length))) this.#configure(list);
   }
@@ -65,7 +80,7 @@ export class ListWorkload implements Workload {
   }
 
   isReady(): boolean {
-    this.#scripts.isFaulty = true;
+    this.#scripts.isFaulty = this.#hasFaultyScripts;
     return true;
   }
 
@@ -73,9 +88,18 @@ export class ListWorkload implements Workload {
     if (this.host.isAwake) this.#scripts.observe(this.#agent);
   }
 
+  onStart({ host, features }: Agent): void {
+    if (host === this.host && features.host.stores.isRestarted) this.#restartProcesses();
+  }
+
+  onMemberEvent({ host }: Agent, event: MemberEvent): void {
+    if (host === this.host) for (const list of this.#lists) list.kind.onEvent?.(event);
+  }
+
   onEnd({ host, memberStore }: Agent, how: AgentEnd): void {
     if (host !== this.host) return;
     this.#scripts.onEnd(how);
+    for (const list of this.#lists) list.kind.onEnd?.(how);
     if (how === 'restart') this.#mayMissEdit = true;
     else this.#forget([...(memberStore?.unsynced ?? [])].map(({ member }) => member.name));
   }
@@ -95,7 +119,7 @@ export class ListWorkload implements Workload {
     const stage = this.#stage;
     // A sync sends up to five kinds of event, so a handler with the smallest queue needs a second sync.
     for (const maxLimit of [Number.POSITIVE_INFINITY, SMALL_QUEUE]) {
-      await this.#settle(() => this.unsettled());
+      await this.expectRight();
       for (const [name, { queue }] of Object.entries(this.#blocks))
         if (
           queue.limit <= maxLimit &&
@@ -108,13 +132,35 @@ export class ListWorkload implements Workload {
     await this.#settle(() => this.#violation('sync-repairs', /no longer selects|has not seen/));
     // The state sync of a restart may confirm a removal that is still waiting.
     if (this.#problems(Object.keys(this.#blocks)).some((text) => text.includes('has not seen'))) return;
-    const [old, { runs }] = [this.#agent, this.#scripts];
+    const [old, { length }] = [this.#agent, this.#scripts.runs];
+    const failed = failedMembers(old);
     this.host.restart();
     if (!(await passUntil(stage, () => old.process.hasEnded && isFormed(stage), MAX_SETTLE_MS)))
       stage.fail('handler-waits-end', `${this.host.name} does not restart`);
     await pass(stage, QUIET_MS);
-    if (this.#scripts.runs > runs)
-      stage.fail('restart-repeats-nothing', `${this.host.name} has run a handler`);
+    for (const { list, run } of this.#scripts.runs.slice(length)) {
+      // A reap may become due at any time, and the state sync may show that a failed member has left.
+      const hadFailed = run.lines.every(({ name }) => failed.includes(name));
+      const isNew = run.type === 'member-reap' || (run.type === 'member-leave' && hadFailed);
+      if (!isNew && !(list.kind.restart !== undefined && run.type === 'member-join'))
+        stage.fail('restart-repeats-nothing', `${this.host.name} has run ${describeRun(run)}`);
+    }
+  }
+
+  /** Waits until each list is correct, or `health` names its errors. */
+  expectRight(): Promise<void> {
+    return this.#settle(() => this.unsettled());
+  }
+
+  /** Reboots the host gracefully. Its agent must have exited. */
+  reboot(): void {
+    this.host.note?.('REBOOTS');
+    for (const { file } of this.#lists) file.sync();
+    this.host.machine.reboot();
+  }
+
+  #restartProcesses(): void {
+    for (const list of this.#lists) list.kind.restart?.();
   }
 
   get #agent(): Agent {
@@ -140,15 +186,15 @@ export class ListWorkload implements Workload {
     if (this.#lists.has(list) && random.below(8) === 0) list.isSelective = false;
     this.#lists.add(list);
     for (const [name, events] of list.handlers) {
-      const concurrency = pick(random, [1, 1, 1, 3]);
+      const concurrency = list.kind.settings?.concurrency ?? pick(random, [1, 1, 1, 3]);
       scripts.set(name, (call) => this.#scripts.start(list, call));
       this.#blocks[name] = {
         command: [name, name, String(concurrency)],
         events,
         concurrency,
-        timeout: pick(random, ['2s', '5s', '10s', '40s']),
+        timeout: list.kind.settings?.timeout ?? pick(random, ['2s', '5s', '10s', '40s']),
         retry: { attempts: pick(random, [1, 1, 3]) },
-        queue: { limit: pick(random, [SMALL_QUEUE, 1_024, 1_024]) },
+        queue: { limit: list.kind.settings?.isReliable ? 1_024 : pick(random, [SMALL_QUEUE, 1_024, 1_024]) },
         ...(list.isSelective && { members: { tags: { role: 'web|app' } } }),
       };
       this.host.note?.(`has the handler ${JSON.stringify(this.#blocks[name])}`);
@@ -158,10 +204,10 @@ export class ListWorkload implements Workload {
   /** Waits until `find` returns nothing and no handler runs any more. */
   async #settle(find: () => Violation | undefined): Promise<void> {
     const stage = this.#stage;
-    let [runs, since] = [this.#scripts.runs, stage.world.now];
+    let [runs, since] = [this.#scripts.runs.length, stage.world.now];
     const isQuiet = (): boolean => {
-      if (runs !== this.#scripts.runs || find() !== undefined)
-        [runs, since] = [this.#scripts.runs, stage.world.now];
+      if (runs !== this.#scripts.runs.length || find() !== undefined)
+        [runs, since] = [this.#scripts.runs.length, stage.world.now];
       return stage.world.now >= since + QUIET_MS;
     };
     if (await passUntil(stage, isQuiet, MAX_SETTLE_MS)) return;
