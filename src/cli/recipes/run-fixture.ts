@@ -39,7 +39,7 @@ export function renderFixture(spec: RendererSpec, text: string, given: Fixture):
     spec,
     template,
     self: fixture.self,
-    members: inputEntries(view),
+    members: inputEntries(view, template),
     settings: fixture.settings,
     present,
   });

@@ -10,6 +10,8 @@ export interface ViewEntry extends MemberInfo {
   readonly instance?: ServiceInstance;
   /** True if the entry is a placeholder for a service whose instances are all out of service. */
   readonly isPlaceholder?: boolean;
+  /** True if the entry belongs to `View.drained`. */
+  readonly isDrained?: boolean;
   /** True if the entry comes from the saved state of 0.3.0 or earlier, which has only the names of members. */
   readonly isNameOnly?: boolean;
 }

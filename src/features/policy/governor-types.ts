@@ -36,6 +36,8 @@ export interface GovernorOptions extends ActingRules {
   /** The name of the handler or renderer. This name and the node name together determine the splay delay. */
   readonly name: string;
   readonly filter: ViewFilter;
+  /** True if a change of `View.drained` needs an action. */
+  readonly readsDrained?: boolean | undefined;
   readonly retry: Backoff;
   /** Absent if the handler or renderer receives no cluster settings. */
   readonly settings?: SettingsUse | undefined;

@@ -119,9 +119,9 @@ export class Governor {
     this.#record(now, this.#decide(now, facts, selection));
     this.#missing.verify(now, self, this.#verdict);
     const { holds, kept } = this.#verdict;
-    const { members, leftOut, inMaintenance, placeholders, warnings } = selection;
+    const { members, leftOut, inMaintenance, drained, placeholders, warnings } = selection;
     const built = withEntries(
-      { ...NO_VIEW, members, leftOut, inMaintenance, placeholders, warnings },
+      { ...NO_VIEW, members, leftOut, inMaintenance, drained, placeholders, warnings },
       isBlocking(holds) ? [] : kept,
     );
     const context = contextOf(facts, selection, this.#options);
@@ -312,18 +312,22 @@ function withEntries(view: View, entries: readonly ViewEntry[]): View {
   if (entries.length === 0) return view;
   const names = new Set(entries.map(({ name }) => name));
   const leftOut = view.leftOut.filter(({ name }) => !names.has(name));
-  return { ...view, members: [...view.members, ...entries].sort(byName), leftOut };
+  const drained = view.drained?.filter(({ name }) => !names.has(name)) ?? [];
+  return { ...view, members: [...view.members, ...entries].sort(byName), leftOut, drained };
 }
 
-/** Encodes a view's inputs other than its entries: this node's tags and address, and the services without instances. */
+/** Encodes a view's inputs other than its entries: this node, the services without instances, and the drained entries. */
 function contextOf(
   facts: ClusterFacts,
-  { placeholders }: Selection,
-  { self, filter }: GovernorOptions,
+  { placeholders, drained }: Selection,
+  { self, filter, readsDrained }: GovernorOptions,
 ): string {
   const me = facts.members.find(({ name }) => name === self);
   const own = me && fingerprint({ ...(filter.provides ? withoutServicesTag(me) : me), status: 'alive' });
-  return [own, ...placeholders.map(serviceOf).sort()].join(' ');
+  const shown = readsDrained
+    ? drained.map((one) => fingerprint(one) + JSON.stringify(one.instance ?? ''))
+    : [];
+  return [own, ...placeholders.map(serviceOf).sort(), ...shown].join(' ');
 }
 
 /**

@@ -24,6 +24,8 @@ export interface View {
   readonly leftOut: readonly LeftOut[];
   /** The names of the entries that are left out because of maintenance. */
   readonly inMaintenance?: ReadonlySet<string> | undefined;
+  /** The entries in maintenance whose values are valid, sorted by name. The guards do not count them. */
+  readonly drained?: readonly ViewEntry[];
   /**
    * One entry for each selected service whose instances are all out of service and therefore missing from `members`.
    */
@@ -201,6 +203,9 @@ export function select(
     members: members.sort(byName),
     leftOut,
     inMaintenance,
+    drained: valid
+      .flatMap(({ entry, unfit }) => (unfit === 'maintenance' ? { ...entry, isDrained: true } : []))
+      .sort(byName),
     failing,
     mayBeEmpty:
       failingEntries.some(({ entry }) => entry.instance?.fallback === false) ||
@@ -273,11 +278,12 @@ function allFailingText(service: string): string {
 }
 
 /** The entries that a template or a state handler receives for a view. */
-export function inputEntries({
-  members,
-  placeholders = [],
-}: Pick<View, 'members' | 'placeholders'>): readonly ViewEntry[] {
-  return placeholders.length === 0 ? members : [...members, ...placeholders];
+export function inputEntries(
+  { members, placeholders = [], drained = [] }: Pick<View, 'members' | 'placeholders' | 'drained'>,
+  reader?: { readonly readsDrained?: boolean },
+): readonly ViewEntry[] {
+  const extra = reader?.readsDrained ? [...placeholders, ...drained] : placeholders;
+  return extra.length === 0 ? members : [...members, ...extra];
 }
 
 /** True if a member passes the filter, ignoring the member's status. A missing tag counts as empty, as in Serf. */

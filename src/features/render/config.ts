@@ -53,6 +53,7 @@ function rendererSpec(name: string, block: Block): RendererSpec {
     domain: renderer.domain,
     fields,
     settingRules: rules.filter(isSettingRule),
+    tagPatterns: renderer.members.tags,
     vars: renderer.vars ?? new Map(),
     commands: {
       check: commandOf(renderer, 'check'),

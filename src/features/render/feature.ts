@@ -34,6 +34,7 @@ import { summaryOf } from './report.ts';
 import { RendererRunner } from './runner.ts';
 import type { RendererSpec } from './spec.ts';
 import { StoppedUnits } from './stopped-units.ts';
+import { uncoveredFor } from './uncovered.ts';
 
 /**
  * How long a running `check`, `reload` or `verify` command may continue when the agent stops. The first limit applies
@@ -160,7 +161,9 @@ export class Renderers implements Feature<RenderConfig> {
 
   /** Returns the renderers whose files depend on maintenance mode. These renderers must confirm a drain. */
   balancers(): readonly (Balancer &
-    Record<'warning' | 'refusal', (member: MemberInfo) => Promise<string | undefined>>)[] {
+    Record<'warning' | 'refusal', (member: MemberInfo) => Promise<string | undefined>> & {
+      uncovered(member: MemberInfo): Promise<readonly string[]>;
+    })[] {
     return this.#context.specs().flatMap((spec) => {
       const runner = this.#runners.find((one) => one.spec.name === spec.name);
       const balancer = runner === undefined ? this.#unstartedBalancer(spec) : runner.asBalancer();
@@ -169,7 +172,8 @@ export class Renderers implements Feature<RenderConfig> {
         (await this.#units.refresh().then(() => this.#units.problems(spec)[0]?.text));
       const refusal = async (member: MemberInfo) =>
         await runner?.adoption.refresh().then(() => runner.adoption.refusal(member));
-      return balancer === undefined ? [] : { ...balancer, warning, refusal };
+      const uncovered = (member: MemberInfo) => uncoveredFor(member, spec, this.#context);
+      return balancer === undefined ? [] : { ...balancer, warning, refusal, uncovered };
     });
   }
 

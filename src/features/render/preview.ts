@@ -47,7 +47,7 @@ export async function preview(input: PreviewInput): Promise<Preview> {
   return {
     target: path,
     same: known?.bytes.equals(bytes) === true,
-    members: members.filter(({ isPlaceholder }) => isPlaceholder !== true).length,
+    members: members.filter(({ isPlaceholder, isDrained }) => !isPlaceholder && !isDrained).length,
     leftOut: [...input.leftOut, ...leftOut],
     diff: unifiedDiff(path, known && shown(known.bytes), shown(bytes)),
     isPublic: known === undefined || (known.stats.mode & constants.S_IROTH) !== 0,

@@ -203,7 +203,7 @@ export class RendererRunner implements Governed {
       spec,
       template,
       self: this.#context.self(),
-      members: inputEntries(view),
+      members: inputEntries(view, template),
       // The template on disk and the template in use may read different settings.
       settings: this.#context.facts().settings?.values,
       leftOut: view.leftOut,
@@ -235,6 +235,7 @@ export class RendererRunner implements Governed {
       self: this.#context.self().name,
       name: spec.name,
       settings,
+      readsDrained: this.#prepared.template.readsDrained,
     };
   }
 
@@ -267,7 +268,7 @@ export class RendererRunner implements Governed {
       spec,
       template,
       self: this.#context.self(),
-      members: inputEntries(action.view),
+      members: inputEntries(action.view, template),
       settings: action.view.settings,
       onBlock: adopted && ((inside: string, next: string) => this.adoption.replacing(inside, next)),
       // The guards release the last entries only if no guard may keep them, as for removed ephemeral hosts.

@@ -62,6 +62,8 @@ export interface RendererSpec {
   readonly fields: readonly FieldRule[];
   /** The rules for the values of cluster settings. */
   readonly settingRules?: readonly FieldRule[];
+  /** The expressions in `members.tags`, as they are written. */
+  readonly tagPatterns?: ReadonlyMap<string, string> | undefined;
   readonly vars: ReadonlyMap<string, string>;
   readonly commands: { readonly [S in Step]: readonly string[] | undefined };
   /**

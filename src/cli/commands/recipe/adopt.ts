@@ -1,4 +1,4 @@
-import { readdirSync } from 'node:fs';
+import { existsSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { shellWord } from '../../../base/text.ts';
 import { refusal, unquoted } from '../../../features/render/adopted/section.ts';
@@ -8,6 +8,7 @@ import { stage } from '../../../features/render/file/stage.ts';
 import { swapIn } from '../../../features/render/file/swap.ts';
 import { readTarget, withTarget } from '../../../features/render/file/target.ts';
 import type { RendererSpec } from '../../../features/render/spec.ts';
+import { uncoveredWarnings } from '../../../features/render/uncovered.ts';
 import type { CommandContext } from '../../command.ts';
 import { markersOf, PROGRAMS, planAdoption } from '../../recipes/adopt/adopt.ts';
 import {
@@ -18,6 +19,7 @@ import {
   refuseFailingCheck,
   withVariables,
 } from '../../recipes/adopt/haproxy-check.ts';
+import { restoredPorts } from '../../recipes/adopt/haproxy-costs.ts';
 import { generatedVars, refuseBoundPort } from '../../recipes/adopt/haproxy-rules.ts';
 import { type InstallRequest, planInstall } from '../../recipes/install.ts';
 import { type Choice, optionValues } from '../../recipes/options.ts';
@@ -47,8 +49,37 @@ export async function fitToTarget(
   force: boolean,
   context: CommandContext,
 ): Promise<Fit> {
+  const { source, name, directory, choice } = request;
+  if (source !== 'haproxy' && source !== 'nginx') return { choice, notes: [] };
+  const fit = await fitSection({ ...request, source }, known, force, context);
+  const spec = LOADER.renderer(planInstall({ ...request, choice: fit.choice }).fragment, name);
+  if (spec.block === undefined) return fit;
+  const text = fit.adopted?.after.toString('latin1') ?? readableText(spec.target);
+  const uncovered = uncoveredWarnings({
+    spec,
+    text,
+    servers: (await candidatesOf(spec.policy.filter, directory, context)) ?? [],
+    hasRenderer: (other) => other === name || existsSync(join(directory, `${other}.json`)),
+  });
+  const ports =
+    source === 'haproxy' && choice.values.get('port') !== known?.choice.values.get('port')
+      ? portNotes(spec, text)
+      : [];
+  return { ...fit, notes: [...fit.notes, ...uncovered.map((one) => `Warning: ${one}.`), ...ports] };
+}
+
+function portNotes({ name, target, vars }: RendererSpec, text: string): readonly string[] {
+  const { before, after } = splitAtBlock(target, text, markersOf(name));
+  return restoredPorts(text, { at: before.length, end: text.length - after.length }, vars.get('port') ?? '');
+}
+
+async function fitSection(
+  request: InstallRequest & { readonly source: keyof typeof PROGRAMS },
+  known: Installed | undefined,
+  force: boolean,
+  context: CommandContext,
+): Promise<Fit> {
   const { recipe, source: program, name, directory, choice } = request;
-  if (program !== 'haproxy' && program !== 'nginx') return { choice, notes: [] };
   const values = optionValues(recipe, choice);
   const spec = LOADER.renderer(planInstall(request).fragment, name);
   const path = spec.target;

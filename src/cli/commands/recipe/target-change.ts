@@ -105,7 +105,7 @@ function predict(
   }: ClusterState = cluster ?? { self: placeholderMember('self'), members: [] };
   try {
     const template = compileTemplate(spec.template, templateText(recipe));
-    const members = inputEntries(select(all, spec.policy.filter, self.name, services));
+    const members = inputEntries(select(all, spec.policy.filter, self.name, services), template);
     const text = compose({
       spec,
       template,

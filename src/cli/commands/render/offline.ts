@@ -53,7 +53,7 @@ export async function previewOffline(request: OfflineRequest): Promise<PreviewRe
     ...(await preview({
       ...prepared,
       self,
-      members: inputEntries(view),
+      members: inputEntries(view, prepared.template),
       settings: request.settings,
       leftOut: view.leftOut,
     })),

@@ -1,3 +1,4 @@
+import { haproxySections } from '../../../features/render/adopted/haproxy.ts';
 import { quoted, type Section, type Statement } from '../../../features/render/adopted/section.ts';
 import { directivesOf, frontendDirectives, inheritedOptions, optionValue, setting } from './haproxy-scope.ts';
 
@@ -20,11 +21,31 @@ export function changeCosts(
   ];
 }
 
+/** Warns if HAProxy would ignore a new port for the server lines between the offsets `at` and `end`. */
+export function restoredPorts(
+  text: string,
+  { at, end }: Pick<Statement, 'at' | 'end'>,
+  port: string,
+): readonly string[] {
+  const sections = haproxySections(text);
+  return sections
+    .filter(({ servers }) => servers.some((line) => at <= line.at && line.at < end && line.port !== port))
+    .filter((section) => loadsState(directivesOf(sections, section)))
+    .map(
+      (section) =>
+        `Warning: ${quoted(section)} loads a server state file, from which HAProxy restores each server's old port at every reload. To move a server to port ${port}, send 'set server ${section.words[1]}/NAME addr ADDRESS port ${port}' to HAProxy's admin socket. Alternatively, reload the new file once with 'load-server-state-from-file none'.`,
+    );
+}
+
+function loadsState(directives: readonly Statement[]): boolean {
+  return / (?:global|local)$/.test(setting(directives, 'load-server-state-from-file'));
+}
+
 function forgottenChecks(directives: readonly Statement[], options: readonly string[]): readonly string[] {
   const isOn = (option: string): boolean => options.lastIndexOf(option) > options.lastIndexOf(`no-${option}`);
   if (!isOn('check') && !isOn('agent-check')) return [];
   if (optionValue(options, 'init-state')?.endsWith('down')) return [];
-  if (/ (?:global|local)$/.test(setting(directives, 'load-server-state-from-file'))) return [];
+  if (loadsState(directives)) return [];
   const checks = directives.map(({ words }) => `${words.join(' ')} `).filter((line) => CHECK.test(line));
   // With an ordinary health check, a dead server only costs a retry.
   const asksForRole =
@@ -34,7 +55,8 @@ function forgottenChecks(directives: readonly Statement[], options: readonly str
   if (!asksForRole) return [];
   return [
     "Warning: each change of the list reloads HAProxy, which then treats all servers as up until it has checked them. If the check finds a database's primary, connections reach replicas meanwhile. " +
-      "Add 'server-state-file /var/lib/haproxy/state' to 'global' and 'load-server-state-from-file global' to this section, and make the reload command first run: echo 'show servers state' | socat stdio STATS_SOCKET > /var/lib/haproxy/state. " +
+      "Add 'server-state-file /var/lib/haproxy/state' to 'global' and 'load-server-state-from-file global' to this section. " +
+      `Then use '-set reload=/usr/local/sbin/reload-haproxy', with a shell script at that path that runs "echo 'show servers state' | socat stdio STATS_SOCKET > /var/lib/haproxy/state; systemctl try-reload-or-restart haproxy". ` +
       "A server that joins or returns still starts as up, unless you set 'default-server init-state down' (HAProxy 3.1 or newer).",
   ];
 }

@@ -17,6 +17,8 @@ const MAX_PAUSE_MS = 2_000;
 const MAX_REASONS = 3;
 /** The maximum length of a reason that another member reports. */
 const MAX_REASON_CHARS = 400;
+/** A warning is longer, because it may contain several commands. */
+const MAX_WARNING_CHARS = 1_200;
 
 const NO_ANSWER = 'the member has not answered';
 
@@ -39,7 +41,7 @@ export interface Confirmations {
   readonly failure: string;
   /** The names of all members in `missing`. */
   readonly unconfirmed: readonly string[];
-  /** Names the members that confirmed although their load balancer is not running. */
+  /** Names the members that confirmed with a warning, for example about a load balancer that is not running. */
   readonly warning: string | undefined;
   /** True if one of the members cannot confirm a drain, for example because it is a Serf agent. */
   readonly hasLegacy: boolean;
@@ -62,7 +64,7 @@ export async function collectConfirmations(
     if (answer.kind === 'legacy') hasLegacy = true;
     if (answer.kind === 'reply') dnsTtlMs = Math.max(dnsTtlMs, answer.reply.dnsTtlMs);
     if (answer.kind === 'reply' && answer.reply.warning !== undefined)
-      warnings.set(member, answer.reply.warning.slice(0, MAX_REASON_CHARS));
+      warnings.set(member, answer.reply.warning.slice(0, MAX_WARNING_CHARS));
     if (answer.kind === 'reply' && answer.reply.isFinal === true) refusing.add(member);
     else refusing.delete(member);
     const obstacle = obstacleIn(answer);

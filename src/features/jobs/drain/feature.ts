@@ -20,6 +20,8 @@ import { StoppedBalancers } from './stopped-balancers.ts';
 
 /** How long a reply waits for the state of the balancers' units. */
 const MAX_UNIT_CHECK_MS = 500;
+/** How long a reply waits for a file that it reads only for a warning. */
+const MAX_FILE_READ_MS = 2_000;
 /** A member waits for nothing else before it replies, so a short timeout is sufficient. */
 const REQUEST_TIMEOUT_MS = 5_000;
 /** How long a stopping balancer waits for the members that it notifies. The requests continue during its leave. */
@@ -37,6 +39,8 @@ interface CheckedBalancer extends Balancer {
   refusal?(member: MemberInfo): Promise<string | undefined>;
   /** Describes a problem that does not block the drain, such as a stopped program or a backup line for the member. */
   warning?(member: MemberInfo): Promise<string | undefined>;
+  /** Describes the unmanaged parts of the balancer's file that may list the member. They do not block the drain. */
+  uncovered?(member: MemberInfo): Promise<readonly string[]>;
 }
 
 export interface DrainSources extends Pick<DrainerParts, 'checks' | 'duties' | 'balancerUnits'> {
@@ -121,8 +125,14 @@ function serveRequests(host: FeatureHost<DrainConfig>, { balancers, checks }: Dr
     if (refusal !== undefined) return { obstacle: refusal, isFinal: true, dnsTtlMs: local().dnsTtlMs ?? 0 };
     const reply = confirmReply(local(), target, maint);
     if (reply.obstacle !== undefined || target === undefined) return reply;
-    const warning = await firstWarning(host, balancers(), target);
-    return warning === undefined ? reply : { ...reply, warning };
+    const warnings = await Promise.all([
+      firstWarning(host, balancers(), target),
+      ...balancers().map(
+        ({ uncovered }) => uncovered && within(host.clock, MAX_FILE_READ_MS, uncovered(target)),
+      ),
+    ]);
+    const warning = [...new Set(warnings.flat())].filter(Boolean).join('; ');
+    return warning === '' ? reply : { ...reply, warning };
   });
   requests.serve('drain-unlisted', (_from, { job }) =>
     unlistedReply(checks.checkStates(), config().jobs.find(({ name }) => name === job)?.checks),

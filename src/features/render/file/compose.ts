@@ -73,8 +73,11 @@ export function* composeInSteps(input: ComposeInput): Steps<Composed> {
   const { block, settingRules } = spec;
   const vars = new Map(spec.vars);
   const hasInstances = spec.policy.filter.provides !== undefined;
+  const { readsDrained } = template;
   const render = (members: readonly ViewEntry[]): Steps<string> =>
-    template.renderInSteps(templateValues({ self, members, vars, hasInstances, settings, settingRules }));
+    template.renderInSteps(
+      templateValues({ self, members, vars, hasInstances, readsDrained, settings, settingRules }),
+    );
   if (block === undefined) {
     const listed = unique(input.members, spec.unique, NO_WORDS, spec.domain);
     const { text, leftOut } = yield* withoutOddMembers(listed.members, render);

@@ -50,7 +50,7 @@ const TAGS = [
   '#',
 ];
 
-const VALUES = ['self', 'members', 'vars', 'settings'];
+const VALUES = ['self', 'members', 'vars', 'settings', 'drained'];
 /** The template variables that exist only if the renderer sets `members.provides`. */
 const SERVICE_VALUES = ['instances', 'services'];
 
@@ -59,6 +59,7 @@ const REFUSED_FILTERS = /^(?:date|sample|shuffle|.*_exp$|inspect$)/;
 
 /** A parsed and validated template. */
 export interface Template {
+  readonly readsDrained?: boolean;
   /**
    * Renders the template with these values, and returns the resulting text.
    * @throws CodedError `ERR_TEMPLATE` with line and column
@@ -106,6 +107,7 @@ export function* compileInSteps(name: string, text: string): Steps<Template> {
   }
   return {
     renderInSteps,
+    readsDrained: names.some((use) => use.name === 'drained'),
     settingKeys: (vars) => (settings === undefined ? [] : keysRead(settings, vars)),
   };
 }

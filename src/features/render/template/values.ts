@@ -54,6 +54,8 @@ export interface TemplateValues {
   /** `instances` and `services` exist only if the renderer selects service instances. */
   readonly instances?: readonly InstanceValues[];
   readonly services?: readonly ServiceValues[];
+  /** The members or instances that are left out because of maintenance. */
+  readonly drained?: readonly (MemberValues | InstanceValues)[];
 }
 
 export interface ValueSources {
@@ -61,6 +63,8 @@ export interface ValueSources {
   /** The members or instances, in the order in which the template lists them. */
   readonly members: readonly ViewEntry[];
   readonly hasInstances?: boolean;
+  /** Without this, `drained` stays undefined, because a template may have its own variable of that name. */
+  readonly readsDrained?: boolean | undefined;
   readonly vars: ReadonlyMap<string, string>;
   readonly settings?: SettingValues | undefined;
   /** The rules in the renderer's `fields` that apply to settings. */
@@ -70,13 +74,17 @@ export interface ValueSources {
 /** Builds the values that the template receives for one render. Has no side effects. */
 export function templateValues(sources: ValueSources): TemplateValues {
   const { self, members, vars, hasInstances, settings = new Map(), settingRules = [] } = sources;
+  const valuesOf = (entries: readonly ViewEntry[]): Omit<TemplateValues, 'self' | 'vars'> =>
+    hasInstances === true
+      ? serviceValues(entries, self.name)
+      : { members: entries.map((member) => memberValues(member, self.name)) };
+  const drained = valuesOf(members.filter(({ isDrained }) => isDrained));
   return bare({
     self: memberValues(self, self.name),
     vars: withoutKeyCount(bare(Object.fromEntries(vars))),
     settings: settingValues(settings, settingRules),
-    ...(hasInstances === true
-      ? serviceValues(members, self.name)
-      : { members: members.map((member) => memberValues(member, self.name)) }),
+    ...valuesOf(members.filter(({ isDrained }) => !isDrained)),
+    ...(sources.readsDrained && { drained: drained.instances ?? drained.members }),
   });
 }
 

@@ -31,6 +31,24 @@ describe('a governor', () => {
     expect(subject.status.view.generation).toBe(3);
   });
 
+  it.each([true, false])(
+    'acts when a drained member disappears only if readsDrained is set (%s)',
+    (readsDrained) => {
+      const subject = governor({ filter: viewFilter({ service: 'in' }), readsDrained });
+      const drained = { ...member('b'), tags: new Map([['maint', 'x']]) };
+      expect(step(subject, 0, { ...facts('a'), members: [member('a'), drained] })).toEqual(['a']);
+      expect(subject.status.view.drained).toMatchObject([{ name: 'b' }]);
+      expect(step(subject, 1, facts('a'))).toEqual(readsDrained ? ['a'] : undefined);
+    },
+  );
+
+  it('does not also list the last member as drained while a guard keeps it', () => {
+    const subject = governor({ filter: viewFilter({ service: 'in' }), readsDrained: true });
+    step(subject, 0, facts('a'));
+    step(subject, 1, { ...facts('a'), members: [{ ...member('a'), tags: new Map([['maint', 'x']]) }] });
+    expect(subject.status.view).toMatchObject({ members: [{ name: 'a' }], drained: [] });
+  });
+
   it('adds the splay of this node to every action but the first', () => {
     const subject = governor({ splayMs: 10_000 });
     expect(step(subject, 0, facts('a'))).toEqual(['a']);

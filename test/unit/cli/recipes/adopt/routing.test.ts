@@ -1,5 +1,8 @@
 import { expect, test } from 'vitest';
+import { recipeDirectory } from '../../../../../src/cli/entry.ts';
 import { type AdoptRequest, planAdoption } from '../../../../../src/cli/recipes/adopt/adopt.ts';
+import { findRecipe } from '../../../../../src/cli/recipes/find.ts';
+import { optionValues } from '../../../../../src/cli/recipes/options.ts';
 
 const NAMES: Record<string, string[]> = {
   web1: ['10.0.0.1'],
@@ -58,6 +61,13 @@ test.each([
   'backend app|stick-table type ip size 1k peers local|server a web1:80',
 ])('accepts %j without a warning', async (lines) => {
   expect(await warnings(lines)).toBe('');
+});
+
+test('advises a reload command that the recipe accepts', async () => {
+  const advice = await warnings('backend app|option httpchk /leader|server a web1:80 check');
+  const reload = /'-set reload=(.+?)'/.exec(advice)![1]!;
+  const choice = { values: new Map([['reload', reload]]), tags: undefined };
+  expect(optionValues(findRecipe(recipeDirectory(), 'haproxy'), choice).get('reload')).toBe(reload);
 });
 
 test('warns if -set server replaces a weight', async () => {
