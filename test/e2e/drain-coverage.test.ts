@@ -3,12 +3,13 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { type Daemon, LAN, startReeve, stopAll, waitForMember } from '../support/agents.ts';
 import { folderOfFile } from '../support/folder.ts';
+import { needs } from '../support/machine.ts';
 
 /** A balancer's files list a host in places that reeve does not manage. */
 
 const NET = '127.133.181';
 const folder = folderOfFile();
-const COMMANDS = '-set check=true -set reload=true';
+const COMMANDS = { haproxy: '-set check=true -set reload=true', nginx: '-set reload=true' };
 let lb: Daemon;
 let web: Daemon;
 
@@ -29,10 +30,10 @@ async function run(agent: Daemon, command: string): Promise<string> {
   return stdout + stderr;
 }
 
-const add = (program: string, flags: string): Promise<string> =>
+const add = (program: keyof typeof COMMANDS, flags: string): Promise<string> =>
   run(
     lb,
-    `recipe add ${program} -config-dir ${folder}/lb -target ${folder}/${program} -tag role=app ${COMMANDS} ${flags}`,
+    `recipe add ${program} -config-dir ${folder}/lb -target ${folder}/${program} -tag role=app ${COMMANDS[program]} ${flags}`,
   );
 
 async function drain(): Promise<string> {
@@ -64,7 +65,7 @@ it('warns about another backend until the advised command has adopted it', { tim
   const command = /adopt it with 'reeve (.+?)'/.exec(added)![1]!;
   expect(await drain()).toContain(command);
   expect(await run(web, 'job run deploy')).toContain("'backend tls'");
-  expect(await run(lb, `${command} ${COMMANDS}`)).not.toContain('not adopted');
+  expect(await run(lb, `${command} ${COMMANDS.haproxy}`)).not.toContain('not adopted');
   expect(await drain()).not.toContain('not adopted');
 });
 
@@ -75,7 +76,7 @@ it('warns about the server state file only if the port changes', async () => {
   );
 });
 
-it('warns about an include and another upstream in an nginx file', async () => {
+it('warns about an include and another upstream in an nginx file', needs({ program: 'nginx' }), async () => {
   const servers = `server ${web.ip}:80;\nserver ${NET}.9:80;`;
   writeFileSync(
     join(folder, 'nginx'),

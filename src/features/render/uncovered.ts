@@ -58,7 +58,7 @@ export function uncoveredWarnings(coverage: Coverage): readonly string[] {
       .slice(0, MAX_COMMANDS)
       .map(
         ({ section, nodes }) =>
-          `${quoted(section)} in ${target} is not adopted, so it sends requests to ${listed(nodes)} even in maintenance; adopt it with '${adoptCommand(coverage, section)}' and any custom -set check or reload`,
+          `${quoted(section)} in ${target} is not adopted, so it sends requests to ${listed(nodes)} even in maintenance; adopt it with '${adoptCommand(coverage, section)}' and any custom ${vars.has('upstream') ? '-set reload' : '-set check or reload'}`,
       ),
     ...(rest.length === 0 ? [] : [`the same applies to ${listed(rest)}`]),
   ];
