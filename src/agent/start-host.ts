@@ -16,6 +16,7 @@ import { PeerFile } from './peer-file.ts';
 import type { AgentContext } from './process-host.ts';
 import { inheritedNode, inheritedState } from './restart/handover.ts';
 import type { Takeover } from './restart/successor.ts';
+import { recordRetiredKeys } from './retired-keys.ts';
 import { KEYRING_FILE, savedFile, TAGS_FILE } from './saved-files.ts';
 import { type ClusterHooks, readStartState, type StartState, startCluster } from './start-node.ts';
 import { OWNER_FILE, OWNER_REPORT, ownDisk } from './state-owner.ts';
@@ -91,10 +92,12 @@ export async function prepareHost(
   const keys = keyringFile?.inherited ?? state.keys;
   const peerStore = stores.hasDirectory ? new PeerFile(startup, values.rejoin_after_leave, keys) : undefined;
   if (formerMember !== undefined) peerStore?.peersSetAside(formerMember);
+  const noteKeyring = recordRetiredKeys(stores, keys);
   const saveKeyring: ClusterHooks['saveKeyring'] =
     keyringFile &&
     ((next, waitMs) => {
       peerStore?.rotated(next);
+      noteKeyring(next);
       return keyringFile.save(next, waitMs);
     });
   return { startup, saved: { keys, saveKeyring, peerStore, isClone } };

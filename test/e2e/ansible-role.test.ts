@@ -5,6 +5,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { folderOfFile } from '../support/folder.ts';
 import { blocksUnder } from '../support/guides.ts';
 import { connectionTo, runPlaybook } from '../support/lab/ansible.ts';
+import type { Host } from '../support/lab/host.ts';
 import { debianPackage } from '../support/lab/install.ts';
 import { canRunLab, type Lab, MAX_LAB_START_MS, startLab } from '../support/lab/lab.ts';
 import { Load } from '../support/lab/load.ts';
@@ -45,6 +46,7 @@ const FILES = {
   'new.sh': '#!/bin/sh\ntouch /run/deployed\n',
   'site.yml': `
 - hosts: lb*
+  tags: templates
   gather_facts: false
   tasks:
     - slurp: { src: "{{ item }}" }
@@ -55,6 +57,7 @@ const FILES = {
       loop_control: { loop_var: current, label: "{{ current.item }}" }
 - hosts: all
   gather_facts: false
+  serial: "{{ batch | default('100%') }}"
   roles: [reeve]
 `,
 };
@@ -68,6 +71,28 @@ const webVariables = (version: string) => ({
   },
 });
 
+const VIRTUAL_IP = '10.0.0.100';
+const ROLLING = ['--limit=lb*', '--skip-tags=templates', '--extra-vars=batch=1'];
+
+const addressRecipe = (check: string) => ({
+  set: { address: `${VIRTUAL_IP}/32`, voters: ['lb1', 'lb2', 'web2'], checks: [check] },
+});
+const portCheck = (port: number) => ({ tcp: `127.0.0.1:${port}`, interval: '1s' });
+
+const FIRST_BALANCER = {
+  reeve_config: { checks: { old: portCheck(80), down: { ...portCheck(1), tag: 'down' } } },
+  reeve_recipes: { hosts: {}, haproxy: { set: { backend: 'app' } }, address: addressRecipe('old') },
+};
+
+/** The check `down` fails from the start, which must not stop a play. */
+const laterBalancer = (port: number) => ({
+  reeve_config: {
+    http_addr: '127.0.0.1:7471',
+    checks: { site: portCheck(port), down: FIRST_BALANCER.reeve_config.checks.down },
+  },
+  reeve_recipes: { haproxy: { set: { backend: 'app', port: 8080 } }, address: addressRecipe('site') },
+});
+
 describe.runIf(canRunLab('the Ansible role'))(
   'the Ansible role',
   { timeout: 600_000, ...needs({ program: 'ansible-playbook' }) },
@@ -75,11 +100,11 @@ describe.runIf(canRunLab('the Ansible role'))(
     const folder = folderOfFile();
     const site = { reeve_package: '', reeve_key: KEYS[0], reeve_seeds: ['lb1', 'web3'] };
     let web = webVariables('old');
-    let balancer: object = { reeve_recipes: { hosts: {}, haproxy: { set: { backend: 'app' } } } };
+    let balancer: object = FIRST_BALANCER;
     let lab: Lab<'lb1' | 'lb2' | (typeof WEBS)[number]>;
     let loads: Load[];
 
-    async function play(flags: readonly string[] = []): Promise<string> {
+    async function play(flags: readonly string[] = [], exitCode = 0): Promise<string> {
       const hosts = Object.values(lab.hosts).map((host) => [
         host.name,
         { ...connectionTo(host, folder), ...(host.name.startsWith('lb') ? balancer : web) },
@@ -89,7 +114,7 @@ describe.runIf(canRunLab('the Ansible role'))(
         JSON.stringify({ all: { vars: site, hosts: Object.fromEntries(hosts) } }),
       );
       const { code, text } = await runPlaybook(folder, ['--diff', '-vvv', ...flags]);
-      expect(code, text.match(/^(?:fatal|failed|ERROR)[\s\S]{0,3000}/m)?.[0]).toBe(0);
+      expect(code, text.match(/^(?:fatal|failed|ERROR)[\s\S]{0,3000}/m)?.[0]).toBe(exitCode);
       expect([...KEYS, 'reeve1-'].filter((secret) => text.includes(secret))).toEqual([]);
       return text;
     }
@@ -133,18 +158,16 @@ describe.runIf(canRunLab('the Ansible role'))(
       await expectWholeSite(80);
     });
 
-    it('changes a tag, a handler, the port and the key, and removes a recipe, without leaving the cluster', async () => {
+    it('changes a tag, a handler, the port and the key, renames a check and removes a recipe, without leaving the cluster', async () => {
       const { lb2, web1 } = lab.hosts;
       web1.succeed('touch /etc/reeve/scripts/mine');
       // The balancers restart in this run, and must not use this key.
       lb2.succeed(`printf '["%s"]' "$(reeve keygen)" >/etc/reeve/keyring`);
       site.reeve_key = KEYS[1];
       web = webVariables('new');
-      balancer = {
-        reeve_config: { http_addr: '127.0.0.1:7471' },
-        reeve_recipes: { haproxy: { set: { backend: 'app', port: 8080 } } },
-      };
-      await play();
+      balancer = laterBalancer(80);
+      expect(await play()).toMatch(/TASK.*Show the problems.*(?:\n.+)+check 'down' fails/);
+      expect(lb2.succeed('reeve checks').match(/^\w+/gm)).toEqual(['down', 'site']);
       lb2.succeed('curl -s 127.0.0.1:7471; reeve event deploy');
       await web1.until('the new handler runs', () => web1.run('test -e /run/deployed').code === 0);
       expect(web1.succeed('ls /etc/reeve/scripts')).toBe('mine\nnew.sh\n');
@@ -159,6 +182,58 @@ describe.runIf(canRunLab('the Ansible role'))(
       }
       await web1.reboot();
       await expectWholeSite(8080);
+    });
+
+    it('finds a misspelt key and recipe option in check mode', async () => {
+      balancer = { reeve_config: { tgas: {} }, reeve_recipes: { haproxy: { set: { prot: 80 } } } };
+      expect(await play([...ROLLING, '--check'], 2)).toMatch(/reeve_config: .*tgas.*no option 'prot'/);
+    });
+
+    it('refuses the retired key', async () => {
+      balancer = { ...laterBalancer(80), reeve_key: KEYS[0] };
+      expect(await play(ROLLING, 2)).toContain('A rotation has removed reeve_key');
+      await expectWholeSite(8080);
+    });
+
+    it('stops at the first balancer with a mistyped check, also in a second run, and the other balancer serves', async () => {
+      const { lb1, lb2 } = lab.hosts;
+      const isOwner = (host: Host) => host.succeed('ip address').includes(VIRTUAL_IP);
+      if (!isOwner(lb1)) lb1.succeed('reeve duty move address lb1');
+      await lb1.until('lb1 has the address', () => isOwner(lb1));
+      const load = new Load(lab.gateway, lb2, 20, join(folder, 'virtual-ip'), VIRTUAL_IP);
+      await load.untilAnswered(['web2:8080']);
+      balancer = { ...laterBalancer(81), reeve_verify_timeout: 1 };
+      expect(await play(ROLLING, 2)).toContain("this host, check 'site' fails");
+      await lb2.until('lb2 has the address', () => isOwner(lb2));
+      await load.untilAnswered(['web2:8080']);
+      // Only the requests during the move may fail.
+      expect((await load.report()).lost.length).toBeLessThan(20);
+      expect(await play(ROLLING, 2)).toContain("this host, check 'site' fails");
+      expect(lb2.succeed('reeve checks site')).toContain('passing');
+      expect((await load.report()).lost).toEqual([]);
+    });
+
+    it('removes a check with its recipe, passes options as written, shows notes, and fails for a broken renderer', async () => {
+      const { lb1 } = lab.hosts;
+      lb1.succeed('echo text >/etc/reeve/bad.liquid');
+      const tags = { canary: true, home: "it's  $HOME" };
+      balancer = {
+        reeve_verify_timeout: 1,
+        reeve_config: {
+          http_addr: '127.0.0.1:7471',
+          handlers: {
+            list: { events: ['member-join', 'member-leave', 'member-failed'], run: '/missing.sh' },
+          },
+          renderers: { bad: { template: '/etc/reeve/bad.liquid', target: '/run/bad', check: ['false'] } },
+        },
+        reeve_recipes: { hosts: { tags } },
+      };
+      const text = await play(ROLLING, 2);
+      expect(text).toMatch(/TASK.*Show the warnings.*(?:\n.+)+missing\.sh.*(?:\n.+)+join/);
+      expect(text).toContain("this host, renderer 'bad' fails");
+      expect(lb1.succeed('reeve checks')).toContain('no checks');
+      const { renderers } = JSON.parse(lb1.succeed('cat /etc/reeve/hosts.json'));
+      expect(renderers.hosts.members.tags).toEqual({ ...tags, canary: 'true' });
     });
   },
 );

@@ -18,6 +18,8 @@ export function connectionTo(host: Host, folder: string): object {
 
 /** Runs site.yml of `folder` with its inventory.json. */
 export async function runPlaybook(folder: string, flags: readonly string[]) {
+  // By default, Ansible polls its workers every millisecond, which takes CPU time from the hosts.
+  writeFileSync(join(folder, 'ansible.cfg'), '[defaults]\ninternal_poll_interval = 0.02\n');
   const log = join(folder, 'ansible.log');
   const output = openSync(log, 'w');
   const child = spawn('ansible-playbook', ['-i', 'inventory.json', ...flags, 'site.yml'], {

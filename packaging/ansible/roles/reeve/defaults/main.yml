@@ -8,6 +8,9 @@ reeve_key: ""
 # A rotation is refused while a member is off. If true, that member is locked out instead, until the role next runs on it.
 reeve_key_force: false
 
+# A key that a rotation has removed is refused. If true, the role installs it again.
+reeve_key_reuse: false
+
 # Required: the inventory names of two or three hosts through which the others join.
 # Ansible connects to them also with --limit. The first run, or its first `serial` batch, must include a seed.
 reeve_seeds: []
@@ -16,7 +19,7 @@ reeve_seeds: []
 reeve_seed_addresses: {}
 
 # Any keys of docs/configuration.md, except the gossip key's settings and rpc_auth. They are validated, and written to
-# /etc/reeve/zz-ansible.json, which overrides the other files. --diff shows the values.
+# /etc/reeve/zz-ansible.json, which overrides the other files, except that lists add up. --diff shows the values.
 #   tags: {role: web}
 #   handlers:
 #     deploy: {events: ["user:deploy"], run: /etc/reeve/scripts/deploy.sh}
@@ -36,3 +39,7 @@ reeve_recipes: {}
 # Whether a removed recipe's block is deleted from its file. Adopted servers always stay.
 # Set it to false if a generated backend still serves traffic.
 reeve_recipes_clean: true
+
+# After a change, the role waits at most this many seconds for fresh results, and fails if a check or a renderer newly fails.
+# It should exceed the interval of your checks. 0 turns the verification off.
+reeve_verify_timeout: 30

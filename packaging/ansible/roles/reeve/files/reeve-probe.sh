@@ -16,6 +16,7 @@ cat <<END
   "active": $(holds systemctl is-active reeve),
   "alive": $(reeve members -status=alive 2>/dev/null | wc -l),
   "digests": [$(digests)],
+  "retired": [$(grep -soE '"[0-9a-f]{64}"' /var/lib/reeve/retired-keys.json | paste -sd,)],
   "managed": $(cat /etc/reeve/ansible.managed 2>/dev/null || echo '{"scripts": [], "recipes": []}')
 }
 END

@@ -1,3 +1,13 @@
+- name: Compare the variables with the installed configuration
+  reeve_plan:
+    path: "{{ reeve_config_file }}"
+    config: "{{ reeve_wanted_config | to_json }}"
+    recipes: "{{ reeve_recipes }}"
+    managed: "{{ reeve_host.managed.recipes }}"
+    is_upgrade: "{{ reeve_copy is changed }}"
+  register: reeve_planned
+  when: reeve_host.installed and (ansible_check_mode or reeve_recipes | length > 0 or reeve_host.managed.recipes | length > 0)
+
 # The record comes first, so that a run that fails leaves nothing that a later run cannot remove.
 - name: Record the new scripts and recipes
   ansible.builtin.copy:
@@ -23,10 +33,13 @@
     mode: "0755"
     directory_mode: "0755"
   loop: "{{ reeve_scripts }}"
+  register: reeve_new_scripts
 
+# A check stays while a recipe uses it, so that the agent could start after each step.
 - name: Write the configuration
   ansible.builtin.copy:
-    content: "{{ reeve_base_config | from_yaml | combine(reeve_config) | to_nice_json }}\n"
+    content: "{{ reeve_wanted_config | combine({'checks': reeve_outgoing_checks} if reeve_outgoing_checks else {}, recursive=true) | to_nice_json }}\n"
     dest: "{{ reeve_config_file }}"
     mode: "0600"
     validate: reeve config check -as={{ reeve_config_file }} %s
+  register: reeve_written

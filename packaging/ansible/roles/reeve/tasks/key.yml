@@ -12,6 +12,17 @@
   # Otherwise run_once ends the play at an unreachable host.
   ignore_errors: true
 
+- name: Refuse a key that the cluster has removed
+  vars:
+    reeve_removers: >-
+      {{ reeve_ranking | from_yaml | selectattr('retired', 'contains', reeve_digest)
+      | rejectattr('digests', 'contains', reeve_digest) | map(attribute='name') | list }}
+  ansible.builtin.fail:
+    msg: >-
+      A rotation has removed reeve_key from {{ reeve_removers | join(', ') }}, so your vault is probably outdated. The cluster keeps its key.
+      Set reeve_key to the key in /etc/reeve/keyring there, or to a new key. To install the retired key again, set reeve_key_reuse.
+  when: not reeve_key_reuse | bool and reeve_removers | length > 0
+
 - name: Change the key of the running cluster
   when: reeve_agents | length > 0
   vars:

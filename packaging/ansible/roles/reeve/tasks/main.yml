@@ -27,6 +27,11 @@
   changed_when: "'drifted' in reeve_drift.stdout"
   check_mode: false
 
+- name: Record the checks and renderers that already fail
+  reeve_verify:
+    step: record
+  when: not ansible_check_mode
+
 - name: Install the package
   ansible.builtin.import_tasks: package.yml
   when: reeve_package | length > 0
@@ -76,11 +81,16 @@
   ansible.builtin.import_tasks: recipes.yml
   when: reeve_host.active or not ansible_check_mode
 
+- name: Remove the checks that the recipes no longer use
+  ansible.builtin.include_tasks: outgoing-checks.yml
+  when: reeve_outgoing_checks | length > 0
+
 - name: Remove the scripts that are no longer listed
   ansible.builtin.file:
     path: /etc/reeve/scripts/{{ item }}
     state: absent
   loop: "{{ reeve_host.managed.scripts | difference(reeve_script_names) }}"
+  register: reeve_old_scripts
 
 - name: Forget the removed scripts and recipes
   ansible.builtin.copy:
@@ -91,4 +101,8 @@
 
 - name: Check the membership
   ansible.builtin.include_tasks: seeds.yml
+  when: not ansible_check_mode
+
+- name: Verify the host
+  ansible.builtin.import_tasks: verify.yml
   when: not ansible_check_mode

@@ -29,4 +29,5 @@
   ansible.builtin.package:
     name: "{{ reeve_package_file }}"
     disable_gpg_check: true
+  register: reeve_rpm
   when: reeve_package.endswith('.rpm') and not ansible_check_mode

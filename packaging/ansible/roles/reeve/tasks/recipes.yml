@@ -7,9 +7,18 @@
   changed_when: reeve_removed.rc == 0 and (reeve_removed.stdout | from_json).changed
   check_mode: false
 
-- name: Add or update the recipes
-  ansible.builtin.command:
-    argv: "{{ ['reeve', 'recipe', 'add', '-reset', '-json', '-dry-run' if ansible_check_mode else '-now'] + reeve_recipe_arguments | from_yaml }}"
+# The owner of a duty would give it up for a renamed check that has no result yet.
+- name: Wait for the first results of new checks
+  ansible.builtin.command: >-
+    timeout 30 sh -c 'while reeve checks -format=json | grep -q "verdict.: null"; do sleep 0.5; done'
+  when: reeve_outgoing_checks | length > 0
+  changed_when: false
+  failed_when: false
+
+# The command module would expand $HOME in an option, even in quotes.
+- name: Add or update the recipes # noqa: command-instead-of-shell
+  ansible.builtin.shell:
+    cmd: reeve recipe add -reset -json {{ '-dry-run' if ansible_check_mode else '-now' }} {{ reeve_recipe_arguments }}
   loop: "{{ reeve_recipes | dict2items }}"
   loop_control:
     label: "{{ item.key }}"

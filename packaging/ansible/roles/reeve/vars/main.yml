@@ -13,15 +13,17 @@ reeve_base_config: |
   {% endfor %}
     ]
 
-reeve_recipe_arguments: |
-  - {{ item.value.recipe | default(item.key) | to_json }}
-  - {{ ('-name=' ~ item.key) | to_json }}
-  {% for option, value in (item.value.set | default({})).items() %}
-  - {{ ('-set=' ~ option ~ '=' ~ ([value] | flatten | join(','))) | to_json }}
-  {% endfor %}
-  {% for tag, value in (item.value.tags | default({})).items() %}
-  - {{ ('-tag=' ~ tag ~ '=' ~ value) | to_json }}
-  {% endfor %}
+reeve_wanted_config: "{{ reeve_base_config | from_yaml | combine(reeve_config) }}"
+reeve_outgoing_checks: "{{ {} if ansible_check_mode else reeve_planned.outgoing_checks | default({}) }}"
+
+# Python would write YAML's true as True.
+reeve_recipe_arguments: >-
+  {% macro text(value) %}{% for one in [value] | flatten(skip_nulls=false) if one is not none -%}
+  {{ one | lower if one is boolean else one }}{{ '' if loop.last else ',' }}
+  {%- endfor %}{% endmacro -%}
+  {{ item.value.recipe | default(item.key) | quote }} -name={{ item.key | quote }}
+  {% for option, value in (item.value.set | default({})).items() %} -set={{ (option ~ '=' ~ text(value)) | quote }}{% endfor %}
+  {% for tag, value in (item.value.tags | default({})).items() %} -tag={{ (tag ~ '=' ~ text(value)) | quote }}{% endfor %}
 
 # The host that sees the most members represents the cluster. Among equals, a host that has the wanted key does.
 reeve_ranking: |
