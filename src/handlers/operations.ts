@@ -79,8 +79,9 @@ export class HandlerOperations {
 
   async rerun(name: string, run: number, lost?: string): Promise<OutcomeRecord> {
     const handler = this.#find(name);
-    const event =
-      (run === 0 ? this.#lostEvent(handler, lost) : undefined) ?? this.#eventToRepeat(handler, run);
+    const event = withoutReplayMark(
+      (run === 0 ? this.#lostEvent(handler, lost) : undefined) ?? this.#eventToRepeat(handler, run),
+    );
     this.#note(`Handler '${handler.spec.name}' is being rerun at a client's request`);
     const outcome = await this.#parts.runner.again(handler, event, 'rerun');
     if (outcome !== undefined) return this.#outcomeRecord(outcome, event, 'rerun');
@@ -220,8 +221,7 @@ export class HandlerOperations {
       throw refused(
         `Handler '${handler.spec.name}' has not lost an event '${name}'; to repeat a run, give its -id`,
       );
-    // A script that skips replayed events must not skip this run.
-    const { replayed: _replayed, ...event } = loss.event;
+    const { event } = loss;
     if (!users.hasPending(handler, event.name)) return event;
     throw refused(
       `Handler '${handler.spec.name}' has not finished a later event '${event.name}', which a rerun could undo; wait for its result`,
@@ -303,4 +303,11 @@ function textOf(bytes: Uint8Array): string {
 
 function refused(text: string): CodedError {
   return new CodedError('ERR_HANDLER_REFUSED', text);
+}
+
+/** A script that skips replayed events must not skip a rerun. */
+function withoutReplayMark(event: ClusterEvent | undefined): ClusterEvent | undefined {
+  if (event?.type !== 'user') return event;
+  const { replayed: _replayed, ...plain } = event;
+  return plain;
 }

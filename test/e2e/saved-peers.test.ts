@@ -94,7 +94,7 @@ describe('an agent with a state directory', () => {
     await a.gone;
     cpSync(join(folder, 'a'), join(folder, 'clone'), { recursive: true });
     const [clone, alone] = await Promise.all([start('clone', 3), start('b', 2)]);
-    expect(await health(clone)).toMatch(/^OK/);
+    expect(await health(clone)).toMatch(/^WARNING.*belonged to a/);
     expect(clone.logs()).not.toContain('re-join to');
     expect(await health(alone)).toContain('looking for a');
     expect(await alone.cli(['force-leave', 'a'])).toMatchObject({ code: 0, stderr: '' });

@@ -207,11 +207,16 @@ export async function leave(daemon: Daemon): Promise<number | null> {
   return daemon.gone;
 }
 
-/** Returns the warnings and errors in an agent's log, without timestamps. Omits stalls, which a busy test machine causes. */
+/**
+ * Returns the warnings and errors in an agent's log, without timestamps. Omits stalls, which a busy test machine causes,
+ * and the advice to use a state directory.
+ */
 export function complaints(daemon: Daemon): string[] {
   return daemon
     .logs()
     .split('\n')
-    .filter((line) => /\[(WARN|ERR)\]/.test(line) && !line.includes('This agent was stalled'))
+    .filter(
+      (line) => /\[(WARN|ERR)\]/.test(line) && !/This agent was stalled|Without a state directory/.test(line),
+    )
     .map((line) => line.replace(/^.*?(?=\[)/, ''));
 }

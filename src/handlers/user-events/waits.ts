@@ -5,7 +5,7 @@ import { span } from '../../base/format.ts';
 import type { Millis } from '../../base/machine.ts';
 import { isAbsent, membersWithAbsent } from '../../events/absence.ts';
 import type { MemberInfo } from '../../events/event.ts';
-import { type ClusterFactsConfig, hasJoinAddresses } from '../../features/host/cluster-facts.ts';
+import { type ClusterFactsConfig, hasNoJoinTargets } from '../../features/host/cluster-facts.ts';
 import type { FeatureHost } from '../../features/host/host.ts';
 import { statusOriginOf } from '../../runtime/history/reader.ts';
 import { type Cancel, sleep, within } from '../../system/platform/clock.ts';
@@ -50,7 +50,7 @@ export class EventWaits {
     const members = membersWithAbsent(cluster).filter(
       (member) => member.status !== 'left' || isAbsent(member),
     );
-    if (members.length === 1 && !cluster.roster.isSynced && hasJoinAddresses(config()))
+    if (members.length === 1 && !cluster.roster.isSynced && !hasNoJoinTargets(cluster, config()))
       throw refused(
         "this agent has not reached its cluster yet, so nothing was sent; see 'reeve health', or omit -wait to send the event to this host alone",
       );
