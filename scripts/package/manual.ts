@@ -6,7 +6,7 @@ import { ROOT } from '../lib/project.mjs';
 const FOLDERS = {
   docs: /./,
   'handlers-examples': /\/(?:README\.md|inventory\.py|scripts\/\w+\.sh)$/,
-  packaging: /^packaging\/(?:README\.md$|sandbox\.conf$|ansible\/|grafana\/|prometheus\/)/,
+  packaging: /^packaging\/(?:README\.md$|sandbox\.conf$|ansible\/|compose\/|grafana\/|prometheus\/)/,
 };
 
 /** Lists the files of the manual. They keep their paths in a package, because messages and links use those paths. */

@@ -25,7 +25,7 @@ export function examplesOf({ path, text }: Text): readonly Example[] {
 }
 
 /** Matches where a command can begin: at the start of a line, after a shell operator, or after a prefix such as `sudo`. */
-const BEGINS = String.raw`(?:^\s*(?:\$ )?|[;&|(]\s*|\b(?:sudo(?: -u \w+)?|exec|then|do) |-a ')`;
+const BEGINS = String.raw`(?:^\s*(?:\$ )?|[;&|(]\s*|\b(?:sudo(?: -u \w+)?|(?<!docker )exec|docker (?:compose )?exec \w+|then|do) |-a ')`;
 const CALL = new RegExp(`${BEGINS}reeve(?= |$)`, 'gm');
 
 /** Returns the arguments of each `reeve` invocation, split as a shell would split them. */

@@ -78,7 +78,7 @@ export type Layer = keyof typeof ALLOWED;
 
 /** Commands that run an agent or read its configuration may import any layer. The others are clients and must start fast. */
 const LOCAL_COMMAND =
-  /^src\/cli\/commands\/(?:run\.ts|config\/|recipe\/|sandbox\/|setup\/|service-restart\/(?:worker|start-unit)\.ts|render\/offline\.ts|sim\/input-files\.ts)/;
+  /^src\/cli\/commands\/(?:run(?:-token)?\.ts|config\/|recipe\/|sandbox\/|setup\/|service-restart\/(?:worker|start-unit)\.ts|render\/offline\.ts|sim\/input-files\.ts)/;
 
 /** Layers that any command may load lazily. */
 const LAZY_FOR_CLI: readonly string[] = ['sim', 'recipes'];

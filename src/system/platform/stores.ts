@@ -138,7 +138,10 @@ export class Stores {
     return writer;
   }
 
-  /** Reports the files of newer releases, and one file for each subject that cannot be saved, or else a disk that takes no writes. */
+  /**
+   * Reports the files of newer releases, and one file for each subject that cannot be saved. If no write has failed,
+   * reports a full or read-only disk instead.
+   */
   problems(): readonly HealthProblem[] {
     const problems = this.files.newerProblems();
     for (const { problem, path, subject } of this.#pending)

@@ -2,7 +2,7 @@ import { lchownSync, readFileSync, statSync, symlinkSync, writeFileSync } from '
 import { open as openFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
-import { eventOfRecord } from '../../../../src/handlers/runner.ts';
+import { eventOfRecord } from '../../../../src/handlers/input/event-json.ts';
 import { SYSTEM_CLOCK } from '../../../../src/runtime/platform.ts';
 import { MAX_RUNS_PER_HANDLER, RunHistory } from '../../../../src/system/scripts/history.ts';
 import { runFile } from '../../../../src/system/scripts/history-file.ts';

@@ -28,7 +28,7 @@ const READ = [
   'settings',
   'why',
 ];
-const USE = ['event', 'join', 'stream', 'stop', 'query', 'respond'];
+const USE = ['event', 'event-send', 'event-results', 'join', 'stream', 'stop', 'query', 'respond'];
 const SERF = [
   'force-leave',
   'leave',
