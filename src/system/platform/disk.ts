@@ -19,7 +19,7 @@ export interface Disk {
    */
   write(name: string, bytes: Uint8Array, signal: AbortSignal, isReserved?: boolean): Promise<void>;
   /** Returns why no file can be created now. Writes nothing. */
-  obstacle(): DiskObstacle | undefined;
+  obstacle?(): DiskObstacle | undefined;
   /** Removes a file durably. Succeeds if the file does not exist. */
   remove(name: string): Promise<void>;
   /** Makes the files at the top of the directory durable. A process may have crashed between a rename and its `fsync`. */

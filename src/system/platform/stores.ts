@@ -77,7 +77,7 @@ export class Stores {
   }
 
   get isReadOnly(): boolean {
-    return this.#parts.disk?.obstacle() === 'read-only';
+    return this.#parts.disk?.obstacle?.() === 'read-only';
   }
 
   /** True if this process has replaced another in a planned restart. */
@@ -147,7 +147,7 @@ export class Stores {
     for (const { problem, path, subject } of this.#pending)
       if (problem !== undefined && !problems.has(path)) problems.set(subject, problem);
     const { disk } = this.#parts;
-    const obstacle = problems.size === 0 ? disk?.obstacle() : undefined;
+    const obstacle = problems.size === 0 ? disk?.obstacle?.() : undefined;
     if (obstacle === undefined) return [...problems.values()];
     const text = `the state directory '${disk?.path}' is ${obstacle}, so changes would be lost in a crash, and jobs cannot start`;
     const next =

@@ -117,6 +117,7 @@ function showing({ recipe }: InstallPlan): string {
 }
 
 export function addRecord({ plan, choice, kept, written, change, fit, missing, next }: AddReport): string {
+  const warnings = fit.notes.filter((note) => note.startsWith('Warning: '));
   const record: Json = {
     name: plan.name,
     changed: needsMarkers(fit) || plan.files.some(({ standing }) => standing !== 'same'),
@@ -131,6 +132,7 @@ export function addRecord({ plan, choice, kept, written, change, fit, missing, n
     diff: change.diff,
     copy: change.copy ?? null,
     ...(fit.adopted && { adoption: fit.notes }),
+    ...(warnings.length > 0 && { warnings }),
     once: notesOf(plan.recipe, choice),
     missing,
     next: next.command,

@@ -14,9 +14,9 @@ POLL_SECONDS = 1
 
 
 def read_agent(module):
-    """Returns the agent's checks and renderers, or None if it does not answer."""
+    """Returns the agent's checks, renderers and health, or None if it does not answer."""
     state = {}
-    for command in (["checks"], ["render", "-list"]):
+    for command in (["checks"], ["render", "-list"], ["health", "-live"]):
         code, output, _ = module.run_command(["timeout", "30", "reeve"] + command + ["-format=json"])
         if code != 0:
             return None
@@ -41,8 +41,12 @@ def failing_renderers(state):
     }
 
 
+def missing_interfaces(state):
+    return {"a virtual IP": one["text"] for one in state["problems"] if one["what"] == "duty-interface"}
+
+
 def failures(state):
-    return {**failing_checks(state), **failing_renderers(state)}
+    return {**failing_checks(state), **failing_renderers(state), **missing_interfaces(state)}
 
 
 def awaited(state, since):

@@ -30,8 +30,10 @@
 
 - name: Show what the recipes change
   ansible.builtin.debug:
-    msg: "{{ item.stderr_lines + ((item.stdout | from_json).diff.splitlines() if item.rc == 0 and ansible_diff_mode else []) }}"
+    msg: "{{ reeve_notes + ((item.stdout | from_json).diff.splitlines() if item.rc == 0 and ansible_diff_mode else []) }}"
   loop: "{{ reeve_added.results | default([]) | select('changed') | list }}"
   loop_control:
     label: "{{ item.item.key }}"
-  when: ansible_diff_mode or item.stderr | length > 0
+  vars:
+    reeve_notes: "{{ item.stderr_lines + ((item.stdout | from_json).warnings | default([]) if item.rc == 0 else []) }}"
+  when: ansible_diff_mode or reeve_notes | length > 0
