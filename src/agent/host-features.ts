@@ -14,6 +14,7 @@ import { whyFeature } from '../features/why/feature.ts';
 import { handlersFeature, startHandlers } from '../handlers/feature.ts';
 import { unitMounts } from '../system/systemd/unit-mounts.ts';
 import type { AgentConfig } from './config/config.ts';
+import { interfaceProblems } from './duty-interfaces.ts';
 import { WritableFiles } from './writable-files.ts';
 
 export interface HostFeatureSources {
@@ -42,7 +43,11 @@ export function createHostFeatures(host: FeatureHost<AgentConfig>, sources: Host
     }),
   );
   const health = add(
-    healthFeature(host, () => [...files.problems(), ...sources.problems()], sources.refreshProblems),
+    healthFeature(
+      host,
+      () => [...files.problems(), ...host.config().duties.flatMap(interfaceProblems), ...sources.problems()],
+      sources.refreshProblems,
+    ),
   );
   const why = add(whyFeature(host, { ...health, renderers }));
   const jobSystem: JobSystem = new JobScripts(host, runner.history);

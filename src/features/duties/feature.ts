@@ -22,7 +22,6 @@ import { Duties, POLL_INTERVAL_MS } from './core/duties.ts';
 import type { Duty } from './core/duty.ts';
 import { decodeRankMessage, RANK_TOPIC } from './core/rank-messages.ts';
 import { handoverObstacle, successorsOf } from './handover.ts';
-import { interfaceProblems } from './interfaces.ts';
 import { LeaseDriver } from './lease-driver.ts';
 import { rawMessages } from './messages.ts';
 import { DutyPrograms, type DutyRunner } from './programs.ts';
@@ -255,7 +254,7 @@ export class DutyManager implements Feature<DutiesConfig> {
   }
 
   problems(): readonly HealthProblem[] {
-    return [...this.#host.config().duties.flatMap(interfaceProblems), ...(this.#reporter?.problems() ?? [])];
+    return this.#reporter?.problems() ?? [];
   }
 
   /**

@@ -1,8 +1,8 @@
 import { readFileSync } from 'node:fs';
-import type { HealthProblem } from '../../api/health.ts';
-import { seen } from '../../system/programs/open-files.ts';
-import type { DutySpec } from './config.ts';
-import { placementOf } from './virtual-ips.ts';
+import type { HealthProblem } from '../api/health.ts';
+import type { DutySpec } from '../features/duties/config.ts';
+import { placementOf } from '../features/duties/virtual-ips.ts';
+import { seen } from '../system/programs/open-files.ts';
 
 /** Reports a virtual IP whose interface does not exist. A standby runs no script, so only a failover would show it. */
 export function interfaceProblems({ rule, program, verify }: DutySpec): HealthProblem[] {

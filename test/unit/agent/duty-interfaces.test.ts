@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { interfaceProblems } from '../../../../src/features/duties/interfaces.ts';
+import { interfaceProblems } from '../../../src/agent/duty-interfaces.ts';
 
 it.each([
   ['10.0.0.100/32 eht0', process.platform === 'linux' ? ['duty-interface'] : []],
