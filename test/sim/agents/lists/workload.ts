@@ -216,7 +216,8 @@ export class ListWorkload implements Workload {
   }
 
   #problems(handlers: readonly string[]): string[] {
-    const texts = this.#agent.problems().map(({ text }) => text);
+    // A lost user event stays in `health` until it is rerun, and says nothing about a list.
+    const texts = this.#agent.problems().flatMap(({ text }) => (/ the user event '/.test(text) ? [] : text));
     return texts.filter((text) => handlers.some((name) => text.includes(`handler '${name}'`)));
   }
 
