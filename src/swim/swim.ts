@@ -23,6 +23,7 @@ import { inboundRole, pingRole, tcpProbeRole } from './exchange/stream-roles.ts'
 import { Streams } from './exchange/streams.ts';
 import { Gossiper } from './gossiper.ts';
 import { ownFacts } from './members/claims.ts';
+import { DeathRepeater } from './members/death-repeats.ts';
 import { Membership } from './members/membership.ts';
 import { Mover } from './members/mover.ts';
 import { Moves } from './members/moves.ts';
@@ -75,9 +76,10 @@ export class Swim implements Machine {
     const sender: Sender = new Sender(context, (...ping) => contacts.ping(...ping));
     const acks = new AckTable(context);
     const suspectPings = new SuspectPings(context, acks, sender);
-    const repeater = new SuspicionRepeater(context, suspectPings, sender);
+    const repeater = new SuspicionRepeater(context, suspectPings);
     const moves = new Moves(context, (...ping) => contacts.ping(...ping));
-    const membership = new Membership(context, tombstones, suspectPings, repeater, moves);
+    const deaths = new DeathRepeater(context, sender);
+    const membership = new Membership(context, tombstones, suspectPings, repeater, moves, deaths);
     const exchange = new StateExchange(context, membership);
     const inbound = inboundRole(context, exchange, {
       joined: (now) => this.#antiEntropy.joined(now),

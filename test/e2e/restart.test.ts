@@ -1,5 +1,6 @@
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, describe, expect, it } from 'vitest';
 import { RpcClient } from '../../src/index.ts';
 import { LAN, startReeve, stopAll, waitForMember } from '../support/agents.ts';
@@ -78,6 +79,25 @@ describe('reeve restart', () => {
 
     web.kill('SIGKILL');
     await until('the exit of the current agent', () => !isRunning(second));
+  });
+
+  it('on all hosts at once causes no failure report', async () => {
+    const agents = await Promise.all(
+      [1, 2, 3, 4].map((n) => startReeve({ name: `all${n}`, ip: `127.138.32.${n}`, args: [LAN] })),
+    );
+    const allListAll = () =>
+      Promise.all(agents.flatMap((agent) => agents.map(({ name }) => waitForMember(agent, name, 'alive'))));
+    await agents[0].cli(['join', ...agents.slice(1).map(({ ip }) => ip)]);
+    await allListAll();
+    // An agent opens one liveness connection per second, and a connection counts after one second.
+    await sleep(3_500);
+
+    const restarts = await Promise.all(agents.map((agent) => agent.cli(['restart'])));
+    expect(restarts.map(({ code }) => code)).toEqual([0, 0, 0, 0]);
+    // A fast failure check would have ended by then.
+    await sleep(2_000);
+    await allListAll();
+    for (const agent of agents) expect(agent.logs()).not.toContain('EventMemberFailed');
   });
 
   it('starts with the configuration of a reload that arrived while the restart waited for a job', async () => {

@@ -100,8 +100,8 @@ export const SPEED_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'no reminder for successors when many die',
-    file: 'src/swim/probe/suspicion-repeats.ts',
-    from: 'this.#sudden.add(name);',
+    file: 'src/swim/members/death-repeats.ts',
+    from: 'names.add(name);',
     to: '',
   },
   {

@@ -68,17 +68,25 @@ describe('a process that dies', () => {
 });
 
 describe('half of all processes killed at once', () => {
-  it.each([1, 2, 3])(
-    "are marked failed by all others within 20 seconds, sooner than under Serf's rules: seed %i",
-    (seed) => {
-      const { world, nodes, failures } = scene({ members: 64, seed });
-      const killed = nodes.slice(32);
-      for (const node of killed) node.crash();
-      world.run(20 * SECOND);
-      expect(new Set(failures.map(({ name }) => name))).toEqual(new Set(killed.map(({ name }) => name)));
-      expect(failures).toHaveLength(32 * 32);
-    },
-  );
+  it.each([1, 2, 3])('are marked failed by all others within four seconds: seed %i', (seed) => {
+    const { world, nodes, failures } = scene({ members: 64, seed });
+    const killed = nodes.slice(32);
+    for (const node of killed) node.crash();
+    world.run(4 * SECOND);
+    expect(new Set(failures.map(({ name }) => name))).toEqual(new Set(killed.map(({ name }) => name)));
+    expect(failures).toHaveLength(32 * 32);
+  });
+});
+
+describe('a sweep behind a firewall that refuses TCP while UDP works', () => {
+  it.each([1, 2, 3])('finds the killed processes and no others: seed %i', (seed) => {
+    const on = scene({ members: 20, seed });
+    const killed = on.nodes.slice(10);
+    refuseStreams(on);
+    for (const node of killed) node.crash();
+    on.world.run(40 * SECOND);
+    expect(new Set(on.failures.map(({ name }) => name))).toEqual(new Set(killed.map(({ name }) => name)));
+  });
 });
 
 describe('a host without power', () => {
@@ -192,6 +200,16 @@ const CAUSES: readonly (readonly [what: string, act: (scene: Scene) => void])[] 
       on.world.run(3 * SECOND);
       // So much loss for longer makes members suspect each other, with lifelines or without.
       on.world.conditions.loss = 0;
+    },
+  ],
+  [
+    'a restart of all other agents at once that takes a second',
+    ({ nodes, world }) => {
+      const [first, ...others] = nodes as [SimNode, ...SimNode[]];
+      for (const node of others) node.crash();
+      world.run(SECOND);
+      for (const node of others) node.boot();
+      for (const node of others) node.join([first]);
     },
   ],
 ];

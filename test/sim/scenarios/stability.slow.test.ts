@@ -18,3 +18,7 @@ it("a member that loses most packets gets healthy members marked failed only if 
   expect(wrong('serf', 'serf')).toBeGreaterThan(0);
   expect([wrong('ours', 'serf'), wrong('serf', 'ours')]).toEqual([0, 0]);
 });
+
+it('a member with a bad link does not repeat its unconfirmed timeouts as deaths', () => {
+  expect([1, 2, 3, 4].map((seed) => told(LOSES_MOST, 20, seed, 'ours').healthy)).toEqual([0, 0, 0, 0]);
+});

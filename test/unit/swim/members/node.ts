@@ -1,6 +1,7 @@
 import type { SwimConfig } from '../../../../src/swim/config.ts';
 import type { MemberFacts } from '../../../../src/swim/delegate.ts';
 import { ownFacts } from '../../../../src/swim/members/claims.ts';
+import { DeathRepeater } from '../../../../src/swim/members/death-repeats.ts';
 import { Membership } from '../../../../src/swim/members/membership.ts';
 import { Mover } from '../../../../src/swim/members/mover.ts';
 import { Moves } from '../../../../src/swim/members/moves.ts';
@@ -17,10 +18,17 @@ export function membershipBench(config: Partial<SwimConfig> = {}) {
   const { context, acks, sender } = bench;
   const contacts = new Contacts(context, acks, sender);
   const pings = new SuspectPings(context, acks, sender);
-  const repeater = new SuspicionRepeater(context, pings, sender);
+  const repeater = new SuspicionRepeater(context, pings);
   const tombstones = new Tombstones(context);
   const moves = new Moves(context, (...ping) => contacts.ping(...ping));
-  const membership = new Membership(context, tombstones, pings, repeater, moves);
+  const membership = new Membership(
+    context,
+    tombstones,
+    pings,
+    repeater,
+    moves,
+    new DeathRepeater(context, sender),
+  );
   const mover = new Mover(context, { membership, contacts, sender });
   membership.announce(0, ownFacts(context.config, new Uint8Array(0)));
   bench.notices.length = 0;

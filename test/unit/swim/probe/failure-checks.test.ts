@@ -7,6 +7,7 @@ import { decodeDead, decodeIndirectPing, MessageType } from '../../../../src/swi
 import { FastFailureDetector, type FastFailureParts } from '../../../../src/swim/probe/fast-failure.ts';
 import { NO_FAST_FAILURE } from '../../../support/machines/lone-swim.ts';
 import { swimBench } from '../context.ts';
+import { REEVE_VSN } from '../recording.ts';
 
 /** A detector that suspects the member `b`. The relays answer the first `nacks` requests with a nack. */
 function setup({ relays = 4, nacks = Infinity, config = {} as Partial<SwimConfig> } = {}) {
@@ -181,6 +182,35 @@ describe('a member whose liveness connection has closed', () => {
     expect(node.detector.ack(1)).toBe(true);
     node.answer(1_300, 'refused');
     expect(node.finalStatus()).toBe('suspect');
+  });
+});
+
+describe('a sweep', () => {
+  /** Closes the connections of some of `agents` reeve agents, and returns the number of connections that follow. */
+  function connectionsAfter(node: Node, agents: number, answers: ('refused' | 'accepted')[]): number {
+    for (let i = 0; i < agents; i += 1) {
+      const record = node.set(`agent${i}`, 'alive');
+      record.facts = { ...record.facts, vsn: REEVE_VSN };
+    }
+    for (const i of answers.keys()) node.detector.ended(0, `agent${i}`);
+    for (const answer of answers) node.answer(10, answer);
+    return node.connections.length;
+  }
+
+  it('checks the other reeve agents after two refusals, but no Serf agent', () => {
+    expect(connectionsAfter(setup(), 10, ['refused', 'refused'])).toBe(8);
+  });
+
+  it('does not start if only one of the closed connections is followed by a refusal', () => {
+    expect(connectionsAfter(setup(), 10, ['refused', 'accepted', 'accepted'])).toBe(0);
+  });
+
+  it('checks only some members of a large cluster, and its refusals start no further sweep', () => {
+    const node = setup();
+    const swept = connectionsAfter(node, 200, ['refused', 'refused']);
+    expect(swept).toSatisfy((count) => count > 10 && count < 20);
+    for (let i = 0; i < swept; i += 1) node.answer(400, 'refused');
+    expect(node.connections).toEqual([]);
   });
 });
 

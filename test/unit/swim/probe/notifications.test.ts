@@ -1,17 +1,15 @@
 import { describe, expect, it } from 'vitest';
-import type { SwimConfig } from '../../../../src/swim/config.ts';
 import { MAX_NAME_LENGTH } from '../../../../src/swim/members/admission.ts';
 import { SuspectPings } from '../../../../src/swim/probe/suspect-pings.ts';
 import { SuspicionRepeater } from '../../../../src/swim/probe/suspicion-repeats.ts';
-import { NO_FAST_FAILURE } from '../../../support/machines/lone-swim.ts';
 import { facts } from '../../../support/machines/serf-parts.ts';
 import { recordingBench } from '../recording.ts';
 
-function setup(alive: number, config: Partial<SwimConfig> = {}) {
-  const bench = recordingBench(config);
+function setup(alive: number) {
+  const bench = recordingBench();
   const { context, acks, sender } = bench;
   bench.add(alive, 'alive');
-  const repeater = new SuspicionRepeater(context, new SuspectPings(context, acks, sender), sender);
+  const repeater = new SuspicionRepeater(context, new SuspectPings(context, acks, sender));
   /** Returns the members named in the suspect messages sent between the previous call and the time `end`. */
   const namesBy = (end: number): string[] => {
     bench.runUntil(end);
@@ -70,15 +68,4 @@ it('never notifies this node, and never defers its leave', () => {
   repeater.notify(0, { facts: facts('a'), incarnation: 1 });
   expect(namesBy(0)).toEqual([]);
   expect(repeater.isBeingRefuted(0, { name: 'a', incarnation: 7, from: 'a' })).toBe(false);
-});
-
-it.each([
-  ['repeats sudden deaths when the gossip about the first death ends', {}, ['dead0', 'dead1']],
-  ['repeats no sudden deaths if fast failure detection is off', NO_FAST_FAILURE, []],
-])('%s', (_, config, repeated) => {
-  const { repeater, add, namesBy } = setup(2, config);
-  add(3, 'dead');
-  repeater.diedSuddenly(0, 'dead0');
-  for (const name of ['dead1', 'purged']) repeater.diedSuddenly(1_500, name);
-  expect([namesBy(1_500), namesBy(3_000)]).toEqual([[], repeated]);
 });
