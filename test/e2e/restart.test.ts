@@ -90,7 +90,7 @@ describe('reeve restart', () => {
     await agents[0].cli(['join', ...agents.slice(1).map(({ ip }) => ip)]);
     await allListAll();
     // An agent opens one liveness connection per second, and a connection counts after one second.
-    await sleep(3_500);
+    await sleep(4_500);
 
     const restarts = await Promise.all(agents.map((agent) => agent.cli(['restart'])));
     expect(restarts.map(({ code }) => code)).toEqual([0, 0, 0, 0]);

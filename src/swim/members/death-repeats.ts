@@ -39,7 +39,7 @@ export class DeathRepeater {
     const { config } = this.#context;
     if (!config.deaths.inquests) return;
     if (proof !== 'timeout' || confirmations >= REQUIRED_CONFIRMATIONS)
-      this.#schedule('dead', name, now + config.probeTimeoutMs);
+      this.#schedule('dead', name, now + config.gossipIntervalMs);
     if (!wasConfirmed) this.#schedule('suspect', name, now + SPREAD_PROBES * config.probeIntervalMs);
   }
 

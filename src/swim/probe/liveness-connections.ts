@@ -8,9 +8,9 @@ import { isReeve } from '../members/versions.ts';
 
 /**
  * The number of liveness connections that this node opens. On average, this node also accepts this many liveness
- * connections.
+ * connections. With fewer, a mass failure usually kills some process together with all of its neighbours.
  */
-const OUTBOUND_CONNECTIONS = 2;
+const OUTBOUND_CONNECTIONS = 3;
 /**
  * The minimum lifetime of a liveness connection. If a connection closes sooner, either the connection carried an
  * ordinary TCP ping or the peer does not support liveness connections.

@@ -11,8 +11,8 @@ export const SPEED_MUTATIONS: readonly Mutation[] = [
   {
     name: 'one refused connection proves a death',
     file: 'src/swim/probe/fast-failure.ts',
-    from: 'this.#askUntil(at, check, at + Math.max(GRACE_MS, GRACE_TIMEOUTS * probeTimeoutMs));',
-    to: 'this.#decide(at + probeTimeoutMs, check);',
+    from: 'this.#askUntil(at, check, at + this.#graceMs);',
+    to: 'this.#decide(at, check);',
   },
   {
     name: 'two who know of a death confirm it to each other for ever',

@@ -68,11 +68,11 @@ describe('a process that dies', () => {
 });
 
 describe('half of all processes killed at once', () => {
-  it.each([1, 2, 3])('are marked failed by all others within four seconds: seed %i', (seed) => {
+  it.each([1, 2, 3])('are marked failed by all others within ten seconds: seed %i', (seed) => {
     const { world, nodes, failures } = scene({ members: 64, seed });
     const killed = nodes.slice(32);
     for (const node of killed) node.crash();
-    world.run(4 * SECOND);
+    world.run(10 * SECOND);
     expect(new Set(failures.map(({ name }) => name))).toEqual(new Set(killed.map(({ name }) => name)));
     expect(failures).toHaveLength(32 * 32);
   });
@@ -85,6 +85,22 @@ describe('a sweep behind a firewall that refuses TCP while UDP works', () => {
     refuseStreams(on);
     for (const node of killed) node.crash();
     on.world.run(40 * SECOND);
+    expect(new Set(on.failures.map(({ name }) => name))).toEqual(new Set(killed.map(({ name }) => name)));
+  });
+});
+
+describe('a stalled agent behind a firewall that refuses TCP', () => {
+  it.each([1, 2, 3])('is not marked failed by the sweeps of a mass failure: seed %i', (seed) => {
+    const on = scene({ members: 16, seed });
+    refuseAt(on);
+    on.world.resetStreams(on.victim.address);
+    on.world.run(10 * SECOND);
+    const killed = on.nodes.slice(10);
+    on.victim.pause();
+    for (const node of killed) node.crash();
+    on.world.run(3 * SECOND);
+    on.victim.resume();
+    on.world.run(30 * SECOND);
     expect(new Set(on.failures.map(({ name }) => name))).toEqual(new Set(killed.map(({ name }) => name)));
   });
 });

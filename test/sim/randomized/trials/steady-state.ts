@@ -33,7 +33,7 @@ const STRETCHED_PROBES = 6;
 /** A restart that nobody notices. */
 const RESTART_MS = 1_000;
 /** After so many probe intervals neighbours hold their lifelines. */
-const LINED_PROBES = 5;
+const LINED_PROBES = 6;
 /** An inquest takes two and a half probe timeouts or a little over a second, and knocks twice. */
 const INQUEST_TIMEOUTS = 5;
 /** A cut ends so long before the first suspicion that began with it can be over. */

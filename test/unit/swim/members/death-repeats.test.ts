@@ -22,8 +22,8 @@ function setup({ config = {} as Partial<SwimConfig>, isReeve = true, dead = 3 } 
 }
 
 describe('during a mass failure', () => {
-  it('deaths are repeated once, a probe timeout after the first, unless the member has returned', () => {
-    const { repeater, namesBy } = setup();
+  it('deaths are repeated once, a gossip interval after the first, unless the member has returned', () => {
+    const { repeater, namesBy } = setup({ config: { gossipIntervalMs: 500 } });
     repeater.died(0, 'dead0', TOLD, true);
     for (const name of ['dead1', 'b', 'purged']) repeater.died(400, name, TOLD, true);
     expect([499, 500, 60_000].map((end) => namesBy('dead', end))).toEqual([[], ['dead0', 'dead1'], []]);

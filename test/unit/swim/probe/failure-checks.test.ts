@@ -212,6 +212,13 @@ describe('a sweep', () => {
     for (let i = 0; i < swept; i += 1) node.answer(400, 'refused');
     expect(node.connections).toEqual([]);
   });
+
+  it('does not delay the check of a member whose connection closes meanwhile', () => {
+    const node = setup();
+    const swept = connectionsAfter(node, 10, ['refused', 'refused']);
+    node.detector.ended(20, 'agent5');
+    expect(node.connections).toHaveLength(swept + 1);
+  });
 });
 
 it('runs one check per member, and a closed connection replaces a check for silence', () => {

@@ -36,14 +36,14 @@ function setup(peers = 1, config: Partial<SwimConfig> = {}) {
 const closingAt = (now: Millis) => ({ hold: (closed) => closed(now) }) as StreamHandle;
 
 describe('outbound liveness connections', () => {
-  it('are opened to the first two successors, one connection at a time', () => {
+  it('are opened to the first three successors, one connection at a time', () => {
     const { connections, opened, context, abandon } = setup(20);
-    const counts = [0, 1_000, 2_000].map((now) => {
+    const counts = [0, 1_000, 2_000, 3_000].map((now) => {
       connections.maintain(now);
       return opened.length;
     });
-    expect(counts).toEqual([1, 2, 2]);
-    expect(opened.map(({ name }) => name)).toEqual(context.rings.successors.slice(0, 2));
+    expect(counts).toEqual([1, 2, 3, 3]);
+    expect(opened.map(({ name }) => name)).toEqual(context.rings.successors.slice(0, 3));
     expect(abandon).not.toHaveBeenCalled();
   });
 
