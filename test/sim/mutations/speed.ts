@@ -11,7 +11,7 @@ export const SPEED_MUTATIONS: readonly Mutation[] = [
   {
     name: 'one refused connection proves a death',
     file: 'src/swim/probe/fast-failure.ts',
-    from: 'this.#askUntil(at, check, at + this.#graceMs);',
+    from: 'this.#askUntil(at, check, at + this.#graceMs - EXIT_MS);',
     to: 'this.#decide(at, check);',
   },
   {

@@ -121,7 +121,7 @@ describe('a member whose liveness connection has closed', () => {
   function check(node: Node, first: Answer = 'refused', second: Answer = 'refused') {
     node.set('b', 'alive');
     node.detector.ended(100, 'b');
-    node.answer(110, first);
+    node.answer(160, first);
     node.answer(1_400, second);
     return node.finalStatus();
   }
@@ -150,6 +150,13 @@ describe('a member whose liveness connection has closed', () => {
     expect([check(node), node.notified]).toEqual(['dead', []]);
   });
 
+  it('is not connected to at once, because its exiting process may still accept a connection', () => {
+    const node = setup();
+    node.detector.ended(0, 'b');
+    node.runUntil(10);
+    expect(node.connections).toEqual([]);
+  });
+
   it('is declared dead without nacks only if there is no relay', () => {
     expect([check(setup({ relays: 0 })), check(setup({ nacks: 0 }))]).toEqual(['dead', 'alive']);
   });
@@ -163,13 +170,14 @@ describe('a member whose liveness connection has closed', () => {
     const node = setup();
     expect(check(node, first, second)).toBe('alive');
     node.detector.ended(60_000, 'b');
+    node.runUntil(60_100);
     expect(node.connections).toHaveLength(1);
   });
 
   it('gets a longer grace period if the probe timeout is long', () => {
     const node = setup({ config: { probeIntervalMs: 5_000, probeTimeoutMs: 3_000 } });
     node.detector.ended(0, 'b');
-    node.answer(0, 'refused');
+    node.answer(50, 'refused');
     node.runUntil(6_000);
     expect(node.connections).toEqual([]);
   });
@@ -177,7 +185,7 @@ describe('a member whose liveness connection has closed', () => {
   it('is not declared dead if an ack arrives before the second refusal', () => {
     const node = setup();
     node.detector.ended(0, 'b');
-    node.answer(0, 'refused');
+    node.answer(50, 'refused');
     node.runUntil(1_300);
     expect(node.detector.ack(1)).toBe(true);
     node.answer(1_300, 'refused');
@@ -193,7 +201,7 @@ describe('a sweep', () => {
       record.facts = { ...record.facts, vsn: REEVE_VSN };
     }
     for (const i of answers.keys()) node.detector.ended(0, `agent${i}`);
-    for (const answer of answers) node.answer(10, answer);
+    for (const answer of answers) node.answer(60, answer);
     return node.connections.length;
   }
 
@@ -216,15 +224,17 @@ describe('a sweep', () => {
   it('does not delay the check of a member whose connection closes meanwhile', () => {
     const node = setup();
     const swept = connectionsAfter(node, 10, ['refused', 'refused']);
-    node.detector.ended(20, 'agent5');
+    node.detector.ended(70, 'agent5');
+    node.runUntil(150);
     expect(node.connections).toHaveLength(swept + 1);
   });
 });
 
 it('runs one check per member, and a closed connection replaces a check for silence', () => {
-  const { detector, connections, finalStatus } = setup();
+  const { detector, connections, finalStatus, runUntil } = setup();
   const counts = (['silent', 'silent', 'ended', 'ended', 'silent'] as const).map((cause) => {
     detector[cause](0, 'b');
+    runUntil(50);
     return connections.length;
   });
   expect([counts, finalStatus()]).toEqual([[1, 1, 2, 2, 2], 'suspect']);
@@ -238,8 +248,9 @@ it('does not check an unknown or dead member, or the silence of a member that is
 });
 
 it('limits the concurrent checks, and counts the dropped checks', () => {
-  const { detector, connections, add, context } = setup();
+  const { detector, connections, add, context, runUntil } = setup();
   for (const name of add(100, 'alive')) detector.ended(0, name);
+  runUntil(50);
   expect(connections.length).toBeLessThan(100);
   expect(context.counters.get('drop:inquest')).toBe(100 - connections.length);
 });
