@@ -82,7 +82,6 @@ export interface CliOptions extends ProgramOptions {
 /** A process, and everything that it has printed so far. */
 export type Running = ChildProcess & { output(): string };
 
-/** A running agent. */
 export interface Daemon {
   readonly kind: Kind;
   readonly name: string;
@@ -94,7 +93,6 @@ export interface Daemon {
   cli(args: readonly string[], options?: CliOptions): Promise<Finished>;
   /** Returns the members that the agent lists, by name. */
   members(): Promise<Map<string, ListedMember>>;
-  /** Returns the agent's output so far. */
   logs(): string;
   /** Sends a signal. The process remains tracked for cleanup. */
   kill(signal: NodeJS.Signals): void;
@@ -168,12 +166,10 @@ async function evict(child: ChildProcess | undefined): Promise<void> {
   await until('a killed daemon to end', () => !running.has(child), 10_000);
 }
 
-/** Runs the Serf CLI. */
 export function serfCli(args: readonly string[], options: CliOptions = {}): Promise<Finished> {
   return runProgram([serfBinary(), ...args], options);
 }
 
-/** Runs the reeve CLI. */
 export function reeveCli(args: readonly string[], options: CliOptions = {}): Promise<Finished> {
   return runProgram([...reeveCommand(), ...args], options);
 }

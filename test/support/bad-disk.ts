@@ -39,7 +39,7 @@ export class BadDisk {
   readonly path: string;
   /** The directory as the test sees it. */
   readonly seen: string;
-  /** The words that start a program on this disk, before the program's own. */
+  /** The command prefix that runs a program on this disk. */
   readonly within: readonly string[];
   readonly #space: MountSpace;
   readonly #controlFile: string;
@@ -96,7 +96,6 @@ export class BadDisk {
     spawnSync('chattr', ['-R', isReadOnly ? '+i' : '-i', this.seen]);
   }
 
-  /** Deletes everything on the disk. */
   erase(): void {
     this.setReadOnly(false);
     for (const name of readdirSync(this.seen)) rmSync(join(this.seen, name), { recursive: true });

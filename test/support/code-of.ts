@@ -1,6 +1,6 @@
 import { WireError } from '../../src/base/errors.ts';
 
-/** The code of the wire error that a call throws; `accepted` when it throws none. */
+/** Returns the code of the wire error that `run` throws, or `accepted` if it does not throw. */
 export function codeOf(run: () => unknown): string {
   try {
     run();

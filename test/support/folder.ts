@@ -9,7 +9,7 @@ function newFolder(): readonly [folder: string, remove: () => void] {
   return [folder, () => removeFolder(folder)];
 }
 
-/** A new folder that is removed after the present test and its `afterEach`. */
+/** Creates a folder that is removed after the current test and its `afterEach`. */
 export function folderOfTest(): string {
   const [folder, remove] = newFolder();
   onTestFinished(remove);

@@ -7,7 +7,7 @@ afterEach(async () => {
   await Promise.all(clusters.splice(0).map((cluster) => cluster.shutdown()));
 });
 
-/** Starts a node through the library; it ends with the test. */
+/** Starts a node through the library. The node stops when the test ends. */
 export async function start(
   nodeName: string,
   ip: string,

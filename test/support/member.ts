@@ -3,7 +3,7 @@ import type { ClusterFacts } from '../../src/features/policy/governor-types.ts';
 import { ReachabilitySweep } from '../../src/features/policy/reachability.ts';
 import type { Ping } from '../../src/features/policy/sample-pings.ts';
 
-/** An alive member of 127.0.0.1 with everything else as Serf has it; `more` says what differs. */
+/** An alive member at 127.0.0.1 with Serf's defaults. `more` overrides fields. */
 export function member(name: string, more: Partial<MemberInfo> = {}): MemberInfo {
   return {
     name,
@@ -21,13 +21,13 @@ export function member(name: string, more: Partial<MemberInfo> = {}): MemberInfo
   };
 }
 
-/** An address that no other member of a small test has. */
+/** Derives an address from a name. It is unique among the members of a small test. */
 export function ownAddress(name: string): Uint8Array {
   const number = [...name].reduce((sum, character) => (sum * 31 + character.charCodeAt(0)) % 65_521, 7);
   return Uint8Array.of(10, 1, number >> 8, number & 255);
 }
 
-/** What an agent knows of a cluster that is well, and of these members; `more` says what is different. */
+/** An agent's view of a healthy cluster with these members. `more` overrides fields. */
 export function clusterFacts(members: readonly MemberInfo[], more: Partial<ClusterFacts> = {}): ClusterFacts {
   return {
     members,
@@ -40,7 +40,7 @@ export function clusterFacts(members: readonly MemberInfo[], more: Partial<Clust
   };
 }
 
-/** A roll call that everybody answers at once, or whoever `ping` lets. */
+/** A reachability sweep in which `ping` decides which members answer. By default, all answer immediately. */
 export function reachabilitySweep(ping: Ping = (_name, answered) => answered()): ReachabilitySweep {
   return new ReachabilitySweep(ping);
 }

@@ -8,13 +8,13 @@ import { kill, spawnReeve } from './agents.ts';
 import { removeFolder } from './remove-folder.ts';
 import { until } from './until.ts';
 
-/** An agent that rewrites a hosts file again and again, is killed at random moments, and is started again. */
+/** Tests an agent that rewrites a hosts file repeatedly, while it is killed at random times and restarted. */
 
 const BEGIN = '# BEGIN reeve hosts';
 const END = '# END reeve hosts';
-/** Lines of the block: enough that half a file would be seen. */
+/** The number of lines in the block, which is large enough to make a partial write visible. */
 const LINES = 300;
-/** Bytes that are no UTF-8, and none of ours. */
+/** Content outside reeve's block, with a byte that is not valid UTF-8. */
 const HEAD = '127.0.0.1 localhost\n# caf\xe9 is theirs\n';
 const TAIL = '\n203.0.113.9 printer\n# theirs too, without an end';
 const MODE = 0o640;
@@ -22,31 +22,29 @@ const CHECK_INTERVAL_MS = 1;
 const START_WITHIN_MS = 30_000;
 
 export interface ChurnOptions {
-  /** Rewrites in all. */
   readonly rewrites: number;
-  /** Kills spread over them. */
+  /** The number of kills, spread over the rewrites. */
   readonly kills: number;
   readonly address: string;
-  /** Makes the target a mount of its own, which no rename can replace. */
+  /** Makes the target a mount point, which a rename cannot replace. */
   readonly inPlace: boolean;
 }
 
 export interface ChurnReport {
   readonly rewrites: number;
   readonly kills: number;
-  /** Kills that hit while a write in place was under way: a journal was left. */
+  /** The kills that interrupted an in-place write, and therefore left a journal. */
   readonly journals: number;
-  /** Kills after which the file itself was torn. */
+  /** The kills that left the file partially written. */
   readonly torn: number;
-  /** Kills that hit between the swap and the end of the reload. */
+  /** The kills between the replacement of the file and the end of the reload. */
   readonly pending: number;
-  /** Times the file was looked at while all this went on. */
+  /** How often the file was checked during the run. */
   readonly checks: number;
-  /** What was wrong with it, if anything. */
+  /** The problems that the checks found. */
   readonly problems: readonly string[];
 }
 
-/** What is wrong with the file, or undefined. */
 function problemOf(path: string): string | undefined {
   const text = readFileSync(path, 'latin1');
   if (text === '') return 'it is empty';
@@ -62,7 +60,7 @@ function problemOf(path: string): string | undefined {
 
 class Churn {
   readonly directory = mkdtempSync(join(tmpdir(), 'reeve-churn-'));
-  /** The target's own directory, so that nothing but the file's helpers is beside it. */
+  /** The target has its own directory, so that the only other entries are its auxiliary files. */
   readonly etc = join(this.directory, 'etc');
   readonly target = join(this.etc, 'hosts');
   readonly problems: string[] = [];
@@ -89,7 +87,7 @@ class Churn {
       template: join(this.directory, 'hosts.liquid'),
       target: this.target,
       block: {},
-      // Keeps what was in force last: a swap whose reload a kill swallowed would show.
+      // Copies the last applied version, which reveals a reload that was lost to a kill.
       reload: ['cp', '{target}', join(this.directory, 'reloaded')],
     };
     const config = { tags: { version: 'v0' }, renderers: { hosts: renderer } };
@@ -110,23 +108,23 @@ class Churn {
     this.#client = await until('the RPC socket', connect, { limitMs: START_WITHIN_MS, pollMs: 5 });
   }
 
-  /** The next version, known to the agent and not yet written. */
+  /** Gives the agent the next version, without waiting for a write. */
   async change(version: number): Promise<void> {
     await this.#client?.updateTags(new Map([['version', `v${version}`]]));
   }
 
-  /** Has it written; ends early when the agent is killed meanwhile. */
+  /** Requests a render. Returns early if the agent is killed in the meantime. */
   async rewrite(version: number): Promise<void> {
     try {
       const { attempt } = (await this.#client?.runRenderer('hosts')) ?? {};
       const outcome = attempt?.error ?? attempt?.outcome ?? 'nothing';
       const wanted = this.#options.inPlace ? 'in-place' : 'replaced';
-      // The change itself may have been acted on before the request was.
+      // The change may have triggered a render before this request did.
       const isWritten = readFileSync(this.target, 'latin1').includes(` v${version}\n`);
       if (outcome === 'unchanged' && isWritten) return;
       if (outcome !== wanted) this.problems.push(`version ${version}: ${outcome}, not ${wanted}`);
     } catch {
-      // Killed: what it left is looked at then.
+      // The agent was killed. `kill` checks the files that it left.
     }
   }
 
@@ -145,7 +143,7 @@ class Churn {
     else this.problems.push(`after kill ${this.kills}: ${problem}`);
   }
 
-  /** Waits for the start's own render, which mends what a kill left. */
+  /** Waits for the render at startup, which repairs the effects of a kill. */
   async repaired(): Promise<void> {
     const rendered = async (): Promise<boolean> =>
       ((await this.#client?.renderers())?.[0]?.attempts.length ?? 0) > 0;
@@ -153,7 +151,7 @@ class Churn {
     this.check(`after start ${this.kills}`);
   }
 
-  /** Looks at the file all the time; a write in place may be seen half done, a rename never. */
+  /** Checks the file continuously. An in-place write may be seen incomplete, but a rename must be atomic. */
   async watch(): Promise<void> {
     while (this.#watching) {
       this.checks += 1;
@@ -169,7 +167,7 @@ class Churn {
     if (mode !== MODE) this.problems.push(`${when}: mode ${mode.toString(8)}`);
   }
 
-  /** The last start has mended what there was to mend, and reloaded what is in force. */
+  /** Checks that the last start has repaired the file, and has reloaded the current version. */
   async end(): Promise<void> {
     const reloaded = join(this.directory, 'reloaded');
     const isReloaded = (): boolean =>
@@ -190,7 +188,7 @@ class Churn {
   }
 }
 
-/** Runs it all; needs `dist`, and for writes in place the right to mount. */
+/** Runs the whole test. Requires `dist`, and permission to mount if the writes are in place. */
 export async function churn(options: ChurnOptions): Promise<ChurnReport> {
   const subject = new Churn(options);
   const each = Math.max(1, Math.floor(options.rewrites / options.kills));
@@ -208,7 +206,7 @@ export async function churn(options: ChurnOptions): Promise<ChurnReport> {
         await subject.rewrite(done);
         renderMs = performance.now() - began;
       }
-      // The kill falls somewhere into this one.
+      // The kill happens at some point during this rewrite.
       done += 1;
       await subject.change(done);
       const last = subject.rewrite(done);

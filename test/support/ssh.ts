@@ -10,7 +10,6 @@ import { onTestFinished } from 'vitest';
 export const SSH_ENV = { PATH: process.env['PATH'], SSH_ASKPASS: 'false', SSH_ASKPASS_REQUIRE: 'force' };
 
 export interface SshKey {
-  /** The path of the private key. */
   readonly path: string;
   /** The type and the base64 form of the public key, without a comment. */
   readonly publicKey: string;

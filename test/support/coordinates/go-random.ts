@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { type Random, seededRandom } from '../../../src/base/random.ts';
 
-/** Words before the generator repeats its rule: each is the sum of the ones 607 and 273 before it. */
+/** Each word of the generator is the sum of the words 607 and 273 positions earlier. */
 const LAG = 607;
 const SHORT_LAG = 273;
 const HEX_PER_WORD = 16;
@@ -12,10 +12,10 @@ const RECORDED: {
   readonly drift: number;
 } = JSON.parse(readFileSync(new URL('../../vectors/data/go-random.json', import.meta.url), 'utf8'));
 
-/** What Serf's own client reaches with this generator: mean and largest error, and the share of the drift. */
+/** The results of Serf's own client with this generator: the mean and maximum error, and the drift ratio. */
 export const SERF_RESULTS = { split: RECORDED.split, drift: RECORDED.drift } as const;
 
-/** Go's generator as `rand.Seed(1)` leaves it: the draws of Serf's own coordinate tests. */
+/** Go's generator after `rand.Seed(1)`. It yields the random numbers of Serf's own coordinate tests. */
 export function goRandom(): Random {
   const hex = RECORDED.words.join('');
   const words = Array.from({ length: LAG }, (_, i) =>
@@ -30,7 +30,7 @@ export function goRandom(): Random {
   };
   return {
     ...seededRandom(1),
-    // 31 bits; those of the last, incomplete multiple of the bound are drawn again.
+    // Draws 31 bits, and draws again if the value is in the last, incomplete multiple of the bound.
     below(bound) {
       const limit = 2 ** 31 - (2 ** 31 % bound);
       let value = limit;

@@ -8,14 +8,14 @@ import {
   originCoordinate,
 } from '../../../src/serf/coordinates/vivaldi/coordinate.ts';
 
-/** The networks on which Serf measures its coordinates, and what it demands there. Times are milliseconds. */
+/** The topologies on which Serf tests its coordinates, and its error limits. Times are in milliseconds. */
 
-/** True round trips between nodes, by row and column. */
+/** The true round-trip times between nodes, as a matrix. */
 export type Truth = readonly (readonly number[])[];
 
 type Point = readonly [x: number, y: number];
 
-/** Mean and largest relative error over all pairs. */
+/** The mean and maximum relative error over all pairs of nodes. */
 export interface Errors {
   readonly mean: number;
   readonly max: number;
@@ -26,11 +26,11 @@ export interface Topology {
   readonly layout: string;
   readonly config: CoordinateConfig;
   readonly truth: (random: Random) => Truth;
-  /** What the tests of Serf 0.9.4 and of its newest version allow after 1,000 cycles. */
+  /** The errors that the tests of Serf 0.9.4 and of the newest Serf allow after 1,000 cycles. */
   readonly limits: { readonly serf094: Errors; readonly newest: Errors };
-  /** What the client of Serf 0.9.4 itself reaches when its tests run with seeds 1 to 100: the median of each. */
+  /** The median errors of the Serf 0.9.4 client when its tests run with seeds 1 to 100. */
   readonly serfsMedian: Errors;
-  /** Of these 100 runs, how many stay within the limits; its own tests run seed 1 alone. */
+  /** How many of those 100 runs stay within the limits. Serf's own tests run only seed 1. */
   readonly serfWithin: { readonly serf094: number; readonly newest: number };
 }
 
@@ -87,28 +87,34 @@ export const TOPOLOGIES: readonly Topology[] = [
   },
 ];
 
-/** Drift: what Serf's test allows of the distance before, and what its client reaches over the same 100 seeds. */
+/**
+ * The drift that Serf's test allows, as a fraction of the initial distance, and the results of Serf's client
+ * over the same 100 seeds.
+ */
 export const DRIFT = { limit: 0.8, serfsMedian: 0.7766, serfsWorst: 0.8291, serfWithin: 98 } as const;
 
-/** A settled network. */
+/** A network whose coordinates have converged. */
 export interface Run {
   readonly clients: readonly CoordinateClient[];
   readonly errors: Errors;
 }
 
-/** Runs a topology from nothing; the seed decides who measures whom, and directions out of the origin. */
+/**
+ * Simulates a topology from the start. The seed determines the probe targets, and the directions in which
+ * nodes leave the origin.
+ */
 export function settle(topology: Topology, seed: number): Run {
   return settleWith(topology, topology.truth(seededRandom(seed, 'truth')), seededRandom(seed, 'run'));
 }
 
-/** The same with draws of the caller's. */
+/** Like `settle`, with the caller's random number generator. */
 export function settleWith(topology: Topology, truth: Truth, random: Random): Run {
   const clients = truth.map(() => newClient(topology.config, random));
   simulate(clients, truth, CYCLES, random);
   return { clients, errors: evaluate(clients, truth) };
 }
 
-/** Each node's height as a share of the circle's radius: the centre first. */
+/** Returns the heights of the centre node and of the other nodes, as fractions of the circle's radius. */
 export function heightShares({ clients }: Run): { readonly centre: number; readonly others: number } {
   const [centre = 0, ...others] = clients.map(
     (client) => (client.coordinate.height * 1e3) / CIRCLE_RADIUS_MS,
@@ -116,12 +122,12 @@ export function heightShares({ clients }: Run): { readonly centre: number; reado
   return { centre, others: Math.max(...others) };
 }
 
-/** The middle one, or the next larger. */
+/** For an even count, returns the larger of the two middle values. */
 export function median(values: readonly number[]): number {
   return values.toSorted((a, b) => a - b)[Math.floor(values.length / 2)]!;
 }
 
-/** In every cycle each node measures one other picked at random, or nobody when it picks itself. */
+/** In every cycle, each node probes a random node. A node that picks itself skips the cycle. */
 function simulate(clients: readonly CoordinateClient[], truth: Truth, cycles: number, random: Random): void {
   for (let cycle = 0; cycle < cycles; cycle += 1) {
     for (const [a, client] of clients.entries()) {
@@ -146,13 +152,16 @@ function newClient(config: CoordinateConfig, random: Random, start?: Coordinate)
   return new CoordinateClient(start === undefined ? parts : { ...parts, start });
 }
 
-/** Four nodes that want to be a square of 500 ms, put into a corner away from the origin: far off before gravity. */
+/**
+ * Places four nodes in a square with sides of 500 ms, off the origin. Returns the square's distance from the
+ * origin before and after gravity acts.
+ */
 export function drift(seed: number): { readonly before: number; readonly after: number } {
   const random = seededRandom(seed, 'drift');
   return driftWith(random, random);
 }
 
-/** The same with draws of the caller's: for the time before, and after. */
+/** Like `drift`, with the caller's random number generators for the first and the second phase. */
 export function driftWith(first: Random, then: Random): { readonly before: number; readonly after: number } {
   const side = 500;
   const truth = truthOf(4, (a, b) => (a === 0 && b === 2 ? side * Math.SQRT2 : side));
@@ -171,7 +180,7 @@ export function driftWith(first: Random, then: Random): { readonly before: numbe
   return { before, after: offCentre(clients) };
 }
 
-/** How far the middle of the box around all nodes is from the origin, in seconds. */
+/** The distance from the origin to the centre of the nodes' bounding box, in seconds. */
 function offCentre(clients: readonly CoordinateClient[]): number {
   const middle = [0, 1].map((axis) => {
     const values = clients.map((client) => client.coordinate.vec[axis]!);
@@ -180,7 +189,7 @@ function offCentre(clients: readonly CoordinateClient[]): number {
   return Math.hypot(...middle);
 }
 
-/** A symmetric matrix of `rtt(a, b)` for a < b, cut to whole nanoseconds. */
+/** A symmetric matrix of `rtt(a, b)` for a < b, truncated to whole nanoseconds. */
 export function truthOf(nodes: number, rtt: (a: number, b: number) => number): Truth {
   const truth = Array.from({ length: nodes }, () => new Array<number>(nodes).fill(0));
   for (let a = 0; a < nodes; a += 1) {
@@ -197,7 +206,7 @@ function row(node: number): number {
   return Math.floor(node / 5);
 }
 
-/** A point of the circle of radius 1 around the origin. */
+/** A point on the unit circle. */
 function onCircle(turns: number): Point {
   return [Math.cos(2 * Math.PI * turns), Math.sin(2 * Math.PI * turns)];
 }
@@ -206,7 +215,7 @@ function apart([x1, y1]: Point, [x2, y2]: Point): number {
   return Math.sqrt((x2 - x1) * (x2 - x1) + (y2 - y1) * (y2 - y1));
 }
 
-/** Standard normal, by Box and Muller. */
+/** Draws from the standard normal distribution with the Box-Muller transform. */
 function normal(random: Random): number {
   return Math.sqrt(-2 * Math.log(1 - random.float())) * Math.cos(2 * Math.PI * random.float());
 }

@@ -3,7 +3,9 @@ import { createHash } from 'node:crypto';
 import { existsSync, mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 
-/** A clean Debian as a folder: its smallest set of packages and systemd, with no Node.js. Made once, by Debian's own mirror. */
+/**
+ * A minimal Debian root file system with systemd and without Node.js. It is built once, from Debian's mirror.
+ */
 
 const CACHE = '/var/cache/reeve-test';
 const PACKAGES = ['systemd-sysv', 'dbus', 'iproute2'];
@@ -30,10 +32,13 @@ function whyNoDebian(): string | undefined {
   return spawnSync('mmdebstrap', ['--version']).status === 0 ? undefined : 'mmdebstrap is not installed';
 }
 
-/** Why there can be no such tree here, or undefined. */
+/** Why the Debian tree cannot be built on this machine, or undefined if it can. */
 export const NO_DEBIAN: string | undefined = whyNoDebian();
 
-/** The folder, with `extraPackages` installed. It is for reading: hosts see it through an overlay. */
+/**
+ * Returns the tree's path, with `extraPackages` installed. Do not write to it: hosts use it through an
+ * overlay.
+ */
 export function debianTree(extraPackages: readonly string[] = [], version: keyof typeof SUITES = 12): string {
   const packages = [...PACKAGES, ...extraPackages].join(',');
   const suffix =

@@ -3,24 +3,26 @@ import type { SrvRecord } from 'node:dns';
 import { Resolver } from 'node:dns/promises';
 import { once } from 'node:events';
 
-/** Bytes before the question of a DNS message. */
+/** The size of a DNS message's header, which precedes the question. */
 const HEADER_BYTES = 12;
 
 const TYPE_A = 1;
 const TYPE_SRV = 33;
 
-/** A name server on loopback for one test: it knows the A and SRV records it is told, and counts the questions. */
+/**
+ * A DNS server on loopback for one test. It serves the configured A and SRV records, and counts the queries.
+ */
 export class DnsServer {
-  /** IPv4 addresses by name; may be replaced at any time. */
+  /** IPv4 addresses by name. A test may replace them at any time. */
   readonly records = new Map<string, readonly string[]>();
   /** SRV records by service name. */
   readonly services = new Map<string, readonly SrvRecord[]>();
-  /** Names about which it says nothing at all, as a server that cannot be reached. */
+  /** Queries for these names get no response, as if the server were unreachable. */
   readonly silent = new Set<string>();
   readonly #socket: Socket;
   asked = 0;
 
-  /** The port is any free one unless given. */
+  /** By default, listens on any free port. */
   static async start(ip: string, port = 0): Promise<DnsServer> {
     const socket = createSocket('udp4');
     socket.bind(port, ip);
@@ -37,10 +39,10 @@ export class DnsServer {
     });
   }
 
-  /** Looks a name up at this server and nowhere else. */
+  /** Resolves a name through this server only. */
   readonly lookup = (host: string): Promise<readonly string[]> => this.#resolver(host).resolve4(host);
 
-  /** Looks a service up at this server and nowhere else. */
+  /** Resolves a service through this server only. */
   readonly lookupService = (service: string): Promise<SrvRecord[]> =>
     this.#resolver(service).resolveSrv(service);
 
@@ -81,7 +83,7 @@ export class DnsServer {
   }
 }
 
-/** A record of the name in question: class IN, no caching. */
+/** Encodes a record for the queried name, with class IN and a TTL of 0. */
 function answer(type: number, data: Buffer): Buffer {
   const fixed = Buffer.from([0xc0, HEADER_BYTES, 0, type, 0, 1, 0, 0, 0, 0, 0, data.length]);
   return Buffer.concat([fixed, data]);

@@ -5,7 +5,7 @@ import { namespace } from './network.ts';
 /** Hosts on one Ethernet switch, each in its own network namespace with the interface `eth0`. */
 export interface Lan {
   address(host: string, family?: 4 | 6): string;
-  /** The words that start a program on a host. */
+  /** The command prefix that runs a program on a host. */
   enter(host: string): readonly string[];
   /** Runs a shell script on a host and returns its output. Throws if the script fails. */
   shell(host: string, script: string): string;

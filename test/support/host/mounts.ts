@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 
-/** Why private mounts cannot be made here, or undefined when they can. */
+/** Why private mounts cannot be created on this machine, or undefined if they can. */
 export const NO_MOUNTS: string | undefined = (() => {
   const tried = spawnSync('unshare', ['--mount', 'mount', '-t', 'tmpfs', 'tmpfs', '/mnt'], {
     encoding: 'utf8',
@@ -12,15 +12,20 @@ export const NO_MOUNTS: string | undefined = (() => {
   return `no private mounts: ${tried.error?.message ?? tried.stderr.trim()}`;
 })();
 
-/** More than any small disk of a test holds. */
+/** Exceeds the capacity of every small disk that a test creates. */
 const DISK_BYTES = 1 << 20;
 
-/** A mount namespace of its own: what is mounted there is seen by the programs started in it and by `seen` paths. */
+/**
+ * A private mount namespace. Its mounts are visible to the programs started in it, and through `seen` paths.
+ */
 export class MountSpace {
   readonly #holder: ChildProcess;
   readonly #pid: number;
 
-  /** Runs `script` (shell) in a fresh namespace, which lives until `close` or the end of this process. Rejects with what the script said. */
+  /**
+   * Runs a shell script in a new namespace, which exists until `close` is called or this process exits.
+   * Rejects with the script's output if the script fails.
+   */
   static async open(script: string): Promise<MountSpace> {
     const holder = spawn('unshare', ['--mount', 'sh', '-ec', `${script}\necho ready\nexec cat`], {
       stdio: 'pipe',
@@ -38,17 +43,17 @@ export class MountSpace {
     this.#pid = pid;
   }
 
-  /** The words that start a program in here, before its own. */
+  /** The command prefix that runs a program in this namespace. */
   get entering(): readonly string[] {
     return ['nsenter', `--mount=/proc/${this.#pid}/ns/mnt`, '--'];
   }
 
-  /** Where a path of the namespace is found from outside. */
+  /** Translates a path in the namespace to a path that works outside it. */
   seen(path: string): string {
     return join(`/proc/${this.#pid}/root`, path);
   }
 
-  /** Fills what is left of the small disk that `folder` is with a file in it; resolves to a function that frees it. */
+  /** Fills the small disk mounted at `folder` with one file. Resolves to a function that frees the space. */
   async fill(folder: string): Promise<() => Promise<void>> {
     const filler = join(this.seen(folder), 'filler');
     await writeFile(filler, Buffer.alloc(DISK_BYTES)).catch((error: NodeJS.ErrnoException) => {

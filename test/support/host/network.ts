@@ -1,29 +1,29 @@
 import { type ChildProcess, execFileSync, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 
-/** What of the traffic between two groups of hosts is cut; `incoming`: only what goes to the first group. */
+/** The traffic to drop between two groups of hosts. `incoming` drops only the traffic to the first group. */
 export type Cut = 'gossip' | 'everything' | 'incoming';
 
-/** Hosts with addresses of their own, and between them a network that can be cut. */
+/** Hosts with their own addresses, on a network that can be partitioned. */
 export interface HostNetwork {
-  /** Why these are only loopback addresses; undefined for real namespaces. */
+  /** Why the hosts are only loopback addresses. Undefined if they are real namespaces. */
   readonly fallback: string | undefined;
   address(host: string): string;
-  /** The words that start a program on a host, before its own. */
+  /** The command prefix that runs a program on a host. */
   enter(host: string): readonly string[];
-  /** Drops silently what `apart` and all others send each other, both ways. */
+  /** Silently drops the traffic that `what` selects between the hosts in `apart` and all other hosts. */
   cut(apart: readonly string[], what: Cut): void;
-  /** Undoes every cut. */
+  /** Removes all partitions. */
   heal(): void;
-  /** Takes a host's link down, as pulling its cable does, or up again. */
+  /** Sets a host's link up or down, like plugging or unplugging its cable. */
   link(host: string, up: boolean): void;
   close(): void;
 }
 
-/** Serf's gossip port, which tells gossip from everything else. */
+/** Serf's gossip port, which distinguishes gossip from other traffic. */
 const GOSSIP_PORT = 7946;
 
-/** Why network namespaces cannot be made here, or undefined when they can. */
+/** Why network namespaces cannot be created on this machine, or undefined if they can. */
 export const NO_NAMESPACES: string | undefined = (() => {
   const tried = spawnSync('unshare', ['--net', 'sh', '-ec', 'ip link add x0 type veth peer name x1'], {
     encoding: 'utf8',
@@ -32,7 +32,10 @@ export const NO_NAMESPACES: string | undefined = (() => {
   return tried.error?.message ?? tried.stderr.trim();
 })();
 
-/** A namespace of its own for each host, and one more that routes between them. They end with this process. */
+/**
+ * Creates a namespace for each host, and one for the router between them. They exist until this process
+ * exits.
+ */
 export async function namespaceNetwork(hosts: readonly string[]): Promise<HostNetwork> {
   const holders = new Map<string, ChildProcess>();
   const pidOf = (host: string): number => holders.get(host)?.pid ?? Number.NaN;
@@ -65,7 +68,7 @@ export async function namespaceNetwork(hosts: readonly string[]): Promise<HostNe
         const rest = what === 'everything' ? [''] : PROTOCOLS;
         return rest.flatMap((some) => [`from ${at} ${some}`, `to ${at} ${some}`]);
       });
-      // Two that are apart from the others may be together.
+      // The isolated hosts can still reach each other.
       const kept = apart.flatMap((a) => apart.filter((b) => a !== b).map((b) => [a, b]));
       const together = kept.map(([a = '', b = '']) => `from ${address(a)} to ${address(b)}`);
       const drop = added.map((rule) => `ip rule add pref 20 ${rule} blackhole`);
@@ -97,7 +100,7 @@ function plugged(number: number): string {
   return `ip addr add 10.77.${number}.2/24 dev eth0; ip link set eth0 up; ${ROUTE} via 10.77.${number}.1`;
 }
 
-/** A process that holds a fresh network namespace, for as long as this one lives. */
+/** Starts a process that keeps a new network namespace open until this process exits. */
 export async function namespace(): Promise<ChildProcess> {
   const script = 'ip link set lo up; echo ready; exec cat';
   const holder = spawn('unshare', ['--net', 'sh', '-ec', script], { stdio: ['pipe', 'pipe', 'inherit'] });
@@ -106,8 +109,8 @@ export async function namespace(): Promise<ChildProcess> {
 }
 
 /**
- * Loopback addresses, for machines where nobody may make namespaces. A cut is left to the caller: `onCut` is told whom to
- * silence, and an empty list ends it.
+ * Uses loopback addresses, for machines that do not permit namespaces. The caller implements partitions:
+ * `onCut` receives the hosts to isolate, or an empty list when the partition ends.
  */
 export function loopbackNetwork(
   hosts: readonly string[],

@@ -4,8 +4,8 @@ import { join } from 'node:path';
 const ROOT = join(import.meta.dirname, '../../..');
 
 /**
- * A folder with everything that `npm run package` makes. `REEVE_RELEASE` names one that is there already; without it one is
- * made below `work`.
+ * Returns a folder with the output of `npm run package`. It is built below `work`, unless `REEVE_RELEASE`
+ * names an existing folder.
  */
 export function makeRelease(work: string): string {
   const ready = process.env['REEVE_RELEASE'];

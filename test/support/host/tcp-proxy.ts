@@ -1,6 +1,6 @@
 import { createConnection, createServer, type Server } from 'node:net';
 
-/** Carries TCP from one address to another and nothing else, as a firewall does that forgets UDP. */
+/** Forwards only TCP from one address to another, like a firewall that has no rule for UDP. */
 export function proxyTcp(from: string, to: string): Promise<Server> {
   const server = createServer((near) => {
     const far = createConnection({ host: to, port: 7946 });

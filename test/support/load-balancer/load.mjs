@@ -1,6 +1,6 @@
-// The measured client of the proof: `node load.mjs URL REQUESTS-A-SECOND`. Each request is a connection of its own and is
-// begun on schedule, however long others take. Prints one JSON line for each: [begun at, ms, outcome, number], where the
-// outcome is the server's name or, after `!`, what went wrong. Ends with its standard input.
+// The load generator: `node load.mjs URL REQUESTS-A-SECOND`. Each request uses its own connection and starts
+// on schedule, however long other requests take. Prints one JSON line per request: [start time, ms, outcome,
+// number]. The outcome is the server's name, or `!` and an error. Exits when its standard input is closed.
 
 import { get } from 'node:http';
 
@@ -39,7 +39,8 @@ function ask() {
 let due = performance.now();
 function next() {
   const late = performance.now();
-  // After a stall it goes on from now: a burst would measure the client.
+  // After a stall, the schedule restarts from now, because a burst would measure the client instead of the
+  // site.
   due = Math.max(due + pause, late - pause);
   ask();
   setTimeout(next, Math.max(0, due - performance.now()));

@@ -3,51 +3,52 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { until } from '../until.ts';
 import { type Asked, BALANCER, MAX_CHANGE_MS, type Site } from './site.ts';
 
-/** What happens to the site, one thing after another, and what clients noticed. */
+/** The phases of a test of the site, and their effect on the client's requests. */
 
-/** The stimulus after each outcome: the client keeps sending requests for this long, and they count for the phase. */
+/** After each outcome, the client keeps sending requests for this long. They count towards the phase. */
 const AFTER_MS = 700;
 
-/** A request may fail this long after the reload that should have spared it: the old worker still had it. */
+/**
+ * A request may still fail this long after the reload that removed its server, because the old worker had
+ * accepted it.
+ */
 const OLD_WORKER_MS = 300;
 
-/** The web servers of the site, and two halves of them. */
+/** The site's web servers, and their two halves. */
 export const WEBS = Array.from({ length: 10 }, (_, at) => `web${at}`);
 export const BLUE = WEBS.slice(0, 5);
 export const GREEN = WEBS.slice(5);
 
-/** All servers but these. */
+/** Returns all web servers except those in `gone`. */
 export function without(...gone: readonly string[]): string[] {
   return WEBS.filter((web) => !gone.includes(web));
 }
 
-/** Changes the role of servers, and with it whether they are listed. */
 export async function changeRole(at: Site, webs: readonly string[], role: string): Promise<void> {
   const tags = new Map([['role', role]]);
   await Promise.all(webs.map((web) => at.rpc(web, (client) => client.updateTags(tags))));
 }
 
-/** A stretch of time in which one thing happened; times in milliseconds since the epoch. */
+/** The period that covers one event. Timestamps are in milliseconds since the epoch. */
 export interface Phase {
   readonly name: string;
   readonly from: number;
   readonly to: number;
-  /** From the event until the balancer's file was as it should be. */
+  /** The time from the event until the balancer's file was correct. */
   readonly tookMs: number;
 }
 
-/** What came of it. */
 export interface Outcome extends Phase {
   readonly asked: number;
   readonly failures: readonly Asked[];
   readonly slowestMs: number;
   /** Milliseconds from the event to each reload. */
   readonly reloads: readonly number[];
-  /** Who answered the last requests. */
+  /** The servers that answered the last requests. */
   readonly answering: ReadonlySet<string>;
 }
 
-/** Runs `event`, which resolves once the outcome is there. */
+/** Runs `event`, which must resolve once its outcome is visible. */
 export async function phase(name: string, event: () => Promise<unknown>): Promise<Phase> {
   const from = Date.now();
   await event();
@@ -56,7 +57,7 @@ export async function phase(name: string, event: () => Promise<unknown>): Promis
   return { name, from, to: Date.now(), tookMs };
 }
 
-/** What the client and the reloads say about a phase, once all its requests have ended. */
+/** Summarizes the requests and reloads of a phase. Call it after all of the phase's requests have ended. */
 export function outcomeOf(site: Site, one: Phase): Outcome {
   const mine = site.asked.filter(({ at }) => at >= one.from && at < one.to);
   return {
@@ -77,8 +78,8 @@ function reloadsOf(site: Site, { from, to }: Phase): number[] {
 }
 
 /**
- * Requests that should not have been lost, a line each. A death excuses those that were under way then, and those begun
- * until the file without the dead was reloaded; nothing else is an excuse.
+ * Returns one line per request that should not have failed. The only excuse is a server's death. It covers
+ * the requests in flight, and those that started before the file without that server was reloaded.
  */
 export function lostRequests(outcomes: readonly Outcome[], isDeath: (name: string) => boolean): string[] {
   return outcomes.flatMap((one, at) => {
@@ -98,7 +99,7 @@ function failuresAfterReload({ failures, reloads, from, tookMs }: Outcome): read
   return failures.filter(({ at }) => at > from + Math.max(last + OLD_WORKER_MS, tookMs));
 }
 
-/** What is wrong with the versions that were put in force; haproxy itself is asked. */
+/** Validates each applied version of the configuration with HAProxy, and returns the errors. */
 export function invalidVersions(site: Site, haproxy: string): string[] {
   return site.versions().flatMap(({ path }) => {
     const { status, stderr, stdout } = spawnSync(haproxy, ['-c', '-f', path], { encoding: 'utf8' });
@@ -106,19 +107,17 @@ export function invalidVersions(site: Site, haproxy: string): string[] {
   });
 }
 
-/** The guards that hold the balancer's file now. */
 export async function held(site: Site): Promise<string[]> {
   const [record] = await site.rpc(BALANCER, (client) => client.renderers());
   return record?.holds.map(({ guard }) => guard) ?? [];
 }
 
-/** Waits until the balancer's file lists these servers and no others. */
+/** Waits until the balancer's file lists exactly these servers. */
 export function listed(site: Site, wanted: readonly string[]): Promise<true> {
   const text = [...wanted].sort().join(' ');
   return until(`the file lists ${text}`, () => site.servers().sort().join(' ') === text, MAX_CHANGE_MS);
 }
 
-/** A table for people. */
 export function report(outcomes: readonly Outcome[]): string {
   const head = ['what happens', 'requests', 'failed', 'slowest, ms', 'right after, ms', 'reloads after, ms'];
   const rows = outcomes.map((one) => [

@@ -8,7 +8,10 @@ import { type HostNetwork, loopbackNetwork, NO_NAMESPACES, namespaceNetwork } fr
 import { removeFolder } from '../remove-folder.ts';
 import { until } from '../until.ts';
 
-/** A small site: web servers, a load balancer before them, a client, and an agent on each host but the client's. */
+/**
+ * A small site: web servers behind a load balancer, and a client. Every host except the client's runs an
+ * agent.
+ */
 
 export const WEB_PORT = 8080;
 const FRONT_PORT = 8000;
@@ -20,13 +23,13 @@ export const MAX_CHANGE_MS = 40_000;
 export interface SiteOptions {
   readonly webs: readonly string[];
   readonly haproxy: string;
-  /** What follows each server's address in haproxy's configuration. */
+  /** The options that follow each server's address in HAProxy's configuration. */
   readonly server: string;
-  /** The loopback addresses where no namespaces are to be had, as `127.a.b`. */
+  /** The loopback prefix to use if namespaces are unavailable, as `127.a.b`. */
   readonly loopback: string;
-  /** Requests a second. */
+  /** Requests per second. */
   readonly rate: number;
-  /** The agent's program that installs the recipe, where it is not this release's. */
+  /** The reeve program that installs the recipe, if it is not the current build. */
   readonly installer?: string | undefined;
   /** True for one backend per service, updated by the recipe's socket script. */
   readonly usesSocket?: boolean;
@@ -34,18 +37,18 @@ export interface SiteOptions {
   readonly defaults?: readonly string[];
 }
 
-/** One request as the client measured it; times in milliseconds since the epoch. */
+/** One request, as the client measured it. Timestamps are in milliseconds since the epoch. */
 export interface Asked {
   /** How many requests began before this one. */
   readonly number: number;
   readonly at: number;
   readonly tookMs: number;
-  /** Who answered; undefined when nobody did. */
+  /** The server that answered, or undefined if the request failed. */
   readonly by: string | undefined;
   readonly trouble: string | undefined;
 }
 
-/** One version of the balancer's configuration that was put in force. */
+/** An applied version of the balancer's configuration. */
 export interface Version {
   readonly at: number;
   readonly path: string;
@@ -53,7 +56,6 @@ export interface Version {
 
 export class Site {
   readonly folder = mkdtempSync(join(tmpdir(), 'reeve-balanced-'));
-  /** haproxy's configuration. */
   readonly config = join(this.folder, 'haproxy.cfg');
   readonly net: HostNetwork;
   readonly #options: SiteOptions;
@@ -103,7 +105,7 @@ export class Site {
     reeveOutput(['recipe', 'add', ...places, ...words, 'haproxy'], options.installer);
   }
 
-  /** Starts an agent; one that was killed comes back as it was. `more` adds to its configuration. */
+  /** Starts an agent. A killed agent restarts with its previous state. `more` adds to its configuration. */
   startAgent(host: string, role = 'web', more: object = {}, program = AGENT): void {
     const { net, folder } = this;
     const ip = net.address(host);
@@ -141,7 +143,7 @@ export class Site {
     this.#agents.set(host, child);
   }
 
-  /** A member of the real Serf instead of an agent of ours. */
+  /** Starts a Serf agent on the host instead of a reeve agent. */
   startSerf(host: string, serf: string): void {
     const ip = this.net.address(host);
     const words = [
@@ -172,7 +174,10 @@ export class Site {
     return child;
   }
 
-  /** haproxy as a service runs it: a master that keeps its sockets over reloads. Resolves when it is up. */
+  /**
+   * Starts HAProxy as its service does, with a master that keeps the sockets across reloads. Resolves when it
+   * is up.
+   */
   async startBalancer(): Promise<void> {
     // A render replaces the file before it runs the reload command, which must not reach the new master.
     const pending = join(this.folder, '.haproxy.cfg.reeve-pending');
@@ -216,7 +221,6 @@ export class Site {
     this.#others.push(child);
   }
 
-  /** Signals the agent and the web server of a host. */
   signal(host: string, signal: NodeJS.Signals): void {
     this.#agents.get(host)?.kill(signal);
     this.#webs.get(host)?.kill(signal);
@@ -234,13 +238,12 @@ export class Site {
     return join(this.folder, `${host}.sock`);
   }
 
-  /** Asks a host's agent. */
   async rpc<T>(host: string, ask: (client: RpcClient) => Promise<T>): Promise<T> {
     await using client = await RpcClient.connect({ address: { path: this.socket(host) } });
     return await ask(client);
   }
 
-  /** Every request so far, in the order of their ends. */
+  /** All requests so far, in order of completion. */
   get asked(): readonly Asked[] {
     return this.#asked;
   }
@@ -263,7 +266,7 @@ export class Site {
     return readFileSync(join(this.folder, `${host}.log`), 'utf8');
   }
 
-  /** Waits until a host's agent sees so many members alive, itself included. */
+  /** Waits until a host's agent lists `count` members as alive, including itself. */
   untilAlive(host: string, count: number): Promise<true> {
     return until(
       `${host} sees ${count} members alive`,
@@ -314,7 +317,7 @@ export class Site {
     return launch(words, { within: this.net.enter(host), stdio: 'pipe', cwd: this.folder });
   }
 
-  /** Where there is no network to cut, everybody else falls silent. */
+  /** Simulates a partition without network namespaces, by suspending the agents of all other hosts. */
   #silence(apart: readonly string[]): void {
     for (const [host, agent] of this.#agents) {
       if (!apart.includes(host)) agent.kill(apart.length === 0 ? 'SIGCONT' : 'SIGSTOP');
@@ -322,7 +325,7 @@ export class Site {
   }
 }
 
-/** The operator's part of the configuration, with Debian's timeouts; the recipe adds its block at the end. */
+/** The operator's part of the configuration, with Debian's timeouts. The recipe appends its block. */
 function baseConfig(folder: string): string {
   return `global
     stats socket ${join(folder, 'stats')} mode 600 level admin expose-fd listeners

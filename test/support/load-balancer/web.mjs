@@ -1,5 +1,5 @@
-// One web server of the proof: `node web.mjs ADDRESS PORT NAME STATUS`. Each answer names it and takes a few milliseconds.
-// Ends with its standard input.
+// A web server of the test site: `node web.mjs ADDRESS PORT NAME STATUS`. Each response contains the name,
+// and takes a few milliseconds. Exits when its standard input is closed.
 
 import { createServer } from 'node:http';
 
@@ -10,6 +10,7 @@ const server = createServer((_request, response) => {
   response.statusCode = Number(status);
   setTimeout(() => response.end(name), 3);
 });
-// Longer than haproxy keeps an idle connection: else one is closed while a request is on its way, and that is lost.
+// Must exceed HAProxy's idle timeout. Otherwise, a request is lost if the server closes the connection while
+// the request is in flight.
 server.keepAliveTimeout = 75_000;
 server.listen(Number(port), address, () => process.stdout.write('ready\n'));

@@ -6,13 +6,13 @@ import { HistoryRecorder } from '../../../src/runtime/history/recorder.ts';
 import { World } from '../../../src/sim/world/world.ts';
 import { addSerf, type SerfNode, type SerfOverrides } from './serf-node.ts';
 
-/** When virtual time begins, in local time: texts for people hold it. */
+/** The local time at which virtual time begins. It appears in human-readable output. */
 const EPOCH = new Date(2026, 11, 22, 14, 0, 0);
 
 /** A node that keeps a history, as an agent does. */
 export interface HistoryNode extends SerfNode {
   readonly recorder: HistoryRecorder;
-  /** What `reeve why` says there. */
+  /** Returns the output of `reeve why` on this node. */
   why(
     node: string,
     problems?: readonly string[],
@@ -61,7 +61,7 @@ export function addHistoryNode(
   };
 }
 
-/** A settled cluster of witnesses, by name, at 127.0.0.1 and on. */
+/** Starts a converged cluster of nodes that keep a history, with addresses from 127.0.0.1 upwards. */
 export function historyCluster(
   names: readonly string[],
   tags: (name: string) => Record<string, string> = () => ({}),

@@ -11,14 +11,14 @@ import { unpackMessage } from '../../../src/wire/unpack.ts';
 import { envelope } from '../../vectors/load.ts';
 import { keepable, swimConfig } from './swim-node.ts';
 
-/** Versions every Serf agent announces. */
+/** The protocol versions that every Serf agent announces. */
 export const VSN = Uint8Array.of(1, 5, 2, 2, 5, 5);
-/** Where the machine under test lives. */
+/** The address of the state machine under test. */
 export const HERE: Address = { ip: '10.0.0.1', port: 7946 };
-/** A peer that is nobody in particular. */
+/** The address of an arbitrary peer. */
 export const THERE: Address = { ip: '10.0.0.99', port: 999 };
 
-/** A stream as the machine treated it. */
+/** Records what the state machine did with a stream. */
 export interface LoneStream {
   readonly id: StreamId;
   readonly to: Address | undefined;
@@ -26,7 +26,10 @@ export interface LoneStream {
   closed: boolean;
 }
 
-/** One gossip machine stepped by hand: whatever it does to the world is written down, nothing answers by itself. */
+/**
+ * One SWIM state machine that the test steps manually. Its effects are recorded, and no peer replies
+ * automatically.
+ */
 export interface LoneSwim {
   readonly swim: Swim;
   readonly sent: { readonly to: Address; readonly bytes: Uint8Array }[];
@@ -39,20 +42,23 @@ export interface LoneSwim {
   localState: Uint8Array;
   admit: (members: readonly MemberFacts[], merging: boolean) => string | undefined;
   now: Millis;
-  /** Lets time pass, firing every deadline on the way. */
+  /** Advances virtual time, and fires each timer that becomes due. */
   pass(ms: Millis): void;
-  /** A datagram from THERE. */
+  /** Delivers a datagram, by default from `THERE`. */
   receive(bytes: Uint8Array, from?: Address): void;
-  /** Tells it of members b, c, … at 10.0.0.2, 10.0.0.3, …. */
+  /** Announces the named members to the state machine, at 10.0.0.2, 10.0.0.3 and so on. */
   meet(...names: readonly string[]): void;
-  /** A stream somebody opened, with these bytes in one piece. */
+  /** Accepts an incoming stream, and delivers these bytes in one chunk. */
   accept(bytes: Uint8Array, from?: Address): LoneStream;
-  /** Messages sent since the last call, with where to. Compounds, checksums and compression are opened. */
+  /**
+   * Returns the messages sent since the last call, with their destinations. Compound, checksum and
+   * compression wrappers are removed.
+   */
   takeSent(): { readonly to: Address; readonly message: Uint8Array }[];
   noticeTypes(name: string): string[];
 }
 
-/** Every probe, gossip and push/pull off: only what the test does happens. */
+/** Disables probes, gossip and push/pull, so that only the test causes activity. */
 export const STILL = {
   probeIntervalMs: 0,
   gossipIntervalMs: 0,
@@ -60,12 +66,12 @@ export const STILL = {
   enableCompression: false,
 } as const satisfies Partial<SwimConfig>;
 
-/** Suspicion takes its time: nobody looks for a faster proof. */
+/** Disables fast failure detection, so that a suspicion lasts until its timeout. */
 export const NO_FAST_FAILURE = {
   deaths: { asksBack: true, inquests: false, parallelProbes: false },
 } as const satisfies Partial<SwimConfig>;
 
-/** An alive message; what `options` leaves out is usual. */
+/** Encodes an alive message, with defaults for the fields that `options` omits. */
 export function aliveOf(node: string, host: number, options: Partial<Alive> = {}): Uint8Array {
   const addr = ipBytes(`10.0.0.${host}`) ?? new Uint8Array(0);
   return encodeAlive({
@@ -79,7 +85,7 @@ export function aliveOf(node: string, host: number, options: Partial<Alive> = {}
   });
 }
 
-/** The messages in a datagram of a node without keys or label. */
+/** Unpacks the messages of a datagram that has no encryption or label. */
 export function messagesOf(bytes: Uint8Array): Uint8Array[] {
   const found: Uint8Array[] = [];
   unpackMessage(openPacket(bytes, envelope()), {
@@ -91,12 +97,12 @@ export function messagesOf(bytes: Uint8Array): Uint8Array[] {
   return found;
 }
 
-/** True for a datagram that holds a compound of several messages. */
+/** Returns the number of messages in a compound datagram, or 1 for any other datagram. */
 export function partsOf(bytes: Uint8Array): number {
   return bytes[0] === MessageType.compound ? decodeCompound(bytes.subarray(1)).parts.length : 1;
 }
 
-/** A started machine named a at HERE. */
+/** Starts a state machine named `a` at `HERE`. */
 export function loneSwim(options: Partial<SwimConfig> = {}, seed = 1): LoneSwim {
   const sent: LoneSwim['sent'] = [];
   const streams = new Map<StreamId, LoneStream>();
@@ -121,7 +127,7 @@ export function loneSwim(options: Partial<SwimConfig> = {}, seed = 1): LoneSwim 
     admit: () => undefined,
     now: 0,
     pass(ms) {
-      // The layer above may have filled its outbox.
+      // The delegate may have queued broadcasts.
       lone.swim.afterInput(lone.now);
       const until = lone.now + ms;
       for (let at = lone.swim.nextDeadline(); at <= until; at = lone.swim.nextDeadline()) {

@@ -1,6 +1,6 @@
 import type { SwimConfig } from '../../../src/swim/config.ts';
 
-/** A node that does no more than memberlist: it stands for one of Serf's agents in a simulated cluster. */
+/** Limits a node to memberlist's behavior, so that it represents a Serf agent in a simulated cluster. */
 export const MEMBERLIST_ONLY = {
   release: undefined,
   newsAtOnce: false,

@@ -12,17 +12,17 @@ import type { World } from '../../../src/sim/world/world.ts';
 import type { SwimConfig } from '../../../src/swim/config.ts';
 import { swimConfig } from './swim-node.ts';
 
-/** What a Serf machine did to the world around it. */
+/** The recorded effects of a Serf state machine. */
 export interface Recording {
   readonly events: ClusterEvent[];
   readonly outcomes: Map<OperationId, Outcome>;
   readonly answers: Map<OperationId, (QueryAnswer | undefined)[]>;
-  /** Who answered, of queries that are over. */
+  /** The responders of each completed query. */
   readonly tallies: Map<OperationId, QueryTally>;
   readonly records: string[];
   readonly evictions: string[];
   readonly log: TraceRecord[];
-  /** Told of findings, once a test sets it. */
+  /** A test can set `onFinding` to receive findings. */
   readonly listener: { onFinding?: (finding: Finding) => void };
 }
 
@@ -31,7 +31,7 @@ export type SerfOverrides = Partial<Omit<SerfConfig, 'swim' | 'tags'>> & {
   readonly tags?: Readonly<Record<string, string>>;
 };
 
-/** A node's settings at an address; protocol 5 as the agent's. */
+/** Returns the configuration of a node at an address. Like the agent, it uses protocol version 5. */
 export function serfConfig(name: string, address: Address, settings: SerfOverrides = {}): SerfConfig {
   const { swim, tags, ...rest } = settings;
   return {
@@ -43,7 +43,7 @@ export function serfConfig(name: string, address: Address, settings: SerfOverrid
   };
 }
 
-/** Effects that write everything down, in front of a network. */
+/** Wraps a network in effects that record every call. */
 export function recording(network: NetworkEffects): { effects: SerfEffects; seen: Recording } {
   const seen: Recording = {
     events: [],
@@ -74,12 +74,12 @@ export function recording(network: NetworkEffects): { effects: SerfEffects; seen
   return { effects, seen };
 }
 
-/** A Serf node in a world. */
+/** A Serf node in a simulated world. */
 export interface SerfNode extends Recording {
   readonly name: string;
   readonly address: Address;
   readonly serf: Serf;
-  /** `name:status` of every member. */
+  /** Returns `name:status` for every member. */
   view(): string[];
   member(name: string): MemberInfo | undefined;
   /** Types of the member events about `name`, in order. */
@@ -87,7 +87,7 @@ export interface SerfNode extends Recording {
   userEvents(): string[];
   queries(): QueryEvent[];
   texts(): string[];
-  /** Calls the machine as its owner would; returns the number of the operation. */
+  /** Calls the state machine as its owner would, and returns the operation's ID. */
   run(call: (now: Millis, operation: OperationId) => void): OperationId;
   join(to: SerfNode, ignoreOld?: boolean): OperationId;
   ask(params: Partial<QueryParams> & { readonly name: string }): OperationId;
@@ -142,7 +142,7 @@ export function addSerf(world: World, name: string, host: number, settings: Serf
   };
 }
 
-/** A cluster of nodes n1… joined through n1 and settled. */
+/** Starts nodes n1…nN, joins them through n1, and lets the cluster converge. */
 export function serfCluster(world: World, count: number, settings: SerfOverrides = {}): SerfNode[] {
   const nodes = Array.from({ length: count }, (_, i) => addSerf(world, `n${i + 1}`, i + 1, settings));
   for (const node of nodes.slice(1)) node.join(nodes[0]!);

@@ -28,10 +28,10 @@ export function facts(name: string, host = 1, tags: Readonly<Record<string, stri
   };
 }
 
-/** A context whose world only writes down what a part does to it. */
+/** A context for testing one part of the Serf layer. It only records the part's effects. */
 export interface Bench {
   readonly context: SerfContext;
-  /** The clock of intents; events and queries have their own. */
+  /** The Lamport clock for intents. Events and queries have their own clocks. */
   readonly clock: LamportClock;
   readonly deadlines: SerfContext['deadlines'];
   readonly counters: SerfContext['counters'];
@@ -40,9 +40,9 @@ export interface Bench {
   readonly log: TraceRecord[];
   /** Log lines as Serf prints them. */
   texts(): string[];
-  /** `type name` of every member event, name alone of every other. */
+  /** Returns `type name` for each member event, and only the name for other events. */
   eventSummaries(): string[];
-  /** Does everything due by then. */
+  /** Runs everything that is due at `now`. */
   wake(now: Millis): void;
   readonly pipeline: Pick<EventPipeline, 'accept'>;
   readonly queues: Pick<SerfQueues, 'add'>;
@@ -50,16 +50,16 @@ export interface Bench {
 
 export interface BenchOptions extends SerfOverrides {
   readonly metrics?: Metrics | undefined;
-  /** Our own name, `me` if absent. */
+  /** The local node's name; `me` by default. */
   readonly name?: string;
   readonly effects?: Partial<SerfEffects>;
-  /** What is there of SWIM. */
+  /** Overrides parts of the interface to the SWIM layer. */
   readonly port?: object;
 }
 
 const nothing = (): void => {};
 
-/** A bench for a node at 10.0.0.100, every clock at 1, as after a start. */
+/** Creates a bench for a node at 10.0.0.100. Every Lamport clock is at 1, as after a start. */
 export function bench(settings: BenchOptions = {}): Bench {
   const { name = 'me', effects = {}, port = {}, metrics, ...config } = settings;
   const events: ClusterEvent[] = [];
@@ -101,7 +101,7 @@ export function bench(settings: BenchOptions = {}): Bench {
   };
 }
 
-/** The member table's rules on a bench. */
+/** Creates the member table's status rules on a bench. */
 export function statusesOn({
   context,
   queues,
@@ -115,7 +115,6 @@ export function statusesOn({
   });
 }
 
-/** User events on a bench. */
 export function userEventsOn({
   context,
   queues,

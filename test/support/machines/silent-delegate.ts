@@ -1,6 +1,6 @@
 import type { SwimDelegate } from '../../../src/swim/delegate.ts';
 
-/** The layer above gossip where there is none: it has nothing to say and admits everybody. */
+/** A delegate for SWIM without an upper layer. It broadcasts nothing, and admits every member. */
 export const SILENT_DELEGATE: SwimDelegate = {
   meta: () => new Uint8Array(0),
   receive: () => undefined,

@@ -6,7 +6,7 @@ import { PROFILES, SWIM_DEFAULTS, type SwimConfig } from '../../../src/swim/conf
 import type { MemberFacts, SwimDelegate, SwimNotice, SwimOutcome } from '../../../src/swim/delegate.ts';
 import { Swim } from '../../../src/swim/swim.ts';
 
-/** A gossip node in a world, with everything its delegate was told. */
+/** A SWIM node in a simulated world, with a record of all calls to its delegate. */
 export interface SwimNode {
   readonly name: string;
   readonly address: Address;
@@ -15,7 +15,7 @@ export interface SwimNode {
   readonly received: string[];
   readonly outcomes: Map<OperationId, SwimOutcome>;
   meta: Uint8Array;
-  /** Payloads to contribute once each. */
+  /** Payloads that the delegate broadcasts once each. */
   readonly outbox: Uint8Array[];
   admit: (members: readonly MemberFacts[], merging: boolean) => string | undefined;
   /** `name:status` of every record, sorted. */
@@ -25,7 +25,7 @@ export interface SwimNode {
   join(to: Address | readonly Address[]): OperationId;
 }
 
-/** A notice with what its member is now; the table's own view of it changes with the table. */
+/** Copies a notice with the member's current state, because the original changes with the member table. */
 export function keepable(notice: SwimNotice): SwimNotice {
   if (!('member' in notice)) return notice;
   const { facts, incarnation, status, since } = notice.member;
@@ -119,7 +119,7 @@ export function addSwim(
   return node;
 }
 
-/** A host that is no node: sends what it is told, and keeps what it hears. */
+/** Adds a host without a node. It sends what the test passes to it, and records what it receives. */
 export function addProbe(
   world: World,
   address: Address,
@@ -141,7 +141,7 @@ export function addProbe(
   return { received, send };
 }
 
-/** A cluster of `count` nodes named n1…, all joined through n1 and settled. */
+/** Starts `count` nodes n1…nN, joins them through n1, and lets the cluster converge. */
 export function cluster(world: World, count: number, options: Partial<SwimConfig> = {}): SwimNode[] {
   const nodes = Array.from({ length: count }, (_, i) => addSwim(world, `n${i + 1}`, i + 1, options));
   for (const node of nodes.slice(1)) node.join((nodes[0] as SwimNode).address);

@@ -6,7 +6,7 @@ interface Sleeper {
   readonly wake: () => void;
 }
 
-/** Lets asynchronous code of the agent sleep in a world's time. */
+/** Lets the agent's asynchronous code sleep in virtual time. */
 export class VirtualSleep {
   readonly #world: World;
   #sleepers: Sleeper[] = [];
@@ -15,20 +15,23 @@ export class VirtualSleep {
     this.#world = world;
   }
 
-  /** Resolves when so much virtual time has passed. */
+  /** Resolves after `ms` of virtual time. */
   sleep(ms: number): Promise<void> {
     return new Promise((wake) => {
       this.#sleepers.push({ at: this.#world.now + ms, wake });
     });
   }
 
-  /** Lets virtual time pass until `done` holds; returns how much did, infinite when it was over the limit. */
+  /**
+   * Advances virtual time until `done` returns true. Returns the elapsed time, or infinity if it exceeds the
+   * limit.
+   */
   async run(limitMs: number, done: () => boolean): Promise<number> {
     const from = this.#world.now;
     while (!done()) {
       const left = from + limitMs - this.#world.now;
       if (left <= 0) return Number.POSITIVE_INFINITY;
-      // What has just woken may go to sleep again: it gets its turn before time goes on.
+      // Code that has just woken may sleep again, so it must run before time advances.
       await setImmediate();
       const next = Math.min(...this.#sleepers.map(({ at }) => at));
       this.#world.run(Math.max(0, Math.min(left, 250, next - this.#world.now)));

@@ -2,7 +2,7 @@ import axe, { type AxeResults } from 'axe-core';
 import { type Browser, type BrowserContextOptions, chromium, type Page, type Request } from 'playwright-core';
 import { CHROMIUM_BIN } from '../interop.ts';
 
-/** Parts of a browser that ask hosts of its makers, which tests may not. */
+/** Disables browser features that contact the vendor's servers, which tests must not do. */
 const QUIET = [
   '--disable-background-networking',
   '--disable-component-update',
@@ -15,12 +15,12 @@ export function startBrowser(): Promise<Browser> {
   return chromium.launch({ executablePath: CHROMIUM_BIN ?? 'chromium', args: QUIET });
 }
 
-/** A page that somebody has open. */
+/** A page that is open in the browser. */
 export interface Visit {
   readonly page: Page;
-  /** Everything that a browser found wrong, and every request that left for another place. */
+  /** The errors that the browser reported, and every request to another origin. */
   readonly errors: readonly string[];
-  /** Bytes of the page's own files, as they came. */
+  /** The number of bytes transferred for the web UI's own files. */
   fileBytes(): Promise<number>;
 }
 
@@ -33,7 +33,7 @@ export async function visit(
   const errors: string[] = [];
   const files: Request[] = [];
   page.on('console', (message) => {
-    // Browsers also give advice.
+    // Browsers also log informational messages.
     if (/^(?:error|warning)$/.test(message.type())) errors.push(`${message.type()}: ${message.text()}`);
   });
   page.on('pageerror', (error) => errors.push(`error: ${error.stack}`));
@@ -53,7 +53,7 @@ export async function visit(
   return { page, errors, fileBytes };
 }
 
-/** What keeps somebody from using what is shown now, by the rules of axe-core. */
+/** Returns the accessibility violations that axe-core finds in the current view. */
 export async function barriers(page: Page): Promise<string[]> {
   await page.evaluate(axe.source);
   const { violations } = await page.evaluate<AxeResults>('axe.run()');

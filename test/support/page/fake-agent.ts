@@ -9,12 +9,15 @@ import { FakeJobs, fakeSettings } from './fake-jobs.ts';
 import { fakeProblems } from './fake-problems.ts';
 import { fakeServices } from './fake-services.ts';
 
-/** Answers like an agent's HTTP port, for clusters that no machine could run: thousands of members, a node cut off. */
+/**
+ * Imitates an agent's HTTP API, for clusters that a test cannot run, such as thousands of members or an
+ * isolated node.
+ */
 export interface FakeAgent {
   readonly url: string;
   readonly cluster: FakeCluster;
   readonly jobs: FakeJobs;
-  /** Lets something happen. */
+  /** Publishes a history entry. */
   publish(entry: Omit<HistoryEntry, 'id' | 'at'>): void;
   close(): Promise<void>;
 }

@@ -3,7 +3,7 @@ import type { HistoryEntry } from '../../../src/api/history.ts';
 import type { PublicHandlerStatus, PublicRendererStatus } from '../../../src/api/public-status.ts';
 import type { MemberStatus } from '../../../src/events/event.ts';
 
-/** A cluster that never was, with a week behind it: what the page is looked at with. */
+/** A synthetic cluster with a week of history, for viewing and testing the web UI. */
 export interface FakeCluster {
   readonly node: string;
   readonly warnings: readonly string[];
@@ -22,7 +22,7 @@ export interface FakeCluster {
 const MINUTE = 60_000;
 const HOUR = 60 * MINUTE;
 
-/** Where the sites are, in milliseconds of round trip from the first. */
+/** The position of each site, as its round-trip time from the first site in milliseconds. */
 const SITES = [
   { dc: 'fra', at: [0, 0], share: 0.45 },
   { dc: 'ams', at: [9, -4], share: 0.25 },
@@ -31,7 +31,7 @@ const SITES = [
 ] as const;
 const ROLES = ['web', 'web', 'web', 'db', 'cache', 'worker', 'lb'] as const;
 
-/** What some say of themselves in a cluster that is large enough, by their place. */
+/** Additional tags by member index. They apply if the cluster is large enough. */
 const SERVICE_TAGS: Readonly<Record<number, Readonly<Record<string, string>>>> = {
   3: { duties: 'db-primary', 'duty.db-primary': '4' },
   6: { duties: 'vip', 'duty.vip': '12' },
@@ -42,7 +42,6 @@ const SERVICE_TAGS: Readonly<Record<number, Readonly<Record<string, string>>>> =
   19: { health: 'passing' },
 };
 
-/** The same numbers in every run. */
 function seededRandom(seed: number): () => number {
   let state = seed;
   return () => {
@@ -61,7 +60,7 @@ export interface FakeClusterOptions {
   readonly extraServices?: number;
 }
 
-/** One that has `count` members; every fifth has had a bad day. */
+/** Creates a cluster of `count` members, with one past failure per five members. */
 export function fakeCluster({
   count,
   isCutOff = false,
@@ -150,7 +149,9 @@ function memberAt(index: number, count: number, random: () => number, now: numbe
   };
 }
 
-/** Lets a member fail, and in most cases come back; returns its status if it did not. */
+/**
+ * Records a member's failure, and usually its recovery. Returns the member's status if it did not recover.
+ */
 function addFailure(
   node: string,
   index: number,

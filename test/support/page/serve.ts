@@ -1,6 +1,9 @@
 import { startFakeAgent } from './fake-agent.ts';
 
-/** `npm run page -- 3000 [cut-off|long-names|problems]`: the page with a made-up cluster that changes every few seconds. */
+/**
+ * `npm run page -- 3000 [cut-off|long-names|problems]` serves the web UI with a synthetic cluster that
+ * changes every few seconds.
+ */
 const [count = '40', state] = process.argv.slice(2);
 const fakeAgent = await startFakeAgent({
   count: Number(count),
