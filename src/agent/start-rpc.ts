@@ -3,6 +3,7 @@ import { hostPort } from '../base/address.ts';
 import { CodedError, messageOf } from '../base/errors.ts';
 import { readPort, splitHostPort } from '../base/host-port.ts';
 import type { TraceLevel } from '../base/trace.ts';
+import { tryOr } from '../base/try-or.ts';
 import type { RpcBackend } from '../servers/rpc/backend.ts';
 import type { RpcAddress } from '../servers/rpc/protocol.ts';
 import { RpcServer } from '../servers/rpc/server/server.ts';
@@ -13,7 +14,6 @@ import {
   shareSocket,
 } from '../servers/rpc/socket-path.ts';
 import { makePrivateDirectory } from '../system/files/files.ts';
-import { seen } from '../system/programs/open-files.ts';
 import { ownerOfPort, userOfPort } from '../system/programs/processes.ts';
 import { sleep } from '../system/timers.ts';
 import { busyPortHint } from './busy-port.ts';
@@ -101,7 +101,7 @@ async function listenAt(
 
 /** True for a directory of another user, or a sticky one, such as a container's volume. A socket there could be replaced. */
 function isShared(directory: string, uid: number): boolean {
-  const stats = seen(() => statSync(directory), undefined);
+  const stats = tryOr(() => statSync(directory), undefined);
   return stats !== undefined && uid >= 0 && (stats.uid !== uid || (stats.mode & STICKY) !== 0);
 }
 

@@ -84,6 +84,7 @@ export const MEMBER_RECORD = s.object({
   /** The member's position on a 2D map. One unit of distance on the map equals one millisecond of round-trip time. */
   position: s.optional(s.point),
 });
+/** A member in the JSON of the HTTP API, the RPC operations and the web UI. */
 export type MemberRecord = s.Infer<typeof MEMBER_RECORD>;
 
 export const MEMBER_LIST_RECORD = s.object({

@@ -6,7 +6,7 @@ import { COMPOUND_HEADER_BYTES, encodeCompound, MAX_COMPOUND_PARTS } from '../wi
 import { packetOverhead, sealPacket } from '../wire/envelope.ts';
 import { Packer } from './broadcasts/packer.ts';
 import type { SwimContext } from './context.ts';
-import type { MemberRecord } from './members/table.ts';
+import type { SwimMemberRow } from './members/table.ts';
 import { FEATURE, protocolMax } from './members/versions.ts';
 import { transmitLimit } from './scaling.ts';
 
@@ -94,7 +94,7 @@ export class Sender {
    * messages, so that peer is normally skipped, although the peer still counts as a recipient. If no gossip round will
    * follow, `skipPeer` is not skipped, because Serf agents expect to receive their own messages back.
    */
-  sendEager(now: Millis, targets: readonly MemberRecord[], skipPeer: Address | undefined): void {
+  sendEager(now: Millis, targets: readonly SwimMemberRow[], skipPeer: Address | undefined): void {
     const { config, members, queue, delegate, envelope, random } = this.#context;
     const packer = new Packer(this.#budget, MAX_COMPOUND_PARTS);
     const limit = transmitLimit(config, members.size);
@@ -117,7 +117,7 @@ export class Sender {
   }
 
   /** Sends one gossip datagram to a target. Returns false if nothing is queued. */
-  gossip(now: Millis, target: MemberRecord): boolean {
+  gossip(now: Millis, target: SwimMemberRow): boolean {
     const { envelope, random } = this.#context;
     const parts = this.#pack(this.#budget, MAX_COMPOUND_PARTS);
     const [first] = parts;
@@ -140,7 +140,7 @@ export class Sender {
    * ping that is addressed to the recipient by name. The recipient's address may belong to another cluster by now.
    * Without the ping, that cluster would learn this cluster's members and handle this cluster's events.
    */
-  #emitGossip(now: Millis, { facts, status }: MemberRecord, bytes: Uint8Array): void {
+  #emitGossip(now: Millis, { facts, status }: SwimMemberRow, bytes: Uint8Array): void {
     if (status === 'alive') this.#emit(facts.address, bytes);
     else this.#ping(now, facts.address, facts.name, () => this.#emit(facts.address, bytes));
   }

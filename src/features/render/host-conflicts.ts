@@ -1,7 +1,7 @@
 import { isIP } from 'node:net';
 import { networkInterfaces } from 'node:os';
 import type { HealthProblem } from '../../api/health.ts';
-import { seen } from '../../system/programs/open-files.ts';
+import { tryOr } from '../../base/try-or.ts';
 import type { OutsideNames } from '../policy/governor-types.ts';
 import type { ComposedBlock } from './file/compose.ts';
 import type { OutsideHost } from './file/host-lines.ts';
@@ -51,7 +51,7 @@ function wrongAddress({ address, listed }: OutsideHost, isSelf: boolean): string
 
 function isLocal(address: string): boolean {
   if (address.startsWith('127.') || address === '::1') return true;
-  const interfaces = seen(() => Object.values(networkInterfaces()).flat(), undefined);
+  const interfaces = tryOr(() => Object.values(networkInterfaces()).flat(), undefined);
   return interfaces?.some((one) => one?.address === address) ?? true;
 }
 

@@ -3,7 +3,7 @@ import type { Millis } from '../../base/machine.ts';
 import { keepNewest } from '../../base/newest.ts';
 import type { LastKnown } from '../../swim/members/tombstones.ts';
 import type { SerfContext } from '../context.ts';
-import type { MemberRecord } from './table.ts';
+import type { SerfMemberRow } from './table.ts';
 
 /**
  * The maximum number of remembered names of pruned members. The same limit applies to the remembered incarnations of
@@ -30,7 +30,7 @@ export class PrunedMembers {
     this.#context = context;
   }
 
-  reaped({ name, facts, incarnation }: MemberRecord): void {
+  reaped({ name, facts, incarnation }: SerfMemberRow): void {
     keepNewest(this.#reaped, name, { facts, incarnation }, MAX_PRUNED_MEMBERS);
   }
 

@@ -20,8 +20,8 @@ import { notifyOfLeave, watchLeave } from './stuck-leaving.ts';
 import {
   EVENT_COUNTERS,
   infoOf,
-  type MemberRecord,
   type SerfMember,
+  type SerfMemberRow,
   type SerfMembers,
   type SerfMemberView,
 } from './table.ts';
@@ -290,7 +290,7 @@ export class MemberStatuses {
       this.#erase(now, gone.oldest, 'because the member limit was reached');
   }
 
-  #admit(now: Millis, facts: MemberFacts): MemberRecord {
+  #admit(now: Millis, facts: MemberFacts): SerfMemberRow {
     this.#evict(now);
     reportUnreadableTags(facts, this.#context);
     const record = this.#table.add(facts, 'alive');
@@ -301,7 +301,7 @@ export class MemberStatuses {
     return record;
   }
 
-  #revive(now: Millis, record: MemberRecord, facts: MemberFacts): MemberRecord {
+  #revive(now: Millis, record: SerfMemberRow, facts: MemberFacts): SerfMemberRow {
     const downMs = now - (record.leaveTime ?? now);
     if (record.status === 'failed' && downMs < this.#context.config.flapTimeoutMs) {
       this.#context.counters.addAndEmit('serf.member.flap');
@@ -315,13 +315,13 @@ export class MemberStatuses {
     return record;
   }
 
-  #describe(record: MemberRecord, facts: MemberFacts): void {
+  #describe(record: SerfMemberRow, facts: MemberFacts): void {
     record.facts = facts;
     reportUnreadableTags(facts, this.#context);
   }
 
   /** Changes a member's status from `failed` to `left`. The reap timeout still counts from the failure. */
-  #forceOut(now: Millis, record: MemberRecord, isLate: boolean): void {
+  #forceOut(now: Millis, record: SerfMemberRow, isLate: boolean): void {
     this.#table.setStatus(record, 'left');
     const text = `EventMemberLeave (forced): ${record.name} ${addressOf(record)}`;
     this.#log('INFO', 'EventMemberLeave (forced)', text, record);
@@ -329,7 +329,7 @@ export class MemberStatuses {
     this.#emitUncounted(now, 'member-leave', record);
   }
 
-  #setLeaving(now: Millis, record: MemberRecord): void {
+  #setLeaving(now: Millis, record: SerfMemberRow): void {
     this.#table.setStatus(record, 'leaving');
     if (record.name !== this.#context.self) watchLeave(now, this.#context, this.#table, record.name);
   }
@@ -346,7 +346,7 @@ export class MemberStatuses {
     });
   }
 
-  #reapForced(now: Millis, record: MemberRecord): void {
+  #reapForced(now: Millis, record: SerfMemberRow): void {
     const text = `EventMemberReap (forced): ${record.name} ${addressOf(record)}`;
     this.#log('INFO', 'EventMemberReap (forced)', text, record);
     this.#pruned.reaped(record);
@@ -354,7 +354,7 @@ export class MemberStatuses {
     this.#erase(now, record, 'by force-leave with -prune');
   }
 
-  #erase(now: Millis, record: MemberRecord, why: string): void {
+  #erase(now: Millis, record: SerfMemberRow, why: string): void {
     this.#context.onFinding?.({ type: 'reap', member: infoOf(record), why });
     this.#table.erase(record);
     this.#context.deadlines.cancel(`prune:${record.name}`);

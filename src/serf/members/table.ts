@@ -21,7 +21,7 @@ export interface SerfMember {
 }
 
 /** A mutable member record, valid until the member is erased. */
-export interface MemberRecord extends SerfMember {
+export interface SerfMemberRow extends SerfMember {
   readonly row: number;
   facts: MemberFacts;
   /** The Lamport time of the last accepted intent. Setting this time clears `isSecondHand`. */
@@ -90,7 +90,7 @@ function timeAt({ statusLTime, largeTimes }: Columns, row: number): LamportTime 
  * An accessor for one row, created on demand. The accessor also stores the fields that only failed and left members
  * have. The table therefore keeps one accessor for each failed or left member.
  */
-class Row implements MemberRecord {
+class Row implements SerfMemberRow {
   readonly row: number;
   leaveTime: Millis | undefined;
   incarnation = 0;
@@ -152,8 +152,8 @@ class Row implements MemberRecord {
 export class SerfMembers implements SerfMemberView {
   readonly #columns: Columns;
   /** The records of failed and left members, by row. */
-  readonly #gone = new Map<number, MemberRecord>();
-  readonly #lists = new GoneMembers<MemberRecord>();
+  readonly #gone = new Map<number, SerfMemberRow>();
+  readonly #lists = new GoneMembers<SerfMemberRow>();
 
   /**
    * @param seed any integer, preferably random; see `NamedRows`
@@ -182,11 +182,11 @@ export class SerfMembers implements SerfMemberView {
     return this.#lists.left;
   }
 
-  get gone(): Pick<GoneMembers<MemberRecord>, 'oldest' | 'failedAt'> {
+  get gone(): Pick<GoneMembers<SerfMemberRow>, 'oldest' | 'failedAt'> {
     return this.#lists;
   }
 
-  get(name: string): MemberRecord | undefined {
+  get(name: string): SerfMemberRow | undefined {
     const row = this.#columns.rows.find(name);
     return row < 0 ? undefined : this.#at(row);
   }
@@ -201,7 +201,7 @@ export class SerfMembers implements SerfMemberView {
     }
   }
 
-  *values(): Iterable<MemberRecord> {
+  *values(): Iterable<SerfMemberRow> {
     const { rows } = this.#columns;
     for (let row = 0; row < rows.top; row += 1) if (rows.at(row) !== undefined) yield this.#at(row);
   }
@@ -221,7 +221,7 @@ export class SerfMembers implements SerfMemberView {
     for (const facts of members) if (rows.find(facts.name) < 0) this.add(facts, 'alive');
   }
 
-  add(facts: MemberFacts, status: MemberStatus): MemberRecord {
+  add(facts: MemberFacts, status: MemberStatus): SerfMemberRow {
     const columns = this.#columns;
     const row = columns.rows.add(facts);
     this.#widen();
@@ -232,7 +232,7 @@ export class SerfMembers implements SerfMemberView {
   }
 
   /** Changes a member's status and updates the lists of failed and left members. */
-  setStatus(record: MemberRecord, status: MemberStatus): void {
+  setStatus(record: SerfMemberRow, status: MemberStatus): void {
     this.#columns.status[record.row] = STATUSES.indexOf(status);
     this.#lists.put(record, status);
     if (status === 'failed' || status === 'left') this.#gone.set(record.row, record);
@@ -254,7 +254,7 @@ export class SerfMembers implements SerfMemberView {
     return lingers;
   }
 
-  erase(record: MemberRecord): void {
+  erase(record: SerfMemberRow): void {
     this.#columns.rows.remove(record.row);
     this.#columns.largeTimes.delete(record.row);
     this.#gone.delete(record.row);
@@ -262,7 +262,7 @@ export class SerfMembers implements SerfMemberView {
     this.#columns.changed(record.name);
   }
 
-  #at(row: number): MemberRecord {
+  #at(row: number): SerfMemberRow {
     return this.#gone.get(row) ?? new Row(this.#columns, row);
   }
 

@@ -2,7 +2,7 @@ import type { DeadlineSlot } from '../../base/deadlines.ts';
 import type { Address, Millis } from '../../base/machine.ts';
 import type { SwimContext } from '../context.ts';
 import { RINGS } from '../members/rings.ts';
-import { type MemberRecord, receivesGossip } from '../members/table.ts';
+import { receivesGossip, type SwimMemberRow } from '../members/table.ts';
 import { isReeve } from '../members/versions.ts';
 import { eagerFanout, transmitLimit } from '../scaling.ts';
 import type { Sender } from '../sender.ts';
@@ -91,11 +91,11 @@ export class EagerPush {
    * duplicates. If the fanout is small, the result includes both the reeve successors and the Serf successors. The Serf
    * successors are included because periodic gossip alone would miss a Serf agent one time in ten.
    */
-  #targets(now: Millis): MemberRecord[] {
+  #targets(now: Millis): SwimMemberRow[] {
     const { config, members, rings } = this.#context;
     const copies = eagerFanout(config, members.size);
     let copiesForGaps = copies;
-    const targets: MemberRecord[] = [];
+    const targets: SwimMemberRow[] = [];
     for (const name of rings.successors) {
       if (targets.length >= copiesForGaps) break;
       const member = members.get(name);
@@ -107,7 +107,7 @@ export class EagerPush {
     }
     const wanted = Math.min(copies, RINGS) - targets.length;
     if (wanted <= 0) return targets;
-    const isOther = (member: MemberRecord): boolean =>
+    const isOther = (member: SwimMemberRow): boolean =>
       receivesGossip(member, config, now) && !targets.some(({ row }) => row === member.row);
     return [...targets, ...members.pick(wanted, isOther)];
   }

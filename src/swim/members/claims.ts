@@ -5,7 +5,7 @@ import type { SwimConfig } from '../config.ts';
 import type { MemberFacts } from '../delegate.ts';
 import type { Death, Unanswered } from '../findings.ts';
 import { decodeAlive, type Moved } from '../messages/messages.ts';
-import type { MemberRecord } from './row.ts';
+import type { SwimMemberRow } from './row.ts';
 import { isSameVersion, knownVersions, ownVersions } from './versions.ts';
 
 /** A claim that a member is alive, received in a datagram or a push/pull. */
@@ -144,7 +144,7 @@ export function ownFacts(config: SwimConfig, meta: Uint8Array): MemberFacts {
  * Records a member's reeve release from a later claim. An earlier claim may have lacked the release if a Serf agent
  * relayed that claim.
  */
-export function learnRelease(known: MemberRecord, { facts, incarnation }: AliveClaim): void {
+export function learnRelease(known: SwimMemberRow, { facts, incarnation }: AliveClaim): void {
   const { vsn, meta } = known.facts;
   if (incarnation !== known.incarnation || facts.vsn.length <= vsn.length) return;
   if (isSameVersion(vsn, facts.vsn) && equalBytes(meta, facts.meta)) known.facts = facts;

@@ -7,7 +7,7 @@ import { encodeAlive, type Moved } from '../messages/messages.ts';
 import { reportConflict } from './admission.ts';
 import type { AliveClaim } from './claims.ts';
 import { isLater } from './incarnation.ts';
-import type { MemberRecord } from './row.ts';
+import type { SwimMemberRow } from './row.ts';
 
 /** The number of former addresses that a member announces. */
 const MAX_FORMER_ADDRESSES = 4;
@@ -100,7 +100,7 @@ export class Moves {
     now: Millis,
     claim: AliveClaim,
     known: SwimMember,
-    accept: (now: Millis, claim: AliveClaim, record: MemberRecord) => void,
+    accept: (now: Millis, claim: AliveClaim, record: SwimMemberRow) => void,
   ): void {
     const isMove = this.#verify(now, claim, known, (at, latest, isValid) => {
       // The record may have changed during the verification. The member then repeats its claim.

@@ -6,7 +6,7 @@ import type { MemberFacts, SwimMember, SwimStatus } from '../delegate.ts';
  * A mutable member record, valid until the member is removed from the table. Other layers get the read-only
  * `SwimMember`.
  */
-export interface MemberRecord extends SwimMember {
+export interface SwimMemberRow extends SwimMember {
   readonly row: number;
   facts: MemberFacts;
   incarnation: number;
@@ -26,7 +26,7 @@ export interface Columns {
 }
 
 /** An accessor for one row, created on demand so that a large table needs no object per member. */
-export class Row implements MemberRecord {
+export class Row implements SwimMemberRow {
   readonly row: number;
   readonly #columns: Columns;
   #facts: MemberFacts;

@@ -4,7 +4,7 @@ import type { Death } from '../findings.ts';
 import type { SuspectPings } from '../probe/suspect-pings.ts';
 import type { FailureClaim } from './claims.ts';
 import { fixedSuspicion, Suspicion, suspicionBounds } from './suspicion-timeout.ts';
-import type { MemberRecord } from './table.ts';
+import type { SwimMemberRow } from './table.ts';
 
 /**
  * Tracks the active suspicions. At the end of each suspicion, this node pings the suspected member directly, so that a
@@ -75,7 +75,7 @@ export class Suspicions {
    * Pings a member to verify a claim. Declares the member dead if the member does not answer. Returns false if too many
    * pings are pending.
    */
-  pingSuspect(now: Millis, { facts }: MemberRecord, claim: FailureClaim): boolean {
+  pingSuspect(now: Millis, { facts }: SwimMemberRow, claim: FailureClaim): boolean {
     return this.#suspectPings.ask(now, facts, claim, (at, { name, incarnation, from }, isAnswered) => {
       const suspicion = this.#byName.get(name);
       // The ping carried the suspicion, so the member will refute the suspicion. If the refutation is lost, the member

@@ -9,14 +9,14 @@ import type { SwimConfig } from '../config.ts';
 import type { MemberFacts, SwimMember, SwimStatus } from '../delegate.ts';
 import { forgetFacts } from './claims.ts';
 import { isLater, laterOf } from './incarnation.ts';
-import { type Columns, LAST_LIVE_STATUS, type MemberRecord, Row, STATUSES } from './row.ts';
+import { type Columns, LAST_LIVE_STATUS, Row, STATUSES, type SwimMemberRow } from './row.ts';
 import { Visibility, type VisibilityRecord } from './visibility.ts';
 
 const MAX_ADDRESSES = 256;
 /** Covers several reconnect attempts, which may be the only traffic between two nodes with different keys. */
 const MAX_AGE_MS = 300_000;
 
-export type { MemberRecord };
+export type { SwimMemberRow };
 
 export interface MemberView {
   /** The number of records, including this node and dead and left members. This number is N in the scaling formulas. */
@@ -122,13 +122,13 @@ export class MemberTable implements MemberView {
     return { what: 'buried members', size: this.#tombstones.size, limit: MAX_TOMBSTONES };
   }
 
-  get(name: string): MemberRecord | undefined {
+  get(name: string): SwimMemberRow | undefined {
     const row = this.#columns.rows.find(name);
     return row < 0 ? undefined : new Row(this.#columns, row);
   }
 
   /** Iterates over the records in probe order. */
-  *values(): Iterable<MemberRecord> {
+  *values(): Iterable<SwimMemberRow> {
     for (let i = 0; i < this.size; i += 1) yield this.#at(i);
   }
 
@@ -167,7 +167,7 @@ export class MemberTable implements MemberView {
    * Adds an unknown member as if it had been dead for a long time. The member gets a random position in the probe
    * order, so that new members are not always probed last.
    */
-  insert(facts: MemberFacts): MemberRecord {
+  insert(facts: MemberFacts): SwimMemberRow {
     const columns = this.#columns;
     const count = columns.rows.size;
     const row = columns.rows.add(facts);
@@ -184,7 +184,7 @@ export class MemberTable implements MemberView {
   }
 
   /** Changes a record's status. Does nothing if the record already has that status. */
-  setStatus(record: MemberRecord, status: SwimStatus, now: Millis): void {
+  setStatus(record: SwimMemberRow, status: SwimStatus, now: Millis): void {
     if (record.status === status) return;
     const lived = isLive(record);
     this.counts[record.status] -= 1;
@@ -218,7 +218,7 @@ export class MemberTable implements MemberView {
    * counts as one skipped record. If this node has only one peer, that peer is therefore probed every one or two
    * intervals.
    */
-  nextProbe(self: string, now: Millis, keepDeadMs: Millis): MemberRecord | undefined {
+  nextProbe(self: string, now: Millis, keepDeadMs: Millis): SwimMemberRow | undefined {
     let skipped = 0;
     while (skipped < this.size) {
       if (this.#probeIndex >= this.size) {
@@ -239,9 +239,9 @@ export class MemberTable implements MemberView {
    * Picks up to `count` distinct random records for which `accepts` is true. This method tries a few random draws
    * first, then scans the whole table so that no eligible record is missed.
    */
-  pick(count: number, accepts: (record: MemberRecord) => boolean): MemberRecord[] {
-    const picked: MemberRecord[] = [];
-    const consider = (record: MemberRecord): void => {
+  pick(count: number, accepts: (record: SwimMemberRow) => boolean): SwimMemberRow[] {
+    const picked: SwimMemberRow[] = [];
+    const consider = (record: SwimMemberRow): void => {
       if (accepts(record) && !picked.some(({ row }) => row === record.row)) picked.push(record);
     };
     const total = this.size;

@@ -1,4 +1,5 @@
 import { readdirSync, readlinkSync } from 'node:fs';
+import { tryOr } from '../../base/try-or.ts';
 
 /** Lists the open files of processes. Works only on Linux, and an ordinary user sees only their own processes. */
 
@@ -16,26 +17,14 @@ export interface OpenFile {
 }
 
 export function processIds(): readonly number[] {
-  const names = seen(() => readdirSync('/proc'), []).filter((name) => /^\d+$/.test(name));
+  const names = tryOr(() => readdirSync('/proc'), []).filter((name) => /^\d+$/.test(name));
   return names.slice(0, MAX_PROCESSES).map(Number);
 }
 
 export function openFiles(pid: number): readonly OpenFile[] {
   const directory = `/proc/${pid}/fd`;
-  return seen(() => readdirSync(directory), []).map((descriptor) => {
+  return tryOr(() => readdirSync(directory), []).map((descriptor) => {
     const at = `${directory}/${descriptor}`;
-    return { at, name: seen(() => readlinkSync(at), '') };
+    return { at, name: tryOr(() => readlinkSync(at), '') };
   });
-}
-
-/**
- * Calls `read` to get information about a process, and returns `otherwise` if the call fails. The call can
- * fail because the process belongs to another user or has exited.
- */
-export function seen<T>(read: () => T, otherwise: T): T {
-  try {
-    return read();
-  } catch {
-    return otherwise;
-  }
 }

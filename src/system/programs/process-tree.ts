@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs';
+import { tryOr } from '../../base/try-or.ts';
 import { type GroupTermination, signalGroup, terminate, terminateGroup } from './groups.ts';
-import { openFiles, processIds, seen } from './open-files.ts';
+import { openFiles, processIds } from './open-files.ts';
 import { type ProcessStatus, statusOf } from './processes.ts';
 
 /**
@@ -40,7 +41,7 @@ export function terminateTree(root: number, graceMs: number, marks: TreeMarks): 
 
 /** Returns the environment with which a process started its program. The list is empty if access is denied. */
 export function variablesOf(pid: number): readonly string[] {
-  return seen(() => readFileSync(`/proc/${pid}/environ`, 'utf8').split('\0'), []);
+  return tryOr(() => readFileSync(`/proc/${pid}/environ`, 'utf8').split('\0'), []);
 }
 
 class ProcessTree {
@@ -70,7 +71,7 @@ class ProcessTree {
     for (const [pid, { group, session }] of this.#members) {
       // A signal to a group also reaches a process that was forked after the scan.
       if (this.#sessions.has(session) && group !== own) groups.add(group);
-      else seen(() => process.kill(pid, signal), false);
+      else tryOr(() => process.kill(pid, signal), false);
     }
     for (const group of groups) signalGroup(group, signal);
   }

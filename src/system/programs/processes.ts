@@ -2,8 +2,9 @@ import { readFileSync } from 'node:fs';
 import { basename } from 'node:path';
 import { ipBytes } from '../../base/address.ts';
 import type { Address } from '../../base/machine.ts';
+import { tryOr } from '../../base/try-or.ts';
 import { kernelHex } from '../clients/socket-owner.ts';
-import { openFiles, processIds, seen } from './open-files.ts';
+import { openFiles, processIds } from './open-files.ts';
 
 /**
  * Best-effort information about other processes, for use in messages. Most of this information is available only on
@@ -160,5 +161,5 @@ function rowsOf(table: string, address: Address): readonly (readonly string[])[]
 }
 
 function readOrEmpty(path: string): string {
-  return seen(() => readFileSync(path, 'utf8'), '');
+  return tryOr(() => readFileSync(path, 'utf8'), '');
 }

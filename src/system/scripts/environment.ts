@@ -1,8 +1,8 @@
 import { accessSync, constants } from 'node:fs';
 import { userInfo } from 'node:os';
+import { tryOr } from '../../base/try-or.ts';
 import type { ClusterEvent } from '../../events/event.ts';
 import { exactTimeOf } from '../../events/event.ts';
-import { seen } from '../programs/open-files.ts';
 import type { Environment } from '../programs/programs.ts';
 import type { EnvironmentRule, ProgramUser } from './spec.ts';
 
@@ -89,7 +89,7 @@ export function jobEnvironment(
   );
   if (missing.length === 0) return environment;
   // A container may run with a user ID that has no account.
-  const account = seen(() => userInfo(), undefined);
+  const account = tryOr(() => userInfo(), undefined);
   const user = variables.user?.name ?? account?.username ?? String(process.getuid?.());
   const home = (variables.user?.home ?? account?.homedir) || '/';
   for (const name of missing) environment[name] = name === 'HOME' ? home : user;

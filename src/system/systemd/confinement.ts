@@ -1,5 +1,5 @@
 import { readFileSync } from 'node:fs';
-import { seen } from '../programs/open-files.ts';
+import { tryOr } from '../../base/try-or.ts';
 import { type DropIns, dropInsOnDisk, observeDropIns } from './drop-ins.ts';
 import { SANDBOX_DROP_IN, SANDBOX_TEXT } from './sandbox-drop-in.ts';
 import { readServiceRecord } from './service-record.ts';
@@ -11,7 +11,7 @@ const CAP_SYS_MODULE = 1n << 16n;
 
 /** Checks `ProtectKernelModules` and `ProtectSystem`. Either effect alone also occurs in a container or on an immutable host. */
 export function isConfined(pid: number | 'self'): boolean {
-  const read = (name: string): string => seen(() => readFileSync(`/proc/${pid}/${name}`, 'utf8'), '');
+  const read = (name: string): string => tryOr(() => readFileSync(`/proc/${pid}/${name}`, 'utf8'), '');
   const capabilities = BigInt(`0x${/^CapBnd:\s*(\w+)$/m.exec(read('status'))?.[1] ?? 0}`);
   return (capabilities & CAP_SYS_MODULE) === 0n && /^(?:\S+ ){4}\/(?:usr)? ro\b/m.test(read('mountinfo'));
 }

@@ -1,6 +1,6 @@
 import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { seen } from '../programs/open-files.ts';
+import { tryOr } from '../../base/try-or.ts';
 import { startedAt } from '../programs/processes.ts';
 import { SERVICE_UNIT, unitProperties } from './systemctl.ts';
 import { DROP_IN_DIRECTORY } from './unit-sandbox.ts';
@@ -19,10 +19,10 @@ export type DropIns = Readonly<Record<string, string | null>>;
 export function dropInsOnDisk(directories: readonly string[] = DIRECTORIES): DropIns {
   const paths = new Map<string, string>();
   for (const directory of directories)
-    for (const name of seen(() => readdirSync(directory), []))
+    for (const name of tryOr(() => readdirSync(directory), []))
       if (/^[^.].*\.conf$/.test(name) && !paths.has(name)) paths.set(name, join(directory, name));
   return Object.fromEntries(
-    [...paths.values()].sort().map((path) => [path, seen(() => readFileSync(path, 'utf8'), null)]),
+    [...paths.values()].sort().map((path) => [path, tryOr(() => readFileSync(path, 'utf8'), null)]),
   );
 }
 
@@ -36,7 +36,7 @@ export async function observeDropIns(): Promise<DropIns | undefined> {
   if (started === undefined) return undefined;
   const loaded = unit.DropInPaths.split(' ');
   const files = Object.entries(dropInsOnDisk());
-  const changedAt = (path: string): number => seen(() => statSync(path).mtimeMs, 0);
+  const changedAt = (path: string): number => tryOr(() => statSync(path).mtimeMs, 0);
   // systemd does not tell which file has changed since it loaded the unit, but the newest one must be among them.
   const newest = Math.max(...[unit.FragmentPath, ...loaded, ...files.map(([path]) => path)].map(changedAt));
   const isStale = (path: string): boolean =>

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { tryOr } from '../../base/try-or.ts';
 import { replaceFile } from '../files/files.ts';
-import { seen } from '../programs/open-files.ts';
 import type { DropIns } from './drop-ins.ts';
 import { SERVICE_UNIT } from './systemctl.ts';
 
@@ -32,7 +32,7 @@ function pathIn(directories: string): string {
 
 /** Returns undefined if the service is not running, is an older release, or belongs to another user. */
 export function readServiceRecord(directories = RUNTIME_DIRECTORY): ServiceRecord | undefined {
-  return seen(() => JSON.parse(readFileSync(pathIn(directories), 'utf8')) as ServiceRecord, undefined);
+  return tryOr(() => JSON.parse(readFileSync(pathIn(directories), 'utf8')) as ServiceRecord, undefined);
 }
 
 export async function writeServiceRecord(directories: string, record: ServiceRecord): Promise<void> {
@@ -41,5 +41,5 @@ export async function writeServiceRecord(directories: string, record: ServiceRec
 
 /** True if the process belongs to reeve.service. */
 export function isInService(pid: number | 'self' = 'self'): boolean {
-  return seen(() => readFileSync(`/proc/${pid}/cgroup`, 'utf8'), '').includes(`/${SERVICE_UNIT}`);
+  return tryOr(() => readFileSync(`/proc/${pid}/cgroup`, 'utf8'), '').includes(`/${SERVICE_UNIT}`);
 }

@@ -1,6 +1,6 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { basename } from 'node:path';
-import { seen } from '../programs/open-files.ts';
+import { tryOr } from '../../base/try-or.ts';
 import { dropInsOnDisk } from './drop-ins.ts';
 import { SERVICE_UNIT } from './systemctl.ts';
 
@@ -19,7 +19,7 @@ export interface UnitFile {
 /** Returns undefined if the unit is not installed. */
 export function readUnit(): UnitFile | undefined {
   const path = DIRECTORIES.map((directory) => `${directory}/${SERVICE_UNIT}`).find(existsSync);
-  return path === undefined ? undefined : { path, text: seen(() => readFileSync(path, 'utf8'), '') };
+  return path === undefined ? undefined : { path, text: tryOr(() => readFileSync(path, 'utf8'), '') };
 }
 
 /** Includes the drop-ins that apply to every service. */

@@ -1,8 +1,8 @@
 import { readFileSync } from 'node:fs';
 import { access, constants, readFile, stat } from 'node:fs/promises';
+import { tryOr } from '../../base/try-or.ts';
 import { codeOf } from '../errors.ts';
 import { locate } from '../files/safe-path.ts';
-import { seen } from '../programs/open-files.ts';
 import type { Environment } from '../programs/programs.ts';
 import { systemctl } from './systemctl.ts';
 
@@ -54,7 +54,7 @@ export function hasReadOnlyView(pid: number | 'self' = 'self'): boolean {
 }
 
 function readOnlyMounts(pid: number | 'self'): string[] {
-  const table = seen(() => readFileSync(`/proc/${pid}/mounts`, 'utf8'), '');
+  const table = tryOr(() => readFileSync(`/proc/${pid}/mounts`, 'utf8'), '');
   return [...table.matchAll(/^\S+ (\S+) \S+ ro\b/gm)].map(([, path = '']) => path);
 }
 

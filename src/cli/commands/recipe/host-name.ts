@@ -1,8 +1,8 @@
 import { readFileSync } from 'node:fs';
 import { hostname } from 'node:os';
+import { tryOr } from '../../../base/try-or.ts';
 import { hasForeignWord, splitAtBlock } from '../../../features/render/file/block.ts';
 import { shortName } from '../../../features/render/file/host-lines.ts';
-import { seen } from '../../../system/programs/open-files.ts';
 import { runProgram } from '../../../system/programs/programs.ts';
 import type { CommandContext } from '../../command.ts';
 import type { InstallPlan } from '../../recipes/install.ts';
@@ -15,7 +15,7 @@ export async function warnOfNewHostName(plan: InstallPlan, { env, out }: Command
   const { recipe, target, fragment, name } = plan;
   if (recipe.name !== 'hosts' || recipe.renderer === undefined || target !== '/etc/hosts') return;
   const { block } = LOADER.renderer(fragment, name);
-  const split = block && seen(() => splitAtBlock(target, readFileSync(target, 'latin1'), block), undefined);
+  const split = block && tryOr(() => splitAtBlock(target, readFileSync(target, 'latin1'), block), undefined);
   if (split === undefined || hasForeignWord(split, '#', hostname().toLowerCase())) return;
   const { stdout } = await runProgram({
     argv: ['hostname', '-f'],

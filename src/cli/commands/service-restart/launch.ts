@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { chmodSync, mkdirSync, readFileSync, rmSync } from 'node:fs';
+import { tryOr } from '../../../base/try-or.ts';
 import { replaceFile } from '../../../system/files/files.ts';
-import { seen } from '../../../system/programs/open-files.ts';
 import { exitText, runProgram } from '../../../system/programs/programs.ts';
 import { isInService } from '../../../system/systemd/service-record.ts';
 import { RELAY_DIRECTORY } from '../../../system/systemd/service-restart.ts';
@@ -60,7 +60,7 @@ export async function restartService({ env, out, screen }: CommandContext, task?
   if (isScheduled && exitText(exit) === undefined)
     return `Restart scheduled: the service restarts when its jobs and handlers have ended; 'journalctl -u ${unit}' shows the result`;
   const path = taskPath(id, 'result');
-  const result = seen(() => JSON.parse(readFileSync(path, 'utf8')) as TaskResult, undefined);
+  const result = tryOr(() => JSON.parse(readFileSync(path, 'utf8')) as TaskResult, undefined);
   if (result !== undefined) rmSync(path);
   if (result?.isDone === true) return result.text;
   const unknown = `${stderr.trim() || exitText(exit)}\nSee 'journalctl -u ${unit}' and 'systemctl status reeve'.`;

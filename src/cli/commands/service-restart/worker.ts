@@ -1,9 +1,9 @@
 import { existsSync, readFileSync, renameSync, rmSync, statSync } from 'node:fs';
 import { Relay } from '../../../agent/restart/relay.ts';
 import { messageOf } from '../../../base/errors.ts';
+import { tryOr } from '../../../base/try-or.ts';
 import { replaceFile } from '../../../system/files/files.ts';
 import { lockFile } from '../../../system/files/lock.ts';
-import { seen } from '../../../system/programs/open-files.ts';
 import { dropInsInEffect } from '../../../system/systemd/confinement.ts';
 import { type DropIns, dropInsOnDisk, pendingDropIns } from '../../../system/systemd/drop-ins.ts';
 import { readServiceRecord, type ServiceRecord } from '../../../system/systemd/service-record.ts';
@@ -23,7 +23,7 @@ const DROP_IN_MODE = 0o644;
 /** Performs `reeve restart -service` in the transient unit. The result goes to a file and to the journal. */
 export async function runWorker(id: string, context: CommandContext): Promise<number> {
   makeRelayDirectory();
-  const task = seen(() => JSON.parse(readFileSync(taskPath(id, 'task'), 'utf8')) as Task, {});
+  const task = tryOr(() => JSON.parse(readFileSync(taskPath(id, 'task'), 'utf8')) as Task, {});
   rmSync(taskPath(id, 'task'), { force: true });
   const result: TaskResult = await inTurn(task, context).then(
     (text) => ({ isDone: true, text }),

@@ -1,5 +1,5 @@
 import { readFileSync } from 'node:fs';
-import { seen } from '../../../system/programs/open-files.ts';
+import { tryOr } from '../../../base/try-or.ts';
 import { statusOf, TICK_MS } from '../../../system/programs/processes.ts';
 import { formatBootId } from '../core/target/boot.ts';
 
@@ -21,13 +21,13 @@ export function readBootId(): string | undefined {
  * PID 1 is ignored, because the restart of an application container, such as the agent's own, is not a reboot.
  */
 function initStartMs(): number | undefined {
-  const isSystemd = seen(() => readFileSync('/proc/1/comm', 'utf8'), '') === 'systemd\n';
+  const isSystemd = tryOr(() => readFileSync('/proc/1/comm', 'utf8'), '') === 'systemd\n';
   const status = isSystemd ? statusOf(1) : undefined;
   return status && Number(status.startTicks) * TICK_MS;
 }
 
 function readKernelBootId(): string | undefined {
-  return seen(() => readFileSync(BOOT_ID_PATH, 'utf8').trim(), '') || undefined;
+  return tryOr(() => readFileSync(BOOT_ID_PATH, 'utf8').trim(), '') || undefined;
 }
 
 /**

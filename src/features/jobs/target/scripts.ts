@@ -3,8 +3,8 @@ import { writeFile } from 'node:fs/promises';
 import { JOB_ID_VARIABLE, type JobRequest } from '../../../api/jobs.ts';
 import { NO_BYTES } from '../../../base/bytes.ts';
 import { CodedError, messageOf } from '../../../base/errors.ts';
+import { tryOr } from '../../../base/try-or.ts';
 import { oneLine } from '../../../system/log/log-rate-limit.ts';
-import { seen } from '../../../system/programs/open-files.ts';
 import { RunningProgram } from '../../../system/programs/running-program.ts';
 import { ChannelPool } from '../../../system/scripts/channels.ts';
 import { jobEnvironment } from '../../../system/scripts/environment.ts';
@@ -131,7 +131,7 @@ export class JobScripts implements JobSystem {
    * script may have left a daemon in its process group on purpose.
    */
   orphanOf(id: string): { readonly pid: number; stop(): void } | undefined {
-    const identity = seen(() => readFileSync(this.#pidFileOf(id), 'utf8'), '');
+    const identity = tryOr(() => readFileSync(this.#pidFileOf(id), 'utf8'), '');
     const pid = Number.parseInt(identity, 10);
     if (!(pid > 1) || identityOfProcess(pid) !== identity) return undefined;
     return { pid, stop: () => terminateOrphan(pid, ORPHAN_GRACE_MS) };

@@ -1,8 +1,9 @@
 import { closeSync, openSync, readFileSync, statSync } from 'node:fs';
 import { basename } from 'node:path';
+import { tryOr } from '../../../base/try-or.ts';
 import { SAFE_READ_FLAGS } from '../../../system/files/files.ts';
 import { locate } from '../../../system/files/safe-path.ts';
-import { type OpenFile, openFiles, processIds, seen } from '../../../system/programs/open-files.ts';
+import { type OpenFile, openFiles, processIds } from '../../../system/programs/open-files.ts';
 import { runProgram } from '../../../system/programs/programs.ts';
 
 /** The number of processes scanned before yielding to the event loop. */
@@ -22,12 +23,12 @@ const EAGAIN = 11;
 
 /** Whether another process has this file open for writing; undefined if that cannot be determined. */
 export async function isBeingWritten(path: string): Promise<boolean | undefined> {
-  if (seen(() => statSync(path), undefined) === undefined) return false;
+  if (tryOr(() => statSync(path), undefined) === undefined) return false;
   return (await isLeaseRefused(path)) ?? ((await isSeenWriting(path)) ? true : undefined);
 }
 
 async function isLeaseRefused(path: string): Promise<boolean | undefined> {
-  const file = seen(() => openNoFollow(path), undefined);
+  const file = tryOr(() => openNoFollow(path), undefined);
   if (file === undefined) return undefined;
   try {
     const { exit } = await runProgram({
@@ -60,12 +61,12 @@ function openNoFollow(path: string): number {
  * privileged processes may not be visible.
  */
 async function isSeenWriting(path: string): Promise<boolean> {
-  const wanted = seen(() => statSync(path), undefined);
+  const wanted = tryOr(() => statSync(path), undefined);
   if (wanted === undefined) return false;
   const isWriter = ({ at, name }: OpenFile): boolean => {
     // Compare file names first, because this comparison is cheap and rules out most open files.
     if (basename(name) !== basename(path)) return false;
-    const found = seen(() => statSync(at), undefined);
+    const found = tryOr(() => statSync(at), undefined);
     return found?.ino === wanted.ino && found.dev === wanted.dev && (flagsOf(at) & ACCESS_MODE) !== 0;
   };
   for (const [index, pid] of processIds().entries()) {
@@ -76,6 +77,6 @@ async function isSeenWriting(path: string): Promise<boolean> {
 }
 
 function flagsOf(descriptor: string): number {
-  const text = seen(() => readFileSync(descriptor.replace('/fd/', '/fdinfo/'), 'latin1'), '');
+  const text = tryOr(() => readFileSync(descriptor.replace('/fd/', '/fdinfo/'), 'latin1'), '');
   return Number.parseInt(/^flags:\s*(\d+)/m.exec(text)?.[1] ?? '0', 8);
 }

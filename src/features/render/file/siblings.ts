@@ -1,6 +1,6 @@
 import { realpathSync, type Stats } from 'node:fs';
 import { keepNewest } from '../../../base/newest.ts';
-import { seen } from '../../../system/programs/open-files.ts';
+import { tryOr } from '../../../base/try-or.ts';
 import type { RendererSpec } from '../spec.ts';
 import { SharedFile } from './shared-file.ts';
 import { fileOf, identityOf } from './target.ts';
@@ -57,5 +57,5 @@ export class OwnWrites {
 }
 
 function realPath(path: string): string {
-  return seen(() => realpathSync(path), path);
+  return tryOr(() => realpathSync(path), path);
 }

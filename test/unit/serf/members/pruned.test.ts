@@ -1,6 +1,6 @@
 import { expect, it, vi } from 'vitest';
 import { PrunedMembers } from '../../../../src/serf/members/pruned.ts';
-import type { MemberRecord } from '../../../../src/serf/members/table.ts';
+import type { SerfMemberRow } from '../../../../src/serf/members/table.ts';
 import { bench, facts } from '../../../support/machines/serf-parts.ts';
 
 const KEEP_MS = 60_000;
@@ -9,7 +9,7 @@ const LAST_KNOWN = { facts: facts('b'), incarnation: 7 };
 function setup() {
   const addTombstone = vi.fn();
   const pruned = new PrunedMembers(bench({ tombstoneTimeoutMs: KEEP_MS, port: { addTombstone } }).context);
-  pruned.reaped({ name: 'b', ...LAST_KNOWN } as MemberRecord);
+  pruned.reaped({ name: 'b', ...LAST_KNOWN } as SerfMemberRow);
   pruned.add(0, 'b', 5);
   return { pruned, addTombstone };
 }

@@ -4,7 +4,7 @@ import { constants, uptime } from 'node:os';
 import { basename, join } from 'node:path';
 import * as s from '../../../../api/schema.ts';
 import { NO_BYTES } from '../../../../base/bytes.ts';
-import { seen } from '../../../../system/programs/open-files.ts';
+import { tryOr } from '../../../../base/try-or.ts';
 import type { ProgramExit } from '../../../../system/programs/programs.ts';
 import type { ScriptOutput } from '../../core/target/parts.ts';
 import { JobOutput } from '../output.ts';
@@ -75,7 +75,7 @@ export class UnitDirectory {
   }
 
   facts(): UnitFacts | undefined {
-    return seen(
+    return tryOr(
       () => s.parse(UNIT_FACTS, JSON.parse(readFileSync(this.#pathOf('facts'), 'utf8'))),
       undefined,
     );
@@ -128,14 +128,14 @@ export class UnitDirectory {
   }
 
   output(): ScriptOutput {
-    const numbers = seen(() => readdirSync(this.path), [])
+    const numbers = tryOr(() => readdirSync(this.path), [])
       .flatMap((name) => /^output\.(\d+)$/.exec(name)?.slice(1) ?? [])
       .map(Number)
       .sort((a, b) => a - b);
     const output = new JobOutput();
     let position = 0;
     for (const number of numbers) {
-      const bytes = seen<Uint8Array>(() => readFileSync(this.#pathOf(`output.${number}`)), NO_BYTES);
+      const bytes = tryOr<Uint8Array>(() => readFileSync(this.#pathOf(`output.${number}`)), NO_BYTES);
       const start = (number - FIRST_SEGMENT) * SEGMENT_BYTES;
       output.skip(start - position);
       output.push(bytes);
@@ -146,7 +146,7 @@ export class UnitDirectory {
   }
 
   #read(name: string): readonly string[] {
-    return seen(() => readlinkSync(this.#pathOf(name)).split(' '), []);
+    return tryOr(() => readlinkSync(this.#pathOf(name)).split(' '), []);
   }
 
   #pathOf(name: string): string {

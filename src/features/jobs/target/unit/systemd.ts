@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { messageOf } from '../../../../base/errors.ts';
-import { seen } from '../../../../system/programs/open-files.ts';
+import { tryOr } from '../../../../base/try-or.ts';
 import { type Environment, exitText, runProgram } from '../../../../system/programs/programs.ts';
 import { systemctl } from '../../../../system/systemd/systemctl.ts';
 import type { UnitDirectory, UnitFacts } from './directory.ts';
@@ -34,14 +34,14 @@ export interface UnitManager {
 /** True if this process belongs to a service of the system's service manager, and not to a session or a user's manager. */
 export function isSystemService(
   env: Environment,
-  cgroups = seen(() => readFileSync('/proc/self/cgroup', 'utf8'), ''),
+  cgroups = tryOr(() => readFileSync('/proc/self/cgroup', 'utf8'), ''),
 ): boolean {
   return env['INVOCATION_ID'] !== undefined && /\.service$/m.test(cgroups) && !/\/user@\d+\./.test(cgroups);
 }
 
 /** `process.umask()` would change the mask for a moment, while other threads create files. */
 export function ownUmask(): string {
-  const status = seen(() => readFileSync('/proc/self/status', 'utf8'), '');
+  const status = tryOr(() => readFileSync('/proc/self/status', 'utf8'), '');
   return /^Umask:\s*(\d+)$/m.exec(status)?.[1] ?? '0022';
 }
 
@@ -72,7 +72,7 @@ function propertiesOf(path: string, { timeoutMs, stopGraceMs }: UnitFacts): read
 
 function processesOf(group: string | undefined): readonly number[] {
   if (group === undefined) return [];
-  const read = (root: string) => seen(() => readFileSync(`${root}${group}/cgroup.procs`, 'utf8'), undefined);
+  const read = (root: string) => tryOr(() => readFileSync(`${root}${group}/cgroup.procs`, 'utf8'), undefined);
   // With cgroup v1, systemd has a hierarchy of its own.
   return (read('/sys/fs/cgroup') ?? read('/sys/fs/cgroup/systemd'))?.match(/\d+/g)?.map(Number) ?? [];
 }

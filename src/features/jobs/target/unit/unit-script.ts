@@ -1,7 +1,7 @@
 import { type FSWatcher, watch } from 'node:fs';
 import { dirname } from 'node:path';
 import { messageOf } from '../../../../base/errors.ts';
-import { seen } from '../../../../system/programs/open-files.ts';
+import { tryOr } from '../../../../base/try-or.ts';
 import type { ProgramExit } from '../../../../system/programs/programs.ts';
 import { within } from '../../../../system/timers.ts';
 import { type UnitDirectory, type UnitFacts, type UnitFiles, uptimeMs } from './directory.ts';
@@ -102,7 +102,7 @@ export class UnitScript {
       if (name === 'ended') this.#scheduleCheck(0);
       if (name?.startsWith('output.') !== true) this.#wake();
     };
-    this.#watcher = seen(() => watch(directory.path, onChange).on('error', () => undefined), undefined);
+    this.#watcher = tryOr(() => watch(directory.path, onChange).on('error', () => undefined), undefined);
     try {
       for (;;) {
         const exit = directory.exit();

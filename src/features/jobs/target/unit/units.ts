@@ -3,7 +3,7 @@ import { readdirSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import type { JobRequest } from '../../../../api/jobs.ts';
 import { NO_BYTES } from '../../../../base/bytes.ts';
-import { seen } from '../../../../system/programs/open-files.ts';
+import { tryOr } from '../../../../base/try-or.ts';
 import type { ProgramExit } from '../../../../system/programs/programs.ts';
 import { statsOf } from '../../../../system/programs/script-diagnostics.ts';
 import { filesRun } from '../../../../system/programs/script-files.ts';
@@ -100,7 +100,7 @@ export class JobUnits {
   }
 
   #directories(): readonly UnitDirectory[] {
-    return seen(() => readdirSync(this.#root), []).map((name) => new UnitDirectory(join(this.#root, name)));
+    return tryOr(() => readdirSync(this.#root), []).map((name) => new UnitDirectory(join(this.#root, name)));
   }
 }
 
@@ -148,6 +148,6 @@ function executionFailure(
   if (message?.includes(file) !== true) return undefined;
   const error = Object.assign(new Error(message), { code: exit.code === 127 ? 'ENOENT' : 'EACCES' });
   // The wrapper has entered the directory, but the agent's sandbox may hide it.
-  const visible = seen(() => readdirSync(directory) && directory, undefined);
+  const visible = tryOr(() => readdirSync(directory) && directory, undefined);
   return launchFailure({ file, directory: visible, environment: {}, args: [], apart: false }, error);
 }
