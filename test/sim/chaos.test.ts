@@ -3,12 +3,15 @@ import { type Random, seededRandom } from '../../src/base/random.ts';
 import { World } from '../../src/sim/world/world.ts';
 import { addSerf, type SerfNode } from '../support/machines/serf-node.ts';
 
-/** Chaos, then calm: whatever happened, one cluster remains that agrees, and nothing was told twice or never. */
+/** After any random faults, the nodes must converge to one cluster, with no duplicate or missing events. */
 
 const SEEDS = Array.from({ length: 16 }, (_, i) => i + 1);
 const SIZE = 8;
 const CHAOS_MS = 120_000;
-/** Within this long after the weather clears: a reconnect turn for each of the dead, and two probe cycles. */
+/**
+ * The time allowed for convergence after the faults end: one reconnect attempt per dead member, and two probe
+ * cycles.
+ */
 const CALM_MS = 600_000;
 
 interface Faults {
@@ -25,7 +28,7 @@ function form(world: World): SerfNode[] {
   return nodes;
 }
 
-/** Breaks things for a while; returns the nodes that run afterwards. */
+/** Injects random faults for a while, and returns the nodes that are running afterwards. */
 function chaos(world: World, random: Random, nodes: SerfNode[], faults: Faults): SerfNode[] {
   const running = [...nodes];
   let paused: SerfNode | undefined;
@@ -73,7 +76,7 @@ const alive = (node: SerfNode): string[] =>
     .filter((entry) => entry.endsWith(':alive'))
     .map((entry) => entry.split(':')[0]!);
 
-/** Who is there, by the events alone. */
+/** Reconstructs a node's member list from its events alone. */
 function folded(node: SerfNode): string[] {
   const present = new Set<string>();
   for (const event of node.events) {

@@ -12,13 +12,13 @@ import { runScenario } from './randomized/run.ts';
 import type { Scenario } from './randomized/scenario.ts';
 import type { Stage } from './randomized/stage.ts';
 
-/** Each rule catches the fault it is there for, planted into a cluster that is otherwise in good order. */
+/** Each check must detect its target bug, which is injected into an otherwise healthy cluster. */
 
 interface Rig {
   readonly cluster: SimCluster;
   readonly a: SimNode;
   readonly b: SimNode;
-  /** Events as if a node had published them. */
+  /** Injects an event as if the node had published it. */
   readonly publish: (node: SimNode, event: ClusterEvent) => void;
   readonly complaints: () => string[];
 }
@@ -40,7 +40,7 @@ function rig(name: keyof typeof CHECKS): Rig {
   };
 }
 
-/** Makes a node's SWIM layer say what the returned record says of a member, which may be changed. */
+/** Makes a node's SWIM layer report the returned record for a member. The test can then modify the record. */
 function tamper(node: SimNode, name: string): { -readonly [K in keyof SwimMember]: SwimMember[K] } {
   const { facts, incarnation, status, since } = node.swim.members.get(name) as SwimMember;
   const record = { facts, incarnation, status, since };
@@ -222,7 +222,7 @@ describe('a whole run catches', () => {
     expect(broken(() => {}, ['leave', 'restart', 'rotate', 'events'])).toEqual([]);
   });
 
-  /** Nothing passes between a node and all others any more, calm or not. */
+  /** Isolates a node from all others, even after the faults end. */
   const cutOff = ({ cluster }: Stage, node: SimNode): void => {
     const silence = { loss: 1, streamRefuse: 1 };
     for (const other of cluster.nodes) {

@@ -13,13 +13,13 @@ describe('a world that begins converged', () => {
     expect(hasConverged(cluster)).toBe(true);
     for (const node of nodes) {
       expect(node.swim.members.liveCount).toBe(SIZE);
-      // Of itself every machine tells; of the others nobody does.
+      // Each node publishes only its own join.
       expect(historyOf(node).map(({ event }) => event.type)).toEqual(['member-join']);
     }
     cluster.world.run(60_000);
     expect(hasConverged(cluster)).toBe(true);
     const sent = nodes.map(({ traffic }) => traffic.datagramsOut);
-    // A ping of our own and an ack of another's each second, and at first the news of ourselves.
+    // Each node sends one ping and one ack per second, and initially broadcasts its own alive message.
     for (const datagrams of sent) expect(datagrams).toBeLessThan(60 * 2 + 30);
     expect(Math.min(...sent)).toBeGreaterThan(60);
   });

@@ -3,9 +3,9 @@ import type { SimNode } from '../../src/sim/cluster/node.ts';
 import type { SimNodeConfig } from '../../src/sim/cluster/node-config.ts';
 
 /**
- * Adds nodes n1…nN that all know each other from the first instant, as if an earlier push/pull had told them: no joins,
- * no gossip about them, no events. The facts of a member are shared by all tables. A run that begins so has not shown
- * that the cluster can form, and has to say that it did.
+ * Adds nodes n1…nN that know each other from the start, as if from an earlier push/pull, without joins,
+ * gossip or events. All tables share each member's facts. A run that starts this way does not show that the
+ * cluster can form, and must state that it used this shortcut.
  */
 export function formConverged(
   cluster: SimCluster,

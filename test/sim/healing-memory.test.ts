@@ -17,7 +17,7 @@ const whole = (nodes: readonly SerfNode[]): boolean =>
     (node) => node.serf.members().filter(({ status }) => status === 'alive').length === nodes.length,
   );
 
-/** A cluster of six cut in halves until neither half lists the other. */
+/** Partitions a cluster of six into halves until neither half lists the other. */
 function halves(seed: number) {
   const world = new World(seed);
   const nodes = serfCluster(world, 6, REAPS_SOON);
@@ -28,7 +28,7 @@ function halves(seed: number) {
   return { world, nodes };
 }
 
-/** Starts every node of a half anew, one after another, with the settings of its next run. */
+/** Restarts the nodes of one half in sequence, each with the settings for its next run. */
 function restarted(
   world: World,
   half: readonly SerfNode[],
@@ -47,7 +47,7 @@ function restarted(
 }
 
 describe('anchors, when each half has forgotten the other', () => {
-  /** Both halves have been started again without a snapshot. */
+  /** Restarts both halves without a snapshot. */
   function forgetful(seed: number) {
     const { world, nodes } = halves(seed);
     const a = restarted(world, nodes.slice(0, 3), () => REAPS_SOON);
@@ -56,7 +56,7 @@ describe('anchors, when each half has forgotten the other', () => {
     return { world, nodes: [...a, ...b] };
   }
 
-  /** What an agent does about its anchors, in virtual time. */
+  /** Imitates an agent's attempts to join its anchors, in virtual time. */
   function seekAnchors(
     node: SerfNode,
     anchors: readonly SerfNode[],
@@ -97,7 +97,7 @@ describe('anchors, when each half has forgotten the other', () => {
       const anchors = [first, { ...gone, address: { ip: '127.1.0.1', port: 7946 } }, other];
       const searches = nodes.map((node) => seekAnchors(node, anchors, sleeps, stop.signal));
       await sleeps.run(3 * MINUTE, () => false);
-      // What is sent to the one that is gone vanishes, before and after.
+      // Traffic to the permanently removed member is dropped, both during and after the partition.
       world.partition((_from, to) => to.ip.startsWith('127.1.'));
       const took = await sleeps.run(5 * MINUTE, () => whole(nodes));
       expect(took).toBeLessThanOrEqual(HEAL_MS);
@@ -118,7 +118,7 @@ describe('anchors, when each half has forgotten the other', () => {
 describe('a snapshot, when a whole half restarts during a partition', () => {
   const STARTED = 1_000_000;
 
-  /** The settings of the next run from what one recorded, when it is read so many seconds later. */
+  /** Returns the settings for a node's next run, if its saved state is read `ageSeconds` later. */
   function nextRun(node: SerfNode, ageSeconds: number): SerfOverrides {
     const snapshot = new Snapshot(false);
     for (const line of node.records) snapshot.apply(stamped(line, STARTED));
@@ -130,7 +130,7 @@ describe('a snapshot, when a whole half restarts during a partition', () => {
   it('reconnects to the other half within a minute through its failed-member lines', () => {
     for (const seed of [1, 2, 3]) {
       const { world, nodes } = halves(seed);
-      // The other half knows nothing either: it was started again with nothing at all.
+      // The other half has no memory either, because it was restarted without any state.
       const a = restarted(world, nodes.slice(0, 3), (node) => nextRun(node, SNAPSHOT_FAILED_SECONDS));
       const b = restarted(world, nodes.slice(3), () => REAPS_SOON);
       world.run(seed * 7 * SECOND);

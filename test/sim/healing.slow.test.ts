@@ -7,14 +7,14 @@ import { addSerf, type SerfNode, type SerfOverrides } from '../support/machines/
 
 const SECOND = 1_000;
 const MINUTE = 60 * SECOND;
-/** Two halves are one cluster again within this, whatever else was lost. */
+/** Two halves must merge within this time, whatever state they have lost. */
 const HEAL_MS = MINUTE;
-/** Failed members are reaped after a minute, so that minutes of partition are a long one. */
+/** Failed members are reaped after a minute, so a partition of a few minutes counts as long. */
 const REAPS_SOON: SerfOverrides = { reconnectTimeoutMs: MINUTE };
-/** The network comes back at no particular moment of anybody's rounds. */
+/** The partition heals at a time that is not aligned with any node's periodic timers. */
 const AWAY_MS = 3 * MINUTE;
 
-/** Members that an earlier run knew, and that are gone for good. */
+/** Members that an earlier run knew, and that never return. */
 function goneForGood(count: number): PreviousNode[] {
   return Array.from({ length: count }, (_, i) => ({
     name: `gone${i}`,
@@ -22,7 +22,7 @@ function goneForGood(count: number): PreviousNode[] {
   }));
 }
 
-/** A cluster of which every node knows, besides the others, so many members that are gone for good. */
+/** Creates a cluster in which every node also remembers `gone` members that never return. */
 function clusterWithMemory(world: World, count: number, gone: number, settings: SerfOverrides): SerfNode[] {
   const previousNodes = { alive: [], failed: goneForGood(gone) };
   const nodes = Array.from({ length: count }, (_, i) =>
@@ -30,7 +30,7 @@ function clusterWithMemory(world: World, count: number, gone: number, settings: 
   );
   for (const node of nodes.slice(1)) node.join(nodes[0]!);
   world.run(10 * SECOND);
-  // Who joined at the very same moment may know of each other only after a push/pull or two.
+  // Nodes that joined at the same moment may need a push/pull or two to discover each other.
   tookMs(world, () => whole(nodes), 3 * MINUTE);
   return nodes;
 }
@@ -39,13 +39,15 @@ const alive = (node: SerfNode): number =>
   node.serf.members().filter(({ status }) => status === 'alive').length;
 const whole = (nodes: readonly SerfNode[]): boolean => nodes.every((node) => alive(node) === nodes.length);
 
-/** Nothing passes between the first `first` nodes and the others; nor to or from who is gone for good. */
+/**
+ * Separates the first `first` nodes from the others, and drops all traffic of the members that never return.
+ */
 function cutAfter(nodes: readonly SerfNode[], first: number): (from: Address, to: Address) => boolean {
   const side = new Map(nodes.map(({ address }, i) => [address.ip, i < first ? 'a' : 'b']));
   return (from, to) => side.get(from.ip) !== side.get(to.ip);
 }
 
-/** When something first held, looked at every quarter second; infinite when it did not in time. */
+/** Returns the time until `done` is true, polled every 250 ms, or infinity after `limitMs`. */
 function tookMs(world: World, done: () => boolean, limitMs: number): number {
   const from = world.now;
   while (!done()) {
@@ -61,7 +63,10 @@ interface Case {
   readonly seeds: readonly number[];
 }
 
-/** Who is gone for good leaves room for whom the partition takes: the list of the lost is exactly full. */
+/**
+ * The number of permanently removed members that, together with the partitioned members, exactly fills the
+ * list of lost members.
+ */
 const atCap = (sides: readonly [number, number]): number => RETRY_SCHEDULES.lost.limit - Math.max(...sides);
 const seeds = (count: number): number[] => Array.from({ length: count }, (_, i) => i + 1);
 
@@ -84,12 +89,12 @@ describe('a partition that lasts longer than the reap time', () => {
         const nodes = clusterWithMemory(world, first + second, one.gone, REAPS_SOON);
         expect(whole(nodes)).toBe(true);
         world.partition(cutAfter(nodes, first));
-        // Each side forgets the other: nobody is listed as failed any more.
+        // Each side has reaped the other, so no member is listed as failed any more.
         const apart = () =>
           nodes.every((node, i) => node.serf.members().length === (i < first ? first : second));
         expect(tookMs(world, apart, 20 * MINUTE)).toBeLessThan(20 * MINUTE);
         world.run(AWAY_MS + seed * 3_700);
-        // The gone stay silent, they refuse nothing: what is sent there vanishes.
+        // Traffic to the permanently removed members is dropped silently, and not refused.
         world.partition((_from, to) => to.ip.startsWith('127.1.'));
         return tookMs(world, () => whole(nodes), 5 * MINUTE);
       });

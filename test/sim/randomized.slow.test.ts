@@ -4,7 +4,9 @@ import { scenarioOf } from './randomized/generate.ts';
 import { addCounts } from './randomized/operators.ts';
 import { type RunResult, runScenario } from './randomized/run.ts';
 
-/** A fixed band, so that a change in behaviour is a change of this file; open-ended: npm run sim -- random. */
+/**
+ * The seeds are fixed, so results change only when behavior does. `npm run sim -- random` runs more seeds.
+ */
 const BAND = Array.from({ length: 60 }, (_, i) => i + 1);
 const CHUNK = 10;
 

@@ -1,12 +1,12 @@
 import type { Scenario } from './randomized/scenario.ts';
 
-/** A fault that a campaign found, as small as it got, and what was wrong. */
+/** A bug that a randomized run found, with its shrunk scenario and its cause. */
 export interface Regression {
   readonly what: string;
   readonly scenario: Scenario;
 }
 
-/** Runs that broke a rule once and must not again. The seed is the one that found the fault. */
+/** Scenarios that once violated an invariant. Each keeps the seed that found the bug. */
 export const REGRESSIONS: readonly Regression[] = [
   {
     what: 'a peer that missed the return of a member lists it as left, and made it leaving for ever elsewhere',

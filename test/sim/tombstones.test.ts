@@ -9,23 +9,23 @@ import { facts } from '../support/machines/serf-parts.ts';
 const SECOND = 1_000;
 const MINUTE = 60 * SECOND;
 
-/** A machine that never heard of a pruning, and still believes that the member lives. */
+/** A node that missed a prune still considers the pruned member alive. */
 describe('a member pruned after it was reaped', () => {
   const REAPS_SOON = { reconnectTimeoutMs: MINUTE };
-  /** Counter of refused claims over all nodes. */
+  /** Sums the rejected claims of these nodes. */
   const refused = (...nodes: readonly SerfNode[]): number =>
     nodes.reduce((sum, { serf }) => sum + (serf.counters.get('drop:alive-buried') ?? 0), 0);
 
   /**
-   * n4 sleeps, with n3 alive in its memory, while n3 dies, is reaped by n1 and n2, and pruned there. With `forgetful`
-   * n1 and n2 have meanwhile been started again, and know n3 by nothing but the prune.
+   * n4 is paused while it considers n3 alive. Meanwhile, n3 dies, and n1 and n2 reap and prune it. With
+   * `forgetful`, n1 and n2 have also restarted, and know n3 only from the prune.
    */
   function withSleeper(forgetful: boolean) {
     const world = new World(17);
     const nodes = serfCluster(world, 4, REAPS_SOON);
     const [c, sleeper] = nodes.slice(2) as [SerfNode, SerfNode];
     let [a, b] = nodes as [SerfNode, SerfNode];
-    // n3 has refuted before, so that its incarnation is not that of a first start.
+    // Raises n3's incarnation, as an earlier refutation would, so that it differs from that of a first start.
     c.run((now, operation) => c.serf.setTags(now, operation, new Map([['role', 'db']])));
     c.run((now, operation) => c.serf.setTags(now, operation, new Map([['role', 'web']])));
     world.run(5 * SECOND);

@@ -89,7 +89,6 @@ export class Agent {
     for (const lose of this.#calls) lose();
   }
 
-  /** Terminates the process. */
   end(how: AgentEnd): void {
     if (!this.host.agents.delete(this)) return;
     this.process.kill({ powerLoss: how === 'power-loss' });

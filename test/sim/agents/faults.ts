@@ -47,7 +47,6 @@ function diskFault<K extends 'syncMs' | 'isFull' | 'isReadOnly'>(
   };
 }
 
-/** The faults of all features. */
 export const FAULTS = {
   partition: (host, forMs) => cutFor(host.stage, forMs, separate(addressesOf(sideOf(host)))),
   'one-way partition': (host, forMs) =>

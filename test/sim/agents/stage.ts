@@ -35,7 +35,10 @@ export class Stage {
   readonly random: Random;
   /** The permanent hosts, which all workloads use. */
   readonly hosts: readonly Host[];
-  /** The hosts that one workload has added for itself, until they are gone for good. Network faults affect them too. */
+  /**
+   * The hosts that one workload has added for itself, until they are permanently removed. Network faults
+   * affect them too.
+   */
   readonly addedHosts = new Set<Host>();
   readonly workloads: Workload[] = [];
   /** The fake scripts by program name. `"run": ["duty", "lost"]` in a configuration runs the script `duty`. */

@@ -4,8 +4,9 @@ import type { SimNode } from '../../../src/sim/cluster/node.ts';
 import type { Check, Complain } from './check.ts';
 
 /**
- * Whoever is believed alive keeps its address, however old or new the claims are that name another one: a name moves only
- * after it left or was dead for a while (memberlist.md 3.2), and then to where it runs.
+ * A member that is considered alive keeps its address, whatever the age of the claims that name another
+ * address. A name may move only after it has left or has been dead for a while (memberlist.md 3.2), and only
+ * to the address where it runs.
  */
 export function addressCheck(complain: Complain): Check {
   const believed = new Map<SimNode, Map<string, string>>();
@@ -27,7 +28,7 @@ export function addressCheck(complain: Complain): Check {
   };
 }
 
-/** Addresses of those a node holds for alive, or suspects. */
+/** Returns the addresses of the members that a node considers alive or suspect. */
 function livingOf(node: SimNode): Map<string, string> {
   const living = new Map<string, string>();
   for (const { facts, status } of node.swim.members.values()) {

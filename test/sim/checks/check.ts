@@ -3,26 +3,28 @@ import type { MemberInfo } from '../../../src/events/event.ts';
 import type { SimCluster } from '../../../src/sim/cluster/cluster.ts';
 import type { SimNode, Watcher } from '../../../src/sim/cluster/node.ts';
 
-/** A rule that was broken. */
+/** A violation of an invariant. */
 export interface Violation {
-  /** World time. */
+  /** The virtual time of the violation. */
   readonly at: Millis;
   /** The name of the check. */
   readonly check: string;
   readonly text: string;
 }
 
-/** Says that the rule is broken. */
+/** Reports a violation. */
 export type Complain = (text: string) => void;
 
-/** A rule of the protocol, watched while a cluster runs. */
+/** A protocol invariant that is monitored while a cluster runs. */
 export interface Check extends Watcher {
-  /** Looks at every running node; called often, from outside of any machine. `membersOf` reads a list once for all checks. */
+  /**
+   * Checks every running node. It is called often, and never from inside a state machine. `membersOf` reads
+   * each member list once for all checks.
+   */
   poll?(cluster: SimCluster, membersOf: (node: SimNode) => readonly MemberInfo[]): void;
 }
 
-/** Makes a check that complains. */
 export type CheckMaker = (complain: Complain) => Check;
 
-/** Violations kept of one run; the first ones tell what happened. */
+/** The maximum number of violations kept per run. The first ones show the cause. */
 export const VIOLATIONS_LIMIT = 50;

@@ -4,7 +4,7 @@ import type { SimNode } from '../../../src/sim/cluster/node.ts';
 import type { SwimMember, SwimStatus } from '../../../src/swim/delegate.ts';
 import type { Check, Complain } from './check.ts';
 
-/** What one process knew of one member when last looked at. */
+/** One process's record of one member at the last poll. */
 interface Known {
   readonly place: string;
   readonly incarnation: number;
@@ -12,18 +12,25 @@ interface Known {
   readonly since: Millis;
 }
 
-/** Forgotten records may come back lower; a record gone for this share of the time it is kept is not yet forgotten. */
+/**
+ * A forgotten member may return with a lower incarnation. The record of a dead member certainly still exists
+ * after this fraction of its retention time.
+ */
 const SURELY_KEPT = 0.5;
 
 const isLive = (status: SwimStatus): boolean => status === 'alive' || status === 'suspect';
 
 /**
- * A member's incarnation never falls, and what was suspect, dead or left becomes alive only with a higher one (memberlist.md 3.2).
- * A name that moved to another address begins anew, and so does one whose record was forgotten.
+ * A member's incarnation never decreases, and a suspect, dead or left member becomes alive only with a higher
+ * incarnation (memberlist.md 3.2). The check starts again if the name moves to another address, or if its
+ * record was forgotten.
  */
 export function incarnationsCheck(complain: Complain): Check {
   const known = new Map<SimNode, ReadonlyMap<string, Known>>();
-  /** `last` is what was known at the look before, `now` what this one finds: who is not in it was forgotten. */
+  /**
+   * `last` has the records of the previous poll, and `now` collects those of this poll. A member that is
+   * missing from `now` was forgotten.
+   */
   const look = (
     node: SimNode,
     last: ReadonlyMap<string, Known> | undefined,

@@ -4,7 +4,7 @@ import type { Check, Complain } from './check.ts';
 
 const CLOCKS = ['member_time', 'event_time', 'query_time'] as const;
 
-/** No Lamport clock of a process ever goes back (Lamport 1978, rule IR1). */
+/** A process's Lamport clocks never decrease (Lamport 1978, rule IR1). */
 export function lamportCheck(complain: Complain): Check {
   const last = new Map<SimNode, Map<string, number>>();
   return {
@@ -24,7 +24,10 @@ export function lamportCheck(complain: Complain): Check {
   };
 }
 
-/** Every queue and table of a machine stays within its named limit, and so does its health score (memberlist.md 4.3). */
+/**
+ * Every queue and table of a state machine stays within its limit, and so does the health score
+ * (memberlist.md 4.3).
+ */
 export function boundsCheck(complain: Complain): Check {
   return {
     poll(cluster: SimCluster) {

@@ -5,7 +5,7 @@ import type { Check, Complain } from './check.ts';
 
 type Standing = 'unknown' | 'present' | 'failed' | 'left';
 
-/** What may follow what (serf.md 6.2); a forced removal may end any standing. */
+/** The events that are valid in each status (serf.md 6.2). A forced removal may end any status. */
 const LEGAL: Readonly<Record<Standing, readonly MemberEventType[]>> = {
   unknown: ['member-join'],
   present: ['member-update', 'member-leave', 'member-failed'],
@@ -28,7 +28,7 @@ interface Folded {
 
 const REMEMBERED: Folded = { standing: 'failed', tags: '' };
 
-/** What each process has published, member by member. */
+/** The member list that results from each process's published events. */
 class Folds {
   readonly #byNode = new Map<SimNode, Map<string, Folded>>();
 
@@ -61,14 +61,17 @@ class Folds {
   }
 }
 
-/** Events about a member come in an order that makes sense: nobody leaves who has not joined (serf.md 6.2). */
+/**
+ * The events about a member occur in a valid order. For example, a member cannot leave before it joins
+ * (serf.md 6.2).
+ */
 export function eventOrderCheck(complain: Complain): Check {
   const folds = new Folds();
   return {
     started: (node) => folds.forget(node),
     published(node, event) {
       folds.take(node, event, (name, from, type) => {
-        // Only the failure of a member whose return was held may be told again (serf.md 15.4).
+        // A failure may be published again only if the member's return was held back (serf.md 15.4).
         const isAgain =
           from === 'failed' && type === 'member-failed' && node.serf.counters.has('flapping:held');
         if (!LEGAL[from].includes(type) && !isAgain)
@@ -78,7 +81,10 @@ export function eventOrderCheck(complain: Complain): Check {
   };
 }
 
-/** The events of a process add up to its member list, tags included, at any time. Who comes and goes stays failed in them. */
+/**
+ * Replaying a process's events always yields its member list, including tags. According to the events, a
+ * flapping member stays failed.
+ */
 export function foldCheck(complain: Complain): Check {
   const folds = new Folds();
   return {
@@ -111,7 +117,10 @@ export function foldCheck(complain: Complain): Check {
   };
 }
 
-/** A node that runs and has not begun to leave is alive in its own eyes, and never says otherwise. */
+/**
+ * A running node that has not begun to leave considers itself alive, and never publishes anything to the
+ * contrary.
+ */
 export function selfCheck(complain: Complain): Check {
   return {
     published(node, event) {
@@ -132,7 +141,7 @@ export function selfCheck(complain: Complain): Check {
   };
 }
 
-/** A member that failed is not heard of as left before it was: whoever said it leaves is never reported failed. */
+/** A node never reports a member as failed while it lists that member as left. */
 export function leaverCheck(complain: Complain): Check {
   const leaving = new Map<SimNode, Set<string>>();
   return {
@@ -170,7 +179,7 @@ function standingOf(status: MemberStatus): Standing {
   }
 }
 
-/** Tags are replaced, never changed, so their text is made once. */
+/** Tag maps are replaced and never modified, so their string form can be cached. */
 const tagTexts = new WeakMap<ReadonlyMap<string, string>, string>();
 
 function tagText(tags: ReadonlyMap<string, string>): string {

@@ -3,7 +3,7 @@ import type { SimCluster } from '../../../src/sim/cluster/cluster.ts';
 import type { SimNode } from '../../../src/sim/cluster/node.ts';
 import type { Check, Complain } from './check.ts';
 
-/** A user event, whose name nobody uses twice, comes to one process at most once. */
+/** A process receives each user event at most once. Event names must be unique. */
 export function oncePerEventCheck(complain: Complain): Check {
   const seen = new Map<SimNode, Set<string>>();
   return {
@@ -20,33 +20,33 @@ export function oncePerEventCheck(complain: Complain): Check {
 interface Asked {
   readonly node: SimNode;
   readonly life: number;
-  /** Of the asker's own clock. */
+  /** The deadline, on the clock of the querying node. */
   readonly until: Millis;
   readonly only: ReadonlySet<string>;
   readonly heard: Set<string>;
   isOver: boolean;
 }
 
-/** What a query was asked with. */
+/** The parameters of a query. */
 export interface QueryAsked {
   readonly operation: OperationId;
   readonly timeoutMs: Millis;
-  /** Empty for all. */
+  /** The target nodes. Empty means all nodes. */
   readonly only: readonly string[];
 }
 
-/** A query that was over, and whom it reached. */
+/** A completed query, and the nodes that it reached. */
 export interface QueryReach {
   readonly asked: number;
   readonly answered: number;
 }
 
-/** Slack for clocks that are read at another instant than the machine reads them. */
+/** The tolerance for reading a clock at a different instant than the state machine does. */
 const CLOCK_SLACK_MS = 1;
 
 /**
- * Answers to a query come from nodes it was put to, each once, and before its deadline by the asker's clock. Queries are
- * announced with `asked`, in the same instant in which they are put.
+ * Only the targets of a query respond, each at most once, and before the deadline on the querying node's
+ * clock. Call `asked` at the same instant at which a query is sent.
  */
 export class QueryCheck implements Check {
   readonly #complain: Complain;
@@ -57,7 +57,7 @@ export class QueryCheck implements Check {
     this.#complain = complain;
   }
 
-  /** A node puts a query. */
+  /** Records that a node has sent a query. */
   asked(cluster: SimCluster, node: SimNode, { operation, timeoutMs, only }: QueryAsked): void {
     this.#world = cluster.world;
     const until = cluster.world.localTime(node.address) + timeoutMs;
@@ -89,7 +89,7 @@ export class QueryCheck implements Check {
       this.#complain(`${told} ${Math.round(now - query.until)} ms too late`);
   };
 
-  /** Responses that came to a query. */
+  /** Returns the number of responses to a query. */
   responses(operation: OperationId): number {
     const heard = this.#queries.get(operation)?.heard ?? new Set<string>();
     return [...heard].filter((text) => text.startsWith('response')).length;

@@ -7,7 +7,7 @@ import { boundsCheck, lamportCheck } from './machines.ts';
 import { eventOrderCheck, foldCheck, leaverCheck, selfCheck } from './members.ts';
 import { oncePerEventCheck } from './messages.ts';
 
-/** Checks that need nothing but a cluster to look at, by name. */
+/** The checks that need only a cluster, by name. */
 export const CHECKS = {
   incarnations: incarnationsCheck,
   'event-order': eventOrderCheck,
@@ -20,7 +20,7 @@ export const CHECKS = {
   bounds: boundsCheck,
 } as const satisfies Record<string, CheckMaker>;
 
-/** Violations as they are found; the first ones are kept. */
+/** Collects violations, and keeps only the first ones. */
 export class Violations {
   readonly #found: Violation[] = [];
   readonly #now: () => Millis;
@@ -34,7 +34,7 @@ export class Violations {
     return this.#found;
   }
 
-  /** All, kept or not. */
+  /** The total number of violations, including those that were not kept. */
   get count(): number {
     return this.#count;
   }
@@ -45,7 +45,7 @@ export class Violations {
   }
 }
 
-/** Has checks watch a cluster, and look at it every `everyMs` of virtual time from now on. */
+/** Attaches checks to a cluster, and polls them every `everyMs` of virtual time. */
 export function watchWith(cluster: SimCluster, checks: readonly Check[], everyMs: Millis): void {
   for (const check of checks) cluster.watch(check);
   const polled = checks.filter((check) => check.poll !== undefined);

@@ -1,6 +1,5 @@
 import type { Mutation } from './mutation.ts';
 
-/** Mutations of the code that tracks absent members. */
 export const ABSENCE_MUTATIONS: readonly Mutation[] = [
   {
     name: 'absence: a new host does not learn which members are expected back',

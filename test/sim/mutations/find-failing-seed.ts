@@ -8,9 +8,9 @@ import { tryRacks } from '../scenarios/services/trial.ts';
 import { tryLongAbsences } from '../scenarios/settings/trial.ts';
 
 /**
- * Runs seeds in order until one breaks a rule, and prints which, as one line of JSON; prints null when none of them did.
- * Started in a copy of the project whose source holds a deliberate bug: `find-failing-seed.ts FROM COUNT [SCENARIOS]`. Names each seed on the standard
- * error when it begins it.
+ * Usage: `find-failing-seed.ts FROM COUNT [SCENARIOS]`, in a copy of the project with a mutated source. Runs
+ * seeds in order, and prints the first violation as one line of JSON, or null if there is none. Logs each
+ * seed to standard error when it starts.
  */
 const [from, count] = process.argv.slice(2).map(Number);
 if (from === undefined || count === undefined)

@@ -1,13 +1,13 @@
 import type { Invariant } from '../agents/jobs/monitor.ts';
 import type { VariantName } from '../scenarios/leases/variants.ts';
 
-/** A deliberate protocol bug: one piece of product source, and what it becomes. */
+/** A mutation that introduces a protocol bug by replacing one piece of the product's source. */
 export interface Mutation {
-  /** Short, unique, for the table. */
+  /** A short, unique name for the table of results. */
   readonly name: string;
-  /** Source file, from the root of the project. */
+  /** The source file, relative to the project root. */
   readonly file: string;
-  /** Stands exactly once in that file. */
+  /** Must occur exactly once in the file. */
   readonly from: string;
   readonly to: string;
   /** A change in another file, for a bug that a second safeguard would hide. */
@@ -24,7 +24,7 @@ export interface Mutation {
 export const changesOf = (mutation: Mutation): Mutation[] =>
   mutation.also === undefined ? [mutation] : [mutation, { ...mutation, ...mutation.also }];
 
-/** The source with its bug, or throws when the place it belongs to is not there exactly once. */
+/** Returns the mutated source. Throws unless `from` occurs exactly once. */
 export function mutate(source: string, mutation: Mutation): string {
   const { name, file, from, to } = mutation;
   const places = source.split(from).length - 1;

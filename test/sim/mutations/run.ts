@@ -9,13 +9,15 @@ import { changesOf, type Mutation, mutate } from './mutation.ts';
 import { MUTATIONS } from './table.ts';
 
 /**
- * Puts each deliberate bug into a copy of the
- * source, in turn, and lets the campaign look for it. Prints the table; exits with 1 when a bug was not found, or when a
- * rule is said to be broken in the source as it is.
+ * Applies each mutation to a copy of the source, and runs the randomized tests against it. Prints a table of
+ * results. Exits with 1 if a mutation survives, or if the unmodified source violates an invariant.
  */
 
 const ROOT = fileURLToPath(new URL('../../../', import.meta.url));
-/** A bug that keeps a world from ever ending is found by this: no other seed takes so long, even on a busy machine. */
+/**
+ * Detects mutations that make a simulation run indefinitely. No normal seed takes this long, even on a busy
+ * machine.
+ */
 const SEED_LIMIT_MS = 300_000;
 /** A lease scenario is short, so a bug in the lease rules gets this many times as many seeds. */
 const LEASE_SEED_FACTOR = 25;
@@ -25,7 +27,9 @@ const JOB_SEED_FACTOR = 5;
 interface Finding {
   readonly mutation: string;
   readonly file: string;
-  /** The rule that was broken; `endless` when the run did not end; undefined when no seed noticed anything. */
+  /**
+   * The violated invariant, `endless` if the run did not end, or undefined if no seed detected the mutation.
+   */
   readonly check: string | undefined;
   readonly seed: number | undefined;
   readonly text: string;
@@ -46,7 +50,7 @@ const { values } = readArguments(USAGE, {
   json: { type: 'string' },
 });
 
-/** A copy of what the campaign needs, the bug in it. Its owner removes it. */
+/** Copies the files that the randomized tests need, and applies the mutation. The caller removes the copy. */
 function copyWith(mutation: Mutation | undefined): string {
   const folder = mkdtempSync(join(tmpdir(), 'reeve-mutation-'));
   for (const part of ['src', 'test/sim', 'handlers-examples', 'package.json', 'tsconfig.json'])

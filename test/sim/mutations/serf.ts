@@ -1,6 +1,6 @@
 import type { Mutation } from './mutation.ts';
 
-/** Bugs of the Serf layer, of the wire, and of what is kept on disk. */
+/** Bugs in the Serf layer, the wire format and the state on disk. */
 export const SERF_MUTATIONS: readonly Mutation[] = [
   {
     name: 'user events are not told apart from repeated ones',

@@ -1,6 +1,9 @@
 import type { Mutation } from './mutation.ts';
 
-/** Bugs of the rules that Serf does not have: rings, inquests, doubts, flapping members, the pace of events. */
+/**
+ * Bugs in reeve's extensions to Serf: rings, fast failure checks, doubted claims, flapping members and event
+ * pacing.
+ */
 export const SPEED_MUTATIONS: readonly Mutation[] = [
   {
     name: 'the silence of who is accused counts as an answer',

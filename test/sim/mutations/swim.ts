@@ -1,6 +1,6 @@
 import type { Mutation } from './mutation.ts';
 
-/** Bugs of the SWIM layer: precedence, refutation, suspicion, probing, dissemination. */
+/** Bugs in the SWIM layer: precedence, refutation, suspicion, probing and dissemination. */
 export const SWIM_MUTATIONS: readonly Mutation[] = [
   {
     name: 'an alive claim of the same incarnation counts as news',

@@ -9,7 +9,7 @@ import { SETTINGS_MUTATIONS } from './settings.ts';
 import { SPEED_MUTATIONS } from './speed.ts';
 import { SWIM_MUTATIONS } from './swim.ts';
 
-/** Every deliberate bug a campaign has to find. */
+/** All mutations that the randomized tests must detect. */
 export const MUTATIONS: readonly Mutation[] = [
   ...SWIM_MUTATIONS,
   ...SERF_MUTATIONS,

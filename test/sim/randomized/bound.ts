@@ -5,34 +5,37 @@ import type { SwimProfile } from '../../../src/swim/config.ts';
 import { suspicionBounds } from '../../../src/swim/members/suspicion-timeout.ts';
 import { pushPullScale } from '../../../src/swim/scaling.ts';
 
-/** How often an operator's agent tries to join again that reached nobody. */
+/** The interval at which an agent retries a join that reached no member. */
 export const RETRY_JOIN_MS = 5_000;
 
-/** What the bound is made of, milliseconds each. */
+/** The components of the convergence bound, in milliseconds. */
 export interface BoundParts {
-  /** Exchanges begun in the chaos are over: connect, and each half. */
+  /** The time for streams opened during the faults to end: the connect, and each direction. */
   readonly streamsOver: Millis;
-  /** Whoever is alone has tried to join, or looked for the members it lost. */
+  /** The time for an isolated node to retry its join, or to reconnect to its lost members. */
   readonly found: Millis;
-  /** A dead member still believed alive has been probed. */
+  /** The time to probe a dead member that is still considered alive. */
   readonly probed: Millis;
-  /** Its suspicion has run out. */
+  /** The time for the suspicion of that member to expire. */
   readonly condemned: Millis;
-  /** A dead name may move to another address. */
+  /** The time until a dead member's name may move to another address. */
   readonly reclaimed: Millis;
-  /** Whatever gossip missed has come by a state exchange. */
+  /** The time for push/pull to deliver the updates that gossip missed. */
   readonly told: Millis;
 }
 
 /**
- * After chaos ends, one cluster remains within the sum of these, for `n` names ever seen:
+ * After the faults end, the cluster converges within the sum of these times. `n` counts all names ever seen.
  * - `streamsOver`: 3 · TCP timeout (dial, write, read; memberlist.md 6.3).
- * - `found`: two rounds of seeking failed and lost members, one of them may hit a slow slice, and a join tried again.
- * - `probed`: 2n − 1 probe intervals is the worst case of round-robin probing with reshuffling (memberlist.md 4.1), each
- *   stretched by the health score at its limit (memberlist.md 4.3).
- * - `condemned`: the longest suspicion (memberlist.md 4.5), once before and once after a refutation crossed it.
- * - `reclaimed`: the age at which a dead name may move.
- * - `told`: push/pull spreads like a rumour: ⌈log2 n⌉ + 2 intervals, scaled by size (memberlist.md 4.1).
+ * - `found`: two rounds of reconnecting to failed and lost members, one of which may hit a slow slice, and a
+ *   retried join.
+ * - `probed`: 2n − 1 probe intervals, the worst case of round-robin probing with reshuffling (memberlist.md
+ *   4.1). Each is multiplied by the maximum health score (memberlist.md 4.3).
+ * - `condemned`: the longest suspicion (memberlist.md 4.5), once before and once after a concurrent
+ *   refutation.
+ * - `reclaimed`: the age at which a dead member's name may move.
+ * - `told`: push/pull spreads epidemically, in ⌈log2 n⌉ + 2 intervals, scaled by the cluster size
+ *   (memberlist.md 4.1).
  */
 export function convergenceBound(profile: SwimProfile, reclaimMs: Millis, n: number): BoundParts {
   const { maxMs } = suspicionBounds(profile, n);
@@ -47,7 +50,6 @@ export function convergenceBound(profile: SwimProfile, reclaimMs: Millis, n: num
   };
 }
 
-/** The sum of the parts. */
 export function boundMs(parts: BoundParts): Millis {
   return Object.values(parts).reduce((sum: number, part: number) => sum + part, 0);
 }

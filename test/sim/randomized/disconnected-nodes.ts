@@ -2,8 +2,9 @@ import { ipText } from '../../../src/base/address.ts';
 import type { SimNode } from '../../../src/sim/cluster/node.ts';
 
 /**
- * Nodes that neither look for the first one nor are looked for, directly or through others: whoever is listed as left, or
- * at an address that is out of date, is not found by that.
+ * Returns the nodes that have no direct or indirect connection to the first node. Two nodes are connected if
+ * either would try to contact the other. A node does not find a member that it lists as left or at an
+ * outdated address.
  */
 export function strangersOf(nodes: readonly SimNode[]): SimNode[] {
   const reached = new Set(nodes.slice(0, 1));

@@ -29,16 +29,17 @@ import { massDeath, returnThroughStranger } from './trials/suspicion-repeats.ts'
 /** Snapshot lines reach the disk within half a second. */
 const FLUSHED_MS = 600;
 /**
- * Operators repeat a key change that not everybody confirmed. With two transmissions of each message, as the local profile
- * has it, one of nine nodes is missed more often than not, and a removal needs two questions in a row that miss nobody.
+ * Operators retry a key change that some members did not confirm. The local profile transmits each message
+ * twice, so a query usually misses one of nine nodes. A removal needs two consecutive queries that reach
+ * every node.
  */
 const KEY_TRIES = 60;
-/** Gossip within a quiet cluster is a matter of a second or two; how long an operator waits for an outcome. */
+/** How long an operator waits for an outcome. Gossip in an idle cluster takes only a second or two. */
 const OUTCOME_MS = 60_000;
 const LOOK_EVERY_MS = 250;
-/** A false word has reached most before it is asked who believes it. */
+/** The time for a false force-leave to reach most members, before their views are checked. */
 const SLANDER_SPREAD_MS = 5_000;
-/** A trial that takes as long as all others together is made with one seed in so many. */
+/** A trial that takes as long as all others combined runs for only one in this many seeds. */
 const COSTLY_EVERY = 8;
 
 export interface FinaleParts {
@@ -47,19 +48,19 @@ export interface FinaleParts {
   readonly queries: QueryCheck;
   readonly random: Random;
   readonly outcomes: ReadonlyMap<OperationId, Outcome>;
-  /** How long what gossip missed may take to come by state exchanges. */
+  /** The time allowed for push/pull to deliver the updates that gossip missed. */
   readonly toldMs: Millis;
   readonly boundMs: Millis;
   readonly complain: (check: string) => Complain;
 }
 
-/** How a query in the calm went: gossip may miss somebody, and nothing repeats a query. */
+/** The reach of a query after the faults. Gossip may miss a member, and queries are not retried. */
 export interface Reached {
   asked: number;
   answered: number;
 }
 
-/** What must work in a calm cluster that has converged. */
+/** Checks the operations that must work once the faults have ended and the cluster has converged. */
 export class FinaleRun {
   readonly #parts: FinaleParts;
   readonly reached: Reached = { asked: 0, answered: 0 };
@@ -98,7 +99,7 @@ export class FinaleRun {
     quietNetwork(this.#parts);
   }
 
-  /** A user event reaches everybody, and a query is answered. */
+  /** A user event reaches every member, and a query is answered. */
   #message(): void {
     const { stage, queries } = this.#parts;
     const nodes = stage.wanted;
@@ -115,7 +116,10 @@ export class FinaleRun {
     this.reached.answered += queries.responses(query);
   }
 
-  /** What was told in the chaos has come to everybody who was in the cluster ever since, from one that was too. */
+  /**
+   * An event sent during the faults reaches every member that has been in the cluster since then, provided
+   * that its sender has been too.
+   */
   #events(): void {
     const { stage } = this.#parts;
     const since = new Map(stage.wanted.map((node) => [node.name, metOthersAt(node)]));
@@ -130,7 +134,7 @@ export class FinaleRun {
     );
   }
 
-  /** What a restart would read names everybody who is alive. */
+  /** Each node's snapshot on disk lists every alive member. */
   #snapshots(): void {
     const { stage, complain } = this.#parts;
     this.#wait(FLUSHED_MS);
@@ -149,7 +153,7 @@ export class FinaleRun {
     }
   }
 
-  /** A node that restarts from its disk finds everybody without help. */
+  /** A node that restarts from its snapshot finds all members without an explicit join. */
   #restart(): void {
     const { stage } = this.#parts;
     const node = this.#pick(stage.wanted);
@@ -159,7 +163,7 @@ export class FinaleRun {
     this.#runUntil(`${node.name} after its restart`, 'restart', this.#parts.boundMs, () => dissenters(stage));
   }
 
-  /** A live member that an operator declares gone says that it is here, and stays (serf.md 8). */
+  /** A live member refutes an operator's force-leave, and stays in the cluster (serf.md 8). */
   #slander(): void {
     const { stage, boundMs } = this.#parts;
     const victim = this.#pick(stage.wanted);
@@ -174,7 +178,7 @@ export class FinaleRun {
     );
   }
 
-  /** A member under a new address is found there by all, also by who missed the move. */
+  /** All members learn a member's new address, including those that missed the move. */
   #move(): void {
     const { stage, boundMs } = this.#parts;
     movesAfterLeaving(this.#parts);
@@ -182,7 +186,7 @@ export class FinaleRun {
     sameView({ ...this.#parts, toldMs: this.#parts.boundMs });
   }
 
-  /** Whoever leaves in the calm is left for everybody, and failed for nobody. */
+  /** After a graceful leave, every member lists the node as left, and none lists it as failed. */
   #leave(): void {
     const { stage } = this.#parts;
     const leaver = this.#pick(stage.wanted);
@@ -193,7 +197,8 @@ export class FinaleRun {
         return status === 'left' ? [] : [`${node.name} has it as ${status ?? 'unknown'}`];
       }),
     );
-    // Gossip may miss a few, who then find out by probing; most have heard it from the leaver itself.
+    // Gossip may miss a few members, which then detect the absence by probing. Most must receive the node's
+    // own leave message.
     const deceived = stage.wanted.filter((node) => node.swim.members.get(leaver.name)?.status === 'dead');
     if (2 * deceived.length > stage.wanted.length) {
       const names = deceived.map((node) => node.name).join(' ');
@@ -201,7 +206,10 @@ export class FinaleRun {
     }
   }
 
-  /** A new key is installed, used, and the old one removed, each step confirmed by all; nobody is lost. */
+  /**
+   * Installs a new key, makes it primary, and removes the old key. All members confirm each step, and none
+   * fails.
+   */
   #rotate(): void {
     const { stage, complain, scenario } = this.#parts;
     const before = failuresOf(stage.wanted);
@@ -224,7 +232,10 @@ export class FinaleRun {
     if (failuresOf(nodes) !== before) complain('key-rotation')('somebody failed while keys were rotated');
   }
 
-  /** What a node's key ring holds after a step that all have confirmed: both keys until the old one is removed. */
+  /**
+   * Checks a node's keyring after a step that all members have confirmed. It has both keys until the old key
+   * is removed.
+   */
   #ring(node: SimNode, after: 'install' | 'use' | 'remove'): void {
     const { complain, scenario } = this.#parts;
     const [old, fresh] = [keyOf(scenario.seed, 0).bytes, keyOf(scenario.seed, 2).bytes];
@@ -237,7 +248,10 @@ export class FinaleRun {
       complain('key-rotation')(`${node.name} encrypts with the wrong key after ${after}`);
   }
 
-  /** Members that failed for good may lack a new key, so removing the old one is refused until they are declared gone. */
+  /**
+   * Force-leaves the failed members. They may lack the new key, so the old key cannot be removed while they
+   * are listed as failed.
+   */
   #dismissFailed(operator: SimNode): void {
     const failed = (): string[] =>
       operator.members().flatMap(({ name, status }) => (status === 'failed' ? [name] : []));
@@ -272,13 +286,19 @@ export class FinaleRun {
   }
 }
 
-/** What everybody sees while not all agree, or somebody lost a vote over its name and is down for a while; else empty. */
+/**
+ * Returns every node's view if the views differ, or if a node is down after losing a name conflict.
+ * Otherwise, returns an empty list.
+ */
 function dissenters({ wanted, cluster }: Stage): string[] {
   if (wanted.every((node) => node.isRunning) && hasConverged(cluster)) return [];
   return wanted.map((node) => `${node.name}: ${node.isRunning ? node.alive().join(' ') : 'down'}`);
 }
 
-/** World time at which the present process first met another member. It takes no events from before that, as whoever joins. */
+/**
+ * The virtual time at which the current process first saw another member. Like any joining node, it ignores
+ * earlier events.
+ */
 function metOthersAt(node: SimNode): Millis {
   const met = historyOf(node).find(
     ({ life, event }) =>
@@ -290,8 +310,9 @@ function metOthersAt(node: SimNode): Millis {
 }
 
 /**
- * A node that came back from its disk wants no events of its earlier life, told by their time (serf.md 16.4). Somebody
- * whose clock is behind may tell a new one with such a time: it is ignored there, as in Serf.
+ * A node that restarts from its snapshot ignores the events of its previous run, based on their Lamport time
+ * (serf.md 16.4). If a sender's clock is behind, a new event may have such a time. The node then ignores it
+ * too, as Serf does.
  */
 function wants(node: SimNode, name: string, teller: SimNode): boolean {
   const told = historyOf(teller).find(({ event }) => event.type === 'user' && event.name === name)?.event;
@@ -304,7 +325,10 @@ function hasHeard(node: SimNode, name: string): boolean {
   );
 }
 
-/** The latest Lamport time of the user events that a node heard in its present life up to a moment; 0 without any. */
+/**
+ * The highest Lamport time of the user events that the current process had received by `until`, or 0 if there
+ * were none.
+ */
 function lastHeard(node: SimNode, until: Millis): number {
   const times = historyOf(node).map(({ event, life, at }) =>
     life === node.startCount && at <= until && event.type === 'user' ? Number(event.ltime) : 0,

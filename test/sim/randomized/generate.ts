@@ -3,22 +3,31 @@ import { type Random, seededRandom, shuffle } from '../../../src/base/random.ts'
 import type { NetworkConditions } from '../../../src/sim/world/network/conditions.ts';
 import type { Action, Finale, Scenario, Step } from './scenario.ts';
 
-/** How long chaos lasts at least and at most: several probe cycles, a few suspicions, one or two push/pulls. */
+/**
+ * The range of the fault phase's duration. It covers several probe cycles, a few suspicions, and one or two
+ * push/pulls.
+ */
 const CHAOS_MIN_MS = 40_000;
 const CHAOS_MORE_MS = 60_000;
-/** Steps per scenario at least and at most. */
+/** The range of the number of steps per scenario. */
 const STEPS_MIN = 3;
 const STEPS_MORE = 9;
-/** A node under a new address comes back no sooner: its name must have been dead for a while before it may move. */
+/**
+ * The minimum downtime before a node returns at a new address. Its name must have been dead for a while
+ * before it may move.
+ */
 const MOVE_AFTER_MS = 60_000;
 const MOVE_MORE_MS = 10_000;
-/** Chaos goes on for so long after the last move. */
+/** The fault phase continues for this long after the last move. */
 const AFTER_MOVE_MS = 5_000;
 
-/** Room for a few datagrams only, so that small clusters run out of it too. */
+/** These buffers hold only a few datagrams, so that they overflow even in small clusters. */
 const TIGHT = { inboxBytes: 8_192, clogDatagrams: 10 };
 
-/** Cluster sizes and their weights: most protocol faults need few nodes, and few nodes are cheap. */
+/**
+ * Cluster sizes and their weights. Most protocol bugs need only a few nodes, and small clusters are cheap to
+ * simulate.
+ */
 const SIZES: readonly (readonly [weight: number, least: number, more: number])[] = [
   [10, 2, 1],
   [60, 3, 4],
@@ -27,7 +36,7 @@ const SIZES: readonly (readonly [weight: number, least: number, more: number])[]
   [1, 21, 20],
 ];
 
-/** What a step may be, by weight. */
+/** The kinds of step, with their weights. */
 const KINDS = [
   ['weather', 5],
   ['partition', 5],
@@ -47,17 +56,17 @@ const KINDS = [
 
 type Kind = (typeof KINDS)[number][0];
 
-/** What a draw may use. */
+/** The context for generating a random step. */
 interface Draft {
   readonly random: Random;
   readonly names: string[];
   readonly at: Millis;
-  /** Left of the chaos. */
+  /** The remaining time of the fault phase. */
   readonly leftMs: Millis;
   readonly encrypted: boolean;
 }
 
-/** The scenario of a seed; the same for ever as long as this file stays as it is. */
+/** Generates the scenario of a seed. The result is the same as long as this file is unchanged. */
 export function scenarioOf(seed: number): Scenario {
   const random = seededRandom(seed, 'scenario');
   const [, least, more] = pickWeighted(SIZES, random);
@@ -89,7 +98,7 @@ export function scenarioOf(seed: number): Scenario {
   };
 }
 
-/** When a step that moves a name has had its effect; 0 for other steps. */
+/** Returns the time at which a step's change of address has taken effect, or 0 for other steps. */
 function movedAt({ at, action }: Step): Millis {
   return action.type === 'crash' && action.newAddress ? at + (action.restartAfterMs ?? 0) + AFTER_MOVE_MS : 0;
 }
@@ -165,8 +174,8 @@ function weatherOf({ random, encrypted }: Draft): Partial<NetworkConditions> {
   if (maybe(0.3)) weather.jitterMs = 200 * random.float();
   if (maybe(0.3)) weather.latencyMs = 1 + 100 * random.float();
   if (maybe(0.4)) weather.duplicate = 0.3 * random.float();
-  // Plain gossip has no checksum of its own in most packets: damaged ones may mean anything, and the real network's
-  // own checksum keeps them away. Ciphers detect all damage.
+  // Most unencrypted gossip packets have no checksum, so a corrupted packet could mean anything. On a real
+  // network, the network's own checksum drops such packets. Encryption detects all corruption.
   if (encrypted && maybe(0.4)) weather.corrupt = 0.3 * random.float();
   if (maybe(0.15)) weather.mtuBytes = 120 + random.below(800);
   if (maybe(0.3)) weather.streamRefuse = 0.5 * random.float();
@@ -181,7 +190,7 @@ function partitionKind(random: Random): 'separate' | 'deafen' | 'mute' {
   return draw < 0.6 ? 'separate' : draw < 0.8 ? 'deafen' : 'mute';
 }
 
-/** One node alone, a half, or any side. */
+/** Picks one side of a partition: a single node, half of the nodes, or a random subset. */
 function sideOf({ random, names }: Draft): string[] {
   const shuffled = [...names];
   shuffle(shuffled, random);
@@ -209,7 +218,10 @@ function crashOf(draft: Draft, node: string): Action[] {
   return by === undefined ? [crash] : [crash, { type: 'force-leave', by, node }];
 }
 
-/** A node comes back under a new address; somebody may sleep through it all and tell of the old one afterwards. */
+/**
+ * Restarts a node at a new address. Another node may miss the whole move, and gossip the old address
+ * afterwards.
+ */
 function moveOf({ random, names }: Draft, crash: Extract<Action, { type: 'crash' }>): Action[] {
   const restartAfterMs = MOVE_AFTER_MS + Math.floor(MOVE_MORE_MS * random.float());
   const moving: Action = { ...crash, restartAfterMs, newAddress: true };

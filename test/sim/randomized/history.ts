@@ -5,9 +5,9 @@ import type { SimNode } from '../../../src/sim/cluster/node.ts';
 
 /** One event a node published. */
 export interface NodeEvent {
-  /** World time. */
+  /** The virtual time of the event. */
   readonly at: Millis;
-  /** Which of its processes published it, from 1. */
+  /** The number of the node's process that published the event, starting at 1. */
   readonly life: number;
   readonly event: ClusterEvent;
 }
@@ -23,7 +23,7 @@ export function keepHistory(cluster: SimCluster): void {
   });
 }
 
-/** Every event a node has published, over all its lives. */
+/** Returns every event that a node has published, across restarts. */
 export function historyOf(node: SimNode): NodeEvent[] {
   const history = histories.get(node) ?? [];
   histories.set(node, history);

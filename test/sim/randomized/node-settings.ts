@@ -2,10 +2,10 @@ import type { SimNodeConfig } from '../../../src/sim/cluster/node-config.ts';
 import { keyOf } from './keys.ts';
 import type { Scenario } from './scenario.ts';
 
-/** Roles that nodes are dealt as tags. */
+/** The number of distinct roles that are assigned to nodes as tags. */
 const ROLES = 3;
 
-/** How the `index`-th node of a scenario, from 0, is configured. */
+/** Returns the configuration of a scenario's node. `index` starts at 0. */
 export function settingsOf(scenario: Scenario, index: number): SimNodeConfig {
   const { profile, protocols, encrypted, seed, maxQueueDepth } = scenario;
   return {

@@ -4,7 +4,7 @@ import type { SimCluster } from '../../../src/sim/cluster/cluster.ts';
 import type { SimNode } from '../../../src/sim/cluster/node.ts';
 import { FAULT_NAMES, type FaultCounts } from '../../../src/sim/world/faults.ts';
 
-/** What operators do to simulated clusters, and what runs add up to. */
+/** Operator commands for simulated clusters, and totals over several runs. */
 
 /** Adds nodes n1…nN; each but the first joins through the first. Does not wait for the joins. */
 export function formed(cluster: SimCluster, count: number): SimNode[] {
@@ -17,12 +17,11 @@ export function forceLeave(node: SimNode, name: string): OperationId {
   return node.run((now, operation) => node.serf.forceLeave(now, operation, name, false));
 }
 
-/** Changes or lists the cluster's keys; settles as `keys`. */
+/** Changes or lists the cluster's keys. The operation's outcome has the type `keys`. */
 export function changeKeys(node: SimNode, request: KeyRequest): OperationId {
   return node.run((now, operation) => node.serf.keys(now, operation, request));
 }
 
-/** The sum of several runs' counts. */
 export function addCounts(a: FaultCounts, b: FaultCounts): FaultCounts {
   return Object.fromEntries(FAULT_NAMES.map((name) => [name, a[name] + b[name]])) as unknown as FaultCounts;
 }

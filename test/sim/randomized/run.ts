@@ -13,38 +13,40 @@ import { FinaleRun, type Reached } from './final-phase.ts';
 import { nodesOf, type Scenario } from './scenario.ts';
 import { Stage } from './stage.ts';
 
-/** How often the checks look at every node. */
+/** The interval at which the checks poll every node. */
 const LOOK_EVERY_MS = 500;
-/** How often convergence is asked for. */
+/** The interval at which convergence is tested. */
 const ASK_EVERY_MS = 250;
-/** A quiet cluster of this time's length after all is done must still agree. */
+/** At the end of a run, the cluster must still agree after it has been idle for this long. */
 const LAST_LOOK_MS = 3_000;
 
-/** A vote over a name that came back elsewhere is over within this, and whoever loses it goes down then. */
+/** The vote on a name conflict after a move ends within this time. The losing node then shuts down. */
 const VOTE_MS = 10_000;
 
-/** What became of a scenario. */
 export interface RunResult {
   readonly violations: readonly Violation[];
   /** The world's digest at the end. */
   readonly hash: string;
   readonly faults: FaultCounts;
   readonly virtualMs: Millis;
-  /** From the end of chaos until all agreed; undefined when they did not within the bound. */
+  /** The time from the end of the faults until convergence. Undefined if it exceeded the bound. */
   readonly convergedMs: Millis | undefined;
   readonly boundMs: Millis;
-  /** How far the query in the calm reached. */
+  /** The reach of the query that was sent after the faults. */
   readonly reached: Reached;
 }
 
 export interface RunOptions {
-  /** Prepares the stage before anybody starts: a watcher, an observer, a planted bug. */
+  /** Called before any node starts, for example to add a watcher or an observer, or to inject a bug. */
   readonly prepare?: (stage: Stage) => void;
-  /** Nodes tell their log to watchers. */
+  /** If true, nodes pass their log lines to the watchers. */
   readonly log?: boolean;
 }
 
-/** Forms the cluster, lets chaos happen, then calm, and says which rules were broken. Never throws: a crash is a violation. */
+/**
+ * Forms the cluster, injects the faults, lets the cluster recover, and returns the violations. Never throws:
+ * an exception counts as a violation.
+ */
 export function runScenario(scenario: Scenario, options: RunOptions = {}): RunResult {
   const stage = new Stage(scenario, { log: options.log ?? false });
   const { cluster } = stage;
@@ -119,7 +121,7 @@ function hasMoves({ steps }: Scenario): boolean {
   return steps.some(({ action }) => 'newAddress' in action && action.newAddress === true);
 }
 
-/** Whoever shall run does, all agree on exactly these, and nobody is under suspicion. */
+/** True if `isAgreed` holds and no member is suspected. */
 function hasRecovered(stage: Stage): boolean {
   if (!isAgreed(stage)) return false;
   return stage.wanted.every((node) =>
@@ -127,13 +129,13 @@ function hasRecovered(stage: Stage): boolean {
   );
 }
 
-/** Whoever shall run does, and all agree on exactly these. */
+/** True if all nodes that should be running are running, and each considers exactly those nodes alive. */
 function isAgreed({ wanted, cluster }: Stage): boolean {
   if (wanted.some((node) => !node.isRunning)) return false;
   return cluster.running.length === wanted.length && hasConverged(cluster);
 }
 
-/** What everybody believes, in one line. */
+/** Formats every node's view as one line. */
 function viewsOf(stage: Stage): string {
   const { running } = stage.cluster;
   const wanted = stage.wanted.map(({ name }) => name).join(' ');

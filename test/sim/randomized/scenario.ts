@@ -4,7 +4,10 @@ import type { NetworkConditions } from '../../../src/sim/world/network/condition
 import type { WorldLimits } from '../../../src/sim/world/world.ts';
 import type { ProfileName } from '../../../src/swim/config.ts';
 
-/** What is done to a cluster. Nodes are named; what cannot be done when its time comes is left out. */
+/**
+ * A fault or an operator's command. Nodes are identified by name. An action that is impossible when it is due
+ * is skipped.
+ */
 export type Action =
   | { readonly type: 'weather'; readonly weather: Partial<NetworkConditions>; readonly forMs: Millis }
   | {
@@ -23,20 +26,20 @@ export type Action =
       readonly node: string;
       readonly disk: CrashOutcome;
       readonly powerLoss: boolean;
-      /** Absent: it never comes back. */
+      /** If absent, the node never restarts. */
       readonly restartAfterMs?: Millis;
       readonly newAddress: boolean;
     }
-  /** Leaves in good order, and may come back, under another address if it says so. */
+  /** The node leaves gracefully. It may return later, optionally at a new address. */
   | {
       readonly type: 'leave';
       readonly node: string;
       readonly returnAfterMs?: Millis;
       readonly newAddress?: boolean;
     }
-  /** A node that was not there before. */
+  /** A new node joins. */
   | { readonly type: 'arrive'; readonly node: string }
-  /** An operator declares a dead node gone. */
+  /** An operator force-leaves a dead node. */
   | { readonly type: 'force-leave'; readonly by: string; readonly node: string }
   | { readonly type: 'user-event'; readonly node: string; readonly count: number; readonly bytes: number }
   | {
@@ -46,41 +49,45 @@ export type Action =
       readonly relayFactor: number;
     }
   | { readonly type: 'tags'; readonly node: string; readonly tags: Readonly<Record<string, string>> }
-  /** An operator installs a further key; it is not used yet. */
+  /** An operator installs an additional key, without making it the primary key. */
   | { readonly type: 'install-key'; readonly node: string };
 
-/** An action and when it happens, counted from the beginning of the chaos. */
+/** An action and its time, relative to the start of the fault phase. */
 export interface Step {
   readonly at: Millis;
   readonly action: Action;
 }
 
-/** A whole run as plain data: what JSON carries, what can be made smaller, what replays. */
+/** A whole run as plain data, so that it can be serialized as JSON, shrunk and replayed. */
 export interface Scenario {
   readonly seed: number;
-  /** Nodes n1…nN at the beginning. */
+  /** The initial number of nodes, which are named n1…nN. */
   readonly size: number;
   readonly profile: ProfileName;
   readonly encrypted: boolean;
-  /** Serf protocol versions, dealt to the nodes in turn. */
+  /** Serf protocol versions, assigned to the nodes round-robin. */
   readonly protocols: readonly number[];
-  /** What the network and kernels keep of what waits; absent: as much as real ones. */
+  /** The buffer sizes of the network and the kernels. The defaults are realistic. */
   readonly limits?: WorldLimits;
-  /** Most broadcasts of one kind that may wait. */
+  /** The maximum number of queued broadcasts of each kind. */
   readonly maxQueueDepth: number;
   readonly chaosMs: Millis;
   readonly steps: readonly Step[];
-  /** What is tried in the calm afterwards besides an event and a query. */
+  /** The checks to run after the recovery, in addition to an event and a query. */
   readonly finale: readonly Finale[];
 }
 
 /**
- * A node leaves; a node leaves and comes back under another address; a live node is declared gone; a node restarts from
- * its disk alone; the keys are rotated; what was told in the chaos reaches all.
+ * - `leave`: a node leaves.
+ * - `move`: a node leaves, and returns at another address.
+ * - `slander`: an operator force-leaves a live node.
+ * - `restart`: a node restarts from its snapshot alone.
+ * - `rotate`: the keys are rotated.
+ * - `events`: the events sent during the faults reach all nodes.
  */
 export type Finale = 'leave' | 'move' | 'slander' | 'restart' | 'rotate' | 'events';
 
-/** Every node a scenario speaks of, the first ones first. */
+/** Returns the names of all nodes in a scenario, starting with the initial nodes. */
 export function nodesOf(scenario: Pick<Scenario, 'size' | 'steps'>): string[] {
   const names = Array.from({ length: scenario.size }, (_, i) => `n${i + 1}`);
   for (const { action } of scenario.steps) if (action.type === 'arrive') names.push(action.node);

@@ -2,25 +2,25 @@ import type { RunResult } from './run.ts';
 import { runScenario } from './run.ts';
 import type { Action, Scenario, Step } from './scenario.ts';
 
-/** Runs spent on making one scenario smaller. */
+/** The maximum number of runs for shrinking one scenario. */
 const SHRINK_RUNS = 200;
 
-/** Tells whether a scenario still shows the fault. */
+/** Returns true if a scenario still reproduces the bug. */
 export type StillFails = (scenario: Scenario) => boolean;
 
-/** The checks that complained, each once. */
+/** Returns the distinct names of the checks that reported a violation. */
 export function brokenChecks(result: Pick<RunResult, 'violations'>): string[] {
   return [...new Set(result.violations.map(({ check }) => check))].sort();
 }
 
-/** A scenario still shows a fault when one of the same checks complains. */
+/** A scenario still reproduces the bug if any of the same checks reports a violation. */
 export function failsLike(checks: readonly string[]): StillFails {
   return (scenario) => brokenChecks(runScenario(scenario)).some((check) => checks.includes(check));
 }
 
 /**
- * Makes a failing scenario smaller while it still fails: leaves out steps (delta debugging, Zeller 2002), nodes, the
- * finale and the faults within a weather, and shortens what lasts. Spends at most `SHRINK_RUNS` runs.
+ * Shrinks a failing scenario as long as it still fails. Removes steps (delta debugging, Zeller 2002), nodes,
+ * final checks and individual network faults, and shortens durations. Uses at most `SHRINK_RUNS` runs.
  */
 export function shrink(scenario: Scenario, stillFails: StillFails): Scenario {
   let left = SHRINK_RUNS;
@@ -46,7 +46,7 @@ export function shrink(scenario: Scenario, stillFails: StillFails): Scenario {
   return best;
 }
 
-/** Leaves out halves, then quarters, and so on, down to single steps. */
+/** Removes halves of the steps, then quarters, and so on down to single steps. */
 function fewerSteps(current: () => Scenario, accept: (candidate: Scenario) => boolean): void {
   for (
     let chunk = Math.ceil(current().steps.length / 2);
@@ -97,7 +97,7 @@ function simpler(scenario: Scenario): Scenario[] {
   ];
 }
 
-/** The same action with one fault fewer, or shorter. */
+/** Returns variants of an action with one fault fewer, or with a shorter duration. */
 function milder(action: Action): Action[] {
   const found: Action[] = [];
   if (action.type === 'weather') {

@@ -22,29 +22,29 @@ import { settingsOf } from './node-settings.ts';
 import { changeKeys, forceLeave } from './operators.ts';
 import type { Action, Scenario } from './scenario.ts';
 
-/** An evicted agent is started again after this long, as by a service manager with a back-off. */
+/** An evicted agent restarts after this delay, as under a service manager with a backoff. */
 const EVICTED_RESTART_MS = 30_000;
-/** Who is still leaving when it should come back is looked at again after this long. */
+/** If a node is still leaving when it is due to return, its restart is retried after this delay. */
 const STILL_LEAVING_MS = 500;
-/** Members an operator names for a join. */
+/** The number of members that an operator passes to a join. */
 const JOIN_TARGETS = 3;
 const PARTITION = { separate, deafen: blockInbound, mute: blockOutbound } as const;
 
 type Crash = Extract<Action, { type: 'crash' }>;
 
 /**
- * Puts a scenario on: does its steps, undoes what lasts only for a while, and does what operators do, such as joining
- * again after a join that reached nobody.
+ * Executes a scenario. It performs the steps, reverts temporary faults, and acts as the operator, for example
+ * by retrying a join that reached no member.
  */
 export class Stage implements Watcher {
   readonly cluster: SimCluster;
-  /** User events told in the chaos, and by whom. */
+  /** The user events that `tell` has sent, with their senders. */
   readonly told: { readonly name: string; readonly node: string; readonly at: Millis }[] = [];
-  /** Told of each query as it is put. */
+  /** Called when a query is sent. */
   onQuery: ((node: SimNode, asked: QueryAsked) => void) | undefined;
   readonly #scenario: Scenario;
   readonly #random: Random;
-  /** Nodes that shall run when calm comes. */
+  /** The nodes that should be running after the faults end. */
   readonly #wanted = new Set<string>();
   readonly #joins = new Map<OperationId, { readonly node: SimNode; readonly life: number }>();
   #moves = 0;
@@ -62,7 +62,7 @@ export class Stage implements Watcher {
     this.cluster.watch(this);
   }
 
-  /** Every node answers the queries of `mark`. */
+  /** Makes every node respond to the queries whose names come from `mark`. */
   published(node: SimNode, event: ClusterEvent): void {
     if (event.type !== 'query' || !event.name.startsWith('q')) return;
     const { startCount: lives } = node;
@@ -73,7 +73,7 @@ export class Stage implements Watcher {
     });
   }
 
-  /** The nodes that shall run once it is calm. */
+  /** The nodes that should be running after the faults end. */
   get wanted(): readonly SimNode[] {
     return this.cluster.nodes.filter((node) => this.#wanted.has(node.name));
   }
@@ -86,19 +86,19 @@ export class Stage implements Watcher {
     this.#join(node);
   }
 
-  /** A name for an event or query that nobody used before. */
+  /** Returns a unique name for an event or a query. */
   mark(kind: 'e' | 'q'): string {
     this.#marks += 1;
     return `${kind}${this.#marks}`;
   }
 
-  /** Plans every step of the chaos, which begins now. */
+  /** Schedules all steps of the fault phase, which starts now. */
   begin(): void {
     for (const { at, action } of this.#scenario.steps)
       this.cluster.world.after(at, () => this.perform(action));
   }
 
-  /** Takes every fault back; whoever shall run does. */
+  /** Reverts all faults, and restarts the stopped nodes that should be running. */
   calm(): void {
     const { world } = this.cluster;
     world.heal();
@@ -111,29 +111,29 @@ export class Stage implements Watcher {
   }
 
   /**
-   * Joins again whoever met only nodes that were cut off themselves: two nodes that never heard of each other, directly
-   * or through others, cannot find each other, nor can they by an address that is out of date, and nobody looks for
-   * members that left; operators look after that.
+   * Rejoins the nodes that are disconnected from the rest, as an operator would. They cannot recover
+   * automatically: nodes cannot find each other if they have no direct or indirect knowledge of each other,
+   * or only an outdated address, and no node reconnects to members that left.
    */
   introduce(): void {
     const running = this.wanted.filter((node) => node.isRunning && node.serf.state === 'alive');
     for (const node of strangersOf(running)) this.#join(node);
   }
 
-  /** Ends a node's part in good order. */
+  /** Makes a node leave gracefully. */
   leave(node: SimNode): void {
     if (node.serf.state !== 'alive') return;
     this.#wanted.delete(node.name);
     node.leave();
   }
 
-  /** Starts a node that ended again, under an address of its own. */
+  /** Restarts a stopped node at a new address. */
   returnElsewhere(node: SimNode): void {
     this.#wanted.add(node.name);
     this.#restart(node, true, true);
   }
 
-  /** Does one thing, or nothing where it makes no sense any more. */
+  /** Performs an action, or skips it if it no longer applies. */
   perform(action: Action): void {
     const { world } = this.cluster;
     switch (action.type) {
@@ -204,7 +204,6 @@ export class Stage implements Watcher {
     }
   }
 
-  /** What an operator does at a node. */
   #operate(
     node: SimNode,
     action: Extract<
@@ -247,7 +246,7 @@ export class Stage implements Watcher {
     }
   }
 
-  /** A node tells a user event of a name of its own. */
+  /** Sends a user event with a unique name from a node, and returns the name. */
   tell(node: SimNode, payload: Uint8Array | null = null): string {
     const name = this.mark('e');
     this.told.push({ name, node: node.name, at: this.cluster.world.now });
@@ -255,7 +254,10 @@ export class Stage implements Watcher {
     return name;
   }
 
-  /** A node asks all, or some by name; undefined where its limits or its protocol refuse. */
+  /**
+   * Sends a query to all nodes, or to those in `only`. Returns undefined if the node's limits or protocol
+   * version reject the query.
+   */
   ask(node: SimNode, only: readonly string[] = [], relayFactor = 0): OperationId | undefined {
     const timeoutMs = node.serf.defaultQueryTimeoutMs;
     return tolerating(() => {
@@ -278,7 +280,7 @@ export class Stage implements Watcher {
     });
   }
 
-  /** Starts a node again. With its disk it finds its cluster alone; else an operator joins it. */
+  /** Restarts a node. With a snapshot, it rejoins automatically. Otherwise, an operator joins it. */
   #restart(node: SimNode, joins: boolean, moves = false): void {
     if (moves) this.#moves += 1;
     const address: Address = moves ? { ip: `10.200.0.${this.#moves}`, port: 7946 } : node.address;
@@ -308,7 +310,7 @@ export class Stage implements Watcher {
   }
 }
 
-/** Limits refuse what they refuse; that is no fault of the node. */
+/** Ignores coded errors, because a request that a limit rejects is not a bug in the node. */
 function tolerating<T>(call: () => T): T | undefined {
   try {
     return call();

@@ -1,13 +1,12 @@
 import { describeEvent } from '../../../src/events/event.ts';
 import type { Stage } from './stage.ts';
 
-/** Digits of a world time in seconds, with milliseconds. */
+/** The width of a timestamp, in seconds with three decimals. */
 const TIME_WIDTH = 9;
 
-/** Takes one line of what happened. */
 export type Tell = (line: string) => void;
 
-/** Tells in plain lines what happens on a stage: who starts and ends, and every event a node publishes. */
+/** Writes a readable trace of a run: each start and exit of a node, and every event that a node publishes. */
 export function narrate(stage: Stage, tell: Tell, log = false): void {
   const { cluster } = stage;
   const say = (text: string): void =>

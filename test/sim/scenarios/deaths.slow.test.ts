@@ -8,13 +8,13 @@ import { MEMBERLIST_ONLY } from '../../support/machines/memberlist-only.ts';
 import { formConverged } from '../converged.ts';
 
 const SECOND = 1_000;
-/** By then everybody has its lifelines. */
+/** All members have opened their liveness connections after this time. */
 const SETTLED_MS = 12 * SECOND;
 
 interface Setting {
   readonly members: number;
   readonly seed: number;
-  /** How many do no more than Serf's agents. */
+  /** The number of members that behave like Serf agents. */
   readonly plain?: number;
 }
 
@@ -23,11 +23,14 @@ interface Scene {
   readonly world: World;
   readonly nodes: readonly SimNode[];
   readonly victim: SimNode;
-  /** Who was reported as failed, by whom and when. */
+  /** Each failure report: the failed member, the reporter and the time. */
   readonly failures: { readonly name: string; readonly by: string; readonly at: Millis }[];
 }
 
-/** A cluster with its lifelines; every second member is plain until there are enough, or all. */
+/**
+ * Creates a cluster with liveness connections. Every second member behaves like Serf until there are `plain`
+ * such members, or all members do.
+ */
 function scene({ members, seed, plain = 0 }: Setting): Scene {
   const cluster = new SimCluster({ seed });
   const nodes = formConverged(cluster, members, (i) => ({
@@ -106,7 +109,7 @@ describe('a stalled agent behind a firewall that refuses TCP', () => {
 });
 
 describe('a host without power', () => {
-  /** The sum over a few seeds, from the loss of power until the last member reports it. */
+  /** The time from a power loss until the last member reports it, summed over a few seeds. */
   function lastReports(setting: Omit<Setting, 'seed'>): Millis {
     let sum = 0;
     for (const seed of [1, 2, 3, 4, 5]) {
@@ -142,7 +145,7 @@ describe('half of a cluster that dies at once', () => {
   });
 });
 
-/** What looks like a death and is none. */
+/** Faults that resemble a death although the member is alive. */
 const CAUSES: readonly (readonly [what: string, act: (scene: Scene) => void])[] = [
   ...[300, 900, 1_200].map(
     (ms) => [`a restart that takes ${ms} ms`, (on: Scene) => restart(on, ms)] as const,
@@ -214,7 +217,8 @@ const CAUSES: readonly (readonly [what: string, act: (scene: Scene) => void])[] 
       on.world.conditions.loss = 0.3;
       refuseStreams(on);
       on.world.run(3 * SECOND);
-      // So much loss for longer makes members suspect each other, with lifelines or without.
+      // If this much loss lasted longer, members would suspect each other, with or without liveness
+      // connections.
       on.world.conditions.loss = 0;
     },
   ],
@@ -237,7 +241,7 @@ function restart({ victim, nodes, world }: Scene, ms: Millis): void {
   victim.join([nodes[0] as SimNode]);
 }
 
-/** Connections to the victim are refused, and datagrams get through. */
+/** Refuses connections to the victim, but still delivers datagrams. */
 function refuseAt({ world, nodes, victim }: Scene): void {
   for (const { address } of nodes)
     world.link(address, victim.address, { ...world.conditions, streamRefuse: 1 });

@@ -8,17 +8,20 @@ import { formConverged, hasConverged } from '../converged.ts';
 
 const SECOND = 1_000;
 
-/** A partition, and who is in the cluster. */
+/** The parameters of a partition and of its cluster. */
 export interface Cut {
   readonly members: number;
   readonly cut: number;
   readonly forMs: Millis;
   readonly seed: number;
-  /** How many, the last ones, treat claims as Serf's agents do. */
+  /** This many members, the last ones, handle claims as Serf agents do. */
   readonly plain: number;
 }
 
-/** Members that somebody on their own side of a partition reported as failed, and how long the cluster took to be whole. */
+/**
+ * Returns the members that were reported as failed by their own side of a partition, and the time that the
+ * cluster took to converge.
+ */
 export function healed({ members, cut, forMs, seed, plain }: Cut): {
   wrong: number;
   wholeMs: Millis | undefined;

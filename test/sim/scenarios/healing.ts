@@ -1,7 +1,8 @@
 import { healed } from './healed.ts';
 
 /**
- * Healthy members that somebody on their own side reports as failed when a minute's partition heals, in virtual time.
+ * Counts the healthy members that their own side reports as failed when a one-minute partition heals, in
+ * virtual time.
  * Run: npm run bench -- healing [MEMBERS CUT]
  */
 

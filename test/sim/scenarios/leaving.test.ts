@@ -6,7 +6,10 @@ import { formConverged } from '../converged.ts';
 
 const MEMBERS = 12;
 
-/** What the others tell of the second of twelve members when it leaves, and after how long the last of them does. */
+/**
+ * Makes the second of twelve members leave. Returns the event types that the others publish, and the time
+ * until the last event.
+ */
 function leave(seed: number, ours: number): { told: Set<string>; lastMs: number } {
   const cluster = new SimCluster({ seed });
   const { world } = cluster;
@@ -15,7 +18,7 @@ function leave(seed: number, ours: number): { told: Set<string>; lastMs: number 
     ...(i >= ours ? { swim: MEMBERLIST_ONLY } : {}),
   });
   const nodes = formConverged(cluster, MEMBERS, config);
-  // Rounds of gossip are at another place each time.
+  // Each seed leaves at a different phase of the gossip interval.
   world.run(3_000 + 37 * seed);
   const leaver = nodes[1];
   const leftAt = world.now;

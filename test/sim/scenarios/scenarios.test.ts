@@ -3,7 +3,10 @@ import { runScenario } from '../randomized/run.ts';
 import type { Scenario } from '../randomized/scenario.ts';
 import { narrate } from '../randomized/trace-text.ts';
 
-/** Small stories with their whole text: a change in behaviour is a difference to be read. */
+/**
+ * Small scenarios that are compared with their full trace, so that a change in behavior appears as a readable
+ * diff.
+ */
 
 const QUIET: Omit<Scenario, 'steps' | 'chaosMs'> = {
   seed: 1,

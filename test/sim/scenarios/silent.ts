@@ -7,8 +7,9 @@ import { MEMBERLIST_ONLY } from '../../support/machines/memberlist-only.ts';
 import { formConverged } from '../converged.ts';
 
 /**
- * How long after a host lost its power, or half of all hosts did, the last member reports it, in virtual time and beside
- * Serf's rules on the same seeds. Run: npm run bench -- silent [--runs 40 --least 8 --most 64]
+ * Measures the virtual time until the last member reports that one host, or half of all hosts, lost power.
+ * Compares the result with Serf's rules on the same seeds.
+ * Run: npm run bench -- silent [--runs 40 --least 8 --most 64]
  */
 
 const { values } = parseArgs({
@@ -19,7 +20,7 @@ const { values } = parseArgs({
   },
 });
 const RUNS = Number(values.runs);
-/** Smaller and larger clusters are left out. */
+/** The range of cluster sizes to measure. */
 const LEAST = Number(values.least);
 const MOST = Number(values.most);
 const SETTLE_MS = 12_000;
@@ -28,9 +29,9 @@ const GIVE_UP_MS = 120_000;
 interface Setting {
   readonly members: number;
   readonly dying: number;
-  /** The process dies and its host lives, so that connections are refused. */
+  /** If true, only the process dies. Its host stays up and refuses connections. */
   readonly isHostUp?: boolean;
-  /** The share of members that do as Serf's. */
+  /** The fraction of members that behave like Serf agents. */
   readonly serfs: number;
 }
 

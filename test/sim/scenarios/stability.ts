@@ -1,6 +1,9 @@
 import { FAULTS, type Told, told } from './unstable.ts';
 
-/** Rapid's faults with Serf's rules and with ours, in virtual time. Run: npm run bench -- stability [MEMBERS SEEDS] */
+/**
+ * Runs the faults of the Rapid paper with Serf's rules and with reeve's, in virtual time.
+ * Run: npm run bench -- stability [MEMBERS SEEDS]
+ */
 
 const [members = 100, seeds = 3] = process.argv.slice(2).map(Number);
 

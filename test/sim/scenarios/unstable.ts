@@ -10,8 +10,9 @@ import { MEMBERLIST_ONLY } from '../../support/machines/memberlist-only.ts';
 import { formConverged } from '../converged.ts';
 
 /**
- * Faults that make members come and go, after Rapid (Suresh et al., USENIX ATC 2018): a few members of many are reached
- * badly or in one direction only. Counts what handlers are told, for nodes that treat claims as memberlist does and for ours.
+ * Faults that make members flap, based on Rapid (Suresh et al., USENIX ATC 2018): a few members of a large
+ * cluster have lossy or one-way links. Counts the events that handlers receive, with memberlist's rules for
+ * claims and with reeve's.
  */
 
 const SECOND = 1_000;
@@ -21,10 +22,10 @@ const FLIP_MS = 20 * SECOND;
 
 type Fault = (cluster: SimCluster, bad: readonly SimNode[], all: readonly SimNode[]) => void;
 
-/** Connections lose nothing, and pay for it with time. */
+/** TCP connections lose no data, but retransmissions delay them. */
 export const LOSES_MOST = lossy({ loss: 0.8, streamLatencyMs: 5 * SECOND });
 
-/** What happens to the bad ones for four minutes. */
+/** The faults that affect the faulty members for four minutes. */
 export const FAULTS: readonly (readonly [what: string, fault: Fault])[] = [
   ['hear nobody', cutWith(blockInbound)],
   ['are heard by nobody', cutWith(blockOutbound)],
@@ -67,11 +68,11 @@ function lossy(losses: Partial<NetworkConditions>): Fault {
   };
 }
 
-/** What the handlers of healthy members were told. */
+/** The events that the handlers of healthy members received. */
 export interface Told {
-  /** Reports of healthy members as failed, at all of them together. */
+  /** The total number of reports of a healthy member as failed. */
   readonly healthy: number;
-  /** How often one of them heard that one faulty member failed, and that it is back; on average. */
+  /** The average number of failures and returns that one healthy member reported for one faulty member. */
   readonly fails: number;
   readonly returns: number;
   /** Those of `fails` that repeat a failure after a held return (serf.md 15.4). */
@@ -80,7 +81,10 @@ export interface Told {
 
 type Rules = 'ours' | 'serf';
 
-/** Gives one in a hundred members a fault; at least one. These may follow other rules than the healthy ones. */
+/**
+ * Applies a fault to one in a hundred members, and to at least one. The faulty members may use different
+ * rules than the healthy members.
+ */
 export function told(fault: Fault, members: number, seed: number, rules: Rules, ofFaulty = rules): Told {
   const cluster = new SimCluster({ seed });
   const faulty = Math.ceil(members / 100);

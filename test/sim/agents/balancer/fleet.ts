@@ -16,7 +16,7 @@ export const lineOf = ({ name, machine }: Host): string => `${name} ${machine.ad
 
 /** The web servers, which operators add, stop, kill and replace. A new server may get a used name or address, or both. */
 export class Fleet {
-  /** The servers that have not been told to go for good. */
+  /** The servers that have not been permanently removed. */
   readonly servers = new Set<Host>();
   /** The servers that no command has touched. Only the network can make such a server disappear. */
   readonly untouched = new Set<Host>();
@@ -57,7 +57,7 @@ export class Fleet {
     this.#start(number, name);
   }
 
-  /** Ends a server, which returns within `ms` at its address under a new name. */
+  /** Stops a server, which returns within `ms` at its address under a new name. */
   rename(ms: Millis): void {
     const stage = this.#stage;
     this.#withServer((server) => {

@@ -10,7 +10,9 @@ export interface Sight {
   readonly healthy: ReadonlySet<string>;
   readonly suspected: ReadonlySet<string>;
   readonly isIsolated: boolean;
-  /** True if the server is in maintenance, has left for good, or has lost its address to another member. */
+  /**
+   * True if the server is in maintenance, has left permanently, or has lost its address to another member.
+   */
   isWithdrawn(line: string): boolean;
 }
 

@@ -23,7 +23,7 @@ export class Balancer {
     stage.endAfter(forMs, () => undefined);
   }
 
-  /** Stands for the renderer of the balancer's configuration file. */
+  /** A stand-in for the renderer of the balancer's configuration file. */
   rendererOf({ features, process }: Agent): Renderer {
     const { world, random } = this.host.stage;
     const { cluster, services } = features.host;

@@ -22,7 +22,7 @@ export function setMaintenance({ base }: JobHost, on: boolean): void {
   base.call('maint-set', { on, reason: '', by: 'operator', forMs: 0 }).catch(() => undefined);
 }
 
-/** Lets a fault strike right after a step of the protocol, on the host that has taken the step. */
+/** Injects a fault right after a step of the protocol, on the host that took the step. */
 const faultAtStep: Command = ({ scene }, forMs, fault) => {
   const { random, workloads } = scene.stage;
   const waitsForStart = random.below(2) === 0;

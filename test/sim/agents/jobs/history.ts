@@ -115,7 +115,7 @@ export function occupiesSlot(work: Work, now: Millis): boolean {
   const { rules, script } = work;
   if (work.hasBegun !== true || isResult(work.state) || work.hasLeftCluster === true) return false;
   const timeoutAt = (script?.startedAt ?? Number.POSITIVE_INFINITY) + rules.timeoutMs;
-  // Nobody knows that the script has ended until the target reports another state.
+  // No other member knows that the script has ended until the target reports another state.
   const endedAt = work.state === 'running' ? undefined : (script?.end?.at ?? work.interruptedAt);
   const scriptEndsAt = Math.min(endedAt ?? timeoutAt, timeoutAt);
   const backAt = rules.reboot ? scriptEndsAt + rules.rebootTimeoutMs : scriptEndsAt;

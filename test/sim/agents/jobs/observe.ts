@@ -5,7 +5,9 @@ import { isInMaintenance } from '../../../../src/features/policy/balancer.ts';
 import type { Agent } from '../agent.ts';
 import type { JobHost } from './job-host.ts';
 
-/** Tells the monitor what an agent does. The wrappers in this file never change an argument or a result. */
+/**
+ * Reports an agent's actions to the monitor. The wrappers in this file never change an argument or a result.
+ */
 
 const BY_JOB = 'reeve job';
 const FOLLOW_WAIT_MS = 60_000;

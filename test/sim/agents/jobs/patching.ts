@@ -72,7 +72,7 @@ async function prepare(scene: Scene, duty: DutyWorkload): Promise<void> {
   await passUntilOrFail(scene.stage, 'the duty does not settle', () => duty.unsettled() === undefined);
 }
 
-/** Uses up the duty's redundancy, but leaves it its owner. Returns the host that is now off. */
+/** Removes the duty's redundancy without affecting its owner. Returns the host that is now off. */
 async function impose(handicap: Handicap, scene: Scene, duty: DutyWorkload): Promise<Host | undefined> {
   const { stage, hosts } = scene;
   const { candidates, terms } = duty;

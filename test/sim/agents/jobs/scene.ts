@@ -13,7 +13,7 @@ export const JOBS: Readonly<Record<string, { readonly drain: boolean; readonly r
   'drain-and-reboot': { drain: true, reboot: true },
 };
 
-/** The situations that the simulation must produce for its invariants to mean something. */
+/** The situations that the simulation must produce, because its invariants would otherwise hold trivially. */
 export const SITUATIONS = [
   'result: succeeded',
   'result: failed',
@@ -46,7 +46,6 @@ export const SITUATIONS = [
 ] as const;
 export type Situation = (typeof SITUATIONS)[number];
 
-/** What the parts of the job workload share. */
 export interface Scene {
   readonly stage: Stage;
   readonly focus: Focus;

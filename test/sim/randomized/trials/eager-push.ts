@@ -4,30 +4,39 @@ import { retransmitLimit } from '../../../../src/swim/scaling.ts';
 import { historyOf } from '../history.ts';
 import { isSettled, type TrialParts } from './steady-state.ts';
 
-/** What a calm cluster owes to user events: speed, thrift, and a no to who sends too many. */
+/**
+ * Checks user events in a healthy cluster: their latency, their traffic, and backpressure on a sender that
+ * floods.
+ */
 
-/** Less than any interval of gossip, and time for one step after the other around a ring. */
+/** Shorter than any gossip interval, but long enough for consecutive hops around a ring. */
 const AT_ONCE_MS = 60;
-/** Rounds are over then, and credit for news is whole again. */
+/** After this time, periodic gossip has ended and the send budget for eager push is full again. */
 const REST_MS = 3_000;
-/** A member that only an exchange of states has told of is missing on somebody's rings for a while. */
+/** A member that was learned only through push/pull is missing from some nodes' rings for a while. */
 const TRIES = 3;
-/** More than may be under way, with `PAYLOAD`. */
+/** More events of the size of `PAYLOAD` than may be in flight. */
 const FLOOD = 400;
 const PAYLOAD = new Uint8Array(400);
-/** Time for receipts to come, and far from their end. */
+/** Long enough for receipts to arrive, and well below their timeout. */
 const RECEIPTS_MS = 500;
-/** Events in each gossip interval of a trickle, and the intervals that are counted. */
+/** The number of events per gossip interval in a trickle, and the number of intervals that are measured. */
 const TRICKLE = 4;
 const INTERVALS = 10;
-/** For probes, receipts and the edges of the time that is counted. */
+/** Allows for probes, receipts and the boundaries of the measured period. */
 const BESIDE_ROUNDS = 1.4;
-/** Among so many, news takes several hops. */
+/** In a cluster of this size, a broadcast takes several hops. */
 const MANY_NODES = 16;
-/** Gossip intervals until half of them have an event of a stream: rounds take a little more than one. */
+/**
+ * The limit for an event's median latency in a stream, in gossip intervals. Periodic gossip takes slightly
+ * more than one.
+ */
 const STREAM_INTERVALS = 1.25;
 
-/** An event is everywhere before any clock has ticked, by no more copies than Serf sends (memberlist.md 4.12). */
+/**
+ * An event reaches all members before the next gossip tick, with no more copies than Serf sends
+ * (memberlist.md 4.12).
+ */
 export function quickNews(parts: TrialParts): void {
   const { stage, random, complain } = parts;
   const { world } = stage.cluster;
@@ -54,7 +63,9 @@ export function quickNews(parts: TrialParts): void {
   complain('quick-news')(`${TRIES} times in a row an event ${why}`);
 }
 
-/** A steady trickle of events takes no more datagrams than rounds alone would (memberlist.md 4.12). */
+/**
+ * A steady trickle of events takes no more datagrams than periodic gossip alone would (memberlist.md 4.12).
+ */
 export function trickle(parts: TrialParts): void {
   const { scenario, stage, complain } = parts;
   const nodes = stage.wanted;
@@ -69,13 +80,16 @@ export function trickle(parts: TrialParts): void {
     return sum(nodes, ({ traffic }) => traffic.datagramsOut);
   };
   stage.cluster.world.run(REST_MS);
-  // The first ones use up the credit for a burst.
+  // The first events use up the send budget for bursts.
   const before = sentAfterEvents();
   const share = (sentAfterEvents() - before) / (nodes.length * INTERVALS * gossipNodes);
   if (share > BESIDE_ROUNDS) complain('trickle')(`it took ${share.toFixed(2)} times the datagrams of rounds`);
 }
 
-/** In a stream from all members, an event does not wait a whole pause at each hop (memberlist.md 4.12). */
+/**
+ * When all members send a stream of events, an event does not wait for a full pause at each hop
+ * (memberlist.md 4.12).
+ */
 export function streamFromAll(parts: TrialParts): void {
   const { scenario, stage, complain } = parts;
   if (stage.wanted.length < MANY_NODES || scenario.profile !== 'lan' || !isSettled(parts)) return;
@@ -102,7 +116,10 @@ export function streamFromAll(parts: TrialParts): void {
   complain('stream')(`${TRIES} times in a row half of its events took longer than ${median.toFixed(0)} ms`);
 }
 
-/** Who sends more than anybody has read is refused, and may go on as soon as they have (serf.md 9.3). */
+/**
+ * A sender with too many unread events is rejected, and may continue once other members have read them
+ * (serf.md 9.3).
+ */
 export function flood(parts: TrialParts): void {
   const { stage, complain } = parts;
   const [sender, other] = stage.wanted;

@@ -2,18 +2,21 @@ import type { SimNode } from '../../../../src/sim/cluster/node.ts';
 import { separate } from '../../../../src/sim/world/network/conditions.ts';
 import { isSettled, publishedOf, type TrialParts } from './steady-state.ts';
 
-/** What a calm cluster owes when links break: the healthy stay, and handlers have their peace. */
+/** Checks that broken links do not make healthy members fail, and do not flood handlers with events. */
 
 const FLIP_MS = 20_000;
 const FLIPS = 5;
-/** Two, and one more for a death that gossip brought late. */
+/** Two failures are expected. Gossip that reports a death late can add one more. */
 const MOST_FAILURES = 3;
-/** With fewer members nobody can tell that it is cut off (memberlist.md 4.10). */
+/** In a smaller cluster, a node cannot detect that it is partitioned (memberlist.md 4.10). */
 const MANY_NODES = 16;
 const CUT_MS = 60_000;
 const AFTERWARDS_MS = 20_000;
 
-/** A member whose link flips every 20 seconds does not fail each time, and is back once the link is steady (serf.md 15.4). */
+/**
+ * A member whose link flaps every 20 seconds is not reported as failed each time, and returns once the link
+ * is stable (serf.md 15.4).
+ */
 export function flippingLink(parts: TrialParts): void {
   const { scenario, stage, complain } = parts;
   const [faulty, ...others] = stage.wanted;
@@ -37,7 +40,10 @@ export function flippingLink(parts: TrialParts): void {
   }
 }
 
-/** A quarter of the members are cut off for a minute. Nobody of the others fails for one of them (memberlist.md 4.10). */
+/**
+ * A quarter of the members are partitioned for a minute. The remaining members never report each other as
+ * failed (memberlist.md 4.10).
+ */
 export function healedPartition(parts: TrialParts): void {
   const { stage, complain } = parts;
   if (stage.wanted.length < MANY_NODES || !isSettled(parts)) return;
@@ -45,7 +51,7 @@ export function healedPartition(parts: TrialParts): void {
   const away = healthy.splice(0, healthy.length / 4);
   const { world } = stage.cluster;
   const before = failures(healthy, healthy);
-  // The shorter cut ends while claims of death are still being made.
+  // The shorter partition heals while members are still being declared dead.
   for (const cutMs of [CUT_MS, FLIP_MS]) {
     world.partition(separate(away.map(({ address }) => address)), 'quarter');
     world.run(cutMs);

@@ -2,16 +2,19 @@ import type { SimNode } from '../../../../src/sim/cluster/node.ts';
 import { separate } from '../../../../src/sim/world/network/conditions.ts';
 import type { TrialParts } from './steady-state.ts';
 
-/** Within this a node that leaves is gone, and whoever hears of it knows. */
+/** Within this time, a leaving node has exited, and the reachable members list it as left. */
 const LEFT_MS = 15_000;
-/** Within this a node that comes back is known to those whom it joins, even if it tries the deaf one first (TCP timeout). */
+/**
+ * Within this time, a returning node is known to the members that it joins, even if it first tries the
+ * isolated member (TCP timeout).
+ */
 const BACK_MS = 15_000;
 const LOOK_EVERY_MS = 50;
 
 /**
- * A name that left may move at once (memberlist.md 3.2): whoever a returning node joins believes its new address. One
- * member hears nothing of it all and tells of the old address afterwards; nobody is to believe that, and in the end all
- * agree.
+ * The name of a member that left may move immediately (memberlist.md 3.2), so the members that a returning
+ * node joins accept its new address. One member is isolated during the move, and gossips the old address
+ * afterwards. No member may accept that address, and all views must converge.
  */
 export function movesAfterLeaving({ stage, random, complain }: TrialParts): void {
   const { cluster } = stage;
@@ -25,7 +28,7 @@ export function movesAfterLeaving({ stage, random, complain }: TrialParts): void
   stage.leave(leaver);
   const isGone = (): boolean =>
     !leaver.isRunning && told.every((node) => node.swim.members.get(leaver.name)?.status === 'left');
-  // Gossip may miss somebody, who is then right not to believe the new address for a while.
+  // Gossip may miss a member, which then correctly rejects the new address for a while.
   if (world.runUntil(isGone, LEFT_MS, LOOK_EVERY_MS) !== undefined) {
     stage.returnElsewhere(leaver);
     const isBack = (): boolean => told.some((node) => livesAt(node, leaver));
@@ -35,7 +38,7 @@ export function movesAfterLeaving({ stage, random, complain }: TrialParts): void
   world.heal('a deaf member');
 }
 
-/** True where a node holds another for alive at the address that it has. */
+/** True if `node` considers `other` alive at its current address. */
 function livesAt(node: SimNode, other: SimNode): boolean {
   const known = node.swim.members.get(other.name);
   return known?.status === 'alive' && known.facts.address.ip === other.address.ip;

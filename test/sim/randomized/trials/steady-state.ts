@@ -14,34 +14,51 @@ import type { Scenario } from '../scenario.ts';
 import type { Stage } from '../stage.ts';
 
 /**
- * What a calm cluster owes within a time of its own, much shorter than the one for convergence: the same view of everybody's
- * tags, a false accusation taken back before it does harm, a death told early because several confirm it, none by one who
- * hears nobody, queues that run empty, and silence then. Gossip is a matter of chance: a member may miss one message, so what
- * depends on a single one may fail, but not again and again.
+ * Properties that a healthy cluster must satisfy within deadlines much shorter than the convergence bound:
+ * - All members see the same tags.
+ * - A false suspicion is refuted before it causes a failure.
+ * - A death is reported early if several members confirm it, but not by an isolated member.
+ * - The queues drain, and the network then becomes quiet.
+ * Gossip is probabilistic, so a member may miss a message. A check that depends on a single message may
+ * therefore fail once, but not repeatedly.
  */
 
-/** Nodes in the trials of suspicion; in the local profile about one message in nine misses one of so many. */
+/**
+ * The maximum cluster size for the suspicion trials. In the local profile, about one message in nine misses a
+ * node of such a cluster.
+ */
 const FEW_NODES = 5;
-/** Tries of what one missed message spoils. */
+/** The number of attempts for a check that one missed message can fail. */
 const TRIES = 5;
-/** Health scores have recovered, and gossip has passed, after this long. */
+/** Health scores recover and gossip ends within this time. */
 const SETTLED_MS = 60_000;
-/** From the last probe or message until everybody has published it: a few gossip intervals. */
+/**
+ * The time from the last probe or message until all members have published the result: a few gossip
+ * intervals.
+ */
 const GOSSIP_MS = 3_000;
-/** Probe intervals beyond the worst round, in which failed probes stretch the prober's own (Lifeguard, LHA Probe). */
+/**
+ * Probe intervals in addition to the worst-case round, because failed probes lengthen the prober's interval
+ * (Lifeguard, LHA Probe).
+ */
 const STRETCHED_PROBES = 6;
-/** A restart that nobody notices. */
+/** A restart this short is not reported as a failure. */
 const RESTART_MS = 1_000;
-/** After so many probe intervals neighbours hold their lifelines. */
+/** Neighbours have opened their liveness connections after this many probe intervals. */
 const LINED_PROBES = 6;
-/** An inquest takes two and a half probe timeouts or a little over a second, and knocks twice. */
+/**
+ * A fast failure check takes 2.5 probe timeouts or a little over a second, and makes two connection attempts.
+ */
 const INQUEST_TIMEOUTS = 5;
-/** A cut ends so long before the first suspicion that began with it can be over. */
+/** The partition heals this long before the first suspicion that it caused can expire. */
 const EARLY_MS = 250;
-/** Datagrams that a member sends at most in a quiet cluster, for each probe interval: pings and acks, about two. */
+/**
+ * The limit for a member's datagrams per probe interval in an idle cluster. Pings and acks account for about
+ * two.
+ */
 const QUIET_DATAGRAMS = 10;
 const QUIET_PROBES = 10;
-/** Gossip, and everything it starts, runs dry within this. */
+/** Gossip, and all the traffic that it triggers, ends within this time. */
 const DRAINED_MS = 60_000;
 const LOOK_EVERY_MS = 50;
 
@@ -49,15 +66,15 @@ export interface TrialParts {
   readonly scenario: Scenario;
   readonly stage: Stage;
   readonly random: Random;
-  /** How long what gossip missed may take to come by state exchanges. */
+  /** The time allowed for push/pull to deliver the updates that gossip missed. */
   readonly toldMs: Millis;
   readonly complain: (check: string) => Complain;
 }
 
-/** Everybody sees the tags and the address that each member gives itself. */
+/** Every member sees the tags and the address that each other member advertises. */
 export function sameView({ stage, toldMs, complain }: TrialParts): void {
   const differing = (): string[] => {
-    // Who lost its name to its own past is about to be started again.
+    // A node that lost a name conflict with its own earlier process is about to be restarted.
     const ended = stage.wanted.filter((node) => !node.isRunning);
     if (ended.length > 0) return ended.map(({ name }) => `${name} does not run`);
     const views = stage.wanted.map((node) => ({ name: node.name, stories: storiesOf(node) }));
@@ -73,8 +90,8 @@ export function sameView({ stage, toldMs, complain }: TrialParts): void {
 }
 
 /**
- * A node that stands still until somebody suspects it, and then goes on, hears of it and refutes: nobody reports it
- * failed, and within a suspicion's time nobody suspects it any more (memberlist.md 3.5).
+ * A node that is paused until it is suspected, and then resumed, refutes the suspicion. No member reports it
+ * as failed, and all suspicions end within the suspicion timeout (memberlist.md 3.5).
  */
 export function falseAccusation(parts: TrialParts): void {
   const { stage, random, complain } = parts;
@@ -90,7 +107,7 @@ export function falseAccusation(parts: TrialParts): void {
   complain('refutation')(`${victim.name} ${why}, ${TRIES} times in a row`);
 }
 
-/** What went wrong with one false accusation, or undefined. */
+/** Provokes one false suspicion. Returns a description of the problem, or undefined if there was none. */
 function accuse({ scenario, stage }: TrialParts, victim: SimNode): string | undefined {
   const { world } = stage.cluster;
   const others = stage.wanted.filter((node) => node !== victim);
@@ -109,8 +126,8 @@ function accuse({ scenario, stage }: TrialParts, victim: SimNode): string | unde
 }
 
 /**
- * A process that is back after a second has failed for nobody, and one that stays away has failed for most soon, without
- * being suspected first (memberlist.md 4.11).
+ * No member reports a process as failed if it restarts within a second. If it stays down, most members report
+ * it quickly, without a suspicion phase (memberlist.md 4.11).
  */
 export function provenDeath(parts: TrialParts): void {
   const { scenario, stage, random, complain } = parts;
@@ -121,7 +138,7 @@ export function provenDeath(parts: TrialParts): void {
   const others = nodes.filter((node) => node !== victim);
   const { world } = stage.cluster;
   const reports = (): number[] => others.map((node) => publishedOf(node, 'member-failed', victim.name));
-  // A member that came and went in the chaos has failed for handlers already, until it is steady.
+  // A member that flapped during the faults remains failed for handlers until it is stable.
   const isSteady = (): boolean => others.every(({ serf }) => !serf.peerHealth().flapping.has(victim.name));
   for (const returns of [true, false]) {
     if (!isSettled(parts)) return;
@@ -144,8 +161,9 @@ export function provenDeath(parts: TrialParts): void {
 }
 
 /**
- * A node without power is reported failed by somebody long before the longest suspicion is over: everybody probes it within
- * 2n − 1 intervals (memberlist.md 4.1), and enough accusers shorten the suspicion to its minimum (memberlist.md 4.5).
+ * A node that loses power is reported as failed long before the maximum suspicion timeout. Every member
+ * probes it within 2n − 1 intervals (memberlist.md 4.1), and enough confirmations reduce the timeout to its
+ * minimum (memberlist.md 4.5).
  */
 export function confirmedDeath(parts: TrialParts): void {
   const { scenario, stage, random, complain } = parts;
@@ -161,7 +179,7 @@ export function confirmedDeath(parts: TrialParts): void {
   if (limitMs >= maxMs || wanted === 0 || wanted >= others.length || !isSettled(parts)) return;
   const { world } = stage.cluster;
   stage.perform({ type: 'crash', node: victim.name, disk: 'kept', powerLoss: true, newAddress: false });
-  // Who was just asked whether an accusation is true is dead at once when it does not answer.
+  // A member that was just probed to verify a suspicion is declared dead immediately if it does not answer.
   const suspected = world.runUntil(
     () => others.some((node) => statusOf(node, victim.name) !== 'alive'),
     2 * probedMs,
@@ -185,8 +203,8 @@ export function confirmedDeath(parts: TrialParts): void {
 }
 
 /**
- * Who is cut off alone hears no other member say that it misses somebody too. So it declares nobody dead before the
- * shortest suspicion is over (memberlist.md 4.11).
+ * An isolated node receives no confirmations of its suspicions. It therefore declares no member dead before
+ * the minimum suspicion timeout (memberlist.md 4.11).
  */
 export function loneAccuser(parts: TrialParts): void {
   const { scenario, stage, random, complain } = parts;
@@ -207,8 +225,8 @@ export function loneAccuser(parts: TrialParts): void {
 }
 
 /**
- * One packet with a Lamport time that nobody counts up to leads nobody there: at the end of all numbers nothing new can be
- * told (serf.md 5).
+ * A packet with an out-of-range Lamport time must not advance any clock to that time. A clock at its maximum
+ * could not order new messages (serf.md 5).
  */
 export function farTimes({ stage, complain }: TrialParts): void {
   const [liar, victim] = stage.wanted;
@@ -226,7 +244,7 @@ export function farTimes({ stage, complain }: TrialParts): void {
   }
 }
 
-/** When nothing happens any more, nothing waits to be told any more (memberlist.md 4.7), unless there is nobody to tell. */
+/** In an idle cluster, the broadcast queues drain (memberlist.md 4.7), unless a node has no peers. */
 export function quietQueues({ stage, complain }: TrialParts): void {
   if (stage.cluster.running.length < 2) return;
   const waiting = (): string[] =>
@@ -242,8 +260,8 @@ export function quietQueues({ stage, complain }: TrialParts): void {
 }
 
 /**
- * Then nobody sends more than it needs to look after the others: no two members answer each other for ever, not even when one
- * accuses a member of whose death both know.
+ * In an idle cluster, members send only what failure detection needs. No two members reply to each other
+ * indefinitely, even if one suspects a member that both know to be dead.
  */
 export function quietNetwork({ scenario, stage, complain }: TrialParts): void {
   const { running, world } = stage.cluster;
@@ -257,7 +275,7 @@ export function quietNetwork({ scenario, stage, complain }: TrialParts): void {
   }
 }
 
-/** A suspicion that is out of date reaches a member, as when it and the news of the death have crossed. */
+/** Delivers an outdated suspicion to a member, as if it had been in flight when the death was announced. */
 function accuseTheDead({ cluster }: Stage): void {
   const [accuser, other] = cluster.running;
   if (accuser === undefined || other === undefined) return;
@@ -268,10 +286,10 @@ function accuseTheDead({ cluster }: Stage): void {
   }
 }
 
-/** Queues that gossip empties; the names of their loads. */
+/** The names, as in `loads()`, of the queues that gossip drains. */
 const GOSSIPED: ReadonlySet<string> = new Set(['intent queue', 'query queue', 'event queue', 'broadcasts']);
 
-/** Lets the cluster come to rest; false when somebody is not well by then. */
+/** Runs until the cluster is stable. Returns false if a member is still unhealthy after `SETTLED_MS`. */
 export function isSettled({ stage }: TrialParts): boolean {
   const well = (): boolean =>
     stage.wanted.every(
@@ -283,12 +301,11 @@ export function isSettled({ stage }: TrialParts): boolean {
   return stage.cluster.world.runUntil(well, SETTLED_MS, LOOK_EVERY_MS * 5) !== undefined;
 }
 
-/** What the gossip of a node holds a member for. */
 export function statusOf(node: SimNode, name: string): SwimStatus | undefined {
   return node.swim.members.get(name)?.status;
 }
 
-/** Address and tags of each member, as a node sees them. */
+/** Returns the address and tags of each member, as a node sees them. */
 function storiesOf(node: SimNode): ReadonlyMap<string, string> {
   return new Map(
     node.members().map(({ name, tags }) => {

@@ -3,21 +3,26 @@ import type { SimNode } from '../../../../src/sim/cluster/node.ts';
 import { separate } from '../../../../src/sim/world/network/conditions.ts';
 import { isSettled, statusOf, type TrialParts } from './steady-state.ts';
 
-/** What a calm cluster owes to whoever has missed a death, its own or another's (memberlist.md 4.10). */
+/** Checks that a member that missed a death, its own or another member's, catches up (memberlist.md 4.10). */
 
-/** A killed process is dead for its neighbours, and gossip of it has run out. */
+/** After this time, the neighbours have declared a killed process dead, and the gossip about it has ended. */
 const SPREAD_MS = 5_000;
-/** Less than anybody waits before it looks for a failed member. */
+/** Shorter than any node's delay before it reconnects to a failed member. */
 const AT_ONCE_MS = 500;
 const MANY_NODES = 16;
-/** Deaths are declared after the first of these times. Their gossip runs out in the second, and reminders come in the third. */
+/**
+ * Three consecutive periods: the deaths are declared, the gossip about them ends, and the repeated suspicions
+ * arrive.
+ */
 const INQUEST_MS = 1_100;
 const DEAF_MS = 2_000;
 const REMINDED_MS = 1_500;
-/** All who precede a member on the rings may be dead and not known to be, or have missed the death themselves. */
+/**
+ * All of a member's predecessors on the rings may be dead and undetected, or may have missed the death too.
+ */
 const TRIES = 3;
 
-/** A member that starts again is seen at once, though it joins through somebody who never knew it. */
+/** A restarted member is seen immediately, even if it joins through a node that never knew it. */
 export function returnThroughStranger(parts: TrialParts): void {
   const { scenario, stage, complain } = parts;
   const [returner, stranger, ...others] = stage.wanted;
@@ -38,7 +43,10 @@ export function returnThroughStranger(parts: TrialParts): void {
     complain('return')(`${returner.name} has joined ${stranger.name}, and is still dead for all others`);
 }
 
-/** A quarter of all processes are killed. A member that misses the gossip about it soon trusts none of them any more. */
+/**
+ * A quarter of the processes are killed. A member that misses the gossip about them soon stops considering
+ * them alive.
+ */
 export function massDeath(parts: TrialParts): void {
   const { scenario, stage, complain } = parts;
   if (stage.wanted.length < MANY_NODES || scenario.profile !== 'lan' || !isSettled(parts)) return;
@@ -51,7 +59,10 @@ export function massDeath(parts: TrialParts): void {
   complain('mass-death')(`${TRIES} times in a row the dead are alive: ${missed.join(', ')}`);
 }
 
-/** Kills a quarter of the nodes and starts them again. Returns the proven deaths that one who was deaf for a moment has missed. */
+/**
+ * Kills a quarter of the nodes, and restarts them. Returns the confirmed deaths that a briefly isolated
+ * member has missed.
+ */
 function killQuarter({ stage, random }: TrialParts): string[] {
   const living = [...stage.wanted];
   shuffle(living, random);

@@ -5,11 +5,14 @@ import { tryFault } from './trial.ts';
 const SECOND = 1_000;
 /** The default of the profile `lan`. */
 const GRACE_MS = 10 * SECOND;
-/** The program itself takes a quarter of a second to let go. */
+/** The duty's script takes a quarter of a second to release the duty. */
 const PROGRAM_MS = 300;
-/** What passes beside grace and detection: the claim is known for a second, and looks are a second apart. */
+/**
+ * The delay in addition to grace and detection: a claim must be known for a second, and checks run once per
+ * second.
+ */
 const CLAIM_DELAY_MS = 3 * SECOND;
-/** Longest time until a member that died without a trace is known to have failed, in clusters of this size. */
+/** The longest time to detect a member that died silently, in clusters of this size. */
 const DETECTION_MS = 12 * SECOND;
 
 interface Bounds {
@@ -18,7 +21,9 @@ interface Bounds {
   readonly nobodyMs: number;
 }
 
-/** What docs/duties.md promises of each fault, wherever the agents can still hear each other. */
+/**
+ * The bounds that docs/duties.md guarantees for each fault, provided that the agents can still communicate.
+ */
 const BOUNDS: readonly (readonly [SituationName, Bounds])[] = [
   ['leave', { twoMs: 0, nobodyMs: CLAIM_DELAY_MS }],
   ['move', { twoMs: 0, nobodyMs: CLAIM_DELAY_MS }],
@@ -43,7 +48,8 @@ describe('a duty in a simulated cluster', () => {
     },
   );
 
-  // In these the small side found the last members of the other one missing after that one had taken the duty.
+  // With these seeds, the minority once detected the last failures of the majority only after the majority
+  // had acquired the duty.
   it.each([17, 91])(
     'a partition with a quorum (seed %i): the minority releases the duty before the majority acquires it',
     async (seed) => {

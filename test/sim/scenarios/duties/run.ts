@@ -5,7 +5,7 @@ import { promisify } from 'node:util';
 import { readArguments, wholeNumber } from '../../../../scripts/lib/arguments.ts';
 import { ROWS, tableOf, tableRow } from './table.ts';
 
-/** Lets every fault strike the owner of a duty, and shows for how long two or none did the work. */
+/** Applies each fault to the owner of a duty, and prints how long the duty had two owners or none. */
 
 const USAGE = `npm run sim -- duties --seeds 40  runs of each fault
                       --jobs 2    rows made at the same time

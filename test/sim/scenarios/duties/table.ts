@@ -2,7 +2,7 @@ import { ascending, quantile } from '../../../../src/base/math.ts';
 import { SITUATIONS, type SituationName } from './situations.ts';
 import { type Trial, tryFault } from './trial.ts';
 
-/** Where it matters whether there is a quorum. */
+/** The situations whose outcome depends on whether a quorum is required. */
 const BY_QUORUM: readonly string[] = [
   'cut-off',
   'partition',
@@ -18,7 +18,7 @@ export const ROWS: readonly Row[] = (Object.keys(SITUATIONS) as SituationName[])
   (BY_QUORUM.includes(fault) ? [0, 0.5] : [0.5]).map((quorum) => ({ fault, quorum })),
 );
 
-/** What came of one fault with the seeds 1 to `seeds`, as a row of a table for people. */
+/** Runs one fault with the seeds 1 to `seeds`, and formats the results as a table row. */
 export async function tableRow({ fault, quorum }: Row, seeds: number): Promise<string> {
   const trials: Trial[] = [];
   for (let seed = 1; seed <= seeds; seed += 1) trials.push(await tryFault(fault, quorum, seed));

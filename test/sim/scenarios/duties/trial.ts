@@ -6,26 +6,25 @@ import { SITUATIONS, type SituationName } from './situations.ts';
 
 const SECOND = 1_000;
 const SIZES = [3, 5, 9, 15];
-/** By then a cluster that has just formed has one owner. */
+/** A newly formed cluster has one owner after this time. */
 const FORMED_MS = 20 * SECOND;
 const SCRIPT_MS = 250;
-/** How long it is watched after the fault is over. */
+/** How long the cluster is observed after the fault ends. */
 const AFTERMATH_MS = 90 * SECOND;
-/** What came of one fault. */
 export interface Trial {
-  /** How long two or more did the work, in all. */
+  /** The total time during which two or more hosts did the work. */
   readonly twoMs: Millis;
-  /** How long nobody did. */
+  /** The total time during which no host did the work. */
   readonly nobodyMs: Millis;
-  /** When the owners last changed, after the fault was over. */
+  /** The time from the end of the fault to the last change of owners. */
   readonly settledMs: Millis;
-  /** At the end. */
+  /** The number of owners at the end. */
   readonly owners: number;
 }
 
 /**
- * Lets one fault strike the owner of a duty; the seed decides how large the cluster is, when it strikes, and what chance
- * decides.
+ * Applies one fault to the owner of a duty. The seed determines the cluster size, the time of the fault, and
+ * all other random choices.
  */
 export async function tryFault(situation: SituationName, quorum: number, seed: number): Promise<Trial> {
   const random = seededRandom(seed, 'trial');
@@ -50,7 +49,7 @@ export async function tryFault(situation: SituationName, quorum: number, seed: n
   return { ...meter.result(overAt), owners: atWork().length };
 }
 
-/** Sums up for how long how many did the work. */
+/** Accumulates how long the duty had no owner or several owners. */
 class Meter {
   readonly #now: () => Millis;
   #count = 0;

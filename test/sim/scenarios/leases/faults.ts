@@ -10,7 +10,6 @@ import {
 import type { World } from '../../../../src/sim/world/world.ts';
 import type { Host, LeaseTerms } from './host.ts';
 
-/** What a fault acts on. */
 export interface Stage {
   readonly world: World;
   readonly random: Random;
@@ -26,7 +25,7 @@ export interface Stage {
   nextChangeAt: Millis;
 }
 
-/** Applies a fault to a host whose agent is awake. The fault ends by itself after `forMs`. */
+/** Applies a fault to a host whose agent is awake. The fault ends automatically after `forMs`. */
 type Fault = (stage: Stage, host: Host, forMs: Millis) => void;
 
 export function pick<T>(random: Random, items: readonly T[]): T {

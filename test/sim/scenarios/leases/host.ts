@@ -28,7 +28,6 @@ export class Host {
   hasGrantedUnsaved = false;
   /** The longest time that a write of the votes takes. */
   writeMs: Millis = 1;
-  /** Adds a line to the trace. */
   note: ((text: string) => void) | undefined;
   #clockRate = 1;
   #voter: VoterService | undefined;

@@ -11,8 +11,8 @@ import type { LeaseTicket } from '../../../../src/features/duties/core/paxos-lea
 import type { Exit, Host } from './host.ts';
 
 /**
- * The hardest user of a `Proposer`. It competes for the lease all the time, and relies on the lease until its very
- * last moment, even while its agent is paused or dead.
+ * The most demanding user of a `Proposer`. It competes for the lease all the time, and relies on the lease
+ * until the moment it expires, even while its agent is paused or dead.
  */
 export class ProposerCandidate {
   readonly #host: Host;
