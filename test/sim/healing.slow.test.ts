@@ -11,7 +11,7 @@ const MINUTE = 60 * SECOND;
 const HEAL_MS = MINUTE;
 /** Failed members are reaped after a minute, so a partition of a few minutes counts as long. */
 const REAPS_SOON: SerfOverrides = { reconnectTimeoutMs: MINUTE };
-/** The partition heals at a time that is not aligned with any node's periodic timers. */
+/** The partition's duration. Each seed adds an offset, to heal at another phase of the periodic timers. */
 const AWAY_MS = 3 * MINUTE;
 
 /** Members that an earlier run knew, and that never return. */
