@@ -128,7 +128,7 @@ export interface SwimConfig extends SwimProfile {
   readonly name: string;
   /**
    * The advertised address, as 4 or 16 bytes. A node must never switch between these encodings, because peers treat the
-   * two encodings of one IPv4 address as a name conflict (memberlist.md 9 #4).
+   * two encodings of one IPv4 address as a name conflict (memberlist.md 1.2).
    */
   readonly addr: Uint8Array;
   /** The incarnation that this node had before it restarted. The first announcement uses the next incarnation. */

@@ -16,7 +16,7 @@ export type SwimStatus = 'alive' | 'suspect' | 'dead' | 'left';
  */
 export interface MemberFacts {
   readonly name: string;
-  /** Raw IP exactly as gossiped: 4 or 16 bytes, compared byte by byte (memberlist.md 9 #4). */
+  /** Raw IP exactly as gossiped: 4 or 16 bytes, compared byte by byte (memberlist.md 1.2). */
   readonly addr: Uint8Array;
   readonly port: number;
   /** Opaque to SWIM; Serf keeps its tags here. */

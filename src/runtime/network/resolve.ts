@@ -37,8 +37,8 @@ export type Lookup = (host: string) => Promise<readonly string[]>;
 
 export interface ResolveOptions {
   /**
-   * The port that is used if a join entry specifies no port. The default equals this node's bind port (memberlist.md 9
-   * #41).
+   * The port that is used if a join entry specifies no port. The default equals this node's bind port (memberlist.md
+   * 6.2).
    */
   readonly defaultPort: number;
   readonly signal: AbortSignal;

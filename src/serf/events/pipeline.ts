@@ -22,7 +22,7 @@ export class EventPipeline {
   readonly #coalescer: Coalescer;
 
   /**
-   * @param watchers see every event first, internal queries included (serf.md 24 #54)
+   * @param watchers see every event first, internal queries included (serf.md 15.1)
    * @param internal answers the queries that applications never see
    */
   constructor(
