@@ -2,13 +2,14 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { folderOfTest } from '../support/folder.ts';
+import { blocksUnder } from '../support/guides.ts';
 import type { Host } from '../support/lab/host.ts';
 import { SYSTEMS } from '../support/lab/image.ts';
 import { copyDebianPackage } from '../support/lab/install.ts';
 import { canRunLab, type Lab, MAX_LAB_START_MS, startLab } from '../support/lab/lab.ts';
 import { Load } from '../support/lab/load.ts';
 
-/** Runs the README from `apt install` to failover on three hosts, and checks that they recover from faults without a command. */
+/** Pastes the README and the guides to DNS and failover on three hosts, and checks that they recover from faults without a command. */
 
 const README = readFileSync(join(import.meta.dirname, '../../README.md'), 'utf8');
 const TOKEN_PLACEHOLDER = 'reeve1-…';
@@ -115,13 +116,13 @@ onEachSystem("the README's cluster on $name", { timeout: MAX_TEST_MS }, ({ image
   }
 
   it('installs the package', async () => {
-    const [install = ''] = commandsOf('Form a cluster', 4);
+    const [install = ''] = commandsOf('Form a cluster', 5);
     await onAll(install);
     expect(lb.succeed('command -v reeve node || true')).toBe('/usr/bin/reeve\n');
   });
 
   it('forms an encrypted cluster with one command per host', () => {
-    const [, init = '', joinCluster = '', members = ''] = commandsOf('Form a cluster', 4);
+    const [, init = '', joinCluster = '', members = '', joinAddress = ''] = commandsOf('Form a cluster', 5);
     const timed = (host: Host, line: string): string => {
       const began = performance.now();
       const text = host.admin.succeed(line);
@@ -133,21 +134,29 @@ onEachSystem("the README's cluster on $name", { timeout: MAX_TEST_MS }, ({ image
     const [token = ''] = /reeve1-[\w-]+/.exec(timed(lb, init)) ?? [];
     for (const host of webs) timed(host, joinCluster.replace(TOKEN_PLACEHOLDER, token));
     expect(captures(lb.admin.succeed(members), /^(\S+) .* alive/gm)).toEqual(['lb', 'web1', 'web2']);
+    expect(lab.hosts.web2.admin.succeed(joinAddress)).toMatch(/joined/i);
     expect(lb.succeed('reeve info')).toMatch(/encrypted = true/);
   });
 
   it('passes the existing members to a new handler', async () => {
-    await onAll(blocksOf('Handlers and events').join(''));
-    await shows(
-      lb,
-      'cat /etc/hosts',
-      /^(.+) # member$/gm,
-      webs.map(({ name, address }) => `${address} ${name}`),
+    await onAll(blocksOf('Write a handler').join(''));
+    const [stdin] = blocksUnder('README.md', '## Write a handler', 'text');
+    await lb.until('the handler has run', () => lb.run('cat /var/log/cluster.log').text.includes(stdin));
+  });
+
+  it("shows each host's result of a user event", async () => {
+    const [results] = blocksUnder('README.md', '## Send an event', 'text');
+    const linesOf = (text: string): string[] =>
+      text
+        .replace(/ +[\d.]+m?s /g, '')
+        .trim()
+        .split(/\n/)
+        .map((line) => line.replace(/ +/g, ' '))
+        .sort();
+    expect(linesOf(await lb.admin.succeedAsync(blocksOf('Send an event').join('')))).toEqual(
+      linesOf(results),
     );
-    // The recipe of the next section replaces the script.
-    await onAll(
-      "sudo reeve handlers wait; sudo rm /etc/reeve/etc-hosts.json; sudo systemctl reload reeve; sudo sed -i '/# member/d' /etc/hosts",
-    );
+    for (const host of all) expect(host.succeed('cat /var/log/cluster.log')).toContain('user\nv42\n');
   });
 
   it('fills /etc/hosts and the HAProxy backend', async () => {
@@ -180,7 +189,7 @@ onEachSystem("the README's cluster on $name", { timeout: MAX_TEST_MS }, ({ image
   }
 
   it('serves the instances of a service through DNS', async () => {
-    const block = blocksOf('Services and DNS').join('');
+    const [block] = blocksUnder('docs/dns.md', '## With the systemd service', 'sh');
     for (const text of await onAll(block)) expect(text).toMatch(/\sSRV\s+\d+ \d+ 9000 /);
     const dig = /^dig .*/m.exec(block)?.[0] ?? '';
     await shows(lb, dig, /\sSRV\s+\d+ \d+ 9000 (\w+)\./g, ['lb', 'web1', 'web2']);
@@ -242,7 +251,8 @@ onEachSystem("the README's cluster on $name", { timeout: MAX_TEST_MS }, ({ image
   // This test is the last one, because it leaves a host without power.
   it('moves a virtual IP when its owner loses power', async () => {
     // The web servers stand in for HAProxy. two-balancers.test.ts runs these commands on real balancers.
-    const block = blocksOf('Failover').join('').replace('lb1,lb2,web1', 'web1,web2,lb');
+    const [setup] = blocksUnder('docs/virtual-ip.md', '## Two load balancers', 'sh');
+    const block = setup.replace(/^.*recipe add haproxy.*\n/m, '').replace('lb1,lb2,web1', 'web1,web2,lb');
     await Promise.all(webs.map((host) => host.admin.succeedAsync(block)));
     const [, address] = /address=([\d.]+)/.exec(block) ?? [];
     const answeringHost = (): string => lb.run(`curl -s -m 1 ${address}`).text.trim();

@@ -18,7 +18,6 @@ import { removeFolder } from '../support/remove-folder.ts';
 const REQUESTS_PER_SECOND = 100;
 const MAX_TEST_MS = 240_000;
 const GUIDE = 'docs/rolling-deploy.md';
-const [README_SETUP, README_DEPLOY = ''] = blocksUnder('README.md', '## Rolling deploys', 'sh');
 const [SCRIPT] = blocksUnder(GUIDE, '## 1. Declare the job', 'sh');
 const [DEPLOY_JOB] = blocksUnder(GUIDE, '## 1. Declare the job', 'json');
 const [DEPLOY] = blocksUnder(GUIDE, '## 2. Deploy', 'sh');
@@ -83,7 +82,8 @@ describe.runIf(canRunLab('rolling jobs'))('rolling jobs behind HAProxy', { timeo
     const [token] = /reeve1-[\w-]+/.exec(lb.succeed('reeve init')) ?? [];
     await on(webs, `reeve join -tag role=web ${token}`);
     const install = `sudo install /dev/stdin /etc/reeve/deploy.sh <<'END'\n${SCRIPT}END\n`;
-    await Promise.all(webs.map((host) => host.admin.succeedAsync(install + README_SETUP)));
+    await Promise.all(webs.map((host) => host.admin.succeedAsync(install)));
+    await declare(webs, 'deploy', DEPLOY_JOB);
     const arePassing = (): boolean => lb.succeed('reeve members').match(/health=passing/g)?.length === 2;
     await lb.until('the checks pass', arePassing);
     lb.succeed('reeve recipe add haproxy -set bind=:80 -now');
@@ -110,14 +110,13 @@ describe.runIf(canRunLab('rolling jobs'))('rolling jobs behind HAProxy', { timeo
     return responses;
   }
 
-  it("runs the README's deploy at the first attempt", async () => {
-    expect(await lb.admin.succeedAsync(README_DEPLOY)).toMatch(/one canary.*: 2 succeeded/s);
+  it("runs the guide's deploy at the first attempt", async () => {
+    expect(await lb.succeedAsync(DEPLOY)).toMatch(/one canary.*: 2 succeeded/s);
     expect(releases()).toEqual(['v42', 'v42']);
     await servesWithoutLoss();
   });
 
   it("completes a deploy whose target's agent is killed while the script runs", async () => {
-    await declare(webs, 'deploy', DEPLOY_JOB);
     web1.succeed('touch /run/pause; rm /run/starts');
     const killAgent = async (): Promise<void> => {
       await web1.until(

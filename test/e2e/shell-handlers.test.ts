@@ -35,10 +35,10 @@ function handlerFor(script: string, content: string, within: readonly string[] =
   };
 }
 
-describe("the README's handler", () => {
-  const [block] = blocksUnder('README.md', '## Handlers and events', 'sh');
+describe("the manual's handler for /etc/hosts", () => {
+  const [block] = blocksUnder('docs/getting-started.md', '### 4. Add an event handler', 'sh');
 
-  it.each(['getting-started.md', 'handlers.md', 'upgrade.md'])('is the same in %s', (page) => {
+  it.each(['handlers.md', 'upgrade.md'])('is the same in %s', (page) => {
     expect(readFileSync(join(import.meta.dirname, '../../docs', page), 'utf8')).toContain(block);
   });
 });

@@ -59,12 +59,6 @@ function startKeepalived(host: Host): void {
     systemd-run --unit=keepalived -E LD_LIBRARY_PATH=/opt /opt/keepalived -n -P -f /opt/conf`);
 }
 
-it("shows the guide's commands in the README", () => {
-  expect(SETUP).toContain(
-    blocksUnder('README.md', '## Failover', 'sh')[0].replace(/^sudo reeve duty.*\n/m, ''),
-  );
-});
-
 const hasKeepalived = existsSync(KEEPALIVED);
 if (!hasKeepalived) console.warn('Skipped: two load balancers, because keepalived is not installed');
 

@@ -5,18 +5,18 @@ import type { Host } from '../support/lab/host.ts';
 import { installBuild } from '../support/lab/install.ts';
 import { canRunLab, type Lab, MAX_LAB_START_MS, startLab } from '../support/lab/lab.ts';
 
-/** Pastes the README's handler into a running cluster, and reboots its host while two other hosts depart. */
+/** Pastes the manual's handler into a running cluster, and reboots its host while two other hosts depart. */
 
-const [HANDLER] = blocksUnder('README.md', '## Handlers and events', 'sh');
+const [HANDLER] = blocksUnder('docs/getting-started.md', '### 4. Add an event handler', 'sh');
 /** This limit is shorter than the startup grace period, so only a peer's confirmation removes a member in time. */
 const MAX_CATCH_UP_MS = 50_000;
 
 if (SERF_BIN === undefined)
-  console.warn("Skipped: the README's handler among Serf agents, because serf is not installed");
+  console.warn("Skipped: the manual's handler among Serf agents, because serf is not installed");
 const PEER_PROGRAMS = SERF_BIN === undefined ? ['reeve'] : ['reeve', 'serf'];
 
-describe.runIf(canRunLab("the README's handler")).each(PEER_PROGRAMS)(
-  "the README's handler among %s agents",
+describe.runIf(canRunLab("the manual's handler")).each(PEER_PROGRAMS)(
+  "the manual's handler among %s agents",
   (program) => {
     let lab: Lab<'lb' | 'stays' | 'leaves' | 'dies'>;
 
