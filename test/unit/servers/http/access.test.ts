@@ -1,5 +1,46 @@
-import { describe, expect, it } from 'vitest';
+import { promises } from 'node:fs';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { accessRules } from '../../../../src/servers/http/access.ts';
+import { FOREIGN_UID, needs, OWN_UID } from '../../../support/machine.ts';
 import { rig } from './harness.ts';
+
+/** Makes the kernel's socket tables attribute every socket to `uid`. If it is undefined, the tables are empty. */
+function connectAs(uid: number | undefined): void {
+  const { readFile } = promises;
+  const spy = vi.spyOn(promises, 'readFile').mockImplementation(async (path, options) => {
+    const content = await readFile(path, options);
+    if (!String(path).startsWith('/proc/net/tcp')) return content;
+    return uid === undefined ? '' : String(content).replace(/^( *\d+:(?: +\S+){6} +)\d+/gm, `$1${uid}`);
+  });
+  onTestFinished(() => spy.mockRestore());
+}
+
+describe('without a token, access follows the rules of the RPC port', needs('/proc'), () => {
+  const CLIENTS = {
+    root: 0,
+    "the agent's user": OWN_UID,
+    'another user': FOREIGN_UID,
+    'another host': undefined,
+  };
+
+  it.each([
+    ['another user', 'use', '', 200],
+    ['another user', 'read', '', 200],
+    ['another user', 'none', '', 403],
+    ['another user', 'use', 'key', 403],
+    ['another user', 'all', 'key', 403],
+    ['another host', 'use', '', 200],
+    ['another host', 'none', '', 403],
+    ['another host', 'use', 'key', 403],
+    ['root', 'none', 'key', 200],
+    ["the agent's user", 'none', 'key', 200],
+  ] as const)('%s with rpc_others=%s and rpc_auth=%j gets %i', async (client, rpcOthers, rpcAuth, status) => {
+    connectAs(CLIENTS[client]);
+    await using rigged = await rig(accessRules({ hosts: [], token: '' }, { rpcOthers, rpcAuth }));
+    for (const path of ['/v1/members', '/metrics']) expect((await rigged.get(path)).status).toBe(status);
+    expect((await rigged.get('/livez')).status).toBe(200);
+  });
+});
 
 describe('without a token', () => {
   it.each([
@@ -13,8 +54,9 @@ describe('without a token', () => {
     ['localhost.evil.example', 421],
     ['evil.example:127.0.0.1', 421],
     ['[evil.example]', 421],
+    ['[::1].evil.example', 421],
   ])('a request for the host %j gets %i', async (host, status) => {
-    await using rigged = await rig({ hosts: ['DB1.example.com'] });
+    await using rigged = await rig({ hosts: ['DB1.example.com', 'db1'] });
     expect((await rigged.get('/v1/members', { headers: { host } })).status).toBe(status);
     expect((await rigged.get('/readyz', { headers: { host } })).status).toBe(status);
   });
@@ -43,6 +85,14 @@ describe('without a token', () => {
 });
 
 describe('with a token', () => {
+  it('root needs the token even if the RPC port is open to all', async () => {
+    connectAs(0);
+    await using rigged = await rig(
+      accessRules({ hosts: [], token: 's3cret' }, { rpcOthers: 'all', rpcAuth: '' }),
+    );
+    expect((await rigged.get('/v1/members')).status).toBe(401);
+  });
+
   it.each([
     ['nothing', undefined, 401],
     ['it, as bearer', 'Bearer s3cret', 200],
@@ -50,6 +100,8 @@ describe('with a token', () => {
     ['another', 'Bearer s3cre', 401],
     ['none', 'Bearer ', 401],
     ['it under another scheme', 'Digest s3cret', 401],
+    ['it under a scheme with a longer name', 'NotBearer s3cret', 401],
+    ['it, followed by another word', 'Bearer s3cret more', 401],
   ])('a client that presents %s', async (_what, authorization, status) => {
     await using rigged = await rig({ token: 's3cret' });
     const headers = authorization === undefined ? {} : { authorization };
