@@ -37,8 +37,8 @@ export function splitLine(
   let dashesAt: number | undefined;
   const give = (name: string, value: string): void => {
     const known = table[name]?.type === 'array' ? -1 : given.findIndex((flag) => flag.name === name);
-    if (known >= 0) given.splice(known, 1);
-    given.push({ name, value });
+    const [earlier] = known >= 0 ? given.splice(known, 1) : [];
+    given.push({ name, value, ...(earlier && { replaced: [...(earlier.replaced ?? []), earlier.value] }) });
   };
   for (const word of tokens) {
     if (pending !== undefined) {

@@ -50,6 +50,8 @@ export type FlagValues<F extends FlagTable> = {
 export interface GivenFlag {
   readonly name: string;
   readonly value: string;
+  /** The earlier values that this one replaces, if the flag was repeated and is not an array. */
+  readonly replaced?: readonly string[];
 }
 
 export const RPC_FLAGS = {

@@ -14,7 +14,7 @@ export interface Mistake {
   readonly problem: string;
   /** An unambiguous command line for each meaning, without the program's name. */
   readonly forms: readonly (readonly [purpose: string, words: readonly string[]])[];
-  /** The hosts that the command acts on as typed. Empty if the mistake cannot hit a wrong host. */
+  /** The hosts that the command acts on as typed. Empty if a wrong host is unlikely, which skips the countdown. */
   readonly hosts: readonly string[];
 }
 
@@ -84,7 +84,7 @@ function selecting(line: TypedLine, which: string, ...rest: readonly string[]): 
 }
 
 /** True if the line has arguments after the name, and neither `--` nor a flag that selects hosts. */
-function mayMeanHosts({ args, given, dashesAt }: TypedLine): boolean {
+export function mayMeanHosts({ args, given, dashesAt }: TypedLine): boolean {
   return (
     args.length > 1 &&
     dashesAt === undefined &&
@@ -92,13 +92,14 @@ function mayMeanHosts({ args, given, dashesAt }: TypedLine): boolean {
   );
 }
 
-/** Detects `query restart web1` and `query web1 restart`: the first or last argument names one of several targets. */
+/** Detects `query restart web1` and `query web1 restart`: an argument names one of several targets. */
 export function hostAsArgument(line: TypedLine, hosts: readonly string[]): Mistake | undefined {
   const { args } = line;
-  // The name of a job has been checked against the jobs of the targets.
-  const places = line.command === 'job run' ? [args.length - 1] : [args.length - 1, 0];
-  const at = places.find((place) => hosts.includes(args[place] ?? ''));
-  if (!mayMeanHosts(line) || at === undefined || hosts.length < 2) return undefined;
+  // A job's name has been checked against the targets' jobs, and a word after an option is probably its value.
+  const isCandidate = (place: number): boolean =>
+    line.command !== 'job run' || place === args.length - 1 || args[place - 1]?.startsWith('-') === false;
+  const at = args.findLastIndex((word, place) => isCandidate(place) && hosts.includes(word));
+  if (!mayMeanHosts(line) || at < 0 || hosts.length < 2) return undefined;
   const host = args[at] ?? '';
   const role = at === 0 ? `the name of the ${line.command}` : 'passed on as data';
   return {
@@ -107,7 +108,8 @@ export function hostAsArgument(line: TypedLine, hosts: readonly string[]): Mista
       selecting(line, host, `-node=${host}`, ...args.filter((_, place) => place !== at)),
       ['pass the name to every target', retyped(line, '--', ...args)],
     ],
-    hosts,
+    // An event such as `backup-done db1` usually reports something about that member.
+    hosts: line.command === 'event' && at > 0 ? [] : hosts,
   };
 }
 

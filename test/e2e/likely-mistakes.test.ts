@@ -40,7 +40,7 @@ beforeAll(async () => {
 afterAll(stopAll);
 
 it('join reports that it reached only itself, and takes flags after the address', async () => {
-  const itself = { code: 0, stderr: expect.stringContaining('reached only itself') };
+  const itself = { code: 0, stderr: expect.stringContaining('reached only itself, on port 7946') };
   expect(await piped(`join ${lb.ip}`)).toMatchObject(itself);
   expect(await piped(`join ${lb.ip} --rpc-addr ${web.rpcAddr}`)).toMatchObject({ code: 0, stderr: '' });
   await until(async () => (await lb.members()).size === 2);
@@ -77,7 +77,7 @@ describe('through pipes', () => {
     'event e web1',
     'maint on -- web1',
     'maint on lb',
-    'maint on web1 is slow',
+    'maint on slower than web1',
     'rtt lb --json',
   ])('%s does not warn', async (line) => {
     expect(await piped(line)).toMatchObject({ code: 0, stderr: '' });
@@ -94,11 +94,10 @@ describe('on a terminal', needs({ program: 'script' }), () => {
     expect((await piped('maint')).stdout).toBe('lb is in service\n');
   });
 
-  it("an event whose payload is a member's name can be cancelled", async () => {
+  it("an event whose payload is a member's name gets no countdown", async () => {
     const { child, code } = typed('event e web1');
-    await until(() => child.output().includes('Ctrl-C'));
-    child.stdin?.write('\x03');
-    expect([await code, child.output()]).toEqual([130, expect.stringContaining('query -node=web1 e')]);
+    expect([await code, child.output()]).toEqual([0, expect.stringContaining('query -node=web1 e')]);
+    expect(child.output()).not.toContain('Ctrl-C');
   });
 
   it('the command runs after the countdown', async () => {

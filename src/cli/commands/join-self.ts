@@ -6,17 +6,17 @@ import type { AgentClient } from '../command.ts';
 
 const MAX_LOOKUP_MS = 1_000;
 
-/** True if all `count` nodes that a join contacted were the agent itself. Serf's reply has only that number. */
-export async function reachedOnlyItself(
+/** Returns the agent's port if all `count` nodes that a join contacted were the agent itself. Serf's reply has only that number. */
+export async function portOfSelfJoin(
   client: AgentClient,
   addresses: readonly string[],
   count: number,
-): Promise<boolean> {
+): Promise<number | undefined> {
   const alive = (await client.members()).filter(({ status }) => status === 'alive');
-  if (alive.length === 1) return true;
+  if (alive.length === 1) return alive[0]?.port;
   const name = (await client.stats()).get('agent')?.get('name');
   const own = alive.find((member) => member.name === name);
-  if (own === undefined) return false;
+  if (own === undefined) return undefined;
   const isOwn = async (address: string): Promise<boolean> => {
     const hasPort = address.includes(':') && ipBytes(address) === undefined;
     const { host, port } = hasPort ? splitHostPort(address) : { host: address, port: own.port };
@@ -31,5 +31,5 @@ export async function reachedOnlyItself(
     );
   };
   const verdicts = await Promise.all(addresses.map((address) => isOwn(address).catch(() => false)));
-  return verdicts.filter(Boolean).length >= count;
+  return verdicts.filter(Boolean).length >= count ? own.port : undefined;
 }

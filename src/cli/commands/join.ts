@@ -6,7 +6,7 @@ import { defineCommand, explained, failure, usageError, withAgent } from '../com
 import { FORMAT_FLAGS, outputFormat, RPC_FLAGS } from '../flags.ts';
 import { givesAdvice } from '../likely-mistake.ts';
 import { reportChange } from '../report-change.ts';
-import { reachedOnlyItself } from './join-self.ts';
+import { portOfSelfJoin } from './join-self.ts';
 import { SETUP_FLAGS } from './setup/flags.ts';
 
 const TOKEN_FLAGS = {
@@ -97,9 +97,10 @@ export const command = defineCommand({
         if (givesAdvice(context)) {
           for (const { name } of rest.given)
             out.error(`Warning: -${name} was taken as an address, not as a flag.`);
-          if (await reachedOnlyItself(client, args, count).catch(() => false))
+          const port = await portOfSelfJoin(client, args, count).catch(() => undefined);
+          if (port !== undefined)
             out.error(
-              'Warning: the agent reached only itself, so it joined no other member. Give the gossip address of another agent, or select the joining agent with -rpc-addr.',
+              `Warning: the agent reached only itself, on port ${port}, so it joined no other member. An address without a port uses the agent's own gossip port. Give another agent's address as HOST:PORT, or select the joining agent with -rpc-addr.`,
             );
         }
         return (await alive()).some((name) => !before.has(name));

@@ -33,14 +33,8 @@ import { goJson, type Json } from '../format.ts';
 import { warnOfMistakes } from '../likely-mistake.ts';
 import { operatorName } from '../operator.ts';
 import { type Palette, palette, printable } from '../style.ts';
-import { nameAsReason } from './maint-reason.ts';
+import { type Selection, wrongSelection } from './maint-mistakes.ts';
 import { askMember } from './query/outcome.ts';
-
-/** The values of -node and -service. An empty string means that the flag was not given. */
-interface Selection {
-  readonly node: string;
-  readonly service: string;
-}
 
 export const command = defineCommand({
   command: 'maint [on|off] [reason..]',
@@ -69,7 +63,8 @@ export const command = defineCommand({
       type: 'string',
       value: 'name',
       offer: 'members',
-      describe: 'Turn maintenance on or off on another member. That member must enable remote_maint.',
+      describe:
+        'Turn maintenance on or off on one other member, which must enable remote_maint. An empty or repeated -node causes a warning.',
     },
     service: {
       type: 'string',
@@ -125,9 +120,9 @@ export const command = defineCommand({
     }
     const request = requestOf(action, words, flags.for, context);
     return withAgent(context, flags, async (client) => {
+      const line = { command: `maint ${action}`, given, args: words, dashesAt: dashesAt && dashesAt - 1 };
       // If the agent cannot answer, the request itself reports why.
-      const mistake = nameAsReason(client, { command: 'maint', given, args, dashesAt }, flags);
-      await warnOfMistakes(context, await mistake.catch(() => undefined));
+      await warnOfMistakes(context, await wrongSelection(client, line, flags).catch(() => undefined));
       const changed = await execute(client, request, flags, context);
       const { notes } = flags.wait
         ? await explained('Error waiting for the load balancers', client.call('maint-wait', { timeoutMs }))

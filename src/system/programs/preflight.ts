@@ -5,6 +5,7 @@ import { firstCommand } from './first-command.ts';
 import {
   headOf,
   lineEnds,
+  missingShebang,
   notExecutable,
   type ProgramSearch,
   RUN_BITS,
@@ -65,7 +66,7 @@ function executableProblem(file: string, search: ProgramSearch): string | undefi
   const absent =
     missingFile(first, search) ?? (interpreter === first ? undefined : notOnPath(interpreter, search));
   if (absent !== undefined) return `'${path}' requires an interpreter, but ${absent}`;
-  return SHELL.test(basename(interpreter)) ? shellLineEnds(path) : undefined;
+  return SHELL.test(basename(interpreter)) ? (missingShebang(path) ?? shellLineEnds(path)) : undefined;
 }
 
 /** Only the first line counts, because a working script may have CRLF in a here-document. */

@@ -18,6 +18,10 @@ const HEAD_BYTES = 4096;
 export const RUN_BITS = 0o111;
 /** The shell's exit codes for "cannot execute" (126) and "command not found" (127). */
 const NOT_RUN = [126, 127];
+/** These patterns recognize Python, JavaScript, Ruby, Perl and PHP. */
+const OTHER_EXTENSION = /\.(?:py|[cm]?js|rb|pl|php)$/;
+const OTHER_STATEMENT =
+  /^(?:import [\w{*]|from \S+ import |def \w+\(|const \S|require ?[('"]|['"]?use strict|print\(['"f]|console\.log\(|<\?php)/;
 
 /** Describes why a file cannot be run, and how to fix the problem. Returns undefined if no problem is found. */
 export function diagnoseScript(file: string, search: ProgramSearch = {}): string | undefined {
@@ -41,7 +45,9 @@ export function diagnoseCommand(line: string, code: number, search: ProgramSearc
     const problem = NOT_RUN.includes(code) ? diagnoseScript(word, search) : lineEnds(found.path);
     if (problem !== undefined) return problem;
   }
-  return undefined;
+  // A later word may be the argument of an interpreter, which needs no #! line.
+  const program = find(wordsOf(line)[0] ?? '', search);
+  return program && program.stats.mode & RUN_BITS ? missingShebang(program.path) : undefined;
 }
 
 /** Splits a shell command into words, dropping the separators. */
@@ -85,6 +91,16 @@ export function lineEnds(path: string): string | undefined {
   const text = headOf(path);
   if (text.includes('\0') || !text.includes('\r\n')) return undefined;
   return `the lines of '${path}' end in CR LF, as on Windows; to convert the file, run: sed -i 's/\\r$//' ${path}`;
+}
+
+/** The shell runs an executable text file without a #! line, whatever its language is. */
+export function missingShebang(path: string): string | undefined {
+  const head = headOf(path);
+  if (head.startsWith('#!') || head.includes('\0')) return undefined;
+  // Only the first statement counts, because a shell script may embed another language.
+  const statement = /^[ \t]*([^#\s].*)/m.exec(head)?.[1] ?? '';
+  if (!OTHER_EXTENSION.test(path) && !OTHER_STATEMENT.test(statement)) return undefined;
+  return `'${path}' does not start with #!, so it runs as a shell script; name its interpreter in the first line, such as #!/usr/bin/env python3`;
 }
 
 function missingInterpreter(path: string): string | undefined {

@@ -12,7 +12,7 @@ import { refuseOtherWriters } from './permissions.ts';
 import { hasConfigExtension, hasUpperCaseExtension, isYaml, JSON_SYNTAX, syntaxOf } from './syntax.ts';
 
 /** Maximum size of a configuration file. A file above this size was probably passed by accident. */
-const MAX_FILE_BYTES = 1 << 20;
+export const MAX_FILE_BYTES = 1 << 20;
 
 export interface SourceFile {
   readonly path: string;

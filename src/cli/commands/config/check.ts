@@ -1,7 +1,7 @@
-import { readFile } from 'node:fs/promises';
+import { createReadStream } from 'node:fs';
 import { resolve } from 'node:path';
 import { systemHost } from '../../../agent/config/host.ts';
-import { fileErrorText } from '../../../agent/config/read/file.ts';
+import { fileErrorText, MAX_FILE_BYTES } from '../../../agent/config/read/file.ts';
 import type { MergedConfig } from '../../../agent/config/read/merge.ts';
 import { hasConfigExtension } from '../../../agent/config/read/syntax.ts';
 import type { ConfigValues } from '../../../agent/config/table/table.ts';
@@ -86,7 +86,7 @@ async function inspectAs(
     throw usageError(
       '-as needs the path of a .json or .yaml file, and one staged file: -as=/etc/reeve/jobs.json FILE',
     );
-  const content = await readFile(staged).catch((error: unknown) => {
+  const content = await readStaged(staged).catch((error: unknown) => {
     throw failure(`Error reading '${staged}': ${fileErrorText(staged, error)}`);
   });
   return inspectStaged(
@@ -95,6 +95,13 @@ async function inspectAs(
     given.filter(({ name }) => !Object.hasOwn(FLAGS, name)),
     env,
   );
+}
+
+/** Unlike the agent, waits for a slow pipe, and leaves the decoding to the inspection. */
+async function readStaged(path: string): Promise<Buffer> {
+  const content = Buffer.concat(await createReadStream(path, { end: MAX_FILE_BYTES }).toArray());
+  if (content.length > MAX_FILE_BYTES) throw new Error(`larger than ${MAX_FILE_BYTES} bytes`);
+  return content;
 }
 
 async function pendingDropInNotes(): Promise<readonly string[]> {

@@ -1,8 +1,11 @@
 import { MAX_JOB_ARGUMENT_BYTES, MAX_JOB_ARGUMENTS, RUN_ID } from '../../../api/jobs.ts';
+import { nearest } from '../../../base/suggest.ts';
 import { shellWord, soundText } from '../../../base/text.ts';
 import { flagOf } from '../../argv.ts';
 import { usageError } from '../../command.ts';
 import type { FlagTable } from '../../flags.ts';
+import { FLAG_GUESSES } from '../../guesses.ts';
+import { type Mistake, mayMeanHosts, retyped, type TypedLine } from '../../likely-mistake.ts';
 
 /** Validates the positional arguments of the job commands. */
 
@@ -25,6 +28,42 @@ export function refuseMisplacedOptions(words: readonly string[], table: FlagTabl
       `To pass it to the job, put -- before the name: ${program} job run -- ${shellWord(job)} ... ${option} ...`,
     ].join('\n'),
   );
+}
+
+/** Detects `deploy v42 --dryrun` and `deploy v42 --nodes=web1`: an argument resembles an option that limits the run. */
+export function optionAsArgument(line: TypedLine, hosts: readonly string[]): Mistake | undefined {
+  const { args, dashesAt } = line;
+  if (dashesAt !== undefined) return undefined;
+  const maySelect = mayMeanHosts(line) && hosts.length > 1;
+  const options = ['dry-run', 'batch', ...(maySelect ? ['node', 'tag', 'service'] : [])];
+  for (const [at, word] of args.entries()) {
+    if (word === '--') break;
+    const { dashes, name, value } = flagOf(word);
+    const option = nearest(name.toLowerCase(), options) ?? FLAG_GUESSES.get(name) ?? '';
+    if (at === 0 || !options.includes(option) || (dashes === '' && value === undefined)) continue;
+    const takesNext = option !== 'dry-run' && value === undefined;
+    const text = takesNext ? (args[at + 1] ?? 'VALUE') : value;
+    // Similarity alone is not enough, because scripts have options such as --mode and --patch.
+    const isVariant = option === 'dry-run' || name.toLowerCase().replace(/s$/, '') === option;
+    const namesTarget = option === 'node' && text?.split(',').some((each) => hosts.includes(each));
+    if (!namesTarget && !(isVariant && dashes !== '')) continue;
+    const values = option === 'node' ? text?.split(',') : undefined;
+    const flags = (values ?? [text]).map((each) =>
+      each === undefined ? `-${option}` : `-${option}=${each}`,
+    );
+    return {
+      problem: `'${dashes}${name}' is passed to the job and does not act as -${option}`,
+      forms: [
+        [
+          `use -${option}`,
+          retyped(line, ...flags, ...args.slice(0, at), ...args.slice(at + (takesNext ? 2 : 1))),
+        ],
+        ['pass it to the job', retyped(line, '--', ...args)],
+      ],
+      hosts,
+    };
+  }
+  return undefined;
 }
 
 export function checkJobArguments(args: readonly string[]): void {

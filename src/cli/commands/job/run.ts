@@ -10,7 +10,7 @@ import { hostAsArgument, warnOfMistakes } from '../../likely-mistake.ts';
 import { operatorName } from '../../operator.ts';
 import { type Palette, palette, printable } from '../../style.ts';
 import { withLink } from './agent-link.ts';
-import { checkJobArguments, refuseMisplacedOptions } from './arguments.ts';
+import { checkJobArguments, optionAsArgument, refuseMisplacedOptions } from './arguments.ts';
 import { DETACH_FLAG, launch, REPORT_FLAGS } from './follow.ts';
 import { jobCommand } from './next-steps.ts';
 import { sha256 } from './outputs.ts';
@@ -62,7 +62,7 @@ export const command = defineCommand({
   ],
   describe: [
     "Runs a job on the members that declare it under 'jobs' in their configuration, and reports each target's result and output. Without -detach or -dry-run, exits 0 only if every target has succeeded.",
-    "Options go before the job's name. Everything after the name reaches the job unchanged, and is never interpreted by a shell. If one of the job's arguments looks like an option of this command, put -- before the name. The job receives up to 1 MiB of standard input.",
+    "Options go before the job's name. Everything after the name reaches the job unchanged, and is never interpreted by a shell. If one of the job's arguments looks like an option of this command or is a target's name, put -- before the name. The job receives up to 1 MiB of standard input.",
     "The agent coordinates the run. If you press Ctrl-C or close the terminal, this command exits 2, but the run continues. To stop a run, use 'reeve job cancel'.",
   ].join('\n\n'),
   builder: FLAGS,
@@ -113,7 +113,10 @@ export const command = defineCommand({
         return EXIT.ok;
       }
       const line = { command: 'job run', given, args: [job, ...args], dashesAt };
-      await warnOfMistakes(context, hostAsArgument(line, request.targets));
+      await warnOfMistakes(
+        context,
+        optionAsArgument(line, request.targets) ?? hostAsArgument(line, request.targets),
+      );
       const signature = await signIfNeeded(request, targets, flags, context);
       const signed = signature === undefined ? plan : { ...plan, signature };
       const body = { plan: JSON.stringify(signed), input: asBuffer(input).toString('base64') };

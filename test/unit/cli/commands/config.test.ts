@@ -256,6 +256,11 @@ describe('config check of a staged file', () => {
     expect([code, stderr.includes(KEY)]).toEqual([1, false]);
   });
 
+  it('with -as stops reading at the size limit', async () => {
+    const { code, stderr } = await run(['config', 'check', `-as=${folderOfTest()}/a.json`, '/dev/zero']);
+    expect([code, stderr]).toEqual([1, expect.stringContaining('/dev/zero: larger than 1048576 bytes')]);
+  });
+
   it('suggests -as if the file depends on another file, and with -as reads it in place of its destination', async () => {
     const conf = folderOfTest();
     writeFileSync(join(conf, 'checks.json'), '{ "checks": { "app": { "run": "true" } } }');

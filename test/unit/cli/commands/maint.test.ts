@@ -108,3 +108,42 @@ describe('maint', () => {
     }
   });
 });
+
+describe('maint on web1, which has the service api', () => {
+  const maint = (line: string) => {
+    const local = { ...ON, services: [{ id: 'api', name: 'api' }] };
+    const client: Partial<AgentClient> = {
+      call: async (name: string) => (name === 'service-maint' ? [ON] : local) as never,
+      members: async () => [member('web1'), member('web2')],
+    };
+    return run(['maint', ...line.split(' ')], { client });
+  };
+
+  it.each([
+    ['on web2 new disk', 'on -node=web2 new disk'],
+    ['on node=web2', 'on -node=web2'],
+    ['on disk node=web2 -for=1h', 'on -for=1h -node=web2 disk'],
+    ['on service=api deploy', 'on -service=api deploy'],
+    ['on -node= -- disk', 'on -node=NAME disk'],
+    ['off -node=', 'off -node=NAME'],
+    ['on -node=web2 -node=web1', 'on -node=web2'],
+    ['off -service=db -service=api', 'off -service=db'],
+  ])('%s warns, suggests %s and continues', async (line, meant) => {
+    const { code, stderr } = await maint(line);
+    expect([code, stderr]).toEqual([0, expect.stringMatching(/^Warning: .* acts on web1/)]);
+    expect(stderr).toContain(`reeve maint ${meant}\n`);
+  });
+
+  it.each([
+    'on web1 new disk',
+    'on api upgrade',
+    'on failover to web2',
+    'on ticket=42',
+    'on -- web2 new disk',
+    'on -node=web1 web2 took over',
+    'on -node=web1 -node=web1',
+    'on -for=1h -for=2h',
+  ])('%s does not warn', async (line) => {
+    expect(await maint(line)).toMatchObject({ code: 0, stderr: '' });
+  });
+});

@@ -1,6 +1,7 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
+import { preflight } from '../../../../src/system/programs/preflight.ts';
 import { diagnoseCommand, diagnoseScript } from '../../../../src/system/programs/script-diagnostics.ts';
 import { folderOfFile } from '../../../support/folder.ts';
 
@@ -49,5 +50,24 @@ describe('a command line that fails', () => {
     expect(diagnoseCommand(`grep x ${data}`, 1)).toBeUndefined();
     expect(diagnoseCommand(`sh ${windows}`, 2)).toContain('CR LF');
     expect(diagnoseCommand(`sh ${windows}`, 0)).toBeUndefined();
+  });
+});
+
+describe('a script without #!', () => {
+  it.each([
+    ['python', '# Adds a host.\n\nimport sys\n'],
+    ['javascript', "const fs = require('fs');\n"],
+    ['hosts.rb', 'puts 1\n'],
+  ])('gets a hint if it is not shell (%s), unless an interpreter runs it', (name, text) => {
+    const path = script(name, text);
+    expect(preflight([path], {})).toContain('does not start with #!');
+    expect(diagnoseCommand(`${path} -x`, 2)).toContain('does not start with #!');
+    expect(preflight(['python3', path], {})).toBeUndefined();
+    expect(diagnoseCommand(`python3 ${path}`, 1)).toBeUndefined();
+  });
+
+  it('gets no hint if it is shell that embeds another language', () => {
+    const path = script('embedding', 'python3 <<END\nimport sys\nEND\n');
+    expect([preflight([path], {}), diagnoseCommand(path, 1)]).toEqual([undefined, undefined]);
   });
 });

@@ -30,6 +30,31 @@ describe('the arguments of job run', () => {
     expect(code).toBe(0);
   });
 
+  it.each([
+    ['v42 --dryrun', '-dry-run deploy v42'],
+    ['--dry_run v42', '-dry-run deploy v42'],
+    ['v42 --nodes=web1,web2', '-node=web1 -node=web2 deploy v42'],
+    ['--host web1 v42', '-node=web1 deploy v42'],
+    ['v42 node=web1', '-node=web1 deploy v42'],
+    ['v42 --tags role=web', '-tag=role=web deploy v42'],
+    ['web1 v42', '-node=web1 deploy v42'],
+  ])('%s cause a warning that suggests %s, and reach the job', async (words, meant) => {
+    const { agent, stderr } = await job(['run', 'deploy', ...words.split(' ')]);
+    expect(stderr).toMatch(/^Warning: .* acts on web1/);
+    expect(stderr).toContain(`reeve job run ${meant}\n`);
+    expect(agent.plan().request.args).toEqual(words.split(' '));
+  });
+
+  it.each([
+    'deploy --mode=fast --patch --name=api --host=example.com tag=v42 nodes',
+    'deploy --primary web1 v42',
+    'deploy -- --dryrun',
+    '-- deploy web1 --dryrun',
+    '-tag=role=web deploy --tags=nginx',
+  ])('cause no warning in %s', async (words) => {
+    expect((await job(['run', ...words.split(' ')])).stderr).not.toContain('Warning');
+  });
+
   it.each(['-batch=2', '--batch', '-json', '-dry-run', '-node=web1', '--help'])(
     'start nothing if the option %s follows the name of the job',
     async (option) => {
