@@ -10,5 +10,6 @@ export function hasPipedInput(): boolean {
   const folder = `/proc/${process.ppid}/fd`;
   const holdsPipe = (fd: string): boolean =>
     fd !== '0' && tryOr(() => readlinkSync(`${folder}/${fd}`), '') === `pipe:[${stat.ino}]`;
-  return !tryOr(() => readdirSync(folder), []).some(holdsPipe);
+  // A parent whose files are unreadable, such as sshd or cron, is not this user's shell.
+  return tryOr(() => !readdirSync(folder).some(holdsPipe), false);
 }

@@ -133,11 +133,20 @@ export class UserDelivery {
     this.#saveSoon();
   }
 
-  /** Adds a handler's last run before the start if it did not succeed. An earlier release, or a crash, may not have saved it. */
-  adopt(run: RunRecord | undefined): void {
+  /**
+   * Adds a handler's last run before the start if it did not succeed. An earlier release, or a crash, may not have saved it.
+   * The runs are ordered newest first.
+   */
+  adopt([run, ...earlier]: readonly RunRecord[]): void {
     if (run?.cause !== 'event' || (run.state !== 'failed' && run.state !== 'interrupted')) return;
     const event = eventOfRecord(run);
-    if (event?.type === 'user' && !event.stale)
+    if (event?.type !== 'user' || event.stale) return;
+    // A retry can fail after a newer event has succeeded.
+    const isSuperseded = earlier.some((success) => {
+      const other = success.state === 'ok' && success.cause !== 'test' ? eventOfRecord(success) : undefined;
+      return other?.type === 'user' && other.name === event.name && other.ltime > event.ltime;
+    });
+    if (!isSuperseded)
       this.#lose({ handler: run.handler, event, cause: run.state, at: Date.parse(run.started) });
   }
 

@@ -57,8 +57,10 @@ export class LostEvents {
 
   /** A new event with a lower time than a saved one comes from another cluster, or from a clock that was reset. */
   arrived(handler: string, { name, ltime, stale, replayed }: UserEvent): void {
-    const losses = this.#losses.get(handler);
-    if (!stale && !replayed && ltime < (losses?.get(name)?.event.ltime ?? 0)) losses?.delete(name);
+    if (stale || replayed) return;
+    const [losses, successes] = [this.#losses.get(handler), this.#successes.get(handler)];
+    if (ltime < (losses?.get(name)?.event.ltime ?? 0)) losses?.delete(name);
+    if (ltime < (successes?.get(name) ?? 0)) successes?.delete(name);
   }
 
   keepOnly(handlers: ReadonlySet<string>): void {

@@ -104,6 +104,22 @@ describe('a lost user event', () => {
     await until(() => !existsSync(file));
   });
 
+  it('is not restored at a start if its retry failed after a newer event had succeeded', async () => {
+    const folder = folderOfTest();
+    const script = `grep -q v42 && exit; until [ -e ${folder}/go ]; do sleep 0.05; done; exit 1`;
+    const retry = { attempts: 2, backoff: '10ms' };
+    const config = { ...deploy(script, { concurrency: 2, retry }), state_dir: folder };
+    const first = await startAgent(config);
+    const older = first.reeve('event -wait deploy v41');
+    await expect.poll(async () => (await first.reeve('handlers log deploy')).stdout).toContain('running');
+    expect(await first.reeve('event -wait deploy v42')).toMatchObject({ code: 0 });
+    writeFileSync(join(folder, 'go'), '');
+    expect(await older).toMatchObject({ code: 1 });
+    await first.stop();
+    const { reeve } = await startAgent(config);
+    expect((await reeve('health')).stdout).not.toContain('rerun');
+  });
+
   it('is saved while it is held for coalescing', async () => {
     const folder = folderOfTest();
     const { reeve } = await startAgent({ ...deploy('cat'), state_dir: folder, event_hold: '1s' });
@@ -131,6 +147,14 @@ describe('a lost user event', () => {
     lost.succeeded('h', user('deploy', 5));
     lost.add(loss(user('deploy', 4)));
     expect(lost.all(0)).toEqual([]);
+  });
+
+  it('is recorded again after the event clock has gone back', () => {
+    const lost = new LostEvents();
+    lost.succeeded('h', user('deploy', 500));
+    lost.arrived('h', user('deploy', 3));
+    lost.add(loss(user('deploy', 3)));
+    expect(lost.all(0)).toHaveLength(1);
   });
 
   it('is evicted by the losses of too many other names', () => {
