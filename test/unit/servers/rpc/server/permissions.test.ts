@@ -131,6 +131,27 @@ describe('trusted clients', () => {
     expect((await client.ask('list-keys', 3, undefined, 2))[0]).toEqual(ok(3));
   });
 
+  it.each(['wrong', ''])(
+    'a client that has sent the wrong key %j still may not run commands',
+    async (key) => {
+      await using rigged = await rig({ ...STRANGER, authKey: 'k', others: 'all' });
+      const client = await rigged.client();
+      expect(await client.ask('auth', 1, { AuthKey: key })).not.toEqual([ok(1)]);
+      expect(await client.ask('event', 2, { Name: 'x' })).toEqual([failed(2, 'Authentication required')]);
+      expect(rigged.backend.calls).toEqual([]);
+    },
+  );
+
+  it("root sees the handlers' commands although other users do not", async () => {
+    const backend = new FakeBackend();
+    backend.stats = () => new Map([['event_handlers', new Map([['user:x', 'login']])]]);
+    await using rigged = await rig({ userOf: async () => 0, others: 'read' }, backend);
+    const client = await rigged.client();
+    expect((await client.ask('stats', 1, undefined, 2))[1]).toEqual({
+      event_handlers: { 'user:x': 'login' },
+    });
+  });
+
   it('the unix socket needs no key, and accepts a client that sends one', async () => {
     const path = join(folder, 's');
     await using _rigged = await rig({ authKey: 'k', listeners: [{ host: HOST, port: 0 }, { path }] });
