@@ -2,6 +2,7 @@ import { execFileSync } from 'node:child_process';
 import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { afterEach, describe, expect, it, onTestFinished } from 'vitest';
+import type { SavedMember } from '../../src/handlers/saved.ts';
 import { RpcClient } from '../../src/index.ts';
 import { startReeve, stopAll } from '../support/agents.ts';
 import { BadDisk, skipsBadDisk } from '../support/bad-disk.ts';
@@ -34,7 +35,7 @@ async function startOn(state: string, ip: string, within: readonly string[] = []
   return { agent, ran: () => (existsSync(ran) ? readFileSync(ran, 'utf8').trim().split('\n').sort() : []) };
 }
 
-describe.each(['e3e6a95d', 'af3b0a62', '5403d9bd', '6567635e'])(
+describe.each(['e3e6a95d', 'af3b0a62', '5403d9bd', '6567635e', 'a5a380d7'])(
   'the state directory of release %s',
   (release) => {
     const frozen = (name: string): string => frozenPath(release, `state/${name}`);
@@ -111,36 +112,39 @@ describe.each(['e3e6a95d', 'af3b0a62', '5403d9bd', '6567635e'])(
   },
 );
 
-describe.each(['af3b0a62', '5403d9bd', '6567635e'])('the peers and job units of release %s', (release) => {
-  it('let the agent rejoin through its saved peers, without a snapshot', async () => {
-    const state = frozenState(release);
-    moveAddresses(state, '127.28.68.1');
-    await startReeve({ name: 'web2', ip: '127.28.68.12' });
-    const { agent } = await startOn(state, '127.28.68.11');
-    await expect
-      .poll(async () => (await agent.members()).get('web2')?.status, { timeout: 30_000 })
-      .toBe('alive');
-  });
+describe.each(['af3b0a62', '5403d9bd', '6567635e', 'a5a380d7'])(
+  'the peers and job units of release %s',
+  (release) => {
+    it('let the agent rejoin through its saved peers, without a snapshot', async () => {
+      const state = frozenState(release);
+      moveAddresses(state, '127.28.68.1');
+      await startReeve({ name: 'web2', ip: '127.28.68.12' });
+      const { agent } = await startOn(state, '127.28.68.11');
+      await expect
+        .poll(async () => (await agent.members()).get('web2')?.status, { timeout: 30_000 })
+        .toBe('alive');
+    });
 
-  it('provide the result of a job whose unit exited during the upgrade', async () => {
-    const state = join(folderOfTest(), 'state');
-    mkdirSync(state, { mode: 0o700 });
-    execFileSync('tar', ['-xzf', frozenPath(release, 'job-unit.tar.gz'), '-C', state]);
-    const id = readdirSync(join(state, 'coordinated-runs'))[0].replace('.json', '');
-    const { ran } = await startOn(state, '127.28.68.3');
-    await using client = await RpcClient.connect({ address: { path: join(state, 'rpc.sock') } });
+    it('provide the result of a job whose unit exited during the upgrade', async () => {
+      const state = join(folderOfTest(), 'state');
+      mkdirSync(state, { mode: 0o700 });
+      execFileSync('tar', ['-xzf', frozenPath(release, 'job-unit.tar.gz'), '-C', state]);
+      const id = readdirSync(join(state, 'coordinated-runs'))[0].replace('.json', '');
+      const { ran } = await startOn(state, '127.28.68.3');
+      await using client = await RpcClient.connect({ address: { path: join(state, 'rpc.sock') } });
 
-    // The directory is deleted when the result has been saved.
-    await expect.poll(() => readdirSync(join(state, 'job-units')), { timeout: 30_000 }).toEqual([]);
-    expect(readFileSync(join(state, `job-runs/${id}.json`), 'utf8')).toContain('"exitCode":3');
-    const { output } = await client.call('job-output', { id, node: 'web1' });
-    expect(Buffer.from(output, 'base64').toString()).toBe('before\nafter\n');
-    // The duties may have started by now.
-    expect(ran().filter((line) => /report|upgrade/.test(line))).toEqual([]);
-  });
-});
+      // The directory is deleted when the result has been saved.
+      await expect.poll(() => readdirSync(join(state, 'job-units')), { timeout: 30_000 }).toEqual([]);
+      expect(readFileSync(join(state, `job-runs/${id}.json`), 'utf8')).toContain('"exitCode":3');
+      const { output } = await client.call('job-output', { id, node: 'web1' });
+      expect(Buffer.from(output, 'base64').toString()).toBe('before\nafter\n');
+      // The duties may have started by now.
+      expect(ran().filter((line) => /report|upgrade/.test(line))).toEqual([]);
+    });
+  },
+);
 
-describe.each(['5403d9bd', '6567635e'])('the roster of release %s', (release) => {
+describe.each(['5403d9bd', '6567635e', 'a5a380d7'])('the roster of release %s', (release) => {
   it('restores the absent members with their tags', async () => {
     const state = frozenState(release);
     moveAddresses(state, '127.28.68.2');
@@ -154,5 +158,28 @@ describe.each(['5403d9bd', '6567635e'])('the roster of release %s', (release) =>
       web3: { status: 'failed', expected_back: true, tags: { role: 'web' } },
       web4: { status: 'left', expected_back: true, tags: { role: 'db' } },
     });
+  });
+});
+
+describe.each(['a5a380d7'])("the handlers' record of release %s", (release) => {
+  it('still belongs to the same handlers when their configuration is unchanged', async () => {
+    const state = withoutPeers(frozenState(release));
+    const [file, ip] = [join(dirname(state), 'agent.json'), '127.28.68.31'];
+    const events = ['member-join', 'member-leave', 'member-failed'];
+    const handlers = {
+      list: { run: 'cat >/dev/null', events },
+      stuck: { run: '[ $SERF_EVENT = member-join ]', events },
+    };
+    writeFileSync(file, JSON.stringify({ handlers }), { mode: 0o600 });
+    const handlersAt = (address: string) =>
+      recordsIn<SavedMember>(join(state, 'handler-members.jsonl'))
+        .find(({ member }) => member.addr === address)
+        ?.handlers.toSorted();
+    const before = handlersAt('127.0.0.1');
+    expect(before).toHaveLength(2);
+
+    const args = [`-config-file=${file}`, `-state-dir=${state}`, `-snapshot=${state}/empty.snapshot`];
+    await startReeve({ name: 'web1', ip, args });
+    await expect.poll(() => handlersAt(ip), { timeout: 30_000 }).toEqual(before);
   });
 });

@@ -18,6 +18,7 @@ export HOME=/mnt XDG_RUNTIME_DIR=/mnt
 reeve() { SERF_RPC_ADDR=unix:/mnt/state/rpc.sock node "$program" "$@"; }
 has_key() { node "$program" config schema | grep "\"$1\": {" >/dev/null; }
 has_roster() { grep -q '"roster"' state/peers.json 2>/dev/null; }
+has_member_record() { node "$program" handlers -help 2>&1 | grep -w sync >/dev/null; }
 await() {
   for _ in $(seq 300); do "$@" >/dev/null 2>&1 && return; sleep 0.2; done
   echo "Timed out waiting for: $*" >&2
@@ -59,6 +60,17 @@ if has_key jobs; then
   "jobs": {
     "report": { "run": "cat; seq 1000" },
     "upgrade": { "run": "echo broken; exit 3", "drain": true, "drain_wait": "100ms" }
+  }
+}
+JSON
+fi
+if has_member_record; then
+  # The handler `stuck` fails every removal, so the record keeps the departed members.
+  cat >conf/lists.json <<'JSON'
+{
+  "handlers": {
+    "list": { "run": "cat >/dev/null", "events": ["member-join", "member-leave", "member-failed"] },
+    "stuck": { "run": "[ $SERF_EVENT = member-join ]", "events": ["member-join", "member-leave", "member-failed"] }
   }
 }
 JSON

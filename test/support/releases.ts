@@ -4,7 +4,15 @@ import { join } from 'node:path';
 import { folderOfTest } from './folder.ts';
 
 /** The commits of earlier releases. Each has a frozen state directory and a frozen program in test/releases. */
-export const RELEASES = ['8a06eae', '316f3049', 'e3e6a95d', 'af3b0a62', '5403d9bd', '6567635e'] as const;
+export const RELEASES = [
+  '8a06eae',
+  '316f3049',
+  'e3e6a95d',
+  'af3b0a62',
+  '5403d9bd',
+  '6567635e',
+  'a5a380d7',
+] as const;
 
 export function frozenPath(release: string, name: string): string {
   return join(import.meta.dirname, '../releases', release, name);

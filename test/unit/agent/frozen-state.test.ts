@@ -6,6 +6,7 @@ import { PeerFile, rosterJson } from '../../../src/agent/peer-file.ts';
 import { AgentChecks } from '../../../src/features/checks/feature.ts';
 import { openDutyStore } from '../../../src/features/duties/state.ts';
 import { GuardStateFile, stateJson } from '../../../src/features/host/guard-state.ts';
+import { memberFile, readMembers, savedMember } from '../../../src/handlers/saved.ts';
 import { HistoryRecorder } from '../../../src/runtime/history/recorder.ts';
 import { SYSTEM_CLOCK } from '../../../src/runtime/platform.ts';
 import { runFile } from '../../../src/system/scripts/history-file.ts';
@@ -127,3 +128,28 @@ describe.each(RELEASES.slice(RELEASES.indexOf('5403d9bd')))('the state of releas
     expect([route, notes]).toEqual([{ interface: 'eth1', peer: '10.0.0.2' }, []]);
   });
 });
+
+describe.each(RELEASES.slice(RELEASES.indexOf('a5a380d7')))(
+  "the handlers' record of release %s",
+  (release) => {
+    it('yields every member with its status, its tags and the handlers that list it', () => {
+      const { directory, warnings, warn } = rig(release);
+      const path = join(directory, 'handler-members.jsonl');
+      const stored = recordsIn(path);
+      const file = memberFile(path, realStores(warn), warn);
+      const boot = { clock: SYSTEM_CLOCK };
+      const records = readMembers(
+        file.load(() => []),
+        boot,
+      );
+      void file.close();
+      expect([records.map((record) => savedMember(record, boot)), warnings]).toEqual([stored, []]);
+      expect(records.map(({ member, handlers }) => [member.name, member.status, handlers.length])).toEqual([
+        ['web1', 'alive', 2],
+        ['web2', 'alive', 2],
+        ['web3', 'failed', 1],
+        ['web4', 'left', 1],
+      ]);
+    });
+  },
+);
