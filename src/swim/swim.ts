@@ -89,7 +89,6 @@ export class Swim implements Machine {
     const streams: Streams = new Streams(context, inbound);
     const direct: Direct = new Direct(context, sender, streams, options.lastAddress);
     const contacts: Contacts = new Contacts(context, acks, sender);
-    const pings = new PingResponder(context, acks, sender);
     const fastFailure = new FastFailureDetector(context, { membership, acks, sender, streams });
     const parallel = new ParallelProbes(context, { membership, acks, sender, streams });
     const livenessConnections: LivenessConnections = new LivenessConnections(context, {
@@ -122,8 +121,8 @@ export class Swim implements Machine {
     this.#contacts = contacts;
     this.#prober = prober;
     this.#flushes = new Flushes(deadlines, delegate);
-    const parts = { membership, pings, prober, contacts, suspectPings, fastFailure, sender, direct };
-    this.#receiver = new Receiver(context, { ...parts, parallel });
+    const parts = { membership, prober, contacts, suspectPings, fastFailure, parallel, sender, direct };
+    this.#receiver = new Receiver(context, { ...parts, pings: new PingResponder(context, acks, sender) });
     const dialer = new Dialer(context, {
       exchange,
       streams,
