@@ -90,6 +90,43 @@ describe('a run that affects a duty', () => {
     expect(rig.running).toEqual(running);
   });
 
+  it('drains voters regardless of their majority if the job does not reboot them', () => {
+    const rig = new Rig(webs(3), {}, { drain: true });
+    rig.duties = [vip(['b'], voters([...webs(2), 'gone']))];
+    rig.start();
+    expect(rig.running).toEqual(expect.arrayContaining(webs(2)));
+  });
+
+  it("reboots a duty's only candidate, because waiting would not help", () => {
+    const rig = new Rig(webs(1), {}, { reboot: true });
+    rig.duties = [vip(['web1'])];
+    rig.start();
+    expect(rig.running).toEqual(['web1']);
+  });
+
+  it('asks again if a candidate finishes its job while the answers are on their way', () => {
+    const rig = new Rig(webs(2), {}, { reboot: true });
+    const run = {
+      plan: rig.plan,
+      startedAt: '',
+      witnesses: [],
+      duties: [{ name: 'vip', hasStandby: true, voters: [] }],
+    };
+    const replies: ((at: number, duties: DutyAvailability[]) => void)[] = [];
+    const guard = new DutyGuard(
+      run,
+      { member: (name) => rig.host(name).view, duties: (done) => void replies.push(done) },
+      () => {},
+    );
+    guard.setBusy('web1', true);
+    expect([guard.prepare(0, 'web2'), guard.prepare(0, 'web2'), replies.length]).toEqual([false, false, 1]);
+    guard.setBusy('web1', false);
+    replies[0](1, [vip(webs(2))]);
+    expect(guard.prepare(1, 'web2')).toBe(false);
+    replies[1](2, [vip(webs(2))]);
+    expect(guard.prepare(2, 'web2')).toBe(true);
+  });
+
   it('uses the stored duty until a candidate reports other voters', () => {
     const rig = new Rig(webs(3), {}, { reboot: true });
     const older = { plan: rig.plan, startedAt: '', witnesses: [] };

@@ -48,6 +48,24 @@ describe('the default of -min-healthy', () => {
     expect(mayDrainA(runOf([DB]), { a: 'passing', b: 'failing' })).toBe(false);
   });
 
+  it('waits until the services of the target are known', () => {
+    const catalog = { servicesOf: () => undefined, instances: () => [] };
+    expect(new MinHealthy(runOf(), catalog, () => false).obstacle('a')).toBeDefined();
+  });
+
+  it('drains a target whose own instance is failing, even if no healthy instance remains', () => {
+    expect(mayDrainA(runOf([DB]), { a: 'failing', b: 'failing' })).toBe(true);
+  });
+
+  it('protects the last healthy instance, even if its host also has a failing one', () => {
+    const instances = [
+      { node: 'a', status: 'passing', healthy: true },
+      { node: 'a', status: 'failing', healthy: false },
+    ] as const;
+    const catalog = { servicesOf: () => ['db'], instances: () => instances };
+    expect(new MinHealthy(runOf([DB]), catalog, () => false).obstacle('a')).toBeDefined();
+  });
+
   it('holds if an older release has stored one copy of the run', () => {
     expect(mayDrainA(withOrigin(runOf(), runOf([DB])), { a: 'passing' })).toBe(false);
     expect(mayDrainA(withOrigin(runOf([DB]), runOf()), { a: 'passing' })).toBe(false);
