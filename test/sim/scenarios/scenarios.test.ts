@@ -49,16 +49,16 @@ describe('scenarios', () => {
           1.250 n3 ends: crashed
           4.679 n1 member-failed n3
           4.680 n2 member-failed n3
-         35.360 n2 ends: crashed
-         36.360 n2 starts at 10.0.0.2
-         36.360 n2 member-join n2
-         36.368 n2 member-join n1
-         46.860 n2 ends: crashed
-         48.115 n1 member-failed n2
-         52.360 n2 starts at 10.0.0.2
-         52.360 n2 member-join n2
-         52.368 n2 member-join n1
-         52.369 n1 member-join n2"
+         36.360 n2 ends: crashed
+         37.360 n2 starts at 10.0.0.2
+         37.360 n2 member-join n2
+         37.368 n2 member-join n1
+         48.860 n2 ends: crashed
+         50.115 n1 member-failed n2
+         54.360 n2 starts at 10.0.0.2
+         54.360 n2 member-join n2
+         54.368 n2 member-join n1
+         54.369 n1 member-join n2"
     `);
   });
 
@@ -89,24 +89,24 @@ describe('scenarios', () => {
           6.254 n2 member-join n3
           6.255 n3 member-join n2
           6.255 n1 member-join n2
-         33.760 n3 ends: crashed
-         34.760 n3 starts at 10.0.0.3
-         34.760 n3 member-join n3
-         34.768 n3 member-join n1
-         34.768 n3 member-join n2
-         45.260 n3 ends: crashed
-         46.515 n2 member-failed n3
-         46.515 n1 member-failed n3
-         50.760 n3 starts at 10.0.0.3
-         50.760 n3 member-join n3
-         50.768 n3 member-join n2
-         50.768 n3 member-join n1
-         50.769 n1 member-join n3
-         50.769 n2 member-join n3
-         55.479 n3 member-failed n2
-         55.480 n1 member-failed n2
-         65.770 n3 member-join n2
-         65.770 n1 member-join n2"
+         34.760 n3 ends: crashed
+         35.760 n3 starts at 10.0.0.3
+         35.760 n3 member-join n3
+         35.768 n3 member-join n1
+         35.768 n3 member-join n2
+         47.260 n3 ends: crashed
+         48.515 n1 member-failed n3
+         48.515 n2 member-failed n3
+         52.760 n3 starts at 10.0.0.3
+         52.760 n3 member-join n3
+         52.768 n3 member-join n1
+         52.768 n3 member-join n2
+         52.769 n1 member-join n3
+         52.769 n2 member-join n3
+         57.679 n1 member-failed n2
+         57.680 n3 member-failed n2
+         60.008 n3 member-join n2
+         60.008 n1 member-join n2"
     `);
   });
 });
