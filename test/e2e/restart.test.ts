@@ -1,3 +1,4 @@
+import { execFileSync } from 'node:child_process';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -89,8 +90,11 @@ describe('reeve restart', () => {
       Promise.all(agents.flatMap((agent) => agents.map(({ name }) => waitForMember(agent, name, 'alive'))));
     await agents[0].cli(['join', ...agents.slice(1).map(({ ip }) => ip)]);
     await allListAll();
-    // An agent opens one liveness connection per second, and a connection counts after one second.
-    await sleep(4_500);
+    const hasAccepted = ({ ip }) =>
+      execFileSync('ss', ['-Htn', 'state', 'established', 'src', `${ip}:7946`]).length > 0;
+    await until('a liveness connection to each agent', () => agents.every(hasAccepted));
+    // An agent opens one more connection per second, and a connection counts after one second.
+    await sleep(3_500);
 
     const restarts = await Promise.all(agents.map((agent) => agent.cli(['restart'])));
     expect(restarts.map(({ code }) => code)).toEqual([0, 0, 0, 0]);
