@@ -56,7 +56,7 @@ export function handlersFeature(
   };
   const stopWatching = watchCatalog(host.clock, host.services, wakeEarly);
   const stopWatchingSettings = host.clusterSettings?.onChange(wakeEarly);
-  runner.users.watchHeld(cluster);
+  cluster.onUserEventHeld(runner.users.watchHeld(() => cluster.userEventLog.held()));
   const waits = new EventWaits(host);
   serveOutcomes(host, runner.users.outcomes, (name) => runner.users.takers(name).length > 0);
   let reloadNotes: readonly string[] = [];

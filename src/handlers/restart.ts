@@ -29,6 +29,7 @@ export interface HandlerRestartParts {
  */
 export class HandlerRestart {
   readonly #parts: HandlerRestartParts;
+  readonly #onUserEventHeld: () => void;
   #held: Ring<ClusterEvent> | undefined;
   #dropped = 0;
   /**
@@ -38,6 +39,7 @@ export class HandlerRestart {
 
   constructor(parts: HandlerRestartParts) {
     this.#parts = parts;
+    this.#onUserEventHeld = parts.runner.users.watchHeld(() => this.#held ?? []);
   }
 
   dispatch(received: ClusterEvent): void {
@@ -50,7 +52,10 @@ export class HandlerRestart {
     } else if (this.#held === undefined || event.type === 'query') {
       // A query is never held, because only the process that received the query can respond.
       runner.dispatch(event);
-    } else if (this.#held.push(event) !== undefined) this.#dropped += 1;
+    } else {
+      if (this.#held.push(event) !== undefined) this.#dropped += 1;
+      if (event.type === 'user') this.#onUserEventHeld();
+    }
   }
 
   #withoutOwnJoin(event: ClusterEvent): ClusterEvent {

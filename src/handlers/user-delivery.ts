@@ -1,9 +1,8 @@
 import type { HandlerResult } from '../api/event-results.ts';
 import { type RunRecord, shortNames } from '../api/handlers.ts';
 import type { Millis } from '../base/machine.ts';
-import { exactTimeOf, type UserEvent } from '../events/event.ts';
+import { type ClusterEvent, exactTimeOf, type UserEvent } from '../events/event.ts';
 import { matchesAny } from '../events/filter.ts';
-import type { Cluster } from '../runtime/cluster.ts';
 import type { Cancel } from '../system/platform/clock.ts';
 import type { Store, Stores } from '../system/platform/stores.ts';
 import { AGENT_STOPPING, type RunOutcome } from '../system/scripts/outcome.ts';
@@ -37,7 +36,7 @@ export class UserDelivery {
   #handlers: ReadonlyMap<QueuedHandler, string> = new Map();
   #saved: readonly Loss[];
   #cancelSave: Cancel | undefined;
-  #held: () => readonly UserEvent[] = () => [];
+  readonly #buffers: (() => Iterable<ClusterEvent>)[] = [];
 
   constructor(context: HandlerContext, stores?: Pick<Stores, 'open'>) {
     this.#context = context;
@@ -73,10 +72,13 @@ export class UserDelivery {
     this.#save();
   }
 
-  /** A crash also loses the events that are held for coalescing, because the snapshot counts them as received. */
-  watchHeld(cluster: Pick<Cluster, 'onUserEventHeld' | 'userEventLog'>): void {
-    this.#held = () => cluster.userEventLog.held();
-    cluster.onUserEventHeld(() => this.#saveLater());
+  /**
+   * A crash also loses the events that are held for coalescing or for a restart, because the snapshot counts them as received.
+   * Returns the function to call when `buffer` gets a user event.
+   */
+  watchHeld(buffer: () => Iterable<ClusterEvent>): () => void {
+    this.#buffers.push(buffer);
+    return () => this.#saveLater();
   }
 
   /** The handlers whose filters match an event of this name, with their short names. */
@@ -191,7 +193,8 @@ export class UserDelivery {
     const now = this.#context.clock.wall();
     const table = new LostEvents();
     for (const loss of this.#lost.all(now)) table.add(loss);
-    const held = this.#held().flatMap((event) =>
+    const events = this.#buffers.flatMap((buffer) => [...buffer()]).filter((event) => event.type === 'user');
+    const held = events.flatMap((event) =>
       this.takers(event.name).flatMap(([handler]) =>
         isSkipped(handler.spec, event) ? [] : { handler, event, at: now },
       ),

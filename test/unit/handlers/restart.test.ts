@@ -46,6 +46,17 @@ it('handles the buffered events in order if the restart is cancelled', async () 
   expect(file('out')).toBe('running\nqueued\nduring\nafter\n');
 });
 
+it('saves a buffered user event, so that a crash during the restart cannot lose it silently', async () => {
+  const files: unknown[] = [];
+  const open = ({ current }) => ({ save: async () => files.push(current(false)) });
+  const { restart } = startProcess(RECORD, {}, { stores: { open } });
+  await restart.drain();
+  restart.dispatch(user('during', 1));
+  await expect
+    .poll(() => files.at(-1))
+    .toMatchObject({ events: [{ cause: 'interrupted', event: { name: 'during' } }] });
+});
+
 it('answers a query that arrives during the restart in the old process', async () => {
   const { restart, runner, context } = startProcess('echo fine');
   await restart.drain();
