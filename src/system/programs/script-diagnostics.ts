@@ -96,7 +96,7 @@ export function lineEnds(path: string): string | undefined {
 /** The shell runs an executable text file without a #! line, whatever its language is. */
 export function missingShebang(path: string): string | undefined {
   const head = headOf(path);
-  if (head.startsWith('#!') || head.includes('\0')) return undefined;
+  if (head === '' || head.startsWith('#!') || head.includes('\0')) return undefined;
   // Only the first statement counts, because a shell script may embed another language.
   const statement = /^[ \t]*([^#\s].*)/m.exec(head)?.[1] ?? '';
   if (!OTHER_EXTENSION.test(path) && !OTHER_STATEMENT.test(statement)) return undefined;

@@ -66,6 +66,11 @@ describe('a script without #!', () => {
     expect(diagnoseCommand(`python3 ${path}`, 1)).toBeUndefined();
   });
 
+  it('gets no hint if nothing can be read from it', () => {
+    const path = script('unread.py', '');
+    expect([preflight([path], {}), diagnoseCommand(path, 1)]).toEqual([undefined, undefined]);
+  });
+
   it('gets no hint if it is shell that embeds another language', () => {
     const path = script('embedding', 'python3 <<END\nimport sys\nEND\n');
     expect([preflight([path], {}), diagnoseCommand(path, 1)]).toEqual([undefined, undefined]);
