@@ -98,14 +98,23 @@ export function hostAsArgument(line: TypedLine, hosts: readonly string[]): Mista
   // A job's name has been checked against the targets' jobs, and a word after an option is probably its value.
   const isCandidate = (place: number): boolean =>
     line.command !== 'job run' || place === args.length - 1 || args[place - 1]?.startsWith('-') === false;
-  const at = args.findLastIndex((word, place) => isCandidate(place) && hosts.includes(word));
+  const isHost = (word: string, place: number): boolean => isCandidate(place) && hosts.includes(word);
+  const at = args.findLastIndex(isHost);
   if (!mayMeanHosts(line) || at < 0 || hosts.length < 2) return undefined;
   const host = args[at] ?? '';
+  const isMeant = (word: string, place: number): boolean =>
+    place === at || (place > 0 && isHost(word, place));
+  const meant = args.filter(isMeant);
   const role = at === 0 ? `the name of the ${line.command}` : 'passed on as data';
   return {
     problem: `'${host}' is ${role} and does not select that member`,
     forms: [
-      selecting(line, host, `-node=${host}`, ...args.filter((_, place) => place !== at)),
+      selecting(
+        line,
+        listed(meant),
+        ...meant.map((each) => `-node=${each}`),
+        ...args.filter((word, place) => !isMeant(word, place)),
+      ),
       ['pass the name to every target', retyped(line, '--', ...args)],
     ],
     // An event such as `backup-done db1` usually reports something about that member.

@@ -43,8 +43,9 @@ export function optionAsArgument(line: TypedLine, hosts: readonly string[]): Mis
     if (at === 0 || !options.includes(option) || (dashes === '' && value === undefined)) continue;
     const takesNext = option !== 'dry-run' && value === undefined;
     const text = takesNext ? (args[at + 1] ?? 'VALUE') : value;
-    // Similarity alone is not enough, because scripts have options such as --mode and --patch.
-    const isVariant = option === 'dry-run' || name.toLowerCase().replace(/s$/, '') === option;
+    // Similarity alone is not enough, because scripts have options such as --mode, --patch and --re-run.
+    const isVariant =
+      option === 'dry-run' ? /^dr/i.test(name) : name.toLowerCase().replace(/s$/, '') === option;
     const namesTarget = option === 'node' && text?.split(',').some((each) => hosts.includes(each));
     if (!namesTarget && !(isVariant && dashes !== '')) continue;
     const values = option === 'node' ? text?.split(',') : undefined;

@@ -38,6 +38,7 @@ describe('the arguments of job run', () => {
     ['v42 node=web1', '-node=web1 deploy v42'],
     ['v42 --tags role=web', '-tag=role=web deploy v42'],
     ['web1 v42', '-node=web1 deploy v42'],
+    ['web1 web2 v42', '-node=web1 -node=web2 deploy v42'],
   ])('%s cause a warning that suggests %s, and reach the job', async (words, meant) => {
     const { agent, stderr } = await job(['run', 'deploy', ...words.split(' ')]);
     expect(stderr).toMatch(/^Warning: .* acts on web1/);
@@ -46,7 +47,7 @@ describe('the arguments of job run', () => {
   });
 
   it.each([
-    'deploy --mode=fast --patch --name=api --host=example.com tag=v42 nodes',
+    'deploy --mode=fast --patch --re-run --name=api --host=example.com tag=v42 nodes',
     'deploy --primary web1 v42',
     'deploy -- --dryrun',
     '-- deploy web1 --dryrun',
