@@ -237,7 +237,9 @@ export class MemberLedger {
     );
   }
 
-  #liveEntry(member: MemberInfo): Entry {
+  /** A member may join as `leaving` because of an outdated leave intent, and no event reports that it has refuted the intent. */
+  #liveEntry(seen: MemberInfo): Entry {
+    const member = seen.status === 'alive' ? seen : ({ ...seen, status: 'alive' } as const);
     const live = { member, state: 'live', isReaped: false, hasFailed: false, isUnseen: false } as const;
     return Object.assign(this.#entryOf(member), live);
   }

@@ -8,6 +8,16 @@ import { DB, handler, LIST, ONLY_WEB, PAIR, Scene, settled, TIMEOUT_MS, WEB } fr
 
 const ALL = handler('all', 'join leave failed update reap');
 
+it('lists a member as alive, also in a later sync, if it has joined with an outdated leave intent', () => {
+  const scene = new Scene(LIST).event('join', 'a', { status: 'leaving' });
+  const statuses = () => scene.ledger.unfinished.map(({ member }) => member.status);
+  expect(statuses()).toEqual(['alive']);
+  scene.drain();
+  scene.view.table.set('a', member('a'));
+  scene.sync('list');
+  expect(statuses()).toEqual(['alive']);
+});
+
 describe('a reload', () => {
   it('sends an added handler the live members, and an edited handler nothing', () => {
     const scene = settled().event('join', 'c').event('failed', 'b');
