@@ -57,7 +57,7 @@ export class DutyProbe {
     const at = dateOf(this.#clock);
     const done = this.#handlers
       .runQuietly(spec, variables, abort.signal, INTERRUPT_GRACE_MS)
-      .then((result) => outcomeOf(result, failureText(result, spec.timeoutMs, spec.command.join(' '))))
+      .then((result) => outcomeOf(result, failureText(result, spec.timeoutMs, spec.shown)))
       .catch((error: unknown) => plainOutcome(false, messageOf(error)))
       .then((outcome) => {
         this.#running = undefined;

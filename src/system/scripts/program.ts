@@ -135,7 +135,7 @@ export function runSupervised(
     parts,
     who,
     failed: `${who} failed on ${subject}`,
-    command: spec.command.join(' '),
+    command: spec.shown,
     launch: () => launchOf(spec, about, parts),
     input,
     timeoutMs: spec.timeoutMs,

@@ -74,6 +74,14 @@ describe('event -wait', () => {
   });
 });
 
+it("explains the failure of a handler whose 'run' names a Python script without #!", async () => {
+  const script = join(folderOfTest(), 'deploy.py');
+  writeFileSync(script, 'print("deployed")\n', { mode: 0o755 });
+  const { reeve } = await startAgent(deploy(script));
+  await reeve('event -wait deploy');
+  expect((await reeve('handlers log deploy')).stdout).toContain('does not start with #!');
+});
+
 describe('a lost user event', () => {
   it('stays reported through other events and an edit, until its name succeeds', async () => {
     const { reeve, configure } = await startAgent({ event_handlers: ['user=grep ok'] });
