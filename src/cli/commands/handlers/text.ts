@@ -6,9 +6,10 @@ import {
   type RunRecord,
   shortNames,
 } from '../../../api/handlers.ts';
+import * as s from '../../../api/schema.ts';
 import { formatDuration } from '../../../base/duration.ts';
-import { capital } from '../../../base/format.ts';
-import { plural } from '../../../base/text.ts';
+import { capital, listed } from '../../../base/format.ts';
+import { jsonIn, plural } from '../../../base/text.ts';
 import { clock } from '../../../system/local-time.ts';
 import { GAP, nextColumnAt, tableLines } from '../../layout.ts';
 import { clip, type Paint, type Palette, printable } from '../../style.ts';
@@ -19,6 +20,7 @@ import { clip, type Paint, type Palette, printable } from '../../style.ts';
  */
 const MIN_COMMAND_WIDTH = 20;
 const SECOND = 1_000;
+const MEMBER_EVENT = s.object({ members: s.list(s.object({ name: s.text })), catch_up: s.or(s.flag, false) });
 
 export interface TextOptions {
   readonly paint: Palette;
@@ -133,13 +135,19 @@ function runText(run: RunRecord, paint: Palette, now: number): string {
   // Omit the result of a successful handler run, because that result is always exit code 0. Always show a renderer's result.
   const silent = run.state === 'ok' && run.kind !== 'renderer';
   const exit = run.exit === undefined || silent ? '' : `: ${printable(run.exit)}`;
-  const head = `${paint.bold(`run ${run.id}`)}  ${clock(run.started, new Date(now))}  ${printable(run.event)}${cause}${attempt}`;
+  const head = `${paint.bold(`run ${run.id}`)}  ${clock(run.started, new Date(now))}  ${printable(run.event + membersText(run))}${cause}${attempt}`;
   return [
     head,
     `${GAP}${mark}${run.step === undefined ? '' : ` at ${run.step}`}${took}${exit}`,
     ...outputLines('stdout', run.stdout ?? '', paint),
     ...outputLines('stderr', run.stderr ?? '', paint),
   ].join('\n');
+}
+
+function membersText({ content = '' }: RunRecord): string {
+  const event = s.parse(MEMBER_EVENT, jsonIn(content));
+  if (event === undefined) return '';
+  return `: ${listed(event.members.map(({ name }) => name))}${event.catch_up ? ' (catch-up)' : ''}`;
 }
 
 /** Prefixes each line of output with the stream's name. */

@@ -85,6 +85,12 @@ describe('reeve handlers', () => {
     );
   });
 
+  test('names the members of a member event, and marks a catch-up event', () => {
+    const members = [{ name: 'web2' }, { name: 'web3' }];
+    const content = JSON.stringify({ event: 'member-join', members, catch_up: true });
+    expect(runsText([{ ...last, content }], options)).toContain('member-join: web2 and web3 (catch-up),');
+  });
+
   test('shows a render attempt with its outcome or its failed step', () => {
     const { stdout: _stdout, stderr: _stderr, ...common } = last;
     const attempt = {
