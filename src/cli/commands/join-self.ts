@@ -31,5 +31,6 @@ export async function portOfSelfJoin(
     );
   };
   const verdicts = await Promise.all(addresses.map((address) => isOwn(address).catch(() => false)));
-  return verdicts.filter(Boolean).length >= count ? own.port : undefined;
+  // One name, such as `localhost`, may resolve to several addresses.
+  return verdicts.filter(Boolean).length >= Math.min(count, addresses.length) ? own.port : undefined;
 }

@@ -48,6 +48,8 @@ export function optionAsArgument(line: TypedLine, hosts: readonly string[]): Mis
       option === 'dry-run' ? /^dr/i.test(name) : name.toLowerCase().replace(/s$/, '') === option;
     const namesTarget = option === 'node' && text?.split(',').some((each) => hosts.includes(each));
     if (!namesTarget && !(isVariant && dashes !== '')) continue;
+    // Ansible's `--tags=app` cannot be a filter.
+    if (option === 'tag' && !text?.includes('=')) continue;
     const values = option === 'node' ? text?.split(',') : undefined;
     const flags = (values ?? [text]).map((each) =>
       each === undefined ? `-${option}` : `-${option}=${each}`,

@@ -49,9 +49,10 @@ describe('the arguments of job run', () => {
   it.each([
     'deploy --mode=fast --patch --re-run --name=api --host=example.com tag=v42 nodes',
     'deploy --primary web1 v42',
+    'deploy --tags=nginx v42',
     'deploy -- --dryrun',
     '-- deploy web1 --dryrun',
-    '-tag=role=web deploy --tags=nginx',
+    '-tag=role=web deploy --tags=env=prod',
   ])('cause no warning in %s', async (words) => {
     expect((await job(['run', ...words.split(' ')])).stderr).not.toContain('Warning');
   });
