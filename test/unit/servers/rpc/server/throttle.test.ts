@@ -2,16 +2,24 @@ import { expect, it, onTestFinished, vi } from 'vitest';
 import { UnprivilegedThrottle } from '../../../../../src/servers/rpc/server/throttle.ts';
 import { encodeFrame } from '../../../../../src/servers/rpc/wire/codec.ts';
 import { FakeBackend } from '../fake-backend.ts';
-import { rig } from '../harness.ts';
+import { ok, rig } from '../harness.ts';
 
-it('after an expensive request, unprivileged clients wait as long as it took, and root does not', async () => {
+/** Stops the clock and the timers until the test ends. Returns a function that simulates work of the given duration. */
+function stopTime(): (ms: number) => void {
   let now = 0;
   const clock = vi.spyOn(performance, 'now').mockImplementation(() => now);
-  vi.useFakeTimers({ toFake: ['setTimeout'] });
+  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
   onTestFinished(() => {
     clock.mockRestore();
     vi.useRealTimers();
   });
+  return (ms) => {
+    now += ms;
+  };
+}
+
+it('after an expensive request, unprivileged clients wait as long as it took, and root does not', async () => {
+  const work = stopTime();
   const turns = new UnprivilegedThrottle();
   const order: string[] = [];
   const ask = async (who: string, costMs: number): Promise<void> => {
@@ -19,7 +27,7 @@ it('after an expensive request, unprivileged clients wait as long as it took, an
       () => Promise.resolve(who === 'root'),
       () => {
         order.push(who);
-        now += costMs;
+        work(costMs);
       },
     );
   };
@@ -32,6 +40,25 @@ it('after an expensive request, unprivileged clients wait as long as it took, an
   await vi.advanceTimersByTimeAsync(101);
   await Promise.all(others);
   expect(order).toEqual(['first', 'root', 'second', 'third']);
+});
+
+it('with rpc_auth, a client without the key is throttled, and a client with the key is not', async () => {
+  const work = stopTime();
+  await using rigged = await rig({ authKey: 'k' });
+  rigged.backend.members = () => {
+    work(100);
+    return [];
+  };
+  const [withKey, withoutKey] = [await rigged.client(), await rigged.client()];
+  await withKey.ask('auth', 1, { AuthKey: 'k' });
+  await withKey.ask('members', 2, undefined, 2);
+  const answered = vi.fn();
+  const guess = withoutKey.ask('auth', 1, { AuthKey: 'guess' }).then(answered);
+  // Without throttling, the reply to the earlier request would arrive during these round trips.
+  for (const seq of [3, 4, 5]) expect(await withKey.ask('stop', seq, { Stop: 0 })).toEqual([ok(seq)]);
+  expect(answered).not.toHaveBeenCalled();
+  await vi.advanceTimersByTimeAsync(101);
+  await guess;
 });
 
 it('the agent does other work between the pipelined requests of an unprivileged client', async () => {
