@@ -115,6 +115,20 @@ describeWithHaproxy('a running haproxy', () => {
     expect(change([], 'maxconn 20')).toBe(true);
   });
 
+  it.each([
+    ['web1', 'web10'],
+    ['web10', 'web1'],
+  ])('removes and restores %s without changing %s', async (name, other) => {
+    const both = [`${name} 127.0.0.1:81`, `${other} 127.0.0.10:81`];
+    expect(change(both, undefined, startCommand(`-sf $(cat ${pidFile()})`))).toBe(true);
+    await until(() => states().length === 2, { failFast: true });
+    expect(change(both.slice(1))).toBe(false);
+    expect(states()).toEqual([`${name} maint 1`, `${other} ready 1`]);
+    ask(`set server web/${other} state drain`);
+    expect(change(both)).toBe(false);
+    expect(states()).toEqual([`${name} ready 1`, `${other} drain 1`]);
+  });
+
   it('gets its reload command if it is not running', async () => {
     stop();
     await until(() => ask('show info') === '', { failFast: true });

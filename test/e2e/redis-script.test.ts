@@ -333,6 +333,14 @@ describe.skipIf(NO_REDIS !== undefined)('replicas of the redis recipe', () => {
     expect(await b.run('GET', 'first')).toBe('1');
   });
 
+  it("corrects a replica that follows a server whose address begins with the primary's address", async () => {
+    await set.startReplicating();
+    await c.run('REPLICAOF', b.address, REDIS_PORT);
+    await set.write(a, 'second', b, c);
+    await set.follow(c, a);
+    expect(await c.info('master_host')).toBe(a.address);
+  });
+
   it('corrects a replica that uses the wrong port of the primary', async () => {
     await set.startReplicating();
     await b.run('REPLICAOF', a.address, '6398');

@@ -40,7 +40,8 @@ export class ScriptedServers {
     const block = nextBlock++;
     const server = (host: number): RedisServer =>
       new RedisServer({ address: `127.63.${block}.${host}`, directory: `${this.#folder}/${host}`, password });
-    [this.a, this.b, this.c] = [server(1), server(2), server(3)];
+    // Each address is a prefix of the next, so the script must compare whole addresses.
+    [this.a, this.b, this.c] = [server(1), server(10), server(100)];
     this.candidates = [this.a, this.b, this.c];
     this.#passwordFile = password === undefined ? '' : join(this.#folder, 'password');
     if (password !== undefined) writeFileSync(this.#passwordFile, `${password}\n`);

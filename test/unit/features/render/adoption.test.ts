@@ -223,3 +223,15 @@ describe.each<Kind>([
     expect(lines).toEqual([expect.stringMatching(/server .*10.0.0.2:81;? # web2/)]);
   });
 });
+
+test.each([
+  [1, 10],
+  [10, 1],
+])('the static line of web%i prevents its own drain, but not the drain of web%i', async (own, other) => {
+  const site = await new Site({ program: 'haproxy', provides: '', newline: '\n' }, ONE).add();
+  // The address belongs to no member, so only the name connects the line with a host.
+  writeFileSync(site.spec.target, `${site.text}\nserver web${own} 192.0.2.1:81\n`);
+  await site.render(1, 10);
+  expect(site.adoption.refusal(web(own))).toContain('192.0.2.1:81');
+  expect(site.adoption.refusal(web(other))).toBeUndefined();
+});
