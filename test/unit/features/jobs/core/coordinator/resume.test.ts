@@ -120,6 +120,34 @@ describe('resuming a run', () => {
     expect(statesOf(run)).toEqual(['succeeded', 'unknown', 'unknown', 'running', 'waiting']);
   });
 
+  it('keeps the slot of a silent target that the forced run itself has started', () => {
+    const rig = abandoned();
+    rig.resume('b', { force: true });
+    rig.finish('web2');
+    rig.setStatus('web3', 'failed');
+    rig.pass(20_000);
+    expect(startsOf(rig)).toEqual([1, 1, 1, 0, 0]);
+  });
+
+  it('starts a new round with one canary, although a target has succeeded in the earlier round', () => {
+    const rig = new Rig(webs(3), { batch: 2 });
+    rig.start();
+    rig.finish('web1');
+    for (const name of ['web2', 'web3']) rig.finish(name, { state: 'failed' });
+    rig.resume('b', { plan: nextRound(rig) });
+    expect(rig.running).toEqual(['web2']);
+  });
+
+  it('starts no new target in a new round while the earlier failures exceed -max-failures', () => {
+    const rig = new Rig(webs(3), { batch: 1, maxFailures: 1 });
+    rig.setStatus('web1', 'failed');
+    rig.start();
+    for (const name of ['web2', 'web3']) rig.finish(name, { state: 'failed' });
+    rig.setStatus('web1', 'alive');
+    rig.resume('b', { plan: nextRound(rig) });
+    expect(rig.running).toEqual(['web2']);
+  });
+
   it('reaches a host that was down, and repeats a failure only in a new round', () => {
     const rig = new Rig(webs(3));
     rig.setStatus('web3', 'failed');

@@ -62,6 +62,12 @@ describe('a run without a window', () => {
     expect(rig.sent).toBe(1);
   });
 
+  it("starts the coordinator's own host together with the others if the job neither drains nor reboots", () => {
+    const rig = new Rig(['a', ...webs(2)]);
+    rig.start();
+    expect(rig.running).toEqual(['a', 'web1', 'web2']);
+  });
+
   it('finds a result by polling if the report is lost', () => {
     const rig = new Rig(webs(1));
     const run = rig.start();
@@ -80,6 +86,27 @@ describe('a rolling run', () => {
     expect(rig.running).toEqual(['web2', 'web3']);
     rig.finish('web3');
     expect(rig.running).toEqual(['web2', 'web4']);
+  });
+
+  it('starts the targets in the order of their names, whatever their order in the request', () => {
+    const rig = new Rig(webs(3).reverse(), { batch: 1 });
+    rig.start();
+    expect(rig.running).toEqual(['web1']);
+    rig.resume('b');
+    rig.finish('web1');
+    expect(rig.running).toEqual(['web2']);
+  });
+
+  it('counts a silent target against -max-failures, and ends only after the running targets', () => {
+    const rig = new Rig(webs(5), { batch: 3, maxFailures: 0 });
+    const run = rig.start();
+    rig.finish('web1');
+    rig.setStatus('web2', 'failed');
+    rig.pass(20_000);
+    rig.finish('web3');
+    expect([run.isRunning, rig.host('web5').starts]).toEqual([true, 0]);
+    rig.finish('web4');
+    expect(statesOf(run)).toEqual(['succeeded', 'unknown', 'succeeded', 'succeeded', 'not-started']);
   });
 
   it('stops after a failed canary', () => {
@@ -187,6 +214,19 @@ describe('-min-healthy', () => {
     expect([run.isRunning, run.status().reason]).toEqual([true, expect.stringContaining('for up to 20s')]);
     rig.pass(1);
     expect(run.status()).toMatchObject({ state: 'failed', counts: { 'not-started': 40 } });
+  });
+
+  it('restarts the wait after every target', () => {
+    const rig = new Rig(webs(3), { batch: 1, minHealthy: 2 }, { drain: true });
+    const run = rig.start();
+    for (const name of webs(2)) {
+      rig.host(name).isHealthy = false;
+      rig.finish(name);
+      rig.pass(20_000);
+      rig.host(name).isHealthy = true;
+      rig.clusterChanged();
+    }
+    expect(statesOf(run)).toEqual(['succeeded', 'succeeded', 'running']);
   });
 
   it('waits for one drain timeout after a target has succeeded', () => {

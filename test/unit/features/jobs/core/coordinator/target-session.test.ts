@@ -77,6 +77,16 @@ describe('a target that stops answering', () => {
     expect(run.status().reason).toContain('window is full');
   });
 
+  it('lets the run continue if at least one of the silent targets in the window has a time limit', () => {
+    const rig = new Rig(webs(7), { batch: 2 });
+    rig.start();
+    rig.finish('web1');
+    rig.finish('web2', { state: 'draining' });
+    for (const name of ['web2', 'web3']) rig.setStatus(name, 'failed');
+    rig.pass(320_000);
+    expect(rig.host('web4').starts).toBe(1);
+  });
+
   it('keeps its slot after leaving the cluster during the drain, until it can no longer start the job', () => {
     const rig = new Rig(webs(5), { batch: 1 });
     rig.start();
