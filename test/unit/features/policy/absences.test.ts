@@ -14,9 +14,13 @@ const servicesOfA = (id: string, name: string) => ({
   pending: () => [],
 });
 
-function absences(now: MemberInfo, filter = ALIVE_ONLY, services = servicesOfA('main', 'web')): Absences {
+function absences(
+  now: MemberInfo | MemberInfo[],
+  filter = ALIVE_ONLY,
+  services = servicesOfA('main', 'web'),
+): Absences {
   return new Absences(
-    clusterFacts([now], { services }),
+    clusterFacts([now].flat(), { services }),
     { self: 'me', filter } as GovernorOptions,
     new Set(),
   );
@@ -47,6 +51,17 @@ describe('an absent member', () => {
     },
   );
 
+  it.each([
+    ['alive', true],
+    ['failed', false],
+  ] as const)(
+    'whose address belongs to another member that is %s is withdrawn: %s',
+    (status, isWithdrawn) => {
+      const now = [member('a', 'failed'), member('b', status, {}, a.addr)];
+      expect(absences(now).isWithdrawn(a, NOTHING)).toBe(isWithdrawn);
+    },
+  );
+
   it('is withdrawn if the operator has changed the filter, but lost if it has only failed', () => {
     const failed = member('a', 'failed');
     expect(absences(failed, viewFilter({ name: 'b' })).isWithdrawn(a, NOTHING)).toBe(true);
@@ -69,4 +84,27 @@ describe('an absent service instance', () => {
   ])('whose member now offers %s of the service %s is withdrawn: %s', (id, name, isWithdrawn) => {
     expect(absences(a, WEB, servicesOfA(id, name)).isWithdrawn(entry, NOTHING)).toBe(isWithdrawn);
   });
+
+  it("is withdrawn if it was deregistered, even if its member's role has changed too", () => {
+    const now = member('a', 'alive', { role: 'db' });
+    expect(absences(now, WEB, servicesOfA('other', 'api')).isWithdrawn(entry, NOTHING)).toBe(true);
+  });
+
+  it.each([
+    ['a registered service has replaced it', 'web', 'web', true],
+    ['the role has changed', 'wbe', 'api', false],
+  ])(
+    'that came from the role tag, if %s (role %s, service %s), is withdrawn: %s',
+    (_, role, name, isWithdrawn) => {
+      const services = servicesOfA('main', name);
+      const [ofRole] = select(
+        [member('a', 'alive', { role: 'web' })],
+        WEB,
+        'me',
+        servicesOfA('main', 'api'),
+      ).members;
+      const now = member('a', 'alive', { role });
+      expect(absences(now, WEB, services).isWithdrawn(ofRole as ViewEntry, NOTHING)).toBe(isWithdrawn);
+    },
+  );
 });

@@ -1,13 +1,14 @@
 import { describe, expect, it } from 'vitest';
 import type { MemberInfo } from '../../../../src/events/event.ts';
 import { parseState } from '../../../../src/features/host/guard-state.ts';
+import { AppliedViews, mayList } from '../../../../src/features/policy/balancer.ts';
 import { DEFAULT_RETRY, type GuardConfig } from '../../../../src/features/policy/config.ts';
 import type { GovernorOptions } from '../../../../src/features/policy/governor-types.ts';
 import { GovernorLoop } from '../../../../src/features/policy/loop.ts';
 import { viewFilter } from '../../../../src/features/policy/view.ts';
 import { buildInstances, NO_SERVICES } from '../../../../src/runtime/catalog/instances.ts';
 import { clusterFacts } from '../../../support/member.ts';
-import { DEFAULT_GUARDS, member } from './samples.ts';
+import { DEFAULT_GUARDS, governor, member } from './samples.ts';
 
 const WEB = { role: 'web' };
 const SERVING = member('web1', 'alive', WEB);
@@ -135,6 +136,47 @@ describe('a balancer', () => {
     state.finish(true);
     state.pending = ['web1'];
     expect(ask(SERVING)).toBe('is waiting for the service definitions of this host');
+  });
+});
+
+describe('the hosts that a balancer has in service', () => {
+  it.each([
+    ['selects members in service', IN_SERVICE],
+    ['lists members in maintenance', viewFilter(BY_ROLE)],
+  ])('include a host from its return until its drain has succeeded, if the balancer %s', (_kind, filter) => {
+    const { state, loop, ask, apply } = rig(filter);
+    const listsWeb1 = () => loop.asBalancer().lists?.('web1');
+    expect(listsWeb1()).toBeUndefined();
+    state.finish(true);
+    apply(DRAINED, false);
+    expect(listsWeb1()).toBe(true);
+    apply(DRAINED);
+    expect(listsWeb1()).toBe(false);
+    ask(SERVING);
+    expect(listsWeb1()).toBe(true);
+    apply(SERVING, false);
+    ask(DRAINED);
+    expect(listsWeb1()).toBe(true);
+  });
+
+  it.each([
+    ['a drained host, by the maintenance tag', true, { tags: new Map([['maint', '']]) }, DRAINED],
+    ['a host whose checks fail', true, { service: 'in' }, member('web1', 'alive', { health: 'failing' })],
+    ['a host with unknown services, by service', true, { provides: 'api' }, SERVING],
+    ['a host with unknown services, by another name', false, { name: 'db1' }, SERVING],
+  ] as const)('may include %s: %s', (_what, expected, filter, host) => {
+    const services = { instancesOf: () => [], pending: () => ['web1'] };
+    expect(mayList(viewFilter(filter), host, 'lb', services)).toBe(expected);
+  });
+
+  it.each([
+    ['web1/api', false],
+    ['web10', true],
+    ['web10/api', true],
+  ])('while %s is flapping, the return of web1 is confirmed: %s', (name, isConfirmed) => {
+    expect(new AppliedViews().hasApplied(SERVING, { ...governor().status, damped: [name] })).toBe(
+      isConfirmed,
+    );
   });
 });
 

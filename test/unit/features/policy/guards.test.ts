@@ -1,4 +1,6 @@
 import { describe, expect, it } from 'vitest';
+import { stated } from '../../../../src/base/config-spec.ts';
+import { POLICY_FIELDS, policyOf } from '../../../../src/features/policy/config-keys.ts';
 import {
   allowedOf,
   amountText,
@@ -80,5 +82,26 @@ describe('an amount', () => {
     [{ share: 0.005 }, 1000, 5, '0.5%'],
   ] as const)('%j of %d allows %d and reads %s', (amount, total, allowed, text) => {
     expect([allowedOf(amount, total), amountText(amount)]).toEqual([allowed, text]);
+  });
+});
+
+describe('the configuration of the guards', () => {
+  const guardsOf = (key: string, text: string) =>
+    policyOf(stated(POLICY_FIELDS, new Map([['guards', new Map([[key, text]])]]))).guards;
+
+  it.each([
+    ['max_removed', '3', { maxRemoved: { count: 3 } }],
+    ['max_removed', '25%', { maxRemoved: { share: 0.25 } }],
+    ['require_quorum', '100%', { requireQuorum: 1 }],
+  ])('reads %s=%s as %j', (key, text, expected) => {
+    expect(guardsOf(key, text)).toMatchObject(expected);
+  });
+
+  it.each([
+    ['max_removed', '0.5'],
+    ['require_quorum', '50'],
+    ['require_quorum', '101%'],
+  ])('rejects %s=%s', (key, text) => {
+    expect(() => guardsOf(key, text)).toThrow(expect.objectContaining({ code: 'ERR_CONFIG_RANGE' }));
   });
 });

@@ -91,6 +91,12 @@ describe('flap damping', () => {
     expect([...flaps.observe(5, here('place 4'), config)]).toEqual(['n']);
   });
 
+  it('remembers the remaining penalty of a node that was away for one half-life', () => {
+    const flaps = flap(8);
+    for (const now of [200, 1_200]) flaps.observe(now, gone, config);
+    expect([...flaps.observe(1_210, here(), config)]).toEqual(['n']);
+  });
+
   it('decays over time, so slow flapping never counts', () => {
     const flaps = new FlapDamping();
     for (let at = 0; at < 50; at += 1) {

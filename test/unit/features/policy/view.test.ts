@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { NEVER_PASSED_TAG } from '../../../../src/api/service.ts';
 import {
   changeBetween,
   fingerprint,
@@ -7,6 +8,7 @@ import {
   type ViewFilter,
   viewFilter,
 } from '../../../../src/features/policy/view.ts';
+import { buildInstances, NO_SERVICES } from '../../../../src/runtime/catalog/instances.ts';
 import { member, members } from './samples.ts';
 
 const names = (found: readonly { readonly name: string }[]) => found.map(({ name }) => name);
@@ -71,6 +73,11 @@ describe('a change', () => {
     expect(isUnchanged(changeBetween([before], [after]))).toBe(true);
   });
 
+  it('is reported when only the value of a tag differs', () => {
+    const [before, after] = [member('a', 'alive', { port: '80' }), member('a', 'alive', { port: '81' })];
+    expect(changeBetween([before], [after]).changed).toEqual([after]);
+  });
+
   it.each([
     ['status', member('a', 'failed')],
     ['address', member('a', 'alive', {}, [10, 0, 0, 2])],
@@ -102,6 +109,12 @@ describe('members in service', () => {
     ]);
     expect([found.failing, [...found.excused]]).toEqual([1, ['idle']]);
   });
+
+  it('are the failing members if all fail, except those that have never passed their checks', () => {
+    const failing = [all[1], member('new', 'alive', { health: 'failing', [NEVER_PASSED_TAG]: '1' })];
+    const filter = { ...viewFilter({ service: 'in' }), keepsAllFailing: true };
+    expect(names(select(failing, filter, 'me').members)).toEqual(['ill']);
+  });
 });
 
 describe('members that are expected back', () => {
@@ -119,5 +132,20 @@ describe('members that are expected back', () => {
       member('remembered', 'failed'),
     ]);
     expect(names(view.members)).toEqual(listed);
+  });
+
+  it('keep their service instances while they are leaving or stopped', () => {
+    const all = (['alive', 'leaving', 'left'] as const).map((status) =>
+      member(status, status, { role: 'web' }),
+    );
+    const filter = viewFilter({ statuses: ['alive', 'leaving', 'failed'], provides: 'web', service: 'any' });
+    const view = select(all, filter, 'me', { instancesOf: (one) => buildInstances(one, NO_SERVICES) }, [
+      all[2],
+    ]);
+    expect(view.members.map(({ name, instance }) => `${name} ${instance?.status}`)).toEqual([
+      'alive/web passing',
+      'leaving/web failed',
+      'left/web failed',
+    ]);
   });
 });
