@@ -54,3 +54,19 @@ describe('a coordinator with a bad disk', () => {
     expect(rig.host('web1').aborts).toEqual([false, false]);
   });
 });
+
+it.each(['succeeded', 'failed'] as const)(
+  'a coordinator saves its progress, and finishes after saving that the run has %s',
+  (state) => {
+    const rig = new Rig(webs(2));
+    const run = rig.start();
+    const { version } = run;
+    rig.finish('web1');
+    expect(run.version).toBeGreaterThan(version);
+    rig.pass(5_000);
+    expect(rig.disks.get('a')?.targets[0]?.state).toBe('succeeded');
+    rig.finish('web2', { state });
+    rig.pass(1_000);
+    expect([rig.disks.get('a')?.state, run.isFinished]).toEqual([state, true]);
+  },
+);

@@ -49,6 +49,16 @@ describe('a run that affects a duty', () => {
     expect(rig.running).toEqual(['web2']);
   });
 
+  it("asks again after a candidate's reboot, even if the run also protects an unrelated duty", () => {
+    const rig = new Rig(webs(2), { batch: 1 }, { reboot: true });
+    const unrelated = vip(['a', 'b'], { name: 'cron' });
+    rig.duties = [vip(webs(2)), unrelated];
+    rig.start();
+    rig.duties = [vip(webs(2), { ready: ['web2'] }), unrelated];
+    rig.finish('web1');
+    expect(rig.running).toEqual([]);
+  });
+
   it.each([
     ['is ready', [], 1_000],
     ['has timed out', ['web1'], 30_000],

@@ -66,6 +66,16 @@ describe('the default of -min-healthy', () => {
     expect(new MinHealthy(runOf([DB]), catalog, () => false).obstacle('a')).toBeDefined();
   });
 
+  it('protects every service of a target, not only the first', () => {
+    const instances = (service: string) =>
+      [
+        { node: 'a', status: 'passing', healthy: true },
+        { node: 'b', status: service === 'web' ? 'passing' : 'failing', healthy: service === 'web' },
+      ] as const;
+    const catalog = { servicesOf: () => ['web', 'db'], instances };
+    expect(new MinHealthy(runOf(), catalog, () => false).obstacle('a')).toContain("'db'");
+  });
+
   it('holds if an older release has stored one copy of the run', () => {
     expect(mayDrainA(withOrigin(runOf(), runOf([DB])), { a: 'passing' })).toBe(false);
     expect(mayDrainA(withOrigin(runOf([DB]), runOf()), { a: 'passing' })).toBe(false);

@@ -1,10 +1,12 @@
 import { describe, expect, it } from 'vitest';
 import type { JobPlan } from '../../../../../../src/api/jobs.ts';
-import { uncoordinatedRun } from '../../../../../../src/features/jobs/core/coordinator/resume.ts';
-import { Rig, statesOf, webs } from './rig.ts';
+import {
+  knownRecord,
+  uncoordinatedRun,
+} from '../../../../../../src/features/jobs/core/coordinator/resume.ts';
+import { Rig, startsOf, statesOf, webs } from './rig.ts';
 
 const nextRound = ({ plan }: Rig): JobPlan => ({ ...plan, request: { ...plan.request, round: 2 } });
-const startsOf = (rig: Rig): number[] => rig.plan.request.targets.map((name) => rig.host(name).starts);
 
 /** Returns a rolling run whose coordinator `a` was lost while web2 was running. */
 function abandoned(): Rig {
@@ -205,6 +207,31 @@ describe('resuming a run', () => {
     expect(statesOf(run)).toEqual(['succeeded', state]);
   });
 
+  it('starts no further target if the run is taken over to cancel it', () => {
+    const rig = abandoned();
+    const run = rig.resume('b', { cancel: 'stop' });
+    rig.finish('web2');
+    expect([run.status().state, startsOf(rig)]).toEqual(['cancelled', [1, 1, 0, 0, 0]]);
+  });
+
+  it.each([
+    ['alive', 'unreachable'],
+    ['failed', 'unknown'],
+  ] as const)(
+    'if the only started target of a cancelled run is %s, a host that is still down is %s',
+    (status, state) => {
+      const rig = new Rig(webs(2));
+      rig.setStatus('web2', 'failed');
+      const first = rig.start();
+      first.cancel(rig.now, false);
+      rig.finish('web1');
+      rig.setStatus('web1', status);
+      const run = rig.resume('b', { previous: first.snapshot() });
+      rig.pass(20_000);
+      expect(statesOf(run)).toEqual(['succeeded', state]);
+    },
+  );
+
   it('refuses other arguments', () => {
     const rig = abandoned();
     const { plan } = rig;
@@ -251,6 +278,19 @@ describe('resuming a run', () => {
   });
 });
 
+describe('the assumed state of a silent target in round 2', () => {
+  it.each([
+    [{ state: 'succeeded', round: 1 }, 'running', 'succeeded'],
+    [{ state: 'failed', round: 2 }, 'running', 'failed'],
+    [{ state: 'failed', round: 1 }, 'running', 'running'],
+    [{ state: 'unknown' }, 'waiting', 'unknown'],
+    [{ state: 'refused' }, 'waiting', 'starting'],
+    [{ state: 'not-started' }, 'waiting', 'starting'],
+  ] as const)('with the record %j and %s in an incomplete ledger is %s', (own, entry, state) => {
+    expect(knownRecord({ node: 'web1', ...own }, entry, 2, true).state).toBe(state);
+  });
+});
+
 describe('the status of a run without a coordinator', () => {
   it('is assembled from the targets and the ledger', () => {
     const rig = abandoned();
@@ -259,5 +299,40 @@ describe('the status of a run without a coordinator', () => {
     expect([state, ...targets.map((target) => target.state)].join(' ')).toBe(
       'interrupted succeeded unknown waiting waiting waiting',
     );
+  });
+
+  const statusFrom = (rig: Rig): string => {
+    const { state, targets } = uncoordinatedRun(rig.inspect('b'));
+    return [state, ...targets.map((target) => target.state)].join(' ');
+  };
+
+  it.each([
+    [['web1'], 'interrupted succeeded running waiting waiting waiting'],
+    [['web3', 'web4', 'web5'], 'interrupted succeeded running unknown unknown unknown'],
+  ])('while %j do not answer is: %s', (silent, status) => {
+    const rig = abandoned();
+    for (const name of silent) rig.host(name).isReachable = false;
+    expect(statusFrom(rig)).toBe(status);
+  });
+
+  it.each([
+    ['succeeded', 'succeeded succeeded succeeded'],
+    ['failed', 'failed unknown failed'],
+  ] as const)('uses the summary if the last target has %s and the first is down', (state, status) => {
+    const rig = new Rig(webs(2));
+    rig.start();
+    rig.finish('web1');
+    rig.finish('web2', { state });
+    rig.pass(1_000);
+    rig.setStatus('web1', 'failed');
+    expect(statusFrom(rig)).toBe(status);
+  });
+
+  it('is succeeded if all targets have succeeded after the coordinator was lost', () => {
+    const rig = new Rig(webs(2));
+    rig.start();
+    rig.coordinators.delete('a');
+    for (const name of webs(2)) rig.finish(name);
+    expect(statusFrom(rig)).toBe('succeeded succeeded succeeded');
   });
 });

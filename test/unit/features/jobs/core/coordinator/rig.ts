@@ -127,6 +127,7 @@ export class Rig {
   duties: DutyAvailability[] = [];
   /** The balancers that answer a survey. */
   balancers: string[] = [];
+  surveyError: CodedError | undefined;
   /** If set, receives the coordinators' writes, which the test then performs. */
   stalledWrites: (() => void)[] | undefined;
   readonly plan: JobPlan;
@@ -167,7 +168,8 @@ export class Rig {
   inspect(self: string): Findings {
     let findings: Findings | undefined;
     inspectRun(this.now, this.#parts(self), this.disks.get('a') as SavedRun, (_now, found) => {
-      findings = found;
+      // The caller acts on the first result, so later replies must not complete it.
+      findings ??= { ...found, states: new Map(found.states) };
     });
     this.settle();
     return findings as Findings;
@@ -269,7 +271,9 @@ export class Rig {
       duties: (done) => void this.#pending.push(() => done(this.now, this.duties)),
       date: () => '',
       survey: (inherited, settled) =>
-        void this.#pending.push(() => settled(this.now, { peers: inherited ?? peers, notes: [] })),
+        void this.#pending.push(() =>
+          settled(this.now, this.surveyError ?? { peers: inherited ?? peers, notes: [] }),
+        ),
       save: (saved, settled) => {
         const write = (): void => {
           if (!this.isDiskFull) this.disks.set(self, saved);
@@ -283,5 +287,7 @@ export class Rig {
 }
 
 export const webs = (count: number): string[] => Array.from({ length: count }, (_, at) => `web${at + 1}`);
+
+export const startsOf = (rig: Rig): number[] => rig.plan.request.targets.map((name) => rig.host(name).starts);
 
 export const statesOf = (run: RunCoordinator): string[] => run.status().targets.map(({ state }) => state);

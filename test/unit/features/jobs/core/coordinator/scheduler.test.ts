@@ -1,10 +1,11 @@
 import { describe, expect, it } from 'vitest';
+import { CodedError } from '../../../../../../src/base/errors.ts';
 import {
   chooseWitnesses,
   executionOrder,
 } from '../../../../../../src/features/jobs/core/coordinator/order.ts';
 import { MAX_OPEN_REQUESTS } from '../../../../../../src/features/jobs/core/coordinator/request-queue.ts';
-import { Rig, statesOf, webs } from './rig.ts';
+import { Rig, startsOf, statesOf, webs } from './rig.ts';
 
 const FAILED = { state: 'failed', exitCode: 1 } as const;
 
@@ -68,6 +69,27 @@ describe('a run without a window', () => {
     expect(rig.running).toEqual(['a', 'web1', 'web2']);
   });
 
+  it('reports a member that has left or was reaped as unreachable, and contacts neither', () => {
+    const rig = new Rig(webs(2));
+    rig.setStatus('web1', 'left');
+    Object.assign(rig.host('web2'), { view: undefined });
+    expect([statesOf(rig.start()), rig.sent]).toEqual([['unreachable', 'unreachable'], 0]);
+  });
+
+  it('has witnesses and finds the balancers even if only one target drains', () => {
+    const rig = new Rig(webs(2), { minHealthy: 0 }, { drain: true });
+    rig.host('web1').view = { ...rig.host('web1').view, job: { drain: false, reboot: false, signed: false } };
+    rig.balancers = ['lb'];
+    expect(rig.start().snapshot().run.witnesses).not.toEqual([]);
+    expect(rig.host('web2').peers?.balancers).toEqual(['lb']);
+  });
+
+  it('drains no target if the balancers cannot be found', () => {
+    const rig = new Rig(webs(2), {}, { drain: true });
+    rig.surveyError = new CodedError('ERR_DIRECT_TIMEOUT', 'no reply');
+    expect([rig.start().status().state, rig.running]).toEqual(['interrupted', []]);
+  });
+
   it('finds a result by polling if the report is lost', () => {
     const rig = new Rig(webs(1));
     const run = rig.start();
@@ -107,6 +129,16 @@ describe('a rolling run', () => {
     expect([run.isRunning, rig.host('web5').starts]).toEqual([true, 0]);
     rig.finish('web4');
     expect(statesOf(run)).toEqual(['succeeded', 'unknown', 'succeeded', 'succeeded', 'not-started']);
+  });
+
+  it('fills both slots if a second target finishes while the ledger is being written', () => {
+    const rig = new Rig(webs(5), { batch: 2 });
+    const run = rig.start();
+    rig.finish('web1');
+    rig.host('web2').change({ state: 'succeeded' });
+    run.report(rig.now, 'web2', rig.host('web2').state);
+    rig.finish('web3');
+    expect(rig.running).toEqual(['web4', 'web5']);
   });
 
   it('stops after a failed canary', () => {
@@ -156,6 +188,38 @@ describe('a rolling run', () => {
     expect(rig.host('web1').aborts).toEqual([false, true]);
     rig.finish('web1', FAILED);
     expect(run.status()).toMatchObject({ state: 'cancelled', counts: { failed: 1, 'not-started': 1 } });
+  });
+
+  it('still terminates the jobs if a plain cancellation follows a kill', () => {
+    const rig = new Rig(webs(1), { batch: 1 });
+    const run = rig.start();
+    rig.host('web1').isReachable = false;
+    for (const kill of [true, false]) run.cancel(rig.now, kill);
+    rig.pass(1_000);
+    rig.host('web1').isReachable = true;
+    rig.pass(5_000);
+    expect(rig.host('web1').aborts).toEqual([true]);
+  });
+
+  it('can be cancelled while it waits for its witnesses', () => {
+    const rig = new Rig(webs(3), { batch: 1 });
+    for (const name of ['web2', 'web3']) rig.host(name).isReachable = false;
+    const run = rig.start();
+    run.cancel(rig.now, false);
+    expect([run.status().state, startsOf(rig)]).toEqual(['cancelled', [0, 0, 0]]);
+  });
+
+  it('waits for its witnesses as long as a target is rebooting, and then continues', () => {
+    const rig = new Rig(webs(4), { batch: 2 }, { reboot: true });
+    rig.start();
+    rig.finish('web1');
+    for (const name of ['web1', 'web3']) rig.host(name).isReachable = false;
+    rig.finish('web2');
+    rig.pass(120_000);
+    expect(rig.host('web4').starts).toBe(0);
+    rig.host('web3').isReachable = true;
+    rig.pass(5_000);
+    expect(rig.host('web4').starts).toBe(1);
   });
 
   it('starts no target while most witnesses are unreachable, and claims no result', () => {

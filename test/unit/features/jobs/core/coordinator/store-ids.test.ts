@@ -18,6 +18,21 @@ describe('a target that has lost its state directory', () => {
     },
   );
 
+  it('does not run the job again if most witnesses have lost the ledger too', () => {
+    const rig = new Rig(webs(3), { batch: 1 });
+    rig.start();
+    rig.setStatus('web3', 'failed');
+    for (const name of webs(2)) rig.host(name).loseStateDirectory();
+    expect([statesOf(rig.resume('b'))[0], rig.host('web1').starts]).toEqual(['unknown', 1]);
+  });
+
+  it('does not run the job again if the coordinator has restarted before it saved the start', () => {
+    const rig = new Rig(webs(1), { batch: 1 });
+    rig.start();
+    rig.host('web1').loseStateDirectory();
+    expect([statesOf(rig.restart()), rig.host('web1').starts]).toEqual([['unknown'], 1]);
+  });
+
   it('runs the job if the ledger proves that the job had not started there', () => {
     const rig = new Rig(webs(3), { batch: 1 });
     rig.start();

@@ -34,6 +34,41 @@ describe('a start whose outcome is in doubt', () => {
     expect([statesOf(run), web1.starts]).toEqual([['not-started'], 0]);
   });
 
+  it('uses a result that is reported before the reply to the start', () => {
+    const rig = new Rig(webs(1));
+    const web1 = rig.host('web1');
+    const handle = web1.handle.bind(web1);
+    web1.handle = (topic, message) => {
+      const reply = handle(topic, message);
+      web1.change({ state: 'succeeded' });
+      rig.coordinators.get('a')?.report(rig.now, 'web1', web1.state);
+      return reply;
+    };
+    expect(rig.start().status().state).toBe('succeeded');
+  });
+
+  it('gives up on a target that answers other requests but never receives the start', () => {
+    const rig = new Rig(webs(1));
+    const web1 = rig.host('web1');
+    web1.nextStart = 'delay';
+    const run = rig.start();
+    for (let attempt = 0; attempt < 20; attempt += 1) {
+      Object.assign(web1, { nextStart: 'delay', isReachable: true });
+      rig.pass(1_000);
+    }
+    expect([run.status().state, ...statesOf(run)]).toEqual(['failed', 'unreachable']);
+  });
+
+  it('does not retry an undelivered request after a cancellation', () => {
+    const rig = new Rig(webs(1));
+    rig.host('web1').isReachable = false;
+    const run = rig.start();
+    run.cancel(rig.now, false);
+    rig.host('web1').isReachable = true;
+    rig.pass(5_000);
+    expect([statesOf(run), rig.host('web1').starts]).toEqual([['not-started'], 0]);
+  });
+
   it('retries an undelivered request briefly, and then reports unreachable', () => {
     const rig = new Rig(webs(2));
     for (const name of webs(2)) rig.host(name).isReachable = false;
