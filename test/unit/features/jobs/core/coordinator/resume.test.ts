@@ -207,6 +207,25 @@ describe('resuming a run', () => {
     expect(statesOf(run)).toEqual(['succeeded', state]);
   });
 
+  it('keeps the earlier failure of a target that refuses the retry', () => {
+    const rig = new Rig(webs(1));
+    rig.start();
+    rig.finish('web1', { state: 'failed' });
+    const run = rig.resume('b', { plan: nextRound(rig) });
+    rig.finish('web1', { state: 'refused' });
+    expect(statesOf(run)).toEqual(['failed']);
+  });
+
+  it('starts a target that was unknown if it answers that it has never received the job', () => {
+    const rig = new Rig(webs(1));
+    rig.host('web1').nextStart = 'delay';
+    const first = rig.start();
+    rig.pass(120_000);
+    expect(statesOf(first)).toEqual(['unknown']);
+    rig.host('web1').isReachable = true;
+    expect(statesOf(rig.resume('b', { previous: first.view() }))).toEqual(['running']);
+  });
+
   it('starts no further target if the run is taken over to cancel it', () => {
     const rig = abandoned();
     const run = rig.resume('b', { cancel: 'stop' });

@@ -33,6 +33,27 @@ describe('a target that has lost its state directory', () => {
     expect([statesOf(rig.restart()), rig.host('web1').starts]).toEqual([['unknown'], 1]);
   });
 
+  it.each(['succeeded', 'failed', 'timed-out'] as const)(
+    'keeps the known result %s after a resume',
+    (state) => {
+      const rig = new Rig(webs(2));
+      const first = rig.start();
+      rig.finish('web1', { state });
+      rig.host('web1').loseStateDirectory();
+      const run = rig.resume('b', { previous: first.view() });
+      expect([statesOf(run)[0], rig.host('web1').starts]).toEqual([state, 1]);
+    },
+  );
+
+  it('does not run the job again if it has an older release, which announces no store ID', () => {
+    const rig = new Rig(webs(2));
+    const web1 = rig.host('web1');
+    web1.view = { ...web1.view, storeId: undefined };
+    const first = rig.start();
+    web1.record = undefined;
+    expect([statesOf(rig.resume('b', { previous: first.view() }))[0], web1.starts]).toEqual(['unknown', 1]);
+  });
+
   it('runs the job if the ledger proves that the job had not started there', () => {
     const rig = new Rig(webs(3), { batch: 1 });
     rig.start();

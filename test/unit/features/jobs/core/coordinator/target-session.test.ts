@@ -102,6 +102,39 @@ describe('a target that stops answering', () => {
     expect(statesOf(run)).toEqual(['succeeded', 'running']);
   });
 
+  it('is running again if it returns before its job has ended', () => {
+    const rig = new Rig(webs(2));
+    const run = rig.start();
+    rig.setStatus('web1', 'failed');
+    rig.pass(20_000);
+    rig.setStatus('web1', 'alive');
+    rig.pass(5_000);
+    rig.finish('web2');
+    expect([run.isRunning, statesOf(run)]).toEqual([true, ['running', 'succeeded']]);
+  });
+
+  it.each([
+    ['alive', ['running', 'waiting']],
+    ['failed', ['unknown', 'waiting']],
+    ['left', ['unknown', 'running']],
+  ] as const)('and is %s leaves the first two targets %j after 20 seconds', (status, states) => {
+    const rig = new Rig(webs(5), { batch: 1 });
+    const run = rig.start();
+    rig.setStatus('web1', status);
+    rig.host('web1').isReachable = false;
+    rig.pass(20_000);
+    expect(statesOf(run).slice(0, 2)).toEqual(states);
+  });
+
+  it('stays active during a reboot after a resume, although its time limit is not known', () => {
+    const rig = new Rig(webs(5), { batch: 1 }, { reboot: true });
+    rig.start();
+    rig.setStatus('web1', 'failed');
+    const run = rig.resume('b');
+    rig.pass(200_000);
+    expect([run.isRunning, rig.host('web2').starts]).toEqual([true, 0]);
+  });
+
   it('ends the run if it may still start the job and fills the window', () => {
     const rig = new Rig(webs(5), { batch: 1 });
     const run = rig.start();
@@ -161,3 +194,29 @@ describe('a target that stops answering', () => {
     expect([statesOf(run), rig.host('web1').starts]).toEqual([['unknown'], 1]);
   });
 });
+
+it('ignores a report that a newer report has overtaken', () => {
+  const rig = new Rig(webs(1));
+  const run = rig.start();
+  const stale = rig.host('web1').state;
+  rig.finish('web1', { state: 'checking' });
+  run.report(rig.now, 'web1', stale);
+  expect(statesOf(run)).toEqual(['checking']);
+});
+
+it.each(['checking', 'succeeded'] as const)(
+  'keeps the reported state %s if an older reply to a poll arrives later',
+  (state) => {
+    const rig = new Rig(webs(2));
+    const run = rig.start();
+    const web1 = rig.host('web1');
+    const stale = { state: web1.state };
+    web1.handle = () => {
+      web1.change({ state });
+      run.report(rig.now, 'web1', web1.state);
+      return stale;
+    };
+    rig.pass(5_000);
+    expect(statesOf(run)).toEqual([state, 'running']);
+  },
+);
