@@ -72,7 +72,9 @@ describe('permissions of unprivileged clients on a port without a key', () => {
       });
       expect(await client.ask('approve', 1, { Name: 'x' }, 2)).toEqual([refusal, body]);
       expect(await client.ask('stop', 2, { Stop: 0 })).toEqual([
-        others === 'use' || others === 'all' ? ok(2) : expect.objectContaining({ Seq: 2 }),
+        others === 'use' || others === 'all'
+          ? ok(2)
+          : failed(2, expect.stringContaining('Permission denied')),
       ]);
       expect(rigged.backend.calls).toEqual([]);
     },

@@ -283,6 +283,20 @@ describe('connections', () => {
     expect(await client.rest()).toEqual([]);
   });
 
+  it('close does not wait indefinitely for a client that does not read its reply', async () => {
+    await using rigged = await rig();
+    rigged.backend.memberList = [member('a', { tags: new Map([['long', 'x'.repeat(16 * MIB)]]) })];
+    const client = await rigged.client();
+    client.send('members', 1);
+    await client.read(1);
+    client.socket.pause();
+    vi.useFakeTimers({ toFake: ['setTimeout'] });
+    const closed = rigged.server.close();
+    vi.runOnlyPendingTimers().useRealTimers();
+    await closed;
+    expect(rigged.server.clients).toBe(0);
+  });
+
   it('clients of a unix socket have a name in the log', async () => {
     const path = socketPath();
     const logs: string[] = [];

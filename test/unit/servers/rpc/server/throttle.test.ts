@@ -42,23 +42,38 @@ it('after an expensive request, unprivileged clients wait as long as it took, an
   expect(order).toEqual(['first', 'root', 'second', 'third']);
 });
 
-it('with rpc_auth, a client without the key is throttled, and a client with the key is not', async () => {
-  const work = stopTime();
-  await using rigged = await rig({ authKey: 'k' });
-  rigged.backend.members = () => {
-    work(100);
-    return [];
-  };
-  const [withKey, withoutKey] = [await rigged.client(), await rigged.client()];
-  await withKey.ask('auth', 1, { AuthKey: 'k' });
-  await withKey.ask('members', 2, undefined, 2);
-  const answered = vi.fn();
-  const guess = withoutKey.ask('auth', 1, { AuthKey: 'guess' }).then(answered);
-  // Without throttling, the reply to the earlier request would arrive during these round trips.
-  for (const seq of [3, 4, 5]) expect(await withKey.ask('stop', seq, { Stop: 0 })).toEqual([ok(seq)]);
-  expect(answered).not.toHaveBeenCalled();
-  await vi.advanceTimersByTimeAsync(101);
-  await guess;
+it.each([
+  ['auth', { AuthKey: 'guess' }],
+  ['members', undefined],
+])(
+  'with rpc_auth, %s is throttled for a client without the key, while a client with the key is served',
+  async (command, body) => {
+    const work = stopTime();
+    await using rigged = await rig({ authKey: 'k' });
+    rigged.backend.members = () => {
+      work(100);
+      return [];
+    };
+    const [withKey, withoutKey] = [await rigged.client(), await rigged.client()];
+    await withKey.ask('auth', 1, { AuthKey: 'k' });
+    await withKey.ask('members', 2, undefined, 2);
+    const answered = vi.fn();
+    const refused = withoutKey.ask(command, 1, body).then(answered);
+    // Without throttling, the reply to the earlier request would arrive during these round trips.
+    for (const seq of [3, 4, 5]) expect(await withKey.ask('stop', seq, { Stop: 0 })).toEqual([ok(seq)]);
+    expect(answered).not.toHaveBeenCalled();
+    await vi.advanceTimersByTimeAsync(101);
+    await refused;
+  },
+);
+
+it('a flood of requests that take no measurable time is throttled too', async () => {
+  stopTime();
+  const turns = new UnprivilegedThrottle();
+  const admitted = vi.fn();
+  for (let sent = 0; sent < 10_000; sent += 1) void turns.wait(async () => false).then(admitted);
+  await vi.advanceTimersByTimeAsync(0);
+  expect(admitted.mock.calls.length).toBeLessThan(10_000);
 });
 
 it('the agent does other work between the pipelined requests of an unprivileged client', async () => {
