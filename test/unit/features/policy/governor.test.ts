@@ -149,6 +149,32 @@ describe('a governor', () => {
     expect(subject.counters.get('approved')).toBe(1);
   });
 
+  it('counts only the removals since an approval against max_removed', () => {
+    const subject = governor({}, { maxRemoved: { count: 1 } });
+    step(subject, 0, facts('me a b c d'));
+    expect(step(subject, 1, facts('me -a -b c d'))).toBeUndefined();
+    subject.approve();
+    step(subject, 2, facts('me -a -b c d'));
+    step(subject, 3, facts('me -a -b c d'));
+    expect(step(subject, 4, facts('me -a -b -c d'))).toEqual(['d', 'me']);
+  });
+
+  it('keeps the remaining servers for wait.max after max_removed passes again, because they may return too', () => {
+    const subject = governor({ wait: { minMs: 0, maxMs: 1_000 } }, { maxRemoved: { count: 1 } });
+    step(subject, 0, facts('me a b'));
+    step(subject, 1, facts('me -a -b'));
+    expect(step(subject, 2, facts('me a -b'))).toBeUndefined();
+    expect(step(subject, 1_002, facts('me a -b'))).toEqual(['a', 'me']);
+  });
+
+  it.each([
+    ['me', ['me']],
+    ['me -a', undefined],
+  ])('with hold_when_isolated, no join targets and the members %j, writes %j', (members, written) => {
+    const subject = governor({}, { holdWhenIsolated: true });
+    expect(step(subject, 0, facts(members, { nobodyToJoin: true }))).toEqual(written);
+  });
+
   it('detects a partition by comparing with the earlier cluster, and allows a cluster to shrink', () => {
     const subject = governor({}, { requireQuorum: 0.5, holdWhenIsolated: true });
     step(subject, 0, facts('me a b c'));

@@ -76,6 +76,17 @@ describe('a governor of service instances', () => {
     expect(step(web, DEFAULT_GUARDS.quorumWindowMs + 3, cluster('a -b -c', instances))).toEqual(['a/web']);
   });
 
+  it('does not keep a lost primary beside its successor, even during a hold', () => {
+    const withPrimary = (hosts: string, node: string): ClusterFacts => {
+      const list = [{ node, name: 'web', port: 80, fallback: false }];
+      const source = listedInstances(list, (why) => new CodedError('ERR_MEMBERS_FILE', why));
+      return facts(`me ${hosts}`, { services: { ...source, pending: () => [] } });
+    };
+    const web = governor({ filter: WEB }, { requireQuorum: 1 });
+    step(web, 0, withPrimary('a b', 'a'));
+    expect(step(web, 1, withPrimary('-a b', 'b'))).toEqual(['b/web']);
+  });
+
   it('keeps lost instances after a restart, and accepts state that lists only members', () => {
     const before = governor({ filter: ALL }, HALF);
     step(before, 0, cluster('a c', 'a/web c/api'));
