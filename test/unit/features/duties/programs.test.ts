@@ -14,7 +14,8 @@ import { FAKE_CLOCK, host, rule } from './samples.ts';
 beforeEach(() => void vi.useFakeTimers());
 afterEach(() => void vi.useRealTimers());
 
-const program = (name: string) => ({ name, command: [], fingerprint: name }) as unknown as NamedProgram;
+const program = (name: string) =>
+  ({ name, command: [], shown: name, fingerprint: name }) as unknown as NamedProgram;
 const VERIFIED = { program: program('run'), verify: { program: program('verify'), intervalMs: 1_000 } };
 const pass = (ms: number) => vi.advanceTimersByTimeAsync(ms);
 
