@@ -36,6 +36,7 @@ export class UserDelivery {
   #handlers: ReadonlyMap<QueuedHandler, string> = new Map();
   #saved: readonly Loss[];
   #cancelSave: Cancel | undefined;
+  #isClosed = false;
   readonly #buffers: (() => Iterable<ClusterEvent>)[] = [];
 
   constructor(context: HandlerContext, stores?: Pick<Stores, 'open'>) {
@@ -172,8 +173,9 @@ export class UserDelivery {
     return [...this.#pending].some((one) => one.handler === handler && one.event.name === name);
   }
 
-  /** Saves the changes that are still being collected. */
+  /** Saves the changes that are still being collected. Later changes are saved at once, because the process is about to exit. */
   close(): void {
+    this.#isClosed = true;
     this.#save();
   }
 
@@ -183,7 +185,8 @@ export class UserDelivery {
   }
 
   #saveLater(): void {
-    this.#cancelSave ??= this.#context.clock.after(SAVE_DELAY_MS, () => this.#save());
+    if (this.#isClosed) this.#save();
+    else this.#cancelSave ??= this.#context.clock.after(SAVE_DELAY_MS, () => this.#save());
   }
 
   /** Saves what would be lost if the agent crashed now. */

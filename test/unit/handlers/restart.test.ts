@@ -49,12 +49,18 @@ it('handles the buffered events in order if the restart is cancelled', async () 
 it('saves a buffered user event, so that a crash during the restart cannot lose it silently', async () => {
   const files: unknown[] = [];
   const open = ({ current }) => ({ save: async () => files.push(current(false)) });
-  const { restart } = startProcess(RECORD, {}, { stores: { open } });
+  const { restart, runner } = startProcess(RECORD, {}, { stores: { open } });
   await restart.drain();
   restart.dispatch(user('during', 1));
   await expect
     .poll(() => files.at(-1))
     .toMatchObject({ events: [{ cause: 'interrupted', event: { name: 'during' } }] });
+  // The process may exit before a timer fires.
+  await runner.stop();
+  restart.dispatch(user('last', 2));
+  expect(files.at(-1)).toMatchObject({
+    events: [{ event: { name: 'during' } }, { event: { name: 'last' } }],
+  });
 });
 
 it('answers a query that arrives during the restart in the old process', async () => {
