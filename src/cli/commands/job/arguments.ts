@@ -45,7 +45,7 @@ export function optionAsArgument(line: TypedLine, hosts: readonly string[]): Mis
     const text = takesNext ? (args[at + 1] ?? 'VALUE') : value;
     // Similarity alone is not enough, because scripts have options such as --mode, --patch and --re-run.
     const isVariant =
-      option === 'dry-run' ? /^dr/i.test(name) : name.toLowerCase().replace(/s$/, '') === option;
+      option === 'dry-run' ? /^d/i.test(name) : name.toLowerCase().replace(/s$/, '') === option;
     const namesTarget = option === 'node' && text?.split(',').some((each) => hosts.includes(each));
     if (!namesTarget && !(isVariant && dashes !== '')) continue;
     // Ansible's `--tags=app` cannot be a filter.

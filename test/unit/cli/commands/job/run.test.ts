@@ -32,6 +32,7 @@ describe('the arguments of job run', () => {
 
   it.each([
     ['v42 --dryrun', '-dry-run deploy v42'],
+    ['v42 --dyr-run', '-dry-run deploy v42'],
     ['--dry_run v42', '-dry-run deploy v42'],
     ['v42 --nodes=web1,web2', '-node=web1 -node=web2 deploy v42'],
     ['--host web1 v42', '-node=web1 deploy v42'],
