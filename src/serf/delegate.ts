@@ -51,7 +51,7 @@ export interface DelegateParts {
   readonly queues: SerfQueues;
   readonly joins: Joins;
   readonly farTimes: ClockJumpGuard;
-  readonly roster: Pick<Roster, 'isSynced' | 'shared' | 'merge' | 'review'>;
+  readonly roster: Pick<Roster, 'isSynced' | 'hasDeparted' | 'shared' | 'merge' | 'review'>;
   readonly remembered: RememberedFailures;
   readonly flapping: FlappingMembers;
   readonly recorder: Recorder;
@@ -90,6 +90,7 @@ export class SerfDelegate implements SwimDelegate {
   }
 
   readonly isDetached = (): boolean => this.#context.config.peerStore?.isDetached === true;
+  readonly hasDeparted = (name: string): boolean => this.#parts.roster.hasDeparted(name);
 
   meta(_limit: number): Uint8Array {
     const { tags, config, hasLongTagsHeader } = this.#context;

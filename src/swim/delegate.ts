@@ -122,9 +122,12 @@ export interface SwimDelegate {
   localState(now: Millis): Uint8Array;
   /** True if this node must not answer pings, because they come from former peers that try to reconnect. */
   isDetached?(): boolean;
+  /** True if a member that the SWIM table lacks is known to be absent, from saved state or from a peer. */
+  hasDeparted?(name: string): boolean;
   /**
    * Merges the Serf state that a peer sent in a push/pull. `state` is valid only during the call. `left` names the
-   * members that the peer's SWIM table lists as left, including tombstones, and `suspects` those that it suspects.
+   * members that the peer's SWIM table lists as left, including tombstones, and `suspects` those that it suspects
+   * or whose return this node has not accepted yet.
    */
   mergeRemoteState(
     now: Millis,

@@ -22,11 +22,12 @@ import { AntiEntropy, StateExchange } from './exchange/push-pull.ts';
 import { inboundRole, pingRole, tcpProbeRole } from './exchange/stream-roles.ts';
 import { Streams } from './exchange/streams.ts';
 import { Gossiper } from './gossiper.ts';
-import { ownFacts } from './members/claims.ts';
+import { type AliveClaim, ownFacts } from './members/claims.ts';
 import { DeathRepeater } from './members/death-repeats.ts';
 import { Membership } from './members/membership.ts';
 import { Mover } from './members/mover.ts';
 import { Moves } from './members/moves.ts';
+import { Revivals } from './members/revivals.ts';
 import type { MemberView } from './members/table.ts';
 import { type LastKnown, Tombstones } from './members/tombstones.ts';
 import { protocolMax } from './members/versions.ts';
@@ -71,15 +72,17 @@ export class Swim implements Machine {
 
   constructor(options: SwimOptions) {
     const context = createContext(options);
-    const { members, queue, delegate, deadlines } = context;
+    const { delegate, deadlines } = context;
     const tombstones = new Tombstones(context);
     const sender: Sender = new Sender(context, (...ping) => contacts.ping(...ping));
     const acks = new AckTable(context);
+    const contacts: Contacts = new Contacts(context, acks, sender);
+    const revivals = this.#createRevivals(context, contacts, acks);
     const suspectPings = new SuspectPings(context, acks, sender);
     const repeater = new SuspicionRepeater(context, suspectPings);
     const moves = new Moves(context, (...ping) => contacts.ping(...ping));
     const deaths = new DeathRepeater(context, sender);
-    const membership = new Membership(context, tombstones, suspectPings, repeater, moves, deaths);
+    const membership = new Membership(context, tombstones, suspectPings, repeater, moves, deaths, revivals);
     const exchange = new StateExchange(context, membership);
     const inbound = inboundRole(context, exchange, {
       joined: (now) => this.#antiEntropy.joined(now),
@@ -88,7 +91,6 @@ export class Swim implements Machine {
     });
     const streams: Streams = new Streams(context, inbound);
     const direct: Direct = new Direct(context, sender, streams, options.lastAddress);
-    const contacts: Contacts = new Contacts(context, acks, sender);
     const fastFailure = new FastFailureDetector(context, { membership, acks, sender, streams });
     const parallel = new ParallelProbes(context, { membership, acks, sender, streams });
     const livenessConnections: LivenessConnections = new LivenessConnections(context, {
@@ -133,11 +135,7 @@ export class Swim implements Machine {
     this.#antiEntropy = new AntiEntropy(context, (now, target) => dialer.open(now, target, false));
     this.#eagerPush = new EagerPush(context, sender);
     this.#gossiper = new Gossiper(context, sender, this.#eagerPush);
-    this.loads = () => [
-      { what: 'broadcasts', size: queue.size, limit: MAX_BROADCASTS },
-      members.tombstoneUsage,
-      ...[acks, contacts, suspectPings, streams].map(({ load }) => load),
-    ];
+    this.loads = () => loadsOf(context, [acks, contacts, suspectPings, revivals, streams]);
   }
 
   get members(): MemberView {
@@ -310,6 +308,33 @@ export class Swim implements Machine {
     this.#antiEntropy.exchanged(now, id, failure);
   }
 
+  #createRevivals(context: SwimContext, contacts: Contacts, acks: AckTable): Revivals {
+    return new Revivals(context, {
+      contacts,
+      accept: (now, claim) => this.#revive(now, claim),
+      pingOverTcp: (now, { name, address }, ended) => {
+        if (context.config.disableTcpPings) return ended(now, false);
+        const role = pingRole(context, name, acks.nextSeq(), {
+          answered: (at, stream) => {
+            stream.close();
+            ended(at, true);
+          },
+          failed: (at) => ended(at, false),
+        });
+        this.#streams.open(address, role, now + context.config.tcpTimeoutMs);
+      },
+    });
+  }
+
+  #revive(now: Millis, claim: AliveClaim): void {
+    const wasAlone = !this.#membership.hasOthers();
+    this.#membership.alive(now, claim);
+    if (!wasAlone) return;
+    // The push/pull that brought the claim added no peer, so it did not count as a sync.
+    this.#membership.introduce();
+    this.#antiEntropy.expedite(now);
+  }
+
   #openPing(target: MemberFacts, seq: number, until: Millis): StreamId {
     const role = pingRole(this.#context, target.name, seq, {
       answered: (_now, stream) => {
@@ -326,4 +351,9 @@ export class Swim implements Machine {
     assert(meta.length <= MAX_META_BYTES, 'metadata fits its limit');
     return ownFacts(this.#context.config, meta);
   }
+}
+
+function loadsOf({ queue, members }: SwimContext, parts: readonly { load: QueueUsage }[]): QueueUsage[] {
+  const broadcasts = { what: 'broadcasts', size: queue.size, limit: MAX_BROADCASTS };
+  return [broadcasts, members.tombstoneUsage, ...parts.map(({ load }) => load)];
 }

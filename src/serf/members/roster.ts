@@ -101,6 +101,15 @@ export class Roster {
     return this.#departures().hasTombstone(name);
   }
 
+  /** For a member that is not live: true if saved state or a peer shows that it has left or failed. */
+  hasDeparted(name: string): boolean {
+    const { missing, removed } = this.#absent;
+    const { witnessed } = this.#exchange;
+    if (this.#table.get(name) !== undefined || this.#departures().of(name) !== undefined) return true;
+    // Before the first push/pull, the members that were alive at the last save are missing too.
+    return removed.has(name) || (witnessed !== undefined && (witnessed.has(name) || missing.has(name)));
+  }
+
   evidenceOf(name: string): AbsenceEvidence {
     const departures = this.#departures();
     const { missing, removed } = this.#absent;

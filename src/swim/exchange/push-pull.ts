@@ -179,7 +179,9 @@ export class StateExchange {
     }
     if (from.isAsked) members.visibility.synced(now, this.#listing(remote, joining));
     const hadNoPeers = !membership.hasOthers();
-    for (const member of remote.members) this.#mergeMember(now, member);
+    const alive = remote.members.filter(({ state }) => state === STATE_NUMBERS.alive);
+    const sender = senderOf(alive, from);
+    for (const member of remote.members) this.#mergeMember(now, member, member === sender);
     if (joining && from.isAsked && hadNoPeers && membership.hasOthers()) membership.introduce();
     // If the merge added one member, that member has probably just joined, so eager push announces the member. If the
     // merge added several members, other peers already know these members and would not forward the messages. Periodic
@@ -188,8 +190,10 @@ export class StateExchange {
     if (queue.newCount > 1) queue.settleEager(config.name);
     const named = (status: 'left' | 'suspect'): string[] =>
       remote.members.filter(({ state }) => state === STATE_NUMBERS[status]).map(({ facts }) => facts.name);
+    const unverified = alive.filter(({ facts }) => members.purgedIncarnation(facts.name) !== undefined);
+    const suspects = [...named('suspect'), ...unverified.map(({ facts }) => facts.name)];
     if (remote.userState.length > 0)
-      delegate.mergeRemoteState(now, remote.userState, joining, from, named('left'), named('suspect'));
+      delegate.mergeRemoteState(now, remote.userState, joining, from, named('left'), suspects);
     return undefined;
   }
 
@@ -207,7 +211,7 @@ export class StateExchange {
    * If the peer lists a member as dead, this node only suspects the member. If the peer lists a member as left, this
    * node accepts the leave (memberlist.md 3.6).
    */
-  #mergeMember(now: Millis, { facts, incarnation, state }: RemoteMember): void {
+  #mergeMember(now: Millis, { facts, incarnation, state }: RemoteMember, isSender: boolean): void {
     const { config, counters } = this.#context;
     const membership = this.#membership;
     const { name } = facts;
@@ -215,7 +219,12 @@ export class StateExchange {
     if (self !== undefined) membership.moves.listedAs({ facts, incarnation }, self);
     switch (state) {
       case STATE_NUMBERS.alive:
-        membership.alive(now, { facts, incarnation, bootstrap: false });
+        membership.alive(now, {
+          facts,
+          incarnation,
+          bootstrap: false,
+          proof: isSender ? 'push-pull' : undefined,
+        });
         return;
       case STATE_NUMBERS.suspect:
       case STATE_NUMBERS.dead:
@@ -228,6 +237,20 @@ export class StateExchange {
         counters.add('drop:push-pull-state');
     }
   }
+}
+
+/** A push/pull does not name its sender. Returns the sender's entry if only one of the alive members fits. */
+function senderOf(
+  alive: readonly RemoteMember[],
+  { address, isAsked }: StateSource,
+): RemoteMember | undefined {
+  if (alive.length === 1) return alive[0];
+  // Agents at all loopback addresses connect from this address.
+  if (!isAsked && address.ip === '127.0.0.1') return undefined;
+  const matches = alive.filter(
+    ({ facts }) => facts.address.ip === address.ip && (!isAsked || facts.port === address.port),
+  );
+  return matches.length === 1 ? matches[0] : undefined;
 }
 
 /**

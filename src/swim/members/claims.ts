@@ -18,6 +18,8 @@ export interface AliveClaim {
    */
   readonly bootstrap: boolean;
   readonly moved?: Moved | undefined;
+  /** How the member itself has just shown that it is running. */
+  readonly proof?: 'push-pull' | 'ack' | undefined;
 }
 
 /** A suspect or dead claim; `from` is the suspecting node. */

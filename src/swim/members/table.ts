@@ -44,6 +44,8 @@ export interface MemberView {
 const DRAWS_PER_MEMBER = 3;
 /** The maximum number of tombstones. If the limit is exceeded, the oldest tombstone is evicted. */
 export const MAX_TOMBSTONES = 128;
+/** The maximum number of purged members whose last incarnation is remembered. The oldest entry is evicted. */
+const MAX_PURGED = 2_048;
 
 export function isLive(member: SwimMember): boolean {
   return member.status === 'alive' || member.status === 'suspect';
@@ -72,6 +74,7 @@ export class MemberTable implements MemberView {
   #order = new Uint32Array(0);
   /** Maps a member's name to the time at which its tombstone expires. The oldest entry comes first. */
   readonly #tombstones = new Map<string, Millis>();
+  readonly #purged = new Map<string, number>();
   readonly #random: Random;
   readonly counts: Record<SwimStatus, number> = { alive: 0, suspect: 0, dead: 0, left: 0 };
   #probeIndex = 0;
@@ -192,7 +195,10 @@ export class MemberTable implements MemberView {
     this.#columns.status[record.row] = STATUSES.indexOf(status);
     this.#columns.since[record.row] = now;
     const isNowLive = isLive(record);
-    if (isNowLive) this.#tombstones.delete(record.facts.name);
+    if (isNowLive) {
+      this.#tombstones.delete(record.facts.name);
+      this.#purged.delete(record.facts.name);
+    }
     if (lived !== isNowLive) this.#lifeChanged(record.facts);
   }
 
@@ -207,6 +213,15 @@ export class MemberTable implements MemberView {
     record.incarnation = laterOf(incarnation, record.incarnation);
     this.setStatus(record, 'left', now);
     keepNewest(this.#tombstones, facts.name, now + keepMs, MAX_TOMBSTONES);
+  }
+
+  /** The last incarnation of a member that was purged and has not been live since. */
+  purgedIncarnation(name: string): number | undefined {
+    return this.#purged.get(name);
+  }
+
+  rememberPurged(name: string, incarnation: number): void {
+    keepNewest(this.#purged, name, laterOf(incarnation, this.#purged.get(name) ?? incarnation), MAX_PURGED);
   }
 
   hasTombstone(name: string, now: Millis): boolean {
@@ -274,6 +289,7 @@ export class MemberTable implements MemberView {
       } else {
         if (mayBeIpText(record.facts.name)) this.#addressNames -= 1;
         this.counts[record.status] -= 1;
+        this.rememberPurged(record.facts.name, record.incarnation);
         forgetFacts(record.facts.name);
         this.#columns.rows.remove(record.row);
       }

@@ -37,6 +37,11 @@ function member(node: LoneSwim, name: string) {
   return found && { status: found.status, incarnation: found.incarnation, since: found.since };
 }
 
+function ackPings(node: LoneSwim): void {
+  for (const { message } of node.takeSent().filter((sent) => sent.message[0] === MessageType.ping))
+    node.receive(encodeAck({ seqNo: decodePing(message.subarray(1)).seqNo, payload: null }));
+}
+
 /** A machine whose earlier broadcasts are spent; z is a living peer that hears its gossip. */
 function settled(options: Parameters<typeof loneSwim>[0] = {}): LoneSwim {
   const node = loneSwim({ ...GOSSIPING, ...options });
@@ -177,18 +182,21 @@ describe('an alive message', () => {
     expect(member(node, 'b')?.status).toBe('dead');
     node.pass(11);
     node.receive(aliveOf('b', 3, { incarnation: 1, meta: Buffer.from('m'), port: 8000 }));
+    ackPings(node);
     expect(member(node, 'b')).toMatchObject({ status: 'alive', incarnation: 1 });
     expect(node.swim.members.get('b')!.facts.address).toEqual({ ip: '10.0.0.3', port: 8000 });
     expect(node.noticeTypes('b')).toEqual(['joined', 'failed', 'joined']);
   });
 
-  it('a left name moves at once; at its old address it needs a higher incarnation', () => {
+  it('a left name moves once it answers; at its old address it needs a higher incarnation', () => {
     const node = settled();
     node.receive(aliveOf('b', 2, { incarnation: 5 }));
     node.receive(dead('b', 5, 'b'));
     node.receive(aliveOf('b', 2, { incarnation: 5 }));
     expect(member(node, 'b')?.status).toBe('left');
     node.receive(aliveOf('b', 3, { incarnation: 1 }));
+    expect(member(node, 'b')?.status).toBe('left');
+    ackPings(node);
     expect(member(node, 'b')).toMatchObject({ status: 'alive', incarnation: 1 });
     expect(node.noticeTypes('b')).toEqual(['joined', 'left', 'joined']);
   });

@@ -120,12 +120,13 @@ describe('a peer at a new address', () => {
   });
 
   it('counts as moved until it restarts with a lower incarnation', () => {
-    const { alive, mover, set } = setup();
+    const { alive, answerPings, mover, set } = setup();
     alive(NEW, 11, KEPT);
     alive(NEW, 12);
     expect(mover.hasMoved('b')).toBe(true);
     set('b', 'left');
     alive(facts('b', 4), 1);
+    answerPings();
     expect(mover.hasMoved('b')).toBe(false);
   });
 

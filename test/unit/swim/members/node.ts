@@ -5,6 +5,7 @@ import { DeathRepeater } from '../../../../src/swim/members/death-repeats.ts';
 import { Membership } from '../../../../src/swim/members/membership.ts';
 import { Mover } from '../../../../src/swim/members/mover.ts';
 import { Moves } from '../../../../src/swim/members/moves.ts';
+import { Revivals } from '../../../../src/swim/members/revivals.ts';
 import { Tombstones } from '../../../../src/swim/members/tombstones.ts';
 import type { Moved } from '../../../../src/swim/messages/messages.ts';
 import { Contacts } from '../../../../src/swim/probe/pings.ts';
@@ -21,6 +22,12 @@ export function membershipBench(config: Partial<SwimConfig> = {}) {
   const repeater = new SuspicionRepeater(context, pings);
   const tombstones = new Tombstones(context);
   const moves = new Moves(context, (...ping) => contacts.ping(...ping));
+  const tcpPings: ((now: number, isAnswered: boolean) => void)[] = [];
+  const revivals = new Revivals(context, {
+    contacts,
+    pingOverTcp: (_now, _target, ended) => tcpPings.push(ended),
+    accept: (now, claim) => membership.alive(now, claim),
+  });
   const membership = new Membership(
     context,
     tombstones,
@@ -28,6 +35,7 @@ export function membershipBench(config: Partial<SwimConfig> = {}) {
     repeater,
     moves,
     new DeathRepeater(context, sender),
+    revivals,
   );
   const mover = new Mover(context, { membership, contacts, sender });
   membership.announce(0, ownFacts(context.config, new Uint8Array(0)));
@@ -39,5 +47,18 @@ export function membershipBench(config: Partial<SwimConfig> = {}) {
   };
   /** Removes the recorded notices, and returns their types. */
   const takeNotices = () => bench.notices.splice(0).map(({ type }) => type);
-  return { ...bench, membership, moves, mover, contacts, pings, tombstones, alive, answerPings, takeNotices };
+  return {
+    ...bench,
+    membership,
+    moves,
+    mover,
+    contacts,
+    pings,
+    tombstones,
+    revivals,
+    tcpPings,
+    alive,
+    answerPings,
+    takeNotices,
+  };
 }

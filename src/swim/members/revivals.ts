@@ -1,0 +1,143 @@
+import { hostPort } from '../../base/address.ts';
+import type { Millis } from '../../base/machine.ts';
+import type { QueueUsage } from '../../base/queue-usage.ts';
+import type { SwimContext } from '../context.ts';
+import type { MemberFacts, SwimMember } from '../delegate.ts';
+import { encodeSuspect } from '../messages/messages.ts';
+import { type Contacts, MAX_CONTACTS } from '../probe/pings.ts';
+import type { AliveClaim } from './claims.ts';
+import { isLater } from './incarnation.ts';
+import { isLive } from './table.ts';
+
+/** The longest wait for an ack over UDP before TCP is tried too. */
+const MAX_UDP_WAIT_MS = 1_000;
+
+export interface RevivalParts {
+  readonly contacts: Pick<Contacts, 'ping'>;
+  pingOverTcp(now: Millis, target: MemberFacts, ended: (now: Millis, isAnswered: boolean) => void): void;
+  /** Evaluates a claim again after the member has answered. */
+  accept(now: Millis, claim: AliveClaim): void;
+}
+
+interface Check {
+  readonly key: string;
+  claim: AliveClaim;
+  pingedAt: Millis;
+}
+
+/**
+ * Verifies that a departed member is back. A peer that was away still lists the member as alive, and its claim looks
+ * like that of a restarted member, which counts its incarnations from 1 again. A claim that is no newer than the
+ * departure therefore counts only once the member answers (departures.md).
+ */
+export class Revivals {
+  readonly #context: SwimContext;
+  readonly #parts: RevivalParts;
+  /** Keyed by name and address, so that a ping to a stale address cannot hide a return at a new address. */
+  readonly #checks = new Map<string, Check>();
+
+  constructor(context: SwimContext, parts: RevivalParts) {
+    this.#context = context;
+    this.#parts = parts;
+  }
+
+  get load(): QueueUsage {
+    return { what: 'unverified returns', size: this.#checks.size, limit: MAX_CONTACTS };
+  }
+
+  /** True if an otherwise acceptable claim must wait for the member's answer. */
+  defers(now: Millis, claim: AliveClaim, known: SwimMember | undefined): boolean {
+    const { config, counters } = this.#context;
+    if (!config.deaths.asksBack || claim.bootstrap || claim.proof === 'ack') return false;
+    const last = this.#lastIncarnation(claim, known);
+    if (last === undefined || isLater(claim.incarnation, last)) return false;
+    if (claim.proof === 'push-pull') {
+      this.#ping(now, claim.facts, last, () => undefined);
+      return false;
+    }
+    const key = `revival:${hostPort(claim.facts.address)} ${claim.facts.name}`;
+    const pending = this.#checks.get(key);
+    if (pending !== undefined) {
+      pending.claim = claim;
+      // The member may have started since the last ping.
+      if (now - pending.pingedAt >= this.#retryMs) this.#ask(now, pending, last);
+    } else if (this.#checks.size < MAX_CONTACTS) this.#begin(now, { key, claim, pingedAt: now }, last);
+    else {
+      // So many returns at once mean that a partition has healed.
+      counters.add('revivals:unverified');
+      return false;
+    }
+    return true;
+  }
+
+  /** Ends the checks of a member that is live or has left again. A leaving member still answers pings. */
+  cancel(name: string): void {
+    for (const check of this.#checks.values()) if (check.claim.facts.name === name) this.#end(check);
+  }
+
+  get #retryMs(): Millis {
+    return Math.min(this.#context.config.probeTimeoutMs, MAX_UDP_WAIT_MS) / 2;
+  }
+
+  /** The incarnation with which the member departed. If this node did not see the departure, the first claim sets it. */
+  #lastIncarnation({ facts, incarnation }: AliveClaim, known: SwimMember | undefined): number | undefined {
+    const { members, delegate } = this.#context;
+    if (known !== undefined && isLive(known)) return undefined;
+    const last = members.purgedIncarnation(facts.name) ?? known?.incarnation;
+    if (last !== undefined || !delegate.hasDeparted?.(facts.name)) return last;
+    members.rememberPurged(facts.name, incarnation);
+    return incarnation;
+  }
+
+  #begin(now: Millis, check: Check, last: number): void {
+    const { deadlines } = this.#context;
+    this.#checks.set(check.key, check);
+    this.#ask(now, check, last);
+    deadlines.set(check.key, now + this.#retryMs, (half) => {
+      this.#ask(half, check, last);
+      deadlines.set(check.key, half + this.#retryMs, (due) =>
+        this.#parts.pingOverTcp(due, check.claim.facts, (at, isAnswered) =>
+          isAnswered ? this.#answered(at, check) : this.#unanswered(check, last),
+        ),
+      );
+    });
+  }
+
+  #ask(now: Millis, check: Check, last: number): void {
+    const { facts, incarnation } = check.claim;
+    check.pingedAt = now;
+    // After a partition the incarnation is unchanged, and Serf would log a warning about the suspicion.
+    this.#ping(now, facts, incarnation === last ? undefined : last, (at) => this.#answered(at, check));
+  }
+
+  /**
+   * With `outbid`, the ping carries a suspicion in the member's own name. The member then announces a higher
+   * incarnation, which the other peers accept at once, and which no stale claim can overrule.
+   */
+  #ping(now: Millis, facts: MemberFacts, outbid: number | undefined, answered: (now: Millis) => void): void {
+    const { name, address } = facts;
+    const messages =
+      outbid === undefined ? undefined : [encodeSuspect({ incarnation: outbid, node: name, from: name })];
+    this.#parts.contacts.ping(now, address, name, answered, messages);
+  }
+
+  #answered(now: Millis, check: Check): void {
+    if (this.#end(check)) this.#parts.accept(now, { ...check.claim, proof: 'ack' });
+  }
+
+  /** Broadcasts a suspicion. A member that only this node cannot reach refutes it, and is then accepted. */
+  #unanswered(check: Check, incarnation: number): void {
+    const { config, counters, queue } = this.#context;
+    const { name } = check.claim.facts;
+    if (!this.#end(check)) return;
+    counters.add('drop:alive-unanswered');
+    queue.enqueue(encodeSuspect({ incarnation, node: name, from: config.name }), { name });
+  }
+
+  /** Returns false if the check had already ended. */
+  #end(check: Check): boolean {
+    if (this.#checks.get(check.key) !== check) return false;
+    this.#context.deadlines.cancel(check.key);
+    return this.#checks.delete(check.key);
+  }
+}
