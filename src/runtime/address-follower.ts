@@ -1,6 +1,7 @@
 import { ipBytes, ipText } from '../base/address.ts';
 import { NO_BYTES } from '../base/bytes.ts';
 import type { Millis } from '../base/machine.ts';
+import type { PreviousNode } from '../serf/config.ts';
 import type { Serf } from '../serf/serf.ts';
 import { isAllowed } from '../swim/members/admission.ts';
 import { incarnationAt } from '../swim/members/incarnation.ts';
@@ -29,6 +30,7 @@ export interface FollowedNode {
   readonly signal: AbortSignal;
   readonly serf: Serf;
   readonly isClosing: boolean;
+  readonly remembered: readonly PreviousNode[];
   run(command: (now: Millis, serf: Serf) => void): void;
 }
 
@@ -43,13 +45,17 @@ export class AddressFollower {
   readonly #node: FollowedNode;
   readonly #choice: AddressChoice;
   #pausedUntil: Millis = 0;
+  #hasMetPeer = false;
 
-  private constructor(node: FollowedNode, { virtualIps = [], swim, route }: ClusterOptions) {
+  private constructor(node: FollowedNode, { virtualIps = [], swim, route, peerStore }: ClusterOptions) {
     this.#node = node;
+    // After `reeve restart`, `remembered` omits the peers in the store.
+    const peers = [...node.remembered, ...(peerStore?.initial ?? [])];
     this.#choice = new AddressChoice(
       ipText(node.serf.localMember().addr) ?? '',
       (ip) => !virtualIps.includes(ip) && isAllowed(ipBytes(ip) ?? NO_BYTES, swim?.cidrsAllowed ?? []),
       route,
+      peers.flatMap(({ address }) => ipBytes(address.ip) ?? []),
     );
   }
 
@@ -64,10 +70,16 @@ export class AddressFollower {
 
   /**
    * Call this method before the node handles a connection. A join can succeed between two polls, as soon as the uplink
-   * is up, and would then publish the address of a container bridge.
+   * is up, and would then publish the address of a container bridge or of another network.
    */
   beforeExchange(): void {
-    if (this.#choice.isProvisional) this.#check();
+    if (this.#choice.isProvisional || (this.#choice.awaitsPeerSubnet && this.#isUnannounced())) this.#check();
+  }
+
+  /** Once a peer knows the address, polls suffice. A host with routed peers must not list its interfaces per connection. */
+  #isUnannounced(): boolean {
+    this.#hasMetPeer ||= this.#node.serf.members().filter(({ status }) => status === 'alive').length > 1;
+    return !this.#hasMetPeer;
   }
 
   #poll(): void {

@@ -1,7 +1,7 @@
 import type { Millis } from '../../base/machine.ts';
 import { keepNewest } from '../../base/newest.ts';
 import { chooseAddress, containerBridgeOf, type InterfaceAddress } from './interfaces.ts';
-import { addressesOn, type Route } from './route.ts';
+import { addressesOn, type Route, sharesSubnet } from './route.ts';
 
 /** How long an address stays in use while its link is down, even if another address appears. */
 export const LINK_DOWN_GRACE_MS = 30_000;
@@ -35,6 +35,8 @@ export class AddressChoice {
   /** Addresses that this node has used, which are therefore not virtual IPs. */
   readonly #used = new Map<string, true>();
   readonly #route: Route | undefined;
+  /** The addresses of the saved peers, until the host has an address in the subnet of any of them. */
+  #peers: readonly Uint8Array[];
   #ip: string;
   /** True if the node started before the network of its route was up. */
   #isOffRoute = false;
@@ -43,7 +45,13 @@ export class AddressChoice {
   /** Since when a replacement has been available. */
   #waitingSince: Millis | undefined;
 
-  constructor(ip: string, isAllowed: (ip: string) => boolean, route?: Route) {
+  constructor(
+    ip: string,
+    isAllowed: (ip: string) => boolean,
+    route?: Route,
+    savedPeers: readonly Uint8Array[] = [],
+  ) {
+    this.#peers = route === undefined ? savedPeers : [];
     this.#route = route;
     this.#ip = ip;
     this.#isAllowed = isAllowed;
@@ -54,10 +62,20 @@ export class AddressChoice {
     return this.#bridge !== undefined || this.#isOffRoute;
   }
 
+  /** True while the subnet of the saved peers may still come up. With routed peers, it never does. */
+  get awaitsPeerSubnet(): boolean {
+    return this.#peers.length > 0;
+  }
+
   /** Returns the move that the node must make now, if any. */
   next(now: Millis, network: HostNetwork): Move | undefined {
     const { addresses } = network;
     const own = addresses.find(({ ip }) => ip === this.#ip);
+    const late = this.#lateAddress(network);
+    if (late !== undefined) {
+      const reason = 'the former address shares no subnet with a saved peer';
+      return this.#move(now, network, { ip: late, isKept: own !== undefined, reason });
+    }
     if (own !== undefined) {
       this.#lastSeen = own;
       this.#bridge = containerBridgeOf(own.ip, addresses, network.uplink);
@@ -75,10 +93,41 @@ export class AddressChoice {
     const isKept = own !== undefined || (!isLinkUp && (network.isConfigured(this.#ip) ?? true));
     const [graceMs, reason] = this.#terms(ip, isKept);
     if (now - (this.#waitingSince ?? now) < graceMs) return undefined;
+    return this.#move(now, network, { ip, isKept, reason });
+  }
+
+  #move(now: Millis, network: HostNetwork, move: Move): Move {
     keepNewest(this.#used, this.#ip, true, MAX_REMEMBERED_ADDRESSES);
-    this.#ip = ip;
+    this.#ip = move.ip;
     this.next(now, network);
-    return { ip, isKept, reason };
+    return move;
+  }
+
+  /** Returns the host's first address in the subnet of a saved peer, once, and only if it has appeared since the start. */
+  #lateAddress(network: HostNetwork): string | undefined {
+    if (!this.awaitsPeerSubnet) return undefined;
+    const near = network.addresses.filter((address) => sharesSubnet(address, this.#peers));
+    if (near.length === 0) return undefined;
+    const uplink = network.uplink();
+    if (near.some(({ ip }) => ip === this.#ip && containerBridgeOf(ip, near, () => uplink) === undefined)) {
+      this.#peers = [];
+      return undefined;
+    }
+    const usable = this.#usable(network.addresses, uplink).filter((address) => near.includes(address));
+    const ip = chooseAddress(usable, uplink, 4);
+    if (ip === undefined) return undefined;
+    this.#peers = [];
+    // An address that was up at the start has lost against the current one, which is therefore the host's usual address.
+    return this.#lastSeen === undefined ? undefined : ip;
+  }
+
+  #usable(addresses: readonly InterfaceAddress[], uplink: string | undefined): readonly InterfaceAddress[] {
+    return addresses.filter(
+      (address) =>
+        this.#isAllowed(address.ip) &&
+        containerBridgeOf(address.ip, addresses, () => uplink) === undefined &&
+        !this.#mayBeVirtual(address, addresses, uplink),
+    );
   }
 
   #terms(ip: string, isKept: boolean): [graceMs: Millis, reason: string] {
@@ -95,12 +144,7 @@ export class AddressChoice {
   #replacement(network: HostNetwork): string | undefined {
     const { addresses } = network;
     const uplink = network.uplink();
-    const usable = addresses.filter(
-      (address) =>
-        this.#isAllowed(address.ip) &&
-        containerBridgeOf(address.ip, addresses, () => uplink) === undefined &&
-        !this.#mayBeVirtual(address, addresses, uplink),
-    );
+    const usable = this.#usable(addresses, uplink);
     if (this.#route !== undefined) {
       const [onRoute] = addressesOn(this.#route, usable);
       // If the route's network never appears, the usual rules still replace a bridge or a lost address.

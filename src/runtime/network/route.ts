@@ -13,14 +13,20 @@ export interface Route {
   readonly peer?: string | undefined;
 }
 
+/** True if any of the peers is in the subnet of the address. */
+export function sharesSubnet({ ip, prefix }: InterfaceAddress, peers: readonly Uint8Array[]): boolean {
+  const subnet = [{ addr: ipBytes(ip) ?? NO_BYTES, bits: prefix }];
+  return peers.some((peer) => isAllowed(peer, subnet));
+}
+
 /** The host's addresses on a route, best first. They may be public. */
 export function addressesOn(
   route: Route,
   addresses: readonly InterfaceAddress[],
 ): readonly InterfaceAddress[] {
   const { peer } = route;
-  const hasPeer = ({ ip, prefix }: InterfaceAddress): boolean =>
-    isAllowed(ipBytes(peer ?? '') ?? NO_BYTES, [{ addr: ipBytes(ip) ?? NO_BYTES, bits: prefix }]);
+  const hasPeer = (address: InterfaceAddress): boolean =>
+    sharesSubnet(address, [ipBytes(peer ?? '') ?? NO_BYTES]);
   const rank = (address: InterfaceAddress): number[] => [
     hasPeer(address) ? 0 : 1,
     isPrivate(address.ip) === isPrivate(peer ?? '') ? 0 : 1,

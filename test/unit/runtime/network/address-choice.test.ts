@@ -1,4 +1,5 @@
 import { expect, it } from 'vitest';
+import { ipBytes } from '../../../../src/base/address.ts';
 import {
   AddressChoice,
   LINK_DOWN_GRACE_MS,
@@ -9,7 +10,10 @@ const OWN = 'eth0=10.0.0.2/24';
 const DOCKER = 'docker0=172.17.0.1/16';
 
 /** Polls once per state, and returns the address after the last poll. The node starts with the first address. */
-function follow(states: readonly string[], { stepMs = 1_000, isConfigured = false } = {}): string {
+function follow(
+  states: readonly string[],
+  { stepMs = 1_000, isConfigured = false, peers = [] as string[] } = {},
+): string {
   const polls = states.map((state) =>
     [...state.matchAll(/(\S+)=(\S+)\/(\d+)/g)].map(([, name = '', ip = '', prefix]) => ({
       name,
@@ -18,7 +22,12 @@ function follow(states: readonly string[], { stepMs = 1_000, isConfigured = fals
     })),
   );
   let current = polls[0]![0]!.ip;
-  const choice = new AddressChoice(current, (ip) => ip !== '10.0.0.200');
+  const choice = new AddressChoice(
+    current,
+    (ip) => ip !== '10.0.0.200',
+    undefined,
+    peers.map((ip) => ipBytes(ip)!),
+  );
   for (const [index, addresses] of polls.entries()) {
     const uplink = () => (states[index]!.includes('routed') ? 'eth0' : undefined);
     current =
@@ -53,6 +62,32 @@ it.each([
   ['ignores the other address family', [OWN, 'eth0=fd00::2/64'], '10.0.0.2'],
 ])('%s', (_title, states, expected) => {
   expect(follow(states)).toBe(expected);
+});
+
+const V6 = 'eth0=fd00::2/64';
+const OTHER = 'eth1=192.168.0.2/24';
+
+it.each([
+  ['moves from IPv6 to a late lease', [V6, V6, `${V6} ${OWN}`], '10.0.0.2'],
+  ['moves from another network to a late lease', [OTHER, `${OTHER} ${OWN}`], '10.0.0.2'],
+  ['moves on after it has left a bridge', [DOCKER, OTHER, `${OTHER} ${OWN}`], '10.0.0.2'],
+  ['moves only once', [V6, `${V6} ${OWN}`, `${V6} ${OWN} eth2=10.5.0.2/16`], '10.0.0.2'],
+  ['stays in the subnet of a peer', [OWN, `${OWN} eth2=10.5.0.2/16`], '10.0.0.2'],
+  ['ignores a subnet without a peer', [V6, `${V6} ${OTHER}`], 'fd00::2'],
+  [
+    'ignores a subnet that was up at the start',
+    [`${OTHER} ${OWN}`, `${OTHER} ${OWN} eth0=10.0.0.9/24`],
+    '192.168.0.2',
+  ],
+  ...['eth0=10.0.0.200/24', 'eth0:1=10.0.0.9/24', 'eth0=10.0.0.9/32', 'docker0=10.5.0.9/16'].map(
+    (virtual): [string, string[], string] => [
+      `skips ${virtual} for the lease`,
+      [V6, `${V6} ${virtual}`, `${V6} ${virtual} ${OWN}`],
+      '10.0.0.2',
+    ],
+  ),
+])('with saved peers, %s', (_title, states, expected) => {
+  expect(follow(states, { peers: ['10.0.0.1', '10.5.0.1'] })).toBe(expected);
 });
 
 it('waits before it gives up an address whose link is down', () => {
