@@ -1,6 +1,7 @@
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { realpathSync } from 'node:fs';
 import { delimiter, resolve } from 'node:path';
+import { requireSpawnDescriptors } from '../../system/programs/descriptors.ts';
 import type { Environment } from '../../system/programs/programs.ts';
 
 /** This environment variable is set in a process that was started by `reeve restart`. */
@@ -20,10 +21,10 @@ export function launcher(isSingleExecutable: boolean): () => ChildProcess {
   if (env['WATCHDOG_PID'] === String(process.pid)) delete env['WATCHDOG_PID'];
   const program = invokedPath(process.argv0, process.execPath, env);
   const args = isSingleExecutable ? process.argv.slice(2) : [...process.execArgv, ...process.argv.slice(1)];
-  let prefix: readonly string[] | undefined;
   return () => {
+    requireSpawnDescriptors();
     const [setpriv, ...options] = DIE_WITH_PARENT;
-    prefix ??=
+    const prefix =
       spawnSync(setpriv, [...options, 'true'], { stdio: 'ignore', timeout: MAX_PROBE_MS }).status === 0
         ? DIE_WITH_PARENT
         : [];

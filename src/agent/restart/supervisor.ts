@@ -1,6 +1,7 @@
 import type { ChildProcess } from 'node:child_process';
 import { constants } from 'node:os';
 import { messageOf } from '../../base/errors.ts';
+import { signalChild } from '../../system/programs/groups.ts';
 import { exitOf, exitText, type ProgramExit } from '../../system/programs/programs.ts';
 import { within } from '../../system/timers.ts';
 
@@ -105,7 +106,7 @@ export class Supervisor {
     const child: Child = {
       // If the child has exited, the callback receives and ignores the send error. The exit is reported separately.
       send: (message) => void (started.connected && started.send(message, () => undefined)),
-      kill: () => started.kill('SIGKILL'),
+      kill: () => signalChild(started, 'SIGKILL'),
       exit: exitOf(started, messageOf),
       partner: predecessor,
     };

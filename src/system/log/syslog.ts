@@ -5,6 +5,7 @@ import { messageOf } from '../../base/errors.ts';
 import { Ring } from '../../base/ring.ts';
 import type { TraceLevel } from '../../base/trace.ts';
 import { codeOf } from '../errors.ts';
+import { requireSpawnDescriptors } from '../programs/descriptors.ts';
 import { signalGroup } from '../programs/groups.ts';
 import { startTimer, type Timer, within } from '../timers.ts';
 import { oneLine } from './log-rate-limit.ts';
@@ -146,11 +147,18 @@ export class Syslog implements LogTap {
     // Put the PID in the tag instead of using `--id`, which would also send the PID as a socket credential. Sending
     // that credential fails for root without capabilities, as in a sandbox or container.
     const args = ['--tag', `serf[${process.pid}]`, '--prio-prefix', '--socket-errors=on'];
-    const child = spawn(command, [...args, '--size', String(MAX_MESSAGE_BYTES), '--socket', socket], {
-      stdio: ['pipe', 'ignore', 'pipe'],
-      // Use a separate process group, so that Ctrl-C stops only the agent and `logger` can still send its last lines.
-      detached: true,
-    });
+    let child: ChildProcess;
+    try {
+      requireSpawnDescriptors();
+      child = spawn(command, [...args, '--size', String(MAX_MESSAGE_BYTES), '--socket', socket], {
+        stdio: ['pipe', 'ignore', 'pipe'],
+        // In a separate process group, Ctrl-C stops only the agent, and `logger` can still send its last lines.
+        detached: true,
+      });
+    } catch (error) {
+      this.#died(0, notRunning(command, error));
+      return;
+    }
     const startedAt = performance.now();
     let stderrText = '';
     child.stderr?.setEncoding('utf8').on('data', (text: string) => {
@@ -218,7 +226,7 @@ function isThere(socket: string): boolean {
   return statSync(socket, { throwIfNoEntry: false })?.isDirectory() === false;
 }
 
-function notRunning(command: string, error: Error): string {
+function notRunning(command: string, error: unknown): string {
   return codeOf(error) === 'ENOENT'
     ? `there is no '${command}' command: install the package that provides the command (bsdutils on Debian, util-linux elsewhere)`
     : `'${command}' cannot be started: ${messageOf(error)}`;

@@ -3,6 +3,7 @@ import { chownSync, closeSync, constants, openSync, readlinkSync, writeSync } fr
 import { Socket } from 'node:net';
 import type { Readable, Writable } from 'node:stream';
 import { codeOf } from '../errors.ts';
+import { requireSpawnDescriptors } from './descriptors.ts';
 
 /**
  * Linux's flag for a descriptor that names a file without reading or writing the file. Node does not export
@@ -193,11 +194,15 @@ function makePipes(): Promise<Pipe[]> {
   return new Promise((resolve, reject) => {
     if (process.platform !== 'linux')
       throw new Error(`creating pipes is not supported on ${process.platform}`);
+    requireSpawnDescriptors();
     const holder = spawn('/bin/sh', ['-c', HOLDER], {
       stdio: ['pipe', 'pipe', 'ignore'],
       env: {},
       timeout: MAKE_TIMEOUT_MS,
     });
+    holder.once('error', reject);
+    // Without free descriptors, the child has no streams, whatever its type declares.
+    if (holder.pid === undefined) return;
     let stderrText = '';
     let pipes: Pipe[] = [];
     holder.stdout.on('data', (chunk: Buffer) => {
@@ -212,7 +217,6 @@ function makePipes(): Promise<Pipe[]> {
       holder.stdin.end();
     });
     holder.stdin.on('error', () => {});
-    holder.once('error', reject);
     // Wait for the shell to exit. Until then, the shell also has the pipes open for reading.
     holder.once('close', () => {
       if (pipes.length > 0) resolve(pipes);

@@ -2,6 +2,7 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { closeSync } from 'node:fs';
 import { asBuffer } from '../../base/bytes.ts';
 import { codeOf } from '../errors.ts';
+import { requireSpawnDescriptors } from './descriptors.ts';
 import { type OutputEnds, openOutputPair, outputStream } from './pipes.ts';
 import { type ProgramExit, RunningProgram, type StartedProgram } from './running-program.ts';
 import { diagnoseScript } from './script-diagnostics.ts';
@@ -72,6 +73,7 @@ function start(
   const [program = '', ...args] = argv;
   try {
     refuseForeignProgram(argv);
+    if (pipes === undefined) requireSpawnDescriptors();
     const writers = pipes?.map(({ writer }) => writer) ?? (['pipe', 'pipe'] as const);
     const child = spawn(program, args, {
       env: { ...env },

@@ -1,6 +1,7 @@
 import { type ChildProcess, type StdioOptions, spawn } from 'node:child_process';
 import { closeSync } from 'node:fs';
 import { messageOf } from '../../base/errors.ts';
+import { requireSpawnDescriptors } from '../programs/descriptors.ts';
 import {
   discard,
   giveTo,
@@ -108,6 +109,7 @@ function pipeChannels(
 function socketChannels(launch: SpawnSpec, input: Uint8Array | undefined): Channels {
   return {
     spawn() {
+      requireSpawnDescriptors();
       const { file, args, apart } = launch;
       const child = apart
         ? spawnDetached(launch, 'pipe')
@@ -122,7 +124,7 @@ function socketChannels(launch: SpawnSpec, input: Uint8Array | undefined): Chann
       child.once('exit', () => stdin?.destroy());
       return {
         ...watch(child, launch),
-        outputs: [stdout, stderr].filter((stream) => stream !== null),
+        outputs: [stdout, stderr].flatMap((stream) => stream ?? []),
         pipes: [],
         input: input === undefined ? (stdin ?? undefined) : undefined,
       };

@@ -178,7 +178,7 @@ async function runOpenSsh(
   if (terminal !== undefined) closeSync(terminal);
   const [exit, output = '', errors = ''] = await Promise.all([
     exitOf(child, (error) => (codeOf(error) === 'ENOENT' ? 'not found' : error.message)),
-    ...[child.stdout, child.stderr].map((stream) => (stream === null ? '' : text(stream))),
+    ...[child.stdout, child.stderr].map((stream) => (stream ? text(stream) : '')),
   ]);
   if (exit.type === 'error') {
     throw cannotSign(
