@@ -3,6 +3,7 @@ import type { Address, Millis, StreamId } from '../../base/machine.ts';
 import type { Metrics } from '../../base/metrics.ts';
 import type { SwimContext } from '../context.ts';
 import type { StateSource } from '../delegate.ts';
+import type { AliveClaim } from '../members/claims.ts';
 import type { Membership } from '../members/membership.ts';
 import type { MemberView } from '../members/table.ts';
 import { VERSION_BYTES } from '../members/versions.ts';
@@ -181,7 +182,9 @@ export class StateExchange {
     const hadNoPeers = !membership.hasOthers();
     const alive = remote.members.filter(({ state }) => state === STATE_NUMBERS.alive);
     const sender = senderOf(alive, from);
-    for (const member of remote.members) this.#mergeMember(now, member, member === sender);
+    const proof = remote.members.length === 1 ? 'join' : 'push-pull';
+    for (const member of remote.members)
+      this.#mergeMember(now, member, member === sender ? proof : undefined);
     if (joining && from.isAsked && hadNoPeers && membership.hasOthers()) membership.introduce();
     // If the merge added one member, that member has probably just joined, so eager push announces the member. If the
     // merge added several members, other peers already know these members and would not forward the messages. Periodic
@@ -211,7 +214,7 @@ export class StateExchange {
    * If the peer lists a member as dead, this node only suspects the member. If the peer lists a member as left, this
    * node accepts the leave (memberlist.md 3.6).
    */
-  #mergeMember(now: Millis, { facts, incarnation, state }: RemoteMember, isSender: boolean): void {
+  #mergeMember(now: Millis, { facts, incarnation, state }: RemoteMember, proof: AliveClaim['proof']): void {
     const { config, counters } = this.#context;
     const membership = this.#membership;
     const { name } = facts;
@@ -223,7 +226,7 @@ export class StateExchange {
           facts,
           incarnation,
           bootstrap: false,
-          proof: isSender ? 'push-pull' : undefined,
+          proof,
         });
         return;
       case STATE_NUMBERS.suspect:

@@ -18,8 +18,8 @@ export interface AliveClaim {
    */
   readonly bootstrap: boolean;
   readonly moved?: Moved | undefined;
-  /** How the member itself has just shown that it is running. */
-  readonly proof?: 'push-pull' | 'ack' | undefined;
+  /** How the member itself has just shown that it is running. `join` is a push/pull that lists no other member. */
+  readonly proof?: 'join' | 'push-pull' | 'ack' | undefined;
 }
 
 /** A suspect or dead claim; `from` is the suspecting node. */

@@ -51,8 +51,8 @@ export class Revivals {
     if (!config.deaths.asksBack || claim.bootstrap || claim.proof === 'ack') return false;
     const last = this.#lastIncarnation(claim, known);
     if (last === undefined || isLater(claim.incarnation, last)) return false;
-    if (claim.proof === 'push-pull') {
-      this.#ping(now, claim.facts, last, () => undefined);
+    if (claim.proof !== undefined) {
+      if (hasRestarted(claim, last)) this.#ping(now, claim, last, () => undefined);
       return false;
     }
     const key = `revival:${hostPort(claim.facts.address)} ${claim.facts.name}`;
@@ -104,20 +104,19 @@ export class Revivals {
   }
 
   #ask(now: Millis, check: Check, last: number): void {
-    const { facts, incarnation } = check.claim;
     check.pingedAt = now;
-    // After a partition the incarnation is unchanged, and Serf would log a warning about the suspicion.
-    this.#ping(now, facts, incarnation === last ? undefined : last, (at) => this.#answered(at, check));
+    this.#ping(now, check.claim, last, (at) => this.#answered(at, check));
   }
 
   /**
-   * With `outbid`, the ping carries a suspicion in the member's own name. The member then announces a higher
-   * incarnation, which the other peers accept at once, and which no stale claim can overrule.
+   * The ping to a restarted member carries a suspicion in the member's own name. The member then announces a higher
+   * incarnation, which the other peers accept at once, and which no stale claim can overrule. A member that was only
+   * partitioned gets no suspicion, because Serf logs a warning for it.
    */
-  #ping(now: Millis, facts: MemberFacts, outbid: number | undefined, answered: (now: Millis) => void): void {
-    const { name, address } = facts;
-    const messages =
-      outbid === undefined ? undefined : [encodeSuspect({ incarnation: outbid, node: name, from: name })];
+  #ping(now: Millis, claim: AliveClaim, last: number, answered: (now: Millis) => void): void {
+    const { name, address } = claim.facts;
+    const suspicion = { incarnation: last, node: name, from: name };
+    const messages = hasRestarted(claim, last) ? [encodeSuspect(suspicion)] : undefined;
     this.#parts.contacts.ping(now, address, name, answered, messages);
   }
 
@@ -140,4 +139,8 @@ export class Revivals {
     this.#context.deadlines.cancel(check.key);
     return this.#checks.delete(check.key);
   }
+}
+
+function hasRestarted({ incarnation, proof }: AliveClaim, last: number): boolean {
+  return incarnation !== last || proof === 'join';
 }
