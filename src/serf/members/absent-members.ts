@@ -115,6 +115,8 @@ export class AbsentMembers {
       this.#addPlace(place, name);
       this.#leavers.add(name);
     }
+    // A member that is pruned before its failure is detected has no leave event.
+    if (type === 'member-reap' && status === 'leaving' && !isEphemeral(member)) this.#leavers.add(name);
     return wasMissing || hasReplaced;
   }
 

@@ -15,18 +15,18 @@ const OVERDUE = 3;
  * Schedules the checks of whether a member is stuck in `leaving`. A member can get stuck if it was wrongly declared to
  * be leaving and its refutation was ignored.
  */
-export function watchLeave(
-  now: Millis,
-  { config, deadlines }: SerfContext,
-  table: SerfMembers,
-  name: string,
-): void {
+export function watchLeave(now: Millis, context: SerfContext, table: SerfMembers, name: string): void {
+  const { config, deadlines } = context;
   const maxLeaveMs = 2 * config.broadcastTimeoutMs + config.leavePropagateDelayMs;
-  const schedule = (at: Millis): void =>
-    deadlines.set(`leaving:${name}`, at, (due) => {
-      if (table.overdue(name)) schedule(due + (OVERDUE - 1) * maxLeaveMs);
-    });
-  schedule(now + maxLeaveMs);
+  const key = `leaving:${name}`;
+  const reset = (due: Millis): void => {
+    // A suspicion can outlast the wait. A reset would then undo the force-leave of a dead member.
+    if (context.swim.members.get(name)?.status === 'suspect') deadlines.set(key, due + maxLeaveMs, reset);
+    else table.overdue(name);
+  };
+  deadlines.set(key, now + maxLeaveMs, (due) => {
+    if (table.overdue(name)) deadlines.set(key, due + (OVERDUE - 1) * maxLeaveMs, reset);
+  });
 }
 
 /**

@@ -75,6 +75,7 @@ export function bench(settings: BenchOptions = {}): Bench {
   context.connect({
     addTombstone: nothing,
     sendUser: nothing,
+    members: new Map(),
     mover: { moved: undefined, hasMoved: () => false },
     self: { facts: facts(name, 100) },
     ...port,

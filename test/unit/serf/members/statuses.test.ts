@@ -376,6 +376,20 @@ describe('a live member that is reported to be leaving', () => {
     expect(on.eventSummaries()).toEqual(['member-failed x']);
   });
 
+  it('stays leaving while it is suspect, and becomes alive once it has refuted the suspicion', () => {
+    const record = { status: 'suspect' };
+    const on = bench({ port: { members: new Map([['x', record]]) } });
+    const statuses = statusesOn(on);
+    statuses.joined(0, facts('x'));
+    statuses.leaveIntent(0, { ltime: 6, node: 'x', prune: false });
+    on.wake(LONGEST);
+    on.wake(OVERDUE);
+    expect(statusOf(statuses)).toBe('leaving');
+    record.status = 'alive';
+    on.wake(OVERDUE + LONGEST);
+    expect(statusOf(statuses)).toBe('alive');
+  });
+
   it('learns of the claim from a push/pull once a leave would have ended, even without gossip, and refutes it', () => {
     const [us, them] = [bench({ name: 'x' }), bench()];
     const statuses = statusesOn(us);
