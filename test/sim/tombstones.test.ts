@@ -86,7 +86,7 @@ describe('a member pruned after it was reaped', () => {
     }
   });
 
-  it('is refused for the tombstone time, and no longer', () => {
+  it('is refused for the tombstone time, and pinged after that', () => {
     const world = new World(18);
     const [a, b] = serfCluster(world, 2, { tombstoneTimeoutMs: 10 * MINUTE }) as [SerfNode, SerfNode];
     a.run((now, operation) => a.serf.forceLeave(now, operation, 'ghost', true));
@@ -97,7 +97,9 @@ describe('a member pruned after it was reaped', () => {
     expect([b.member('ghost'), refused(b)]).toEqual([undefined, 1]);
     world.run(10 * MINUTE);
     hear();
-    expect(b.member('ghost')?.status).toBe('alive');
+    world.run(MINUTE);
+    expect([refused(b), b.serf.counters.get('drop:alive-unanswered')]).toEqual([1, 1]);
+    expect(b.member('ghost')).toBeUndefined();
   });
 
   it('only join intents newer than the prune are rebroadcast', () => {

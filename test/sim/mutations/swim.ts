@@ -59,14 +59,14 @@ export const SWIM_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a refutation has no higher incarnation',
     file: 'src/swim/members/membership.ts',
-    from: 'const incarnation = this.#raiseAbove(above);\n    self.incarnation',
-    to: 'const incarnation = Math.min(self.incarnation, above);\n    self.incarnation',
+    from: 'self.incarnation = this.#raiseAbove(above);',
+    to: 'self.incarnation = Math.min(self.incarnation, above);',
   },
   {
     name: 'a refutation is told to nobody',
     file: 'src/swim/members/membership.ts',
-    from: 'this.#broadcastAlive(self.facts, incarnation);',
-    to: '',
+    from: '(above);\n    this.#broadcastAlive(self.facts, self.incarnation);',
+    to: '(above);',
   },
   {
     name: 'a suspicion is never over',
