@@ -40,6 +40,10 @@ const TOOLS = {
     summary: 'Check that cluster settings converge, lose no write and resurrect no key through long absences',
     file: 'test/sim/scenarios/settings/run.ts',
   },
+  truth: {
+    summary: 'Check that member events are true when a host returns that has missed a change',
+    file: 'test/sim/truth/run.ts',
+  },
   versions: {
     summary: 'Check that Node.js 20, 22 and 24 produce identical reports',
     file: 'scripts/sim/versions.mjs',

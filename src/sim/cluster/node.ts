@@ -60,6 +60,10 @@ export class SimNode {
     return this.#address;
   }
 
+  get tags(): ReadonlyMap<string, string> {
+    return this.#tags;
+  }
+
   /** True while a process runs, paused or not. */
   get isRunning(): boolean {
     return this.#serf !== undefined;
@@ -173,9 +177,15 @@ export class SimNode {
   }
 
   /** Leaves gracefully; the process then exits. */
-  leave(): OperationId {
-    this.#leaving = this.run((now, id) => this.serf.leave(now, id));
+  leave(isGone = false): OperationId {
+    this.#cluster.notify((watcher) => watcher.leaving?.(this));
+    this.#leaving = this.run((now, id) => this.serf.leave(now, id, isGone));
     return this.#leaving;
+  }
+
+  forceLeave(name: string, prune = false): OperationId {
+    this.#cluster.notify((watcher) => watcher.removing?.(this, name, prune));
+    return this.run((now, id) => this.serf.forceLeave(now, id, name, prune));
   }
 
   /** Broadcasts a user event. Returns false if the event is rejected because of backpressure. */
@@ -192,6 +202,7 @@ export class SimNode {
     const wanted = new Map(Object.entries(tags));
     const operation = this.run((now, id) => this.serf.setTags(now, id, wanted));
     this.#tags = wanted;
+    this.#cluster.notify((watcher) => watcher.retagged?.(this));
     return operation;
   }
 
@@ -300,6 +311,11 @@ export type NodeEnd = 'crashed' | 'left' | 'evicted';
 export interface Watcher {
   /** Called when a node starts or restarts. */
   started?(node: SimNode): void;
+  retagged?(node: SimNode): void;
+  /** Called before a node begins to leave. */
+  leaving?(node: SimNode): void;
+  /** Called before a node force-leaves a member. */
+  removing?(node: SimNode, name: string, prune: boolean): void;
   published?(node: SimNode, event: ClusterEvent): void;
   settled?(node: SimNode, operation: OperationId, outcome: Outcome): void;
   /** Called with each reply to a query, and with undefined when the query ends. */

@@ -176,6 +176,11 @@ export class World {
     this.#network.cut(name, cut);
   }
 
+  /** True if a partition blocks this direction. */
+  isCut(from: Address, to: Address): boolean {
+    return this.#network.isCut(from, to);
+  }
+
   /** Ends the named partition, or all partitions if no name is given. */
   heal(name?: string): void {
     this.#network.heal(name);

@@ -14,7 +14,7 @@ export function formed(cluster: SimCluster, count: number): SimNode[] {
 }
 
 export function forceLeave(node: SimNode, name: string): OperationId {
-  return node.run((now, operation) => node.serf.forceLeave(now, operation, name, false));
+  return node.forceLeave(name);
 }
 
 /** Changes or lists the cluster's keys. The operation's outcome has the type `keys`. */

@@ -8,6 +8,7 @@ import type { Violation } from '../checks/check.ts';
 import { QueryCheck } from '../checks/messages.ts';
 import { CHECKS, Violations, watchWith } from '../checks/watch.ts';
 import { hasConverged } from '../converged.ts';
+import { Oracle } from '../truth/oracle.ts';
 import { boundMs, convergenceBound } from './bound.ts';
 import { FinaleRun, type Reached } from './final-phase.ts';
 import { nodesOf, type Scenario } from './scenario.ts';
@@ -60,7 +61,8 @@ export function runScenario(scenario: Scenario, options: RunOptions = {}): RunRe
   const queries = new QueryCheck(complain('query-answers'));
   stage.onQuery = (node, asked) => queries.asked(cluster, node, asked);
   const checks = Object.entries(CHECKS).map(([name, make]) => make(complain(name)));
-  watchWith(cluster, [...checks, queries], LOOK_EVERY_MS);
+  const oracle = new Oracle(cluster, complain('truth'));
+  watchWith(cluster, [...checks, queries, oracle], LOOK_EVERY_MS);
   options.prepare?.(stage);
   let convergedMs: Millis | undefined;
   let reached: Reached = { asked: 0, answered: 0 };
@@ -101,6 +103,7 @@ export function runScenario(scenario: Scenario, options: RunOptions = {}): RunRe
       agree('after the finale');
       world.run(LAST_LOOK_MS);
       if (!isAgreed(stage)) complain('convergence')(`at the end: ${viewsOf(stage)}`);
+      oracle.finish();
     }
   } catch (error) {
     const stack = error instanceof Error ? (error.stack ?? '').split('\n').slice(1, 5).join(' ') : '';
