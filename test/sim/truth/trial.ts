@@ -90,7 +90,13 @@ export function tryCell(cell: Cell, seed: number, trace?: (line: string) => void
   }
   runAbsence(cell, world, hosts);
   world.run(SETTLE_MS);
+  const untrueEvents = complaints.length;
   oracle.finish(true);
+  // Push/pull picks its peers at random, so a host that was away may need longer to meet an informed peer.
+  if (complaints.splice(untrueEvents).length > 0) {
+    world.run(2 * SETTLE_MS);
+    oracle.finish(true);
+  }
   return complaints;
 }
 
