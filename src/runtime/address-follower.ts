@@ -45,7 +45,6 @@ export class AddressFollower {
   readonly #node: FollowedNode;
   readonly #choice: AddressChoice;
   #pausedUntil: Millis = 0;
-  #hasMetPeer = false;
 
   private constructor(node: FollowedNode, { virtualIps = [], swim, route, peerStore }: ClusterOptions) {
     this.#node = node;
@@ -73,13 +72,16 @@ export class AddressFollower {
    * is up, and would then publish the address of a container bridge or of another network.
    */
   beforeExchange(): void {
-    if (this.#choice.isProvisional || (this.#choice.awaitsPeerSubnet && this.#isUnannounced())) this.#check();
+    if (this.#choice.isProvisional || this.#awaitsLeaseAlone()) this.#check();
   }
 
   /** Once a peer knows the address, polls suffice. A host with routed peers must not list its interfaces per connection. */
-  #isUnannounced(): boolean {
-    this.#hasMetPeer ||= this.#node.serf.members().filter(({ status }) => status === 'alive').length > 1;
-    return !this.#hasMetPeer;
+  #awaitsLeaseAlone(): boolean {
+    const { serf, platform } = this.#node;
+    if (!this.#choice.awaitsPeerSubnet || this.#choice.joinedAt !== undefined) return false;
+    if (serf.members().filter(({ status }) => status === 'alive').length <= 1) return true;
+    this.#choice.joinedAt = platform.clock.now();
+    return false;
   }
 
   #poll(): void {

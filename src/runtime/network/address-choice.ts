@@ -1,3 +1,5 @@
+import { ipBytes } from '../../base/address.ts';
+import { NO_BYTES } from '../../base/bytes.ts';
 import type { Millis } from '../../base/machine.ts';
 import { keepNewest } from '../../base/newest.ts';
 import { chooseAddress, containerBridgeOf, type InterfaceAddress } from './interfaces.ts';
@@ -5,6 +7,8 @@ import { addressesOn, type Route, sharesSubnet } from './route.ts';
 
 /** How long an address stays in use while its link is down, even if another address appears. */
 export const LINK_DOWN_GRACE_MS = 30_000;
+/** An address with which the host has been a member for this long no longer gives way to a late lease. */
+const MAX_LATE_LEASE_MS = 300_000;
 /** How long a node on a container bridge ignores the other address family. SLAAC is often faster than DHCP. */
 export const OTHER_FAMILY_GRACE_MS = 5_000;
 const MAX_REMEMBERED_ADDRESSES = 1_024;
@@ -34,6 +38,8 @@ export class AddressChoice {
   readonly #additional = new Map<string, true>();
   /** Addresses that this node has used, which are therefore not virtual IPs. */
   readonly #used = new Map<string, true>();
+  /** When the node first had a live peer. */
+  joinedAt: Millis | undefined;
   readonly #route: Route | undefined;
   /** The addresses of the saved peers, until the host has an address in the subnet of any of them. */
   #peers: readonly Uint8Array[];
@@ -71,6 +77,7 @@ export class AddressChoice {
   next(now: Millis, network: HostNetwork): Move | undefined {
     const { addresses } = network;
     const own = addresses.find(({ ip }) => ip === this.#ip);
+    if (now - (this.joinedAt ?? now) > MAX_LATE_LEASE_MS) this.#peers = [];
     const late = this.#lateAddress(network);
     if (late !== undefined) {
       const reason = 'the former address shares no subnet with a saved peer';
@@ -113,7 +120,10 @@ export class AddressChoice {
       this.#peers = [];
       return undefined;
     }
-    const usable = this.#usable(network.addresses, uplink).filter((address) => near.includes(address));
+    // A subnet that also spans the current address is an overlay, such as a VPN's 10.0.0.0/8.
+    const usable = this.#usable(network.addresses, uplink).filter(
+      (address) => near.includes(address) && !sharesSubnet(address, [ipBytes(this.#ip) ?? NO_BYTES]),
+    );
     const ip = chooseAddress(usable, uplink, 4);
     if (ip === undefined) return undefined;
     this.#peers = [];

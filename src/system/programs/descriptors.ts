@@ -14,10 +14,9 @@ export function requireSpawnDescriptors(): void {
     while (opened.length < SPAWN_DESCRIPTORS) opened.push(openSync('/dev/null', 'r'));
   } catch (cause) {
     if (codeOf(cause) !== 'EMFILE') return;
-    throw new Error(
-      'too many open files (EMFILE), so the program was not started; raise LimitNOFILE or ulimit -n',
-      { cause },
-    );
+    const message =
+      'too many open files (EMFILE), so the program was not started; raise LimitNOFILE or ulimit -n';
+    throw Object.assign(new Error(message, { cause }), { code: 'EMFILE' });
   } finally {
     for (const fd of opened) closeSync(fd);
   }

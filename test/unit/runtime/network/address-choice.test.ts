@@ -12,7 +12,7 @@ const DOCKER = 'docker0=172.17.0.1/16';
 /** Polls once per state, and returns the address after the last poll. The node starts with the first address. */
 function follow(
   states: readonly string[],
-  { stepMs = 1_000, isConfigured = false, peers = [] as string[] } = {},
+  { stepMs = 1_000, isConfigured = false, peers = [] as string[], joinedAt = undefined } = {},
 ): string {
   const polls = states.map((state) =>
     [...state.matchAll(/(\S+)=(\S+)\/(\d+)/g)].map(([, name = '', ip = '', prefix]) => ({
@@ -28,6 +28,7 @@ function follow(
     undefined,
     peers.map((ip) => ipBytes(ip)!),
   );
+  choice.joinedAt = joinedAt;
   for (const [index, addresses] of polls.entries()) {
     const uplink = () => (states[index]!.includes('routed') ? 'eth0' : undefined);
     current =
@@ -73,6 +74,11 @@ it.each([
   ['moves on after it has left a bridge', [DOCKER, OTHER, `${OTHER} ${OWN}`], '10.0.0.2'],
   ['moves only once', [V6, `${V6} ${OWN}`, `${V6} ${OWN} eth2=10.5.0.2/16`], '10.0.0.2'],
   ['stays in the subnet of a peer', [OWN, `${OWN} eth2=10.5.0.2/16`], '10.0.0.2'],
+  [
+    'ignores a VPN that spans both hosts',
+    ['eth0=10.8.0.2/24', 'eth0=10.8.0.2/24 vpn=10.200.0.5/8'],
+    '10.8.0.2',
+  ],
   ['ignores a subnet without a peer', [V6, `${V6} ${OTHER}`], 'fd00::2'],
   [
     'ignores a subnet that was up at the start',
@@ -88,6 +94,16 @@ it.each([
   ),
 ])('with saved peers, %s', (_title, states, expected) => {
   expect(follow(states, { peers: ['10.0.0.1', '10.5.0.1'] })).toBe(expected);
+});
+
+it('awaits a late lease for hours while it is alone, but only for minutes as a member', () => {
+  const after = (stepMs, joinedAt) =>
+    follow([OTHER, `${OTHER} ${OWN}`], { peers: ['10.0.0.1'], stepMs, joinedAt });
+  expect([after(3_600_000, undefined), after(60_000, 0), after(600_000, 0)]).toEqual([
+    '10.0.0.2',
+    '10.0.0.2',
+    '192.168.0.2',
+  ]);
 });
 
 it('waits before it gives up an address whose link is down', () => {
