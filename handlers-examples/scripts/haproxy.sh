@@ -35,6 +35,7 @@ while IFS=$(printf '\t') read -r name address role tags; do
   # Replace this member's marked line, or add it at the end of the backend unless an unmarked line has the server.
   # Each branch of an .if can define the backend, so n counts the definitions. last[n] is the last line that applies whenever the header does.
   text=$(awk -v backend="$backend" -v name="$name" -v to="$to" '
+    BEGIN { depth = 0 }
     { lines[NR] = $0; marked = /#[ \t]*member[ \t\r]*$/; sub(/[#\r].*/, ""); gsub(/["\047]/, "") }
     $1 ~ /^(global|defaults|frontend|backend|listen|peers|resolvers|userlist|mailers|cache|program|ring|http-errors|fcgi-app|log-forward|log-profile|crt-store|traces|acme|healthcheck|namespace_list)$/ { inside = 0 }
     # Only these sections take servers. After any other header, which an .if may skip, a server still belongs to the backend.
