@@ -36,7 +36,7 @@ export const RENDERER_FIELDS = {
         type: 'string',
         choices: ['name', 'addr'],
         defaultText: 'none',
-        doc: 'A member field whose value must be unique in the file, ignoring case. A member is excluded if its value already appears as a word outside the block. A member with a value such as `DB1` is also excluded if another member has the lowercase form, `db1`.',
+        doc: 'A member field whose value must be unique in the file, ignoring case. A member is excluded if its value already appears as a word outside the block. A member with a value such as `DB1` is also excluded if another member has the lowercase form, `db1`, unless only `DB1` is alive.',
       },
       domain: {
         type: 'string',
@@ -49,7 +49,7 @@ export const RENDERER_FIELDS = {
     type: 'string',
     choices: ['name', 'addr'],
     defaultText: 'none',
-    doc: 'A member field that must be unique, ignoring case. If two members have the values `DB1` and `db1`, only the member with the lowercase value is listed.',
+    doc: 'A member field that must be unique, ignoring case. If two members have the values `DB1` and `db1`, only the member with the lowercase value is listed, unless only `DB1` is alive.',
   },
   domain: {
     type: 'string',

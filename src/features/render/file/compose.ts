@@ -140,8 +140,8 @@ const NO_WORDS: readonly string[] = [];
 /**
  * Excludes members whose name is already taken. The name is the value of `field`. A name is taken if another
  * member uses that name, or if `foreign` (the words outside the block) contains the name. The comparison
- * ignores case and the domain. If members spell one name differently, the lowercase spelling without the
- * domain wins. If no member uses that spelling, the first spelling wins. `hasForeign` is true if `foreign`
+ * ignores case and the domain. If members spell one name differently, a live member wins, then the
+ * lowercase spelling without the domain, then the first spelling. `hasForeign` is true if `foreign`
  * contains the name of any member.
  */
 function unique(
@@ -153,11 +153,12 @@ function unique(
   if (field === undefined) return { members, leftOut: [], hasForeign: false };
   const suffix = domain === '' ? '' : `.${domain.toLowerCase()}`;
   const bare = (word: string): string => shortName(word, domain);
-  const spellings = new Map<string, string>();
+  const spellings = new Map<string, { readonly value: string; readonly rank: number }>();
   for (const member of members) {
     const value = fieldOf(member, field) ?? '';
     const word = bare(value);
-    if (value === word || !spellings.has(word)) spellings.set(word, value);
+    const rank = (member.status === 'alive' ? 2 : 0) + (value === word ? 1 : 0);
+    if (rank > (spellings.get(word)?.rank ?? -1)) spellings.set(word, { value, rank });
   }
   const taken = new Set<string>();
   for (const word of foreign) if (spellings.has(bare(word))) taken.add(bare(word));
@@ -165,7 +166,7 @@ function unique(
   const listed = members.filter((member) => {
     const value = fieldOf(member, field) ?? '';
     const word = bare(value);
-    const other = spellings.get(word);
+    const other = spellings.get(word)?.value;
     if (suffix !== '' && word.length + suffix.length > MAX_DNS_NAME_LENGTH) {
       leftOut.push({
         name: member.name,
