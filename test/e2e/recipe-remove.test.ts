@@ -8,7 +8,7 @@ import { until } from '../support/until.ts';
 
 afterEach(stopAll);
 
-it('names the absent members that the file lacks when its recipe is removed', needs('/proc'), async () => {
+it('names a stopped member that the file lacks, but not one that has left', needs('/proc'), async () => {
   const folder = folderOfTest();
   const [target, directory] = [join(folder, 'hosts'), `-config-dir=${join(folder, 'conf')}`];
   writeFileSync(target, '');
@@ -27,6 +27,13 @@ it('names the absent members that the file lacks when its recipe is removed', ne
 
   const remove = async (flag: string) =>
     (await reeveCli(['recipe', 'remove', 'hosts', directory, flag])).stderr;
-  expect(await remove('-dry-run')).toMatch(/^Warning: .* no line in .*:\n +leaves \(127\.138\.205\.3\)\n$/);
+  expect(await remove('-dry-run')).toBe('');
+  // The agent has not loaded this recipe, so its list stays empty.
+  const other = join(folder, 'other');
+  writeFileSync(other, '# BEGIN reeve other\n# END reeve other\n');
+  await reeveCli(['recipe', 'add', 'hosts', '-name=other', directory, `-target=${other}`, '-systemd=false']);
+  const warning = async () => (await reeveCli(['recipe', 'remove', 'other', directory, '-dry-run'])).stderr;
+  await until('the warning', async () => (await warning()) !== '');
+  expect(await warning()).toMatch(/^Warning: .* no line in .*:\n +stops \(127\.138\.205\.2\)\n$/);
   expect(await remove('-clean')).toBe('');
 });

@@ -29,6 +29,8 @@ export interface AddReport {
   readonly missing: readonly string[];
   /** True if the agent is a systemd service that needs a drop-in to write the target. */
   readonly isSandboxed: boolean;
+  /** False for a recipe from the user's own folder. */
+  readonly isShipped: boolean;
   /** The lines that must be added to the agent's unit, if any. */
   readonly sandbox: string | undefined;
   readonly next: NextStep;
@@ -140,12 +142,17 @@ export function addRecord({ plan, choice, kept, written, change, fit, missing, n
   return goJson(record);
 }
 
-/** Formats a dry run as unified diffs. An adoption only names new files, so that the target's diff stands out. */
-export function planText({ plan, change, fit }: AddReport): string {
+/**
+ * Formats a dry run as unified diffs. To make the target's diff stand out, some new files are only named: all of them
+ * in an adoption, and reeve's own files on a terminal.
+ */
+export function planText({ plan, change, fit, isShipped }: AddReport, isTerminal: boolean): string {
   return plan.files
     .map(({ path, what, bytes, present, standing }) => {
       if (standing === 'same') return `# ${path} would not change`;
-      if (standing === 'new' && fit.adopted) return `# ${path} would be created (${what})`;
+      const isOwn = isShipped && path !== plan.fragmentPath && what !== 'drop-in';
+      if (standing === 'new' && (fit.adopted || (isTerminal && isOwn)))
+        return `# ${path} would be created (${what})`;
       return unifiedDiff(path, present?.toString(), bytes?.toString() ?? '');
     })
     .concat(changeLines(change), fit.notes.map(printable))

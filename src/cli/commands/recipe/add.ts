@@ -14,6 +14,7 @@ import {
 } from '../../command.ts';
 import { recipeDirectory } from '../../entry.ts';
 import { type FlagValues, outputFormat } from '../../flags.ts';
+import { warnOfMistakes } from '../../likely-mistake.ts';
 import { findProgram } from '../../recipes/checker.ts';
 import { accessWithoutRecipes, dropInOf, dropInPath } from '../../recipes/drop-in.ts';
 import { findRecipe, isFolder } from '../../recipes/find.ts';
@@ -31,6 +32,7 @@ import { RECIPE_FLAGS } from './flags.ts';
 import { warnOfNewHostName } from './host-name.ts';
 import { LOADER, refuseBadConfig } from './loader.ts';
 import { withNginxTest } from './nginx-reload.ts';
+import { repeatedTags } from './repeated-tags.ts';
 import { protectTarget } from './target-change.ts';
 
 const FLAGS = {
@@ -45,7 +47,7 @@ const FLAGS = {
     type: 'array',
     value: 'key=value',
     describe:
-      "Select members by this tag, replacing the recipe's default filter. The value is a regular expression that must match the whole tag value. May be repeated.",
+      "Select members by this tag, replacing the recipe's default filter. The value is a regular expression that must match the whole tag value. May be repeated for different keys.",
   },
   set: {
     type: 'array',
@@ -104,6 +106,7 @@ export const command = defineCommand({
       throw usageError("Give the name of a recipe; 'recipe list' shows the available recipes.");
     if (more.length > 0) throw usageError(`Too many arguments: '${more[0]}'. Use -set for recipe options.`);
     const recipe = findRecipe(recipeDirectory(), word);
+    await warnOfMistakes(context, ...repeatedTags(flags.tag, flags['dry-run']));
     const name = flags.name === '' ? recipe.name : flags.name;
     const source = isFolder(word) ? recipe.folder : recipe.name;
     const directory = resolve(flags['config-dir']);
@@ -149,19 +152,19 @@ export const command = defineCommand({
         ),
       ],
       isSandboxed,
+      isShipped: !isFolder(word),
       sandbox: withDropIn || !isServiceConfigDir(directory) ? undefined : dropIn?.lines.join('\n      '),
       next: nextStep(context.program, directory, withDropIn || dropIn === undefined ? file : undefined),
     };
     await warnOfNewHostName(plan, context);
     const isCarriedOut = flags.now && !flags['dry-run'];
-    const { out } = context;
-    out.line(format === 'json' ? addRecord(report) : reportText(report, flags, context.program));
+    context.out.line(format === 'json' ? addRecord(report) : reportText(report, flags, context));
     if (isCarriedOut) {
       const { command: ran, agents } = await applyStep(report.next, context, {
         written,
         dropIn: withDropIn ? dropIn.path : undefined,
       });
-      if (format !== 'json') out.line(doneText(report, ran, context.program));
+      if (format !== 'json') context.out.line(doneText(report, ran, context.program));
       await confirmWorking(report, agents, context);
     }
     return EXIT.ok;
@@ -170,9 +173,13 @@ export const command = defineCommand({
 
 type Flags = FlagValues<typeof FLAGS>;
 
-function reportText(report: AddReport, flags: Flags, program: string): string {
+function reportText(report: AddReport, flags: Flags, { program, screen }: CommandContext): string {
   const next = flags.now || flags['dry-run'] ? [] : nextLines(report, program);
-  return [flags['dry-run'] ? planText(report) : addText(report), ...keptLines(report), ...next].join('\n');
+  return [
+    flags['dry-run'] ? planText(report, screen.interactive) : addText(report),
+    ...keptLines(report),
+    ...next,
+  ].join('\n');
 }
 
 /** Fails unless the recipe that `-now` has loaded does its work. */

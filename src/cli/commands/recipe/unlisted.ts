@@ -31,6 +31,7 @@ export async function unlistedWarnings(
     (one) =>
       filter.provides !== undefined &&
       one.status === 'left' &&
+      mayReturn(one) &&
       one.tags.has(SERVICES_TAG) &&
       selects(filter, one, cluster.self.name),
   );
@@ -70,9 +71,14 @@ function missingNames(
     return words.has(name) || (!isShared && words.has(ipText(addr) ?? name));
   };
   return members
-    .filter((one) => wanted.has(one.name) && !present.has(one.name) && !isAbsentEphemeral(one))
+    .filter((one) => wanted.has(one.name) && !present.has(one.name) && mayReturn(one))
     .filter((one) => one.status === 'alive' || !isListed(one))
     .map(({ name, addr }) => printable(`    ${name} (${ipText(addr)})`));
+}
+
+/** An older agent does not report `expectedBack`, so any member that it lists as left may return. */
+function mayReturn(member: MemberInfo): boolean {
+  return !isAbsentEphemeral(member) && (member.status !== 'left' || member.expectedBack !== false);
 }
 
 function asAlive(member: MemberInfo): MemberInfo {
@@ -84,7 +90,7 @@ async function missingLines(spec: RendererSpec, cluster: ClusterState): Promise<
   if (block === undefined) return [];
   const text = readableText(target);
   const file = splitAtBlock(target, text, block);
-  const alive = cluster.members.map(asAlive);
+  const alive = cluster.members.filter(mayReturn).map(asAlive);
   const { members } = select(
     alive,
     { ...policy.filter, inService: false },

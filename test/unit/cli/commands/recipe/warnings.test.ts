@@ -1,7 +1,8 @@
-import { writeFileSync } from 'node:fs';
+import { existsSync, writeFileSync } from 'node:fs';
 import { describe, expect, it, vi } from 'vitest';
 import { ipBytes } from '../../../../../src/base/address.ts';
 import { processesHere } from '../../../../../src/cli/commands/recipe/agents.ts';
+import { sleep } from '../../../../../src/system/timers.ts';
 import { folderOfTest } from '../../../../support/folder.ts';
 import { member, run } from '../../fake-context.ts';
 
@@ -12,6 +13,10 @@ vi.mock('../../../../../src/cli/commands/recipe/agents.ts', async (original) => 
 vi.mock('../../../../../src/system/systemd/service-record.ts', async (original) => ({
   ...(await original()),
   readServiceRecord: () => ({ rpcAddress: '', rpcAuth: '' }),
+}));
+vi.mock('../../../../../src/system/timers.ts', async (original) => ({
+  ...(await original()),
+  sleep: vi.fn(),
 }));
 
 const web = (name: string, ip: string, status = 'alive', tags = {}) =>
@@ -72,7 +77,56 @@ describe('recipe add', () => {
   });
 });
 
+describe.each([true, false])('recipe add (terminal: %s)', (isTerminal) => {
+  async function add(...words: string[]) {
+    const folder = folderOfTest();
+    let secondsBeforeWrite = 0;
+    vi.mocked(processesHere).mockReturnValue([]);
+    vi.mocked(sleep).mockImplementation(async () => {
+      if (!existsSync(`${folder}/conf`)) secondsBeforeWrite += 1;
+    });
+    const outcome = await run(
+      ['recipe', 'add', 'hosts', `-config-dir=${folder}/conf`, `-target=${folder}/hosts`, ...words],
+      { screen: { interactive: isTerminal, showsErrors: isTerminal } },
+    );
+    expect(outcome.code, outcome.stderr).toBe(0);
+    return { ...outcome, secondsBeforeWrite };
+  }
+
+  it.each([true, false])('warns of a second value for a tag (dry run: %s)', async (isDryRun) => {
+    const { stderr, secondsBeforeWrite } = await add(
+      '-tag=role=web',
+      '-tag=role=api',
+      `-dry-run=${isDryRun}`,
+    );
+    expect(stderr).toContain("-tag 'role=web|api'");
+    expect(secondsBeforeWrite).toBe(isTerminal && !isDryRun ? 10 : 0);
+  });
+
+  it('does not warn of another key or an equal value', async () => {
+    expect((await add('-tag=role=web', '-tag=dc=a', '-tag=role=web')).stderr).toBe('');
+  });
+
+  it('prints the shipped template of a dry run only to a pipe', async () => {
+    const { stdout } = await add('-dry-run');
+    expect(stdout).toContain('"renderers"');
+    expect(stdout.includes('{% for')).toBe(!isTerminal);
+  });
+});
+
 describe('recipe remove', () => {
+  it.each([backend('web'), block()])(
+    'omits a member that has left for good from the advice for %j',
+    async (text) => {
+      const { add, remove } = balancer(text, [
+        { ...web('stopped', '10.0.0.2', 'left'), expectedBack: true },
+        { ...web('departed', '10.0.0.3', 'left'), expectedBack: false },
+      ]);
+      await add();
+      expect((await remove()).match(/10\.0\.0\.\d/g)).toEqual(['10.0.0.2']);
+    },
+  );
+
   it('names the absent and drained members that the remaining list lacks', async () => {
     const { add, remove, target } = balancer('', [
       web('failed', '10.0.0.2', 'failed'),
