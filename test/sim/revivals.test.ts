@@ -54,8 +54,9 @@ describe('a member that really returns', () => {
     const node = addSerf(world, name, host);
     prepare(cluster);
     node.join(a);
-    const until = (peer) => world.runUntil(() => peer.member(name)?.status === 'alive', MINUTE) ?? Infinity;
-    return { seed: until(a), other: until(b), node };
+    const listedMs = (peer) =>
+      world.runUntil(() => peer.member(name)?.status === 'alive', MINUTE) ?? Infinity;
+    return { seed: listedMs(a), other: listedMs(b), node };
   };
 
   it.each([3, 9])('is listed at host %i within a round trip of a new member, and logs no warning', (host) => {

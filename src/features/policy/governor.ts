@@ -293,7 +293,8 @@ export class Governor {
   #schedule(now: Millis): void {
     const change = changeBetween(this.#applied ?? [], this.#view.members);
     const isApplied = this.#applied !== undefined && this.#self === this.#appliedSelf && isUnchanged(change);
-    if (isApplied && this.settings.isApplied) this.#debounce.clear();
+    // A failed action may have left its output in place, so a return to the applied view is a change too.
+    if (isApplied && this.settings.isApplied && this.#failures === 0) this.#debounce.clear();
     else this.#debounce.touch(now, change.removed.length > 0);
   }
 

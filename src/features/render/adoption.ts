@@ -80,7 +80,10 @@ export class Adoption {
    * Call this before a render, and `done` with the block's content if the render succeeds. Deleting the static line of a
    * drained member does not change the block, but needs a reload.
    */
-  async beginRender(): Promise<{ readonly needsReload: boolean; done(content: string): void }> {
+  async beginRender(): Promise<{
+    readonly needsReload: boolean;
+    done(content: string, isLoaded?: boolean): void;
+  }> {
     await this.refresh();
     const active = this.#statics.filter(isActive);
     const endpoints = new Set([...active, ...this.#kept().filter(isActive)].map(endpointOf));
@@ -89,11 +92,11 @@ export class Adoption {
       needsReload:
         deleted.length > 0 &&
         this.#context.facts().members.some((one) => this.#linesOf(one, deleted).length > 0),
-      done: (content) => {
+      done: (content, isLoaded = true) => {
         const lines = blockLines(content, this.#spec().vars);
         this.#match(() => lines);
         const kept = this.#unmatchedAmong(() => lines);
-        this.#loaded = [...active, ...kept.filter(isActive)];
+        if (isLoaded) this.#loaded = [...active, ...kept.filter(isActive)];
         this.#checked = kept.length === 0 ? content : undefined;
         this.#state = { ...this.#state, written: lines.filter((line) => !kept.includes(line)).map(textOf) };
       },

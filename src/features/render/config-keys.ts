@@ -99,7 +99,7 @@ export const RENDERER_FIELDS = {
   reload_interval: {
     type: 'duration',
     default: '0s',
-    doc: 'Minimum time between a `reload` and the next change of the file. Set this interval for a program that ignores a reload signal during an earlier reload, as HAProxy does.',
+    doc: 'Minimum time between a `reload` and the next change of the file. Set this interval for a program that ignores a reload signal during an earlier reload, as HAProxy does without systemd.',
   },
   verify: {
     type: 'strings',

@@ -257,7 +257,7 @@ export class Renderers implements Feature<RenderConfig> {
         runner.lacksMarkers ? missingMarkersProblem(runner.spec) : rendererProblems([runner.report()]),
       ),
       ...this.#runners.filter((runner) => runner.isDiskStalled).map(({ spec }) => stalledDiskProblem(spec)),
-      ...this.#runners.flatMap((runner) => runner.writerProblems),
+      ...this.#runners.flatMap((runner) => [...runner.loadProblems, ...runner.writerProblems]),
       ...this.#runners.flatMap((runner) => [...runner.conflicts, ...runner.adoption.problems()]),
       ...this.#runners.flatMap(({ spec, outages }) => outages.map((one) => outageProblem(spec, one))),
       ...oldRedisRecipeProblems(this.#runners.map(({ spec }) => spec)),

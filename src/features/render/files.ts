@@ -7,6 +7,7 @@ import { isBeingWritten } from './file/open-writers.ts';
 import { readTarget, withTarget } from './file/target.ts';
 import { TargetWatch } from './file/watch.ts';
 import { prepareRenderer } from './prepare.ts';
+import { readUnloaded } from './reload/unloaded.ts';
 import type { RendererSpec } from './spec.ts';
 import { render } from './transaction.ts';
 
@@ -22,6 +23,8 @@ export function systemFiles(isOpen = isBeingWritten) {
     prepare: prepareRenderer,
     hasContent,
     render,
+    readUnloaded: ({ target }: RendererSpec, spare: string | undefined) =>
+      withTarget(target, spare, readUnloaded).catch(() => undefined),
     isUnitStopped,
     watch: ({ clock, ownWrites }: RenderContext, onChange: () => void) =>
       new TargetWatch(clock, onChange, isOpen, ownWrites),

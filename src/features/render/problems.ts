@@ -29,10 +29,16 @@ export function rendererProblems(renderers: readonly RendererRecord[]): readonly
           : `'reeve render ${name} -dry-run -diff' shows the pending change; 'reeve handlers approve ${name}' applies the change`;
       return [{ ...common, text: `the file of renderer '${name}' is held: ${hold.text}`, next }];
     }
-    if (attempts.at(-1)?.outcome !== 'failed') return problems;
+    if (attempts.at(-1)?.outcome !== 'failed' || awaitsLoad(attempts)) return problems;
     const next = `see 'reeve handlers log ${name}'`;
     return [{ ...common, text: `renderer '${name}' could not bring its file up to date`, next }, ...problems];
   });
+}
+
+/** True if the last attempt has written the file, and waits for the program to load it. `LoadWatch` reports that. */
+export function awaitsLoad(attempts: RendererRecord['attempts']): boolean {
+  const code = attempts.at(-1)?.code;
+  return code === 'ERR_RENDER_LOADING' || code === 'ERR_RENDER_NOT_LOADED';
 }
 
 export function missingMarkersProblem({ name, target, block }: RendererSpec): HealthProblem {

@@ -44,7 +44,9 @@ export class RendererReporter {
       // If the same failure repeats, only its first occurrence is logged at ERR. `reeve render --list` shows the number
       // of failures.
       const [level, what] =
-        code === 'ERR_RENDER_FOREIGN' ? (['WARN', 'waits'] as const) : (['ERR', 'failed'] as const);
+        code === 'ERR_RENDER_FOREIGN' || code === 'ERR_RENDER_LOADING'
+          ? (['WARN', 'waits'] as const)
+          : (['ERR', 'failed'] as const);
       this.#log(failure === this.#loggedFailure ? 'DEBUG' : level, `renderer '${name}' ${what}: ${message}`);
       this.#loggedFailure = failure;
       return;

@@ -5,6 +5,7 @@ import { plural } from '../../base/text.ts';
 import type { MemberInfo } from '../../events/event.ts';
 import { inRenderSlot } from '../../system/files/disk-slots.ts';
 import { sleep, within } from '../../system/platform/clock.ts';
+import { reloadedUnits } from '../../system/systemd/reloaded-units.ts';
 import { type Balancer, filtersMaintenance, isInMaintenance, mayList } from '../policy/balancer.ts';
 import type { Action, GovernorOptions, OutsideNames, SavedGuardState } from '../policy/governor-types.ts';
 import { type Governed, GovernorLoop } from '../policy/loop.ts';
@@ -21,7 +22,8 @@ import { hostConflicts, outsideNames } from './host-conflicts.ts';
 import { Overwrites } from './overwrites.ts';
 import type { PreparedRenderer } from './prepare.ts';
 import { preview } from './preview.ts';
-import { otherWriterProblems } from './problems.ts';
+import { awaitsLoad, otherWriterProblems } from './problems.ts';
+import { LoadWatch } from './reload/load-watch.ts';
 import { attemptOf, reportOf } from './report.ts';
 import { RendererReporter } from './reporter.ts';
 import type { RendererSpec } from './spec.ts';
@@ -57,6 +59,7 @@ export class RendererRunner implements Governed {
   #leftOut: readonly LeftOut[] = [];
   readonly #reporter: RendererReporter;
   readonly #watch: TargetWatch;
+  readonly #load: LoadWatch;
   readonly #overwrites: Overwrites;
   /** The target's path, and the number of lines that were outside the block when the last render finished. */
   #foreign: SavedGuardState['foreign'];
@@ -69,6 +72,7 @@ export class RendererRunner implements Governed {
     this.#prepared = prepared;
     this.#context = context;
     this.#reporter = new RendererReporter(() => this.spec, context);
+    this.#load = new LoadWatch(context.clock);
     const resync = (): void => this.#loop.resync();
     this.#overwrites = new Overwrites(() => this.spec, context, resync);
     // A render that another writer has deferred may carry a change of membership, which must not be slowed.
@@ -90,6 +94,7 @@ export class RendererRunner implements Governed {
   async start(): Promise<void> {
     if (isAdopted(this.spec)) await this.adoption.refresh();
     this.#loop.governor.foundContent(await this.#files.hasContent(this.spec));
+    await this.#followLoad();
     this.wake();
   }
 
@@ -128,8 +133,23 @@ export class RendererRunner implements Governed {
       unapplied: (member) =>
         this.lacksMarkers && mayList(balancer.filter, member, self().name, facts().services)
           ? "cannot find its markers in the file ('reeve health' on that member shows the fix)"
-          : (balancer.unapplied(member) ?? this.#unappliedEdit(member)),
+          : this.#withLoadReason(balancer.unapplied(member) ?? this.#unappliedEdit(member)),
     };
+  }
+
+  #withLoadReason(reason: string | undefined): string | undefined {
+    if (reason === undefined || !awaitsLoad(this.#attempts)) return reason;
+    return "has written its file, but the program has not loaded it yet ('reeve health' on that member shows the fix)";
+  }
+
+  async #followLoad(): Promise<void> {
+    const { spec } = this;
+    const isWaiting = awaitsLoad(this.#attempts);
+    const mayHaveRecord = isWaiting || reloadedUnits(spec.commands.reload).length > 0;
+    const unloaded = mayHaveRecord
+      ? await this.#files.readUnloaded(spec, this.#context.spare(spec.name))
+      : undefined;
+    this.#load.follow(unloaded, isWaiting && !this.#loop.isStopped ? () => this.#loop.resync() : undefined);
   }
 
   #unappliedEdit(member: MemberInfo): string | undefined {
@@ -169,6 +189,10 @@ export class RendererRunner implements Governed {
 
   get outages(): readonly Outage[] {
     return this.#loop.governor.outages(this.#context.clock.now());
+  }
+
+  get loadProblems(): readonly HealthProblem[] {
+    return this.#load.problems(this.spec.target);
   }
 
   get writerProblems(): readonly HealthProblem[] {
@@ -227,6 +251,7 @@ export class RendererRunner implements Governed {
     this.#loop.stop();
     this.#watch.stop();
     this.#overwrites.stop();
+    this.#load.follow(undefined);
     const { clock } = this.#context;
     const cancel = clock.after(graceMs, () => this.#abortController.abort());
     if (this.#running !== undefined) await within(clock, graceMs + MAX_ABORT_WRITE_MS, this.#running);
@@ -298,6 +323,7 @@ export class RendererRunner implements Governed {
       clock,
       spare: this.#context.spare(spec.name),
       signal: this.#abortController.signal,
+      isSuperseded: () => this.#loop.governor.status.view.generation !== action.view.generation,
       onDisk: (work) => this.#onDisk(work),
       begins: async () => {
         endTurn = await file.turn();
@@ -307,20 +333,22 @@ export class RendererRunner implements Governed {
     });
     if (result.commands.some(({ step }) => step === 'reload')) file.reloadedAt = clock.now();
     endTurn();
-    const attempt = attemptOf({ at, durationMs: clock.now() - began, action, result });
+    const verdict = 'error' in result || !result.unloaded ? result : { ...result, error: result.unloaded };
+    const attempt = attemptOf({ at, durationMs: clock.now() - began, action, result: verdict });
     note.end(attempt);
     this.#attempts.push(attempt);
     if (this.#attempts.length > MAX_ATTEMPTS_KEPT) this.#attempts.shift();
     if (!('error' in result)) {
       this.#leftOut = result.leftOut;
-      adopted?.done(result.block?.content ?? '');
+      adopted?.done(result.block?.content ?? '', result.unloaded === undefined);
       const names = this.#foreign?.target === spec.target ? this.#foreign.names : undefined;
       this.#written(spec, result);
       this.#findConflicts(spec, result, names);
       if (isRepair(action, result) && !this.#loop.isStopped) this.#overwrites.repaired();
     }
-    this.#reporter.attempt(action, result);
-    return !('error' in result);
+    this.#reporter.attempt(action, verdict);
+    await this.#followLoad();
+    return !('error' in verdict);
   }
 
   #findConflicts(spec: RendererSpec, { block }: Rendered, before: OutsideNames | undefined): void {

@@ -5,10 +5,10 @@ import { CodedError, messageOf } from '../../base/errors.ts';
 import type { MemberInfo } from '../../events/event.ts';
 import { inRenderSlot, type Slots } from '../../system/files/disk-slots.ts';
 import { type FileState, removeIfThere } from '../../system/files/files.ts';
-import { type Clock, sleep } from '../../system/platform/clock.ts';
+import { sleep } from '../../system/platform/clock.ts';
 import { runInSlices } from '../../system/time-slices.ts';
 import type { ViewEntry } from '../policy/entries.ts';
-import { keepBackup, removeBackup } from './file/backup.ts';
+import { hasSameServers, keepBackup, removeBackup } from './file/backup.ts';
 import { requireMarkers } from './file/block.ts';
 import { type ComposedBlock, type ComposeInput, composeInSteps } from './file/compose.ts';
 import { isInterrupted, recover } from './file/in-place.ts';
@@ -28,7 +28,9 @@ import {
   withTarget,
 } from './file/target.ts';
 import { findRejected } from './rejected.ts';
-import type { RendererSpec, Step } from './spec.ts';
+import { idleMasters, type ReloadContext, reloadOnce, unloadedError } from './reload/reload.ts';
+import { readUnloaded, saveUnloaded, type Unloaded } from './reload/unloaded.ts';
+import type { Step } from './spec.ts';
 import {
   checkFailure,
   described,
@@ -58,9 +60,7 @@ export interface OtherWriters {
 }
 
 /** One render, which starts from the view and ends with a verified file. */
-export interface Transaction {
-  readonly spec: RendererSpec;
-  readonly clock: Clock;
+export interface Transaction extends ReloadContext {
   readonly template: Template;
   readonly self: MemberInfo;
   readonly members: readonly ViewEntry[];
@@ -95,6 +95,8 @@ export interface Rendered {
    * render completed that reload.
    */
   readonly outcome: 'unchanged' | 'confirmed' | SwapKind;
+  /** Set if the file is in place, but its program has not loaded it. The attempt then counts as failed. */
+  readonly unloaded?: CodedError | undefined;
   readonly leftOut: readonly LeftOut[];
   readonly foreignLines: number;
   readonly block?: ComposedBlock | undefined;
@@ -156,6 +158,7 @@ class Run {
   /** True if another program may have the file open. The file must then be written in place. */
   #isShared = false;
   #stats: Stats | undefined;
+  #unloaded: CodedError | undefined;
 
   constructor(transaction: Transaction) {
     this.#transaction = transaction;
@@ -213,7 +216,7 @@ class Run {
     let bytes = await this.#compose(present);
     if (known?.bytes.equals(bytes) === true) {
       if (!this.#needsReload(target)) return 'unchanged';
-      if (isOurs(target.pending))
+      if (isOurs(target.pending) && !isOurs(target.workers))
         this.notes.push(
           'an earlier run ended before the file was reloaded and verified; reloading and verifying now',
         );
@@ -240,7 +243,8 @@ class Run {
   }
 
   #needsReload(target: Target): boolean {
-    return isOurs(target.pending) || this.#transaction.shared?.needsReload === true;
+    const isAwaited = (readUnloaded(target)?.reload ?? 'waived') !== 'waived';
+    return isAwaited || isOurs(target.pending) || this.#transaction.shared?.needsReload === true;
   }
 
   /**
@@ -270,6 +274,12 @@ class Run {
   /** Installs the new version. Resolves with undefined if another program has changed the file since it was read. */
   async #swap(target: Target, { bytes, known, staged, hasMore }: Swap): Promise<SwapKind | undefined> {
     const isResumed = isOurs(target.pending);
+    const unloaded = this.#transaction.spec.commands.reload && readUnloaded(target);
+    if (unloaded !== undefined) {
+      await saveUnloaded(target, { ...unloaded, reload: 'due' });
+      // A wrapper compares the new version with the backup. It may use HAProxy's socket if no change of a server was dropped.
+      if (unloaded.reload === 'sent' && hasSameServers(target, known)) await removeBackup(target);
+    }
     if (hasMore) await keepBackup(target, known);
     // Check last, because the backup can take seconds on a slow disk.
     const isStopped = this.#transaction.signal?.aborted === true;
@@ -349,29 +359,47 @@ class Run {
   }
 
   async #afterSwap(target: Target, known: FileState | undefined, written: Buffer): Promise<void> {
+    const earlier = readUnloaded(target);
+    const { record, ...unloaded } = await reloadOnce(this.#transaction, earlier, () =>
+      this.#command('reload', target),
+    );
+    const error = unloadedError(unloaded, target.path);
+    // A retry that finds the same workers has nothing new to verify, and neither has a load in progress.
+    const verifies = error === undefined || (record !== undefined && error.code === 'ERR_RENDER_NOT_LOADED');
+    const last = record?.ok !== false && verifies ? await this.#command('verify', target) : record;
+    const next: Unloaded = last?.ok === false ? { ...unloaded, reload: 'waived' } : unloaded;
+    if (earlier !== undefined || next.masters.length > 0)
+      await this.#onDisk(() => saveUnloaded(target, next));
+    if (last?.ok === false) await this.#undo(target, last, known, written);
+    this.#unloaded = error;
+    if (error === undefined) await this.#onDisk(() => removeBackup(target));
+  }
+
+  async #undo(
+    target: Target,
+    failed: CommandRecord,
+    known: FileState | undefined,
+    written: Buffer,
+  ): Promise<never> {
     const { spec, clock, env, signal } = this.#transaction;
-    for (const step of ['reload', 'verify'] as const) {
-      const record = await this.#command(step, target);
-      if (record === undefined || record.ok) continue;
-      // If the agent is stopping, keep the `pending` marker, so that the restarted agent resumes the render.
-      if (signal?.aborted === true) {
-        throw new CodedError(
-          'ERR_RENDER_STOPPED',
-          `${step} was interrupted because the agent is stopping; the step runs again at the next start`,
-        );
-      }
-      const change = { spec, known, written, inPlace: this.#staysSameFile(), path: env['PATH'] };
-      const rollback = await this.#onDisk(() => rollBack(target, change));
-      // The marker stays, so that the next render does not take the failed version for a verified one.
-      if (rollback === 'nothing') throw failureWithoutRollback(record);
-      if (rollback === 'restored') this.#noteWrite(target);
-      const { reloadIntervalMs = 0 } = spec;
-      if (reloadIntervalMs > 0) await sleep(clock, reloadIntervalMs, signal);
-      const again = await this.#command('reload', target);
-      await this.#onDisk(() => removeBackup(target));
-      throw rolledBack(record, again);
+    // If the agent is stopping, keep the `pending` marker, so that the restarted agent resumes the render.
+    if (signal?.aborted === true) {
+      throw new CodedError(
+        'ERR_RENDER_STOPPED',
+        `${failed.step} was interrupted because the agent is stopping; the step runs again at the next start`,
+      );
     }
+    const change = { spec, known, written, inPlace: this.#staysSameFile(), path: env['PATH'] };
+    const rollback = await this.#onDisk(() => rollBack(target, change));
+    // The marker stays, so that the next render does not take the failed version for a verified one.
+    if (rollback === 'nothing') throw failureWithoutRollback(failed);
+    if (rollback === 'restored') this.#noteWrite(target);
+    const { reloadIntervalMs = 0 } = spec;
+    if (reloadIntervalMs > 0) await sleep(clock, reloadIntervalMs, signal);
+    await idleMasters(this.#transaction, spec.timeoutMs);
+    const again = await this.#command('reload', target);
     await this.#onDisk(() => removeBackup(target));
+    throw rolledBack(failed, again);
   }
 
   async #command(step: Step, target: Target): Promise<CommandRecord | undefined> {
@@ -385,6 +413,7 @@ class Run {
     if (shared !== undefined) [shared.verified, shared.needsReload] = [this.#block?.content, false];
     return {
       outcome,
+      ...(this.#unloaded && { unloaded: this.#unloaded }),
       block: this.#block,
       leftOut: this.#leftOut,
       foreignLines: this.#foreignLines,

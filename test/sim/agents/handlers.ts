@@ -51,6 +51,7 @@ function fakeFiles(agent: Agent): RenderFiles {
     prepare: async (spec) => ({ spec, template: TEMPLATE }),
     hasContent: async ({ target }) => agent.host.files.has(target),
     render: (transaction) => render(agent, transaction),
+    readUnloaded: async () => undefined,
     isUnitStopped: async () => false,
     watch: () => ({ start() {}, stop() {}, wasRight() {} }) as never,
   };

@@ -37,6 +37,12 @@ export async function awaitRender(
     );
     return;
   }
+  const { code, error = '' } = found.attempts.at(-1) ?? {};
+  if (code === 'ERR_RENDER_NOT_LOADED') throw failure(`${printable(error)}.`);
+  if (code === 'ERR_RENDER_LOADING') {
+    context.out.error(`Warning: ${printable(error)}.`);
+    return;
+  }
   const details = rendererProblems(found).map(printable);
   const check = found.attempts.at(-1)?.commands.find(({ step, ok }) => step === 'check' && !ok);
   if (checkAdvice !== undefined && check !== undefined) details.push(`${checkAdvice(check.stderr)}.`);

@@ -59,3 +59,14 @@ export async function unshareBackup(target: Target, known: FileState | undefined
 function writeBackup({ helpers, old }: Target, { bytes }: FileState): Promise<void> {
   return replaceIn(helpers, basename(old), bytes, PRIVATE);
 }
+
+/** True if the backup has the same `server` lines as this version of the target. */
+export function hasSameServers(target: Target, known: FileState | undefined): boolean {
+  const servers = (bytes: Buffer | undefined): string | undefined =>
+    bytes
+      ?.toString('latin1')
+      .match(/^[ \t]*server[ \t].*/gm)
+      ?.join('\n');
+  const current = servers(known?.bytes);
+  return current !== undefined && current === servers(readBackup(target));
+}

@@ -35,6 +35,8 @@ export interface Target {
    * is verified.
    */
   readonly pending: string;
+  /** The record of the workers that have not loaded the file. */
+  readonly workers: string;
   /** The journal, which holds the old and the new content during an in-place write. */
   readonly journal: string;
   /** The lock file, held by the process that writes the target. */
@@ -70,6 +72,7 @@ export async function openTarget(target: string, spare?: string): Promise<Target
       old: helper('old'),
       oldPath: join(helpers.directory, nameOf('old')),
       pending: helper('pending'),
+      workers: helper('workers'),
       journal: helper('journal'),
       lock: helper('lock'),
       close: () => {
