@@ -117,7 +117,8 @@ export class Revivals {
     const { name, address } = claim.facts;
     const suspicion = { incarnation: last, node: name, from: name };
     const messages = hasRestarted(claim, last) ? [encodeSuspect(suspicion)] : undefined;
-    this.#parts.contacts.ping(now, address, name, answered, messages);
+    // After a partition, the member would spend its broadcasts about this side on acks to this side.
+    this.#parts.contacts.ping(now, address, name, answered, messages, true);
   }
 
   #answered(now: Millis, check: Check): void {

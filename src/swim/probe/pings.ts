@@ -34,7 +34,7 @@ export class PingResponder {
     else this.#answer(now, question.source, question.seqNo);
   }
 
-  #answer(now: Millis, to: Address, seqNo: number): void {
+  #answer(now: Millis, to: Address, seqNo: number, isBare = false): void {
     const { config, counters, delegate } = this.#context;
     // This node has received its own ping through another local address. Do not ack the ping, because the ack would
     // suggest that a peer runs at that address.
@@ -48,7 +48,8 @@ export class PingResponder {
     }
     this.#context.members.visibility.udpAt = now;
     const payload = delegate.ackPayload() ?? null;
-    this.#sender.sendWithBroadcasts(to, encodeAck({ seqNo, payload, digest: delegate.digest?.(now) }));
+    if (isBare) this.#sender.send(to, encodeAck({ seqNo, payload: null }));
+    else this.#sender.sendWithBroadcasts(to, encodeAck({ seqNo, payload, digest: delegate.digest?.(now) }));
   }
 
   #pingInFull(now: Millis, from: Address, ping: Ping): void {
@@ -64,7 +65,7 @@ export class PingResponder {
       });
       return;
     }
-    this.#answer(now, sourceOf(ping, from), ping.seqNo);
+    this.#answer(now, sourceOf(ping, from), ping.seqNo, ping.sourceNode === '' && ping.sourcePort !== 0);
     if (ping.digest) delegate.compareDigest?.(now, ping.sourceNode, ping.digest);
   }
 
@@ -207,20 +208,24 @@ export class Contacts {
     return { what: 'unanswered contacts', size: this.#waiting.size, limit: MAX_CONTACTS };
   }
 
-  /** `messages` travel in the same datagram, so the ack confirms that they have arrived. */
+  /**
+   * @param messages travel in the same datagram, so the ack confirms that they have arrived
+   * @param wantsBareAck omits this node's name, which asks a reeve agent to attach no broadcasts to the ack
+   */
   ping(
     now: Millis,
     to: Address,
     name: string,
     answered: (now: Millis) => void,
     messages?: readonly Uint8Array[],
+    wantsBareAck = false,
   ): void {
     const seq = this.#acks.nextSeq();
     this.#waiting.set(seq, answered);
     this.#deadlines.set(`contact:${seq}`, now + CONTACT_MS, () => this.#waiting.delete(seq));
     const oldest = this.#waiting.keys().next();
     if (this.#waiting.size > MAX_CONTACTS && oldest.done !== true) this.#forget(oldest.value);
-    const ping = encodePing(pingFor(this.#config, name, seq));
+    const ping = encodePing({ ...pingFor(this.#config, name, seq), ...(wantsBareAck && { sourceNode: '' }) });
     if (messages === undefined) this.#sender.send(to, ping);
     else this.#sender.sendTogether(to, [ping, ...messages]);
   }

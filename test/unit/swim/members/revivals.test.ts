@@ -1,5 +1,7 @@
 import { expect, it } from 'vitest';
+import { encodePing, MessageType } from '../../../../src/swim/messages/messages.ts';
 import { MAX_CONTACTS } from '../../../../src/swim/probe/pings.ts';
+import { loneSwim, STILL } from '../../../support/machines/lone-swim.ts';
 import { facts } from '../../../support/machines/serf-parts.ts';
 import { membershipBench } from './node.ts';
 
@@ -55,6 +57,15 @@ it.each([2, 3])('accepts a return at host %i while a TCP ping to the old address
   alive(facts('b', host), 1, undefined, 600);
   answerPings(600);
   expect([context.members.get('b')?.facts, revivals.load.size]).toEqual([facts('b', host), 0]);
+});
+
+it('gets an ack that spends none of the broadcasts of the member', () => {
+  const { alive, take } = setup();
+  alive(B, 5);
+  const member = loneSwim({ ...STILL, name: 'b', newsAtOnce: false });
+  member.meet('c');
+  member.receive(encodePing(take('ping')[0]));
+  expect(member.takeSent().map(({ message }) => message[0])).toEqual([MessageType.ack]);
 });
 
 it('ignores the answer of a member that has left again', () => {
