@@ -64,7 +64,7 @@ it('gets an ack that spends none of the broadcasts of the member', () => {
   alive(B, 5);
   const member = loneSwim({ ...STILL, name: 'b', newsAtOnce: false });
   member.meet('c');
-  member.receive(encodePing(take('ping')[0]));
+  member.receive(encodePing({ ...take('ping')[0], sourcePort: 1 }));
   expect(member.takeSent().map(({ message }) => message[0])).toEqual([MessageType.ack]);
 });
 
