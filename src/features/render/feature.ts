@@ -257,7 +257,11 @@ export class Renderers implements Feature<RenderConfig> {
         runner.lacksMarkers ? missingMarkersProblem(runner.spec) : rendererProblems([runner.report()]),
       ),
       ...this.#runners.filter((runner) => runner.isDiskStalled).map(({ spec }) => stalledDiskProblem(spec)),
-      ...this.#runners.flatMap((runner) => [...runner.loadProblems, ...runner.writerProblems]),
+      // The renderers of one file report the same problem.
+      ...new Map(
+        this.#runners.flatMap((runner) => runner.loadProblems).map((one) => [one.text, one]),
+      ).values(),
+      ...this.#runners.flatMap((runner) => runner.writerProblems),
       ...this.#runners.flatMap((runner) => [...runner.conflicts, ...runner.adoption.problems()]),
       ...this.#runners.flatMap(({ spec, outages }) => outages.map((one) => outageProblem(spec, one))),
       ...oldRedisRecipeProblems(this.#runners.map(({ spec }) => spec)),

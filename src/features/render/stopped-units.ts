@@ -29,7 +29,7 @@ export class StoppedUnits {
       .map((unit) => ({
         what: 'unit',
         severity: 'warning',
-        text: `${unit} is not running, so the file of renderer '${name}' has no effect`,
+        text: `${unit} is not running, so it does not use the file of renderer '${name}'`,
         next: `see 'systemctl status ${unit}', and run 'systemctl enable --now ${unit}'`,
       }));
   }

@@ -370,17 +370,25 @@ class Run {
     const next: Unloaded = last?.ok === false ? { ...unloaded, reload: 'waived' } : unloaded;
     if (earlier !== undefined || next.masters.length > 0)
       await this.#onDisk(() => saveUnloaded(target, next));
-    if (last?.ok === false) await this.#undo(target, last, known, written);
+    if (last?.ok === false) {
+      const again = await this.#undo(target, last, known, written);
+      // The rollback restores only this renderer's block, so an earlier change of a sibling must still be loaded.
+      await this.#onDisk(() =>
+        earlier ? saveUnloaded(target, { ...unloaded, reload: 'sent' }) : removeBackup(target),
+      );
+      throw rolledBack(last, again);
+    }
     this.#unloaded = error;
     if (error === undefined) await this.#onDisk(() => removeBackup(target));
   }
 
+  /** Rolls the change back, and resolves with the result of the reload that follows. */
   async #undo(
     target: Target,
     failed: CommandRecord,
     known: FileState | undefined,
     written: Buffer,
-  ): Promise<never> {
+  ): Promise<CommandRecord | undefined> {
     const { spec, clock, env, signal } = this.#transaction;
     // If the agent is stopping, keep the `pending` marker, so that the restarted agent resumes the render.
     if (signal?.aborted === true) {
@@ -397,9 +405,7 @@ class Run {
     const { reloadIntervalMs = 0 } = spec;
     if (reloadIntervalMs > 0) await sleep(clock, reloadIntervalMs, signal);
     await idleMasters(this.#transaction, spec.timeoutMs);
-    const again = await this.#command('reload', target);
-    await this.#onDisk(() => removeBackup(target));
-    throw rolledBack(failed, again);
+    return await this.#command('reload', target);
   }
 
   async #command(step: Step, target: Target): Promise<CommandRecord | undefined> {

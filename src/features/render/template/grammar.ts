@@ -92,6 +92,9 @@ export function fieldRules(fields: ReadonlyMap<string, string>): readonly FieldR
   });
 }
 
+/** A longer expression would bury the rest of a message. */
+const MAX_QUOTED_CHARS = 60;
+
 /**
  * Parses the grammar (the allowed values) of a field. `text` is a name from `GRAMMARS`, a regular expression between
  * slashes, or `NAME except /REGEXP/`.
@@ -104,7 +107,7 @@ export function grammarOf(field: string, text: string): Grammar {
   if (name !== undefined && excluded !== undefined) {
     const [base, exception] = [grammarOf(field, name), grammarOf(field, excluded)];
     return {
-      means: `${base.means}, except ${exception.means}`,
+      means: `${base.means}, except ${excluded.length > MAX_QUOTED_CHARS ? "the forms that the renderer's 'fields' exclude" : exception.means}`,
       test: (value) => base.test(value) && !exception.test(value),
     };
   }

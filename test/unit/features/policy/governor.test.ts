@@ -103,6 +103,13 @@ describe('a governor', () => {
     expect([subject.counters.get('failed'), subject.counters.get('acted')]).toEqual([3, 1]);
   });
 
+  it('acts at once when the view returns to the applied one after a failure', () => {
+    const subject = governor({ retry: { firstMs: 60_000, maxMs: 60_000 } });
+    step(subject, 0, facts('a b'));
+    step(subject, 10, facts('a'), false);
+    expect(step(subject, 20, facts('a b'))).toEqual(['a', 'b']);
+  });
+
   it('waits for a push/pull, indefinitely if necessary', () => {
     const subject = governor();
     expect(step(subject, 0, facts('me', { exchanges: 0 }))).toBeUndefined();

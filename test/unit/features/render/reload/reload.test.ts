@@ -107,6 +107,15 @@ it('rolls back and retries if verify fails', async () => {
   expect(text(files.path('f'))).toBe('server a\nserver b\n');
 });
 
+it('keeps waiting after the rollback of another block in the file', async () => {
+  const block = (name) => ({ begin: `# BEGIN ${name}`, end: `# END ${name}` });
+  await render('a', { block: block('web') });
+  expect(await render('c', { block: block('api'), verify: 'false' })).toContain('ERR_RENDER_ROLLED_BACK');
+  expect(await render('a', { block: block('web') })).toEqual([NOT_LOADED]);
+  finishLoad();
+  expect(await render('a', { block: block('web') })).toEqual(['ok', 'verify']);
+});
+
 it('is not completed by a renderer of the same file that has no commands', async () => {
   await render('a');
   await render('a', { commands: commands({}) });
