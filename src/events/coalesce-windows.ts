@@ -132,6 +132,19 @@ export class UserEventWindows {
     return events;
   }
 
+  /**
+   * If the name's burst has ended, removes and returns its held events and all older ones, so that its next event cannot
+   * replace them. This needs no spare release, because all of these names have paused for a quiet period.
+   */
+  takeEnded(now: Millis, name: string): UserEvent[] {
+    const { userEventHoldMs, userQuiescentPeriodMs } = this.#config;
+    const burst = this.#holding.get(name);
+    if (burst === undefined || now < burst.quietEnd || userEventHoldMs >= userQuiescentPeriodMs) return [];
+    const time = this.#held.timeOf(name);
+    const names = [...this.#holding.keys()].filter((one) => one === name || this.#held.timeOf(one) < time);
+    return names.flatMap((one) => this.#release(one)).sort(compareEvents);
+  }
+
   /** Removes and returns all held events, ordered by Lamport time. */
   takeAll(): UserEvent[] {
     this.#deadline = NEVER;

@@ -92,6 +92,7 @@ export class Coalescer {
       return;
     }
     if (this.#users.full) this.#emit(this.#users.takeAll());
+    this.#emit(this.#users.takeEnded(now, event.name));
     this.#users.hold(now, event);
   }
 

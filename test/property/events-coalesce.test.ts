@@ -197,7 +197,7 @@ function runsInSerf(arrivals: readonly { at: number; name: string }[]): Map<stri
   return new Map([...windows].map(([name, starts]) => [name, starts.size]));
 }
 
-test('bursts stay in order, end within the period, and run no name more than twice as often as in Serf, plus once', () => {
+test('events stay in order, none before a pause is lost, and a name without pauses runs at most twice as often as in Serf, plus once', () => {
   const bursts = fc.array(
     fc.record({
       name: fc.constantFrom('x', 'y', 'z', undefined),
@@ -246,7 +246,13 @@ test('bursts stay in order, end within the period, and run no name more than twi
       const isLate = ({ at, name }: (typeof arrivals)[number], index: number): boolean =>
         !runs.some((run) => run.name === name && run.index >= index && run.at <= at + 3000);
       expect(arrivals.filter(isLate)).toEqual([]);
+      const beforePause = arrivals.flatMap(({ at, name }, index) => {
+        const next = arrivals.find((other, i) => i > index && other.name === name);
+        return userEventHoldMs < 1000 && next !== undefined && next.at - at >= 1000 ? { name, index } : [];
+      });
+      expect(beforePause.filter(({ index }) => !runs.some((run) => run.index === index))).toEqual([]);
       for (const [name, inSerf] of runsInSerf(arrivals)) {
+        if (beforePause.some((paced) => paced.name === name)) continue;
         const limit = userEventHoldMs === 1000 ? inSerf : 2 * inSerf + 1;
         expect(runs.filter((run) => run.name === name).length).toBeLessThanOrEqual(limit);
       }
