@@ -22,9 +22,9 @@ import { isLive } from './cluster-view.ts';
 import { LATE_MS } from './core/outstanding.ts';
 import { isPresence } from './core/types.ts';
 import { type Handler, hasQueue } from './handler.ts';
-import { eventOfJson, eventOfRecord, userEventOf } from './input/event-json.ts';
+import { eventNameOf, eventOfJson, eventOfRecord } from './input/event-json.ts';
 import { selectEvent } from './input/selection.ts';
-import { memberProblems } from './problems.ts';
+import { memberProblems, namesEvent } from './problems.ts';
 import type { HandlerRunner } from './runner.ts';
 
 export interface JobNames {
@@ -102,7 +102,7 @@ export class HandlerOperations {
     );
   }
 
-  /** Ends every handler's warnings about the user events of this name. */
+  /** Ends every handler's warnings about the user events and queries of this name. */
   async dismiss(name: string): Promise<ReplyOf<'handler-dismiss'>> {
     const { runner } = this.#parts;
     const writes: Promise<void>[] = [];
@@ -111,11 +111,14 @@ export class HandlerOperations {
       // The last run has its own warning, and the next start would adopt it as a loss.
       const last = runner.history.last(handler.spec.name);
       const hasFailed = (last?.state === 'failed' || last?.state === 'interrupted') && !last.dismissed;
-      const isLast = hasFailed && userEventOf(last) === name;
+      const isLast = hasFailed && namesEvent(name, eventNameOf(last));
       if (isLast) writes.push(runner.history.dismiss(last));
-      return runner.users.dismiss(handler, name) || isLast ? (short[at] ?? []) : [];
+      const lost = runner.users.lossesOf(handler).filter(({ event }) => namesEvent(name, event.name));
+      for (const { event } of lost) runner.users.dismiss(handler, event.name);
+      return lost.length > 0 || isLast ? (short[at] ?? []) : [];
     });
-    if (handlers.length > 0) this.#note(`The user event '${name}' was dismissed at a client's request`);
+    if (handlers.length > 0)
+      this.#note(`The user event or query '${name}' was dismissed at a client's request`);
     const [unsaved] = await Promise.all([runner.users.whyUnsaved(), ...writes]);
     if (unsaved === undefined) return { handlers };
     const warning = `the dismissal is not saved yet, so a crash would undo it: ${unsaved}; the agent keeps trying`;

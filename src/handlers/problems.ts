@@ -1,10 +1,11 @@
 import { ALL_FAILING_STEP, type HandlerRecord, settlingStep, shortNames } from '../api/handlers.ts';
 import type { HealthProblem } from '../api/health.ts';
 import { listed } from '../base/format.ts';
+import { escapeLineForTerminal } from '../base/terminal-escape.ts';
 import { shellWord } from '../base/text.ts';
 import { GRACE_MS } from './core/grace.ts';
 import type { Outstanding } from './core/types.ts';
-import { userEventOf } from './input/event-json.ts';
+import { eventNameOf, userEventOf } from './input/event-json.ts';
 import type { Loss } from './user-events/lost.ts';
 
 type Finding = Pick<HealthProblem, 'text' | 'next'>;
@@ -48,8 +49,16 @@ function runProblems(
   const isLoss =
     losses !== undefined && userEvent !== undefined && (last.cause === 'event' || losses.length > 0);
   if ((isMemberEvent || isLoss) && state !== 'retrying') return [];
-  const dismiss = userEvent === undefined ? '' : `; ${dismissStep(userEvent)}`;
+  const event = eventNameOf(last);
+  const dismiss = event === undefined ? '' : `; ${dismissStep(event)}`;
   return [{ text: `the last run of ${who} failed`, next: `see ${handlerCommand('log', name)}${dismiss}` }];
+}
+
+/** True if `word` is the event's name, or the form in which `health` prints a name with control characters. */
+export function namesEvent(word: string, event: string | undefined): boolean {
+  if (event === undefined) return false;
+  const valid = event.replace(/\p{Surrogate}/gu, '\ufffd');
+  return [event, valid, escapeLineForTerminal(valid)].includes(word);
 }
 
 /** Any member can choose an event's name, so the command must be safe to paste into a shell. */

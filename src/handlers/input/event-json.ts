@@ -98,6 +98,11 @@ export function userEventOf({ event }: RunRecord): string | undefined {
   return /^user-event: (.*)$/s.exec(event)?.[1];
 }
 
+/** The name of a run's user event or query. */
+export function eventNameOf({ event }: RunRecord): string | undefined {
+  return /^(?:user-event|query): (.*)$/s.exec(event)?.[1];
+}
+
 export function memberOfJson({ addr, tags, ...member }: s.Infer<typeof MEMBER>): MemberInfo {
   return {
     ...member,

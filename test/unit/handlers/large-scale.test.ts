@@ -17,6 +17,15 @@ it('keeps the outcomes of simultaneous deploys while they are fresh, although un
   expect(outcomes.all()).toHaveLength(MAX_OUTCOMES);
 });
 
+it('does not scan all names to evict an outcome', () => {
+  const outcomes = new Outcomes();
+  const get = vi.fn(() => 0);
+  for (let at = 0; at < MAX_OUTCOMES; at += 1)
+    Object.defineProperty(outcomes.add(0, user(`built-${at}`, at), []), 'changedAt', { get });
+  outcomes.add(0, user('other', 5_000), []);
+  expect(get.mock.calls.length).toBeLessThan(MAX_OUTCOMES / 10);
+});
+
 it.each(['real', 'inferred'])('reads the member table once for many %s reaps', (kind) => {
   const view = fakeView();
   const members = [1, 2, 3].map((port) => ({ ...member(`old${port}`), port, status: 'failed' as const }));

@@ -1,5 +1,6 @@
 import { expect, it } from 'vitest';
-import { handlerProblems } from '../../../src/handlers/problems.ts';
+import { printable } from '../../../src/cli/style.ts';
+import { handlerProblems, namesEvent } from '../../../src/handlers/problems.ts';
 import { user } from '../events/samples.ts';
 
 const NONE = { failed: [], late: [], unconfirmed: [], stranded: [] };
@@ -22,7 +23,8 @@ it.each([
   ['a dismissed rerun', failed({ cause: 'rerun', dismissed: true }), [], []],
   ['a failure that no longer matters', failed(), [], []],
   ['a pending retry', { ...failed(), state: 'retrying' }, [], ['log,dismiss']],
-  ['a failed query', failed({ event: 'query: a' }), [], ['log']],
+  ['a failed query', failed({ event: 'query: a' }), [], ['log,dismiss']],
+  ['a dismissed query', failed({ event: 'query: a', dismissed: true }), [], []],
   ['a repaired join', failed({ event: 'member-join' }), [], []],
   ['a failed test of a join', failed({ event: 'member-join', cause: 'test' }), [], ['log']],
 ])('suggests the fitting commands after %s', (_, record, lost, actions) => {
@@ -44,4 +46,8 @@ it.each([
 
 it.each(Object.keys(NONE))('reports one problem for %s members', (kind) => {
   expect(advice({}, [], { [kind]: ['web1'] })).toEqual([expect.any(String)]);
+});
+
+it.each(['a', 'a\r', 'a\nb', '\x1b[0m', 'a\udcff'])('dismisses %j by the name that health prints', (name) => {
+  expect([printable(name), name, 'b'].map((word) => namesEvent(word, name))).toEqual([true, true, false]);
 });

@@ -133,8 +133,8 @@ const ACTIONS: Readonly<Record<string, (work: Work) => Promise<number>>> = {
     show(context, format, result, () =>
       printable(
         result.handlers.length === 0
-          ? `Nothing to dismiss: no handler has a warning about a user event '${name}'`
-          : `Dismissed the user event '${name}' for ${handlers}`,
+          ? `Nothing to dismiss: no handler has a warning about a user event or query '${name}'`
+          : `Dismissed the user event or query '${name}' for ${handlers}`,
       ),
     );
     warn(context, result.warning);
@@ -219,7 +219,7 @@ export const command = defineCommand({
     ['wait', 'Wait until no handler is running, for example before an upgrade'],
   ],
   describe: [
-    "Lists the agent's event handlers, shows their run history, and lets you run a handler manually. The 'log' and 'approve' actions also accept a renderer name. For an entry of event_handlers, give its full text, or the short name that 'health' prints. The 'dismiss' action takes the name of a user event instead.",
+    "Lists the agent's event handlers, shows their run history, and lets you run a handler manually. The 'log' and 'approve' actions also accept a renderer name. For an entry of event_handlers, give its full text, or the short name that 'health' prints. The 'dismiss' action takes the name of a user event or query instead.",
     'This command requires full access to the agent. It needs a reeve agent, because Serf keeps no run history.',
   ].join('\n\n'),
   builder: FLAGS,
@@ -233,7 +233,7 @@ export const command = defineCommand({
     const takesName = action !== 'list' && action !== 'wait';
     if (takesName && name === undefined)
       throw usageError(
-        `'${action}' needs the name of ${action === 'dismiss' ? 'a user event' : 'a handler'}`,
+        `'${action}' needs the name of ${action === 'dismiss' ? 'a user event or query' : 'a handler'}`,
       );
     if (more.length > 0 || (!takesName && name !== undefined)) {
       throw usageError(`too many arguments: ${args.join(' ')}`);
