@@ -80,7 +80,11 @@ export class ServiceManager {
     const periodMs = this.periodMs(delivery);
     // If messages can get lost, repeat READY=1 with every ping. systemd ignores duplicates.
     const ping = delivery === 'lossy' ? ['READY=1', 'WATCHDOG=1'] : ['WATCHDOG=1'];
-    if (periodMs > 0) repeat(() => void this.#ping(ping), periodMs, until);
+    if (periodMs > 0) {
+      // A restart may replace this process before its first period ends, and systemd's timer keeps running.
+      void this.#ping(ping);
+      repeat(() => void this.#ping(ping), periodMs, until);
+    }
     let failures = 0;
     for (let attempt = 1; attempt <= MAX_READY_ATTEMPTS[delivery] && !until.aborted; attempt += 1) {
       const { error } = await this.#run(['READY=1']);

@@ -61,6 +61,11 @@ describe('a service manager', () => {
     expect(new Set(more)).toEqual(new Set(['WATCHDOG=1 /run/s']));
   });
 
+  it('gets a watchdog ping from a process that is replaced before its first period ends', async () => {
+    await manager('', 600_000).ready(never, AbortSignal.abort());
+    await vi.waitFor(() => expect(words()).toEqual(['WATCHDOG=1 /run/s']), 5_000);
+  });
+
   it('without a watchdog is notified once', async () => {
     await manager('', 0).ready(never, new AbortController().signal);
     expect(words()).toEqual(['READY=1 /run/s']);
