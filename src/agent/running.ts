@@ -175,13 +175,18 @@ export class RunningAgent {
     await Promise.all([renderers.stop(false), runner.abort()]);
     // Close RPC before the state is saved, so that no change is acknowledged and then lost. Close the Consul API while
     // the node still answers probes, because ending thousands of blocking queries takes a while.
-    await within(host.clock, MAX_RESTART_STOP_MS, Promise.all([server.close(), consul.stop()]));
+    const rpcStopped = restart.holdsRpc ? server.retire() : server.close();
+    await within(host.clock, MAX_RESTART_STOP_MS, Promise.all([rpcStopped, consul.stop()]));
     await host.cluster.shutdownForRestart();
     const releasePort = this.#parts.surroundings.holdPort(started.bind);
     await dispatched;
     await cleanUp(this.#lifecycle);
     const handover = handoverOf(host, started, restart.needsReload());
-    await restart.finish(handover, releasePort);
+    await restart.finish(
+      handover,
+      releasePort,
+      restart.holdsRpc ? () => server.releaseAddresses() : undefined,
+    );
     // Let the RPC session send its reply to the restart request before the server closes.
     await new Promise<void>((resolve) => host.clock.soon(() => host.clock.soon(resolve)));
     await server.close();

@@ -8,6 +8,7 @@ import type { HttpConfig } from './config/config.ts';
 import type { Features } from './features.ts';
 import type { Lifecycle } from './lifecycle.ts';
 import type { AgentContext, ProcessHost } from './process-host.ts';
+import type { Takeover } from './restart/successor.ts';
 import { agentBackend } from './rpc-backend.ts';
 import { startRpc } from './start-rpc.ts';
 
@@ -15,7 +16,11 @@ import { startRpc } from './start-rpc.ts';
 export async function startServers(
   { config, end, cleanups }: Lifecycle,
   features: Features,
-  { processHost, ui }: { readonly processHost: ProcessHost; readonly ui: Announcer },
+  {
+    processHost,
+    ui,
+    takeover,
+  }: { readonly processHost: ProcessHost; readonly ui: Announcer; readonly takeover?: Takeover | undefined },
 ) {
   const { host, operations } = features;
   const { cluster } = host;
@@ -34,6 +39,7 @@ export async function startServers(
   const mdns = await startMdns(host, (found, replay) => backend.join(found, replay, false));
   if (mdns !== undefined) servers.push(mdns);
   cleanups.push(() => mdns?.close());
+  await takeover?.claimRpc(host.clock);
   const server = await startRpc(context, backend);
   servers.push(server);
   cleanups.push(() => server.close());

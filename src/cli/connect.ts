@@ -3,11 +3,15 @@ import { CodedError, messageOf } from '../base/errors.ts';
 import { MAX_PORT, splitHostPort } from '../base/host-port.ts';
 import type { RpcAddress } from '../servers/rpc/protocol.ts';
 import type { Environment } from '../system/programs/programs.ts';
+import { sleep } from '../system/timers.ts';
 import { type AgentClient, failure } from './command.ts';
 import { hasServiceUnit } from './commands/systemd-unit.ts';
 
 /** The timeout for connecting and for completing the handshake. Serf's client uses the same timeout. */
 const CONNECT_TIMEOUT_MS = 10_000;
+
+/** In a restart, nothing listens for a few milliseconds while the addresses pass to the new process. */
+const REBIND_MS = 200;
 
 const PREFIX = 'Error connecting to Serf agent';
 
@@ -24,11 +28,21 @@ export interface Caller {
  * @throws CodedError `ERR_COMMAND` with Serf's text
  */
 export async function connectToAgent(address: string, authKey: string, caller: Caller): Promise<AgentClient> {
+  try {
+    return await connectOnce(address, authKey, caller);
+  } catch (error) {
+    if (!(error instanceof CodedError && (isUnreachable(error.cause) || isReset(error.cause)))) throw error;
+    await sleep(REBIND_MS);
+    return connectOnce(address, authKey, caller);
+  }
+}
+
+async function connectOnce(address: string, authKey: string, caller: Caller): Promise<AgentClient> {
   const { env } = caller;
   const named = namedAddress(address, env);
   const key = firstText(authKey, env['REEVE_RPC_AUTH'], env['SERF_RPC_AUTH']);
-  const targets = named === '' ? await defaultTargets(caller) : [parseRpcAddress(named)];
   const { RpcClient: client } = await import('../servers/rpc/client/client.ts');
+  const targets = named === '' ? await defaultTargets(caller) : [parseRpcAddress(named)];
   let last: unknown;
   for (const target of targets) {
     try {
@@ -121,6 +135,11 @@ async function refusalStep(error: unknown): Promise<string> {
 
 export function isUnreachable(error: unknown): boolean {
   return error instanceof CodedError && error.code === 'ERR_RPC_CONNECT';
+}
+
+/** A listener that closes resets the connections that it has not accepted yet. */
+function isReset(error: unknown): boolean {
+  return error instanceof CodedError && error.code === 'ERR_RPC_CLOSED' && error.cause !== undefined;
 }
 
 function connectFailure(error: unknown, hint: string): CodedError {

@@ -9,21 +9,29 @@ import type { AgentConfig } from '../config/config.ts';
 /**
  * The messages between the old and the new process, in this order: `validated`, `start`, `binding`, `released` and
  * `running`. The two processes may be different releases, so fields may be added but never changed.
+ * If they have agreed on it with `claimsRpc` and `holdsRpc`, `binding-rpc` and a second `released` precede `running`.
  */
 
 export type FromSuccessor =
   /** The new process has accepted the configuration, and has not opened anything yet. */
-  | { readonly type: 'validated'; readonly identity: string; readonly next?: NextConfig }
+  | {
+      readonly type: 'validated';
+      readonly identity: string;
+      readonly next?: NextConfig;
+      readonly claimsRpc?: boolean;
+    }
   /** The new process is about to bind the gossip port. */
   | { readonly type: 'binding' }
+  /** The new process is about to bind the RPC addresses. */
+  | { readonly type: 'binding-rpc' }
   | ({ readonly type: 'running' } & RestartRecord)
   /** Reports an error. The new process may send this message instead of any other message, and then exits. */
   | { readonly type: 'failed'; readonly error: string };
 
 export type FromPredecessor =
   /** The old agent has stopped, and has released its files. */
-  | { readonly type: 'start'; readonly handover: Handover }
-  /** The gossip port is free. */
+  | { readonly type: 'start'; readonly handover: Handover; readonly holdsRpc?: boolean }
+  /** The addresses that the new process is about to bind are free. */
   | { readonly type: 'released' };
 
 /** The old agent's first message to the relay of `reeve restart -service`. `start` follows without a `validated`. */

@@ -27,10 +27,12 @@ const MAX_RESPAWNS = 10;
 export interface PreparedRestart {
   /** True if the new process must reload, because a reload was requested after this restart was prepared. */
   needsReload(): boolean;
+  /** True if the old process keeps its RPC addresses until the new process claims them. */
+  readonly holdsRpc: boolean;
   /** Makes the restart final. Call it immediately before the agent stops. */
   commit(): void;
   /** Starts the new agent and replies to the client. Never rejects. */
-  finish(handover: Handover, releasePort: () => Promise<void>): Promise<void>;
+  finish(handover: Handover, releasePort: () => Promise<void>, releaseRpc?: () => void): Promise<void>;
 }
 
 export interface RestartParts extends Pick<FeatureHost<AgentConfig>, 'clock' | 'log' | 'config'> {
@@ -188,6 +190,7 @@ export class Restart implements Feature {
         }
         this.#onPrepared({
           needsReload: () => this.#isSuccessorStale,
+          holdsRpc: relay === undefined && waiting.claimsRpc,
           commit: () => {
             this.#cancel = undefined;
             if (relay === undefined) waiting.successor.promote();
@@ -239,11 +242,13 @@ export class Restart implements Feature {
 
   /** Waits until the new process has accepted the configuration. */
   async #validate(successor: Successor): Promise<WaitingSuccessor> {
-    const { identity, next = {} } = await this.#inTime(expect(successor, 'validated')).catch(
-      (error: unknown) => {
-        throw refusal(`the new process cannot start: ${messageOf(error)}`);
-      },
-    );
+    const {
+      identity,
+      next = {},
+      claimsRpc = false,
+    } = await this.#inTime(expect(successor, 'validated')).catch((error: unknown) => {
+      throw refusal(`the new process cannot start: ${messageOf(error)}`);
+    });
     refuseNewIdentity(this.#started, identity);
     // The new process sends nothing while it waits for `start`. Until `start` is sent, this promise therefore settles
     // only if the connection to the new process is lost.
@@ -252,7 +257,7 @@ export class Restart implements Feature {
       throw refusal(`the connection to the new process was lost: ${messageOf(error)}`);
     });
     lost.catch(() => undefined);
-    return { successor, binding, lost, next };
+    return { successor, binding, lost, next, claimsRpc };
   }
 
   async #inTime<T>(step: Promise<T>): Promise<T> {
@@ -265,15 +270,22 @@ export class Restart implements Feature {
     { successor, binding }: Heir,
     handover: Handover,
     releasePort: () => Promise<void>,
+    releaseRpc?: () => void,
   ): Promise<RestartRecord> {
     const send = (message: FromPredecessor): void => successor.send(message);
     try {
-      send({ type: 'start', handover });
+      send({ type: 'start', handover, ...(releaseRpc && { holdsRpc: true }) });
       await this.#inTime(binding).finally(releasePort);
       send({ type: 'released' });
+      if (releaseRpc !== undefined) {
+        await this.#inTime(expect(successor, 'binding-rpc'));
+        releaseRpc();
+        send({ type: 'released' });
+      }
       const { pid, version } = await this.#inTime(expect(successor, 'running'));
       return { pid, version };
     } catch (error) {
+      releaseRpc?.();
       throw refusal(
         `the old agent has stopped, but the new process is not running: ${messageOf(error)}\nOther members will report this member as failed. Fix the problem and start the agent again.`,
       );
@@ -291,6 +303,7 @@ interface Heir {
 interface WaitingSuccessor extends Heir {
   readonly successor: Successor;
   readonly next: NextConfig;
+  readonly claimsRpc: boolean;
   /** Rejects if the new process exits while it waits. */
   readonly lost: Promise<unknown>;
 }

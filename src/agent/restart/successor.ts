@@ -8,7 +8,7 @@ import type { Partner } from './processes.ts';
 
 /** The steps that the new process performs during a restart. */
 
-/** How long to wait for the old process to release the gossip port. If the old process crashed, the port is free. */
+/** How long to wait for the old process to release a port. If the old process crashed, the port is free. */
 const MAX_RELEASE_MS = 2_000;
 
 /** The state and the gossip port that a new agent process receives from the process that it replaces. */
@@ -16,6 +16,8 @@ export interface Takeover {
   readonly handover: Handover;
   /** Resolves when the gossip port is free. */
   readonly claimPort: (clock: Clock) => Promise<void>;
+  /** Resolves when the RPC addresses are free. */
+  readonly claimRpc: (clock: Clock) => Promise<void>;
 }
 
 /**
@@ -27,25 +29,41 @@ export async function takeOver(predecessor: Partner, config: AgentConfig): Promi
   const { startErrors } = await import('../inspect/start-errors.ts');
   const [problem] = startErrors(config);
   if (problem !== undefined) throw problem.error;
-  return awaitHandover(predecessor, config);
+  return awaitHandover(predecessor, config, true);
 }
 
 /** Reports that the configuration is valid, and waits until the old agent has stopped. */
-export async function awaitHandover(predecessor: Partner, config: AgentConfig): Promise<Takeover> {
+export async function awaitHandover(
+  predecessor: Partner,
+  config: AgentConfig,
+  claimsRpc = false,
+): Promise<Takeover> {
   const next = {
     dutyNames: config.duties.map(({ rule }) => rule.name),
     dutyPlacements: config.duties.map(({ program }) => placementOf(program)),
     keepsOutcomes: true,
   };
-  send(predecessor, { type: 'validated', identity: identityOf(config), next });
+  send(predecessor, {
+    type: 'validated',
+    identity: identityOf(config),
+    next,
+    ...(claimsRpc && { claimsRpc }),
+  });
   const message = (await predecessor.receive()) as FromPredecessor;
   if (message.type !== 'start')
     throw new CodedError('ERR_RESTART', `the previous process sent '${message.type}' instead of its state`);
+  let released: Promise<unknown> | undefined;
+  const claim = async (type: 'binding' | 'binding-rpc', clock: Clock): Promise<void> => {
+    send(predecessor, { type });
+    // A late reply to the first claim must not count for the second.
+    released = released?.then(() => predecessor.receive()) ?? predecessor.receive();
+    await within(clock, MAX_RELEASE_MS, released);
+  };
   return {
     handover: message.handover,
-    async claimPort(clock) {
-      send(predecessor, { type: 'binding' });
-      await within(clock, MAX_RELEASE_MS, predecessor.receive());
+    claimPort: (clock) => claim('binding', clock),
+    async claimRpc(clock) {
+      if (message.holdsRpc) await claim('binding-rpc', clock);
     },
   };
 }

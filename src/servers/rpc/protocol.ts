@@ -104,6 +104,12 @@ export const RPC_ERRORS = {
   clientClosed: 'client closed',
 } as const;
 
+/**
+ * The last header on a connection that a restart closes. It guarantees that no unanswered request has run. Clients that
+ * do not know this header ignore it, because none of their requests has its sequence number.
+ */
+export const RESTART_NOTICE = { seq: 0xffff_ffffn, error: 'Agent is restarting' } as const;
+
 /** The only internal query that a client may send. The query must have no payload (agent.md 3.4). */
 export const PING_QUERY = '_serf_ping';
 export const INTERNAL_QUERY_PREFIX = '_serf_';

@@ -11,6 +11,7 @@ import {
   type CommandName,
   LONG_COMMANDS,
   type MemberFilter,
+  RPC_ERRORS,
   RPC_VERSION,
   type RpcAddress,
   type StatGroups,
@@ -35,6 +36,10 @@ import { requestBody } from '../wire/requests.ts';
 import { type ClientQuery, checkedPayload, keyBody, queryBody } from './bodies.ts';
 import { type Answer, Connection, protocolError } from './connection.ts';
 import { dial } from './dial.ts';
+import { awaitRestart, RestartNotice } from './restart-wait.ts';
+
+/** These commands refer to the state of one agent process, so they do not continue after a restart. */
+const PROCESS_COMMANDS: ReadonlySet<CommandName> = new Set(['stop', 'respond', 'event-results']);
 
 /** The timeout for connecting and for ordinary replies. */
 const DEFAULT_TIMEOUT_MS = 10_000;
@@ -69,12 +74,14 @@ export interface ConnectOptions {
  * `ERR_RPC_CLOSED` (`client closed`), `ERR_RPC_TIMEOUT`, or `ERR_RPC_PROTOCOL` if the reply cannot be decoded.
  */
 export class RpcClient {
-  readonly #connection: Connection;
+  readonly #options: ConnectOptions;
+  readonly #closed = new AbortController();
+  #socket: Socket;
+  #connection: Connection;
+  #reconnecting: Promise<void> | undefined;
   readonly #timeoutMs: number;
   readonly #longTimeoutMs: number;
   readonly #signal: AbortSignal | undefined;
-  /** Rejects if the agent must not receive a key. */
-  readonly #verifyPeerForKeys: () => Promise<void> | undefined;
   readonly #abort = (): void => void this.close();
 
   /**
@@ -89,13 +96,9 @@ export class RpcClient {
       );
     }
     const socket = await dial(options.address, options.timeoutMs ?? DEFAULT_TIMEOUT_MS, options.signal);
-    const client = new RpcClient(new Connection(socket), options, () => options.beforeKeys?.(socket));
+    const client = new RpcClient(socket, options);
     try {
-      await client.#call('handshake', { Version: RPC_VERSION });
-      if (options.authKey) {
-        await client.#verifyPeerForKeys();
-        await client.#call('auth', { AuthKey: wireText(options.authKey) });
-      }
+      await client.#greet().catch((error: unknown) => client.#reconnectAfter(error));
     } catch (error) {
       await client.close();
       throw options.signal?.aborted ? options.signal.reason : error;
@@ -103,13 +106,10 @@ export class RpcClient {
     return client;
   }
 
-  private constructor(
-    connection: Connection,
-    options: ConnectOptions,
-    verifyPeerForKeys: () => Promise<void> | undefined,
-  ) {
-    this.#verifyPeerForKeys = verifyPeerForKeys;
-    this.#connection = connection;
+  private constructor(socket: Socket, options: ConnectOptions) {
+    this.#options = options;
+    this.#socket = socket;
+    this.#connection = new Connection(socket);
     this.#timeoutMs = options.timeoutMs ?? DEFAULT_TIMEOUT_MS;
     this.#longTimeoutMs = options.longTimeoutMs ?? DEFAULT_LONG_TIMEOUT_MS;
     this.#signal = options.signal;
@@ -119,6 +119,7 @@ export class RpcClient {
   /** Closes the connection. Streams end, and pending calls reject with `client closed`. */
   async close(): Promise<void> {
     this.#signal?.removeEventListener('abort', this.#abort);
+    this.#closed.abort(new CodedError('ERR_RPC_CLOSED', RPC_ERRORS.clientClosed));
     await this.#connection.close();
   }
 
@@ -241,11 +242,11 @@ export class RpcClient {
    * set.
    */
   async keys(request: KeyRequest): Promise<KeyReport> {
-    if (request.action !== 'list') await this.#verifyPeerForKeys();
-    const answer =
+    const answer = await this.#acrossRestart(() =>
       request.action === 'list'
-        ? await this.#request('list-keys')
-        : await this.#request(`${request.action}-key`, keyBody(request));
+        ? this.#send('list-keys')
+        : this.#sendKey(`${request.action}-key`, keyBody(request)),
+    );
     if (answer.body.size === 0 && answer.error !== '') throw remoteError(answer.error);
     return readAnswer(() => keyReport(answer.body, answer.error));
   }
@@ -285,7 +286,52 @@ export class RpcClient {
     });
   }
 
-  async #subscribe<T>(
+  async #greet(): Promise<void> {
+    const { authKey } = this.#options;
+    successful(await this.#send('handshake', { Version: RPC_VERSION }));
+    if (authKey) successful(await this.#sendKey('auth', { AuthKey: wireText(authKey) }));
+  }
+
+  /** Sends a request that contains a key, on the very connection whose peer has been verified. */
+  async #sendKey(command: CommandName, body: WireStruct): Promise<Answer> {
+    const connection = this.#connection;
+    await this.#options.beforeKeys?.(this.#socket).catch((error: unknown) => {
+      // A closed connection has no peer to verify. The request then fails with the reason for the closure.
+      if (connection.isOpen) throw error;
+    });
+    return this.#send(command, body, connection);
+  }
+
+  /** Connects to the agent's new process if `error` is a restart notice, and otherwise throws `error`. */
+  #reconnectAfter(error: unknown): Promise<void> {
+    if (!(error instanceof RestartNotice)) throw error;
+    const { signal } = this.#closed;
+    this.#reconnecting ??= awaitRestart(async () => {
+      if (this.#connection.isOpen) return;
+      this.#socket = await dial(this.#options.address, this.#timeoutMs, signal);
+      this.#connection = new Connection(this.#socket);
+      await this.#greet();
+    }, signal).finally(() => {
+      this.#reconnecting = undefined;
+    });
+    return this.#reconnecting;
+  }
+
+  /** Repeats a request only if a restarting agent has confirmed that it did not run the request. */
+  async #acrossRestart<T>(request: () => Promise<T>): Promise<T> {
+    if (this.#reconnecting !== undefined) await this.#reconnecting;
+    return request().catch((error: unknown) => this.#reconnectAfter(error).then(request));
+  }
+
+  #subscribe<T>(
+    command: 'stream' | 'monitor' | 'query',
+    body: WireStruct,
+    read: (stream: Subscription<T>, fields: Fields, seq: bigint) => void,
+  ): Promise<Subscription<T>> {
+    return this.#acrossRestart(() => this.#openStream(command, body, read));
+  }
+
+  async #openStream<T>(
     command: 'stream' | 'monitor' | 'query',
     body: WireStruct,
     read: (stream: Subscription<T>, fields: Fields, seq: bigint) => void,
@@ -319,11 +365,16 @@ export class RpcClient {
   }
 
   #request(command: CommandName, body?: WireStruct): Promise<Answer> {
+    const send = (): Promise<Answer> => this.#send(command, body);
+    return PROCESS_COMMANDS.has(command) ? send() : this.#acrossRestart(send);
+  }
+
+  #send(command: CommandName, body?: WireStruct, connection = this.#connection): Promise<Answer> {
     const usualMs = LONG_COMMANDS.has(command) ? this.#longTimeoutMs : this.#timeoutMs;
     // The agent waits for work in progress before it restarts. The agent itself limits the length of that wait.
     const timeoutMs =
       command === 'restart' || command === 'restart-service' ? Number.POSITIVE_INFINITY : usualMs;
-    return this.#connection.request(command, this.#connection.nextSeq(), body, timeoutMs);
+    return connection.request(command, connection.nextSeq(), body, timeoutMs);
   }
 }
 

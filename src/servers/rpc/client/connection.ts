@@ -1,10 +1,11 @@
 import type { Socket } from 'node:net';
 import { CodedError, messageOf } from '../../../base/errors.ts';
 import { startTimer } from '../../../system/timers.ts';
-import { COMMANDS, type CommandName, RPC_ERRORS, type WireStruct } from '../protocol.ts';
+import { COMMANDS, type CommandName, RESTART_NOTICE, RPC_ERRORS, type WireStruct } from '../protocol.ts';
 import { encodeFrame, wireInteger } from '../wire/codec.ts';
 import { type Fields, fieldsOf, NO_FIELDS, textField, uint64Field } from '../wire/fields.ts';
 import { AGENT_LIMITS, FrameReader } from '../wire/framing.ts';
+import { RestartNotice } from './restart-wait.ts';
 
 export interface Answer {
   /** The agent's error message; empty on success. */
@@ -59,6 +60,10 @@ export class Connection {
     socket.once('error', (error) => this.#finish(closedError(error)));
     socket.once('end', () => this.#finish(closedError()));
     socket.once('close', () => this.#finish(closedError()));
+  }
+
+  get isOpen(): boolean {
+    return this.#over === undefined;
   }
 
   nextSeq(): bigint {
@@ -168,6 +173,8 @@ export class Connection {
       else waiting.answered({ error, body: NO_FIELDS });
     } else if (sink !== undefined) {
       this.#expected = { type: 'record', sink };
+    } else if (seq === RESTART_NOTICE.seq && error === RESTART_NOTICE.error) {
+      this.#finish(new RestartNotice());
     } else {
       this.#expected = { type: 'unknown' };
     }

@@ -11,6 +11,7 @@ import {
   type LimitedClient,
 } from '../../../system/clients/connection-limit.ts';
 import { peerUser } from '../../../system/clients/socket-owner.ts';
+import { within } from '../../../system/timers.ts';
 import type { RpcBackend } from '../backend.ts';
 import { addressText, type OthersMay, type RpcAddress } from '../protocol.ts';
 import { openListener } from './listener.ts';
@@ -24,6 +25,9 @@ import { UnprivilegedThrottle } from './throttle.ts';
 export const MAX_CLIENTS = 512;
 
 const HANDSHAKE_TIMEOUT_MS = 30_000;
+
+/** How long a restart waits for the replies to running requests. The node still answers its peers meanwhile. */
+const MAX_RETIRE_MS = 500;
 
 export interface RpcServerOptions {
   readonly backend: RpcBackend;
@@ -72,6 +76,7 @@ export class RpcServer {
   readonly #counters = new Counters();
   readonly #throttle = new UnprivilegedThrottle();
   #closing = false;
+  #isRetired = false;
 
   /**
    * Listens on all the given addresses. If any address fails, the server listens on none of them and throws a
@@ -128,6 +133,7 @@ export class RpcServer {
   async close(): Promise<void> {
     this.#closing = true;
     if (this.#opening.size > 0) await Promise.allSettled(this.#opening);
+    if (this.#isRetired) return;
     const closed = this.#servers.splice(0).map((server) => new Promise((resolve) => server.close(resolve)));
     const all = [...this.#remote, ...this.#local];
     const clients = all.filter(({ session }) => !session.isAwaitingRestart);
@@ -137,6 +143,27 @@ export class RpcServer {
       ...(clients.length === all.length ? closed : []),
       ...clients.map(({ served }) => served),
     ]);
+  }
+
+  /**
+   * Stops serving for a restart, but keeps listening, so that clients can distinguish the restart from a stopped agent.
+   * `close` has no effect until `releaseAddresses` has been called.
+   */
+  async retire(): Promise<void> {
+    this.#isRetired = true;
+    const clients = [...this.#remote, ...this.#local].filter(({ session }) => !session.isAwaitingRestart);
+    await Promise.all(
+      clients.map(async ({ session }) => {
+        const retired = session.retire().then(() => true);
+        if (!(await within(MAX_RETIRE_MS, retired))) session.close();
+      }),
+    );
+  }
+
+  /** Frees the addresses of a retired server for the next agent process. */
+  releaseAddresses(): void {
+    this.#isRetired = false;
+    for (const server of this.#servers.splice(0)) server.close();
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -170,7 +197,7 @@ export class RpcServer {
     this.#accepted += 1;
     this.#options.onMeasured?.('agent.ipc.accept');
     const name = clientName(socket, address, this.#accepted);
-    if (this.#closing) {
+    if (this.#closing && !this.#isRetired) {
       socket.destroy();
       return;
     }
@@ -222,6 +249,7 @@ export class RpcServer {
         return session.idleSince;
       },
     };
+    if (this.#isRetired) void session.retire();
     void session.run();
     limiter.add(client);
   }

@@ -10,6 +10,7 @@ import {
   type CommandName,
   isCommand,
   type OthersMay,
+  RESTART_NOTICE,
   RPC_ERRORS,
   type WireValue,
 } from '../protocol.ts';
@@ -92,6 +93,8 @@ export class Session {
   #lastRequests = 0;
   /** True while the client waits for the result of a restart. */
   isAwaitingRestart = false;
+  /** Set once a restart has begun. Called when no request is running any more. */
+  #onRetired: (() => void) | undefined;
   #handshaken = false;
   #authenticated: boolean;
   #hasReportedLogDrops = false;
@@ -142,6 +145,24 @@ export class Session {
     this.close();
   }
 
+  /** Answers the running request, runs no further one, and sends the client to the next agent process. */
+  async retire(): Promise<void> {
+    await new Promise<void>((resolve) => {
+      this.#onRetired = resolve;
+      if (this.#idleSince !== undefined) resolve();
+    });
+    if (!this.#streams.isEmpty || !this.#socket.writable) return this.close();
+    this.#answer(RESTART_NOTICE.seq, RESTART_NOTICE.error);
+    this.#output.release();
+    // Keep reading, because a write to a closed socket would fail before the client has read the notice.
+    this.#socket.end();
+    this.#linger();
+  }
+
+  get #isRetired(): boolean {
+    return this.#onRetired !== undefined;
+  }
+
   drop(): void {
     this.#socket.destroy();
   }
@@ -154,9 +175,13 @@ export class Session {
     this.#streams.close();
     this.#output.release();
     if (this.#socket.destroyed) return;
+    this.#linger();
+    this.#socket.destroySoon();
+  }
+
+  #linger(): void {
     const timer = startTimer(() => this.#socket.destroy(), LINGER_MS);
     this.#socket.once('close', () => clearTimeout(timer));
-    this.#socket.destroySoon();
   }
 
   /** Reads the header of the next request. Returns undefined if the client has ended the connection. */
@@ -195,7 +220,7 @@ export class Session {
       return false;
     }
     const body = COMMANDS[command].request ? await this.#body() : NO_FIELDS;
-    if (body === undefined) return false;
+    if (body === undefined || this.#isRetired) return false;
     this.#idleSince = undefined;
     this.isAwaitingRestart = command === 'restart' || command === 'restart-service';
     const reply = await this.#run(command, seq, body);
@@ -203,6 +228,7 @@ export class Session {
     this.#idleSince = this.#options.now();
     this.#answer(seq, reply.error ?? '', reply.body);
     await reply.afterReply?.();
+    this.#onRetired?.();
     return true;
   }
 

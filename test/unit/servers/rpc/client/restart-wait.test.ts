@@ -1,0 +1,65 @@
+import { join } from 'node:path';
+import { describe, expect, it, vi } from 'vitest';
+import { RpcClient } from '../../../../../src/servers/rpc/client/client.ts';
+import { awaitRestart, RestartNotice } from '../../../../../src/servers/rpc/client/restart-wait.ts';
+import { folderOfTest } from '../../../../support/folder.ts';
+import { until } from '../../../../support/until.ts';
+import { rig } from '../harness.ts';
+
+describe('a client of a restarting agent', () => {
+  it.each(['TCP', 'a socket'])('sends each request once, to the new process, on %s', async (kind) => {
+    const listeners = [
+      kind === 'TCP' ? { host: '127.138.92.1', port: 0 } : { path: join(folderOfTest(), 's') },
+    ];
+    await using old = await rig({ listeners, authKey: 'k' });
+    const options = { address: old.address, authKey: 'k' };
+    const before = vi.spyOn(old.backend, 'join');
+    await using early = await RpcClient.connect(options);
+    const sent = Promise.all([early.join(['a']), early.join(['b'])]);
+    await old.server.retire();
+    const connecting = RpcClient.connect(options);
+    await until('retries', () => old.logs.filter((line) => line.includes('Accepted')).length > 3);
+    old.server.releaseAddresses();
+    await using next = await rig({ listeners: [old.address], authKey: 'k' });
+    const after = vi.spyOn(next.backend, 'join');
+    await using late = await connecting;
+    await sent;
+    await late.join(['c']);
+    expect(before).not.toHaveBeenCalled();
+    expect(after.mock.calls.flatMap(([addresses]) => addresses)).toEqual(['a', 'b', 'c']);
+  });
+
+  it.each([
+    ['gets the reply to a running request', true, 7],
+    ['does not repeat a running request that never finishes', false, 'client closed'],
+  ])('%s', async (_title, finishes, expected) => {
+    await using old = await rig();
+    await using client = await RpcClient.connect({ address: old.address });
+    vi.spyOn(old.backend, 'join').mockImplementation(() => {
+      void old.server.retire();
+      return new Promise((resolve) => finishes && setImmediate(() => resolve(7)));
+    });
+    expect(await client.join(['a']).catch((error: Error) => error.message)).toBe(expected);
+    old.server.releaseAddresses();
+  });
+
+  it('stops waiting when it is closed', async () => {
+    await using old = await rig();
+    const client = await RpcClient.connect({ address: old.address });
+    await old.server.retire();
+    const failed = expect(client.members()).rejects.toThrow('client closed');
+    await until('a retry', () => old.logs.filter((line) => line.includes('Accepted')).length > 1);
+    await client.close();
+    await failed;
+    old.server.releaseAddresses();
+  });
+
+  it('gives up if the agent does not return', async () => {
+    const waiting = awaitRestart(
+      () => Promise.reject(new RestartNotice()),
+      new AbortController().signal,
+      150,
+    );
+    await expect(waiting).rejects.toThrow('has not returned within 0.15s');
+  });
+});
