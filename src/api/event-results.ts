@@ -84,14 +84,25 @@ export function laterResult<T extends EventOutcome>(known: T, next: T): T {
   return isCertain ? { ...known, final: next.final } : next;
 }
 
+/** The reason for the result `absent` of a member that has returned. */
+export const BACK_WITHOUT_RUN = 'at the time of the event; it is back, and has not run it';
+
+/** True if the only success may be a script that has ignored the event, while the hosts that it was meant for are absent. */
+export function mayHaveReachedNobody(members: readonly EventOutcome[]): boolean {
+  const successes = members.filter(({ result }) => result === 'succeeded');
+  return (
+    members.some(({ ephemeral }) => ephemeral) &&
+    successes.length === 1 &&
+    successes.every(({ handlers }) => handlers.length > 0 && handlers.every((one) => one.unfiltered))
+  );
+}
+
 /** 1 if the event has certainly failed, 2 if some member may lack it, and otherwise 0. */
-export function exitCodeOf(
-  members: readonly Pick<MemberResult, 'result' | 'ephemeral'>[],
-  allowsAbsent = false,
-): 0 | 1 | 2 {
+export function exitCodeOf(members: readonly EventOutcome[], allowsAbsent = false): 0 | 1 | 2 {
   const results = members.flatMap(({ result, ephemeral }) =>
     result === 'no handler' || (result === 'absent' && (allowsAbsent || ephemeral)) ? [] : result,
   );
   if (results.length === 0 || results.includes('failed') || results.includes('dropped')) return 1;
+  if (!allowsAbsent && mayHaveReachedNobody(members)) return 2;
   return results.every((result) => result === 'succeeded') ? 0 : 2;
 }

@@ -1,7 +1,18 @@
-import { closeSync, constants, fstatSync, openSync, readdirSync, readlinkSync, readSync } from 'node:fs';
+import {
+  closeSync,
+  constants,
+  fstatSync,
+  openSync,
+  readdirSync,
+  readFileSync,
+  readlinkSync,
+  readSync,
+} from 'node:fs';
 import { tryOr } from '../base/try-or.ts';
 
 const OWN_INPUT = '/proc/self/fd/0';
+/** With a pseudo-terminal, each call of sudo is two processes. */
+const MAX_SUDO_PROCESSES = 8;
 
 /**
  * True if standard input has data that is meant for this process alone. Never blocks. Call it only if the input is not
@@ -19,15 +30,28 @@ export function hasPipedInput(): boolean {
 
 /**
  * True if the parent has the input open, as a shell that reads its script from it does, or if it is the standard input
- * of any other process. A shell closes its own ends of a pipeline.
+ * of any other process. A shell closes its own ends of a pipeline. sudo only passes its input on, so its caller counts as
+ * the parent.
  */
 function isShared(input: string): boolean {
   const isInput = (path: string): boolean => tryOr(() => readlinkSync(path), '') === input;
-  const parent = `/proc/${process.ppid}/fd`;
+  const own = [process.pid];
+  let caller = process.ppid;
+  while (own.length <= MAX_SUDO_PROCESSES) {
+    const next = /^\d+ \(sudo(?:-rs|\.ws)?\) \S (\d+)/.exec(
+      readFileSync(`/proc/${caller}/stat`, 'utf8'),
+    )?.[1];
+    if (next === undefined) break;
+    own.push(caller);
+    caller = Number(next);
+  }
+  // A sudo that logs its input relays it through another pipe, which hides who else reads the original.
+  if (!isInput(`/proc/${own.at(-1)}/fd/0`)) return true;
+  const parent = `/proc/${caller}/fd`;
   return (
     readdirSync(parent).some((fd) => isInput(`${parent}/${fd}`)) ||
     readdirSync('/proc').some(
-      (pid) => Number(pid) > 0 && Number(pid) !== process.pid && isInput(`/proc/${pid}/fd/0`),
+      (pid) => Number(pid) > 0 && !own.includes(Number(pid)) && isInput(`/proc/${pid}/fd/0`),
     )
   );
 }

@@ -1,4 +1,4 @@
-import { type EventOutcome, laterResult } from '../../api/event-results.ts';
+import { BACK_WITHOUT_RUN, type EventOutcome, laterResult } from '../../api/event-results.ts';
 import { backoffMs } from '../../base/backoff.ts';
 import { CodedError } from '../../base/errors.ts';
 import type { Millis } from '../../base/machine.ts';
@@ -77,17 +77,18 @@ export class OutcomePoller {
         await new Promise<void>((resolve) =>
           (sent.isUnprivileged ? this.#unprivileged : this.#waiting).push(resolve),
         );
-      const outcome = signal.aborted ? SILENT : await this.#ask(name, sent);
+      const known = results.get(name) ?? SILENT;
+      const absence = known === SILENT ? sent.absent?.get(name) : undefined;
+      const outcome = signal.aborted ? SILENT : await this.#ask(name, sent, absence !== undefined);
       this.#open -= 1;
       (this.#waiting.shift() ?? this.#unprivileged.shift())?.();
-      const known = results.get(name) ?? SILENT;
-      const absent = known === SILENT && outcome.handlers.length === 0 ? sent.absent?.get(name) : undefined;
-      if (!signal.aborted) results.set(name, laterResult(known, absent ?? outcome));
+      if (!signal.aborted)
+        results.set(name, laterResult(known, absence ? afterAbsence(absence, outcome) : outcome));
       if (sent.awaitsCaller?.(outcome) && name === this.#host.cluster.localMember().name) return;
     }
   }
 
-  async #ask(name: string, { id, sentAt, isEarlier }: SentEvent): Promise<EventOutcome> {
+  async #ask(name: string, { id, sentAt, isEarlier }: SentEvent, wasAbsent: boolean): Promise<EventOutcome> {
     const { clock, cluster } = this.#host;
     const status = cluster.directory.member(name)?.status ?? 'left';
     if (status === 'failed' || status === 'left')
@@ -101,7 +102,7 @@ export class OutcomePoller {
       const { uptimeMs, ageMs, outcome } = await this.#requests.ask(name, 'event.outcome', id, {
         timeoutMs: MAX_REQUEST_MS,
       });
-      if (uptimeMs < askedAfterMs && outcome.handlers.length === 0)
+      if (!wasAbsent && uptimeMs < askedAfterMs && outcome.handlers.length === 0)
         return plainResult('unknown', true, 'it restarted before it reported a result');
       // If this agent has missed an identical event, both have the same Lamport time.
       if (!isEarlier && ageMs > (clock.now() - sentAt) * MAX_CLOCK_RATIO)
@@ -111,6 +112,12 @@ export class OutcomePoller {
       return error instanceof CodedError && UNSUPPORTED.includes(error.code) ? CANNOT_REPORT : SILENT;
     }
   }
+}
+
+/** The result of a member that was absent at the time of the event, and has been asked since. */
+function afterAbsence(absence: EventOutcome, outcome: EventOutcome): EventOutcome {
+  if (outcome.handlers.length > 0 || outcome.result === 'no handler') return outcome;
+  return outcome.result === 'unknown' ? absence : { ...absence, reason: BACK_WITHOUT_RUN };
 }
 
 function bounded(outcome: EventOutcome): EventOutcome {

@@ -19,7 +19,11 @@ describe('hasPipedInput', needs('/proc', { program: 'bash' }), () => {
   // Each writer creates the file `written`, so that the check cannot run before the data has arrived.
   const write = (text: string): string => `{ printf '${text}'; : >written; }`;
   const check = '(until [ -e written ]; do sleep 0.01; done; exec "$NODE" -e "$CHECK")';
+  // Like sudo, this shell keeps the input open while it waits for the command.
+  const link = `ln -s "$BASH" sudo; echo '${check}; exit' >command`;
   it.each([
+    ['a pipeline into sudo', `${link}; ${write('v42')} | ./sudo command`, 'true'],
+    ['sudo in a piped script', `${link}; ${write('./sudo command\\necho rest\\n')} | bash`, 'false rest'],
     ['a pipeline with data', `${write('v42')} | ${check}`, 'true'],
     ['a file with data', `${write('v42')} >file; ${check} <file`, 'true'],
     ['an empty file', `${write('')} >file; ${check} <file`, 'false'],

@@ -6,7 +6,7 @@ import type { MemberInfo } from '../../../events/event.ts';
 import { type CommandContext, defineCommand, EXIT, explained, usageError, withAgent } from '../../command.ts';
 import { positiveDuration } from '../../duration-flag.ts';
 import { FORMAT_FLAGS, outputFormat, RPC_FLAGS } from '../../flags.ts';
-import { flagAsPayload, refuseExtraArguments } from '../../late-flag.ts';
+import { flagAsPayload, refuseExtraArguments, refuseLateResults } from '../../late-flag.ts';
 import {
   givesAdvice,
   hostAsArgument,
@@ -28,6 +28,7 @@ export const command = defineCommand({
     ['restart', 'Send an event named restart'],
     ['deploy v42', 'Send an event with a payload'],
     ['-wait deploy v42', "Wait for the handlers, and show each member's result"],
+    ['-wait -require role=web deploy v42', 'Fail unless every web server has run it'],
     ['-results deploy', 'Show the results of the newest such event, without sending one'],
     ['-coalesce=false deploy v42', 'Deliver every event, even in a burst'],
     ['-- deploy -x', 'Send a payload that starts with a dash'],
@@ -53,6 +54,12 @@ export const command = defineCommand({
       ifEmpty: 'The value of -id is empty; give the ID that -wait has printed',
       describe: 'For -results: the ID of the event. The name is then optional.',
     },
+    require: {
+      type: 'array',
+      value: 'key=regexp',
+      describe:
+        "For -wait and -results: exit with 0 only if every member with this tag has succeeded in a handler whose filter names the event. The event still goes to every host. Matches as in 'members -tag'; may be repeated.",
+    },
     'allow-absent': {
       type: 'boolean',
       describe:
@@ -69,20 +76,30 @@ export const command = defineCommand({
     ...PAYLOAD_FLAGS,
     ...RPC_FLAGS,
   },
-  handler: async ({ _: words, ...flags }, context, given, dashesAt) => {
+  handler: async ({ _: words, ...flags }, context, given, dashesAt): Promise<number> => {
     const line = withoutLateWait({ command: 'event', given, args: words, dashesAt }, context);
     const [name = '', text] = line.args;
     const waits = flags.wait || line.args.length < words.length;
+    refuseExtraArguments(line, command.builder, context);
+    if (!flags.results) refuseLateResults(line, command.builder, context);
     if (flags.id !== '' && !flags.results) throw usageError('-id applies only with -results.');
     if (words.length === 0 && flags.id === '') throw usageError('An event name must be specified.');
-    refuseExtraArguments(line, context);
-    const stray = given.find((flag) => ['timeout', 'format', 'json', 'allow-absent'].includes(flag.name));
+    const stray = given.find((flag) =>
+      ['timeout', 'format', 'json', 'allow-absent', 'require'].includes(flag.name),
+    );
     if (stray !== undefined && !waits && !flags.results)
       throw usageError(`-${stray.name} applies only with -wait.`);
     const [timeoutMs, format] = [Math.ceil(positiveDuration('timeout', flags.timeout)), outputFormat(flags)];
     const payload = await readPayload('event', { text, stdin: flags.stdin }, context);
     const request = { timeoutMs, ...(payload && { payload: encodeBase64(payload), hasPayload: true }) };
-    const options = { flags, timeoutMs, format, line, allowsAbsent: flags['allow-absent'] };
+    const options = {
+      flags,
+      timeoutMs,
+      format,
+      line,
+      allowsAbsent: flags['allow-absent'],
+      requiredTags: flags.require,
+    };
     if (flags.results) {
       const wanted = {
         ...request,
@@ -125,7 +142,8 @@ function withoutLateWait(line: TypedLine, context: CommandContext): TypedLine {
   const [args, last = ''] = [line.args.slice(0, -1), line.args.at(-1)];
   // `NAME -json -wait` stays an error, because it would send the other flag as the payload.
   const followsDashes = line.dashesAt !== undefined || args[1]?.startsWith('-');
-  if (!/^--?wait$/.test(last) || args.length === 0 || followsDashes || !givesAdvice(context)) return line;
+  if (!/^--?wait$/.test(last) || ![1, 2].includes(args.length) || followsDashes || !givesAdvice(context))
+    return line;
   context.out.error(
     `Warning: ${last} follows the name, and is taken as the flag. Put it before the name. To send it as the payload, run: ${context.program} event -- NAME ${last}`,
   );

@@ -1,4 +1,5 @@
 import {
+  BACK_WITHOUT_RUN,
   EVENT_RESULTS,
   type EventResult,
   type FoundEvent,
@@ -21,9 +22,16 @@ const SUMMARY_WORDS: Partial<Record<EventResult, string>> = {
   absent: 'absent (may still run the event later)',
 };
 
-const isFine = ({ result }: MemberResult): boolean => result === 'succeeded' || result === 'no handler';
+const isFine = ({ result, reason }: MemberResult): boolean =>
+  (result === 'succeeded' || result === 'no handler') && reason === undefined;
+const isAway = ({ result, reason }: MemberResult): boolean =>
+  result === 'absent' && reason !== BACK_WITHOUT_RUN;
 
-export function resultLines(members: readonly MemberResult[], { screen, program }: CommandContext): string[] {
+export function resultLines(
+  members: readonly MemberResult[],
+  { screen, program }: CommandContext,
+  excusesEphemeral: boolean,
+): string[] {
   const { green, red, yellow, dim } = palette(screen.colours);
   const paints: Partial<Record<EventResult, Paint>> = {
     succeeded: green,
@@ -37,7 +45,7 @@ export function resultLines(members: readonly MemberResult[], { screen, program 
     .map((member) => [
       printable(member.name),
       (paints[member.result] ?? yellow)(member.result),
-      printable(detailOf(member, program)),
+      printable(detailOf(member, program, excusesEphemeral)),
     ]);
   return [
     ...tableLines(rows).map((line) => line.trimEnd()),
@@ -47,7 +55,7 @@ export function resultLines(members: readonly MemberResult[], { screen, program 
 }
 
 export function absenceAdvice(members: readonly MemberResult[], program: string): string[] {
-  if (!members.some(({ result }) => result === 'absent')) return [];
+  if (!members.some(isAway)) return [];
   return [
     `Absent members may still run this event when they return, even after a newer one, or may never get it. If a host is gone, remove it with '${program} force-leave NAME'.`,
   ];
@@ -62,6 +70,7 @@ export function foundLine({ name, payload, age_ms: ms, event_id: id }: FoundEven
 function detailOf(
   { name, result, reason, duration_ms: ms, handlers, ephemeral }: MemberResult,
   program: string,
+  excusesEphemeral: boolean,
 ): string {
   const names = handlers.filter((one) => one.result === result).map((one) => one.name);
   const [first = ''] = names;
@@ -69,7 +78,7 @@ function detailOf(
     const word = /^[\w.-]+ \(\d+\)$/.test(first) ? `"${first}"` : shellWord(first);
     return `${reason}; on ${name}, see '${program} handlers log ${word}'`;
   }
-  if (ephemeral) return `${reason}; ephemeral, so it does not change the exit code`;
+  if (ephemeral && excusesEphemeral) return `${reason}; ephemeral, so it does not change the exit code`;
   if (reason !== undefined || names.length === 0) return reason ?? '';
   const who = `${names.length > 1 ? 'handlers' : 'handler'} ${listed(names.map((one) => `'${one}'`))}`;
   return ms === undefined ? who : `${span(ms)}  ${who}`;
@@ -85,7 +94,9 @@ export function countUnfiltered(members: readonly MemberResult[]): number {
 export function summary(members: readonly MemberResult[]): string {
   const counts = EVENT_RESULTS.flatMap((wanted) => {
     const { length } = members.filter(({ result }) => result === wanted);
-    return length === 0 ? [] : `${length} ${SUMMARY_WORDS[wanted] ?? wanted}`;
+    const areBack = wanted === 'absent' && !members.some(isAway);
+    const words = areBack ? 'back without having run the event' : (SUMMARY_WORDS[wanted] ?? wanted);
+    return length === 0 ? [] : `${length} ${words}`;
   });
   const unfiltered = countUnfiltered(members);
   const doubt = `; on ${plural(unfiltered, 'member')}, only unfiltered handlers ran, which may have ignored the event`;

@@ -89,12 +89,12 @@ export const command = defineCommand({
     ...PAYLOAD_FLAGS,
     ...RPC_FLAGS,
   },
-  handler: async ({ _: args, ...flags }, context, given, dashesAt) => {
+  handler: async ({ _: args, ...flags }, context, given, dashesAt): Promise<number> => {
     const filterTags = readTags(flags.tag);
     const [name, text] = args;
     if (name === undefined) throw usageError('A query name must be specified.');
     const line = { command: 'query', given, args, dashesAt };
-    refuseExtraArguments(line, context);
+    refuseExtraArguments(line, command.builder, context);
     const relayFactor = flags['relay-factor'];
     if (relayFactor < 0 || relayFactor > MAX_RELAY_FACTOR) {
       throw failure('Relay factor must be between 0 and 255');

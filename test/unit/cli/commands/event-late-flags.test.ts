@@ -19,12 +19,24 @@ it.each(['-timeout=10m', '-node=web1', '-rpc-addr=x', '--'])(
   },
 );
 
+it.each([
+  ['event migrate -results', 'event -results migrate'],
+  ['event deploy v42 --wait --json', 'event -wait -json deploy v42'],
+  ['event deploy v42 --json --wait', 'event -json -wait deploy v42'],
+  ['query uptime --timeout 2s', 'query -timeout=2s uptime'],
+])("refuses '%s', and prints '%s' instead of the usage", async (line, fixed) => {
+  const connect = vi.fn();
+  const { code, stdout, stderr } = await run(line.split(' '), { connect });
+  expect([code, stdout, connect.mock.calls]).toEqual([1, '', []]);
+  expect(stderr).toContain(`: reeve ${fixed}\n`);
+});
+
 it.each([true, false])(
-  'event deploy -results counts down only on a terminal (%s), and then sends',
+  'event deploy --dry-run counts down only on a terminal (%s), and then sends',
   async (showsErrors) => {
     const members = async () => [member('web1')];
     const client = { members, membersFiltered: members, event: vi.fn(async () => {}) };
-    const { stderr } = await run(['event', 'deploy', '-results'], { client, screen: { showsErrors } });
+    const { stderr } = await run(['event', 'deploy', '--dry-run'], { client, screen: { showsErrors } });
     expect(stderr.includes('Ctrl-C')).toBe(showsErrors);
     expect(client.event).toHaveBeenCalledOnce();
   },

@@ -96,7 +96,9 @@ describe('event -wait', () => {
     ['reeve event -- a -wait', 'sends', '-wait'],
     ['serf event a -wait', 'sends', '-wait'],
     // A sudoers rule for 'event -wait deploy *' must allow no other flag.
-    ['reeve event -wait deploy -results', 'waits', '-results'],
+    ['reeve event -wait deploy -results', 'refuses', undefined],
+    ['reeve event -- a -results', 'sends', '-results'],
+    ['serf event a -results', 'sends', '-results'],
     ['reeve event -wait deploy -- -wait', 'refuses', undefined],
     ['reeve event -wait deploy v1 -allow-absent', 'refuses', undefined],
   ])("'%s' %s, with the payload %s", async (line, action, payload) => {

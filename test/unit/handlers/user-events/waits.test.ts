@@ -293,6 +293,18 @@ describe('an earlier event', () => {
     expect(await results(await find())).toBe(expected);
   });
 
+  it.each([
+    ['no handler', { result: 'no handler' }],
+    ['not received', { result: 'absent', reason: expect.stringContaining('is back') }],
+    ['unknown', { result: 'absent', reason: 'at the time of the event' }],
+  ])("has a result for a member that has booted since and reports '%s'", async (result, expected) => {
+    const reply = { uptimeMs: 0, outcome: { result, final: true, handlers: [] } };
+    const { receive, find, finish, follow, members } = await agent({ a: { status: 'failed' } }, reply);
+    receive(deploy(1));
+    members[0].status = 'alive';
+    expect((await finish(follow(await find()))).members).toMatchObject([expected]);
+  });
+
   it('still counts an absent member that has been removed since', async () => {
     const { receive, find, members } = await agent({ a: { status: 'failed' } });
     receive(deploy(1));
