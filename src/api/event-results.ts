@@ -84,8 +84,8 @@ export function laterResult<T extends EventOutcome>(known: T, next: T): T {
   return isCertain ? { ...known, final: next.final } : next;
 }
 
-/** The reason for the result `absent` of a member that has returned. */
-export const BACK_WITHOUT_RUN = 'at the time of the event; it is back, and has not run it';
+/** The reason for the result `absent` of a member that has returned. A stop makes it forget earlier runs. */
+export const BACK_WITHOUT_RUN = 'at the time of the event; it is back, and has not run it since it started';
 
 /** True if the only success may be a script that has ignored the event, while the hosts that it was meant for are absent. */
 export function mayHaveReachedNobody(members: readonly EventOutcome[]): boolean {

@@ -95,7 +95,7 @@ export function summary(members: readonly MemberResult[]): string {
   const counts = EVENT_RESULTS.flatMap((wanted) => {
     const { length } = members.filter(({ result }) => result === wanted);
     const areBack = wanted === 'absent' && !members.some(isAway);
-    const words = areBack ? 'back without having run the event' : (SUMMARY_WORDS[wanted] ?? wanted);
+    const words = areBack ? 'back with no record of a run' : (SUMMARY_WORDS[wanted] ?? wanted);
     return length === 0 ? [] : `${length} ${words}`;
   });
   const unfiltered = countUnfiltered(members);

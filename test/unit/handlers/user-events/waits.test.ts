@@ -295,7 +295,7 @@ describe('an earlier event', () => {
 
   it.each([
     ['no handler', { result: 'no handler' }],
-    ['not received', { result: 'absent', reason: expect.stringContaining('is back') }],
+    ['not received', { result: 'absent', reason: expect.stringMatching(/is back.*since it started/) }],
     ['unknown', { result: 'absent', reason: 'at the time of the event' }],
   ])("has a result for a member that has booted since and reports '%s'", async (result, expected) => {
     const reply = { uptimeMs: 0, outcome: { result, final: true, handlers: [] } };
