@@ -50,7 +50,11 @@ function pathOf(file: string, { directory = '.' }: ProgramSearch): string {
 
 function notOnPath(name: string, search: ProgramSearch): string | undefined {
   const isAbsent = search.path?.split(':').every((folder) => missingFile(`${folder || '.'}/${name}`, search));
-  return isAbsent ? `'${name}' is not on the PATH; install it, or give its full path` : undefined;
+  if (!isAbsent) return undefined;
+  const fix = statsOf(pathOf(name, search))?.isFile()
+    ? `to run the file in the working directory, write './${name}'`
+    : 'install it';
+  return `'${name}' is not on the PATH; ${fix}, or give its full path`;
 }
 
 function executableProblem(file: string, search: ProgramSearch): string | undefined {

@@ -28,6 +28,14 @@ describe('a script that does not run', () => {
     expect(diagnoseScript(script(name.replaceAll(' ', '-'), text, mode))).toContain(mistake);
   });
 
+  it('gets the advice to write ./ only if it is a file in the working directory', () => {
+    script('notify.sh', '#!/bin/sh\n');
+    mkdirSync(join(folder, 'notify'));
+    const search = { directory: folder, path: '/nowhere' };
+    expect(preflight(['notify.sh'], search)).toContain("write './notify.sh'");
+    for (const name of ['notify', 'absent.sh']) expect(preflight([name], search)).toContain('install it');
+  });
+
   it('is searched for in the same places as the system searches', () => {
     script('tool', 'x', 0o644);
     expect(diagnoseScript('tool', { path: `/nowhere:${folder}` })).toContain('not executable');
