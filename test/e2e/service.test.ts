@@ -146,7 +146,7 @@ describe.runIf(canRunLab('the service under systemd'))('the shipped systemd unit
     succeed(make.replace(/^.* \| ssh .*\n/m, ''));
     const steps = blocksBelow('docs/encryption.md', '## From a plain');
     expect(steps).toHaveLength(3);
-    const [first = '', ...others] = steps.map((step) => step.replace('sleep 5', 'true'));
+    const [first = '', ...others] = steps;
     succeed(first);
     await untilOnHost(() => /^peer .* alive/m.test(succeed('reeve members')));
     for (const step of others) succeed(step);

@@ -200,7 +200,7 @@ const OPEN_TO: Readonly<Record<string, string>> = {
 
 /**
  * Warns if `rpc_others` stops clients from triggering handlers through the RPC port, but handlers can still be
- * triggered through unencrypted gossip.
+ * triggered through unencrypted gossip. An unfinished migration to encryption always gets the warning.
  */
 export function openGossipNotes({
   values,
@@ -216,9 +216,15 @@ export function openGossipNotes({
     ...(isStrict && handlers.length + supervised.length > 0 ? ["trigger this node's handlers"] : []),
     ...(unsigned.length > 0 ? [`run this node's unsigned jobs (${unsigned.join(', ')})`] : []),
   ];
+  const exposure = `any host that can reach this node, and any local user, can ${['join the cluster', ...risks].join(' and ')}`;
+  const migration = 'the migration in docs/encryption.md ("From a plaintext to an encrypted cluster")';
+  if (hasKey && !values.gossip_verify_incoming)
+    return [
+      `Warning: gossip_verify_incoming is off, so plaintext is still accepted: even without the gossip key, ${exposure}. Finish ${migration}`,
+    ];
   if (hasKey || risks.length === 0) return [];
   return [
-    `Warning: without a gossip key, any host that can reach this node, and any local user, can join the cluster and ${risks.join(' and ')}. Run 'reeve init' for a new cluster, or generate a key with 'reeve keygen', then set keyring_file or encrypt_key_file`,
+    `Warning: without a gossip key, ${exposure}. To encrypt this cluster, generate a key with 'reeve keygen' and follow ${migration}. For a new cluster, run 'reeve init'`,
   ];
 }
 
