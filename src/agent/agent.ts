@@ -1,11 +1,13 @@
 import { CodedError, messageOf } from '../base/errors.ts';
 import { joinAddresses, startDiscovery } from '../features/discovery/discovery.ts';
 import { SYSTEM_CLOCK } from '../runtime/platform.ts';
+import { MAX_FLUSH_MS } from '../system/log/background-file.ts';
 import { AgentLog } from '../system/log/logging.ts';
 import { type Announcer, announcer, bannerLines, jsonAnnouncer } from '../system/log/output.ts';
 import { Syslog } from '../system/log/syslog.ts';
 import type { MetricsHub } from '../system/statsd/hub.ts';
 import { startMetrics } from '../system/statsd/start.ts';
+import { within } from '../system/timers.ts';
 import type { AgentConfig } from './config/config.ts';
 import { loadConfig } from './config/load.ts';
 import { configPaths, type GivenFlag } from './config/read/flags.ts';
@@ -38,7 +40,7 @@ type Outcome = number | PreparedRestart;
 /**
  * Runs an agent until it leaves, receives a signal or fails, and resolves to the exit code. The output matches Serf's
  * (agent.md 10). Announcements and the log go to standard output, and errors go to standard error. When the promise
- * resolves, all output has been written and nothing is still running.
+ * resolves, nothing is still running, and all output has been written unless its reader has stalled.
  */
 export async function runAgent(
   flags: readonly GivenFlag[],
@@ -85,7 +87,8 @@ export async function runAgent(
     return 1;
   } finally {
     controller.abort();
-    await Promise.all([processHost.out.flush(), processHost.err.flush(), ...closing.map((close) => close())]);
+    const flushed = within(MAX_FLUSH_MS, Promise.all([processHost.out.flush(), processHost.err.flush()]));
+    await Promise.all([flushed, ...closing.map((close) => close())]);
   }
 }
 
@@ -170,6 +173,10 @@ async function joinAtStart(agent: RunningAgent, run: Run): Promise<undefined> {
   ui.heading(`Joining cluster...(replay: ${replay})`);
   const count = await agent.join(await joinAddresses(addresses, run), replay);
   ui.detail(`Join completed. Synced with ${count} initial agents`);
+  if (agent.cluster.peerHealth().live <= 1)
+    ui.heading(
+      "Warning: the agent reached only itself, so it joined no other member. An address without a port uses the agent's own gossip port. Unless this is the first member, give another agent's address as HOST:PORT.",
+    );
 }
 
 /**

@@ -6,7 +6,9 @@ import { currentProcess } from '../../agent/process-host.ts';
 import { AgentProcesses } from '../../agent/restart/processes.ts';
 import type { KeySpec } from '../../base/config-spec.ts';
 import { TRACE_LEVELS } from '../../base/trace.ts';
+import { MAX_FLUSH_MS } from '../../system/log/background-file.ts';
 import { prepareExit } from '../../system/stalled-exit.ts';
+import { within } from '../../system/timers.ts';
 import { type CommandContext, defineCommand } from '../command.ts';
 import { isSingleExecutable } from '../embedded-assets.ts';
 import { pageFiles } from '../entry.ts';
@@ -46,6 +48,9 @@ export const command = defineCommand({
     await processes.findRelay();
     const code = await processes.exitCode(await runAgent(flags, currentProcess(pageFiles, processes)));
     await prepareExit(code);
+    // `main` would wait indefinitely for a stalled reader to take this command's own warnings.
+    const flushed = context.out.flush().then(() => true);
+    if (!(await within(MAX_FLUSH_MS, flushed))) process.exit(code);
     return code;
   },
 });

@@ -2,7 +2,8 @@ import { within } from '../timers.ts';
 
 /** Maximum bytes buffered for a slow or full disk. Further lines are dropped, so that logging cannot exhaust memory. */
 const MAX_BACKLOG_BYTES = 1 << 20;
-const MAX_FLUSH_MS = 2_000;
+/** How long a stopping agent waits for its output to be written. */
+export const MAX_FLUSH_MS = 2_000;
 
 /** Writes lines to an open file without blocking. After a failure, such as a full disk, the next line starts a retry. */
 export class BackgroundFile {

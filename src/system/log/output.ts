@@ -79,6 +79,18 @@ export function fileWriter(write: (bytes: Uint8Array) => number): LineWriter {
   };
 }
 
+/**
+ * The processes of `reeve restart` share one pipe or socket, and Node.js makes it blocking whenever one of them starts
+ * or exits. A stalled reader would then freeze the agent. Node.js has no public call that restores the mode.
+ */
+function keepNonBlocking(stream: object): void {
+  const { isTTY, _handle: handle } = stream as {
+    isTTY?: boolean;
+    _handle?: { setBlocking?(is: boolean): void };
+  };
+  if (isTTY !== true) handle?.setBlocking?.(false);
+}
+
 /** Maximum characters batched into one write. */
 const GATHERED_CHARS = 64 * 1024;
 
@@ -97,7 +109,9 @@ export function lineWriter(
   const release = (): void => {
     const text = gathered;
     gathered = '';
-    if (text !== '' && !broken) stream.write(text);
+    if (text === '' || broken) return;
+    keepNonBlocking(stream);
+    stream.write(text);
   };
   stream.on('error', () => {
     broken = true;

@@ -3,7 +3,9 @@ import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { startRpc } from '../../../src/agent/start-rpc.ts';
 import { CodedError } from '../../../src/base/errors.ts';
+import { MAX_FLUSH_MS } from '../../../src/system/log/background-file.ts';
 import { folderOfTest } from '../../support/folder.ts';
+import { holdTimers } from '../../support/held-timers.ts';
 import { needs, OWN_UID } from '../../support/machine.ts';
 import { startAgent } from '../handlers/lone-agent.ts';
 import { featuresOf, simulatedAgents } from './simulated.ts';
@@ -80,4 +82,38 @@ it("returns the features' notes from a reload", async () => {
   const { running, features } = hosts[0].agent!;
   features.handlers.reloadNotes = () => ['a note'];
   expect(await finish(running.apply(running.config, []))).toEqual(['a note']);
+});
+
+it('warns of plaintext until the migration to encryption is finished', async () => {
+  const plain = { rpc_others: 'read', event_handlers: ['user:a=true'] };
+  const encrypted = { ...plain, encrypt_key: Buffer.alloc(32).toString('base64') };
+  const { reeve, configure } = await startAgent(plain);
+  expect((await reeve('reload')).stderr).toMatch(/without a gossip key.*migration/);
+  configure({ ...encrypted, gossip_verify_incoming: false });
+  expect((await reeve('reload')).stderr).toMatch(/plaintext is still accepted.*handlers.*migration/);
+  configure(encrypted);
+  expect((await reeve('reload')).stderr).not.toContain('migration');
+});
+
+it('warns if the join at startup reaches only the agent itself', async () => {
+  const first = await startAgent({ start_join: ['127.0.0.1'] });
+  expect(first.log()).toContain('reached only itself');
+  const [{ addr }] = (await first.json('members')).members;
+  const second = await startAgent({ node_name: 'web2', start_join: [addr] });
+  expect(second.log()).not.toContain('reached only itself');
+});
+
+it('stops although its log is not read', async () => {
+  const { out, stop } = await startAgent({});
+  const flushing = new Promise<ReturnType<typeof holdTimers>>((resolve) => {
+    const never = () => new Promise<void>(() => undefined);
+    out.flush = () => {
+      out.flush = never;
+      resolve(holdTimers(MAX_FLUSH_MS));
+      return never();
+    };
+  });
+  const stopped = stop();
+  await (await flushing).expire();
+  await expect(stopped).resolves.toBeUndefined();
 });

@@ -44,5 +44,5 @@ export async function startAgent(config: object) {
   /** Waits until the first handler's entry in `reeve handlers` has these fields. */
   const reaches = (fields: object) =>
     expect.poll(async () => (await json('handlers')).handlers[0], { interval: 5 }).toMatchObject(fields);
-  return { reeve, json, reaches, configure, log, stop, file, connect };
+  return { reeve, json, reaches, configure, log, stop, file, connect, out };
 }

@@ -32,6 +32,18 @@ describe('standard output', () => {
     expect(lines).toEqual(['second', 'third']);
   });
 
+  it.each([
+    ['a pipe', false, [false]],
+    ['a terminal', true, []],
+  ])('is made non-blocking again unless it is a terminal (%s)', (_kind, isTTY, expected) => {
+    const modes: boolean[] = [];
+    const handle = { setBlocking: (mode: boolean) => modes.push(mode) };
+    const writer = lineWriter(Object.assign(new PassThrough(), { isTTY, _handle: handle }));
+    writer.line('text');
+    void writer.flush();
+    expect(modes).toEqual(expected);
+  });
+
   it('that is not read holds a bounded backlog and refuses the rest', () => {
     const stalled = new Writable({ write: () => undefined });
     const writer = lineWriter(stalled);
