@@ -150,6 +150,8 @@ describe.runIf(canRunLab('the service under systemd'))('the shipped systemd unit
     succeed(first);
     await untilOnHost(() => /^peer .* alive/m.test(succeed('reeve members')));
     for (const step of others) succeed(step);
+    // A new start reports the peer without waiting for failure detection.
+    succeed('systemctl restart reeve');
     await untilOnHost(() =>
       host.run('reeve health').text.includes('has no encryption key, and this node has a key'),
     );
