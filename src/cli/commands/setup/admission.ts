@@ -74,9 +74,7 @@ export class Admission {
       const { address, members } = this.#answer;
       const listed = members.get(name);
       const isHere = listed !== undefined && hostPort(listed.address) === own;
-      const isOwnSeed = hostPort(address) === own;
-      if (isHere && !isOwnSeed && live.length > 1) await this.#awaitPing(client, own);
-      if (isHere && listed.state === 'alive' && (isOwnSeed || live.length > 1)) {
+      if (isHere && (await this.#isAdmitted(client, own, listed.state, live.length))) {
         // Until its next state sync, the agent's health would still report the reserved name.
         if (this.#reservedSince !== undefined) await this.#join(client, name, timeoutMs);
         await this.#warnIfBlocked(client, own);
@@ -98,6 +96,15 @@ export class Admission {
       } else if (round > 0) await sleep(round < 3 ? POLL_MS : SLOW_POLL_MS);
       giveUpAt += await this.#join(client, name, timeoutMs);
     }
+  }
+
+  /** For a host that a member lists in `state`. Waits until a member has reached the host, unless it is its own seed. */
+  async #isAdmitted(client: AgentClient, own: string, state: string, liveCount: number): Promise<boolean> {
+    if (hostPort(this.#answer.address) !== own) {
+      if (liveCount <= 1) return false;
+      await this.#awaitPing(client, own);
+    }
+    return state === 'alive';
   }
 
   /** Retries, because the member may be restarting. Returns the time that the failed attempts took. */

@@ -104,18 +104,23 @@ async function attempt(search: Search, context: CommandContext): Promise<Answer 
     const result = await probe({ ...credentials, addresses: own });
     if (!Array.isArray(result)) return result;
   }
+  const all = withOwnAddresses(misses, own);
+  // Only the agent's own address is skipped without a reason.
+  if (all.length + problems.length === 0 && agent?.self)
+    all.push({ address: addressOf(agent.self), reason: 'own' });
+  return [...missTexts(all, hasToken), ...problems.map(printable)];
+}
+
+/** Gives the reason `own` to each address of this host. */
+function withOwnAddresses(misses: readonly Miss[], own: readonly Address[]): Miss[] {
   const local = new Set(routableAmong(hostAddresses()).map(({ ip }) => ip));
-  const all = [
+  return [
     ...own.map((address): Miss => ({ address, reason: 'own' })),
     ...misses.map(
       (miss): Miss =>
         miss.reason === 'refused' && local.has(miss.address.ip) ? { ...miss, reason: 'own' } : miss,
     ),
   ];
-  // Only the agent's own address is skipped without a reason.
-  if (all.length + problems.length === 0 && agent?.self)
-    all.push({ address: addressOf(agent.self), reason: 'own' });
-  return [...missTexts(all, hasToken), ...problems.map(printable)];
 }
 
 /**

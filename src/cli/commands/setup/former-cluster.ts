@@ -12,13 +12,11 @@ import { type CommandContext, explained, failure } from '../../command.ts';
 import { printable } from '../../style.ts';
 import { DEFAULT_CONFIG_DIR } from '../recipe/flags.ts';
 import { type AgentState, awaitExit, connectTo, FRAGMENT_NAME, type Host } from './host.ts';
+import { JOIN_KEYS } from './plan-seeds.ts';
 import { keySetting } from './replace-key.ts';
 import { hasFormerCluster, hasSavedPeers, savedPeers, setAsidePeerFiles, statePath } from './saved-state.ts';
 
 /** What `init` does about the cluster that a host has left. */
-
-/** The keys through which an agent finds a cluster. */
-export const JOIN_KEYS = ['retry_join', 'start_join', 'anchors', 'discover'] as const;
 
 /** The warning of a plain `init` on a host that has left an encrypted cluster, or was renamed or cloned. */
 export function formerKeyWarning(host: Host, { program }: CommandContext): string | undefined {

@@ -30,7 +30,7 @@ export const command = defineCommand({
     const { out, program } = context;
     const { setUp } = await import('./set-up.ts');
     await setUp(
-      { flags, tags: readTags(flags.tag), newCluster: flags['new-cluster'] },
+      { mode: 'init', ephemeral: false, flags, tags: readTags(flags.tag), newCluster: flags['new-cluster'] },
       context,
       async (client) => {
         if (client === undefined) {

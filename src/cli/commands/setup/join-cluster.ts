@@ -10,7 +10,7 @@ import { Admission } from './admission.ts';
 import { findMember, type Search, warnOfBadEntries } from './find-member.ts';
 import type { SetupFlags } from './flags.ts';
 import { configuredKeys, connectTo, type Host, readHost } from './host.ts';
-import { setUp } from './set-up.ts';
+import { type Setup, setUp } from './set-up.ts';
 
 const MAX_INPUT_BYTES = 65_536;
 
@@ -80,16 +80,11 @@ async function join(
   );
   const admission = new Admission(credentials, answer, context);
   const check = admission.checkName.bind(admission);
-  const setup = {
-    flags,
-    tags,
-    ...('key' in credentials && { token: credentials }),
-    entries,
-    answer,
-    check,
-    ephemeral: flags.ephemeral,
-    force: flags.force,
-  };
+  const common = { flags, tags, entries, answer, check, ephemeral: flags.ephemeral, newCluster: false };
+  const setup: Setup =
+    'key' in credentials
+      ? { ...common, mode: 'token', token: credentials, force: flags.force }
+      : { ...common, mode: 'address' };
   const changed = await setUp(
     setup,
     context,

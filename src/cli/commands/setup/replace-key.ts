@@ -1,19 +1,14 @@
 import { hostPort } from '../../../base/address.ts';
 import { equalBytes } from '../../../base/bytes.ts';
-import { hostAddresses } from '../../../runtime/network/interfaces.ts';
 import { failure } from '../../command.ts';
-import type { JoinToken } from '../../join-token.ts';
-import { type AgentState, addressOf, type Host } from './host.ts';
+import type { Facts } from './facts.ts';
+import { addressOf, type Host } from './host.ts';
 import type { Answer } from './probe.ts';
-import { savedPeers } from './saved-state.ts';
+import type { TokenWish } from './wish.ts';
 
 /** Decides whether `join -force` replaces this host's keys. Throws if the keys differ but must not be replaced. */
-export function mustReplaceKeys(
-  host: Host,
-  agent: AgentState | undefined,
-  saved: readonly Uint8Array[] | undefined,
-  { token, answer }: { readonly token: JoinToken; readonly answer: Answer },
-): boolean {
+export function mustReplaceKeys(facts: Facts, { token, answer }: TokenWish): boolean {
+  const { host, agent, savedKeys: saved } = facts;
   const { encryptKey } = host.config;
   const keys = [...(saved ?? []), ...(agent?.keys ?? []), ...(encryptKey ? [encryptKey] : [])];
   const isCurrent = (key: Uint8Array): boolean => equalBytes(key, token.key);
@@ -23,7 +18,7 @@ export function mustReplaceKeys(
       `This host's gossip key is not in a keyring file, so -force cannot replace it. Nothing was changed. Remove ${keySetting(host)}, stop the agent, and repeat this command.`,
     );
   }
-  if (isSameCluster(host, agent, answer)) return true;
+  if (isSameCluster(facts, answer)) return true;
   throw failure(
     `The member at ${hostPort(answer.address)} lists neither this host nor any of its saved peers, so the token probably belongs to another cluster. Nothing was changed. To move the host to that cluster, run 'reeve leave', delete its keyring file, join addresses and settings (docs/hosts.md#split-off-a-second-cluster), and repeat this command.`,
   );
@@ -37,13 +32,13 @@ export function keySetting({ config: { values, merged }, launch }: Host): string
 }
 
 /** Compares addresses too, because names such as web1 occur in many clusters. */
-function isSameCluster(host: Host, agent: AgentState | undefined, { addresses }: Answer): boolean {
+function isSameCluster({ host, agent, localIps, savedPeers }: Facts, { addresses }: Answer): boolean {
   const name = agent?.name ?? host.config.nodeName;
   const running = [...(agent?.peers ?? []), ...(agent?.self ? [agent.self] : [])];
   const known = [
     ...running.map((member) => ({ name: member.name, ip: addressOf(member).ip })),
-    ...hostAddresses().map(({ ip }) => ({ name, ip })),
-    ...savedPeers(host),
+    ...localIps.map((ip) => ({ name, ip })),
+    ...savedPeers,
   ];
   return known.some((one) => addresses.get(one.name)?.ip === one.ip);
 }

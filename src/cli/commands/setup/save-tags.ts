@@ -5,8 +5,9 @@ import { replaceFile } from '../../../system/files/files.ts';
 import { type AgentClient, type CommandContext, explained, failure } from '../../command.ts';
 import { ifSupported } from '../../if-supported.ts';
 import { DEFAULT_CONFIG_DIR } from '../recipe/flags.ts';
+import { readFragment } from './facts.ts';
 import { connectTo, FRAGMENT_NAME, type Host, readHost, stateOf } from './host.ts';
-import { readFragment, refuseUnusable } from './plan.ts';
+import { refuseUnusable } from './plan.ts';
 import { lockDirectory } from './set-up.ts';
 
 interface TagChange {

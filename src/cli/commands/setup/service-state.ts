@@ -7,9 +7,9 @@ import { sleep } from '../../../system/timers.ts';
 import type { CommandContext } from '../../command.ts';
 import { isUnreachable } from '../../connect.ts';
 import { DEFAULT_CONFIG_DIR } from '../recipe/flags.ts';
+import { readFragment } from './facts.ts';
 import type { SetupFlags } from './flags.ts';
 import { FRAGMENT_NAME, type Host, readHost } from './host.ts';
-import { readFragment } from './plan.ts';
 import { statePath } from './saved-state.ts';
 
 /** Tells from the state of reeve.service what `join ADDRESS` may do, and warns about the service's next start. */

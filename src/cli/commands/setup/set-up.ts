@@ -5,7 +5,6 @@ import { systemHost } from '../../../agent/config/host.ts';
 import { ROUTE_FILE } from '../../../agent/config/route-file.ts';
 import { messageOf } from '../../../base/errors.ts';
 import { shellWord } from '../../../base/text.ts';
-import { ephemeralTags } from '../../../events/ephemeral.ts';
 import type { MemberInfo } from '../../../events/event.ts';
 import { codeOf, systemText } from '../../../system/errors.ts';
 import { replaceFile } from '../../../system/files/files.ts';
@@ -16,21 +15,25 @@ import { type AgentClient, type CommandContext, failure } from '../../command.ts
 import { nextStep } from '../recipe/agents.ts';
 import { DEFAULT_CONFIG_DIR } from '../recipe/flags.ts';
 import { refuseAbsentMember } from './absent-member.ts';
+import type { Step } from './decide.ts';
+import { type Facts, gatherFacts } from './facts.ts';
 import { forgetCluster, formerKeyWarning, refuseNewCluster, stopAgent } from './former-cluster.ts';
-import { type AgentState, addressOf, awaitExit, connectTo, type Host, readHost, stateOf } from './host.ts';
-import { isByAddress, type Plan, planSetup, refuseOtherCluster, type Wish } from './plan.ts';
+import { type AgentState, awaitExit, connectTo, type Host, readHost, stateOf } from './host.ts';
+import { type Plan, planSetup } from './plan.ts';
+import { refuseOtherCluster } from './plan-keys.ts';
+import type { Wish } from './wish.ts';
 
-/** The steps that `init` and `join` share: check the host, write the files, and start the service. */
+/** The steps that `init` and `join` share: gather the facts, plan, write the files, and start the service. */
 
 const LOCK_NAME = '.setup.lock';
 const MAX_LOCK_WAIT_MS = 60_000;
 /** The unit's own limits for stopping and starting, and a margin. */
 const MAX_SERVICE_STEP_MS = 360_000;
 
-export interface Setup extends Wish {
+export type Setup = Wish & {
   /** A further check before any file is written. `ip` is the address that the host will advertise. */
   readonly check?: (host: Host, agent: AgentState | undefined, ip: string | undefined) => Promise<void>;
-}
+};
 
 /**
  * @param finish gets a connection to the agent, or undefined if the operator has yet to start the agent with its key
@@ -46,45 +49,75 @@ export async function setUp(
   let client: AgentClient | undefined;
   try {
     const host = await readHost(directory, context);
-    let agent = await stateOf(await connectTo(host));
-    // 'reeve leave' returns while the agent still waits for its handlers, and still lists its former peers.
-    if (agent?.self?.status === 'left') {
-      await awaitExit(host);
-      agent = undefined;
-    }
+    const agent = await settledAgent(host);
     if (agent === undefined) await checkOtherAgent(directory, setup, context);
     if (setup.newCluster) refuseNewCluster(host, agent);
-    else if (!isByAddress(setup)) await refuseAbsentMember(host, agent);
-    const plan = await planSetup(host, agent, setup);
+    else if (setup.mode !== 'address') await refuseAbsentMember(host, agent);
+    const facts = gatherFacts(host, agent, setup.mode);
+    const plan = await planSetup(facts, setup);
     await setup.check?.(host, agent, plan.address.ip);
-    const isManaged = host.launch.isService && process.getuid?.() === 0;
-    // The agent writes its keys and its state until it exits.
-    if (setup.newCluster) await (isManaged ? controlService('stop') : stopAgent(host));
-    const keepsKey = setup.answer === undefined && !setup.newCluster;
-    const warning = keepsKey ? formerKeyWarning(host, context) : undefined;
-    const hasWritten = await write(plan, host, context);
-    if (warning !== undefined) context.out.error(warning);
-    if (setup.newCluster) await forgetCluster(host, context);
-    const step = setup.newCluster ? 'start' : stepFor(agent, setup, plan);
-    if (isManaged) {
-      // An address alone does not override the choice of an operator who has started the service by hand.
-      const enables = agent === undefined || !isByAddress(setup);
-      if (enables) await controlService('enable');
-      if (step !== undefined) await controlService(step);
-      if (enables) context.out.line('The reeve service is enabled and running.');
-    } else if (step !== undefined) context.out.line(instruction(step, host, context));
-    if (isManaged || step === undefined || step === 'reload') {
-      client = await connectTo(await readHost(directory, context));
-      if (client === undefined) throw failure("The agent has stopped; 'journalctl -u reeve' shows why.");
-    }
+    const hasWritten = await applyToFiles(plan, host, setup, context);
+    client = await applyToAgent(plan, facts, setup, context);
     await finish(client);
-    if (hasWritten || (isManaged && step !== undefined)) return true;
-    const isPeer = ({ name, status }: MemberInfo): boolean => status === 'alive' && name !== agent?.name;
-    return client !== undefined && !agent?.peers.some(isPeer) && (await client.members()).some(isPeer);
+    return hasWritten || (isManaged(host) && plan.step !== undefined) || (await hasGainedPeer(agent, client));
   } finally {
     await client?.close();
     await lock?.release();
   }
+}
+
+/** True if this command can start and stop the agent. */
+function isManaged({ launch }: Host): boolean {
+  return launch.isService && process.getuid?.() === 0;
+}
+
+/** 'reeve leave' returns while the agent still waits for its handlers, and still lists its former peers. */
+async function settledAgent(host: Host): Promise<AgentState | undefined> {
+  const agent = await stateOf(await connectTo(host));
+  if (agent?.self?.status !== 'left') return agent;
+  await awaitExit(host);
+  return undefined;
+}
+
+/** Returns true if a file was written. */
+async function applyToFiles(plan: Plan, host: Host, wish: Wish, context: CommandContext): Promise<boolean> {
+  // The agent writes its keys and its state until it exits.
+  if (wish.newCluster) await (isManaged(host) ? controlService('stop') : stopAgent(host));
+  const warning = wish.mode === 'init' && !wish.newCluster ? formerKeyWarning(host, context) : undefined;
+  const hasWritten = await write(plan, host, context);
+  if (warning !== undefined) context.out.error(warning);
+  if (wish.newCluster) await forgetCluster(host, context);
+  return hasWritten;
+}
+
+/** Returns a connection to the agent, or undefined if the operator has to start the agent. */
+async function applyToAgent(
+  { step }: Plan,
+  { host, agent }: Facts,
+  wish: Wish,
+  context: CommandContext,
+): Promise<AgentClient | undefined> {
+  if (isManaged(host)) {
+    // An address alone does not override the choice of an operator who has started the service by hand.
+    const enables = agent === undefined || wish.mode !== 'address';
+    if (enables) await controlService('enable');
+    if (step !== undefined) await controlService(step);
+    if (enables) context.out.line('The reeve service is enabled and running.');
+  } else if (step !== undefined) {
+    context.out.line(instruction(step, host, context));
+    if (step !== 'reload') return undefined;
+  }
+  const client = await connectTo(await readHost(host.directory, context));
+  if (client === undefined) throw failure("The agent has stopped; 'journalctl -u reeve' shows why.");
+  return client;
+}
+
+async function hasGainedPeer(
+  before: AgentState | undefined,
+  client: AgentClient | undefined,
+): Promise<boolean> {
+  const isPeer = ({ name, status }: MemberInfo): boolean => status === 'alive' && name !== before?.name;
+  return client !== undefined && !before?.peers.some(isPeer) && (await client.members()).some(isPeer);
 }
 
 async function controlService(verb: Step | 'enable' | 'stop'): Promise<void> {
@@ -116,7 +149,9 @@ export async function lockDirectory(directory: string): Promise<Lock | undefined
 }
 
 /** Applies the refusals to an agent that does not read the directory: the host's default agent, or that of -rpc-addr. */
-async function checkOtherAgent(directory: string, { flags, token }: Setup, context: CommandContext) {
+async function checkOtherAgent(directory: string, wish: Wish, context: CommandContext): Promise<void> {
+  const { flags } = wish;
+  const token = wish.mode === 'token' ? wish.token : undefined;
   const isNamed = flags['rpc-addr'] !== '';
   if (!isNamed && directory !== DEFAULT_CONFIG_DIR) return;
   const connecting = context.connect(flags);
@@ -156,21 +191,6 @@ async function write(
   if (!hasWritten) out.line('The configuration is already up to date.');
   if (note !== undefined) out.line(note);
   return hasWritten;
-}
-
-type Step = 'start' | 'restart' | 'reload';
-
-function stepFor(agent: AgentState | undefined, wish: Wish, plan: Plan): Step | undefined {
-  const { tags, ephemeral = false } = wish;
-  if (agent === undefined) return 'start';
-  // A reload changes neither the keys nor the address.
-  const { ip } = plan.address;
-  const moves = ip !== undefined && agent.self !== undefined && addressOf(agent.self).ip !== ip;
-  if ((agent.keys.length === 0 && !isByAddress(wish)) || plan.replacesKeys || moves) return 'restart';
-  const lacksTag = [...tags, ...ephemeralTags(ephemeral)].some(
-    ([name, value]) => agent.self?.tags.get(name) !== value,
-  );
-  return lacksTag || plan.fragment !== undefined ? 'reload' : undefined;
 }
 
 function instruction(step: Step, { directory, launch }: Host, { program }: CommandContext): string {

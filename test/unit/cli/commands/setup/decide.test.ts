@@ -1,0 +1,138 @@
+import { mkdirSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, it } from 'vitest';
+import { systemHost } from '../../../../../src/agent/config/host.ts';
+import { readConfiguration } from '../../../../../src/agent/config/load.ts';
+import { ipBytes } from '../../../../../src/base/address.ts';
+import { encodeBase64 } from '../../../../../src/base/base64.ts';
+import { decide, stepFor } from '../../../../../src/cli/commands/setup/decide.ts';
+import { type Facts, gatherFacts } from '../../../../../src/cli/commands/setup/facts.ts';
+import type { SetupFlags } from '../../../../../src/cli/commands/setup/flags.ts';
+import type { AgentState } from '../../../../../src/cli/commands/setup/host.ts';
+import type { Answer } from '../../../../../src/cli/commands/setup/probe.ts';
+import type { Wish } from '../../../../../src/cli/commands/setup/wish.ts';
+import { folderOfTest } from '../../../../support/folder.ts';
+import { member } from '../../fake-context.ts';
+
+const [OLD, NEW, SELF, DNS] = ['10.0.0.1', '10.0.1.1', '10.0.0.2', 'seed.example'];
+const KEYS = {
+  old: new Uint8Array(32).fill(1),
+  token: new Uint8Array(32).fill(2),
+  random: new Uint8Array(32).fill(3),
+};
+
+function answerOf(ips: Record<string, string>): Answer {
+  const all = Object.entries(ips).map(([name, ip]) => [name, { ip, port: 7946 }] as const);
+  const members = new Map(all.map(([name, address]) => [name, { address, state: 'alive' as const }]));
+  return { address: all[0]![1], localIp: SELF, addresses: new Map(all), members };
+}
+
+const COMMON = {
+  flags: { iface: '', advertise: '' } as SetupFlags,
+  tags: new Map(),
+  ephemeral: false,
+  newCluster: false,
+};
+const JOINING = { ...COMMON, answer: answerOf({ staging: NEW }) };
+const WISHES = {
+  init: { ...COMMON, mode: 'init' },
+  address: { ...JOINING, mode: 'address', entries: [NEW] },
+  token: {
+    ...JOINING,
+    mode: 'token',
+    entries: [],
+    force: false,
+    token: { key: KEYS.token, label: '', addresses: [] },
+  },
+} satisfies Record<string, Wish>;
+
+interface State {
+  readonly files: Record<string, unknown>;
+  readonly agent?: AgentState;
+}
+
+const CONFIGURED = { keyring: [encodeBase64(KEYS.old)], 'cluster.json': { retry_join: [OLD] } };
+const MEMBER = { ...CONFIGURED, 'state/peers.json': { peers: [{ name: 'db', address: { ip: OLD } }] } };
+const AGENT: AgentState = {
+  name: 'web1',
+  self: member('web1', { addr: ipBytes(SELF)! }),
+  peers: [member('db', { addr: ipBytes(OLD)! })],
+  keys: [KEYS.old],
+  label: '',
+  isReached: true,
+};
+const STATES = {
+  new: { files: {} },
+  running: { files: MEMBER, agent: AGENT },
+  stopped: { files: MEMBER },
+  left: { files: { ...CONFIGURED, 'state/peers.json': { peers: [], left: true } } },
+  purged: { files: CONFIGURED },
+  image: { files: { 'cluster.json': { retry_join: [DNS] } } },
+} satisfies Record<string, State>;
+
+async function factsOf({ files: contents, agent }: State, { mode }: Wish): Promise<Facts> {
+  const directory = folderOfTest();
+  mkdirSync(join(directory, 'state'), { recursive: true });
+  for (const [name, content] of Object.entries(contents))
+    writeFileSync(join(directory, name), JSON.stringify(content), { mode: 0o600 });
+  const flags = Object.entries({
+    'config-dir': directory,
+    'state-dir': join(directory, 'state'),
+    node: 'web1',
+  }).map(([name, value]) => ({ name, value }));
+  const { config, files } = await readConfiguration(flags, {}, systemHost);
+  const launch = {
+    isService: true,
+    user: '',
+    pid: undefined,
+    flags,
+    hasHiddenKey: false,
+    env: {},
+    workingDirectory: '/',
+  };
+  return {
+    ...gatherFacts({ directory, launch, config: config!, files }, agent, mode),
+    randomKey: KEYS.random,
+    localIps: [SELF],
+  };
+}
+
+async function outcome(state: State, wish: Wish) {
+  const facts = await factsOf(state, wish);
+  const decision = decide(facts, wish);
+  const fragment = decision.fragment ? JSON.parse(decision.fragment.text) : facts.fragment;
+  const [key = 'kept'] = Object.entries(KEYS).find(([, one]) => one === decision.keyring?.keys[0]) ?? [];
+  return {
+    key,
+    fragment,
+    seeds: fragment.retry_join ?? [],
+    step: stepFor(facts.agent, wish, decision, SELF),
+  };
+}
+
+it.each([
+  ['init', 'new', 'random', [], 'start'],
+  ['init', 'running', 'kept', [OLD], 'reload'],
+  ['init', 'stopped', 'kept', [OLD], 'start'],
+  ['init', 'left', 'kept', [OLD], 'start'],
+  ['init', 'purged', 'kept', [OLD], 'start'],
+  ['init', 'image', 'random', [DNS], 'start'],
+  ['token', 'new', 'token', [], 'start'],
+  ['token', 'image', 'token', [DNS], 'start'],
+  ['address', 'new', 'kept', [NEW], 'start'],
+  ['address', 'running', 'kept', [OLD], undefined],
+  ['address', 'purged', 'kept', [NEW, OLD], 'start'],
+  ['address', 'image', 'kept', [NEW, DNS], 'start'],
+] as const)('mode %s, host %s: key %s, seeds %j, step %s', async (mode, state, key, seeds, step) => {
+  expect(await outcome(STATES[state], WISHES[mode])).toMatchObject({ key, seeds, step });
+});
+
+it.each(['running', 'stopped', 'left', 'purged'] as const)(
+  "refuses another cluster's token on a %s host",
+  async (state) => {
+    await expect(outcome(STATES[state], WISHES.token)).rejects.toThrow('different gossip key');
+    await expect(outcome(STATES[state], { ...WISHES.token, force: true })).rejects.toThrow(
+      'belongs to another cluster',
+    );
+  },
+);
