@@ -12,7 +12,8 @@ const [INSTALL = '', START_FIRST_HOST = ''] = FORM_CLUSTER.split('\n');
 const [JOIN_BY_ADDRESS = '', JOIN_WITH_TOKEN = ''] = blocksUnder(GUIDE, '## Add a host', 'sh')[0].split('\n');
 const [RENAME] = blocksUnder(GUIDE, '## Rename a host', 'sh');
 const [REMOVE] = blocksUnder(GUIDE, '## Remove a host permanently', 'sh');
-const [SPLIT, MOVE = ''] = blocksUnder(GUIDE, '## Split off a second cluster', 'sh');
+const [MOVE] = blocksUnder(GUIDE, '## Move a host to another cluster', 'sh');
+const [SPLIT] = blocksUnder(GUIDE, '## Split off a second cluster', 'sh');
 const [REMOVE_BACKEND, REMOVE_VIRTUAL_IP = ''] = blocksUnder(
   GUIDE,
   "### 1. Remove the balancers' recipes and the virtual IP",
@@ -150,7 +151,7 @@ describe.runIf(canRunLab("a host's life"))("a host's life", { timeout: MAX_TEST_
   });
 
   it('moves a host to another cluster without its settings', async () => {
-    await on([spare], MOVE.replace('-tag role=web reeve1-…', token()));
+    await on([spare], MOVE.replace('reeve1-…', token()));
     // The host's own value is the later one, and would win.
     await shows(spare, 'reeve setting get color', 'blue');
     expect(lb.succeed('reeve setting get color')).toBe('blue\n');

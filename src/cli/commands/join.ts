@@ -1,12 +1,15 @@
+import { resolve } from 'node:path';
 import { holdsToken } from '../../base/token-text.ts';
-import { parseFlags, splitLine, yargsArgs } from '../argv.ts';
+import { parseFlags, type SplitLine, splitLine, yargsArgs } from '../argv.ts';
 import { type AgentClient, type CommandContext, defineCommand, failure, usageError } from '../command.ts';
 import { namedAddress } from '../connect.ts';
-import { FORMAT_FLAGS, outputFormat, RPC_FLAGS } from '../flags.ts';
+import { type FlagValues, FORMAT_FLAGS, outputFormat, RPC_FLAGS } from '../flags.ts';
 import { givesAdvice, isOperatorCall } from '../likely-mistake.ts';
 import { reportChange } from '../report-change.ts';
 import { joinRunningAgent } from './join-agent.ts';
+import { DEFAULT_CONFIG_DIR } from './recipe/flags.ts';
 import { SETUP_FLAGS } from './setup/flags.ts';
+import type { Host } from './setup/host.ts';
 import { hasServiceUnit } from './systemd-unit.ts';
 
 const TOKEN_FLAGS = {
@@ -15,6 +18,11 @@ const TOKEN_FLAGS = {
   force: {
     type: 'boolean',
     describe: "Replace the keyring of a host that missed a key rotation with the token's key.",
+  },
+  'new-cluster': {
+    type: 'boolean',
+    describe:
+      'Move a host that has left or was purged: delete its saved peers, join addresses and cluster settings. A token also replaces its key and label. Refuses on a member of another cluster.',
   },
   timeout: {
     type: 'string',
@@ -48,15 +56,16 @@ export const command = defineCommand({
     ['-token-file /run/token', 'Read the token from a file; - reads it from stdin'],
     ['-force reeve1-…', 'Bring this host back after it missed a key rotation'],
     ['10.0.0.1', 'Join the cluster that this address belongs to; a new host is set up first'],
+    ['-new-cluster 10.0.1.1', "Move this host to another cluster after 'leave'"],
     ['10.0.0.1:7950 db.example', 'Try several addresses; at least one must respond'],
     ['-replay 10.0.0.1', 'Also receive past user events'],
   ],
   describe: [
-    'With a token, makes this host a member of an encrypted cluster. Verifies the token against a member, saves the key, enables and starts the reeve service, and waits until a member has reached this host. The command is idempotent, and replaces a different key only with -force. If no systemd unit uses the configuration directory, it only writes the files and prints the command that starts the agent.',
+    'With a token, makes this host a member of an encrypted cluster. Verifies the token against a member, saves the key, enables and starts the reeve service, and waits until a member has reached this host. The command is idempotent, and replaces a different key only with -force or -new-cluster. If no systemd unit uses the configuration directory, it only writes the files and prints the command that starts the agent.',
     'Addresses after the token find members if the hosts in the token no longer exist. They take every form of retry_join, such as a DNS name, srv+ or exec:, and are saved there. The configured retry_join is tried too.',
     "The token is a secret, and sudo's log and ps show arguments. To avoid that, use - or -token-file.",
     'Without a token, joins the running agent to a cluster through at least one existing member. Each address is a host name or an IP address, with an optional gossip port. The default is the gossip port that the local agent listens on.',
-    'As root on a host whose reeve service has never run, addresses set the host up as a token does, but with the key and the label in its configuration, if any. The addresses are saved as retry_join. The flags -tag, -ephemeral, -iface, -advertise, -timeout and -config-dir apply to a token, and to addresses if root runs the command on a host with a new or running service.',
+    'As root on a host whose reeve service has never run, addresses set the host up as a token does, but with the key and the label in its configuration, if any. The addresses are saved as retry_join, in place of saved IP addresses that are not members of that cluster. The flags -tag, -ephemeral, -iface, -advertise, -timeout and -config-dir apply to a token, and to addresses if root runs the command on a host with a new or running service.',
   ].join('\n\n'),
   flagsAnywhere: 'own',
   builder: FLAGS,
@@ -67,25 +76,20 @@ export const command = defineCommand({
     const hasToken = line.given.some(({ name }) => name === 'token-file') || (await includesToken(args));
     const all = parseFlags(yargsArgs(line, FLAGS), FLAGS);
     if (hasToken) {
-      if (all === undefined) throw usageError('A flag after the token is unknown or lacks its value.');
+      if (all === undefined) throw badFlag(line, 'token');
       if (all.replay) throw usageError('-replay applies only to addresses, not to a token.');
       const { joinWithToken } = await import('./setup/join-cluster.ts');
       return reportChange(outputFormat(all) === 'json', context, (shown) =>
         joinWithToken(rest.args, all, shown),
       );
     }
-    const isLocal =
-      givesAdvice(context) &&
-      namedAddress((all ?? flags)['rpc-addr'], context.env) === '' &&
-      hasServiceUnit();
+    const isOwnAgent = givesAdvice(context) && namedAddress((all ?? flags)['rpc-addr'], context.env) === '';
+    const isLocal = isOwnAgent && hasServiceUnit();
     /** Returns the exit code, or undefined if this command must not set the host up. */
-    const setUpService = async (waits = false): Promise<number | undefined> => {
-      if (!isLocal || all === undefined || all.force || rest.args.length === 0 || process.getuid?.() !== 0)
-        return undefined;
-      const { awaitPendingStart, hostToSetUp, savedAddresses } = await import('./setup/service-state.ts');
-      // Without a flag, only a repeated command waits: any other caller may be what the service's start is waiting for.
-      if (waits || savedAddresses(all['config-dir']).includes(rest.args[0])) await awaitPendingStart();
-      const host = await hostToSetUp(all, context);
+    const setUpService = async (setupFlag?: string): Promise<number | undefined> => {
+      if (all === undefined && givesAdvice(context)) throw badFlag(line, 'address');
+      if (!isOwnAgent || all === undefined || all.force || rest.args.length === 0) return undefined;
+      const host = await hostForAddresses(all, rest.args, setupFlag, context);
       if (host === undefined) return undefined;
       if (all.replay)
         throw usageError(
@@ -98,7 +102,8 @@ export const command = defineCommand({
     };
     const joinAgent = async (): Promise<number> => {
       const setupFlag = line.given.find(({ name }) => Object.hasOwn(TOKEN_FLAGS, name));
-      if (setupFlag !== undefined) return (await setUpService(true)) ?? refuseFlag(setupFlag.name, context);
+      if (setupFlag !== undefined)
+        return (await setUpService(setupFlag.name)) ?? refuseFlag(setupFlag.name, context);
       if (args.length === 0) throw usageError('At least one address to join must be specified.');
       const json = outputFormat(flags) === 'json';
       let client: AgentClient;
@@ -118,7 +123,43 @@ export const command = defineCommand({
   },
 });
 
+/** Returns the host if `join ADDRESS` may set it up. `setupFlag` names a given flag that only a set-up can apply. */
+async function hostForAddresses(
+  flags: FlagValues<typeof FLAGS>,
+  [first]: readonly string[],
+  setupFlag: string | undefined,
+  context: CommandContext,
+): Promise<Host | undefined> {
+  const isRoot = process.getuid?.() === 0;
+  const directory = resolve(flags['config-dir']);
+  const isService = hasServiceUnit() && (isRoot || directory === DEFAULT_CONFIG_DIR);
+  if (isService && !isRoot) {
+    if (setupFlag === undefined) return undefined;
+    throw failure(
+      `Only root can set this host up with -${setupFlag}, so nothing was changed. Repeat this command with sudo.`,
+    );
+  }
+  if (!isService && !flags['new-cluster']) return undefined;
+  const { awaitPendingStart, hostToSetUp, savedAddresses } = await import('./setup/service-state.ts');
+  // Without a flag, only a repeated command waits: any other caller may be what the service's start is waiting for.
+  if (isService && (setupFlag !== undefined || savedAddresses(directory).includes(first)))
+    await awaitPendingStart();
+  if (!flags['new-cluster']) return hostToSetUp(flags, context);
+  return (await import('./setup/host.ts')).readHost(directory, context);
+}
+
+function badFlag({ given, pending }: SplitLine, after: 'token' | 'address'): Error {
+  const name = given.find((flag) => !Object.hasOwn(FLAGS, flag.name))?.name;
+  if (name !== undefined && !holdsToken(name)) return usageError(`flag provided but not defined: -${name}`);
+  if (pending !== undefined) return usageError(`flag needs an argument: -${pending}`);
+  return usageError(`A flag after the ${after} is unknown or lacks its value.`);
+}
+
 function refuseFlag(name: string, { program }: CommandContext): never {
+  if (name === 'new-cluster')
+    throw usageError(
+      "-new-cluster needs a join token or a member's address. With an address, it does not work with -force, with an RPC address, or under the name serf.",
+    );
   const instead: Readonly<Record<string, string>> = {
     ephemeral: ' Otherwise, set "ephemeral": true in the configuration.',
     tag: ` To tag a running agent, use '${program} tags -save -set key=value'.`,

@@ -19,7 +19,7 @@ export async function refuseAbsentMember(host: Host, agent: AgentState | undefin
   const { values, label } = config;
   const hasKey =
     config.encryptKey !== undefined || values.keyring_file !== '' || (agent?.keys.length ?? 0) > 0;
-  // An agent that lists its peers gets the refusal in plan.ts, whose fix is 'reeve leave'.
+  // An agent that lists its peers gets the refusal in plan-keys.ts, whose fix is 'reeve leave'.
   if (hasKey || (agent?.peers.length ?? 0) > 0) return;
   const refuse = (evidence: string, fix: string): never => {
     throw failure(
@@ -39,7 +39,7 @@ export async function refuseAbsentMember(host: Host, agent: AgentState | undefin
   if (seed !== undefined) {
     refuse(
       `its configuration joins ${seed.address.ip}, which has no key`,
-      "remove that address from the configuration; 'reeve init -new-cluster' does so for a new cluster",
+      "remove that address from the configuration; 'reeve init -new-cluster' and 'reeve join -new-cluster' do so",
     );
   }
 }

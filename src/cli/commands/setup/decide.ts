@@ -6,7 +6,7 @@ import type { Facts } from './facts.ts';
 import type { SetupFlags } from './flags.ts';
 import { type AgentState, addressOf, type Host } from './host.ts';
 import { type KeyPlan, planKeys } from './plan-keys.ts';
-import { withSeeds } from './plan-seeds.ts';
+import { seedWarnings, withSeeds } from './plan-seeds.ts';
 import type { Wish } from './wish.ts';
 
 /** Decides which files `init` and `join` write, and how the agent applies them. The functions are pure. */
@@ -21,6 +21,24 @@ export interface Decision extends KeyPlan {
   readonly fragment: { readonly path: string; readonly text: string } | undefined;
   /** The flags that select the same address as the new fragment. */
   readonly addressFlags: readonly GivenFlag[];
+  readonly warnings: readonly string[];
+}
+
+/**
+ * True if the host already belongs to the answering cluster, so that a repeated `join -new-cluster` has nothing to drop.
+ * One saved peer is no proof, because that peer may have moved there while this host was stopped.
+ */
+export function hasMoved({ host, agent, savedPeers }: Facts, wish: Wish): boolean {
+  if (wish.mode === 'init') return false;
+  const isListed = ({ name, ip }: Facts['savedPeers'][number]): boolean =>
+    wish.answer.addresses.get(name)?.ip === ip;
+  const live = agent?.peers.filter(({ status }) => status === 'alive') ?? [];
+  if (!wish.answer.addresses.has(agent?.name ?? host.config.nodeName)) return false;
+  if (live.length === 0) return savedPeers.length > 0 && savedPeers.every(isListed);
+  return live.some(
+    (one) =>
+      wish.answer.members.get(one.name)?.state === 'alive' && isListed({ name: one.name, ...addressOf(one) }),
+  );
 }
 
 export function decide(facts: Facts, wish: Wish): Decision {
@@ -31,10 +49,16 @@ export function decide(facts: Facts, wish: Wish): Decision {
   if (keyringPath !== undefined && host.config.values.keyring_file === '')
     after['keyring_file'] = keyringPath;
   if (wish.mode === 'token' && wish.token.label !== host.config.label) after['label'] = wish.token.label;
+  if (wish.newCluster && after['label'] === '') delete after['label'];
   if (wish.tags.size > 0) after['tags'] = { ...(before['tags'] as object), ...Object.fromEntries(wish.tags) };
   if (wish.ephemeral) after['ephemeral'] = true;
   const text = `${JSON.stringify(after, null, 2)}\n`;
-  return { ...keys, addressFlags, fragment: isDeepStrictEqual(before, after) ? undefined : { path, text } };
+  return {
+    ...keys,
+    addressFlags,
+    warnings: seedWarnings(facts, wish),
+    fragment: isDeepStrictEqual(before, after) ? undefined : { path, text },
+  };
 }
 
 /**

@@ -10,10 +10,10 @@ import { hostAddresses, routableAmong } from '../../../runtime/network/interface
 import { resolveJoinEntries } from '../../../runtime/network/resolve.ts';
 import { systemRandom } from '../../../runtime/system.ts';
 import { sleep } from '../../../system/timers.ts';
-import { type CommandContext, failure } from '../../command.ts';
+import { type AgentClient, type CommandContext, failure } from '../../command.ts';
 import type { JoinToken } from '../../join-token.ts';
 import { printable } from '../../style.ts';
-import { addressOf, connectTo, type Host, readHost, stateOf } from './host.ts';
+import { type AgentState, addressOf, connectTo, type Host, readHost, stateOf } from './host.ts';
 import { type Answer, type Miss, missTexts, type OwnCredentials, probe } from './probe.ts';
 
 /** Finds a member that accepts this host's settings or a token, also after the hosts in the token were replaced. */
@@ -23,14 +23,14 @@ const MAX_PROBED = 64;
 const MAX_OWN_PEERS = 4;
 const MAX_ADVERTISED = 4;
 const RETRY_MS = 2_000;
-const NEEDS_TOKEN =
-  "An encrypted cluster needs a token: 'sudo reeve token' on a member prints the command that joins it.";
 
 export interface Search {
   readonly credentials: JoinToken | OwnCredentials;
   /** Further join addresses, in any form that `retry_join` takes. */
   readonly entries: readonly string[];
   readonly directory: string;
+  /** If true, this host's own peers and join addresses may lead to the wrong cluster. */
+  readonly newCluster: boolean;
   /** With 0, there is one attempt. */
   readonly timeoutMs: number;
 }
@@ -41,12 +41,50 @@ export async function findMember(search: Search, context: CommandContext): Promi
     const result = await attempt(search, context);
     if (!Array.isArray(result)) return result;
     const leftMs = giveUpAt - performance.now();
-    const hint = 'key' in search.credentials ? '' : ` ${NEEDS_TOKEN}`;
-    if (leftMs <= 0) throw failure([...result, `Nothing was changed.${hint}`].join('\n'));
+    if (leftMs <= 0) throw failure([...result, 'Nothing was changed.'].join('\n'));
     if (isFirst)
       context.out.error([...result, `Retrying for up to ${formatDuration(search.timeoutMs)}.`].join('\n'));
     await sleep(Math.min(RETRY_MS, leftMs));
   }
+}
+
+/**
+ * Joins the given addresses that are outside the answering cluster. Hosts that start together would otherwise form a cluster
+ * around each first answer. Returns true if the agent has joined any of them.
+ */
+export async function joinOtherAddresses(
+  client: AgentClient,
+  { credentials, entries, directory }: Search,
+  answer: Answer,
+  context: CommandContext,
+): Promise<boolean> {
+  const all = await resolved(entries, await readHost(directory, context), [], context);
+  const live = async (): Promise<Address[]> =>
+    (await client.members()).filter(({ status }) => status === 'alive').map(addressOf);
+  const before = await live();
+  const listed = [...answer.members.values()]
+    .filter(({ state }) => state === 'alive')
+    .map(({ address }) => address);
+  const known = new Set([answer.address, ...listed, ...before].map(hostPort));
+  const others = all.filter((one) => !known.has(hostPort(one))).slice(0, MAX_PROBED);
+  // The agent would wait ten seconds for each host that is down.
+  const results = await Promise.all(others.map((one) => probe({ ...credentials, addresses: [one] })));
+  const reachable = results
+    .flat()
+    .filter((one) => !('reason' in one) || ['stalled', 'left'].includes(one.reason));
+  if (reachable.length === 0) return false;
+  const warn = (problem: unknown): void =>
+    context.out.error(
+      `Warning: a join address has failed, so its agent may stay in a separate cluster until you repeat this command: ${printable(messageOf(problem).trim())}`,
+    );
+  await client
+    .join(
+      reachable.map(({ address }) => hostPort(address)),
+      false,
+      warn,
+    )
+    .catch(warn);
+  return (await live()).length > before.length;
 }
 
 /** Without this check, a misspelt name would go unnoticed until the other hosts are gone. Runs no commands. */
@@ -67,11 +105,7 @@ async function attempt(search: Search, context: CommandContext): Promise<Answer 
   const given = hasToken ? credentials.addresses : [];
   // The directory may not exist yet. Other faults in it are reported before any file is written.
   const host = await readHost(directory, context).catch(() => undefined);
-  const agent =
-    host &&
-    (await connectTo(host)
-      .then(stateOf)
-      .catch(() => undefined));
+  const agent = await agentOf(host);
   const self = agent?.self && hostPort(addressOf(agent.self));
   const tried = new Set([self]);
   const misses: Miss[] = [];
@@ -85,13 +119,14 @@ async function attempt(search: Search, context: CommandContext): Promise<Answer 
     return undefined;
   };
   // Without a token, only the given addresses say which cluster is meant.
-  const peers = (hasToken && agent?.peers.filter(({ status }) => status === 'alive')) || [];
+  const usesOwn = hasToken && !search.newCluster;
+  const peers = usesOwn ? livePeers(agent) : [];
   const answer =
     (await ask(given)) ??
     (await ask([
       ...peers.slice(0, MAX_OWN_PEERS).map(addressOf),
       ...(await resolved(
-        [...entries, ...(hasToken ? configuredEntries(entries, host, problems) : [])],
+        [...entries, ...(usesOwn ? configuredEntries(entries, host, problems) : [])],
         host,
         problems,
         context,
@@ -100,7 +135,7 @@ async function attempt(search: Search, context: CommandContext): Promise<Answer 
   if (answer !== undefined) return overClusterNetwork(answer, credentials, self);
   const own = given.filter((one) => hostPort(one) === self);
   // The first host of a cluster may repeat the command with its own token.
-  if (misses.length + entries.length + problems.length === 0) {
+  if (usesOwn && misses.length + entries.length + problems.length === 0) {
     const result = await probe({ ...credentials, addresses: own });
     if (!Array.isArray(result)) return result;
   }
@@ -109,6 +144,19 @@ async function attempt(search: Search, context: CommandContext): Promise<Answer 
   if (all.length + problems.length === 0 && agent?.self)
     all.push({ address: addressOf(agent.self), reason: 'own' });
   return [...missTexts(all, hasToken), ...problems.map(printable)];
+}
+
+async function agentOf(host: Host | undefined): Promise<AgentState | undefined> {
+  return (
+    host &&
+    connectTo(host)
+      .then(stateOf)
+      .catch(() => undefined)
+  );
+}
+
+function livePeers(agent: AgentState | undefined): AgentState['peers'] {
+  return agent?.peers.filter(({ status }) => status === 'alive') ?? [];
 }
 
 /** Gives the reason `own` to each address of this host. */

@@ -2,6 +2,7 @@ import { lstatSync, statSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { systemHost } from '../../../agent/config/host.ts';
 import { PEERS_FILE } from '../../../agent/peer-file.ts';
+import { equalBytes } from '../../../base/bytes.ts';
 import { listed } from '../../../base/format.ts';
 import { shellWord } from '../../../base/text.ts';
 import { tryOr } from '../../../base/try-or.ts';
@@ -12,20 +13,28 @@ import { type CommandContext, explained, failure } from '../../command.ts';
 import { printable } from '../../style.ts';
 import { DEFAULT_CONFIG_DIR } from '../recipe/flags.ts';
 import { type AgentState, awaitExit, connectTo, FRAGMENT_NAME, type Host } from './host.ts';
-import { JOIN_KEYS } from './plan-seeds.ts';
+import { entriesOf, fileEntries, JOIN_KEYS, leadsToCluster } from './plan-seeds.ts';
 import { keySetting } from './replace-key.ts';
-import { hasFormerCluster, hasSavedPeers, savedPeers, setAsidePeerFiles, statePath } from './saved-state.ts';
+import {
+  hasFormerCluster,
+  hasLeft,
+  hasSavedPeers,
+  savedPeers,
+  setAsidePeerFiles,
+  statePath,
+} from './saved-state.ts';
+import type { Wish } from './wish.ts';
 
-/** What `init` does about the cluster that a host has left. */
+/** What `init` and `join` do about the cluster that a host has left. */
 
 /** The warning of a plain `init` on a host that has left an encrypted cluster, or was renamed or cloned. */
-export function formerKeyWarning(host: Host, { program }: CommandContext): string | undefined {
+export function formerKeyWarning(host: Host, wish: Wish, { program }: CommandContext): string | undefined {
   const { config, launch, directory } = host;
   const hasKey = config.encryptKey !== undefined || config.values.keyring_file !== '' || launch.hasHiddenKey;
   if (!hasKey || !hasFormerCluster(host)) return undefined;
   const reeve = launch.isService ? `sudo ${program}` : program;
   const rejoins = JOIN_KEYS.some((key) => config.values[key].length > 0);
-  const blockers = foreignSettings(host);
+  const blockers = foreignSettings(host, wish);
   const first = [
     ...(rejoins ? [`run '${reeve} leave' if the host has rejoined through its join addresses`] : []),
     ...(blockers.length > 0 ? [`remove ${blockers.join(' and ')}`] : []),
@@ -38,8 +47,8 @@ export function formerKeyWarning(host: Host, { program }: CommandContext): strin
   ].join('\n');
 }
 
-/** Throws if `init -new-cluster` would take a member out of its cluster, or could not separate the host from it. */
-export function refuseNewCluster(host: Host, agent: AgentState | undefined): void {
+/** Throws if `-new-cluster` would take a member out of its cluster, or could not separate the host from it. */
+export function refuseNewCluster(host: Host, agent: AgentState | undefined, wish: Wish): void {
   const peers = [...(agent?.peers ?? []), ...(hasSavedPeers(host) ? savedPeers(host) : [])];
   if (peers.length > 0) {
     const start = agent === undefined ? 'start its agent, ' : '';
@@ -55,25 +64,43 @@ export function refuseNewCluster(host: Host, agent: AgentState | undefined): voi
     throw failure(
       `${printable(foreign)} does not belong to the service's user '${user}', so nothing was changed. If it is the agent's file, delete it; otherwise correct 'snapshot_path' or 'state_dir'. Then repeat this command.`,
     );
-  const blockers = foreignSettings(host);
+  const blockers = foreignSettings(host, wish);
   if (blockers.length === 0) return;
   throw failure(
     `The configuration still has the key or the join addresses of the former cluster, so nothing was changed. Remove ${blockers.join(' and ')}, and repeat this command.`,
   );
 }
 
-/** Names the key and the join addresses that come from the operator's own files, flags or variables. */
-function foreignSettings(host: Host): string[] {
-  const { config, launch, directory } = host;
-  const fragment = join(directory, FRAGMENT_NAME);
-  const addresses = JOIN_KEYS.flatMap((key) =>
-    (config.merged.origins.get(key) ?? [])
+/** Names the former cluster's key and join addresses that come from the operator's own files, flags or variables. */
+function foreignSettings(host: Host, wish: Wish): string[] {
+  const fragment = join(host.directory, FRAGMENT_NAME);
+  const isCurrent = (entry: string): boolean => wish.mode !== 'init' && leadsToCluster(entry, host, wish);
+  const addresses = JOIN_KEYS.flatMap((key) => {
+    const current = fileEntries(host, key).filter(({ value }) => entriesOf(value).every(isCurrent));
+    return (host.config.merged.origins.get(key) ?? [])
       .filter(({ source, at }) => source !== 'default' && !at.startsWith(`${fragment}:`))
-      .map(({ at }) => `the setting '${key}' (${at})`),
+      .filter(({ at }) => !current.some((one) => one.at === at))
+      .map(({ at }) => `the setting '${key}' (${at})`);
+  });
+  return hasForeignKey(host, wish) ? [keySetting(host), ...addresses] : addresses;
+}
+
+function hasForeignKey({ config: { encryptKey }, launch }: Host, wish: Wish): boolean {
+  if (wish.mode === 'address') return false;
+  if (encryptKey === undefined) return launch.hasHiddenKey;
+  return wish.mode === 'init' || !equalBytes(encryptKey, wish.token.key);
+}
+
+/** Throws if a stopped agent has left. An address alone does not say whether the host returns or moves. */
+export function refuseAfterLeave(host: Host): void {
+  if (!hasLeft(host)) return;
+  throw failure(
+    [
+      'This host has left its cluster, and its agent is stopped. Nothing was changed.',
+      "To return to the old cluster, run 'sudo systemctl enable --now reeve', and then 'sudo reeve join ADDRESS' with a member of that cluster.",
+      'To move to another cluster without the old join addresses and settings, repeat this command with -new-cluster.',
+    ].join('\n'),
   );
-  return launch.hasHiddenKey || config.encryptKey !== undefined
-    ? [keySetting(host), ...addresses]
-    : addresses;
 }
 
 /** Stops an agent that has no peers, and that systemd does not run. */

@@ -65,9 +65,9 @@ export function invalidConfig(directory: string, error: unknown): Error {
 }
 
 /** The keys with which the agent runs or would start, primary key first. */
-export async function configuredKeys(host: Host): Promise<readonly Uint8Array[]> {
+export async function configuredKeys(host: Host, willRestart: boolean): Promise<readonly Uint8Array[]> {
   const { encryptKey, values } = host.config;
-  const running = await stateOf(await connectTo(host));
+  const running = willRestart && !host.launch.hasHiddenKey ? undefined : await stateOf(await connectTo(host));
   if (running !== undefined) return running.keys;
   if (values.keyring_file === '') return encryptKey === undefined ? [] : [encryptKey];
   try {

@@ -7,16 +7,15 @@ import { systemText } from '../../../system/errors.ts';
 import { type CommandContext, failure, readTags, usageError } from '../../command.ts';
 import { decodeToken, type JoinToken, MIGRATION } from '../../join-token.ts';
 import { Admission } from './admission.ts';
-import { findMember, type Search, warnOfBadEntries } from './find-member.ts';
+import { findMember, joinOtherAddresses, type Search, warnOfBadEntries } from './find-member.ts';
 import type { SetupFlags } from './flags.ts';
 import { configuredKeys, connectTo, type Host, readHost } from './host.ts';
 import { type Setup, setUp } from './set-up.ts';
 
 const MAX_INPUT_BYTES = 65_536;
 
-type JoinFlags = SetupFlags & { readonly ephemeral: boolean; readonly force: boolean } & Readonly<
-    Record<'timeout' | 'token-file', string>
-  >;
+type JoinFlags = SetupFlags &
+  Readonly<Record<'ephemeral' | 'force' | 'new-cluster', boolean> & Record<'timeout' | 'token-file', string>>;
 
 /**
  * `join TOKEN`: verifies the token, sets the host up, and waits until the cluster lists it.
@@ -49,9 +48,13 @@ export async function joinWithAddresses(
     throw failure("The address is empty, so nothing was changed. Give a member's address.");
   const { label, values } = host.config;
   const { gossip_verify_incoming: verifyIncoming, gossip_verify_outgoing: verifyOutgoing } = values;
-  const keys = await configuredKeys(host);
+  const keys = await configuredKeys(host, flags['new-cluster']);
   const credentials = { keys, label, verifyIncoming, verifyOutgoing };
   const changed = await join(async () => credentials, entries, flags, context);
+  if (keys.length === 0 && flags['new-cluster'])
+    context.out.error(
+      "Warning: other hosts of the former cluster may have saved this host's address. Without a gossip key, they would merge the two clusters when they contact it. Remove the address from 'retry_join' on those hosts, usually in /etc/reeve/cluster.json, and restart their agents.",
+    );
   if (keys.length === 0)
     context.out.error(
       `Warning: this cluster has no gossip key, so any host that can reach the gossip port can join it, read its traffic, and send events that run its handlers. To encrypt the cluster, ${MIGRATION}`,
@@ -74,24 +77,30 @@ async function join(
   const tags = readTags(flags.tag);
   const timeoutMs = readTimeout(flags.timeout);
   const credentials = await readCredentials();
-  const answer = await findMember(
-    { credentials, entries, directory: resolve(flags['config-dir']), timeoutMs },
-    context,
-  );
+  const newCluster = flags['new-cluster'];
+  const search: Search = {
+    credentials,
+    entries,
+    directory: resolve(flags['config-dir']),
+    timeoutMs,
+    newCluster,
+  };
+  const answer = await findMember(search, context);
   const admission = new Admission(credentials, answer, context);
   const check = admission.checkName.bind(admission);
-  const common = { flags, tags, entries, answer, check, ephemeral: flags.ephemeral, newCluster: false };
+  const common = { flags, tags, entries, answer, check, ephemeral: flags.ephemeral, newCluster };
   const setup: Setup =
     'key' in credentials
       ? { ...common, mode: 'token', token: credentials, force: flags.force }
       : { ...common, mode: 'address' };
-  const changed = await setUp(
-    setup,
-    context,
-    async (client) => client && (await admission.awaitMembership(client, timeoutMs)),
-  );
+  let hasMerged = false;
+  const changed = await setUp(setup, context, async (client) => {
+    if (client === undefined) return;
+    if (setup.mode === 'address') hasMerged = await joinOtherAddresses(client, search, answer, context);
+    await admission.awaitMembership(client, timeoutMs);
+  });
   await warnOfBadEntries(entries, context);
-  return changed;
+  return changed || hasMerged;
 }
 
 function readTimeout(text: string): number {

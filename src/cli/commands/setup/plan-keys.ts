@@ -3,6 +3,7 @@ import { failure } from '../../command.ts';
 import { type JoinToken, MIGRATION } from '../../join-token.ts';
 import type { Facts } from './facts.ts';
 import type { AgentState, Host } from './host.ts';
+import { entriesOf, fileEntries } from './plan-seeds.ts';
 import { mustReplaceKeys } from './replace-key.ts';
 import type { TokenWish, Wish } from './wish.ts';
 
@@ -34,8 +35,17 @@ function withToken(facts: Facts, wish: TokenWish): KeyPlan {
   if (agent !== undefined) refuseOtherCluster(agent, replacesKeys ? undefined : token);
   if (savedKeys !== undefined && !replacesKeys) refuseOtherKey(savedKeys, token, keyringPath);
   if (encryptKey !== undefined) refuseOtherKey([encryptKey], token, keySource(host));
-  if (label !== '') refuseOtherLabel(label, token);
+  const labels = wish.newCluster ? operatorLabels(facts) : [label];
+  for (const one of labels) if (one !== '') refuseOtherLabel(one, token);
   return withKey(facts, token.key, replacesKeys);
+}
+
+/** The labels that do not come from the fragment, and that a token therefore cannot replace. */
+function operatorLabels({ host, fragment, fragmentPath }: Facts): string[] {
+  if (host.config.label !== fragment['label']) return [host.config.label];
+  return fileEntries(host, 'label').flatMap(({ path, value }) =>
+    path === fragmentPath ? [] : entriesOf(value),
+  );
 }
 
 function withKey(
@@ -66,14 +76,14 @@ function plaintextMember(): Error {
 function refuseOtherKey(keys: readonly Uint8Array[], token: JoinToken, where: string): void {
   if (keys.some((key) => equalBytes(key, token.key))) return;
   throw failure(
-    `This host already has a different gossip key (in ${where}). Nothing was changed. If the host missed a key rotation, repeat this command with -force. If it moves to another cluster, run 'reeve leave', remove the old key, join addresses and settings (docs/hosts.md#split-off-a-second-cluster), and repeat this command.`,
+    `This host already has a different gossip key (in ${where}). Nothing was changed. If the host missed a key rotation, repeat this command with -force. If it moves to another cluster, run 'reeve leave' if it is still a member, and repeat this command with -new-cluster.`,
   );
 }
 
 function refuseOtherLabel(label: string, token: JoinToken): void {
   if (label === token.label) return;
   throw failure(
-    `This host has the cluster label '${label}', but the token's cluster has the label '${token.label}'. Nothing was changed. To move the host, run 'reeve leave', remove 'label' from its configuration, and repeat this command.`,
+    `This host has the cluster label '${label}', but the token's cluster has the label '${token.label}'. Nothing was changed. To move the host, run 'reeve leave', remove 'label' if your own configuration sets it, and repeat this command with -new-cluster.`,
   );
 }
 

@@ -3,8 +3,11 @@ import { dirname } from 'node:path';
 import { systemHost } from '../../../agent/config/host.ts';
 import { readConfiguration } from '../../../agent/config/load.ts';
 import { startErrors } from '../../../agent/inspect/start-errors.ts';
+import { hostPort } from '../../../base/address.ts';
+import type { Address } from '../../../base/machine.ts';
 import { tryOr } from '../../../base/try-or.ts';
 import { writableByOthers } from '../../../system/files/safe-path.ts';
+import { ownerOfPort } from '../../../system/programs/processes.ts';
 import { failure } from '../../command.ts';
 import type { GivenFlag } from '../../flags.ts';
 import { printable } from '../../style.ts';
@@ -12,6 +15,7 @@ import { type AddressPlan, planAddress } from './address.ts';
 import { type Decision, decide, type Step, stepFor } from './decide.ts';
 import type { Facts } from './facts.ts';
 import { type Host, invalidConfig } from './host.ts';
+import { launchOf } from './launch.ts';
 import type { Wish } from './wish.ts';
 
 /** Checks a decision against the file system and the network interfaces. Changes nothing. */
@@ -27,8 +31,19 @@ export async function planSetup(facts: Facts, wish: Wish): Promise<Plan> {
   const { keyring, addressFlags } = decision;
   if (keyring !== undefined) refuseForeignKeyring(host, keyring.path);
   const next = await refuseUnusable(host, fragmentPath, wish.tags, keyring !== undefined, addressFlags);
+  if (agent === undefined && host.launch.isService) refuseBusyPort(host, next.bind);
   const address = planAddress(next, agent, wish.mode === 'init' ? undefined : wish.answer);
   return { ...decision, address, step: stepFor(agent, wish, decision, address.ip) };
+}
+
+/** Otherwise, the service would restart indefinitely, and only its journal would show the cause. */
+function refuseBusyPort({ directory, launch }: Host, bind: Address): void {
+  const owner = ownerOfPort(bind, ['tcp', 'udp']);
+  // The service itself may have started in the meantime.
+  if (owner === undefined || launchOf(directory, launch.env).pid !== undefined) return;
+  throw failure(
+    `The gossip port ${bind.port} is already in use by ${printable(owner)}, so the agent cannot start. Nothing was changed. Stop that program, or set another port in a file in ${directory}, such as { "bind": "${hostPort({ ...bind, port: bind.port + 1 })}" }, and repeat this command. If the members use different ports, give join addresses as HOST:PORT.`,
+  );
 }
 
 /** The service's user gets the keyring, and may be able to choose its path. It must not gain a file in root's directories. */

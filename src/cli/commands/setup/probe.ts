@@ -59,12 +59,14 @@ const REASONS = {
     'Cannot reach %: no answer. Check that the host is up, and that firewalls allow TCP and UDP to the gossip port. If that host is gone, give the address of a current member after the token.',
 } as const;
 
+const NEEDS_TOKEN =
+  "An encrypted cluster needs a token: 'sudo reeve token' on a member prints the command that joins it.";
+
 /** The same reasons, for a host that has no token. */
 const ADDRESS_REASONS: Readonly<Record<Miss['reason'], string>> = {
-  key: 'A member (%) encrypts its gossip with a key that this host does not have.',
+  key: `A member (%) encrypts its gossip with a key that this host does not have. ${NEEDS_TOKEN}`,
   plaintext: `A member (%) does not encrypt its gossip, but this host has a key. Remove the key from this host's configuration. To encrypt that cluster instead, ${MIGRATION}`,
-  label:
-    "A member (%) closed the connection without an answer. Its cluster label differs from this host's 'label', or the port is not a gossip port.",
+  label: `A member (%) closed the connection without an answer. Its cluster label differs from this host's 'label', or the port is not a gossip port. ${NEEDS_TOKEN}`,
   left: "The agent at % has left its cluster. Give the address of a current member. To start a cluster with that agent, run 'sudo systemctl enable --now reeve' here, and repeat this command without flags.",
   garbage: 'The program at % is not a gossip agent. Check the address and the port.',
   stalled: REASONS.stalled,

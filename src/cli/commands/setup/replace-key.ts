@@ -20,7 +20,7 @@ export function mustReplaceKeys(facts: Facts, { token, answer }: TokenWish): boo
   }
   if (isSameCluster(facts, answer)) return true;
   throw failure(
-    `The member at ${hostPort(answer.address)} lists neither this host nor any of its saved peers, so the token probably belongs to another cluster. Nothing was changed. To move the host to that cluster, run 'reeve leave', delete its keyring file, join addresses and settings (docs/hosts.md#split-off-a-second-cluster), and repeat this command.`,
+    `The member at ${hostPort(answer.address)} lists neither this host nor any of its saved peers, so the token probably belongs to another cluster. Nothing was changed. To move the host to that cluster, run 'reeve leave', and repeat this command with -new-cluster instead of -force.`,
   );
 }
 

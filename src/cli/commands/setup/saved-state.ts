@@ -24,6 +24,11 @@ export function hasSavedPeers(host: Host): boolean {
   return (stateJson(host, OWNER_FILE)['name'] ?? nodeName) === nodeName && savedPeers(host).length > 0;
 }
 
+/** True from `reeve leave` until the agent has a peer again. */
+export function hasLeft(host: Host): boolean {
+  return stateJson(host, PEERS_FILE)['left'] === true;
+}
+
 /** The files with the peers that the agent had under earlier names. */
 export function setAsidePeerFiles(host: Host): string[] {
   const folders = tryOr(() => readdirSync(statePath(host, SET_ASIDE) ?? ''), []);

@@ -9,8 +9,9 @@ import { isUnreachable } from '../../connect.ts';
 import { DEFAULT_CONFIG_DIR } from '../recipe/flags.ts';
 import { readFragment } from './facts.ts';
 import type { SetupFlags } from './flags.ts';
+import { refuseAfterLeave } from './former-cluster.ts';
 import { FRAGMENT_NAME, type Host, readHost } from './host.ts';
-import { statePath } from './saved-state.ts';
+import { hasLeft, statePath } from './saved-state.ts';
 
 /** Tells from the state of reeve.service what `join ADDRESS` may do, and warns about the service's next start. */
 
@@ -22,7 +23,7 @@ const STARTED_BY = ['WantedBy', 'RequiredBy', 'BoundBy', 'UpheldBy', 'TriggeredB
 
 /**
  * Returns the host if it is new, or if its service is running. Any other agent was stopped for a reason that this command
- * does not know.
+ * does not know. Throws if the host has left its cluster.
  */
 export async function hostToSetUp(flags: SetupFlags, context: CommandContext): Promise<Host | undefined> {
   const unit = await unitProperties('LoadState', 'ActiveState', 'Job').catch(() => undefined);
@@ -31,12 +32,14 @@ export async function hostToSetUp(flags: SetupFlags, context: CommandContext): P
   if (!host.launch.isService) return undefined;
   if (host.launch.pid !== undefined) return unit.ActiveState === 'active' ? host : undefined;
   const isStopped = ['inactive', 'failed'].includes(unit.ActiveState) && !isStarting(unit);
-  if (!isStopped || mayHaveRun(host)) return undefined;
+  if (!isStopped || (mayHaveRun(host) && !hasLeft(host))) return undefined;
   const isAnswered = await context.connect(flags).then(
     (client) => client.close().then(() => true),
     (error: unknown) => !(error instanceof Error && isUnreachable(error.cause)),
   );
-  return isAnswered ? undefined : host;
+  if (isAnswered) return undefined;
+  refuseAfterLeave(host);
+  return host;
 }
 
 /** At every boot but the first, a script that joins runs while the service is starting. */
@@ -70,7 +73,7 @@ export function savedAddresses(directory: string): readonly unknown[] {
 export function warnOfSavedAddresses({ out }: CommandContext, directory = DEFAULT_CONFIG_DIR): void {
   if (savedAddresses(directory).length === 0) return;
   out.error(
-    `Warning: ${join(directory, FRAGMENT_NAME)} sets 'retry_join', so the agent rejoins at its next start. To keep this host out of the cluster, run 'sudo systemctl disable reeve', or remove that key.`,
+    `Warning: ${join(directory, FRAGMENT_NAME)} sets 'retry_join', so the agent rejoins at its next start. To keep this host out of the cluster, run 'sudo systemctl disable reeve', or remove that key. To return to this cluster, run 'sudo systemctl enable --now reeve'. To move to another cluster, run 'sudo reeve join -new-cluster' with its token or a member's address.`,
   );
 }
 

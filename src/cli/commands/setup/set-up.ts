@@ -12,12 +12,19 @@ import { hasFlock, type Lock, lockFile } from '../../../system/files/lock.ts';
 import { locate } from '../../../system/files/safe-path.ts';
 import { SERVICE_UNIT, systemctl } from '../../../system/systemd/systemctl.ts';
 import { type AgentClient, type CommandContext, failure } from '../../command.ts';
+import { printable } from '../../style.ts';
 import { nextStep } from '../recipe/agents.ts';
 import { DEFAULT_CONFIG_DIR } from '../recipe/flags.ts';
 import { refuseAbsentMember } from './absent-member.ts';
-import type { Step } from './decide.ts';
-import { type Facts, gatherFacts } from './facts.ts';
-import { forgetCluster, formerKeyWarning, refuseNewCluster, stopAgent } from './former-cluster.ts';
+import { hasMoved, type Step } from './decide.ts';
+import { gatherFacts } from './facts.ts';
+import {
+  forgetCluster,
+  formerKeyWarning,
+  refuseAfterLeave,
+  refuseNewCluster,
+  stopAgent,
+} from './former-cluster.ts';
 import { type AgentState, awaitExit, connectTo, type Host, readHost, stateOf } from './host.ts';
 import { type Plan, planSetup } from './plan.ts';
 import { refuseOtherCluster } from './plan-keys.ts';
@@ -51,13 +58,15 @@ export async function setUp(
     const host = await readHost(directory, context);
     const agent = await settledAgent(host);
     if (agent === undefined) await checkOtherAgent(directory, setup, context);
-    if (setup.newCluster) refuseNewCluster(host, agent);
-    else if (setup.mode !== 'address') await refuseAbsentMember(host, agent);
     const facts = gatherFacts(host, agent, setup.mode);
-    const plan = await planSetup(facts, setup);
+    const wish: Wish = { ...setup, newCluster: setup.newCluster && !hasMoved(facts, setup) };
+    if (wish.newCluster) refuseNewCluster(host, agent, wish);
+    else if (wish.mode !== 'address') await refuseAbsentMember(host, agent);
+    else if (agent === undefined) refuseAfterLeave(host);
+    const plan = await planSetup(facts, wish);
     await setup.check?.(host, agent, plan.address.ip);
-    const hasWritten = await applyToFiles(plan, host, setup, context);
-    client = await applyToAgent(plan, facts, setup, context);
+    const hasWritten = await applyToFiles(plan, host, wish, context);
+    client = await applyToAgent(plan, host, wish, context);
     await finish(client);
     return hasWritten || (isManaged(host) && plan.step !== undefined) || (await hasGainedPeer(agent, client));
   } finally {
@@ -83,23 +92,26 @@ async function settledAgent(host: Host): Promise<AgentState | undefined> {
 async function applyToFiles(plan: Plan, host: Host, wish: Wish, context: CommandContext): Promise<boolean> {
   // The agent writes its keys and its state until it exits.
   if (wish.newCluster) await (isManaged(host) ? controlService('stop') : stopAgent(host));
-  const warning = wish.mode === 'init' && !wish.newCluster ? formerKeyWarning(host, context) : undefined;
+  // In this order, an interruption cannot leave the old settings on a host that joins the new cluster at boot.
+  if (wish.newCluster) await forgetCluster(host, context);
+  const warning =
+    wish.mode === 'init' && !wish.newCluster ? formerKeyWarning(host, wish, context) : undefined;
   const hasWritten = await write(plan, host, context);
   if (warning !== undefined) context.out.error(warning);
-  if (wish.newCluster) await forgetCluster(host, context);
+  for (const text of plan.warnings) context.out.error(printable(`Warning: ${text}`));
   return hasWritten;
 }
 
 /** Returns a connection to the agent, or undefined if the operator has to start the agent. */
 async function applyToAgent(
   { step }: Plan,
-  { host, agent }: Facts,
+  host: Host,
   wish: Wish,
   context: CommandContext,
 ): Promise<AgentClient | undefined> {
   if (isManaged(host)) {
     // An address alone does not override the choice of an operator who has started the service by hand.
-    const enables = agent === undefined || wish.mode !== 'address';
+    const enables = step === 'start' || wish.mode !== 'address';
     if (enables) await controlService('enable');
     if (step !== undefined) await controlService(step);
     if (enables) context.out.line('The reeve service is enabled and running.');

@@ -5,7 +5,7 @@ import { systemHost } from '../../../../../src/agent/config/host.ts';
 import { readConfiguration } from '../../../../../src/agent/config/load.ts';
 import { ipBytes } from '../../../../../src/base/address.ts';
 import { encodeBase64 } from '../../../../../src/base/base64.ts';
-import { decide, stepFor } from '../../../../../src/cli/commands/setup/decide.ts';
+import { decide, hasMoved, stepFor } from '../../../../../src/cli/commands/setup/decide.ts';
 import { type Facts, gatherFacts } from '../../../../../src/cli/commands/setup/facts.ts';
 import type { SetupFlags } from '../../../../../src/cli/commands/setup/flags.ts';
 import type { AgentState } from '../../../../../src/cli/commands/setup/host.ts';
@@ -121,7 +121,7 @@ it.each([
   ['token', 'image', 'token', [DNS], 'start'],
   ['address', 'new', 'kept', [NEW], 'start'],
   ['address', 'running', 'kept', [OLD], undefined],
-  ['address', 'purged', 'kept', [NEW, OLD], 'start'],
+  ['address', 'purged', 'kept', [NEW], 'start'],
   ['address', 'image', 'kept', [NEW, DNS], 'start'],
 ] as const)('mode %s, host %s: key %s, seeds %j, step %s', async (mode, state, key, seeds, step) => {
   expect(await outcome(STATES[state], WISHES[mode])).toMatchObject({ key, seeds, step });
@@ -136,3 +136,56 @@ it.each(['running', 'stopped', 'left', 'purged'] as const)(
     );
   },
 );
+
+it.each([
+  ['init', 'random', []],
+  ['token', 'token', []],
+  ['address', 'kept', [NEW]],
+] as const)('mode %s with -new-cluster: key %s, seeds %j', async (mode, key, seeds) => {
+  const alone: State = {
+    files: { 'cluster.json': { retry_join: [NEW, OLD] } },
+    agent: { ...AGENT, peers: [] },
+  };
+  for (const state of [STATES.new, STATES.left, STATES.purged, STATES.image, alone])
+    expect(await outcome(state, { ...WISHES[mode], newCluster: true })).toMatchObject({
+      key,
+      seeds,
+      step: 'start',
+    });
+});
+
+it("keeps the tags in a move, and replaces the saved label but not the operator's", async () => {
+  const wish: Wish = { ...WISHES.token, newCluster: true };
+  const files = { 'cluster.json': { label: 'old', tags: { role: 'web' } } };
+  expect((await outcome({ files }, wish)).fragment).toEqual({
+    keyring_file: expect.any(String),
+    tags: { role: 'web' },
+  });
+  await expect(outcome({ files: { ...files, 'a.json': { label: 'old' } } }, wish)).rejects.toThrow(
+    "label 'old'",
+  );
+});
+
+it("drops only the fragment's IP addresses outside the cluster, and names what stays", async () => {
+  const saved = [OLD, `${NEW}:7950`, 'fd00::1', `${NEW}:7946`, DNS];
+  const state: State = {
+    files: { 'cluster.json': { retry_join: saved }, 'own.json': { retry_join: [OLD] } },
+  };
+  expect((await outcome(state, WISHES.address)).seeds).toEqual([NEW, `${NEW}:7946`, DNS]);
+  expect(decide(await factsOf(state, WISHES.address), WISHES.address).warnings).toEqual([
+    ...saved.slice(0, 3).map((entry) => expect.stringContaining(`dropped the saved join address ${entry} `)),
+    expect.stringContaining(`also joins ${DNS}`),
+    expect.stringMatching(/also joins 10.0.0.1 .*own.json/),
+  ]);
+});
+
+it.each([
+  ['running', { db: OLD, web1: SELF }, true],
+  ['stopped', { db: OLD, web1: SELF }, true],
+  ['running', { db: NEW, web1: SELF }, false],
+  ['stopped', { db: OLD }, false],
+  ['left', { db: OLD, web1: SELF }, false],
+] as const)('takes a %s host as already moved to the cluster %j: %s', async (state, members, expected) => {
+  const wish: Wish = { ...WISHES.address, answer: answerOf(members) };
+  expect(hasMoved(await factsOf(STATES[state], wish), wish)).toBe(expected);
+});

@@ -50,6 +50,7 @@ export class FakeHost {
   };
   /** The operations that the agent has received. */
   readonly calls: string[] = [];
+  readonly joined: string[] = [];
   readonly systemctlCalls: string[] = [];
   /** The properties of reeve.service, once it is installed. */
   readonly unit: Record<string, string> = {
@@ -195,7 +196,8 @@ export class FakeHost {
         member('web1', { addr: ipBytes(SELF)!, status: agent.status }),
         ...(agent.hasPeer ? [member('seed', { addr: ipBytes(SEED)! })] : []),
       ],
-      join: async () => {
+      join: async (addresses) => {
+        this.joined.push(...addresses);
         agent.hasPeer = true;
         if (agent.isAccepted) this.listed.set('web1', { ip: SELF, state: 'alive' });
         return 1;

@@ -14,6 +14,7 @@ vi.mock('node:os', mocking('networkInterfaces'));
 vi.mock('../../../../../src/cli/commands/recipe/agents.ts', mocking('processesHere'));
 vi.mock('../../../../../src/cli/commands/setup/probe.ts', mocking('probe'));
 vi.mock('../../../../../src/cli/commands/systemd-unit.ts', mocking('hasServiceUnit'));
+vi.mock('../../../../../src/system/programs/processes.ts', mocking('ownerOfPort'));
 vi.mock('../../../../../src/system/systemd/systemctl.ts', mocking('systemctl', 'unitProperties'));
 vi.mock('../../../../../src/system/timers.ts', mocking('sleep'));
 
@@ -162,4 +163,22 @@ describe('init -new-cluster', () => {
       await host.succeed('init', '-new-cluster');
     },
   );
+});
+
+describe('join -new-cluster', () => {
+  it('changes nothing if only the former cluster answers', async () => {
+    const host = hostThatLeft({}, { retry_join: ['10.0.0.9'] });
+    host.missAt = (ip) => (ip === SEED ? 'refused' : undefined);
+    expect(await host.refuse('join', '-new-cluster', TOKEN)).toContain('Cannot reach');
+    expect(readdirSync(host.path('../state'))).toContain('settings.json');
+  });
+
+  it.each([TOKEN, SEED])("refuses until the operator's own file names the new cluster (%#)", async (word) => {
+    const host = hostThatLeft();
+    host.write('seeds.json', { retry_join: ['10.0.0.9'] });
+    expect(await host.refuse('join', '-new-cluster', word)).toContain('seeds.json');
+    host.write('seeds.json', { retry_join: [SEED] });
+    await host.succeed('join', '-new-cluster', word);
+    expect(readdirSync(host.path('../state'))).toEqual(['handler-members.jsonl']);
+  });
 });

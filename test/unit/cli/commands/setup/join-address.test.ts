@@ -6,6 +6,7 @@ import { SETUP_FLAGS } from '../../../../../src/cli/commands/setup/flags.ts';
 import { probe } from '../../../../../src/cli/commands/setup/probe.ts';
 import { warnOfSavedAddresses } from '../../../../../src/cli/commands/setup/service-state.ts';
 import { main } from '../../../../../src/cli/main.ts';
+import { ownerOfPort } from '../../../../../src/system/programs/processes.ts';
 import { sleep } from '../../../../../src/system/timers.ts';
 import { needs } from '../../../../support/machine.ts';
 import { fakeContext } from '../../fake-context.ts';
@@ -21,6 +22,7 @@ vi.mock('node:os', mocking('networkInterfaces'));
 vi.mock('../../../../../src/cli/commands/recipe/agents.ts', mocking('processesHere'));
 vi.mock('../../../../../src/cli/commands/setup/probe.ts', mocking('probe'));
 vi.mock('../../../../../src/cli/commands/systemd-unit.ts', mocking('hasServiceUnit'));
+vi.mock('../../../../../src/system/programs/processes.ts', mocking('ownerOfPort'));
 vi.mock('../../../../../src/system/systemd/systemctl.ts', mocking('systemctl', 'unitProperties'));
 vi.mock('../../../../../src/system/timers.ts', mocking('sleep'));
 
@@ -88,6 +90,7 @@ describe('join ADDRESS on a new host', needs('root'), () => {
     [['-replay', SEED], 'replay_on_join'],
     [['-force', SEED], 'needs a join token'],
     [['-rpc-addr=agent', SEED], 'needs a join token'],
+    [[SEED, '-tags', 'role=web'], 'not defined: -tags'],
     [[], 'needs a join token'],
   ])('refuses %j', async (words, text) => {
     const host = newHost();
@@ -106,9 +109,31 @@ describe('join ADDRESS on a new host', needs('root'), () => {
     const host = newHost({ retry_join: [SEED] });
     const { code, stderr } = await setUp(host, '10.0.0.9');
     expect([code, Object.keys(host.files()), host.systemctlCalls]).toEqual([1, ['agent.json'], []]);
-    expect(stderr).toMatch(
-      /Cannot reach 10.0.0.9.*\nNothing was changed. An encrypted cluster needs a token/,
-    );
+    expect(stderr).toMatch(/Cannot reach 10.0.0.9.*\nNothing was changed.\n$/);
+  });
+
+  it('names the program that has the gossip port, and succeeds once the port is free', async () => {
+    const host = newHost();
+    vi.mocked(ownerOfPort).mockReturnValueOnce('process 7 (dockerd)');
+    expect((await setUp(host, SEED)).stderr).toMatch(/7946 is already in use by process 7 .dockerd/);
+    expect([Object.keys(host.files()), host.systemctlCalls]).toEqual([['agent.json'], []]);
+    expect((await setUp(host, SEED)).code).toBe(0);
+  });
+
+  it('asks another user for sudo, not for a token', async () => {
+    const host = newHost();
+    vi.spyOn(process as { getuid(): number }, 'getuid').mockReturnValue(1000);
+    expect((await join(host, ['-tag=role=web', SEED])).stderr).toMatch(/^Only root.*with sudo.\n$/);
+  });
+
+  it('names both ways on a host that has left, and moves it with -new-cluster', async () => {
+    const host = newHost();
+    host.write('../state/peers.json', { peers: [], left: true });
+    expect((await setUp(host, SEED)).stderr).toMatch(/enable --now.*-new-cluster/s);
+    expect(host.systemctlCalls).toEqual([]);
+    expect((await setUp(host, '-new-cluster', SEED)).stderr).toContain("saved this host's address");
+    expect((await setUp(host, '-new-cluster', SEED)).code).toBe(0);
+    expect(host.systemctlCalls).toEqual(['stop', 'enable', 'start']);
   });
 
   it('names an empty address, as from an unset variable', async () => {
@@ -190,6 +215,17 @@ describe('join ADDRESS with a running service', () => {
     },
   );
 
+  it('contacts every address that answers, also with a flag', needs('root'), async () => {
+    const host = newHost();
+    await host.startAgent({ isUnit: true });
+    host.missAt = (ip) => (ip === '10.0.0.9' ? 'silent' : undefined);
+    // Only the answering member's own join makes it list this host.
+    vi.spyOn(host.listed, 'set').mockReturnValueOnce(host.listed);
+    host.listed.clear();
+    await setUp(host, '-tag=role=web', SEED, '10.0.0.8', '10.0.0.9');
+    expect(host.joined.sort()).toEqual([`${SEED}:7946`, '10.0.0.8:7946']);
+  });
+
   it('applies a tag without a restart, and does not enable the unit', needs('root'), async () => {
     const host = newHost();
     await host.startAgent({ isUnit: true });
@@ -233,5 +269,8 @@ it('warns after a leave only while a saved address would undo it', () => {
     warnOfSavedAddresses(context, host.directory);
     return outcome().stderr;
   });
-  expect(warnings).toEqual([expect.stringMatching(/retry_join.*systemctl disable reeve/), '']);
+  expect(warnings).toEqual([
+    expect.stringMatching(/retry_join.*systemctl disable reeve.*enable --now.*-new-cluster/),
+    '',
+  ]);
 });

@@ -20,6 +20,7 @@ vi.mock('node:os', mocking('networkInterfaces'));
 vi.mock('../../../../../src/cli/commands/recipe/agents.ts', mocking('processesHere'));
 vi.mock('../../../../../src/cli/commands/setup/probe.ts', mocking('probe'));
 vi.mock('../../../../../src/cli/commands/systemd-unit.ts', mocking('hasServiceUnit'));
+vi.mock('../../../../../src/system/programs/processes.ts', mocking('ownerOfPort'));
 vi.mock('../../../../../src/system/systemd/systemctl.ts', mocking('systemctl', 'unitProperties'));
 vi.mock('../../../../../src/system/timers.ts', mocking('sleep'));
 
