@@ -46,7 +46,9 @@ export async function flagAsPayload(
     forms: [...(isKnown ? [asFlag] : []), ['send it as the payload', retyped(line, '--', subject, payload)]],
     hosts: [],
   };
-  if (!choosesHosts && !looksLikeFlag && !(isOwn && name === 'require')) return mistake;
+  // A query with a late flag of its own, such as --json, still does what the user wants.
+  const maySurprise = looksLikeFlag && !(isKnown && line.command === 'query');
+  if (!choosesHosts && !maySurprise && !(isOwn && name === 'require')) return mistake;
   const members = await withAgent(context, flags, (client) => client.members()).catch(() => undefined);
   if (members !== undefined) return { ...mistake, hosts: [...targets(members)] };
   // The command is about to fail in the same way, probably because the flag had no effect.

@@ -37,7 +37,7 @@ export async function planSetup(facts: Facts, wish: Wish): Promise<Plan> {
 }
 
 /** Otherwise, the service would restart indefinitely, and only its journal would show the cause. */
-function refuseBusyPort({ directory, launch }: Host, bind: Address): void {
+export function refuseBusyPort({ directory, launch }: Host, bind: Address): void {
   const owner = ownerOfPort(bind, ['tcp', 'udp']);
   // The service itself may have started in the meantime.
   if (owner === undefined || launchOf(directory, launch.env).pid !== undefined) return;

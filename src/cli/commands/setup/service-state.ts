@@ -11,6 +11,7 @@ import { readFragment } from './facts.ts';
 import type { SetupFlags } from './flags.ts';
 import { refuseAfterLeave } from './former-cluster.ts';
 import { FRAGMENT_NAME, type Host, readHost } from './host.ts';
+import { refuseBusyPort } from './plan.ts';
 import { hasLeft, statePath } from './saved-state.ts';
 
 /** Tells from the state of reeve.service what `join ADDRESS` may do, and warns about the service's next start. */
@@ -31,6 +32,8 @@ export async function hostToSetUp(flags: SetupFlags, context: CommandContext): P
   const host = await readHost(resolve(flags['config-dir']), context);
   if (!host.launch.isService) return undefined;
   if (host.launch.pid !== undefined) return unit.ActiveState === 'active' ? host : undefined;
+  // Between its failing starts, the unit is activating or deactivating.
+  if (unit.ActiveState.endsWith('activating')) refuseBusyPort(host, host.config.bind);
   const isStopped = ['inactive', 'failed'].includes(unit.ActiveState) && !isStarting(unit);
   if (!isStopped || (mayHaveRun(host) && !hasLeft(host))) return undefined;
   const isAnswered = await context.connect(flags).then(

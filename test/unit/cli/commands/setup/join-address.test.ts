@@ -120,6 +120,13 @@ describe('join ADDRESS on a new host', needs('root'), () => {
     expect((await setUp(host, SEED)).code).toBe(0);
   });
 
+  it('names that program too if the service keeps failing to start', async () => {
+    const host = newHost();
+    host.unit['ActiveState'] = 'deactivating';
+    vi.mocked(ownerOfPort).mockReturnValueOnce('process 7 (dockerd)');
+    expect((await setUp(host, SEED)).stderr).toMatch(/7946 is already in use by process 7/);
+  });
+
   it('asks another user for sudo, not for a token', async () => {
     const host = newHost();
     vi.spyOn(process as { getuid(): number }, 'getuid').mockReturnValue(1000);
