@@ -459,7 +459,8 @@ describe.skipIf(SERF_BIN === undefined).each(BINARIES)('plain gossip with %s', (
         m.encodeDead({ node: 'gone', incarnation: 20, from: 'gone' }),
       );
       steps.push(await members(subject));
-      await tell(subject, alive('gone', far, { incarnation: 20 }), alive('gone', other, { incarnation: 3 }));
+      // With a lower incarnation, reeve would first ping the new address, unlike Serf (departures.md).
+      await tell(subject, alive('gone', far, { incarnation: 20 }), alive('gone', other, { incarnation: 21 }));
       await tell(subject, alive('port', far, { port: 0 }));
       await tell(subject, alive('dead', far), m.encodeDead({ node: 'dead', incarnation: 1, from: 'x' }));
       await tell(subject, m.encodeDead({ node: 'dead', incarnation: 5, from: 'dead' }), alive('dead', far));
@@ -480,7 +481,7 @@ describe.skipIf(SERF_BIN === undefined).each(BINARIES)('plain gossip with %s', (
       (step as m.PushPullNode[]).map((node) => `${node.name} ${node.incarnation} ${node.state}`);
     expect(summary(left[2])).toEqual([
       'dead 1 2',
-      'gone 3 0',
+      'gone 21 0',
       'new 2 0',
       'one 4 1',
       'port 1 3',
