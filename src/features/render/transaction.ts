@@ -8,7 +8,7 @@ import { type FileState, removeIfThere } from '../../system/files/files.ts';
 import { sleep } from '../../system/platform/clock.ts';
 import { runInSlices } from '../../system/time-slices.ts';
 import type { ViewEntry } from '../policy/entries.ts';
-import { hasSameServers, keepBackup, removeBackup } from './file/backup.ts';
+import { hasSameServers, keepBackup, readBackup, removeBackup, writeBackup } from './file/backup.ts';
 import { requireMarkers } from './file/block.ts';
 import { type ComposedBlock, type ComposeInput, composeInSteps } from './file/compose.ts';
 import { isInterrupted, recover } from './file/in-place.ts';
@@ -28,8 +28,14 @@ import {
   withTarget,
 } from './file/target.ts';
 import { findRejected } from './rejected.ts';
-import { idleMasters, type ReloadContext, reloadOnce, unloadedError } from './reload/reload.ts';
-import { readUnloaded, saveUnloaded, type Unloaded } from './reload/unloaded.ts';
+import {
+  awaitSentLoad,
+  idleMasters,
+  type ReloadContext,
+  reloadOnce,
+  unloadedError,
+} from './reload/reload.ts';
+import { isOver, readUnloaded, saveUnloaded, type Unloaded } from './reload/unloaded.ts';
 import type { Step } from './spec.ts';
 import {
   checkFailure,
@@ -189,6 +195,7 @@ class Run {
   async #locked(target: Target): Promise<Rendered> {
     const found = await this.#onDisk(() => recover(target));
     if (found !== 'none') this.notes.push(`an interrupted write was found: ${RECOVERY_MESSAGES[found]}`);
+    await awaitSentLoad(this.#transaction, readUnloaded(target));
     try {
       for (let round = 0; round < MAX_ROUNDS; round += 1) {
         const outcome = await this.#round(target);
@@ -277,8 +284,9 @@ class Run {
     const unloaded = this.#transaction.spec.commands.reload && readUnloaded(target);
     if (unloaded !== undefined) {
       await saveUnloaded(target, { ...unloaded, reload: 'due' });
-      // A wrapper compares the new version with the backup. It may use HAProxy's socket if no change of a server was dropped.
-      if (unloaded.reload === 'sent' && hasSameServers(target, known)) await removeBackup(target);
+      // A wrapper compares the new version with the backup, so the backup must have the servers that HAProxy runs.
+      if (unloaded.reload === 'sent' && (isOver(unloaded) || hasSameServers(target, known)))
+        await removeBackup(target);
     }
     if (hasMore) await keepBackup(target, known);
     // Check last, because the backup can take seconds on a slow disk.
@@ -371,8 +379,10 @@ class Run {
     if (earlier !== undefined || next.masters.length > 0)
       await this.#onDisk(() => saveUnloaded(target, next));
     if (last?.ok === false) {
+      const running = earlier && unloaded.masters.length > 0 ? readBackup(target) : undefined;
       const again = await this.#undo(target, last, known, written);
       // The rollback restores only this renderer's block, so an earlier change of a sibling must still be loaded.
+      if (running !== undefined) await this.#onDisk(() => writeBackup(target, running));
       await this.#onDisk(() =>
         earlier ? saveUnloaded(target, { ...unloaded, reload: 'sent' }) : removeBackup(target),
       );

@@ -222,12 +222,7 @@ export class StateExchange {
     if (self !== undefined) membership.moves.listedAs({ facts, incarnation }, self);
     switch (state) {
       case STATE_NUMBERS.alive:
-        membership.alive(now, {
-          facts,
-          incarnation,
-          bootstrap: false,
-          proof,
-        });
+        membership.alive(now, { facts, incarnation, bootstrap: false, proof });
         return;
       case STATE_NUMBERS.suspect:
       case STATE_NUMBERS.dead:

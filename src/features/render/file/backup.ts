@@ -26,7 +26,7 @@ const CREATED = 'created\n';
 export async function keepBackup(target: Target, known: FileState | undefined): Promise<void> {
   if (isOurs(target.pending) && (isThere(target.old) || wasCreated(target))) return;
   await removeIfThere(target.old);
-  if (known !== undefined) await link(target.file, target.old).catch(() => writeBackup(target, known));
+  if (known !== undefined) await link(target.file, target.old).catch(() => writeBackup(target, known.bytes));
   const marker = Buffer.from(known === undefined ? CREATED : '');
   await replaceIn(target.helpers, basename(target.pending), marker, PRIVATE);
 }
@@ -53,10 +53,10 @@ export function isBackupLinked(target: Target, known: FileState | undefined): bo
 
 /** Replaces a hard-linked backup with a copy, because overwriting the target in place would change the backup too. */
 export async function unshareBackup(target: Target, known: FileState | undefined): Promise<void> {
-  if (known !== undefined && isBackupLinked(target, known)) await writeBackup(target, known);
+  if (known !== undefined && isBackupLinked(target, known)) await writeBackup(target, known.bytes);
 }
 
-function writeBackup({ helpers, old }: Target, { bytes }: FileState): Promise<void> {
+export function writeBackup({ helpers, old }: Target, bytes: Buffer): Promise<void> {
   return replaceIn(helpers, basename(old), bytes, PRIVATE);
 }
 

@@ -38,7 +38,17 @@ export async function reloadOnce(
   const known = earlier?.masters ?? [];
   if (earlier?.reload === 'sent') return { reload: 'sent', masters: waiting(known) };
   const before = await idleMasters(context);
-  if (before.some(isLoading)) return { reload: 'due', masters: before };
+  if (before.some(isLoading)) {
+    // HAProxy 3.2 has already forked the worker of this load, which must not count as an old worker.
+    const masters = before.map(
+      (one) =>
+        known.find(({ pid, started }) => pid === one.pid && started === one.started) ?? {
+          ...one,
+          workers: [],
+        },
+    );
+    return { reload: 'due', masters };
+  }
   const record = await run();
   if (before.length === 0) return { record, reload: 'sent', masters: waiting(known) };
   if (record?.ok !== true || (await wasAvoided(context, before)))
@@ -54,6 +64,14 @@ export async function idleMasters(context: ReloadContext, maxMs?: Millis): Promi
   if (masters.every((master) => !isLoading(master) && !isLoaded(master))) return masters;
   await until(context, () => !masters.some(isLoading), maxMs);
   return await mastersOf(units, context.signal);
+}
+
+/** A script that uses HAProxy's socket needs the running version in `REEVE_OLD`, which is known only after a load. */
+export async function awaitSentLoad(context: ReloadContext, earlier: Unloaded | undefined): Promise<void> {
+  const { commands, timeoutMs } = context.spec;
+  if (earlier?.reload !== 'sent' || !commands.reload?.[0]?.endsWith('.sh')) return;
+  const masters = earlier.masters.filter(({ unit }) => unit.includes('haproxy'));
+  await until(context, () => !masters.some(isLoading), timeoutMs);
 }
 
 /** Returns the error of a render that must wait for the program. */

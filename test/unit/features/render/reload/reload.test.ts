@@ -37,10 +37,17 @@ const RELOAD = ['runtime.sh', 'systemctl', 'reload', 'haproxy'];
 const NOT_LOADED = 'ERR_RENDER_NOT_LOADED';
 const LOADING = 'ERR_RENDER_LOADING';
 let now = 0;
-const clock = { ...SYSTEM_CLOCK, now: () => (now += 2_000) };
+const clock = {
+  ...SYSTEM_CLOCK,
+  now: () => {
+    now += 2_000;
+    if (program.isLoading && now > program.loadsUntil) finishLoad();
+    return now;
+  },
+};
 
 beforeEach(() => {
-  Object.assign(program, { worker: 1, reloads: 0, isLoading: false, reaction: 'drop' });
+  Object.assign(program, { worker: 1, reloads: 0, isLoading: false, reaction: 'drop', loadsUntil: Infinity });
   put(files.path('f'), 'server a\nserver b\n');
 });
 
@@ -114,6 +121,34 @@ it('keeps waiting after the rollback of another block in the file', async () => 
   expect(await render('a', { block: block('web') })).toEqual([NOT_LOADED]);
   finishLoad();
   expect(await render('a', { block: block('web') })).toEqual(['ok', 'verify']);
+});
+
+it.each(['has ended', 'is in progress'])(
+  'gives the script the version of a late load that %s',
+  async (state) => {
+    program.reaction = 'slow';
+    await render('abc');
+    if (state === 'has ended') finishLoad();
+    Object.assign(program, { reaction: 'socket', loadsUntil: now + 4_000 });
+    expect(await render('ab')).toEqual(['ok', 'reload', 'verify']);
+    expect(program.old).toBe('server a\nserver b\nserver c\n');
+  },
+);
+
+it('gives the script the running version after the rollback of another block', async () => {
+  const block = (name) => ({ begin: `# BEGIN ${name}`, end: `# END ${name}` });
+  await render('a', { block: block('web') });
+  await render('c', { block: block('api'), verify: 'false' });
+  await render('c', { block: block('api') });
+  expect(program.old).toBe('server a\nserver b\n');
+});
+
+it('leaves no warning after a load whose worker was forked before the render', async () => {
+  Object.assign(program, { reaction: 'socket', isLoading: true });
+  expect(await render('a')).toEqual([LOADING]);
+  program.isLoading = false;
+  expect(await render('a')).toEqual(['ok', 'reload', 'verify']);
+  expect(existsSync(files.path('.f.reeve-workers'))).toBe(false);
 });
 
 it('is not completed by a renderer of the same file that has no commands', async () => {
