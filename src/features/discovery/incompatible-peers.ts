@@ -14,6 +14,8 @@ const ONE_KEY =
 const REJOIN =
   "run 'reeve token' on a member with the current key, and 'reeve join -force TOKEN' on the host with the old key";
 
+const PEER_HAS_NO_KEY = 'this node has an encrypt key and the peer has none';
+
 type Source = Pick<Cluster, 'members' | 'joinFailures' | 'keyEvidence' | 'expectedBack' | 'remembered'>;
 
 /** Each row has a fragment of a join error from `swim/exchange/joins.ts`, a description of the peer, and the fix. */
@@ -29,7 +31,7 @@ const DIFFERENCES: readonly (readonly [words: string, what: string, next: string
     ONE_KEY,
   ],
   [
-    'this node has an encrypt key and the peer has none',
+    PEER_HAS_NO_KEY,
     'responds, but has no encryption key, and this node has a key',
     "give the peer this node's key; to enable encryption in a running cluster, see docs/encryption.md",
   ],
@@ -58,13 +60,16 @@ export function incompatiblePeers(cluster: Source): readonly HealthProblem[] {
 
 /** Hosts that missed the same rotation still reach each other, so this applies to every node without a majority. */
 function missedRotation(cluster: Source, alive: number): HealthProblem | undefined {
-  const { undecryptable } = cluster.keyEvidence();
-  if (undecryptable.length === 0) return undefined;
+  const undecryptable = new Set(cluster.keyEvidence().undecryptable);
+  // A plaintext datagram can look like ciphertext, whereas a failed join proves that the peer has no key.
+  for (const { target, text } of alive > 1 ? [] : cluster.joinFailures())
+    if (text.includes(PEER_HAS_NO_KEY)) undecryptable.delete(hostPort(target.address));
+  if (undecryptable.size === 0) return undefined;
   const absent = new Map(cluster.remembered().map(({ name, address }) => [name, hostPort(address)]));
   for (const { name, addr, port } of cluster.expectedBack())
     absent.set(name, hostPort({ ip: ipText(addr) ?? '', port }));
   for (const { name, status } of cluster.members()) if (status === 'alive') absent.delete(name);
-  const names = [...absent].filter(([, address]) => undecryptable.includes(address)).map(([name]) => name);
+  const names = [...absent].filter(([, address]) => undecryptable.has(address)).map(([name]) => name);
   if (names.length === 0 || absent.size < alive) return undefined;
   const text = `this node cannot decrypt the traffic of ${listed(names.sort())}: the probable cause is a different encryption key after a missed key rotation`;
   return { what: 'alone', severity: 'warning', text, next: REJOIN };

@@ -18,3 +18,17 @@ it.each([
   };
   expect(incompatiblePeers(cluster as never)).toHaveLength(count);
 });
+
+it.each([
+  ['this node has an encrypt key and the peer has none', 'has no encryption key'],
+  ['the nodes have different encrypt keys', 'missed key rotation'],
+])("explains undecryptable traffic after the join error '%s'", (text, expected) => {
+  const cluster = {
+    members: () => [{ name: 'self', status: 'alive' }],
+    remembered: () => PEERS,
+    expectedBack: () => [],
+    joinFailures: () => [{ target: PEERS[2], text }],
+    keyEvidence: () => ({ undecryptable: ['10.0.0.3:7946'], installed: 1 }),
+  };
+  expect(incompatiblePeers(cluster as never)).toMatchObject([{ text: expect.stringContaining(expected) }]);
+});
