@@ -4,7 +4,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
-import { type Daemon, LAN, startReeve, stopAll } from '../support/agents.ts';
+import { type Daemon, LAN, startReeve, stopAll, waitForMember } from '../support/agents.ts';
 import { conda } from '../support/consul.ts';
 import { DIFFERENCES, differencesOf } from '../support/consul-differences.ts';
 import { folderOfFile } from '../support/folder.ts';
@@ -230,10 +230,11 @@ describe.skipIf(CONSUL === undefined)('next to Consul 1.7.3', () => {
       Daemon,
       Daemon,
     ];
+    await Promise.all([waitForMember(first, 'n2', 'alive'), waitForMember(second, 'n1', 'alive')]);
     await Promise.all(
       Object.entries(KEYS).flatMap(([key, value]) => [
         put(1, `kv/${key}`, value),
-        run(first, 'setting', 'set', key, value),
+        run(first, 'setting', 'set', '-timeout=30s', key, value),
       ]),
     );
     await reach('passing', 'n1/service:web-1', 'n2/service:web');
