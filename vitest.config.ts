@@ -8,6 +8,9 @@ import { SlowestReporter } from './test/support/slowest-reporter.ts';
 
 // vitest keeps an inherited value, and `production` changes how Vite resolves and compiles modules.
 process.env['NODE_ENV'] = 'test';
+// Node.js parses this file at every start, which can double the time of a command. Only a test that uses npm's registry needs it.
+process.env['REEVE_REGISTRY_CA_CERTS'] ??= process.env['NODE_EXTRA_CA_CERTS'] ?? '';
+delete process.env['NODE_EXTRA_CA_CERTS'];
 
 /** Suites that touch nothing but memory, and small ones that open loopback sockets for an instant. */
 const FAST = ['unit', 'property', 'vectors', 'sim', 'contract', 'tidy'];
@@ -15,8 +18,10 @@ const FAST = ['unit', 'property', 'vectors', 'sim', 'contract', 'tidy'];
 const SMOKE = ['smoke'];
 /** Suites that run daemons; two files at a time, so that the daemons keep their deadlines on a small machine. */
 const LIVE = ['interop', 'e2e'];
-/** Tests of any suite that take long: seed bands, large simulated clusters, other vendors' programs. They run with LIVE. */
+/** Tests of any suite that take long: seed bands, large simulated clusters, other vendors' programs. */
 const SLOW = 'test/**/*.slow.test.ts';
+/** The slow tests that run in virtual time, so that load cannot change their results. The others run with LIVE. */
+const SIMULATED = 'test/{sim,property,unit/serf}/**/*.slow.test.ts';
 /** Live files that mostly wait for timeouts, and use less than 30% of a core. Six of them run at a time. */
 const WAITING = [
   'test/e2e/{disk-trouble,join-networks,rejoin,releases-state,render-concurrent-writers,secrets,snapshot-errors}.test.ts',
@@ -94,9 +99,19 @@ export default defineConfig({
         test: {
           name: 'live',
           include: [...files(LIVE), SLOW],
-          exclude: WAITING,
+          exclude: [...WAITING, SIMULATED],
           ...DAEMONS,
           sequence: { groupOrder: 3 },
+        },
+      },
+      {
+        test: {
+          name: 'simulated',
+          include: [SIMULATED],
+          ...COMMON,
+          // CI gives these tests only the CPU time that the live tests leave.
+          testTimeout: 1_800_000,
+          sequence: { groupOrder: 4 },
         },
       },
     ],

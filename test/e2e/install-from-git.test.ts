@@ -18,6 +18,7 @@ function run(cwd: string, command: string, ...words: readonly string[]): string 
   );
   const env = {
     ...Object.fromEntries(inherited),
+    NODE_EXTRA_CA_CERTS: process.env['REEVE_REGISTRY_CA_CERTS'],
     npm_config_prefer_offline: 'true',
     npm_config_audit: 'false',
   };

@@ -8,7 +8,7 @@ import { WORKLOADS } from './workloads.ts';
 const SEEDS = Array.from({ length: 60 }, (_, at) => at + 1);
 
 describe('whole agents with all features in a simulated cluster', () => {
-  it('keep every invariant under random faults and commands', { timeout: 600_000 }, async () => {
+  it('keep every invariant under random faults and commands', async () => {
     const seen = new Set<string>();
     for (const seed of SEEDS) {
       const { violation, counts } = await tryAgents(seed);
@@ -42,7 +42,7 @@ describe('whole agents with all features in a simulated cluster', () => {
     expect(await tryAgents(12)).toEqual(await tryAgents(12));
   });
 
-  it('would give a duty two owners if fsync blocked the event loop', { timeout: 600_000 }, async () => {
+  it('would give a duty two owners if fsync blocked the event loop', async () => {
     const blockingDisks: CreateWorkload = ({ hosts }) => {
       for (const { machine } of hosts) machine.disk.isBlocking = true;
       return {};

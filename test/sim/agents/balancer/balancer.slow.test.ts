@@ -16,7 +16,7 @@ function misconfigured(rules: object): CreateWorkload {
   };
 }
 
-describe('a simulated balancer whose servers are replaced', { timeout: 600_000 }, () => {
+describe('a simulated balancer whose servers are replaced', () => {
   it('keeps every invariant under random faults', async () => {
     for (const seed of seeds(8))
       expect((await tryAgents(seed, BALANCER_TRIAL)).violation, `seed ${seed}`).toBeUndefined();

@@ -24,7 +24,7 @@ const eachMember =
   (change: (member: MemberResult) => MemberResult | []): Bug =>
   (report) => ({ ...report, members: report.members.flatMap(change) });
 
-describe('simulated waits for user events', { timeout: 600_000 }, () => {
+describe('simulated waits for user events', () => {
   it('keep every invariant under random faults', async () => {
     for (const seed of SEEDS.slice(0, 10))
       expect((await tryAgents(seed, RESULT_TRIAL)).violation, `seed ${seed}`).toBeUndefined();

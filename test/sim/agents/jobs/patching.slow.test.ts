@@ -7,7 +7,7 @@ import { PATCHING_TRIAL } from './trial.ts';
 /** `npm run sim -- agents --patching` runs more seeds. */
 const SEEDS = Array.from({ length: 20 }, (_, at) => at + 1);
 
-describe('a simulated run that drains or reboots the hosts of a duty', { timeout: 300_000 }, () => {
+describe('a simulated run that drains or reboots the hosts of a duty', () => {
   it('leaves the duty an owner, and ends', async () => {
     const seen = new Set<string>();
     for (const seed of SEEDS) {

@@ -7,7 +7,7 @@ import { LIST_TRIAL, listTrial } from './trial.ts';
 /** `npm run sim -- agents --handlers` runs more seeds. */
 const seeds = (length: number): number[] => Array.from({ length }, (_, at) => at + 1);
 
-describe('simulated handlers that list the members', { timeout: 600_000 }, () => {
+describe('simulated handlers that list the members', () => {
   it('keep every invariant under random faults', async () => {
     for (const seed of seeds(7))
       expect((await tryAgents(seed, LIST_TRIAL)).violation, `seed ${seed}`).toBeUndefined();

@@ -10,7 +10,7 @@ import { measureCoordinator } from './footprint.ts';
 const SEEDS = Array.from({ length: 50 }, (_, at) => at + 1);
 
 describe('jobs in a simulated cluster', () => {
-  it('keep every invariant under random faults and commands', { timeout: 300_000 }, async () => {
+  it('keep every invariant under random faults and commands', async () => {
     const seen = new Set<string>();
     for (const seed of SEEDS) {
       const { violation, counts } = await tryJobs(seed);
