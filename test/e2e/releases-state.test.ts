@@ -7,7 +7,7 @@ import { RpcClient } from '../../src/index.ts';
 import { startReeve, stopAll } from '../support/agents.ts';
 import { BadDisk, skipsBadDisk } from '../support/bad-disk.ts';
 import { folderOfTest } from '../support/folder.ts';
-import { frozenPath, frozenState, moveAddresses, recordsIn } from '../support/releases.ts';
+import { frozenPath, frozenState, moveAddresses, recordsIn, releasesSince } from '../support/releases.ts';
 
 /** Checks that the agent reads all state stored by releases since e3e6a95d. releases.test.ts covers keys, tags and runs. */
 
@@ -35,116 +35,108 @@ async function startOn(state: string, ip: string, within: readonly string[] = []
   return { agent, ran: () => (existsSync(ran) ? readFileSync(ran, 'utf8').trim().split('\n').sort() : []) };
 }
 
-describe.each(['e3e6a95d', 'af3b0a62', '5403d9bd', '6567635e', 'a5a380d7', 'fd83e406'])(
-  'the state directory of release %s',
-  (release) => {
-    const frozen = (name: string): string => frozenPath(release, `state/${name}`);
-    const stored = (name: string) => JSON.parse(readFileSync(frozen(name), 'utf8'));
+describe.each(releasesSince('e3e6a95d'))('the state directory of release %s', (release) => {
+  const frozen = (name: string): string => frozenPath(release, `state/${name}`);
+  const stored = (name: string) => JSON.parse(readFileSync(frozen(name), 'utf8'));
 
-    it('restores its settings, registrations, maintenance, job runs and history', async () => {
-      const state = withoutPeers(frozenState(release));
-      const { agent, ran } = await startOn(state, '127.28.68.1');
-      const client = await RpcClient.connect({ address: { path: join(state, 'rpc.sock') } });
-      onTestFinished(() => client.close());
+  it('restores its settings, registrations, maintenance, job runs and history', async () => {
+    const state = withoutPeers(frozenState(release));
+    const { agent, ran } = await startOn(state, '127.28.68.1');
+    const client = await RpcClient.connect({ address: { path: join(state, 'rpc.sock') } });
+    onTestFinished(() => client.close());
 
-      const [color] = stored('settings.json').copy.entries;
-      expect((await client.call('settings')).settings).toEqual([
-        { key: 'color', value: 'green', by: 'root', node: 'web1', at: new Date(color.at).toISOString() },
-      ]);
-      const { reason, by, since } = stored('maintenance.json');
-      expect(await client.call('maint')).toMatchObject({ on: true, reason, by, since });
-      const { registrations, maintenance } = stored('registered-services.json');
-      expect((await client.services('api'))[0]?.instances).toMatchObject([registrations[0].request]);
-      expect(JSON.stringify(await client.call('local-services'))).toContain(maintenance[0].since);
+    const [color] = stored('settings.json').copy.entries;
+    expect((await client.call('settings')).settings).toEqual([
+      { key: 'color', value: 'green', by: 'root', node: 'web1', at: new Date(color.at).toISOString() },
+    ]);
+    const { reason, by, since } = stored('maintenance.json');
+    expect(await client.call('maint')).toMatchObject({ on: true, reason, by, since });
+    const { registrations, maintenance } = stored('registered-services.json');
+    expect((await client.services('api'))[0]?.instances).toMatchObject([registrations[0].request]);
+    expect(JSON.stringify(await client.call('local-services'))).toContain(maintenance[0].since);
 
-      const runs = readdirSync(frozen('coordinated-runs')).map(
-        (name) => stored(`coordinated-runs/${name}`).saved,
-      );
-      expect(runs).toHaveLength(2);
-      for (const { run, state: result, targets, endedAt } of runs) {
-        const { id, job } = run.plan.request;
-        const status = await client.call('job-status', { id, version: 0, waitMs: 0 });
-        expect(status).toMatchObject({ state: result, plan: run.plan, targets, endedAt });
-        const { output } = await client.call('job-output', { id, node: 'web1' });
-        const expected =
-          job === 'report' ? readFileSync(frozen(`job-runs/${id}.output`), 'utf8') : 'broken\n';
-        expect(Buffer.from(output, 'base64').toString()).toBe(expected);
-        // The target remembers that it has run the job, so a resume does not repeat it.
-        await agent.cli(['job', 'resume', `-rpc-addr=unix:${state}/rpc.sock`, id]);
-        expect((await client.call('job-status', { id, version: 0, waitMs: 0 })).state).toBe(result);
-      }
-      expect(ran()).toEqual([]);
-
-      const history = recordsIn(frozen('history.jsonl'));
-      const { stdout } = await agent.cli([
-        'history',
-        '-json',
-        '-limit=1000',
-        `-rpc-addr=unix:${state}/rpc.sock`,
-      ]);
-      expect(JSON.parse(stdout).entries).toEqual(expect.arrayContaining(history));
-      expect(
-        agent
-          .logs()
-          .split('\n')
-          .filter((line) => /\[(WARN|ERR)\]/.test(line) && line.includes(state)),
-      ).toEqual([]);
-    });
-
-    // These files expire, so the agent's clock is set to the time when they were written.
-    it.skipIf(skipsBadDisk('the votes and duties of a release'))(
-      'restores its check result, and its duties and votes with their epochs',
-      async () => {
-        const disk = await BadDisk.open(folderOfTest());
-        onTestFinished(() => disk.close());
-        cpSync(withoutPeers(frozenState(release)), disk.seen, { recursive: true });
-        for (const name of ['maintenance.json', 'job-runs'])
-          rmSync(join(disk.seen, name), { recursive: true });
-        const { at, held } = stored('duties.json');
-        disk.setClockOffset(Math.ceil((at - Date.now()) / 1_000));
-        const { agent, ran } = await startOn(disk.path, '127.28.68.2', disk.within);
-
-        // The leased duty keeps its epoch only if the voter still reports that epoch as the highest.
-        await expect.poll(ran, { timeout: 75_000 }).toEqual([`nightly ${held.nightly}`, `vip ${held.vip}`]);
-        expect((await agent.members()).get('web1')?.tags).toMatchObject({ health: 'passing' });
-      },
+    const runs = readdirSync(frozen('coordinated-runs')).map(
+      (name) => stored(`coordinated-runs/${name}`).saved,
     );
-  },
-);
-
-describe.each(['af3b0a62', '5403d9bd', '6567635e', 'a5a380d7', 'fd83e406'])(
-  'the peers and job units of release %s',
-  (release) => {
-    it('let the agent rejoin through its saved peers, without a snapshot', async () => {
-      const state = frozenState(release);
-      moveAddresses(state, '127.28.68.1');
-      await startReeve({ name: 'web2', ip: '127.28.68.12' });
-      const { agent } = await startOn(state, '127.28.68.11');
-      await expect
-        .poll(async () => (await agent.members()).get('web2')?.status, { timeout: 30_000 })
-        .toBe('alive');
-    });
-
-    it('provide the result of a job whose unit exited during the upgrade', async () => {
-      const state = join(folderOfTest(), 'state');
-      mkdirSync(state, { mode: 0o700 });
-      execFileSync('tar', ['-xzf', frozenPath(release, 'job-unit.tar.gz'), '-C', state]);
-      const id = readdirSync(join(state, 'coordinated-runs'))[0].replace('.json', '');
-      const { ran } = await startOn(state, '127.28.68.3');
-      await using client = await RpcClient.connect({ address: { path: join(state, 'rpc.sock') } });
-
-      // The directory is deleted when the result has been saved.
-      await expect.poll(() => readdirSync(join(state, 'job-units')), { timeout: 30_000 }).toEqual([]);
-      expect(readFileSync(join(state, `job-runs/${id}.json`), 'utf8')).toContain('"exitCode":3');
+    expect(runs).toHaveLength(2);
+    for (const { run, state: result, targets, endedAt } of runs) {
+      const { id, job } = run.plan.request;
+      const status = await client.call('job-status', { id, version: 0, waitMs: 0 });
+      expect(status).toMatchObject({ state: result, plan: run.plan, targets, endedAt });
       const { output } = await client.call('job-output', { id, node: 'web1' });
-      expect(Buffer.from(output, 'base64').toString()).toBe('before\nafter\n');
-      // The duties may have started by now.
-      expect(ran().filter((line) => /report|upgrade/.test(line))).toEqual([]);
-    });
-  },
-);
+      const expected = job === 'report' ? readFileSync(frozen(`job-runs/${id}.output`), 'utf8') : 'broken\n';
+      expect(Buffer.from(output, 'base64').toString()).toBe(expected);
+      // The target remembers that it has run the job, so a resume does not repeat it.
+      await agent.cli(['job', 'resume', `-rpc-addr=unix:${state}/rpc.sock`, id]);
+      expect((await client.call('job-status', { id, version: 0, waitMs: 0 })).state).toBe(result);
+    }
+    expect(ran()).toEqual([]);
 
-describe.each(['5403d9bd', '6567635e', 'a5a380d7', 'fd83e406'])('the roster of release %s', (release) => {
+    const history = recordsIn(frozen('history.jsonl'));
+    const { stdout } = await agent.cli([
+      'history',
+      '-json',
+      '-limit=1000',
+      `-rpc-addr=unix:${state}/rpc.sock`,
+    ]);
+    expect(JSON.parse(stdout).entries).toEqual(expect.arrayContaining(history));
+    expect(
+      agent
+        .logs()
+        .split('\n')
+        .filter((line) => /\[(WARN|ERR)\]/.test(line) && line.includes(state)),
+    ).toEqual([]);
+  });
+
+  // These files expire, so the agent's clock is set to the time when they were written.
+  it.skipIf(skipsBadDisk('the votes and duties of a release'))(
+    'restores its check result, and its duties and votes with their epochs',
+    async () => {
+      const disk = await BadDisk.open(folderOfTest());
+      onTestFinished(() => disk.close());
+      cpSync(withoutPeers(frozenState(release)), disk.seen, { recursive: true });
+      for (const name of ['maintenance.json', 'job-runs']) rmSync(join(disk.seen, name), { recursive: true });
+      const { at, held } = stored('duties.json');
+      disk.setClockOffset(Math.ceil((at - Date.now()) / 1_000));
+      const { agent, ran } = await startOn(disk.path, '127.28.68.2', disk.within);
+
+      // The leased duty keeps its epoch only if the voter still reports that epoch as the highest.
+      await expect.poll(ran, { timeout: 75_000 }).toEqual([`nightly ${held.nightly}`, `vip ${held.vip}`]);
+      expect((await agent.members()).get('web1')?.tags).toMatchObject({ health: 'passing' });
+    },
+  );
+});
+
+describe.each(releasesSince('af3b0a62'))('the peers and job units of release %s', (release) => {
+  it('let the agent rejoin through its saved peers, without a snapshot', async () => {
+    const state = frozenState(release);
+    moveAddresses(state, '127.28.68.1');
+    await startReeve({ name: 'web2', ip: '127.28.68.12' });
+    const { agent } = await startOn(state, '127.28.68.11');
+    await expect
+      .poll(async () => (await agent.members()).get('web2')?.status, { timeout: 30_000 })
+      .toBe('alive');
+  });
+
+  it('provide the result of a job whose unit exited during the upgrade', async () => {
+    const state = join(folderOfTest(), 'state');
+    mkdirSync(state, { mode: 0o700 });
+    execFileSync('tar', ['-xzf', frozenPath(release, 'job-unit.tar.gz'), '-C', state]);
+    const id = readdirSync(join(state, 'coordinated-runs'))[0].replace('.json', '');
+    const { ran } = await startOn(state, '127.28.68.3');
+    await using client = await RpcClient.connect({ address: { path: join(state, 'rpc.sock') } });
+
+    // The directory is deleted when the result has been saved.
+    await expect.poll(() => readdirSync(join(state, 'job-units')), { timeout: 30_000 }).toEqual([]);
+    expect(readFileSync(join(state, `job-runs/${id}.json`), 'utf8')).toContain('"exitCode":3');
+    const { output } = await client.call('job-output', { id, node: 'web1' });
+    expect(Buffer.from(output, 'base64').toString()).toBe('before\nafter\n');
+    // The duties may have started by now.
+    expect(ran().filter((line) => /report|upgrade/.test(line))).toEqual([]);
+  });
+});
+
+describe.each(releasesSince('5403d9bd'))('the roster of release %s', (release) => {
   it('restores the absent members with their tags', async () => {
     const state = frozenState(release);
     moveAddresses(state, '127.28.68.2');
@@ -161,7 +153,7 @@ describe.each(['5403d9bd', '6567635e', 'a5a380d7', 'fd83e406'])('the roster of r
   });
 });
 
-describe.each(['a5a380d7', 'fd83e406'])("the handlers' record of release %s", (release) => {
+describe.each(releasesSince('a5a380d7'))("the handlers' record of release %s", (release) => {
   it('still belongs to the same handlers when their configuration is unchanged', async () => {
     const state = withoutPeers(frozenState(release));
     const [file, ip] = [join(dirname(state), 'agent.json'), '127.28.68.31'];
@@ -184,7 +176,7 @@ describe.each(['a5a380d7', 'fd83e406'])("the handlers' record of release %s", (r
   });
 });
 
-it.each(['fd83e406'])(
+it.each(releasesSince('fd83e406'))(
   'a container of release %s keeps the key and the label of its token',
   async (release) => {
     const key = Buffer.from('1'.repeat(32)).toString('base64');
@@ -196,5 +188,25 @@ it.each(['fd83e406'])(
     const args = [`-state-dir=${frozenState(release, 'container')}`, `-retry-join=${peer.ip}`];
     await startReeve({ name: 'blue2', ip: '127.28.68.42', args });
     await expect.poll(async () => (await peer.members()).has('blue2'), { timeout: 60_000 }).toBe(true);
+  },
+);
+
+it.each(releasesSince('839ac7f3'))(
+  'an event that was dismissed under release %s causes no warning',
+  async (release) => {
+    const state = withoutPeers(frozenState(release));
+    const file = join(dirname(state), 'agent.json');
+    const handlers = {
+      migrate: { run: 'exit 3', events: ['user:migrate'] },
+      purge: { run: 'exit 4', events: ['user:purge'] },
+    };
+    writeFileSync(file, JSON.stringify({ handlers }), { mode: 0o600 });
+    const args = [`-config-file=${file}`, `-state-dir=${state}`, `-snapshot=${state}/empty.snapshot`];
+    const agent = await startReeve({ name: 'web1', ip: '127.28.68.51', args });
+    const ask = async (...words) => (await agent.cli([...words, `-rpc-addr=unix:${state}/rpc.sock`])).stdout;
+    expect(await ask('handlers', 'log', 'purge')).toContain('failed');
+    const health = await ask('health');
+    expect(health).toContain('migrate');
+    expect(health).not.toContain('purge');
   },
 );

@@ -53,7 +53,7 @@ async function json<T>(agent: Daemon, state: string, [command, ...words]: readon
   return JSON.parse((await ask(agent, state, [command, '-json', ...words])).stdout) as T;
 }
 
-describe.each(RELEASES.map((release, index) => [release, `127.28.6${index}`]))(
+describe.each(RELEASES.map((release, index) => [release, `127.228.${index}`]))(
   'release %s',
   (release, net) => {
     it('has a program that still compiles and runs', async () => {

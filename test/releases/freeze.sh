@@ -20,6 +20,7 @@ has_key() { node "$program" config schema | grep "\"$1\": {" >/dev/null; }
 has_roster() { grep -q '"roster"' state/peers.json 2>/dev/null; }
 has_member_record() { node "$program" handlers -help 2>&1 | grep -w sync >/dev/null; }
 has_lost_events() { node "$program" handlers -help 2>&1 | grep -e -lost >/dev/null; }
+has_dismiss() { node "$program" handlers -help 2>&1 | grep -w dismiss >/dev/null; }
 await() {
   for _ in $(seq 300); do "$@" >/dev/null 2>&1 && return; sleep 0.2; done
   echo "Timed out waiting for: $*" >&2
@@ -79,6 +80,9 @@ fi
 if has_lost_events; then
   echo '{ "handlers": { "migrate": { "run": "exit 3", "events": ["user:migrate"] } } }' >conf/lost.json
 fi
+if has_dismiss; then
+  echo '{ "handlers": { "purge": { "run": "exit 4", "events": ["user:purge"] } } }' >conf/dismissed.json
+fi
 
 node "$program" run -node=web1 -bind=127.0.0.1 -profile=local -config-dir=conf -state-dir=/mnt/state \
   -keyring-file=state/keyring -tags-file=state/tags >web1.log 2>&1 &
@@ -96,6 +100,10 @@ if has_lost_events; then
   reeve keys -use="$second"
   reeve keys -use="$first"
   await test -e state/retired-keys.json
+fi
+if has_dismiss; then
+  reeve event -wait purge all || true
+  reeve handlers dismiss purge
 fi
 reeve tags -set city=Zürich
 reeve event -coalesce=false deploy v42

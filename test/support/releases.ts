@@ -13,7 +13,12 @@ export const RELEASES = [
   '6567635e',
   'a5a380d7',
   'fd83e406',
+  '839ac7f3',
 ] as const;
+
+export function releasesSince(first: (typeof RELEASES)[number]): readonly string[] {
+  return RELEASES.slice(RELEASES.indexOf(first));
+}
 
 export function frozenPath(release: string, name: string): string {
   return join(import.meta.dirname, '../releases', release, name);

@@ -14,7 +14,7 @@ import { SYSTEM_CLOCK } from '../../../src/runtime/platform.ts';
 import { runFile } from '../../../src/system/scripts/history-file.ts';
 import { testStores } from '../../support/platform.ts';
 import { realStores } from '../../support/real-stores.ts';
-import { frozenPath, frozenState, RELEASES, recordsIn } from '../../support/releases.ts';
+import { frozenPath, frozenState, RELEASES, recordsIn, releasesSince } from '../../support/releases.ts';
 
 /** State that expires is read here with a stopped clock. test/e2e/releases.test.ts starts an agent on the same files. */
 
@@ -104,7 +104,7 @@ describe('the files that release 316f3049 added', () => {
   });
 });
 
-describe.each(RELEASES.slice(RELEASES.indexOf('5403d9bd')))('the state of release %s', (release) => {
+describe.each(releasesSince('5403d9bd'))('the state of release %s', (release) => {
   it.each([
     ['renderer', 'hosts', undefined],
     ['handler', 'view', undefined],
@@ -131,35 +131,32 @@ describe.each(RELEASES.slice(RELEASES.indexOf('5403d9bd')))('the state of releas
   });
 });
 
-describe.each(RELEASES.slice(RELEASES.indexOf('a5a380d7')))(
-  "the handlers' record of release %s",
-  (release) => {
-    it('yields every member with its status, its tags and the handlers that list it', () => {
-      const { directory, warnings, warn } = rig(release);
-      const path = join(directory, 'handler-members.jsonl');
-      const stored = recordsIn(path);
-      const file = memberFile(path, realStores(warn), warn);
-      const boot = {
-        clock: { wall: () => 4e12, hostNow: () => 0 },
-        bootId: '00000000-0000-4000-8000-000000000001',
-      };
-      const records = readMembers(
-        file.load(() => []),
-        boot,
-      );
-      void file.close();
-      expect([records.map((record) => savedMember(record, boot)), warnings]).toEqual([stored, []]);
-      expect(records.map(({ member, handlers }) => [member.name, member.status, handlers.length])).toEqual([
-        ['web1', 'alive', 2],
-        ['web2', 'alive', 2],
-        ['web3', 'failed', 1],
-        ['web4', 'left', 1],
-      ]);
-    });
-  },
-);
+describe.each(releasesSince('a5a380d7'))("the handlers' record of release %s", (release) => {
+  it('yields every member with its status, its tags and the handlers that list it', () => {
+    const { directory, warnings, warn } = rig(release);
+    const path = join(directory, 'handler-members.jsonl');
+    const stored = recordsIn(path);
+    const file = memberFile(path, realStores(warn), warn);
+    const boot = {
+      clock: { wall: () => 4e12, hostNow: () => 0 },
+      bootId: '00000000-0000-4000-8000-000000000001',
+    };
+    const records = readMembers(
+      file.load(() => []),
+      boot,
+    );
+    void file.close();
+    expect([records.map((record) => savedMember(record, boot)), warnings]).toEqual([stored, []]);
+    expect(records.map(({ member, handlers }) => [member.name, member.status, handlers.length])).toEqual([
+      ['web1', 'alive', 2],
+      ['web2', 'alive', 2],
+      ['web3', 'failed', 1],
+      ['web4', 'left', 1],
+    ]);
+  });
+});
 
-describe.each(RELEASES.slice(RELEASES.indexOf('fd83e406')))('the state of release %s', (release) => {
+describe.each(releasesSince('fd83e406'))('the state of release %s', (release) => {
   const read = (directory: string, name: string) => JSON.parse(readFileSync(join(directory, name), 'utf8'));
 
   it('yields the lost user event', () => {
