@@ -72,6 +72,16 @@ describe('outcomes', () => {
     ]);
   });
 
+  it.each([
+    ['one name', () => 'beat'],
+    ['names that have no outcome left', (at) => `e${at}`],
+  ])('of %s keep their eviction mark when an older event is evicted later', (_, nameOf) => {
+    const outcomes = new Outcomes();
+    const times = [50, 7, ...Array.from({ length: MAX_OUTCOMES }, (_, at) => 100 + at)];
+    for (const [at, time] of times.entries()) outcomes.add(0, user(nameOf(at), time), []);
+    expect([outcomes.evictedUntil(nameOf(0)), outcomes.evictedUntil()]).toEqual([50, 50]);
+  });
+
   it('count as evicted only for their own name, and still do after a restart', () => {
     const [carry, host] = [vi.fn(), hostWith({ a: 'alive' })];
     const before = carriedOutcomes({ ...host, stores: { carry } });

@@ -46,6 +46,12 @@ it('repeats the join of a successor that came before the failure was detected', 
   expect(scene.drain()).toEqual(['monitor join c', 'monitor leave* a', 'monitor join* c']);
 });
 
+it('sends the final leave although a leave from before the return has ended late', () => {
+  const scene = settled(MONITOR).event('leave', 'a').event('join', 'a').event('failed', 'a');
+  expect(scene.drain()).toEqual(['monitor leave a', 'monitor join a']);
+  expect(scene.event('join', 'c', AT_A).drain()).toEqual(['monitor leave* a', 'monitor join c']);
+});
+
 it('sends no leave for a member that is reaped after its timeout, or is alive elsewhere', () => {
   expect(settled(MONITOR).event('failed', 'a').event('reap', 'a', FAILED).drain()).toEqual([]);
   const scene = replaced(MONITOR);
