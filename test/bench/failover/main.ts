@@ -8,9 +8,11 @@ import { NO_NAMESPACES } from '../../support/host/network.ts';
 import { removeFolder } from '../../support/remove-folder.ts';
 import { median, sleep } from '../fleet.ts';
 import { ROWS, type Row } from './rows.ts';
-import { AGENTS, CLIENT, Site } from './site.ts';
+import { AGENTS, CLIENT, OWNER, Site } from './site.ts';
 
 /** Measures the failover of a virtual IP with the address recipe, and with keepalived on the same hosts. */
+
+const IDLE_SECONDS = 60;
 
 const USAGE = `Usage: npm run bench -- failover [ROW...] [OPTION...]
 
@@ -68,6 +70,19 @@ async function runRow(site: Site, row: Row): Promise<boolean> {
   return isMet;
 }
 
+/** Prints the CPU use of the host that has both addresses, while nothing changes. */
+async function printIdleCost(site: Site): Promise<void> {
+  await site.reset();
+  const before = site.cpuSeconds(OWNER);
+  await sleep(IDLE_SECONDS * 1_000);
+  const after = site.cpuSeconds(OWNER);
+  const percent = (kind: keyof typeof after): string =>
+    ((100 * (after[kind] - before[kind])) / IDLE_SECONDS).toFixed(2);
+  print(
+    `CPU use of the idle owner (% of a core): reeve ${percent('reeve')}, keepalived ${percent('keepalived')}`,
+  );
+}
+
 const programs = ['keepalived', 'ping', ...(names.includes('soak') ? ['nft'] : [])];
 const absent = programs.find((program) => findProgram(program, process.env['PATH']) === undefined);
 if (NO_NAMESPACES !== undefined || absent !== undefined) {
@@ -89,6 +104,7 @@ const site = new Site(net, folder, {
   hasVoters: !values['no-voters'],
 });
 await site.start();
+await printIdleCost(site);
 print('| Measurement | reeve, median | reeve, worst | keepalived, median | Target | Load average |');
 print('| --- | ---: | ---: | ---: | --- | ---: |');
 let isEveryTargetMet = true;

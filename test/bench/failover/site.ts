@@ -1,11 +1,20 @@
 import { execFile, spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
-import { closeSync, cpSync, mkdirSync, openSync, readlinkSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  closeSync,
+  cpSync,
+  mkdirSync,
+  openSync,
+  readFileSync,
+  readlinkSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
 import { basename, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { type Lan, signalAll } from '../../support/host/lan.ts';
-import { BINARY, ENV, sleep, timeUntil } from '../fleet.ts';
+import { BINARY, ENV, sleep, timeUntil, treeCpuSeconds } from '../fleet.ts';
 import { AddressMonitor, Pinger } from './observers.ts';
 
 /** Two load balancers that run both reeve and keepalived, a third host that only votes, and a client. */
@@ -173,6 +182,13 @@ export class Site {
     await this.served(OWNER);
     // The delay makes the next fault occur at a random point between two heartbeats.
     await sleep(Math.random() * 1_000);
+  }
+
+  /** Returns the CPU seconds that the agent and keepalived have used on a host, including their child processes. */
+  cpuSeconds(host: string): { readonly reeve: number; readonly keepalived: number } {
+    const agents = this.net.processes(host).filter((pid) => AGENT_NAME.test(nameOf(pid)));
+    const keepalived = Number(readFileSync(this.#path(host, 'keepalived.pid'), 'utf8'));
+    return { reeve: Math.max(...agents.map(treeCpuSeconds)), keepalived: treeCpuSeconds(keepalived) };
   }
 
   /** Signals the matching programs of a host, and waits until they have exited. A restart may change an agent's PID. */
