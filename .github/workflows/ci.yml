@@ -22,6 +22,8 @@ jobs:
       - run: npm ci
       - run: npm run check
       - run: npm test
+      # The bundled libraries are devDependencies, so the audit must include those.
+      - run: npm audit
       - name: Build the packages
         if: github.ref_type == 'tag'
         run: |

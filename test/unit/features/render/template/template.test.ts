@@ -40,6 +40,7 @@ describe('a template', () => {
       '{% for m in members %}{{ m.host }} {% endfor %}',
       '10.0.0.10 10.0.0.9 [fd00::7] ',
     ],
+    ['strings as numbers', '{{ ".5" | times: 100 }} {{ "1e3" | plus: 0 }} {{ "5m" | plus: 0 }}', '50 1000 0'],
     ['no escaping', '{{ "<a & b>" }}', '<a & b>'],
     [
       'a missing tag as nothing',
