@@ -195,6 +195,10 @@ it.each(releasesSince('839ac7f3'))(
   'an event that was dismissed under release %s causes no warning',
   async (release) => {
     const state = withoutPeers(frozenState(release));
+    // The warnings expire, so the runs in the copy get the current time.
+    const [runs, now] = [join(state, 'handler-runs.jsonl'), new Date().toISOString()];
+    writeFileSync(runs, readFileSync(runs, 'utf8').replace(/"started":"[^"]+"/g, `"started":"${now}"`));
+    rmSync(join(state, 'lost-events.json'));
     const file = join(dirname(state), 'agent.json');
     const handlers = {
       migrate: { run: 'exit 3', events: ['user:migrate'] },
