@@ -71,10 +71,15 @@ export function refuseExtraArguments(line: TypedLine, table: FlagTable, context:
   );
 }
 
-/** As a payload, -results would repeat the event that the user only asks about. */
+/** As a payload, -results would repeat the event that the user only asks about. `--results=PATH` is not that flag. */
 export function refuseLateResults(line: TypedLine, table: FlagTable, context: CommandContext): void {
   const [, payload = ''] = line.args;
-  if (!givesAdvice(context) || line.dashesAt !== undefined || !/^--?results(?:=|$)/.test(payload)) return;
+  if (
+    !givesAdvice(context) ||
+    line.dashesAt !== undefined ||
+    !/^--?results(?:=(?:1|t|T|true|True|TRUE))?$/.test(payload)
+  )
+    return;
   const asPayload = corrected({ ...line, args: ['--', ...line.args] }, table);
   throw failure(
     `Nothing was sent, because flags go before the name: ${context.program} ${corrected(line, table)}\nTo send that word as the payload: ${context.program} ${asPayload}`,

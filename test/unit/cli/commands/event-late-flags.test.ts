@@ -31,6 +31,13 @@ it.each([
   expect(stderr).toContain(`: reeve ${fixed}\n`);
 });
 
+it('sends the payload --results=PATH, which cannot be the flag', async () => {
+  const members = async () => [member('web1')];
+  const client = { members, membersFiltered: members, event: vi.fn(async () => {}) };
+  const { code } = await run(['event', 'test', '--results=/srv/out'], { client });
+  expect([code, client.event.mock.calls.length]).toEqual([0, 1]);
+});
+
 it.each([true, false])(
   'event deploy --dry-run counts down only on a terminal (%s), and then sends',
   async (showsErrors) => {
