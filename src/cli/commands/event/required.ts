@@ -21,9 +21,14 @@ export interface Verdict {
 /** Returns the names of the live and absent members with these tags. Empty only if `words` is empty. */
 export async function selectRequired(client: AgentClient, words: readonly string[]): Promise<Set<string>> {
   if (words.length === 0) return new Set();
+  const tags = readTags(words);
+  if (tags.size < new Set(words).size)
+    throw failure(
+      "-require repeats a tag, and only its last value would be checked, so nothing was sent. Give the values in one flag, such as -require 'role=(web|api)'.",
+    );
   const members = await explained(
     'Error selecting the members for -require',
-    client.membersFiltered({ tags: readTags(words), absent: true }),
+    client.membersFiltered({ tags, absent: true }),
   );
   const current = members.filter((member) => member.status !== 'left' || isAbsent(member));
   if (current.length > 0) return new Set(current.map(({ name }) => name));

@@ -42,6 +42,11 @@ it.each([
   expect([code, stdout + stderr]).toEqual([expected, expect.stringContaining(text)]);
 });
 
+it('sends nothing if -require repeats a tag with another value', async () => {
+  const { code, call, stderr } = await deploy('-wait -require role=api -require role=web', ['named'], []);
+  expect([code, call.mock.calls, stderr]).toEqual([1, [], expect.stringContaining('role=(web|api)')]);
+});
+
 it('sends nothing if -require matches no member', async () => {
   const { code, call } = await deploy('-wait -require role=web', [], ['named']);
   expect([code, call.mock.calls]).toEqual([1, []]);
