@@ -2,7 +2,7 @@ import { resolve } from 'node:path';
 import { holdsToken } from '../../base/token-text.ts';
 import { parseFlags, type SplitLine, splitLine, yargsArgs } from '../argv.ts';
 import { type AgentClient, type CommandContext, defineCommand, failure, usageError } from '../command.ts';
-import { namedAddress } from '../connect.ts';
+import { isUnreachable, namedAddress } from '../connect.ts';
 import { type FlagValues, FORMAT_FLAGS, outputFormat, RPC_FLAGS } from '../flags.ts';
 import { givesAdvice, isOperatorCall } from '../likely-mistake.ts';
 import { reportChange } from '../report-change.ts';
@@ -110,7 +110,7 @@ export const command = defineCommand({
       try {
         client = await context.connect(flags);
       } catch (error) {
-        return (await setUpService()) ?? Promise.reject(error);
+        return (await setUpService()) ?? Promise.reject(isLocal ? withSudoAdvice(error) : error);
       }
       return reportChange(json, context, (shown) =>
         joinRunningAgent(client, { args, replay: flags.replay, json, lateFlags: rest.given }, shown),
@@ -146,6 +146,14 @@ async function hostForAddresses(
     await awaitPendingStart();
   if (!flags['new-cluster']) return hostToSetUp(flags, context);
   return (await import('./setup/host.ts')).readHost(directory, context);
+}
+
+/** Only root can see whether the host has left a cluster. The usual advice, to start the agent, would rejoin that cluster. */
+function withSudoAdvice(error: unknown): unknown {
+  if (process.getuid?.() === 0 || !(error instanceof Error && isUnreachable(error.cause))) return error;
+  return failure(
+    `${error.message}\nBefore you start the agent, repeat this command with sudo. If this host has left another cluster, also add -new-cluster.`,
+  );
 }
 
 function badFlag({ given, pending }: SplitLine, after: 'token' | 'address'): Error {
