@@ -81,7 +81,6 @@ export class RpcClient {
   #reconnecting: Promise<void> | undefined;
   readonly #timeoutMs: number;
   readonly #longTimeoutMs: number;
-  readonly #signal: AbortSignal | undefined;
   readonly #abort = (): void => void this.close();
 
   /**
@@ -112,13 +111,12 @@ export class RpcClient {
     this.#connection = new Connection(socket);
     this.#timeoutMs = options.timeoutMs ?? DEFAULT_TIMEOUT_MS;
     this.#longTimeoutMs = options.longTimeoutMs ?? DEFAULT_LONG_TIMEOUT_MS;
-    this.#signal = options.signal;
-    this.#signal?.addEventListener('abort', this.#abort, { once: true });
+    options.signal?.addEventListener('abort', this.#abort, { once: true });
   }
 
   /** Closes the connection. Streams end, and pending calls reject with `client closed`. */
   async close(): Promise<void> {
-    this.#signal?.removeEventListener('abort', this.#abort);
+    this.#options.signal?.removeEventListener('abort', this.#abort);
     this.#closed.abort(new CodedError('ERR_RPC_CLOSED', RPC_ERRORS.clientClosed));
     await this.#connection.close();
   }
@@ -361,12 +359,8 @@ export class RpcClient {
   }
 
   async #call(command: CommandName, body?: WireStruct): Promise<Fields> {
-    return successful(await this.#request(command, body));
-  }
-
-  #request(command: CommandName, body?: WireStruct): Promise<Answer> {
     const send = (): Promise<Answer> => this.#send(command, body);
-    return PROCESS_COMMANDS.has(command) ? send() : this.#acrossRestart(send);
+    return successful(await (PROCESS_COMMANDS.has(command) ? send() : this.#acrossRestart(send)));
   }
 
   #send(command: CommandName, body?: WireStruct, connection = this.#connection): Promise<Answer> {

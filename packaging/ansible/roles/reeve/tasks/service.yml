@@ -19,7 +19,7 @@
     msg: "{{ reeve_notes }}"
   when: reeve_reload is not skipped and reeve_notes | length > 0
 
-# Only a new service enables encryption. An agent without a key has no peers here.
+# A reload does not enable encryption. An agent without a key has no peers here.
 - name: Restart the agent without leaving the cluster
   ansible.builtin.command: reeve restart {{ '-service' if 'keyring_file' in reeve_reload.stdout else '' }}
   when: "'only after a restart' in reeve_reload.stdout | default('')"
