@@ -12,7 +12,7 @@ import { withLock } from './lib/lock.mjs';
 import { AGENT, buildIfStale, installIfNeeded, main, ROOT } from './lib/project.mjs';
 import { prepare } from './start/prepare.mjs';
 import { isListening, RUN, record, runningAgents } from './start/running.mjs';
-import { follower, printWelcome } from './start/terminal.mjs';
+import { follower, printLog, printWelcome } from './start/terminal.mjs';
 
 /**
  * Repeated signals within this time count as one. After Ctrl-C, both the terminal and npm send a signal, and the second
@@ -69,9 +69,10 @@ function spawnAgent({ file, conf, events }, args) {
       cwd: ROOT,
       detached: true,
       env: { ...process.env, EVENTS_FILE: events },
-      stdio: ['ignore', 'inherit', 'inherit'],
+      stdio: ['ignore', 'pipe', 'inherit'],
     },
   );
+  printLog(agent.stdout);
   forwardSignals(agent);
   // SIGKILL cannot be forwarded. This shell's stdin closes if this process dies, and the shell then kills the agent.
   const watchdog = spawn('/bin/sh', ['-c', `read -r line; kill -9 ${agent.pid}`], {

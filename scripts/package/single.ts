@@ -32,7 +32,7 @@ export function runtimeOf(path: string): Runtime {
   } catch (error) {
     const why = error instanceof Error ? error.message : String(error);
     throw new Error(
-      `${path} does not run here: ${why}\nTo build for another architecture, see docs/getting-started.md.`,
+      `${path} does not run here: ${why}\nTo build for another architecture, see docs/install.md.`,
     );
   }
 }

@@ -1,6 +1,7 @@
-/** What `npm start` prints in addition to the agent's log. */
+/** What `npm start` prints: the agent's log, a welcome, and the effects of each event. */
 import { readFileSync } from 'node:fs';
 import { relative } from 'node:path';
+import { createInterface } from 'node:readline';
 import { digCommand, PORTS } from '../lib/addresses.mjs';
 import { ROOT } from '../lib/project.mjs';
 
@@ -8,6 +9,16 @@ const POLL_MS = 100;
 
 const isOn = (address) => address !== '' && address !== 'none';
 const print = (lines) => process.stdout.write(lines.map((line) => `${line}\n`).join(''));
+
+/** Prints the agent's output. Its banner names Serf for scripts that parse it, which would only confuse a new user. */
+export function printLog(input) {
+  // After the terminal has closed, this process must keep running until the agent has left the cluster.
+  process.stdout.on('error', () => undefined);
+  createInterface({ input }).on('line', (line) => {
+    if (!line.startsWith('==> Starting Serf agent'))
+      print([line.replace(/^==> Serf agent/, '==> reeve agent')]);
+  });
+}
 
 export function printWelcome({ settings, handler }, pid, domain = 'reeve') {
   const { node_name: name, rpc_addr: rpc, http_addr: http, dns_addr: dns } = settings;

@@ -7,7 +7,7 @@ import { canRunLab, type Lab, MAX_LAB_START_MS, startLab } from '../support/lab/
 
 /** Pastes the manual's handler into a running cluster, and reboots its host while two other hosts depart. */
 
-const [HANDLER] = blocksUnder('docs/handlers.md', '# Event handlers', 'sh');
+const [HANDLER] = blocksUnder('handlers-examples/scripts/README.md', '## Shell scripts to copy', 'sh');
 /** This limit is shorter than the startup grace period, so only a peer's confirmation removes a member in time. */
 const MAX_CATCH_UP_MS = 50_000;
 

@@ -62,8 +62,13 @@ describe.runIf(canRunLab("the operator's scripts"))("the operator's scripts unde
     lb.succeed(
       `printf %s '${JSON.stringify({ handlers: Object.fromEntries(handlers) })}' > /etc/reeve/own.json`,
     );
-    lb.admin.succeed(blocksUnder('handlers-examples/scripts/README.md', '## Shell scripts to copy', 'sh')[0]);
-    lb.admin.succeed(blocksUnder('docs/handlers.md', '# Event handlers', 'sh')[0]);
+    const [hosts, haproxy = ''] = blocksUnder(
+      'handlers-examples/scripts/README.md',
+      '## Shell scripts to copy',
+      'sh',
+    );
+    lb.admin.succeed(haproxy);
+    lb.admin.succeed(hosts);
     web1.succeed(
       `echo '{ "retry_join": ["${lb.address}"], "tags": { "role": "web" } }' > /etc/reeve/own.json`,
     );

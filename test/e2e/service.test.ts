@@ -110,8 +110,8 @@ describe.runIf(canRunLab('the service under systemd'))('the shipped systemd unit
     expect(state()).toBe('active');
   });
 
-  it('runs the first script of docs/handlers.md, which can write elsewhere unless the sandbox is on', async () => {
-    succeed(blocksBelow('docs/handlers.md', '# ').join(''));
+  it('runs the documented hosts.sh handler, which can write elsewhere unless the sandbox is on', async () => {
+    succeed(blocksBelow('handlers-examples/scripts/README.md', '## Shell scripts to copy')[0] ?? '');
     await untilOnHost(() => succeed('cat /etc/hosts').includes('10.88.0.3 peer # member'));
     const tryOut = 'reeve handlers test etc-hosts -event member-join=peer -run';
     succeed(
@@ -127,8 +127,8 @@ describe.runIf(canRunLab('the service under systemd'))('the shipped systemd unit
     await setSandbox(false);
   });
 
-  it('distinguishes new events from startup events, as docs/handlers.md shows', async () => {
-    succeed(blocksBelow('docs/handlers.md', '## Ignoring startup events').join(''));
+  it('distinguishes new events from startup events, as docs/handler-reference.md shows', async () => {
+    succeed(blocksBelow('docs/handler-reference.md', '#### Ignoring startup events')[0] ?? '');
     await untilOnHost(() => succeed('reeve handlers').includes('news'));
     const news = (): string => host.run('journalctl -t news -o cat').text;
     succeed('ip address add 10.88.0.4/24 dev eth0');

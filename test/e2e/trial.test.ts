@@ -98,6 +98,7 @@ describe.runIf(hasRootTo('create namespaces')).each([
     one = terminal('npm start');
     await one.shows('+ server one');
     await one.shows('stdin: one');
+    expect(one.text()).not.toContain('Serf agent');
     expect(run('npx reeve health')).toMatch(/^OK: one/);
   });
 

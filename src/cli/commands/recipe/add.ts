@@ -57,7 +57,7 @@ const FLAGS = {
   reset: {
     type: 'boolean',
     describe:
-      'Drop the -set, -tag and -target options of the earlier installation. By default, they are kept. Adopted servers return to their adopted port and options, which include a -set given at the first adoption or with release 0.5.0.',
+      'Drop the -set, -tag and -target options of the earlier installation. By default, they are kept. Adopted servers return to their adopted port and options, which include a -set given at the first adoption.',
   },
   name: {
     type: 'string',

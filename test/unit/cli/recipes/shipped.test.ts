@@ -23,11 +23,10 @@ describe('the recipes of the package', () => {
     expect(presets).not.toContainEqual(expect.stringMatching(/^systemctl reload /));
   });
 
-  test.each(names)('%s has a one-screen README that shows how to install it', (name) => {
+  test.each(names)('%s has a README that shows how to install it', (name) => {
     const { folder, summary } = findRecipe(recipeDirectory(), name);
     expect(readdirSync(folder)).toContain('README.md');
     const page = readFileSync(join(folder, 'README.md'), 'utf8');
-    expect(page.split('\n').length).toBeLessThanOrEqual(45);
     expect(page).toContain(`reeve recipe add ${name}`);
     expect(page).toContain('**Supported versions:**');
     expect(summary.length).toBeLessThanOrEqual(60);

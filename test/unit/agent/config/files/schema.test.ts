@@ -69,6 +69,7 @@ describe('the JSON Schema', () => {
   it('is never saved by a docs example where an agent would load it as configuration', () => {
     for (const page of [
       'docs/getting-started.md',
+      'docs/install.md',
       'docs/configuration.md',
       'README.md',
       'packaging/README.md',
