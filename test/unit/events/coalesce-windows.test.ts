@@ -230,3 +230,11 @@ test('a query does not release a held event with the same name', () => {
   coalescer.accept(0, query('a'));
   expect(sink.mock.calls).toMatchObject([[{ type: 'query' }]]);
 });
+
+test.each([
+  [100, ['1450 a 4', '1450 c 5', '1500 d 6', '1550 c 7']],
+  [1000, ['2450 b 3', '2450 a 4', '2450 d 6', '2450 c 7']],
+])("a waiting event is replaced after a quiet period only in Serf's mode (hold: %i ms)", (hold, expected) => {
+  const waiting: Arrival[] = [...burst(0, 200), [300, 'b', 3], [450, 'c', 5], [450, 'a', 4]];
+  expect(deliveries(hold, [...waiting, [1400, 'd', 6], [1450, 'c', 7]]).slice(-4)).toEqual(expected);
+});

@@ -46,3 +46,16 @@ it.each(['real', 'inferred'])('reads the member table once for many %s reaps', (
   ]);
   expect(read).toHaveBeenCalledOnce();
 });
+
+it.each([
+  ['a frequent name behind many rare names', 'succeeded', () => 'beat'],
+  ['a unique name behind many running names', 'running', (at: number) => `built-${at}`],
+] as const)('evicts the outcome of %s', (_, result, nameOf) => {
+  const outcomes = new Outcomes();
+  const rare = Array.from({ length: 100 }, (_, at) => user(`rare-${at}`, at));
+  for (const event of rare) outcomes.add(0, event, [{ name: 'h', result, unfiltered: false }]);
+  for (let at = 0; at < MAX_OUTCOMES; at += 1) outcomes.add(0, user(nameOf(at), 100 + at), []);
+  outcomes.add(0, user('other', 5_000), []);
+  expect(rare.filter((event) => outcomes.get(idOf(event)) === undefined)).toEqual([]);
+  expect(outcomes.get(idOf(user(nameOf(0), 100)))).toBeUndefined();
+});

@@ -343,3 +343,42 @@ it.each([true, false])(
     expect(node.roster.evidenceOf('web')).toEqual({ ...REMOVED, hasLeft: !hasFailed });
   },
 );
+
+describe('a known departure', () => {
+  it.each<[string, boolean, Step]>([
+    ['a push/pull that does not name the member', false, (node) => node.mergeRoster({})],
+    ['a failure', true, (node) => node.fail()],
+    ['a reap', true, (node) => [node.fail(), node.statuses.reap(1, 0, 0)]],
+    ["a peer's record of a stop", true, (node) => node.departures.merge(0, [departure(STOP)])],
+    ["a peer's list of left members", true, (node) => node.mergeRoster({}, { leftMembers: ['web'] })],
+  ])('follows from %s: %s', (_, expected, step) => {
+    const node = steppedNode();
+    step(node);
+    expect(node.roster.hasDeparted('web')).toBe(expected);
+  });
+
+  it('follows from the saved roster only after the first push/pull', () => {
+    const node = restartedNode();
+    expect(node.roster.hasDeparted('web')).toBe(false);
+    node.mergeRoster({});
+    expect(node.roster.hasDeparted('web')).toBe(true);
+  });
+
+  it.each([
+    [WEB, ['web']],
+    [EPHEMERAL_WEB, []],
+  ])(
+    'is saved for a member that is pruned while it is leaving, unless it is ephemeral (case %#)',
+    (host, saved) => {
+      const node = steppedNode();
+      node.statuses.joined(0, host);
+      node.intent({ ...REMOVAL, prune: true });
+      node.wake(60_000);
+      const last = node.flush(60_000);
+      expect([node.table.get('web'), last?.departures.map((one) => one.node) ?? []]).toEqual([
+        undefined,
+        saved,
+      ]);
+    },
+  );
+});

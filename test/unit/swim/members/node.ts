@@ -1,5 +1,5 @@
 import type { SwimConfig } from '../../../../src/swim/config.ts';
-import type { MemberFacts } from '../../../../src/swim/delegate.ts';
+import type { MemberFacts, SwimDelegate } from '../../../../src/swim/delegate.ts';
 import { ownFacts } from '../../../../src/swim/members/claims.ts';
 import { DeathRepeater } from '../../../../src/swim/members/death-repeats.ts';
 import { Membership } from '../../../../src/swim/members/membership.ts';
@@ -14,8 +14,8 @@ import { SuspicionRepeater } from '../../../../src/swim/probe/suspicion-repeats.
 import { recordingBench } from '../recording.ts';
 
 /** The membership of a node named `a` that neither probes nor gossips. */
-export function membershipBench(config: Partial<SwimConfig> = {}) {
-  const bench = recordingBench(config);
+export function membershipBench(config: Partial<SwimConfig> = {}, delegate: Partial<SwimDelegate> = {}) {
+  const bench = recordingBench(config, delegate);
   const { context, acks, sender } = bench;
   const contacts = new Contacts(context, acks, sender);
   const pings = new SuspectPings(context, acks, sender);

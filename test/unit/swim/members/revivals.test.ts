@@ -1,15 +1,18 @@
-import { expect, it } from 'vitest';
-import { encodePing, MessageType } from '../../../../src/swim/messages/messages.ts';
+import { describe, expect, it } from 'vitest';
+import type { SwimConfig } from '../../../../src/swim/config.ts';
+import type { MemberTable } from '../../../../src/swim/members/table.ts';
+import { decodePing, encodeAck, encodePing, MessageType } from '../../../../src/swim/messages/messages.ts';
 import { MAX_CONTACTS } from '../../../../src/swim/probe/pings.ts';
-import { loneSwim, STILL } from '../../../support/machines/lone-swim.ts';
+import { aliveOf, loneSwim, STILL } from '../../../support/machines/lone-swim.ts';
 import { facts } from '../../../support/machines/serf-parts.ts';
 import { membershipBench } from './node.ts';
 
 const B = facts('b', 2);
+const LIKE_SERF = { deaths: { asksBack: false, inquests: false, parallelProbes: false } };
 
 /** `b` was purged with incarnation 5. */
-function setup() {
-  const bench = membershipBench();
+function setup(config: Partial<SwimConfig> = {}) {
+  const bench = membershipBench(config);
   const { members, deadlines } = bench.context;
   members.rememberPurged('b', 5);
   const waitForTcp = () => {
@@ -83,4 +86,104 @@ it('accepts the returns that exceed its limit', () => {
     alive(facts(`m${i}`, 2), 1);
   }
   expect(takeNotices()).toEqual(['joined']);
+});
+
+it('accepts a return without a ping if it is configured to behave like Serf', () => {
+  const { alive, takeNotices } = setup(LIKE_SERF);
+  alive(B, 1);
+  expect(takeNotices()).toEqual(['joined']);
+});
+
+it('defers a member that has departed according to saved state, until its incarnation rises', () => {
+  const { alive, takeNotices } = membershipBench({}, { hasDeparted: () => true });
+  alive(B, 3);
+  expect(takeNotices()).toEqual([]);
+  alive(B, 4);
+  expect(takeNotices()).toEqual(['joined']);
+});
+
+it('spaces its pings, however often the claim is repeated', () => {
+  const { alive, take, runUntil, tcpPings } = setup();
+  for (const now of [1_000, 1_001]) alive(B, 5, undefined, now);
+  runUntil(1_001);
+  expect(take('ping')).toHaveLength(1);
+  runUntil(1_300);
+  expect([take('ping').length, tcpPings.length]).toEqual([1, 0]);
+});
+
+it('keeps checking a member when another member joins, and stops pinging after the answer', () => {
+  const { alive, answerPings, context, take } = setup();
+  alive(B, 1);
+  alive(facts('c', 3), 1);
+  answerPings();
+  expect([context.members.get('b')?.status, take('ping')]).toEqual(['alive', []]);
+});
+
+it.each([
+  ['is still silent', false, 1],
+  ['has answered over UDP', true, 0],
+])('broadcasts a suspicion after a failed TCP ping only if needed: the member %s', (_, answers, count) => {
+  const { alive, answerPings, waitForTcp, tcpPings, context } = setup();
+  alive(B, 5);
+  waitForTcp();
+  if (answers) answerPings(550);
+  context.queue.prune(0);
+  tcpPings[0](600, false);
+  expect(context.queue.size).toBe(count);
+});
+
+it.each([
+  ['in its own name', 'a', 9, {}, false, 10],
+  ['that is outdated', 'a', 2, {}, false, 6],
+  ["in a peer's name", 'c', 9, {}, false, 6],
+  ['while it behaves like Serf', 'a', 9, LIKE_SERF, false, 6],
+  ['after it has left its cluster', 'a', 9, {}, true, 6],
+])('decides whether to outbid a suspicion %s', (_, from, incarnation, config, isDetached, expected) => {
+  const { membership, logs } = membershipBench(
+    { lastIncarnation: 5, ...config },
+    { isDetached: () => isDetached },
+  );
+  membership.answerTo(B.address, { name: 'a', from, incarnation });
+  expect([membership.self?.incarnation, logs]).toEqual([expected, []]);
+});
+
+describe('a whole node', () => {
+  function checking(config: Partial<SwimConfig> = {}) {
+    const node = loneSwim({ ...STILL, ...config });
+    (node.swim.members as MemberTable).rememberPurged('b', 1);
+    node.receive(aliveOf('b', 2));
+    return node;
+  }
+
+  it.each([
+    [false, 1],
+    [true, 0],
+  ])('does not list a silent member (TCP pings disabled: %s)', (disableTcpPings, streams) => {
+    const node = checking({ disableTcpPings });
+    node.pass(60_000);
+    const unanswered = node.swim.counters.get('drop:alive-unanswered');
+    expect([node.noticeTypes('b'), node.streams.size, unanswered]).toEqual([[], streams, 1]);
+  });
+
+  it('lists a member that answers only over TCP', () => {
+    const node = checking();
+    node.pass(2_000);
+    const [stream] = node.streams.values();
+    node.swim.stream(node.now, stream.id, { type: 'opened' });
+    const [bytes] = loneSwim({ ...STILL, name: 'b' }).accept(Buffer.concat(stream.written)).written;
+    node.swim.stream(node.now, stream.id, { type: 'data', bytes });
+    expect([node.noticeTypes('b'), stream.closed]).toEqual([['joined'], true]);
+  });
+
+  it.each([
+    [false, 1],
+    [true, 0],
+  ])('starts a push/pull only if the member is its first peer (other peers: %s)', (hasPeers, streams) => {
+    const node = checking({ pushPullIntervalMs: 30_000 });
+    const { seqNo } = decodePing(node.takeSent()[0].message.subarray(1));
+    if (hasPeers) node.receive(aliveOf('c', 3));
+    node.receive(encodeAck({ seqNo, payload: null }));
+    node.pass(1);
+    expect([node.noticeTypes('b'), node.streams.size]).toEqual([['joined'], streams]);
+  });
 });

@@ -5,7 +5,7 @@ import { systemHost } from '../../../../../src/agent/config/host.ts';
 import { readConfiguration } from '../../../../../src/agent/config/load.ts';
 import { ipBytes } from '../../../../../src/base/address.ts';
 import { encodeBase64 } from '../../../../../src/base/base64.ts';
-import { decide, hasMoved, stepFor } from '../../../../../src/cli/commands/setup/decide.ts';
+import { type Decision, decide, hasMoved, stepFor } from '../../../../../src/cli/commands/setup/decide.ts';
 import { type Facts, gatherFacts } from '../../../../../src/cli/commands/setup/facts.ts';
 import type { SetupFlags } from '../../../../../src/cli/commands/setup/flags.ts';
 import type { AgentState } from '../../../../../src/cli/commands/setup/host.ts';
@@ -188,4 +188,48 @@ it.each([
 ] as const)('takes a %s host as already moved to the cluster %j: %s', async (state, members, expected) => {
   const wish: Wish = { ...WISHES.address, answer: answerOf(members) };
   expect(hasMoved(await factsOf(STATES[state], wish), wish)).toBe(expected);
+});
+
+it.each([
+  ['a live peer is alive there', 'alive', 'alive', true],
+  ['its live peer is dead there', 'alive', 'dead', false],
+  ['only one of its failed peers is there', 'failed', 'alive', false],
+] as const)('decides whether a host with two peers has moved if %s', async (_, status, state, expected) => {
+  const members = new Map([['db', { address: { ip: OLD, port: 7946 }, state }]]);
+  const wish: Wish = { ...WISHES.address, answer: { ...answerOf({ db: OLD, web1: SELF }), members } };
+  const savedPeers = ['other', 'db'].map((name) => ({ name, ip: OLD }));
+  const peers = savedPeers.map(({ name }) => member(name, { addr: ipBytes(OLD)!, status }));
+  const facts: Facts = { ...(await factsOf(STATES.running, wish)), agent: { ...AGENT, peers }, savedPeers };
+  expect([hasMoved(facts, wish), hasMoved(facts, WISHES.init)]).toEqual([expected, false]);
+});
+
+it.each([
+  ['cluster.json', { advertise: OLD }, 'iface', 'lo', false],
+  ['own.json', { advertise: OLD }, 'iface', 'lo', true],
+  ['own.json', { advertise: OLD }, 'advertise', OLD, false],
+  ['own.json', { interface: 'lo' }, 'advertise', OLD, false],
+  ['own.json', { interface: 'lo' }, 'iface', 'eth9', true],
+])('if %s has %j, -%s=%s is a conflict: %s', async (file, content, name, value, isConflict) => {
+  const wish: Wish = { ...WISHES.init, flags: { ...COMMON.flags, [name]: value } };
+  const facts = await factsOf({ files: { [file]: content } }, wish);
+  if (isConflict) expect(() => decide(facts, wish)).toThrow(file);
+  else expect(decide(facts, wish).addressFlags).toEqual([{ name, value }]);
+});
+
+it.each([
+  ['a keyless agent that joins by address', { keys: [] }, WISHES.address, SELF, undefined],
+  ['a keyless agent that gets a key', { keys: [] }, WISHES.token, SELF, 'restart'],
+  ['a new address', {}, WISHES.address, NEW, 'restart'],
+  ['an unknown address', {}, WISHES.address, undefined, undefined],
+  ['a tag that the agent has', {}, { ...WISHES.init, tags: new Map([['role', 'web']]) }, SELF, undefined],
+  [
+    'one new tag of two',
+    {},
+    { ...WISHES.init, tags: new Map([['role', 'web']]), ephemeral: true },
+    SELF,
+    'reload',
+  ],
+])('chooses the step for %s if the files are correct', (_, agent, wish, ip, step) => {
+  const self = member('web1', { addr: ipBytes(SELF)!, tags: new Map([['role', 'web']]) });
+  expect(stepFor({ ...AGENT, self, ...agent }, wish, { replacesKeys: false } as Decision, ip)).toBe(step);
 });

@@ -29,6 +29,7 @@ it.each([
   ['a busy nginx', [NGINX, status('nginx', { blocked: '6a07' })], [nginx(3)], 'loading'],
   ['nginx with a queued reload', [status('nginx', { pending: '0001' })], [nginx(3)], 'loading'],
   ['a master that has exited', [''], [], 'loaded'],
+  ['HAProxy that exits between the two reads', [HAPROXY, ''], [], 'loading'],
 ])('judges %s', (_title, statuses, children, expected) => {
   expect(loadState([1, 2], workersOf({ statuses, children }))).toBe(expected);
 });
