@@ -217,7 +217,7 @@ export class HandlerOperations {
     if (names.length === 0) return record;
     const [kind, fix] = isPresence(event.type)
       ? ['departed or unknown', 'remove them by hand']
-      : ['live', "add them again with 'reeve handlers sync NAME', if the script is idempotent"];
+      : ['live', "add them again with 'reeve handlers sync HANDLER', if the script is idempotent"];
     const consequence =
       cause === 'rerun'
         ? "Their current status follows as a catch-up event, for this handler and for separate join and removal handlers, if they take the catch-up event's type. If the script's list stays wrong,"

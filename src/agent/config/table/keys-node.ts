@@ -104,7 +104,7 @@ export const NETWORK_KEYS = {
     merge: 'last',
     default: 100,
     own: true,
-    doc: 'How long a lone user event waits for a newer event with the same name before it is delivered; see [coalescing](events.md#coalescing). From 0s to 1s. With 1s, events are coalesced exactly as in Serf.',
+    doc: 'How long a lone user event waits for a newer event with the same name before it is delivered; see [coalescing](event-reference.md#timing-of-coalescing). From 0s to 1s. With 1s, events are coalesced exactly as in Serf.',
   },
   user_event_size_limit: {
     ...NUMBER,
