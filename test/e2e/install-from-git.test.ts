@@ -3,6 +3,7 @@ import { cpSync, existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeAll, describe, expect, it } from 'vitest';
 import { folderOfFile } from '../support/folder.ts';
+import { skipTypeCheck } from '../support/host/skip-type-check.ts';
 
 const ROOT = join(import.meta.dirname, '../..');
 /** npm installs the build tools and compiles the sources. */
@@ -31,6 +32,7 @@ beforeAll(() => {
   for (const name of files.split('\0').filter((file) => file !== '' && existsSync(join(ROOT, file)))) {
     cpSync(join(ROOT, name), join(repository, name));
   }
+  skipTypeCheck(repository);
   run(repository, 'git', 'init', '--quiet');
   run(repository, 'git', 'add', '.');
   run(

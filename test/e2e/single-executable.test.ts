@@ -1,7 +1,16 @@
-import { execFileSync, spawn, spawnSync } from 'node:child_process';
-import { copyFileSync, mkdtempSync, readFileSync, readlinkSync, symlinkSync, writeFileSync } from 'node:fs';
+import { execFile, execFileSync, spawn, spawnSync } from 'node:child_process';
+import {
+  copyFileSync,
+  existsSync,
+  mkdtempSync,
+  readFileSync,
+  readlinkSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { startReeve, stopAll } from '../support/agents.ts';
 import { makeRelease } from '../support/host/release.ts';
@@ -62,13 +71,18 @@ describe('the single executable', () => {
     expect(await agent.stop()).toBe(0);
   });
 
-  it('is the same when it is built again on a busy host, and so are the packages', () => {
+  it('is the same when it is built again on a busy host, and so are the packages', async () => {
     // The build competes with the busy loops at a low priority, so that agents of other tests keep their deadlines.
     // Its duration therefore depends on those tests, and the time limit is generous.
     const node = ['-n', '5', process.execPath];
+    const build = promisify(execFile)('nice', [...node, join(ROOT, 'scripts/build.mjs')]);
+    // Load can affect only the bundles and their code caches. The staging folder appears after the long type check.
+    const isChecked = () =>
+      existsSync(join(ROOT, `.build-${build.child.pid}`)) || build.child.exitCode !== null;
+    await Promise.race([build, until('the type check', isChecked, { limitMs: 600_000, pollMs: 200 })]);
     const busy = Array.from({ length: 4 }, () => spawn('nice', [...node, '-e', 'for (;;);']));
     try {
-      execFileSync('nice', [...node, join(ROOT, 'scripts/build.mjs')], { stdio: 'pipe' });
+      await build;
     } finally {
       for (const child of busy) child.kill('SIGKILL');
     }

@@ -2,6 +2,7 @@ import { execFileSync, spawnSync } from 'node:child_process';
 import { readdirSync, symlinkSync } from 'node:fs';
 import { join, relative } from 'node:path';
 import { AGENT } from '../agents.ts';
+import { skipTypeCheck } from './skip-type-check.ts';
 
 const ROOT = join(import.meta.dirname, '../../..');
 
@@ -38,6 +39,7 @@ function checkOut(commit: string, cwd: string): void {
 
 function buildRelease(commit: string, cwd: string): string {
   checkOut(commit, cwd);
+  skipTypeCheck(cwd);
   execFileSync('npm', ['run', 'package', '--', '--quick'], { cwd, stdio: 'pipe' });
   return join(cwd, 'release');
 }
