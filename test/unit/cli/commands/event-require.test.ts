@@ -8,6 +8,7 @@ const success = (unfiltered: boolean) => ({
 const KINDS = {
   named: success(false),
   unfiltered: success(true),
+  both: { result: 'succeeded', handlers: [...success(false).handlers, ...success(true).handlers] },
   none: { result: 'no handler' },
   ephemeral: { result: 'absent', ephemeral: true },
 };
@@ -31,7 +32,9 @@ async function deploy(flags: string, web: string[], others: string[]) {
 it.each([
   ['-wait', ['named', 'ephemeral'], ['none', 'unfiltered'], 0, ''],
   ['-wait -allow-absent', ['named', 'absent'], [], 0, ''],
+  ['-wait', ['both'], [], 0, ''],
   ['-wait', ['named', 'none'], [], 1, 'user:deploy'],
+  ['-wait', ['named', 'unfiltered'], [], 1, 'on m1'],
   ['-results -json', ['unknown', 'unfiltered'], [], 1, 'user:deploy'],
   ['-wait', ['ephemeral'], ['named'], 1, 'every matching member was absent'],
   ['-wait', ['named'], ['failed'], 1, ''],
@@ -40,6 +43,11 @@ it.each([
 ])('%s with the required results %j beside %j exits with %i', async (flags, web, others, expected, text) => {
   const { code, stdout, stderr } = await deploy(`${flags} -require role=web`, web, others);
   expect([code, stdout + stderr]).toEqual([expected, expect.stringContaining(text)]);
+});
+
+it('does not blame absence if a required member has failed', async () => {
+  const { code, stdout, stderr } = await deploy('-wait -require role=web', ['failed', 'ephemeral'], []);
+  expect([code, (stdout + stderr).includes('every matching member')]).toEqual([1, false]);
 });
 
 it('sends nothing if -require repeats a tag with another value', async () => {
@@ -57,6 +65,7 @@ it.each([
   ['-wait -allow-absent', ['unfiltered'], 0],
   ['-wait', ['unfiltered', 'unfiltered'], 0],
   ['-wait', ['named'], 0],
+  ['-wait', ['both'], 0],
 ])('%s with an absent ephemeral member beside %j exits with %i', async (flags, others, expected) => {
   const { code, stdout } = await deploy(flags, ['ephemeral'], others);
   expect([code, stdout.includes('does not change the exit code')]).toEqual([expected, expected === 0]);
