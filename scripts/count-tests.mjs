@@ -1,39 +1,46 @@
 /**
- * Summarises the given vitest JSON reports. Prints the reason for each failure, so that the reasons appear at the end
- * of the log. Then prints `N passed, N failed, N skipped`.
+ * Summarises the given vitest JSON reports. Prints the reason for each failure, then the names of the failed tests, and
+ * last `N passed, N failed, N skipped`.
  */
 import { existsSync, readFileSync } from 'node:fs';
+import { basename, relative } from 'node:path';
 import { stripVTControlCharacters } from 'node:util';
 
-/** Maximum number of lines shown per failure. */
-const LINES = 24;
-const CHARACTERS = 2_000;
+const MAX_REASON_LINES = 24;
+const MAX_REASON_CHARACTERS = 2_000;
+/** A long log is often cut to its last 40 lines. If more tests fail, their names share lines. */
+const MAX_NAME_LINES = 36;
 
-const total = { passed: 0, failed: 0, skipped: 0 };
+const failures = [];
+let passed = 0;
+let skipped = 0;
 for (const path of process.argv.slice(2)) {
-  // A missing report counts as a failure.
   if (!existsSync(path)) {
-    total.failed += 1;
+    failures.push({ name: basename(path), reason: 'The test run ended without writing this report.' });
     continue;
   }
   const report = JSON.parse(readFileSync(path, 'utf8'));
-  // A file that failed to load has no tests, but still counts as a failure.
-  const broken = report.testResults.filter(
-    (file) => file.status === 'failed' && file.assertionResults.length === 0,
-  );
-  for (const { name, message, assertionResults } of report.testResults) {
-    const failed = assertionResults.filter(({ status }) => status === 'failed');
-    for (const { fullName, failureMessages } of failed) explain(fullName, failureMessages.join('\n'));
-    if (assertionResults.length === 0 && message) explain(name, message);
-  }
-  total.passed += report.numPassedTests;
-  total.failed += report.numFailedTests + broken.length;
-  total.skipped += report.numPendingTests + report.numTodoTests;
+  failures.push(...report.testResults.flatMap(failuresOf));
+  passed += report.numPassedTests;
+  skipped += report.numPendingTests + report.numTodoTests;
 }
-process.stdout.write(`${total.passed} passed, ${total.failed} failed, ${total.skipped} skipped\n`);
+for (const failure of failures) explain(failure);
+const names = failures.map(({ name }) => name.replaceAll('\n', ' '));
+const perLine = Math.ceil(names.length / MAX_NAME_LINES);
+while (names.length > 0) process.stdout.write(`FAILED: ${names.splice(0, perLine).join(' | ')}\n`);
+process.stdout.write(`${passed} passed, ${failures.length} failed, ${skipped} skipped\n`);
 
-function explain(test, message) {
-  const lines = stripVTControlCharacters(message).slice(0, CHARACTERS).split('\n');
-  const text = lines.filter((line) => !line.includes('/node_modules/')).slice(0, LINES);
-  process.stdout.write(`FAILED: ${test}\n${text.map((line) => `    ${line}`).join('\n')}\n`);
+function failuresOf({ name, status, message, assertionResults }) {
+  const file = relative('.', name);
+  const tests = assertionResults
+    .filter((test) => test.status === 'failed')
+    .map((test) => ({ name: `${file} > ${test.fullName}`, reason: test.failureMessages.join('\n') }));
+  // If an import or `beforeAll` throws, the file fails without a failed test.
+  return status === 'failed' && tests.length === 0 ? [{ name: file, reason: message }] : tests;
+}
+
+function explain({ name, reason }) {
+  const lines = stripVTControlCharacters(reason).slice(0, MAX_REASON_CHARACTERS).split('\n');
+  const text = lines.filter((line) => !line.includes('/node_modules/')).slice(0, MAX_REASON_LINES);
+  process.stdout.write(`${name}\n${text.map((line) => `    ${line}`).join('\n')}\n`);
 }

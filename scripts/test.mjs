@@ -1,7 +1,7 @@
 /**
- * `npm test`: runs the smoke tests and every suite that needs no live cluster, but skips `*.slow.test.ts`. With `--all`
- * (`npm run test:all`), runs all tests. Other arguments are passed to vitest. If a file, folder or project is named,
- * only its tests run, and dist/ is built only if they need it.
+ * `npm test`: runs the smoke tests and every suite that needs no live cluster, but skips `*.slow.test.ts` and
+ * `*.sample.test.ts`. With `--all` (`npm run test:all`), runs all tests. Other arguments are passed to vitest. If a file,
+ * folder or project is named, only its tests run, and dist/ is built only if they need it.
  */
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';

@@ -39,6 +39,7 @@ const BUILD_INPUTS = [
   'scripts/lib/bundle.mjs',
   'scripts/lib/bundle-page.mjs',
   'scripts/lib/compile.cjs',
+  'scripts/lib/types.mjs',
 ];
 
 function modified(path) {

@@ -13,7 +13,9 @@ describe.runIf(canRunLab('the test of the lab'))('the lab', () => {
   it('gives each host its own disk, and protects the files and kernel settings of this machine', () => {
     const { one, two } = lab.hosts;
     one.copy(import.meta.filename, '/srv');
-    expect(one.admin.succeed('sudo mv /srv/lab.test.ts .; id -un; ls')).toBe('admin\nlab.test.ts\n');
+    expect(one.admin.succeed('sudo mv /srv/lab.slow.test.ts .; id -un; ls')).toBe(
+      'admin\nlab.slow.test.ts\n',
+    );
     expect(two.succeed('ls /home/admin')).toBe('');
     expect(one.run(`test -e ${import.meta.filename}`).code).toBe(1);
     expect(one.succeed('findmnt --noheadings --output OPTIONS /proc/sys')).toMatch(/^ro,/);
