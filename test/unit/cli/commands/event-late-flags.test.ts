@@ -23,6 +23,7 @@ it.each([
   ['event migrate -results', 'event -results migrate'],
   ['event deploy v42 --wait --json', 'event -wait -json deploy v42'],
   ['event deploy v42 --json --wait', 'event -json -wait deploy v42'],
+  ['event deploy v42 -timeout', 'event -timeout=VALUE deploy v42'],
   ['query uptime --timeout 2s', 'query -timeout=2s uptime'],
 ])("refuses '%s', and prints '%s' instead of the usage", async (line, fixed) => {
   const connect = vi.fn();

@@ -1,4 +1,5 @@
 import { expect, it, vi } from 'vitest';
+import { selectRequired } from '../../../../src/cli/commands/event/required.ts';
 import { member, run } from '../fake-context.ts';
 
 const success = (unfiltered: boolean) => ({
@@ -48,6 +49,15 @@ it.each([
 it('does not blame absence if a required member has failed', async () => {
   const { code, stdout, stderr } = await deploy('-wait -require role=web', ['failed', 'ephemeral'], []);
   expect([code, (stdout + stderr).includes('every matching member')]).toEqual([1, false]);
+});
+
+it('requires a member that has left only if it is expected back', async () => {
+  const membersFiltered = async () => [
+    member('running'),
+    member('stopped', { status: 'left', expectedBack: true }),
+    member('gone', { status: 'left' }),
+  ];
+  expect([...(await selectRequired({ membersFiltered }, ['role=web']))]).toEqual(['running', 'stopped']);
 });
 
 it('sends nothing if -require repeats a tag with another value', async () => {

@@ -20,6 +20,7 @@ import type { MemberInfo } from '../../../../src/events/event.ts';
 import type { RenderResult } from '../../../../src/features/render/transaction.ts';
 import { holdTimers } from '../../../support/held-timers.ts';
 import { has, needs } from '../../../support/machine.ts';
+import { until } from '../../../support/until.ts';
 import { commands, host, outcomeOf, put, REPLACED, run, scratch, sh, spec, text } from './samples.ts';
 
 const files = scratch();
@@ -200,6 +201,17 @@ describe('a render', () => {
   ])('fails if its target %s', async (_title, target) => {
     const result = await run(spec(target()), [A]);
     expect(outcomeOf(result)).toBe('ERR_RENDER_TARGET');
+  });
+
+  it('keeps the new file if the agent stops during verify', async () => {
+    const [target, started] = [files.path('f'), files.path('started')];
+    put(target, 'old');
+    const stop = new AbortController();
+    const steps = commands({ reload: sh('true'), verify: sh(`touch '${started}'; sleep 60`) });
+    const result = run(spec(target, { commands: steps }), [A], undefined, { signal: stop.signal });
+    await until('verify to start', () => existsSync(started));
+    stop.abort();
+    expect([outcomeOf(await result), text(target)]).toEqual(['ERR_RENDER_STOPPED', FILE_OF_A]);
   });
 });
 

@@ -51,6 +51,10 @@ it('reports the unverified members to the Serf layer as suspects', () => {
   expect(merge([B, C], HOST).unverified).toEqual(['c']);
 });
 
+it('reports a member as unverified if the claim is older than its departure', () => {
+  expect(merge([B, { ...C, incarnation: 3 }], HOST).unverified).toEqual(['c']);
+});
+
 it('asks the sender for a higher incarnation only if it has restarted, and so lists no peers', () => {
   expect([[B], [B, C]].map((members) => merge(members, HOST).askedToOutbid)).toEqual([['b'], []]);
 });

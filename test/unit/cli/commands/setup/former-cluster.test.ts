@@ -173,6 +173,16 @@ describe('join -new-cluster', () => {
     expect(readdirSync(host.path('../state'))).toContain('settings.json');
   });
 
+  it("names the setting to remove, until the operator's own file has the token's key", async () => {
+    const host = new FakeHost();
+    host.write('key.json', { encrypt_key: Buffer.alloc(32, 'former').toString('base64') });
+    expect(await host.refuse('join', '-new-cluster', TOKEN)).toMatch(
+      /Remove .*'encrypt_key' \(\S+key.json:1\)/,
+    );
+    host.write('key.json', { encrypt_key: KEY });
+    await host.succeed('join', '-new-cluster', TOKEN);
+  });
+
   it.each([TOKEN, SEED])("refuses until the operator's own file names the new cluster (%#)", async (word) => {
     const host = hostThatLeft();
     host.write('seeds.json', { retry_join: ['10.0.0.9'] });

@@ -334,3 +334,14 @@ describe('requests', () => {
     expect(await next.ask('members', 1, undefined, 2)).toHaveLength(2);
   });
 });
+
+describe('a restart', () => {
+  it('closes a connection that has a stream, without a restart notice', async () => {
+    await using rigged = await rig();
+    const client = await rigged.client();
+    await client.ask('stream', 1, { Type: '*' });
+    await rigged.server.retire();
+    rigged.server.releaseAddresses();
+    expect(await client.rest()).toEqual([]);
+  });
+});
