@@ -36,3 +36,22 @@ it("refuses event -wait until an agent has reached its snapshot's members again"
   await startPeer();
   await expect.poll(async () => (await send()).code).toBe(0);
 });
+
+it('warns of a plain event until the agent has reached its join address or its saved peers', async () => {
+  const state = `-state-dir=${folderOfTest()}`;
+  const start = (...args) => startReeve({ name: 'a', ip: '127.138.37.5', args: [state, ...args] });
+  const warned = { code: 0, stderr: expect.stringContaining("Run 'reeve join ADDRESS' first") };
+  const first = await start('-retry-join=127.138.37.5', '-retry-join=127.138.37.6');
+  expect(await first.cli(['event', 'hello'])).toMatchObject(warned);
+  const peer = await startReeve({ name: 'b', ip: '127.138.37.6' });
+  await first.cli(['join', peer.ip]);
+  expect(await first.cli(['event', 'hello'])).toMatchObject({ code: 0, stderr: '' });
+  await first.stop();
+  await peer.stop();
+  expect(await (await start()).cli(['event', 'hello'])).toMatchObject(warned);
+});
+
+it.each([[[]], [['-retry-join=127.138.37.7']]])('does not warn on a single host with %j', async (args) => {
+  const agent = await startReeve({ name: 'a', ip: '127.138.37.7', args });
+  await expect.poll(() => agent.cli(['event', 'hello'])).toMatchObject({ code: 0, stderr: '' });
+});

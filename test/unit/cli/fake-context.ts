@@ -28,6 +28,7 @@ export interface FakeWorld {
   readonly stdin?: ReturnType<CommandContext['stdin']>;
   /** The name the program is called by. */
   readonly program?: string;
+  readonly env?: CommandContext['env'];
 }
 
 /** What a pipe is to a command. */
@@ -85,7 +86,7 @@ export function fakeContext(world: FakeWorld = {}) {
   };
   const context: CommandContext = {
     program: world.program ?? 'reeve',
-    env: {},
+    env: world.env ?? {},
     out: {
       line: (text) => stdout.push(bytesOfText(shownText(`${text}\n`, isTerminal))),
       raw: (words) => stdout.push(bytesOfText(words)),

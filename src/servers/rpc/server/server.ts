@@ -130,14 +130,17 @@ export class RpcServer {
    * Stops listening, removes socket files and closes the connections. May be called more than once. If a client is
    * waiting for the result of a restart, its connection stays open until `close` is called again later.
    */
-  async close(): Promise<void> {
+  async close({ isRestart = false } = {}): Promise<void> {
     this.#closing = true;
     if (this.#opening.size > 0) await Promise.allSettled(this.#opening);
     if (this.#isRetired) return;
     const closed = this.#servers.splice(0).map((server) => new Promise((resolve) => server.close(resolve)));
     const all = [...this.#remote, ...this.#local];
     const clients = all.filter(({ session }) => !session.isAwaitingRestart);
-    for (const { session } of clients) session.close();
+    for (const { session } of clients) {
+      if (isRestart) session.abandon();
+      else session.close();
+    }
     // A listener frees its address at once, but reports that it is closed only after its last connection has ended.
     await Promise.all([
       ...(clients.length === all.length ? closed : []),

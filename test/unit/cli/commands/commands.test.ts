@@ -129,13 +129,25 @@ describe('members', () => {
 });
 
 describe('event', () => {
+  it.each([
+    [{}, 'Warning: not joined.\n'],
+    [{ env: { SERF_EVENT: 'user' } }, ''],
+    [{ program: 'serf' }, ''],
+  ])("shows the agent's warning only to an operator: %j", async (caller, stderr) => {
+    const event = async (_name, _payload, _coalesce, warn) => warn?.('not joined');
+    expect(await run(['event', 'deploy'], { client: { event }, ...caller })).toMatchObject({
+      code: 0,
+      stderr,
+    });
+  });
+
   it('without payload sends nil', async () => {
     const event = vi.fn(async () => undefined);
     expect(await run(['event', 'deploy'], { client: { event } })).toMatchObject({
       code: 0,
       stdout: "Event 'deploy' dispatched! Coalescing enabled: true\n",
     });
-    expect(event).toHaveBeenCalledWith('deploy', null, true);
+    expect(event).toHaveBeenCalledWith('deploy', null, true, expect.any(Function));
   });
 
   it.each([
@@ -150,7 +162,7 @@ describe('event', () => {
   ])('parses the name, the payload and the coalesce flag from %j', async (words, name, payload, coalesce) => {
     const event = vi.fn(async () => undefined);
     await run(['event', ...words], { client: { event } });
-    expect(event).toHaveBeenCalledWith(name, Buffer.from(payload), coalesce);
+    expect(event).toHaveBeenCalledWith(name, Buffer.from(payload), coalesce, expect.any(Function));
   });
 
   it.each([

@@ -28,6 +28,8 @@ export interface CommandContext {
 export interface Reply {
   readonly error?: string;
   readonly body?: WireValue;
+  /** Sent in the header, for a command whose reply has no body. Only for a client that has asked for it. */
+  readonly warning?: string | undefined;
   /** Runs after the reply is written. Streams start here, so that their records cannot precede the reply. */
   readonly afterReply?: () => void | Promise<void>;
 }

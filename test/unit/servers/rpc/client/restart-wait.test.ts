@@ -54,8 +54,27 @@ describe('a client of a restarting agent', () => {
     old.server.releaseAddresses();
   });
 
+  it.each([
+    ['sends it to the new process', true, 1],
+    ['claims no restart if the agent has stopped', false, 'client closed'],
+  ])('cannot write a request to a closed socket, and %s', async (_title, returns, expected) => {
+    const listeners = [{ path: join(folderOfTest(), 's') }];
+    await using old = await rig({ listeners });
+    await using client = await RpcClient.connect({ address: old.address });
+    // The retries wait until the new server listens.
+    vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
+    const closed = old.server.close({ isRestart: true });
+    const result = client.join(['a']).catch((error: Error) => error.message);
+    await closed;
+    await using _next = returns ? await rig({ listeners }) : undefined;
+    vi.runOnlyPendingTimers();
+    vi.useRealTimers();
+    expect(await result).toBe(expected);
+  });
+
   it('gives up if the agent does not return', async () => {
     const waiting = awaitRestart(
+      new RestartNotice(),
       () => Promise.reject(new RestartNotice()),
       new AbortController().signal,
       150,

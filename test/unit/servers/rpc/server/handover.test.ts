@@ -1,0 +1,81 @@
+import { once } from 'node:events';
+import { join } from 'node:path';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { folderOfTest } from '../../../../support/folder.ts';
+import { RawClient, rig } from '../harness.ts';
+
+const EVENT = { Name: 'deploy', Payload: null, Coalesce: false };
+const refusal = (Seq) => ({ Error: 'Agent is restarting', Seq });
+const NOTICE = refusal(0xffff_ffff);
+
+async function start(options = {}) {
+  const { server, backend, address } = await rig(options);
+  const client = await RawClient.connect(address);
+  const finish = () => {
+    server.releaseAddresses();
+    return server.close();
+  };
+  onTestFinished(finish);
+  const ending = once(client.socket, 'close').then(
+    () => 'closed',
+    ({ code }) => code,
+  );
+  return { server, client, finish, ending, userEvent: vi.spyOn(backend, 'userEvent') };
+}
+
+describe('a client that has not asked for the restart notice', () => {
+  it('gets a reset and no header for its next request on TCP', async () => {
+    const { server, client, ending, userEvent } = await start();
+    await client.handshake();
+    await server.retire();
+    expect(await client.ask('event', 1, EVENT)).toEqual([]);
+    expect(await ending).toBe('ECONNRESET');
+    expect(userEvent).not.toHaveBeenCalled();
+  });
+
+  it('gets a reset if it takes the notice for the reply to its handshake', async () => {
+    const { server, client, ending } = await start();
+    await server.retire();
+    expect(await client.ask('handshake', 0, { Version: 1 })).toEqual([NOTICE]);
+    expect(await client.ask('event', 1, EVENT)).toEqual([]);
+    expect(await ending).toBe('ECONNRESET');
+  });
+
+  it('gets an error for its handshake if it skips the notice', async () => {
+    const { server, client, finish } = await start();
+    await server.retire();
+    await client.handshake();
+    await finish();
+    expect(await client.rest()).toEqual([refusal(0)]);
+  });
+
+  it.each([
+    ['event', EVENT, 'ECONNRESET'],
+    ['stream', { Type: '*' }, 'closed'],
+    ['tags', {}, 'closed'],
+  ])('is disconnected while idle after %s', async (command, body, expected) => {
+    const { server, client, finish, ending } = await start();
+    await client.handshake();
+    await client.ask(command, 1, body);
+    await server.retire();
+    await finish();
+    expect([await ending, await client.rest()]).toEqual([expected, []]);
+  });
+
+  it('gets a reset if a restart of the service interrupts its request', async () => {
+    const { server, client, ending, userEvent } = await start();
+    await client.handshake();
+    userEvent.mockImplementation(() => server.close({ isRestart: true }));
+    expect(await client.ask('event', 1, EVENT)).toEqual([]);
+    expect(await ending).toBe('ECONNRESET');
+  });
+
+  it('gets the notice, and an error for each request, on the socket', async () => {
+    const { server, client, userEvent } = await start({ listeners: [{ path: join(folderOfTest(), 's') }] });
+    await client.handshake();
+    await server.retire();
+    for (const seq of [1, 2]) client.send('event', seq, EVENT);
+    expect(await client.read(3)).toEqual([NOTICE, refusal(1), refusal(2)]);
+    expect(userEvent).not.toHaveBeenCalled();
+  });
+});
