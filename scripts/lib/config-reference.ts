@@ -96,7 +96,7 @@ On \`reeve reload\` or SIGHUP, the agent reads all sources again. If the new con
 Otherwise the agent immediately applies the keys marked *Reload*, and logs which of the changed keys require a restart. Tags that
 were set at run time are kept unless the new configuration changes them.
 
-A reload warns about a changed value that has no effect, because a later file, an environment variable or a flag overrides it.
+A reload warns about a changed value that has no effect, because a later file, an environment variable or a flag overrides it. It also names both files if a file newly replaces a handler of the same name.
 The systemd unit passes \`-state-dir\` and \`-rpc-others\`; [change those in a drop-in](../packaging/README.md#permissions).
 \`reeve restart\` applies the other keys, unless they change the member's name or address. In that case, stop and start the agent (\`systemctl restart reeve\`).
 

@@ -143,6 +143,11 @@ export interface Outstanding {
   readonly stranded: readonly string[];
 }
 
+export interface MemberReport extends Outstanding {
+  /** False for a handler such as an alert script, whose failure leaves no list wrong. */
+  readonly keepsList: boolean;
+}
+
 export function isRemoval(type: string): boolean {
   return type === 'member-leave' || type === 'member-failed';
 }

@@ -1,4 +1,5 @@
 import { NO_BYTES } from '../../base/bytes.ts';
+import type { RunProgress } from '../programs/running-program.ts';
 
 export interface RunOutcome {
   readonly ok: boolean;
@@ -25,6 +26,8 @@ export interface ProgramRun {
   readonly done: Promise<RunOutcome>;
   /** The run's first process. Undefined if no process has been started. */
   readonly pid?: number | undefined;
+  /** Absent if the run has no process of its own. */
+  readonly progress?: () => RunProgress;
   /**
    * Terminates the run within `graceMs`. A second call may shorten the grace period. `reason` appears in the outcome
    * after "because", and defaults to `AGENT_STOPPING`.

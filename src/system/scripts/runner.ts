@@ -44,6 +44,7 @@ export function recordedRun(
     await (isUrgent ? undefined : saved);
     if (stopped !== undefined) return plainOutcome(false, `not started because ${stopped.reason}`);
     run = await begin();
+    if (run.progress !== undefined) history.follow(id, run.progress);
     stopIfRequested();
     return await run.done;
   };

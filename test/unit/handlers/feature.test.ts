@@ -113,7 +113,7 @@ it('counts a failed run, without a retry, if the answer to a query is too large'
 
 it('reports a failed join under a name that log and sync accept, until a sync succeeds', async () => {
   const { reeve, json, reaches } = await startAgent({
-    event_handlers: ['member-join=test $REEVE_EVENT_CATCH_UP'],
+    event_handlers: ['member-join,member-leave=test $REEVE_EVENT_CATCH_UP'],
   });
   await reaches({ failures: 1, state: 'idle' });
   expect((await json('health')).problems).toContainEqual(

@@ -134,6 +134,55 @@ describe('the outcome of an event', () => {
   });
 });
 
+describe('the count of earlier lost events', () => {
+  const count = ({ users, h }) => users.lossesOf(h)[0]?.earlier ?? 0;
+  const adopt = ({ users, clock }, event) =>
+    users.adopt([
+      {
+        handler: 'h',
+        cause: 'event',
+        state: 'failed',
+        started: new Date(clock.wall()).toISOString(),
+        content: JSON.stringify(eventJson(event)),
+      },
+    ]);
+
+  it('includes each event once, in any order and across crashes, until a later success', async () => {
+    const agent = start();
+    agent.send(...[1, 2, 3, 4].map((ltime) => deploy(ltime)));
+    for (const at of [1, 3, 2, 0]) {
+      agent.h.end(FAILED, at);
+      await agent.pass(1_000);
+      const next = agent.afterCrash();
+      adopt(next, deploy(at + 1));
+      expect([count(next), count(next.afterRestart())]).toEqual([3, 3]);
+    }
+    agent.users.succeeded(agent.h, deploy(1), true);
+    expect(count(agent)).toBe(2);
+    agent.users.succeeded(agent.h, deploy(5));
+    agent.users.event(deploy(6), true);
+    expect(count(agent)).toBe(0);
+  });
+
+  it('includes a retry that a restart has passed on only once', async () => {
+    const agent = start();
+    adopt(agent, deploy(1));
+    const ends = [1, 2].map((ltime) => agent.users.resume(agent.h, deploy(ltime)));
+    await agent.pass(1_000);
+    expect(count(agent.afterCrash())).toBe(1);
+    for (const end of ends) end(FAILED);
+    expect(count(agent)).toBe(1);
+  });
+
+  it('omits a loss that has expired', async () => {
+    const agent = start();
+    agent.users.event(deploy(1), true);
+    await agent.pass(25 * 3_600_000);
+    agent.users.event(deploy(2), true);
+    expect(count(agent)).toBe(0);
+  });
+});
+
 describe('a lost event', () => {
   it.each([
     ['a newer failure', FAILED, deploy(6), FAILED, 'failed 6'],

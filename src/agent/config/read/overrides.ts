@@ -29,6 +29,7 @@ export type FileLayers = ReadonlyMap<string, ConfigLayer>;
 
 /**
  * Returns a warning for each value that was added or edited since `before`, but that a later file or `fixed` overrides.
+ * Also warns of a handler that was in effect, and that another file now replaces.
  * @param fixed the values from the environment and the flags
  */
 export function overriddenChanges(
@@ -40,13 +41,17 @@ export function overriddenChanges(
   const counted = (layers: readonly ConfigLayer[]): ConfigLayer =>
     [...entriesByKey(table, layers).values()].flat();
   const effective = lastValues(table, counted([...after.values(), fixed]));
+  const previous = lastValues(table, counted([...before.values(), fixed]));
   return [...after].flatMap(([path, layer]) => {
     const earlier = lastValues(table, before.get(path) ?? []);
     const merged = lastValues(table, counted([layer]));
     return [...lastValues(table, layer)].flatMap(([name, { value, origin }]) => {
       const winner = effective.get(name);
       if (winner === undefined || isDeepStrictEqual(winner.value, value)) return [];
-      if (isDeepStrictEqual(earlier.get(name)?.value, value)) return [];
+      if (isDeepStrictEqual(earlier.get(name)?.value, value))
+        return name.startsWith('handlers.') && isDeepStrictEqual(previous.get(name)?.value, value)
+          ? `Warning: '${name}' in ${winner.origin.at} overrides the handler of that name in ${origin.at}, which no longer runs. To keep both, rename one of them.`
+          : [];
       // The merge ignores some values, such as false. No file overrides those, but a flag still keeps them from applying.
       if (winner.origin.source === 'file' && !merged.has(name)) return [];
       return `Warning: the change to '${name}' in ${origin.at} has no effect, because ${overrideText(winner.origin)}`;

@@ -138,10 +138,14 @@ function runText(run: RunRecord, paint: Palette, now: number): string {
   const head = `${paint.bold(`run ${run.id}`)}  ${clock(run.started, new Date(now))}  ${printable(run.event + membersText(run))}${cause}${attempt}`;
   return [
     head,
-    `${GAP}${mark}${run.step === undefined ? '' : ` at ${run.step}`}${took}${exit}`,
+    `${GAP}${mark}${run.step === undefined ? '' : ` at ${run.step}`}${took}${exit}${processText(run)}`,
     ...outputLines('stdout', run.stdout ?? '', paint),
     ...outputLines('stderr', run.stderr ?? '', paint),
   ].join('\n');
+}
+
+function processText({ pid, timeout_ms: ms }: RunRecord): string {
+  return pid === undefined ? '' : `: PID ${pid}, ${ms ? `timeout ${formatDuration(ms)}` : 'no timeout'}`;
 }
 
 function membersText({ content = '' }: RunRecord): string {

@@ -2,8 +2,8 @@ import { closeSync, fstatSync, mkdtempSync, openSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { isJournal } from '../../../../src/system/log/journal.ts';
 import { AgentLog } from '../../../../src/system/log/logging.ts';
+import { isJournal } from '../../../../src/system/systemd/journal.ts';
 import { removeFolder } from '../../../support/remove-folder.ts';
 import { memoryWriter } from '../../agent/fakes.ts';
 
