@@ -43,8 +43,7 @@ export function outstandingOf(
   const late = notices.filter((notice) => notice.key === key && now - notice.at >= LATE_MS);
   return {
     failed: names(({ failure }) => failure !== undefined && !failure.isExpired),
-    // Without a cluster the wait does not end, and an alert script has no list that could be wrong.
-    unconfirmed: keepsList || !view.isStandalone() ? names(awaitsRemoval) : [],
+    unconfirmed: keepsList ? names(awaitsRemoval) : [],
     stranded: canStrand ? names(isStranded) : [],
     late: [...new Set(late.map(({ member }) => member.name))],
   };

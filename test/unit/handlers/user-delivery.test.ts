@@ -157,7 +157,8 @@ describe('the count of earlier lost events', () => {
       adopt(next, deploy(at + 1));
       expect([count(next), count(next.afterRestart())]).toEqual([3, 3]);
     }
-    agent.users.succeeded(agent.h, deploy(1), true);
+    agent.users.succeeded(agent.h, deploy(1));
+    agent.users.succeeded(agent.h, deploy(1));
     expect(count(agent)).toBe(2);
     agent.users.succeeded(agent.h, deploy(5));
     agent.users.event(deploy(6), true);
@@ -172,6 +173,34 @@ describe('the count of earlier lost events', () => {
     expect(count(agent.afterCrash())).toBe(1);
     for (const end of ends) end(FAILED);
     expect(count(agent)).toBe(1);
+  });
+
+  it('includes an event once if two identical entries lose it', async () => {
+    const twins = [handler('h'), handler('h')];
+    const agent = start(twins);
+    agent.send(deploy(1), deploy(2), deploy(3));
+    for (const twin of twins)
+      for (const at of [0, 1, 2]) {
+        twin.end(FAILED, at);
+        await agent.pass(1_000);
+        expect(count(agent.afterCrash())).toBe(2);
+      }
+  });
+
+  it('includes an event once if its replay after a crash is lost too', async () => {
+    const agent = start();
+    agent.send(deploy(2), deploy(3), deploy(4));
+    await agent.pass(1_000);
+    const next = agent.afterCrash();
+    for (const ltime of [1, 2, 3, 4]) next.users.event(deploy(ltime, { replayed: true }), true);
+    expect(count(next)).toBe(3);
+  });
+
+  it('continues beyond the limit on saved IDs', () => {
+    const agent = start();
+    for (let ltime = 1; ltime <= 300; ltime += 1) agent.users.event(deploy(ltime), true);
+    expect(count(agent.afterCrash())).toBe(299);
+    expect(agent.writes.at(-1).events[0].counted.length).toBeLessThan(299);
   });
 
   it('omits a loss that has expired', async () => {

@@ -141,6 +141,7 @@ describe('a failed member', () => {
     scene.view.hasCluster = false;
     expect([scene.pass(2 * GRACE_MS).drain(), scene.problems]).toEqual([[], ['list unconfirmed a,b']]);
     scene.view.hasCluster = true;
+    expect(scene.problems).toEqual(['list unconfirmed a,b']);
     expect(withoutA(scene).review().drain()).toEqual(['alert failed* a', 'list failed* a']);
   });
 
