@@ -62,7 +62,12 @@ describe('a host from a machine image that was prepared as docs/hosts.md describ
 
     await original.stop();
     const [procedure] = blocksUnder('docs/hosts.md', '### Machine images and clones', 'sh');
-    execSync(procedure.replace(/^systemctl .*/m, '').replaceAll('/var/lib/reeve', state));
+    execSync(
+      procedure
+        .replaceAll('sudo ', '')
+        .replace(/^systemctl .*/m, '')
+        .replaceAll('/var/lib/reeve', state),
+    );
     expect(readdirSync(state)).toEqual(['handler-members.jsonl']);
     await leaves.cli(['leave']);
 

@@ -3,7 +3,7 @@ import { joinAdvice } from '../../servers/rpc/client/join-advice.ts';
 import { type AgentClient, type CommandContext, explained, failure } from '../command.ts';
 import type { GivenFlag } from '../flags.ts';
 import { givesAdvice } from '../likely-mistake.ts';
-import { portOfSelfJoin } from './join-self.ts';
+import { checkJoin } from './join-checks.ts';
 
 interface AgentJoin {
   readonly args: readonly string[];
@@ -29,15 +29,12 @@ export async function joinRunningAgent(
   if (warnings.length > 0)
     throw failure(`Error joining the cluster: contacted ${count} nodes, but ${warnings.join('; ')}.`);
   out.line(`Successfully joined cluster by contacting ${count} nodes.`);
+  const hasGainedMember = (await alive()).some((name) => !before.has(name));
   if (givesAdvice(context)) {
     for (const { name } of lateFlags) out.error(`Warning: -${name} was taken as an address, not as a flag.`);
-    const port = await portOfSelfJoin(client, args, count).catch(() => undefined);
-    if (port !== undefined)
-      out.error(
-        `Warning: the agent reached only itself, on port ${port}, so it joined no other member. An address without a port uses the agent's own gossip port. Give another agent's address as HOST:PORT, or select the joining agent with -rpc-addr.`,
-      );
+    await checkJoin(client, args, count, context).catch(() => undefined);
   }
-  return (await alive()).some((name) => !before.has(name));
+  return hasGainedMember;
 }
 
 /** Rethrows the error of a failed join. Appends suggested fixes below the reasons for the failure. */

@@ -12,9 +12,11 @@ import { systemRandom } from '../../../runtime/system.ts';
 import { sleep } from '../../../system/timers.ts';
 import { type AgentClient, type CommandContext, failure } from '../../command.ts';
 import type { JoinToken } from '../../join-token.ts';
+import { givesAdvice } from '../../likely-mistake.ts';
 import { printable } from '../../style.ts';
 import { type AgentState, addressOf, connectTo, type Host, readHost, stateOf } from './host.ts';
 import { type Answer, type Miss, missTexts, type OwnCredentials, probe } from './probe.ts';
+import { warnOfUnreachableMember } from './unreachable-member.ts';
 
 /** Finds a member that accepts this host's settings or a token, also after the hosts in the token were replaced. */
 
@@ -132,7 +134,7 @@ async function attempt(search: Search, context: CommandContext): Promise<Answer 
         context,
       )),
     ]));
-  if (answer !== undefined) return overClusterNetwork(answer, credentials, self);
+  if (answer !== undefined) return overClusterNetwork(answer, credentials, self, context);
   const own = given.filter((one) => hostPort(one) === self);
   // The first host of a cluster may repeat the command with its own token.
   if (usesOwn && misses.length + entries.length + problems.length === 0) {
@@ -179,12 +181,17 @@ async function overClusterNetwork(
   answer: Answer,
   credentials: Search['credentials'],
   self: string | undefined,
+  context: CommandContext,
 ): Promise<Answer> {
-  const advertised = [...answer.members.values()]
-    .filter(({ address, state }) => state === 'alive' && hostPort(address) !== self)
-    .map(({ address }) => address);
+  const members = [...answer.members]
+    .filter(([, { address, state }]) => state === 'alive' && hostPort(address) !== self)
+    .map(([name, { address }]) => ({ name, address }));
+  const advertised = members.map(({ address }) => address);
   if (advertised.some(({ ip }) => ip === answer.address.ip)) return answer;
-  const result = await probe({ ...credentials, addresses: advertised.slice(0, MAX_ADVERTISED) });
+  const [result] = await Promise.all([
+    probe({ ...credentials, addresses: advertised.slice(0, MAX_ADVERTISED) }),
+    givesAdvice(context) && warnOfUnreachableMember([answer.address], members, credentials, context),
+  ]);
   return Array.isArray(result) ? answer : result;
 }
 

@@ -7,7 +7,12 @@ import type { Address } from '../../../base/machine.ts';
 import { systemRandom } from '../../../runtime/system.ts';
 import { DETACHED_ERROR, decodeState, STATE_NUMBERS } from '../../../swim/exchange/state-codec.ts';
 import { StreamDecoder } from '../../../swim/exchange/stream-decoder.ts';
-import { encodeErrorReply, encodePushPull, MessageType } from '../../../swim/messages/messages.ts';
+import {
+  encodeErrorReply,
+  encodePing,
+  encodePushPull,
+  MessageType,
+} from '../../../swim/messages/messages.ts';
 import { codeOf } from '../../../system/errors.ts';
 import { startTimer } from '../../../system/timers.ts';
 import { type EnvelopeConfig, labelHeader, sealStream } from '../../../wire/envelope.ts';
@@ -87,24 +92,15 @@ export async function probe(
   target: Credentials & Pick<JoinToken, 'addresses'>,
   maxMs = MAX_PROBE_MS,
 ): Promise<Answer | Miss[]> {
-  const { keys, verifyIncoming, verifyOutgoing } =
-    'key' in target ? { keys: [target.key], verifyIncoming: true, verifyOutgoing: true } : target;
-  const envelope: EnvelopeConfig = {
-    label: bytesOfText(target.label),
-    keyring: new Keyring(keys, keys[0]),
-    skipInboundLabelCheck: false,
-    // `ask` rejects a plaintext reply itself, after it has seen that the reply is from a gossip agent.
-    verifyIncoming: false,
-    verifyOutgoing,
-    compression: false,
-    protocolVersion: PROTOCOL_VERSION,
-  };
+  const request = encodePushPull({ join: false, nodes: [], userState: NO_BYTES });
   const done = new AbortController();
   setMaxListeners(0, done.signal);
   const timer = startTimer(() => done.abort(), maxMs);
   const results = await Promise.all(
     target.addresses.map(async (address) => {
-      const result = await ask(address, envelope, verifyIncoming && keys.length > 0, done.signal);
+      const result = await ask(address, target, request, done.signal, (message, localIp) =>
+        answerIn(message, address.port, localIp),
+      );
       if (typeof result === 'string') return { address, reason: result };
       done.abort();
       return { address, ...result };
@@ -112,6 +108,20 @@ export async function probe(
   );
   clearTimeout(timer);
   return results.find((one): one is Answer => 'members' in one) ?? (results as Miss[]);
+}
+
+/** True if the member with this name answers a ping at the address, over TCP. */
+export async function ping(
+  credentials: Credentials,
+  node: string,
+  address: Address,
+  maxMs: number,
+): Promise<boolean> {
+  const request = encodePing({ seqNo: 1, node, sourceAddr: NO_BYTES, sourcePort: 0, sourceNode: '' });
+  return (
+    (await ask(address, credentials, request, AbortSignal.timeout(maxMs), ([type]) => type)) ===
+    MessageType.ack
+  );
 }
 
 export function missTexts(misses: readonly Miss[], hasToken = true): string[] {
@@ -123,14 +133,29 @@ export function missTexts(misses: readonly Miss[], hasToken = true): string[] {
 
 type Result = Omit<Answer, 'address'> | Miss['reason'];
 
-function ask(
+function ask<T>(
   { ip, port }: Address,
-  envelope: EnvelopeConfig,
-  needsEncryption: boolean,
+  credentials: Credentials,
+  request: Uint8Array,
   signal: AbortSignal,
-): Promise<Result> {
+  read: (reply: Uint8Array, localIp: string | undefined) => T,
+): Promise<T | Miss['reason']> {
+  const { keys, verifyIncoming, verifyOutgoing } =
+    'key' in credentials
+      ? { keys: [credentials.key], verifyIncoming: true, verifyOutgoing: true }
+      : credentials;
+  const envelope: EnvelopeConfig = {
+    label: bytesOfText(credentials.label),
+    keyring: new Keyring(keys, keys[0]),
+    skipInboundLabelCheck: false,
+    // A plaintext reply is rejected below, once it is clear that the reply is from a gossip agent.
+    verifyIncoming: false,
+    verifyOutgoing,
+    compression: false,
+    protocolVersion: PROTOCOL_VERSION,
+  };
+  const needsEncryption = verifyIncoming && keys.length > 0;
   const socket = connect({ host: ip, port, signal });
-  const request = encodePushPull({ join: false, nodes: [], userState: NO_BYTES });
   socket.write(Buffer.concat([labelHeader(envelope), sealStream(request, envelope, systemRandom())]));
   const decoder = new StreamDecoder(envelope, 'dialling');
   let isEncrypted: boolean | undefined;
@@ -138,14 +163,14 @@ function ask(
   socket.on('connect', () => {
     localIp = socket.localAddress;
   });
-  return new Promise<Result>((resolve, reject) => {
+  return new Promise<T | Miss['reason']>((resolve, reject) => {
     socket.on('data', (bytes) => {
       isEncrypted ??= bytes[0] === MessageType.encrypt;
       try {
         decoder.push(bytes);
         const message = decoder.take();
         if (message !== undefined)
-          resolve(isEncrypted || !needsEncryption ? answerIn(message, port, localIp) : 'plaintext');
+          resolve(isEncrypted || !needsEncryption ? read(message, localIp) : 'plaintext');
       } catch (error) {
         if (error instanceof WireError)
           resolve(/^cipher-|^stream-encrypted$/.test(error.code) ? 'key' : 'garbage');

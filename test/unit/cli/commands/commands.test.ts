@@ -241,6 +241,20 @@ describe('join, leave, force-leave, tags, info', () => {
     });
   });
 
+  it.each([
+    [['failed'], /no member receives the leave.*'reeve force-leave self' on another/],
+    [['failed', 'alive'], /^$/],
+    [['left'], /^$/],
+  ])('leave with the peers %j warns with %s', async (statuses, warning) => {
+    const members = async () => [member('self'), ...statuses.map((status) => member(status, { status }))];
+    const client = { members, leave: async () => undefined, call: () => remote('Unsupported command') };
+    expect(await run(['leave'], { client })).toMatchObject({
+      code: 0,
+      stdout: 'Graceful leave complete\n',
+      stderr: expect.stringMatching(warning),
+    });
+  });
+
   it('leave names the affected duties on stderr, and still leaves', async () => {
     const impact = { node: 'web1', voter: ['vip'], possible_voter: ['db'], last_candidate: ['cron'] };
     const client = { leave: async () => undefined, call: async () => impact as never };

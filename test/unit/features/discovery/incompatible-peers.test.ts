@@ -20,15 +20,15 @@ it.each([
 });
 
 it.each([
-  ['this node has an encrypt key and the peer has none', 'has no encryption key'],
-  ['the nodes have different encrypt keys', 'missed key rotation'],
-])("explains undecryptable traffic after the join error '%s'", (text, expected) => {
+  ['peer-has-no-key', [], 'has no encryption key'],
+  ['different-keys', ['10.0.0.3:7946'], 'missed key rotation'],
+])("explains a join that has failed with the cause '%s'", (cause, undecryptable, expected) => {
   const cluster = {
     members: () => [{ name: 'self', status: 'alive' }],
     remembered: () => PEERS,
     expectedBack: () => [],
-    joinFailures: () => [{ target: PEERS[2], text }],
-    keyEvidence: () => ({ undecryptable: ['10.0.0.3:7946'], installed: 1 }),
+    joinFailures: () => [{ target: PEERS[2], cause }],
+    keyEvidence: () => ({ undecryptable, installed: 1 }),
   };
   expect(incompatiblePeers(cluster as never)).toMatchObject([{ text: expect.stringContaining(expected) }]);
 });

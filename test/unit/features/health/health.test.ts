@@ -50,8 +50,8 @@ function node() {
       remembered: () => [],
       keyEvidence: () => ({ undecryptable: [], installed: 1 }),
       joinFailures: () =>
-        given.unjoined.map((text, i) => ({
-          text,
+        given.unjoined.map((cause, i) => ({
+          cause,
           target: { address: { ip: `10.0.0.${i + 1}`, port: 7946 } },
         })),
     },
@@ -162,16 +162,13 @@ describe('the health of an agent', () => {
   });
 
   it.each([
-    ['no key here fits (the two nodes have different encrypt keys)', 'has a different encryption key'],
-    ['(the peer has an encrypt key and this node has none)', 'uses encryption, and this node has no key'],
-    [
-      '(this node has an encrypt key and the peer has none)',
-      'has no encryption key, and this node has a key',
-    ],
-    ['EOF: the cluster label may differ between the two agents', 'not as a member of this cluster'],
+    ['different-keys', 'has a different encryption key'],
+    ['own-key-missing', 'uses encryption, and this node has no key'],
+    ['peer-has-no-key', 'has no encryption key, and this node has a key'],
+    ['label', 'not as a member of this cluster'],
   ])('reports how an incompatible peer differs from this node: %s', (failure, difference) => {
     const { given, health } = node();
-    Object.assign(given, { members: [member('self')], unjoined: [failure, failure, 'connection refused'] });
+    Object.assign(given, { members: [member('self')], unjoined: [failure, failure, undefined] });
     const [problem, ...more] = health().problems;
     expect(more).toEqual([]);
     expect(problem?.text).toBe(
@@ -209,7 +206,7 @@ it('does not suggest a firewall problem if the unresponsive peer has another key
   const { given, health } = node();
   given.members = [member('self')];
   given.network.set('peers', 'this node has received no gossip');
-  given.unjoined = ['the nodes have different encrypt keys'];
+  given.unjoined = ['different-keys'];
   expect(health().problems[0]).toMatchObject({ what: 'peers', next: expect.stringContaining('join -force') });
 });
 

@@ -72,9 +72,21 @@ it('lists an address with a wrong key until its traffic decrypts or stops', () =
   const { keyMismatches } = setup().members;
   keyMismatches.dropped(600_000, THERE, new WireError('cipher-key', ''));
   keyMismatches.dropped(600_000, HERE, new WireError('truncated', ''));
-  expect([keyMismatches.recent(660_000), keyMismatches.recent(3_600_000)]).toEqual([['10.0.0.99:999'], []]);
+  expect([
+    keyMismatches.recent(660_000).undecryptable,
+    keyMismatches.recent(3_600_000).undecryptable,
+  ]).toEqual([['10.0.0.99:999'], []]);
   keyMismatches.decrypted(THERE);
-  expect(keyMismatches.recent(660_000)).toEqual([]);
+  expect(keyMismatches.recent(660_000).undecryptable).toEqual([]);
+});
+
+it('takes a peer for keyless from its plaintext reply until its next encrypted one', () => {
+  const { keyMismatches } = setup().members;
+  keyMismatches.replied(0, THERE, new WireError('stream-not-encrypted', ''));
+  keyMismatches.dropped(1, THERE, new WireError('cipher-key', ''));
+  expect(keyMismatches.recent(2)).toEqual({ undecryptable: [], keyless: ['10.0.0.99:999'] });
+  keyMismatches.replied(3, THERE, new WireError('cipher-key', ''));
+  expect(keyMismatches.recent(4)).toEqual({ undecryptable: ['10.0.0.99:999'], keyless: [] });
 });
 
 it('tracks how the peers have listed this node since its first state sync', () => {

@@ -18,7 +18,7 @@ const mocking = vi.hoisted(() => (...names: string[]) => async (original: () => 
 vi.mock('node:child_process', mocking('spawnSync'));
 vi.mock('node:os', mocking('networkInterfaces'));
 vi.mock('../../../../../src/cli/commands/recipe/agents.ts', mocking('processesHere'));
-vi.mock('../../../../../src/cli/commands/setup/probe.ts', mocking('probe'));
+vi.mock('../../../../../src/cli/commands/setup/probe.ts', mocking('probe', 'ping'));
 vi.mock('../../../../../src/cli/commands/systemd-unit.ts', mocking('hasServiceUnit'));
 vi.mock('../../../../../src/system/programs/processes.ts', mocking('ownerOfPort'));
 vi.mock('../../../../../src/system/systemd/systemctl.ts', mocking('systemctl', 'unitProperties'));

@@ -1,5 +1,4 @@
 import { expect, it } from 'vitest';
-import { portOfSelfJoin } from '../../../../src/cli/commands/join-self.ts';
 import { member } from '../../events/samples.ts';
 import { run } from '../fake-context.ts';
 
@@ -15,7 +14,10 @@ it.each([
   ["its own address and another member's", ['10.0.0.1', '10.0.0.2'], 2, undefined],
   ["another agent's port on this host", ['10.0.0.1:7947'], 1, undefined],
 ])('decides whether a join has reached only this agent, given %s', async (_, addresses, count, port) => {
-  expect(await portOfSelfJoin(client, addresses, count)).toBe(port);
+  const { stderr } = await run(['join', '-rpc-addr=agent', ...addresses], {
+    client: { ...client, join: async () => count },
+  });
+  expect(/only itself, on port (\d+)/.exec(stderr)?.[1]).toBe(port?.toString());
 });
 
 it.each([

@@ -1,0 +1,44 @@
+import { expect, it, vi } from 'vitest';
+import { ping } from '../../../../../src/cli/commands/setup/probe.ts';
+import { member, run } from '../../fake-context.ts';
+
+vi.mock('../../../../../src/cli/commands/setup/probe.ts');
+
+const at = (name, last, status = 'alive') =>
+  member(name, { addr: Uint8Array.of(127, 0, 0, last), port: 7946, status });
+const WARNING =
+  /^Warning: first answers at 10\.8\.0\.1:7946, but advertises 127\.0\.0\.2:7946.*On first[^\n]*\n$/;
+
+/** Joins a cluster with the member `first`, which answers at the given addresses, and a member that answers nowhere. */
+async function join(address, answersAt, { status = 'alive', program = 'reeve' } = {}) {
+  vi.mocked(ping).mockReset();
+  vi.mocked(ping).mockImplementation(async (_, name, { ip }) => name === 'first' && answersAt.includes(ip));
+  const client = {
+    join: async () => 1,
+    members: async () => [at('self', 1), at('first', 2, status), at('down', 3, status)],
+    stats: async () => new Map([['agent', new Map([['name', 'self']])]]),
+    call: async () => ({ keys: [], label: '' }),
+  };
+  const { code, stderr } = await run(['join', '-rpc-addr=agent', address], { client, program });
+  expect(code).toBe(0);
+  return stderr;
+}
+
+it.each(['alive', 'failed'])(
+  'names the contacted member if it is %s and its address does not answer',
+  async (status) => {
+    expect(await join('10.8.0.1', ['10.8.0.1'], { status })).toMatch(WARNING);
+  },
+);
+
+it('does not warn if the contacted member answers at both addresses', async () => {
+  expect(await join('10.8.0.1', ['10.8.0.1', '127.0.0.2'])).toBe('');
+});
+
+it.each([
+  ['127.0.0.2', 'reeve'],
+  ['10.8.0.1', 'serf'],
+])('sends no ping after a join of %s by %s', async (address, program) => {
+  expect(await join(address, [], { program })).toBe('');
+  expect(ping).not.toHaveBeenCalled();
+});
