@@ -1,6 +1,7 @@
 import type { HealthProblem } from '../../../api/health.ts';
 import type { Clock } from '../../../system/platform/clock.ts';
-import { describeUnloaded, isOver, type Unloaded } from './unloaded.ts';
+import type { Unloaded } from '../core/reload-state.ts';
+import { describeUnloaded, isOver } from './unloaded.ts';
 
 const POLL_MS = 250;
 
