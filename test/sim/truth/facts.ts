@@ -39,6 +39,10 @@ export class Facts implements Watcher {
     return this.#byName.get(name)?.at(-1) as Fact;
   }
 
+  hasMoved(name: string): boolean {
+    return this.#byName.get(name)?.[0]?.ip !== this.last(name).ip;
+  }
+
   /** The facts that an observer may believe: the last one that it must know, and all later ones. */
   credible(observer: SimNode, name: string): readonly Fact[] {
     const facts = this.#byName.get(name) ?? [];

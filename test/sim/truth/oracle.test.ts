@@ -1,8 +1,9 @@
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import type { MemberEventType, MemberInfo } from '../../../src/events/event.ts';
 import { SimCluster } from '../../../src/sim/cluster/cluster.ts';
 import type { SimNode } from '../../../src/sim/cluster/node.ts';
 import { separate } from '../../../src/sim/world/network/conditions.ts';
+import { Revivals } from '../../../src/swim/members/revivals.ts';
 import { watchWith } from '../checks/watch.ts';
 import { formed } from '../randomized/operators.ts';
 import { PROPAGATION_MS } from './facts.ts';
@@ -54,7 +55,37 @@ describe('the oracle', () => {
     const members = observer.members().map((member) => (member.name === 'n2' ? failed : member));
     observer.members = () => members;
     oracle.finish();
-    expect(complaints).toEqual([expect.stringContaining('n1 ends with failed n2')]);
+    expect(complaints).toContainEqual(expect.stringContaining('n1 ends with failed n2'));
+  });
+
+  it('rejects the failure of a member within reach, both at once and as the last event', () => {
+    const { cluster, oracle, observer, before, complaints } = rig(() => {});
+    oracle.published(observer, { type: 'member-failed', members: [before] });
+    cluster.world.heal();
+    cluster.world.run(60_000);
+    oracle.finish();
+    expect(complaints).toEqual([
+      expect.stringContaining('n1 published member-failed of n2'),
+      expect.stringContaining('n1 ends with the event member-failed of alive n2'),
+    ]);
+  });
+
+  it('rejects a node that never accepts an answered ping', () => {
+    const cell = {
+      change: 'replaced',
+      absence: 'cut-off',
+      awayMs: 10_000,
+      size: 4,
+      isMixed: false,
+      observer: 'stays',
+    };
+    expect(tryCell(cell, 1)).toEqual([]);
+    const { defers } = Revivals.prototype;
+    const mutant = vi.spyOn(Revivals.prototype, 'defers').mockImplementation(function (now, claim, known) {
+      return claim.proof === 'ack' || defers.call(this, now, claim, known);
+    });
+    onTestFinished(() => mutant.mockRestore());
+    expect(tryCell(cell, 1)).toContainEqual(expect.stringContaining('has not reported the return'));
   });
 });
 

@@ -64,6 +64,7 @@ export function tryCell(cell: Cell, seed: number, trace?: (line: string) => void
   });
   const poll = (): void => {
     oracle.poll();
+    oracle.checkReturns();
     world.after(POLL_MS, poll);
   };
   poll();
