@@ -2,14 +2,18 @@ import type { HealthProblem } from '../../api/health.ts';
 import { throttled } from '../../system/platform/throttle.ts';
 import { reloadedUnits } from '../../system/systemd/reloaded-units.ts';
 import type { RenderContext } from './context.ts';
+import { nginxMasters, readsFile } from './reload/stray-nginx.ts';
 import type { RendererSpec } from './spec.ts';
 
 const CACHE_MS = 500;
+
+export const isNginx = (unit: string): boolean => /nginx|openresty/.test(unit);
 
 /** Finds the units that renderers reload, but that are not running. A reload of such a unit usually succeeds. */
 export class StoppedUnits {
   readonly refresh: () => Promise<void>;
   #stopped: ReadonlySet<string> = new Set();
+  #strays: ReturnType<typeof nginxMasters> = [];
 
   constructor(
     { clock, specs }: Pick<RenderContext, 'clock' | 'specs'>,
@@ -20,17 +24,35 @@ export class StoppedUnits {
       for (const unit of new Set(specs().flatMap(({ commands }) => reloadedUnits(commands.reload))))
         if (await isStopped(unit)) stopped.add(unit);
       this.#stopped = stopped;
+      this.#strays = [...stopped].some(isNginx) ? nginxMasters() : [];
     });
   }
 
-  problems({ name, commands }: RendererSpec): readonly HealthProblem[] {
-    return reloadedUnits(commands.reload)
-      .filter((unit) => this.#stopped.has(unit))
-      .map((unit) => ({
-        what: 'unit',
-        severity: 'warning',
-        text: `${unit} is not running, so it does not use the file of renderer '${name}'`,
-        next: `see 'systemctl status ${unit}', and run 'systemctl enable --now ${unit}'`,
-      }));
+  problems(spec: RendererSpec): readonly HealthProblem[] {
+    const stray = this.strayProblem(spec);
+    if (stray !== undefined) return [stray];
+    return this.#unitsOf(spec).map((unit) => ({
+      what: 'unit',
+      severity: 'warning',
+      text: `${unit} is not running, so it does not use the file of renderer '${spec.name}'`,
+      next: `see 'systemctl status ${unit}', and run 'systemctl enable --now ${unit}'`,
+    }));
+  }
+
+  /** Reports an nginx that serves requests although its unit is stopped. */
+  strayProblem(spec: RendererSpec): HealthProblem | undefined {
+    const unit = this.#unitsOf(spec).find(isNginx);
+    const pid = unit && this.#strays.find(({ title }) => readsFile(title, spec.target))?.pid;
+    if (!pid) return undefined;
+    return {
+      what: 'unit',
+      severity: 'warning',
+      text: `nginx runs as process ${pid} outside the stopped unit ${unit}, so it does not reload ${spec.target}`,
+      next: `stop it with 'kill -QUIT ${pid}', and run 'systemctl start ${unit}'`,
+    };
+  }
+
+  #unitsOf({ commands }: RendererSpec): readonly string[] {
+    return reloadedUnits(commands.reload).filter((unit) => this.#stopped.has(unit));
   }
 }

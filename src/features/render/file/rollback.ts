@@ -13,6 +13,8 @@ export interface FailedChange {
   /** The file as this render found it. After a crash, it can differ from the backup. */
   readonly known: FileState | undefined;
   readonly written: Buffer;
+  /** Takes precedence over the backup. */
+  readonly lastGood?: Buffer | undefined;
   readonly inPlace: boolean;
   /** The PATH for `stage`. */
   readonly path: string | undefined;
@@ -31,13 +33,9 @@ export type Rollback = 'restored' | 'merged' | 'nothing';
 export async function rollBack(target: Target, change: FailedChange): Promise<Rollback> {
   const { spec, known, written } = change;
   const now = readTarget(target);
-  const good = readBackup(target) ?? (wasCreated(target) ? undefined : known?.bytes);
+  const good = goodVersion(target, change);
   const isEdited = spec.block !== undefined && now?.bytes.equals(written) === false;
-  const isStale = known !== undefined && good?.equals(known.bytes) !== true;
-  const bytes =
-    spec.block !== undefined && now !== undefined && (isEdited || isStale)
-      ? withBlock(target.path, now.bytes, spec.block, [good, known?.bytes])
-      : (good ?? Buffer.alloc(0));
+  const bytes = restoredBytes(target, change, now?.bytes, good);
   if (good === undefined && bytes.length === 0) await removeIfThere(target.file);
   else if (now?.bytes.equals(bytes) === true && bytes.equals(written)) return 'nothing';
   else if (bytes === good && isBackupLinked(target, known)) await rename(target.old, target.file);
@@ -52,6 +50,22 @@ export async function rollBack(target: Target, change: FailedChange): Promise<Ro
   }
   await syncDirectory(target.place);
   return isEdited ? 'merged' : 'restored';
+}
+
+function goodVersion(target: Target, { lastGood, known }: FailedChange): Buffer | undefined {
+  return lastGood ?? readBackup(target) ?? (wasCreated(target) ? undefined : known?.bytes);
+}
+
+function restoredBytes(
+  { path }: Target,
+  { spec, known, written }: FailedChange,
+  now: Buffer | undefined,
+  good: Buffer | undefined,
+): Buffer {
+  const isStale = known !== undefined && good?.equals(known.bytes) !== true;
+  return spec.block !== undefined && now !== undefined && (isStale || !now.equals(written))
+    ? withBlock(path, now, spec.block, [good, known?.bytes])
+    : (good ?? Buffer.alloc(0));
 }
 
 /** Returns `file` with the block of `good`, or with the block of `fallback` if `good` has invalid markers. */

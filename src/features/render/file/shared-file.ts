@@ -27,14 +27,20 @@ export interface Restoration {
 export class SharedFile {
   /** The end time of the most recent render that ran a `reload` command. */
   reloadedAt: Millis = Number.NEGATIVE_INFINITY;
+  /** The number of renders that wait for their turn. */
+  waiting = 0;
   #lastTurn: Promise<unknown> = Promise.resolve();
   /** The keys belong to the configuration, so a reload discards the entries. */
   readonly #blocks = new WeakMap<BlockSpec, SharedBlock>();
 
   /** Waits for the renders that asked earlier. Resolves with the function that ends the caller's turn. */
   turn(): Promise<() => void> {
+    this.waiting += 1;
     return new Promise((begin) => {
-      this.#lastTurn = this.#lastTurn.then(() => new Promise<void>((end) => begin(end)));
+      this.#lastTurn = this.#lastTurn.then(() => {
+        this.waiting -= 1;
+        return new Promise<void>((end) => begin(end));
+      });
     });
   }
 

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { loadState, workersOf } from '../../../../../src/features/render/core/workers.ts';
+import { hungWorker, loadState, workersOf } from '../../../../../src/features/render/core/workers.ts';
 
 const status = (name, { caught = '4a07', blocked = '0000', pending = '0000' } = {}) =>
   `Name:\t${name}\nShdPnd:\t000000000000${pending}\nSigBlk:\t000000000000${blocked}\nSigCgt:\t000000018001${caught}\n`;
@@ -32,4 +32,11 @@ it.each([
   ['HAProxy that exits between the two reads', [HAPROXY, ''], [], 'loading'],
 ])('judges %s', (_title, statuses, children, expected) => {
   expect(loadState([1, 2], workersOf({ statuses, children }))).toBe(expected);
+});
+
+it.each([
+  [[2, 3, 4], 2],
+  [[1, 2], undefined],
+])('finds the hung one among the nginx workers %j', (pids, hung) => {
+  expect(hungWorker([1, 2], { program: 'nginx', pids, isLoading: false })).toBe(hung);
 });

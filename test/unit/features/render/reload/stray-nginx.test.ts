@@ -1,0 +1,31 @@
+import { expect, it, vi } from 'vitest';
+import { nginxMasters } from '../../../../../src/features/render/reload/stray-nginx.ts';
+import { StoppedUnits } from '../../../../../src/features/render/stopped-units.ts';
+import { commands, spec } from '../samples.ts';
+
+vi.mock('../../../../../src/features/render/reload/stray-nginx.ts', async (original) => ({
+  ...(await original()),
+  nginxMasters: vi.fn(),
+}));
+
+it.each([
+  ['nginx', 'nginx', true],
+  ['nginx', 'nginx -c /etc/nginx/nginx.conf', true],
+  ['nginx', '/usr/sbin/nginx -p /srv -c lb.conf -g daemon on;', true],
+  ['nginx', 'nginx -c /srv/other.conf', false],
+  ['nginx', '/opt/gitlab/embedded/sbin/nginx -p /var/opt/gitlab/nginx', false],
+  ['haproxy', 'nginx', false],
+])('while the unit %s is stopped, reports `%s`: %s', async (unit, command, isReported) => {
+  vi.mocked(nginxMasters).mockReturnValue([{ pid: 42, title: `nginx: master process ${command}` }]);
+  const renderer = spec('/srv/lb.conf', { commands: commands({ reload: ['systemctl', 'reload', unit] }) });
+  let now = 0;
+  const units = new StoppedUnits(
+    { clock: { now: () => now }, specs: () => [renderer] },
+    async () => now === 0,
+  );
+  await units.refresh();
+  expect(units.strayProblem(renderer)?.text.includes('process 42') ?? false).toBe(isReported);
+  now = 1_000;
+  await units.refresh();
+  expect(units.problems(renderer)).toEqual([]);
+});
