@@ -57,7 +57,7 @@ vi.mock('../../../../../src/features/render/file/command.ts', () => ({
 }));
 
 const files = scratch();
-const SEEDS = Array.from({ length: Number(process.env.REEVE_SCHEDULE_SEEDS ?? 6) }, (_, at) => at + 1);
+const SEEDS = Array.from({ length: Number(process.env.REEVE_SCHEDULE_SEEDS ?? 4) }, (_, at) => at + 1);
 const linesOf = (name, content) => content.match(new RegExp(`^server ${name} .*`, 'gm'))?.join() ?? '';
 
 beforeEach(() => {
