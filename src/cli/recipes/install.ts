@@ -250,7 +250,9 @@ async function writeFile({ path, bytes, mode, standing, present }: PlannedFile):
 
 export function writeError(path: string, error: unknown, written: readonly PlannedFile[]): CodedError {
   const denied = ['EACCES', 'EPERM', 'EROFS'].includes(codeOf(error));
-  const next = denied ? '; run it as a user who may write there, or choose another -config-dir' : '';
+  const next = denied
+    ? '; use sudo, run it as a user who may write there, or choose another -config-dir'
+    : '';
   const done =
     written.length === 0 ? '' : ` (written before that: ${written.map((file) => file.path).join(', ')})`;
   return new CodedError('ERR_RECIPE_WRITE', `cannot write ${path}: ${messageOf(error)}${next}${done}`, {

@@ -45,7 +45,7 @@ export function hasFormerCluster(host: Host): boolean {
   });
 }
 
-function stateJson(host: Host, file: string): Record<string, unknown> {
+export function stateJson(host: Host, file: string): Record<string, unknown> {
   try {
     return { ...JSON.parse(readFileSync(statePath(host, file) ?? '', 'utf8')) };
   } catch {

@@ -23,6 +23,7 @@ import {
   type SortedLines,
   sortLines,
 } from './sort-lines.ts';
+import { backupWarnings, loopbackFindings } from './static-lines.ts';
 
 /** Plans how a recipe takes over the server lines of an existing section. Writes nothing. */
 
@@ -101,13 +102,19 @@ export async function planAdoption(request: AdoptRequest): Promise<Adoption | un
   const lines = (hasMarkers && known === undefined ? moved : taken).map(({ line }) => line);
   const below = text.length - after.length;
   const endMarker = text.lastIndexOf('\n', below - 2) + 1;
-  const details = lineNotes(found, sorted, (one) => isListedIn(others, one, port));
+  const loopback = loopbackFindings(found, sorted, port);
+  const details = lineNotes(
+    found,
+    sorted,
+    (one) => isListedIn(others, one, port) || loopback.skipped.includes(one),
+  );
   return {
     text: hasMarkers
       ? withLinesAt(text, lines, known ? endMarker : below)
       : withMarkers(text, lines, markers),
     vars: {
       ...vars,
+      ...loopback.vars,
       adopted: request.section,
       indent: known?.get('indent') ?? (first === undefined ? '    ' : indentAt(text, first.at)),
       // The agent replaces this list at each render, unless it still runs release 0.5.0.
@@ -118,6 +125,8 @@ export async function planAdoption(request: AdoptRequest): Promise<Adoption | un
       `reeve manages only the server lines of ${quoted(section)} (default port ${port})${details.length > 0 ? ':' : '.'}`,
       ...details,
       ...notes,
+      ...loopback.notes,
+      ...backupWarnings(sorted),
       `If configuration management writes ${path}, put the markers '${markers.begin}' and '${markers.end}' around these servers in its template.`,
     ],
   };
@@ -165,6 +174,10 @@ function lineNotes(
     [...taken, ...all.filter(({ line }) => isMarked?.(line.at))].map((one) => one.server),
   );
   const rest = (candidates ?? []).filter((one) => one.isAlive && !listed.has(one));
+  const isReserve = (one: Candidate): boolean => {
+    const own = kept.filter(({ server }) => server === one);
+    return own.length > 0 && own.every(({ line }) => line.isReserve);
+  };
   const isBlind = candidates === undefined && known === undefined && taken.length > 0;
   return [
     ...taken.map(takenText),
@@ -175,7 +188,7 @@ function lineNotes(
     ...kept.map(({ line }) => `  keeps ${quoted(line)}`),
     ...rest.map((one) =>
       isStatic(one)
-        ? `  skips ${one.name}, which has a line outside the markers; its drain fails while that line is active`
+        ? `  skips ${one.name}, which has a line outside the markers${isReserve(one) ? '' : '; its drain fails while that line is active'}`
         : `  adds ${one.name} (${one.address}) while it is in service`,
     ),
     ...(isBlind

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { hostNameWarning } from '../../../../../src/cli/commands/recipe/host-name.ts';
+import { hostNameWarning, reverseNameWarning } from '../../../../../src/cli/commands/recipe/host-name.ts';
 
 it.each([
   ['a', 'a.corp.test', '', /prints a instead of a.corp.test.*-set domain=corp.test$/],
@@ -9,4 +9,13 @@ it.each([
   ['a', '', '', /^$/],
 ])('host %j with the full name %j and the domain %j gets the warning %s', (host, full, domain, expected) => {
   expect(hostNameWarning(host, full, domain) ?? '').toMatch(expected);
+});
+
+it.each([
+  ['WEB2.corp.test', '', /-set domain=corp.test$/],
+  ['web2.corp.test', 'corp.test', /^$/],
+  ['web2', '', /^$/],
+  ['ip-10-0-0-2.cloud.test', '', /^$/],
+])('web2 with the reverse name %j and the domain %j gets the warning %s', (full, domain, expected) => {
+  expect(reverseNameWarning('web2', full, domain) ?? '').toMatch(expected);
 });

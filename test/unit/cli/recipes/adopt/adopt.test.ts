@@ -189,3 +189,12 @@ test('finds the other files of the HAProxy that loads the target', () => {
 test('suggests sudo if no agent answers', async () => {
   await expect(plan('backend app\n', { candidates: async () => undefined })).rejects.toThrow('sudo');
 });
+
+test.each([
+  ['10.0.0.2', true],
+  ['10.9.9.9', false],
+])('warns of a second writer if the backup %s is a selected member', async (address, warns) => {
+  const { notes } = await plan(`backend app\n server a 10.0.0.1:81\n server b ${address}:81 backup\n`);
+  expect(/Warning: .*web2.*second writer.*-tag/.test(notes.join('\n'))).toBe(warns);
+  expect(notes.join('\n')).not.toContain('drain fails');
+});
