@@ -11,8 +11,11 @@ import { until } from '../support/until.ts';
 const SCRIPT = join(import.meta.dirname, '../../handlers-examples/haproxy/haproxy-runtime.sh');
 
 let folder = '';
+/** The backend's lines above its servers. */
+let directives = '';
 beforeEach(async () => {
   folder = folderOfTest();
+  directives = '';
   write('new', THREE);
   execFileSync('sh', ['-c', startCommand()]);
   await until(() => ask('show info').includes('Pid:'), { failFast: true });
@@ -26,6 +29,8 @@ function startCommand(options = ''): string {
   return `${HAPROXY_BIN} -D -f ${join(folder, 'new')} -p ${pidFile()} ${options} > /dev/null 2>&1`;
 }
 
+const reload = (): string => startCommand(`-sf $(cat ${pidFile()})`);
+
 function stop(): void {
   if (!existsSync(pidFile())) return;
   process.kill(Number.parseInt(readFileSync(pidFile(), 'utf8'), 10), 'SIGKILL');
@@ -35,7 +40,7 @@ function stop(): void {
 const THREE = ['a 127.0.0.1:81', 'b 127.0.0.2:81', 'c [::1]:81 weight 7'];
 
 function write(name: string, servers: readonly string[], more = 'maxconn 10'): void {
-  const lines = servers.map((server) => `    server ${server} check inter 60s`);
+  const lines = servers.map((server) => `    server ${server}\n`);
   const text = `global
     ${more}
     stats socket ${folder}/socket mode 600 level admin
@@ -45,8 +50,8 @@ defaults
     timeout server 1s
 # BEGIN reeve haproxy
 backend web
-${lines.join('\n')}
-# END reeve haproxy
+${directives}
+${lines.join('')}# END reeve haproxy
 `;
   writeFileSync(join(folder, name), text);
 }
@@ -113,7 +118,7 @@ describeWithHaproxy('a running haproxy', () => {
   });
 
   it('is reloaded for a new server, changed options, a change elsewhere in the file, or if no server would remain', () => {
-    expect(change([...THREE, 'd 127.0.0.4:81'])).toBe(true);
+    expect(change([...THREE, 'd 127.0.0.4:81'], undefined, reload())).toBe(true);
     expect(change(THREE)).toBe(false);
     expect(change(['a 127.0.0.1:81 backup', ...THREE.slice(1)])).toBe(true);
     expect(change(THREE)).toBe(true);
@@ -145,7 +150,6 @@ describeWithHaproxy('a running haproxy', () => {
 describeWithHaproxy('settings that an operator made on the socket', () => {
   const D = 'd 127.0.0.4:81';
   const MANUAL = ['a drain 1', 'b maint 1', 'c ready 20'];
-  const reload = (): string => startCommand(`-sf $(cat ${pidFile()})`);
   beforeEach(() => {
     ask('set server web/a state drain; set server web/b state maint; set server web/c weight 20');
   });
@@ -179,4 +183,86 @@ describeWithHaproxy('settings that an operator made on the socket', () => {
     expect(change([...THREE.slice(0, 2), 'c [::1]:81 weight 9'])).toBe(false);
     expect(states()).toEqual(['a ready 1', 'b maint 1', 'c ready 9']);
   });
+});
+
+describeWithHaproxy('servers with checks', () => {
+  const [A, B, C] = ['a 127.0.0.1:81', 'b 127.0.0.2:81', 'c 127.0.0.3:81'] as const;
+  const CUTS = 'default-server on-marked-down shutdown-sessions';
+  const STICKY = 'cookie S insert';
+  const HEALTH = ['down', 'starting', 'up', 'stopping'];
+  const healthOf = (name: string) => HEALTH[Number(serverRows().find((row) => row[3] === name)?.[5])];
+
+  /** HAProxy checks the first server at once, and the others only after minutes, so the test decides their health. */
+  async function restart(more: string, servers: readonly string[] = [A, B]): Promise<void> {
+    stop();
+    await until(() => ask('show info') === '');
+    directives = `default-server check inter 1h\nserver first 127.0.0.9:81 backup\n${more}`;
+    write('new', servers);
+    execFileSync('sh', ['-c', startCommand()]);
+    await until(() => healthOf('first') === 'down');
+  }
+
+  /** Moves the recorded returns into the past. */
+  function age(seconds: number): void {
+    const path = join(folder, '.new.reeve-held-web');
+    const time = Math.floor(Date.now() / 1_000) - seconds;
+    writeFileSync(path, readFileSync(path, 'utf8').replace(/ \d+ /g, ` ${time} `));
+  }
+
+  it.each([
+    ['', 'stopping'],
+    [CUTS, 'stopping'],
+    [STICKY, 'down'],
+  ])('with %j, a returning server is %s until the last other one has waited for it', async (more, health) => {
+    await restart(more, [A, B, C]);
+    expect([change([A, C]), change([A, B, C]), healthOf('b')]).toEqual([false, false, health]);
+    age(10);
+    expect([change([A, B]), healthOf('b')]).toEqual([false, health]);
+    const began = Date.now();
+    age(8);
+    expect([change([B]), healthOf('b')]).toEqual([false, 'up']);
+    expect(Date.now() - began).toBeGreaterThan(1_000);
+  });
+
+  it('does not use a returning server whose check has failed, even as the last one', async () => {
+    await restart('');
+    change([A]);
+    change([A, B]);
+    ask('set server web/b health down');
+    age(10);
+    expect([change([B]), healthOf('b')]).toEqual([false, 'down']);
+  });
+
+  it('uses a returning server at once if it replaces the others, or if they are down', async () => {
+    await restart('');
+    expect([change([A]), change([B]), healthOf('b')]).toEqual([false, false, 'up']);
+    ask('set server web/b health down');
+    expect([change([A, B]), healthOf('a')]).toEqual([false, 'up']);
+  });
+
+  it('holds a new server, and keeps held and failed servers out across reloads and a renaming', async () => {
+    await restart('');
+    ask('set server web/b health down');
+    change([A, B, C], undefined, reload());
+    expect(['a', 'b', 'c'].map(healthOf)).toEqual(['up', 'down', 'stopping']);
+    age(10);
+    change([`x${A}`, `x${B}`, `x${C}`], undefined, reload());
+    expect(['xa', 'xb', 'xc'].map(healthOf)).toEqual(['up', 'down', 'stopping']);
+  });
+
+  it('with on-marked-down, removes a server by its weight, also the last one before a backup', async () => {
+    await restart(CUTS, [A]);
+    ask('set server web/a weight 5');
+    directives += '\n# No member is in service.';
+    expect([change([]), states()[1]]).toEqual([false, 'a ready 0']);
+    expect([change([A]), states()[1]]).toEqual([false, 'a ready 5']);
+  });
+
+  it.each(['default-server agent-check agent-port 82', `${CUTS}\n${STICKY}`])(
+    'with %j, removes a server by a reload',
+    async (more) => {
+      await restart(more);
+      expect([change([A], undefined, reload()), healthOf('b')]).toEqual([true, undefined]);
+    },
+  );
 });

@@ -1,8 +1,5 @@
 import { expect, test } from 'vitest';
-import { recipeDirectory } from '../../../../../src/cli/entry.ts';
 import { type AdoptRequest, planAdoption } from '../../../../../src/cli/recipes/adopt/adopt.ts';
-import { findRecipe } from '../../../../../src/cli/recipes/find.ts';
-import { optionValues } from '../../../../../src/cli/recipes/options.ts';
 
 const NAMES: Record<string, string[]> = {
   web1: ['10.0.0.1'],
@@ -42,8 +39,6 @@ test.each([
 
 test.each([
   ['backend app|server a web1.test:80', 'does not resolve'],
-  ['defaults|default-server check|backend app|option httpchk|server a web1:80', 'server-state-file'],
-  ['backend app|mode http|option httpchk /leader|server a web1:80 check', 'server-state-file'],
   ['backend app|stick-table type ip size 1k|server a web1:80', 'peers'],
   ['backend t|stick-table type ip size 1k|backend app|stick on src table t|server a web1:80', 'peers'],
   ['upstream app { hash $uri consistent; server 10.0.0.1; }', '10.0.0.1 becomes 10.0.0.1:80'],
@@ -56,18 +51,9 @@ test.each([
   'backend app|server a web1:80 verifyhost shop.test|server b web2:80 verifyhost shop.test',
   'backend app|default-server verifyhost shop.test|server a web1:80',
   'listen app|log-format %[srv_name]|server a web1:80|backend b|http-send-name-header Host',
-  'backend app|mode http|option httpchk /health|server a web1:80 check',
-  'backend app|load-server-state-from-file global|option httpchk /primary|server a web1:80 check',
   'backend app|stick-table type ip size 1k peers local|server a web1:80',
 ])('accepts %j without a warning', async (lines) => {
   expect(await warnings(lines)).toBe('');
-});
-
-test('advises a reload command that the recipe accepts', async () => {
-  const advice = await warnings('backend app|option httpchk /leader|server a web1:80 check');
-  const reload = /'-set reload=(.+?)'/.exec(advice)![1]!;
-  const choice = { values: new Map([['reload', reload]]), tags: undefined };
-  expect(optionValues(findRecipe(recipeDirectory(), 'haproxy'), choice).get('reload')).toBe(reload);
 });
 
 test('warns if -set server replaces a weight', async () => {

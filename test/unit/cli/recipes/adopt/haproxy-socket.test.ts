@@ -1,0 +1,68 @@
+import { expect, test } from 'vitest';
+import { recipeDirectory } from '../../../../../src/cli/entry.ts';
+import { planSocket, type SocketRequest } from '../../../../../src/cli/recipes/adopt/haproxy-socket.ts';
+import { findRecipe } from '../../../../../src/cli/recipes/find.ts';
+import { optionValues } from '../../../../../src/cli/recipes/options.ts';
+
+const SOCKET = 'global|stats socket /run/s level admin';
+const HTTP = `${SOCKET}|backend app|option httpchk`;
+
+/** Plans for a file whose lines are separated by `|`. */
+const plan = (lines: string, more: Partial<SocketRequest> = {}) =>
+  planSocket({
+    text: `${lines.replaceAll('|', '\n')}\n`,
+    backend: 'app',
+    server: 'check',
+    script: '/etc/reeve/lb.sh',
+    reload: 'systemctl reload haproxy',
+    mayWrap: true,
+    hasClient: true,
+    reloaders: [],
+    ...more,
+  });
+
+test.each([
+  'backend app|option httpchk|cookie S insert',
+  'defaults|option pgsql-check|listen app',
+  'backend app|default-server port 8008',
+  'backend app|default-server slowstart 1m',
+  'backend app|stick-table type ip size 1k|default-server on-marked-down shutdown-sessions',
+])('uses the socket for %j', (lines) => {
+  expect(plan(`${SOCKET}|${lines}`)).toEqual({
+    wraps: true,
+    notes: [expect.stringMatching(/^Servers leave/)],
+  });
+});
+
+test.each([
+  [`${SOCKET}|backend app|option log-health-checks`, 'check'],
+  ['backend app|cookie S insert', 'check'],
+  [`${HTTP}|default-server check`, 'no-check'],
+])('neither uses the socket nor warns for %j with %j', (lines, server) => {
+  expect(plan(lines, { server, reloaders: ['other'] })).toEqual({ wraps: false, notes: [] });
+});
+
+test.each<[string, Partial<SocketRequest>, RegExp]>([
+  ['backend app|option httpchk', {}, /add 'stats socket/],
+  [HTTP.replace('admin', 'user'), {}, /add 'stats socket/],
+  [HTTP, { hasClient: false }, /install socat/],
+  [`global|nbproc 2|${HTTP}`, {}, /remove 'nbproc'/],
+  [`${HTTP}|load-server-state-from-file global`, {}, /returning servers as up.*from-file none/],
+  [HTTP, { server: 'check agent-check' }, /replace 'agent-check'/],
+  [`${HTTP}|stick on src`, { server: 'check on-marked-down shutdown-sessions' }, /can hang.*stickiness/],
+])('warns for %j with %j, and names the fix', (lines, more, fix) => {
+  expect(plan(lines, more)).toEqual({ wraps: false, notes: [expect.stringMatching(fix)] });
+});
+
+test('keeps an earlier reload command, and advises one that ends the warning', () => {
+  const { wraps, notes } = plan(HTTP, { mayWrap: false });
+  expect(wraps).toBe(false);
+  const reload = /^Warning.*-set reload='(.+?)'/.exec(notes[0]!)![1]!;
+  const choice = { values: new Map([['reload', reload]]), tags: undefined };
+  expect(optionValues(findRecipe(recipeDirectory(), 'haproxy'), choice).get('reload')).toBe(reload);
+  expect(plan(HTTP, { mayWrap: false, reload })).toEqual({ ...plan(HTTP), wraps: false });
+});
+
+test('warns of another recipe that reloads the same HAProxy', () => {
+  expect(plan(HTTP, { reloaders: ['tls'] }).notes[1]).toContain('/etc/reeve/tls.sh BACKEND');
+});
