@@ -66,10 +66,16 @@ export class SharedReload {
   }
 }
 
-/** A script that reads variables such as `REEVE_TARGET` does different work for each file, despite identical arguments. */
 function commandOf({ commands, name }: RendererSpec, target: string): string {
   const argv = fillArguments(commands.reload ?? [], { name, target, staged: target });
-  const readsVariables = (script: string): boolean =>
-    tryOr(() => readFile(script, MAX_SCRIPT_BYTES)?.bytes.includes('REEVE_'), undefined) ?? true;
-  return JSON.stringify([argv, argv.some((word) => word.endsWith('.sh') && readsVariables(word)) && target]);
+  return JSON.stringify(argv.map((word) => (word.endsWith('.sh') ? scriptOf(word, target) : word)));
+}
+
+/** Everything that determines what a script does. */
+function scriptOf(path: string, target: string): object {
+  const text = tryOr(() => readFile(path, MAX_SCRIPT_BYTES)?.bytes.toString('latin1'), undefined);
+  // A script that reads variables such as `REEVE_TARGET` does different work for each file, despite identical arguments.
+  if (text === undefined || text.includes('REEVE_')) return { path, target };
+  // Each recipe installs its own copy of a script. Copies are equivalent unless they read their own name.
+  return /\$\{?0|BASH_SOURCE/.test(text) ? { path } : { text };
 }
