@@ -62,12 +62,7 @@ describe('a host from a machine image that was prepared as docs/hosts.md describ
 
     await original.stop();
     const [procedure] = blocksUnder('docs/hosts.md', '### Machine images and clones', 'sh');
-    execSync(
-      procedure
-        .replaceAll('sudo ', '')
-        .replace(/^systemctl .*/m, '')
-        .replaceAll('/var/lib/reeve', state),
-    );
+    execSync(/find .*/.exec(procedure)[0].replaceAll('/var/lib/reeve', state));
     expect(readdirSync(state)).toEqual(['handler-members.jsonl']);
     await leaves.cli(['leave']);
 

@@ -5,17 +5,23 @@ import { canRunLab, MAX_LAB_START_MS, startLab } from '../support/lab/lab.ts';
 
 const [REJOINS, RUNS_JOIN] = blocksUnder('docs/hosts.md', '### Machine images and clones', 'sh');
 
-it.runIf(canRunLab('machine images'))(
-  "boots the guide's two kinds of image into the intended cluster",
+it.runIf(canRunLab('machine images')).each(['address', 'token'])(
+  "boots the guide's two kinds of image into the intended cluster after a join by %s",
   { timeout: MAX_LAB_START_MS + 180_000 },
-  async () => {
+  async (kind) => {
     const lab = await startLab(['prod', 'staging', 'web']);
     onTestFinished(() => lab.close());
     const { prod, staging, web } = lab.hosts;
     for (const host of [prod, staging, web]) installBuild(host);
-    await Promise.all([prod, staging].map((host) => host.succeedAsync('systemctl enable --now reeve')));
+    const startCluster = async (host) => {
+      const output = await host.succeedAsync(
+        kind === 'token' ? 'reeve init' : 'systemctl enable --now reeve',
+      );
+      return /reeve1-[\w-]+/.exec(output)?.[0] ?? host.address;
+    };
+    const [toProd, toStaging] = await Promise.all([prod, staging].map(startCluster));
     web.succeed(`mkdir -p /etc/reeve; echo '{ "event_handlers": ["cat"] }' >/etc/reeve/list.json`);
-    await web.admin.succeedAsync(`sudo agent join -tag role=web ${prod.address}`);
+    await web.admin.succeedAsync(`sudo reeve join -tag role=web ${toProd}`);
     const bootImage = async (steps, name) => {
       await web.admin.succeedAsync(steps);
       web.succeed(`echo '{ "node_name": "${name}" }' >/etc/reeve/name.json`);
@@ -26,7 +32,7 @@ it.runIf(canRunLab('machine images'))(
     await expect.poll(() => prod.succeed('reeve members -status=alive')).toMatch(/clone1 .*role=web/);
 
     await bootImage(RUNS_JOIN, 'clone2');
-    await web.admin.succeedAsync(`sudo agent join -tag role=web ${staging.address}`);
+    await web.admin.succeedAsync(`sudo reeve join -tag role=web ${toStaging}`);
     await web.reboot();
     await expect.poll(() => staging.succeed('reeve members -status=alive')).toMatch(/clone2 .*role=web/);
     expect(prod.succeed('reeve members')).not.toMatch(/staging|clone2/);

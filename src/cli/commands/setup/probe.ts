@@ -115,13 +115,10 @@ export async function ping(
   credentials: Credentials,
   node: string,
   address: Address,
-  maxMs: number,
+  signal: AbortSignal,
 ): Promise<boolean> {
   const request = encodePing({ seqNo: 1, node, sourceAddr: NO_BYTES, sourcePort: 0, sourceNode: '' });
-  return (
-    (await ask(address, credentials, request, AbortSignal.timeout(maxMs), ([type]) => type)) ===
-    MessageType.ack
-  );
+  return (await ask(address, credentials, request, signal, ([type]) => type)) === MessageType.ack;
 }
 
 export function missTexts(misses: readonly Miss[], hasToken = true): string[] {

@@ -1,13 +1,16 @@
+import { setMaxListeners } from 'node:events';
 import { hostPort } from '../../../base/address.ts';
 import type { Address } from '../../../base/machine.ts';
+import { startTimer, within } from '../../../system/timers.ts';
 import type { CommandContext } from '../../command.ts';
 import { printable } from '../../style.ts';
 import { type Credentials, ping } from './probe.ts';
 
 const MAX_MEMBERS = 64;
-/** Long enough for one lost SYN. Both waits together stay below two seconds. */
-const MAX_ADVERTISED_MS = 1_300;
-const MAX_CONTACTED_MS = 600;
+/** Long enough for one lost SYN. */
+const MAX_CHECK_MS = 1_300;
+/** A ping with another member's name makes the contacted agent log an error, so prompt members are ruled out first. */
+const HEAD_START_MS = 150;
 
 export interface Candidate {
   readonly name: string;
@@ -25,19 +28,26 @@ export async function warnOfUnreachableMember(
   credentials: Credentials,
   { out }: CommandContext,
 ): Promise<boolean> {
+  const done = new AbortController();
+  setMaxListeners(0, done.signal);
+  const timer = startTimer(() => done.abort(), MAX_CHECK_MS);
   const checks = members.slice(0, MAX_MEMBERS).map(async ({ name, address, isFailed }) => {
-    const isReachable = (): Promise<boolean> => ping(credentials, name, address, MAX_ADVERTISED_MS);
-    // A ping with another name makes an agent log an error, but a ping to a failed member would delay the command.
-    if (!isFailed && (await isReachable())) return false;
-    const answers = await Promise.all(contacted.map((one) => ping(credentials, name, one, MAX_CONTACTED_MS)));
+    const answersAt = (one: Address): Promise<boolean> =>
+      ping(credentials, name, one, done.signal).catch(() => false);
+    const isReachable = answersAt(address);
+    if (!isFailed && (await within(HEAD_START_MS, isReachable))) return false;
+    const answers = await Promise.all(contacted.map(answersAt));
     const found = contacted.find((_, at) => answers[at]);
-    if (found === undefined || (isFailed && (await isReachable()))) return false;
+    if (found === undefined || (await isReachable)) return false;
     out.error(
       printable(
-        `Warning: ${name} answers at ${hostPort(found)}, but advertises ${hostPort(address)}, which this host cannot reach. It may therefore be reported as failed again and again. On ${name}, set "advertise" to an address that all members can reach, such as "${hostPort(found)}", and run 'sudo systemctl restart reeve'.`,
+        `Warning: ${name} answers at ${hostPort(found)}, but advertises ${hostPort(address)}, which this host cannot reach. It may therefore be reported as failed again and again. On ${name}, set "advertise" to an address that all members can reach, such as "${hostPort(found)}", and restart its service, for example with 'sudo systemctl restart reeve'.`,
       ),
     );
     return true;
   });
-  return (await Promise.all(checks)).includes(true);
+  const hasWarned = (await Promise.all(checks)).includes(true);
+  clearTimeout(timer);
+  done.abort();
+  return hasWarned;
 }

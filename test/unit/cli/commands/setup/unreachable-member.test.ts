@@ -1,4 +1,5 @@
-import { expect, it, vi } from 'vitest';
+import { once } from 'node:events';
+import { expect, it, onTestFinished, vi } from 'vitest';
 import { ping } from '../../../../../src/cli/commands/setup/probe.ts';
 import { member, run } from '../../fake-context.ts';
 
@@ -12,7 +13,10 @@ const WARNING =
 /** Joins a cluster with the member `first`, which answers at the given addresses, and a member that answers nowhere. */
 async function join(address, answersAt, { status = 'alive', program = 'reeve' } = {}) {
   vi.mocked(ping).mockReset();
-  vi.mocked(ping).mockImplementation(async (_, name, { ip }) => name === 'first' && answersAt.includes(ip));
+  vi.mocked(ping).mockImplementation(async (_, name, { ip }, signal) => {
+    if (ip === '127.0.0.3') await once(signal, 'abort');
+    return name === 'first' && answersAt.includes(ip);
+  });
   const client = {
     join: async () => 1,
     members: async () => [at('self', 1), at('first', 2, status), at('down', 3, status)],
@@ -33,6 +37,16 @@ it.each(['alive', 'failed'])(
 
 it('does not warn if the contacted member answers at both addresses', async () => {
   expect(await join('10.8.0.1', ['10.8.0.1', '127.0.0.2'])).toBe('');
+});
+
+it('does not wait for a silent member that it has not contacted', async () => {
+  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
+  onTestFinished(() => void vi.useRealTimers());
+  const stderr = join('10.8.0.1', ['10.8.0.1', '127.0.0.2']);
+  while (vi.mocked(ping).mock.calls.length === 0) await new Promise(setImmediate);
+  await vi.advanceTimersByTimeAsync(200);
+  expect(await stderr).toBe('');
+  expect(vi.mocked(ping).mock.calls.every(([, , , signal]) => signal.aborted)).toBe(true);
 });
 
 it.each([
