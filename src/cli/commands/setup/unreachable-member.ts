@@ -1,6 +1,7 @@
 import { setMaxListeners } from 'node:events';
 import { hostPort } from '../../../base/address.ts';
 import type { Address } from '../../../base/machine.ts';
+import { hostAddresses } from '../../../runtime/network/interfaces.ts';
 import { startTimer, within } from '../../../system/timers.ts';
 import type { CommandContext } from '../../command.ts';
 import { printable } from '../../style.ts';
@@ -51,3 +52,5 @@ export async function warnOfUnreachableMember(
   done.abort();
   return hasWarned;
 }
+
+export const isOnThisHost = (ip: string): boolean => hostAddresses().some((one) => one.ip === ip);
