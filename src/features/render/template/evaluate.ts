@@ -1,3 +1,4 @@
+import { Context, evalToken, Tokenizer } from 'liquidjs';
 import type { Millis } from '../../../base/machine.ts';
 import { cpuMs } from '../../../system/cpu-time.ts';
 import type { Steps } from '../../../system/time-slices.ts';
@@ -23,6 +24,7 @@ export function* evaluate(root: Iterator<unknown>, maxCpuMs: Millis = Infinity):
       if (current === undefined && isThrown) throw value;
       if (current === undefined) return value;
       try {
+        if (!isThrown && Object.getPrototypeOf(current) === RANGE) checkBound(value);
         const result = isThrown ? (current as Generator).throw(value) : current.next(value);
         isThrown = false;
         value = result.value;
@@ -43,6 +45,19 @@ export function* evaluate(root: Iterator<unknown>, maxCpuMs: Millis = Infinity):
     }
     yield;
   }
+}
+
+/** The prototype of the generator that builds `(first..last)`. It is resumed with each bound. */
+const RANGE: object = Object.getPrototypeOf(
+  evalToken(new Tokenizer('(1..1)').readValue(), new Context()).next().value,
+);
+
+/** Beyond 2^53, adding 1 changes nothing, so liquidjs would extend even a short range until the heap is exhausted. */
+function checkBound(bound: unknown): void {
+  if (Math.abs(Number(bound)) > Number.MAX_SAFE_INTEGER)
+    throw new Error(
+      `a range's bounds must be between -${Number.MAX_SAFE_INTEGER} and ${Number.MAX_SAFE_INTEGER}`,
+    );
 }
 
 const GENERATOR: object = Object.getPrototypeOf(evaluate.prototype);
