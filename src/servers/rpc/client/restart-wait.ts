@@ -8,14 +8,14 @@ const RETRY_MS = 100;
 const MAX_ATTEMPTS_WITHOUT_NOTICE = 2;
 
 /** The connection was closed before the request could run. A failed write also discards an unread restart notice. */
-export class UnsentRequest extends CodedError {
+export class UnsentRequestError extends CodedError {
   constructor(options?: ErrorOptions) {
     super('ERR_RPC_CLOSED', RPC_ERRORS.clientClosed, options);
   }
 }
 
 /** The agent has announced a restart, and has not run the request. */
-export class RestartNotice extends UnsentRequest {}
+export class RestartNotice extends UnsentRequestError {}
 
 /** True if nothing listens, or if the listener has closed the connection. */
 function isAway(error: unknown): boolean {
@@ -24,7 +24,7 @@ function isAway(error: unknown): boolean {
 
 /** Repeats `connect` until the agent's new process answers. Throws `reason` if nothing shows that the agent restarts. */
 export async function awaitRestart(
-  reason: UnsentRequest,
+  reason: UnsentRequestError,
   connect: () => Promise<void>,
   signal: AbortSignal,
   limitMs = MAX_RESTART_WAIT_MS,
