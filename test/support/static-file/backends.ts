@@ -1,0 +1,45 @@
+export interface Backend {
+  /** The application that the clients use. */
+  readonly path: string;
+  readonly lines: readonly string[];
+  /** More options for the line of a host. */
+  readonly options?: (host: string) => string;
+  /** The tag that selects the members, if it is not `role=web`. */
+  readonly tag?: string;
+  /** The only warning that `recipe add` may print, and the faults in which it excuses more failed requests. */
+  readonly warning?: { readonly text: RegExp; readonly faults: readonly string[] };
+}
+
+export const BACKENDS = {
+  plain: { path: '/', lines: [] },
+  httpchk: { path: '/slow', lines: ['option httpchk GET /slow'] },
+  slowstart: { path: '/cache', lines: ['default-server weight 100 slowstart 40s'] },
+  database: {
+    path: '/primary',
+    lines: ['mode tcp', 'option httpchk GET /primary', 'default-server on-marked-down shutdown-sessions'],
+  },
+  cookies: {
+    path: '/slow',
+    lines: ['option httpchk GET /slow', 'cookie S insert'],
+    options: (host) => `cookie ${host}`,
+  },
+  agent: {
+    path: '/slow',
+    lines: ['default-server agent-check agent-port AGENT_PORT'],
+    warning: { text: /a host that is still starting/, faults: ['reboot', 'power loss', 'new member'] },
+  },
+  backups: {
+    path: '/writer',
+    lines: [],
+    options: (host) => (host === 'web2' ? '' : 'backup'),
+    warning: { text: /second writer/, faults: ['new member'] },
+  },
+  loopback: {
+    path: '/',
+    lines: ['server local 127.0.0.1:HTTP_PORT check'],
+    tag: 'role=web|lb',
+    warning: { text: /the drain of lb fails/, faults: [] },
+  },
+} as const satisfies Record<string, Backend>;
+
+export type BackendName = keyof typeof BACKENDS;
