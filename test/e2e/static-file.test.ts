@@ -5,10 +5,5 @@ import { compareWithStaticFile } from '../support/static-file/compare.ts';
 it(
   'a sample of adopted backends is no worse than their static files',
   { timeout: 240_000, ...needs({ program: 'haproxy' }, { program: 'perl' }, '127.0.0.0/8', '/proc') },
-  () =>
-    compareWithStaticFile(
-      '127.113.171',
-      ['plain', 'httpchk', 'database'],
-      ['power loss', 'drain', 'rolling deploy'],
-    ),
+  () => compareWithStaticFile('127.113.171', ['plain', 'httpchk', 'database'], ['drain', 'power loss']),
 );

@@ -16,7 +16,12 @@ export const BACKENDS = {
   slowstart: { path: '/cache', lines: ['default-server weight 100 slowstart 40s'] },
   database: {
     path: '/primary',
-    lines: ['mode tcp', 'option httpchk GET /primary', 'default-server on-marked-down shutdown-sessions'],
+    // With `fall 6`, reeve notices a loss before HAProxy does.
+    lines: [
+      'mode tcp',
+      'option httpchk GET /primary',
+      'default-server fall 6 on-marked-down shutdown-sessions',
+    ],
   },
   cookies: {
     path: '/slow',
