@@ -44,6 +44,12 @@ export class Application {
     for (const listener of this.#listeners.splice(0)) listener.close();
   }
 
+  /** Waits for the connections in the accept queue, which grows on a busy machine, and which a stop would reset. */
+  async finishRequests(): Promise<void> {
+    for (const address of this.addresses)
+      await fetch(`http://${address}:${this.#ports.http}/`, { method: 'HEAD' });
+  }
+
   stop(): void {
     this.losePower();
     for (const session of this.#sessions) session.destroy();

@@ -56,7 +56,11 @@ async function drained(
   );
   // The balancer's loopback line makes its drain fail, and the operator then leaves the host alone.
   if (host !== 'lb') expect(code, stderr).toBe(0);
-  if (code === 0) await sleep(DRAIN_WAIT_MS).then(work);
+  if (code === 0) {
+    await sleep(DRAIN_WAIT_MS);
+    await site.apps[host].finishRequests();
+    await work();
+  }
   await site.reeve(host, 'maint', 'off');
   if (host !== 'lb') await untilListed(site, host);
   await site.setStatic(host, 'ready');
