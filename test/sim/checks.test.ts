@@ -234,6 +234,8 @@ describe('a whole run catches', () => {
 
   it('a cluster that never converges again', () => {
     expect(broken((stage) => when(stage, 5_000, () => cutOff(stage, stage.cluster.node('n1'))))).toEqual([
+      // The oracle knows of no fault that would explain the failures.
+      'truth',
       'convergence',
     ]);
   });

@@ -58,6 +58,7 @@ describe('a value that looks like a flag', () => {
       'deploy',
       expect.toSatisfy((bytes) => `${Buffer.from(bytes)}` === word),
       true,
+      expect.any(Function),
     );
     expect(client.updateTags).toHaveBeenCalledWith(new Map(), [word]);
   });

@@ -8,7 +8,7 @@ import { ipBytes } from '../../../../../src/base/address.ts';
 import { encodeBase64 } from '../../../../../src/base/base64.ts';
 import type { AgentClient } from '../../../../../src/cli/command.ts';
 import { processesHere } from '../../../../../src/cli/commands/recipe/agents.ts';
-import { type Answer, type Miss, probe } from '../../../../../src/cli/commands/setup/probe.ts';
+import { type Answer, type Miss, ping, probe } from '../../../../../src/cli/commands/setup/probe.ts';
 import { hasServiceUnit } from '../../../../../src/cli/commands/systemd-unit.ts';
 import { encodeToken } from '../../../../../src/cli/join-token.ts';
 import { RpcClient } from '../../../../../src/servers/rpc/client/client.ts';
@@ -75,6 +75,7 @@ export class FakeHost {
     });
     vi.mocked(hasServiceUnit).mockReturnValue(false);
     vi.mocked(processesHere).mockReturnValue([]);
+    vi.mocked(ping).mockResolvedValue(true);
     vi.mocked(probe).mockImplementation(async (token) => this.#probe(token));
     vi.mocked(networkInterfaces).mockImplementation(() =>
       Object.fromEntries(
