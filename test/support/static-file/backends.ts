@@ -6,7 +6,7 @@ export interface Backend {
   readonly options?: (host: string) => string;
   /** The tag that selects the members, if it is not `role=web`. */
   readonly tag?: string;
-  /** The only warning that `recipe add` may print, and the faults in which it excuses more failed requests. */
+  /** The only warning that `recipe add` may print, and the faults or phases in which it excuses more failed requests. */
   readonly warning?: { readonly text: RegExp; readonly faults: readonly string[] };
 }
 
@@ -22,6 +22,7 @@ export const BACKENDS = {
       'option httpchk GET /primary',
       'default-server fall 6 on-marked-down shutdown-sessions',
     ],
+    warning: { text: /retries can bridge a promotion/, faults: ['fast promotion (outage)'] },
   },
   cookies: {
     path: '/slow',
@@ -31,13 +32,19 @@ export const BACKENDS = {
   agent: {
     path: '/slow',
     lines: ['default-server agent-check agent-port AGENT_PORT'],
-    warning: { text: /a host that is still starting/, faults: ['reboot', 'power loss', 'new member'] },
+    warning: {
+      text: /a host that is still starting/,
+      faults: ['reboot (boot)', 'power loss (boot)', 'fast promotion (boot)', 'new member'],
+    },
   },
   backups: {
     path: '/writer',
     lines: [],
     options: (host) => (host === 'web2' ? '' : 'backup'),
-    warning: { text: /second writer/, faults: ['new member'] },
+    warning: {
+      text: /second writer.*fail instead of reaching a backup/,
+      faults: ['new member', 'reboot (outage)', 'power loss (outage)', 'fast promotion (outage)'],
+    },
   },
   loopback: {
     path: '/',

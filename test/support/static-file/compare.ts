@@ -49,7 +49,7 @@ function measurer({ pairs }: Site, fault: FaultName): Measure {
       const [before, after] = [await failed('static'), await failed('adopted')];
       const cell = `${pair.name}, ${fault} (${phase})`;
       results.push(`${pair.name} ${before}/${after}`);
-      if (!pair.backend.warning?.faults.includes(fault)) {
+      if (!pair.backend.warning?.faults.some((one) => one === fault || one === `${fault} (${phase})`)) {
         // A new member needs a reload on both sides, which the static one may survive by chance.
         const tolerance = before > 0 || fault === 'new member' ? CHECK_TOLERANCE : IN_FLIGHT_TOLERANCE;
         expect

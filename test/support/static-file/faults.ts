@@ -17,7 +17,7 @@ const twoChecks = (): Promise<void> => sleep(2 * CHECK_INTERVAL_MS);
 const untilListed = (site: Site, host: HostName): Promise<void> =>
   site.untilAll(`a line for ${host}`, (balancer) => balancer.lists(host));
 
-/** The database promotes its replica after HAProxy has noticed the loss. docs/haproxy-socket.md describes a faster promotion. */
+/** The database promotes its replica after HAProxy has noticed the loss, unless it has done so already. */
 async function failOver(site: Site): Promise<void> {
   await site.untilAll('the loss of web2', async (balancer) => !(await balancer.uses('web2')));
   site.promote('web1');
@@ -91,6 +91,16 @@ export const FAULTS = {
       return failOver(site);
     };
     await measure('outage', cutPower, 'ends');
+    await measure('boot', () => boot(site));
+  },
+  async 'fast promotion'(site, measure) {
+    const switchOver = async (): Promise<void> => {
+      site.apps.web2.losePower();
+      site.agents.web2.kill('SIGKILL');
+      site.promote('web1');
+      await failOver(site);
+    };
+    await measure('outage', switchOver, 'ends');
     await measure('boot', () => boot(site));
   },
   async drain(site, measure) {

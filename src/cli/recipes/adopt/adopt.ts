@@ -6,6 +6,7 @@ import {
   quoted,
   refusal,
   type Section,
+  type ServerLine,
   unquoted,
 } from '../../../features/render/adopted/section.ts';
 import { addressesOf, isListedIn } from '../../../features/render/adopted/servers.ts';
@@ -58,6 +59,8 @@ export interface AdoptRequest {
   readonly defaultOptions?: string | undefined;
   /** The variables of an earlier adoption in this file. */
   readonly earlier?: ReadonlyMap<string, string> | undefined;
+  /** The saved copies of the file. */
+  readonly copies?: readonly string[] | undefined;
   /** Returns undefined if no agent is running. */
   readonly candidates: () => Promise<readonly Candidate[] | undefined>;
   readonly force?: boolean;
@@ -102,7 +105,7 @@ export async function planAdoption(request: AdoptRequest): Promise<Adoption | un
   const lines = (hasMarkers && known === undefined ? moved : taken).map(({ line }) => line);
   const below = text.length - after.length;
   const endMarker = text.lastIndexOf('\n', below - 2) + 1;
-  const loopback = loopbackFindings(found, sorted, port);
+  const loopback = loopbackFindings(found, sorted, port, originalLines(request));
   const details = lineNotes(
     found,
     sorted,
@@ -126,10 +129,18 @@ export async function planAdoption(request: AdoptRequest): Promise<Adoption | un
       ...details,
       ...notes,
       ...loopback.notes,
-      ...backupWarnings(sorted),
+      ...backupWarnings(sorted, request.program),
       `If configuration management writes ${path}, put the markers '${markers.begin}' and '${markers.end}' around these servers in its template.`,
     ],
   };
+}
+
+/** A copy with markers may have lines that reeve has added, so it counts only if there is no other. */
+function originalLines({ program, name, section, copies = [] }: AdoptRequest): readonly ServerLine[] {
+  const unmarked = copies.filter((text) => !text.includes(markersOf(name).begin));
+  return (unmarked.length > 0 ? unmarked : copies)
+    .flatMap((text) => PROGRAMS[program].sections(text))
+    .flatMap(({ words, servers }) => (unquoted(words[1]) === section ? servers : []));
 }
 
 /** Lines that reeve has written contain the members' own ports and weights, so they are not learned again. */

@@ -198,3 +198,23 @@ test.each([
   expect(/Warning: .*web2.*second writer.*-tag/.test(notes.join('\n'))).toBe(warns);
   expect(notes.join('\n')).not.toContain('drain fails');
 });
+
+test.each([
+  ['10.0.0.1:81', 'second'],
+  ['10.0.0.2:81', 'only'],
+])(
+  'if an older adoption took over %s, a repeat treats the loopback line as the %s one',
+  async (address, loopback) => {
+    const head = 'backend app\n server local 127.0.0.1:81\n';
+    const text = `${head} # BEGIN reeve lb\n server web1 10.0.0.1:81\n # END reeve lb\n`;
+    const { vars } = await plan(text, {
+      name: 'lb',
+      earlier: new Map(Object.entries({ adopted: 'app', port: '81', resolved: '' })),
+      copies: [`${head} server a ${address}\n`, text],
+      candidates: async () => [
+        { name: 'web1', node: 'web1', address: '10.0.0.1', isAlive: true, isLocal: true },
+      ],
+    });
+    expect(vars['loopback']).toBe(loopback);
+  },
+);

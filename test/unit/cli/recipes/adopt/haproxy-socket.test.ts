@@ -24,9 +24,9 @@ const plan = (lines: string, more: Partial<SocketRequest> = {}) =>
 test.each([
   'backend app|option httpchk|cookie S insert',
   'defaults|option pgsql-check|listen app',
-  'backend app|default-server port 8008',
+  'backend app|mode http|default-server port 8008',
   'backend app|default-server slowstart 1m',
-  'backend app|stick-table type ip size 1k|default-server on-marked-down shutdown-sessions',
+  'backend app|mode http|stick-table type ip size 1k|default-server on-marked-down shutdown-sessions',
 ])('uses the socket for %j', (lines) => {
   expect(plan(`${SOCKET}|${lines}`)).toEqual({
     wraps: true,
@@ -52,6 +52,16 @@ test.each<[string, Partial<SocketRequest>, RegExp]>([
   [`${HTTP}|stick on src`, { server: 'check on-marked-down shutdown-sessions' }, /can hang.*stickiness/],
 ])('warns for %j with %j, and names the fix', (lines, more, fix) => {
   expect(plan(lines, more)).toEqual({ wraps: false, notes: [expect.stringMatching(fix)] });
+});
+
+test.each([
+  'mode http|option httpchk GET /primary',
+  'tcp-check expect string role:master',
+  'default-server port 8008',
+  'default-server on-marked-down shutdown-sessions',
+])('uses the socket for %j, and warns of a fast promotion', (lines) => {
+  const { wraps, notes } = plan(`${SOCKET}|backend app|${lines}`);
+  expect([wraps, notes[1]]).toEqual([true, expect.stringMatching(/^Warning.*bridge a promotion/)]);
 });
 
 test('keeps an earlier reload command, and advises one that ends the warning', () => {
