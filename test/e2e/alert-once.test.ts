@@ -20,7 +20,7 @@ it("sends one alert with the manual's example if the owner dies, and alerts if n
   const [block] = blocksUnder('docs/monitoring.md', '## Chat notifications', 'sh');
   const agents: Daemon[] = [];
   for (const n of [1, 2, 3]) {
-    const [name, ip, etc] = [`web${n}`, `127.138.205.${n}`, `${folder}/etc${n}`];
+    const [name, ip, etc] = [`web${n}`, `127.138.206.${n}`, `${folder}/etc${n}`];
     const env = { PATH: `${folder}:${process.env['PATH']}`, REEVE_RPC_ADDR: `${ip}:7373` };
     mkdirSync(etc, { mode: 0o755 });
     agents.push(
@@ -28,7 +28,7 @@ it("sends one alert with the manual's example if the owner dies, and alerts if n
         name,
         ip,
         env,
-        args: ['-profile=lan', `-config-dir=${etc}`, '-join=127.138.205.1'],
+        args: ['-profile=lan', `-config-dir=${etc}`, '-join=127.138.206.1'],
       }),
     );
     execFileSync('sh', ['-ec', `umask 022\n${block.replaceAll('/etc/reeve', etc)}`], { env });

@@ -43,7 +43,7 @@ describe("a command in a handler's run", needs('/proc'), () => {
   it('schedules a restart for the end of all runs that request it, and events flow until then', async () => {
     const asks = (name: string): string =>
       `[ "$(cat)" = x ] || { echo queued $PPID; exit; }; reeve restart; gate ${name}; echo ${name} ended`;
-    const { send, open, printed, pings, output } = await start('127.138.91.1', {
+    const { send, open, printed, pings, output } = await start('127.138.207.1', {
       a: asks('a'),
       b: asks('b'),
       ping: PING,
@@ -64,14 +64,14 @@ describe("a command in a handler's run", needs('/proc'), () => {
 
   it('restarts the agent when the run has timed out', async () => {
     const scripts = { a: 'reeve restart; gate never', ping: PING };
-    const { agent, send, printed } = await start('127.138.91.2', scripts, { timeout: '4s' });
+    const { agent, send, printed } = await start('127.138.207.2', scripts, { timeout: '4s' });
     await send('a');
     await printed('Restart scheduled');
     await until('the restart', () => /after its timeout.*agent running/is.test(agent.logs()), 20_000);
   });
 
   it('restarts the agent immediately for a daemon whose run has ended', async () => {
-    const { agent, open, printed } = await start('127.138.91.3', { a: '(gate go; reeve restart) &' });
+    const { agent, open, printed } = await start('127.138.207.3', { a: '(gate go; reeve restart) &' });
     await agent.cli(['event', '-wait', 'a']);
     open('go');
     await printed('Restart complete');
@@ -79,9 +79,9 @@ describe("a command in a handler's run", needs('/proc'), () => {
 
   it('schedules the restart for a command of 0.7.0, which does not identify its run', async () => {
     const request = `const { RpcClient } = await import('${join(import.meta.dirname, '../../dist/src/index.js')}');
-      const client = await RpcClient.connect({ address: { host: '127.138.91.4', port: 7373 } });
+      const client = await RpcClient.connect({ address: { host: '127.138.207.4', port: 7373 } });
       await client.call('restart').catch((error) => console.log(error.message)); process.exit()`;
-    const { agent, send, printed, output } = await start('127.138.91.4', {
+    const { agent, send, printed, output } = await start('127.138.207.4', {
       a: `${process.execPath} --input-type=module -e "${request}" reeve restart; echo ended`,
     });
     await send('a');
@@ -91,7 +91,7 @@ describe("a command in a handler's run", needs('/proc'), () => {
   });
 
   it('reports an event that is queued behind its own run as running', async () => {
-    const { send, printed, output } = await start('127.138.91.6', {
+    const { send, printed, output } = await start('127.138.207.6', {
       a: '[ "$(cat)" = x ] || exit 0; reeve event -wait a next; echo "exit $?"',
     });
     await send('a');
@@ -100,7 +100,7 @@ describe("a command in a handler's run", needs('/proc'), () => {
   });
 
   it('waits for other runs, but not for its own', async () => {
-    const { send, open, printed, output } = await start('127.138.91.5', {
+    const { send, open, printed, output } = await start('127.138.207.5', {
       a: 'reeve handlers rerun a; reeve handlers wait; echo ended',
       b: 'gate go',
     });
