@@ -195,3 +195,29 @@ if has_lost_events; then
   await grep blue2 blue1.log
   install -D -m 644 -t "$here/$2/container" container/token-config.json container/keyring.json
 fi
+
+# An unconfirmed reload. The stand-in for systemctl reports success, but never signals HAProxy.
+if [ -e "$1/src/features/render/reload/unloaded.ts" ]; then
+  mkdir bin unconfirmed
+  printf '%s\n' global 'maxconn 10' 'listen app' 'bind 127.0.0.8:8080' >master.cfg
+  /usr/sbin/haproxy -W -db -q -f master.cfg &
+  master=$!
+  await grep . /proc/$master/task/$master/children
+  cat >bin/systemctl <<SH
+#!/bin/sh
+[ "\$1" != reload ] || echo \$\$ >/mnt/reloaded
+[ "\$2" != show ] || printf '%s\n' MainPID=$master "ExecReload={ pid=\$(cat /mnt/reloaded) }"
+SH
+  chmod +x bin/systemctl
+  echo 0 >reloaded
+  printf 'server a\nserver b\n' >unconfirmed/f
+  printf '{%% for m in members %%}\nserver {{ m.name }}\n{%% endfor %%}\n' >f.liquid
+  echo '{ "renderers": { "f": { "template": "/mnt/f.liquid", "target": "/mnt/unconfirmed/f", "reload": ["systemctl", "reload", "haproxy"] } } }' >f.json
+  PATH=/mnt/bin:$PATH node "$program" run -node=a -bind=127.0.0.8 -rpc-addr=none -config-file=f.json >a.log 2>&1 &
+  await grep 'has not loaded' a.log
+  kill -TERM $!
+  wait $! || true
+  kill $master
+  rm -rf "$here/$2/unconfirmed" unconfirmed/.*lock
+  cp -r unconfirmed "$here/$2"
+fi

@@ -14,6 +14,7 @@ export const RELEASES = [
   'a5a380d7',
   'fd83e406',
   '839ac7f3',
+  '9d4c87dc',
 ] as const;
 
 export function releasesSince(first: (typeof RELEASES)[number]): readonly string[] {
