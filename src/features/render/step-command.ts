@@ -4,6 +4,7 @@ import { CodedError } from '../../base/errors.ts';
 import type { MemberInfo } from '../../events/event.ts';
 import { errorLine } from '../../system/programs/error-line.ts';
 import { runCommand } from './file/command.ts';
+import type { SharedBlock } from './file/shared-file.ts';
 import type { Target } from './file/target.ts';
 import { fillArguments, type RendererSpec, type Step, VARIABLES } from './spec.ts';
 
@@ -12,13 +13,14 @@ import { fillArguments, type RendererSpec, type Step, VARIABLES } from './spec.t
 interface StepContext {
   readonly spec: RendererSpec;
   readonly self: MemberInfo;
+  readonly shared?: SharedBlock | undefined;
   readonly env: Readonly<Record<string, string>>;
   readonly signal?: AbortSignal | undefined;
 }
 
 /** Resolves with undefined if the renderer has no command for this step. */
 export async function runStep(
-  { spec, env, signal, self }: StepContext,
+  { spec, env, signal, self, shared }: StepContext,
   step: Step,
   target: Target,
 ): Promise<CommandRecord | undefined> {
@@ -33,7 +35,9 @@ export async function runStep(
     [VARIABLES.name]: values.name,
   };
   if (step === 'check') variables[VARIABLES.staged] = values.staged;
-  if (step === 'reload' && existsSync(target.old)) variables['REEVE_OLD'] = target.oldPath;
+  // If the backup has another writer's unloaded change, a script that compares the versions would skip the reload.
+  if (step === 'reload' && !shared?.needsReload && existsSync(target.old))
+    variables['REEVE_OLD'] = target.oldPath;
   return await runCommand({
     step,
     argv: fillArguments(argv, values),

@@ -31,7 +31,8 @@ export class StoppedUnits {
   problems(spec: RendererSpec): readonly HealthProblem[] {
     const stray = this.strayProblem(spec);
     if (stray !== undefined) return [stray];
-    return this.#unitsOf(spec).map((unit) => ({
+    const stopped = reloadedUnits(spec.commands.reload).filter((unit) => this.#stopped.has(unit));
+    return stopped.map((unit) => ({
       what: 'unit',
       severity: 'warning',
       text: `${unit} is not running, so it does not use the file of renderer '${spec.name}'`,
@@ -41,8 +42,9 @@ export class StoppedUnits {
 
   /** Reports an nginx that serves requests although its unit is stopped. */
   strayProblem(spec: RendererSpec): HealthProblem | undefined {
-    const unit = this.#unitsOf(spec).find(isNginx);
-    const pid = unit && this.#strays.find(({ title }) => readsFile(title, spec.target))?.pid;
+    const units = reloadedUnits(spec.commands.reload).filter(isNginx);
+    const unit = units.every((one) => this.#stopped.has(one)) && units[0];
+    const pid = unit && this.#strays.find(({ title }) => readsFile(title, spec.target, unit))?.pid;
     if (!pid) return undefined;
     return {
       what: 'unit',
@@ -50,9 +52,5 @@ export class StoppedUnits {
       text: `nginx runs as process ${pid} outside the stopped unit ${unit}, so it does not reload ${spec.target}`,
       next: `stop it with 'kill -QUIT ${pid}', and run 'systemctl start ${unit}'`,
     };
-  }
-
-  #unitsOf({ commands }: RendererSpec): readonly string[] {
-    return reloadedUnits(commands.reload).filter((unit) => this.#stopped.has(unit));
   }
 }

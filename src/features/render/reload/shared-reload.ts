@@ -1,4 +1,5 @@
 import { statSync } from 'node:fs';
+import { basename } from 'node:path';
 import { tryOr } from '../../../base/try-or.ts';
 import { readFile } from '../../../system/files/files.ts';
 import type { ReloadResult } from '../core/reload-state.ts';
@@ -6,6 +7,9 @@ import { identityOf } from '../file/target.ts';
 import { fillArguments, type RendererSpec } from '../spec.ts';
 
 const MAX_SCRIPT_BYTES = 1024 * 1024;
+/** `SCRIPT --reload NGINX CONFIG PREFIX DIRECTIVES` precedes the reload command. */
+const NGINX_SCRIPT_WORDS = 6;
+const NEUTRAL_WORD = /^(?:sudo|timeout|-.*|[\d.]+[sm]?)$/;
 
 /** The renderers of this process whose files are written, and wait for a reload. */
 const waiting = new Set<SharedReload>();
@@ -49,11 +53,8 @@ export class SharedReload {
     const result = await command().finally(() => {
       this.#isRunning = false;
     });
-    for (const { peer, version } of covered) {
-      // A wrapper that has avoided the reload has applied only this file.
-      if (result && waiting.has(peer) && (result.type === 'sent' || peer.#path === this.#path))
-        peer.#served = { version, result };
-    }
+    for (const { peer, version } of covered)
+      if (result?.type === 'sent' && waiting.has(peer)) peer.#served = { version, result };
     return result;
   }
 
@@ -66,16 +67,18 @@ export class SharedReload {
   }
 }
 
+/** An unknown wrapper shares nothing, because it or a program that it calls may act on `REEVE_TARGET`. */
 function commandOf({ commands, name }: RendererSpec, target: string): string {
   const argv = fillArguments(commands.reload ?? [], { name, target, staged: target });
-  return JSON.stringify(argv.map((word) => (word.endsWith('.sh') ? scriptOf(word, target) : word)));
+  const script = nginxScriptOf(argv);
+  const command = argv.slice(script ? NGINX_SCRIPT_WORDS : 0).map((word) => basename(word));
+  if (command.find((word) => !NEUTRAL_WORD.test(word)) !== 'systemctl') return name;
+  return JSON.stringify(script ? argv.with(0, script) : argv);
 }
 
-/** Everything that determines what a script does. */
-function scriptOf(path: string, target: string): object {
+/** The text of the nginx recipe's script, of which each recipe has a copy that the operator may edit. */
+function nginxScriptOf([path = '', flag]: readonly string[]): string | undefined {
+  if (flag !== '--reload') return undefined;
   const text = tryOr(() => readFile(path, MAX_SCRIPT_BYTES)?.bytes.toString('latin1'), undefined);
-  // A script that reads variables such as `REEVE_TARGET` does different work for each file, despite identical arguments.
-  if (text === undefined || text.includes('REEVE_')) return { path, target };
-  // Each recipe installs its own copy of a script. Copies are equivalent unless they read their own name.
-  return /\$\{?0|BASH_SOURCE/.test(text) ? { path } : { text };
+  return text?.includes('REEVE_') ? undefined : text;
 }

@@ -52,7 +52,7 @@ beforeEach(() => {
 });
 
 /** Returns the result, followed by the steps that ran. */
-async function render(names, { verify = 'true', extra = '', ...more } = {}) {
+async function render(names, { verify = 'true', extra = '', shared = undefined, ...more } = {}) {
   const renderer = spec(files.path('f'), {
     commands: commands({ reload: RELOAD, verify: [verify] }),
     ...more,
@@ -62,7 +62,7 @@ async function render(names, { verify = 'true', extra = '', ...more } = {}) {
     renderer,
     [...names].map((name, i) => host(name, i + 2)),
     template,
-    { clock },
+    { clock, shared },
   );
   return [(result.error ?? result.unloaded)?.code ?? 'ok', ...result.commands.map(({ step }) => step)];
 }
@@ -161,4 +161,10 @@ it('reloads again if its record is damaged', async () => {
   await render('a');
   put(files.path('.f.reeve-workers'), '{');
   expect(await render('a')).toEqual([NOT_LOADED, 'reload', 'verify']);
+});
+
+it("gives the script no previous version if another writer's change needs the reload too", async () => {
+  program.reaction = 'load';
+  expect(await render('a', { shared: { needsReload: true } })).toEqual(['ok', 'reload', 'verify']);
+  expect(program.old).toBeUndefined();
 });

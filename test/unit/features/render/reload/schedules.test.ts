@@ -199,16 +199,13 @@ describe.each(['nginx', 'haproxy'])('renderers for %s', (unit) => {
     for (const at of rig.all) expect(world.verified.get(`r${at}`)).toBe(rig.wanted(at));
   });
 
-  it.each([
-    ['cp "$REEVE_TARGET" /srv; exec "$@"', 3],
-    ['exec "$@"', 1],
-  ])('run the wrapper `%s` for %i of three files', async (script, count) => {
-    put(files.path('wrap.sh'), script);
+  it("run an operator's wrapper for each file", async () => {
+    put(files.path('wrap.sh'), 'publish; exec "$@"');
     const rig = await start(unit, 6_000, 'abc', [files.path('wrap.sh')]);
     rig.program.reload();
     for (const at of rig.all) rig.change(at);
     await rig.run(30_000);
-    expect([rig.unconfirmed(), world.reloaded.size]).toEqual([[], count]);
+    expect([rig.unconfirmed(), world.reloaded.size]).toEqual([[], 3]);
   });
 
   it.each([

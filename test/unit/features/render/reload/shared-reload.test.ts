@@ -4,19 +4,23 @@ import { commands, put, scratch, spec, text } from '../samples.ts';
 
 const files = scratch();
 
+const NGINX = 'COPY --reload nginx nginx.conf / -g';
+
 it.each([
-  ["copies of the nginx recipe's script", true, () => text('handlers-examples/nginx/nginx-check.sh')],
-  ['copies that read their own name', false, () => 'touch "$0.done"; exec "$@"'],
-  ['different scripts', false, (name) => `touch ${name}; exec "$@"`],
-])('shares one reload between %s: %s', async (_, isShared, script) => {
+  ['/usr/bin/sudo -n', '', true],
+  ['timeout -k 1 20s', '', true],
+  ['timeout 20 publish', '', false],
+  ['COPY', '', false],
+  [NGINX, '', true],
+  [`${NGINX} publish`, '', false],
+  [NGINX, 'cp "$REEVE_TARGET" /srv', false],
+])('shares one reload behind `%s`, with the edit `%s`: %s', async (wrapper, edit, isShared) => {
   const [first, second] = ['a', 'b'].map((name) => {
-    const [target, wrapper] = [files.path(name), files.path(`${name}.sh`)];
-    put(wrapper, script(name));
+    const [target, copy] = [files.path(name), files.path(`${name}.sh`)];
+    put(copy, text('handlers-examples/nginx/nginx-check.sh') + edit);
+    const reload = `${wrapper} systemctl reload nginx`.split(' ').map((word) => word.replace('COPY', copy));
     const share = new SharedReload();
-    share.join(
-      spec(target, { commands: commands({ reload: [wrapper, 'systemctl', 'reload', 'nginx'] }) }),
-      target,
-    );
+    share.join(spec(target, { name, commands: commands({ reload }) }), target);
     onTestFinished(() => share.leave());
     return share;
   });

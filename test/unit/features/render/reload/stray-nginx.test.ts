@@ -14,6 +14,9 @@ it.each([
   ['nginx', '/usr/sbin/nginx -p /srv -c lb.conf -g daemon on;', true],
   ['nginx', 'nginx -c /srv/other.conf', false],
   ['nginx', '/opt/gitlab/embedded/sbin/nginx -p /var/opt/gitlab/nginx', false],
+  ['nginx@standby', 'nginx', false],
+  ['nginx@standby', 'nginx -c /etc/nginx/nginx.conf', false],
+  ['nginx@standby', 'nginx -c /srv/lb.conf', true],
   ['haproxy', 'nginx', false],
 ])('while the unit %s is stopped, reports `%s`: %s', async (unit, command, isReported) => {
   vi.mocked(nginxMasters).mockReturnValue([{ pid: 42, title: `nginx: master process ${command}` }]);
@@ -28,4 +31,16 @@ it.each([
   now = 1_000;
   await units.refresh();
   expect(units.problems(renderer)).toEqual([]);
+});
+
+it('reports no process while another nginx unit of the command runs', async () => {
+  vi.mocked(nginxMasters).mockReturnValue([{ pid: 42, title: 'nginx: master process nginx' }]);
+  const reload = ['systemctl', 'try-reload-or-restart', 'openresty', 'nginx'];
+  const renderer = spec('/srv/lb.conf', { commands: commands({ reload }) });
+  const units = new StoppedUnits(
+    { clock: { now: () => 0 }, specs: () => [renderer] },
+    async (unit) => unit === 'openresty',
+  );
+  await units.refresh();
+  expect(units.strayProblem(renderer)).toBeUndefined();
 });
