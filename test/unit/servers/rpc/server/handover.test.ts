@@ -33,6 +33,16 @@ describe('a client that has not asked for the restart notice', () => {
     expect(userEvent).not.toHaveBeenCalled();
   });
 
+  it('can poll the members until its connection is closed, without a reset', async () => {
+    const { server, client, finish, ending } = await start();
+    await client.handshake();
+    await server.retire();
+    client.send('members', 1);
+    expect(await client.read(2)).toEqual([{ Error: '', Seq: 1 }, { Members: expect.any(Array) }]);
+    await finish();
+    expect(await ending).toBe('closed');
+  });
+
   it('gets a reset if it takes the notice for the reply to its handshake', async () => {
     const { server, client, ending } = await start();
     await server.retire();
