@@ -43,7 +43,8 @@ export function outstandingOf(
   const late = notices.filter((notice) => notice.key === key && now - notice.at >= LATE_MS);
   return {
     failed: names(({ failure }) => failure !== undefined && !failure.isExpired),
-    unconfirmed: keepsList ? names(awaitsRemoval) : [],
+    // A lone leave script may prune a list that something else fills. Without a cluster, its wait would not end.
+    unconfirmed: keepsList || (types.has('member-leave') && !view.isStandalone()) ? names(awaitsRemoval) : [],
     stranded: canStrand ? names(isStranded) : [],
     late: [...new Set(late.map(({ member }) => member.name))],
   };

@@ -74,6 +74,15 @@ export class HandlerRoles {
     return runner === subscriber || isPartner(runner.types, subscriber.types, type);
   }
 
+  /** True if the handler, alone or with another, adds members on a join and removes them only on a reap. */
+  listsUntilReap({ types }: Subscriber): boolean {
+    const isList = (adder: Types, remover: Types): boolean =>
+      onlyAdds(adder) && remover.has('member-reap') && !takesRemovals(remover);
+    return [...this.subscribers.values()].some(
+      (other) => isList(types, other.types) || isList(other.types, types),
+    );
+  }
+
   /** True if the handler, alone or in a pair, both adds and removes members. An alert script does not. */
   keepsList({ types }: Subscriber): boolean {
     return (

@@ -46,3 +46,17 @@ it('shows the process, the timeout and the output of a hung run, until its group
   await reaches({ failures: 1, state: 'idle' });
   expect(await log()).not.toContain('PID');
 });
+
+it.each([
+  [{ h: ['member-join', 'member-reap', 'user'] }],
+  [{ h: ['member-join', 'user'], remove: ['member-reap'] }],
+])('keeps the warning after an unrelated success if a list loses members on a reap: %j', async (filters) => {
+  const handlers = Object.entries(filters).map(([name, events]) => [
+    name,
+    { run: 'test $SERF_EVENT = user', events },
+  ]);
+  const { reeve } = await startAgent({ handlers: Object.fromEntries(handlers) });
+  await expect.poll(async () => (await reeve('handlers log h')).stdout).toContain('failed');
+  await reeve('event -wait page');
+  expect((await reeve('health -json')).stdout).toContain('list may be wrong');
+});

@@ -67,7 +67,7 @@ describe('after a start', () => {
     [false, []],
     [true, ['retire unconfirmed a']],
   ])('a leave script is reported only for a member that has left (%s)', (hasLeft, problems) => {
-    const scene = settled(handler('add', 'join'), handler('retire', 'leave'))
+    const scene = settled(handler('retire', 'leave'))
       .pass(2 * MAX_FAILURE_AGE_MS)
       .crash();
     scene.view.evidence.set('a', { hasLeft });
