@@ -5,9 +5,10 @@ import { hostAddresses } from '../../../runtime/network/interfaces.ts';
 import { startTimer, within } from '../../../system/timers.ts';
 import type { CommandContext } from '../../command.ts';
 import { printable } from '../../style.ts';
-import { type Credentials, ping } from './probe.ts';
+import { type Credentials, ping, probe } from './probe.ts';
 
 const MAX_MEMBERS = 64;
+const MAX_LISTING_MS = 600;
 /** Long enough for one lost SYN. */
 const MAX_CHECK_MS = 1_300;
 /** A ping with another member's name makes the contacted agent log an error, so prompt members are ruled out first. */
@@ -29,10 +30,11 @@ export async function warnOfUnreachableMember(
   credentials: Credentials,
   { out }: CommandContext,
 ): Promise<boolean> {
+  const candidates = await withoutDead(contacted, members, credentials);
   const done = new AbortController();
   setMaxListeners(0, done.signal);
   const timer = startTimer(() => done.abort(), MAX_CHECK_MS);
-  const checks = members.slice(0, MAX_MEMBERS).map(async ({ name, address, isFailed }) => {
+  const checks = candidates.slice(0, MAX_MEMBERS).map(async ({ name, address, isFailed }) => {
     const answersAt = (one: Address): Promise<boolean> =>
       ping(credentials, name, one, done.signal).catch(() => false);
     const isReachable = answersAt(address);
@@ -51,6 +53,18 @@ export async function warnOfUnreachableMember(
   clearTimeout(timer);
   done.abort();
   return hasWarned;
+}
+
+/** The contacted member may have failed here, but it lists itself as alive. That rules out the members that are down. */
+async function withoutDead(
+  addresses: readonly Address[],
+  members: readonly Candidate[],
+  credentials: Credentials,
+): Promise<readonly Candidate[]> {
+  if (!members.some(({ isFailed }) => isFailed)) return members;
+  const answer = await probe({ ...credentials, addresses }, MAX_LISTING_MS);
+  if (Array.isArray(answer)) return members;
+  return members.filter(({ name, isFailed }) => !isFailed || answer.members.get(name)?.state === 'alive');
 }
 
 export const isOnThisHost = (ip: string): boolean => hostAddresses().some((one) => one.ip === ip);

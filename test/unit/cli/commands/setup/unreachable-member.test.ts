@@ -1,6 +1,6 @@
 import { once } from 'node:events';
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { ping } from '../../../../../src/cli/commands/setup/probe.ts';
+import { ping, probe } from '../../../../../src/cli/commands/setup/probe.ts';
 import { member, run } from '../../fake-context.ts';
 
 vi.mock('../../../../../src/cli/commands/setup/probe.ts');
@@ -10,6 +10,8 @@ const at = (name, last, status = 'alive') =>
 const WARNING =
   /^Warning: first answers at 10\.8\.0\.1:7946, but advertises 127\.0\.0\.2:7946.*On first[^\n]*\n$/;
 
+const call = vi.fn(async () => ({ keys: [], label: '' }));
+
 /** Joins a cluster with the member `first`, which answers at the given addresses, and a member that answers nowhere. */
 async function join(address, answersAt, { status = 'alive', program = 'reeve' } = {}) {
   vi.mocked(ping).mockReset();
@@ -17,11 +19,12 @@ async function join(address, answersAt, { status = 'alive', program = 'reeve' } 
     if (ip === '127.0.0.3') await once(signal, 'abort');
     return name === 'first' && answersAt.includes(ip);
   });
+  vi.mocked(probe).mockResolvedValue({ members: new Map([['first', { state: 'alive' }]]) } as never);
   const client = {
     join: async () => 1,
     members: async () => [at('self', 1), at('first', 2, status), at('down', 3, status)],
     stats: async () => new Map([['agent', new Map([['name', 'self']])]]),
-    call: async () => ({ keys: [], label: '' }),
+    call,
   };
   const { code, stderr } = await run(['join', '-rpc-addr=agent', address], { client, program });
   expect(code).toBe(0);
@@ -55,4 +58,10 @@ it.each([
 ])('sends no ping after a join of %s by %s', async (address, program) => {
   expect(await join(address, [], { program })).toBe('');
   expect(ping).not.toHaveBeenCalled();
+});
+
+it('sends no ping for a member that is down, and no unknown command to Serf, because both are logged as errors', async () => {
+  await join('10.8.0.1', ['10.8.0.1'], { status: 'failed' });
+  expect(vi.mocked(ping).mock.calls.map(([, name]) => name)).not.toContain('down');
+  expect(call).not.toHaveBeenCalledWith('join-info');
 });
