@@ -7,19 +7,20 @@ import { JOB_MUTATIONS } from '../../mutations/jobs.ts';
 import { measureCoordinator } from './footprint.ts';
 
 /** `npm run sim -- jobs` runs more seeds. */
-const SEEDS = Array.from({ length: 50 }, (_, at) => at + 1);
+const MIN_SEEDS = 50;
+/** Every change of the protocol moves the rare situations to other seeds. */
+const MAX_SEEDS = 150;
 
 describe('jobs in a simulated cluster', () => {
   it('keep every invariant under random faults and commands', async () => {
-    const seen = new Set<string>();
-    for (const seed of SEEDS) {
+    // The invariants prove something only if the commands happen and lead to the difficult situations.
+    const unseen = new Set([...Object.keys(COMMANDS), ...SITUATIONS.map((situation) => `job: ${situation}`)]);
+    for (let seed = 1; seed <= (unseen.size > 0 ? MAX_SEEDS : MIN_SEEDS); seed += 1) {
       const { violation, counts } = await tryJobs(seed);
       expect(violation, `seed ${seed}`).toBeUndefined();
-      for (const name of counts.keys()) seen.add(name);
+      for (const name of counts.keys()) unseen.delete(name);
     }
-    // The invariants prove something only if the commands happen and lead to the difficult situations.
-    const wanted = [...Object.keys(COMMANDS), ...SITUATIONS.map((situation) => `job: ${situation}`)];
-    expect(wanted.filter((name) => !seen.has(name))).toEqual([]);
+    expect([...unseen]).toEqual([]);
   });
 
   it('behave identically in two runs of one seed', async () => {
