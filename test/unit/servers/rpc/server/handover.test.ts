@@ -37,7 +37,11 @@ describe('a client that has not asked for the restart notice', () => {
     const { server, client, finish, ending } = await start();
     await client.handshake();
     await server.retire();
+    client.socket.cork();
     client.send('members', 1);
+    // Nagle's algorithm can delay a request's body until after the handover.
+    client.send('members-filtered', 2);
+    client.socket.uncork();
     expect(await client.read(2)).toEqual([{ Error: '', Seq: 1 }, { Members: expect.any(Array) }]);
     await finish();
     expect(await ending).toBe('closed');
