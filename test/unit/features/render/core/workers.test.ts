@@ -1,5 +1,10 @@
 import { expect, it } from 'vitest';
-import { hungWorker, loadState, workersOf } from '../../../../../src/features/render/core/workers.ts';
+import {
+  hasLoaded,
+  hungWorker,
+  loadState,
+  workersOf,
+} from '../../../../../src/features/render/core/workers.ts';
 
 const status = (name, { caught = '4a07', blocked = '0000', pending = '0000' } = {}) =>
   `Name:\t${name}\nShdPnd:\t000000000000${pending}\nSigBlk:\t000000000000${blocked}\nSigCgt:\t000000018001${caught}\n`;
@@ -39,4 +44,10 @@ it.each([
   [[1, 2], undefined],
 ])('finds the hung one among the nginx workers %j', (pids, hung) => {
   expect(hungWorker([1, 2], { program: 'nginx', pids, isLoading: false })).toBe(hung);
+});
+
+it('does not confirm a reload that nginx has queued behind another load', () => {
+  const nginx = (pid: number, isLoading: boolean) => ({ program: 'nginx', pids: [pid], isLoading }) as const;
+  expect(hasLoaded([1], nginx(2, true), nginx(1, false))).toBe(false);
+  expect(hasLoaded([1], nginx(2, true), nginx(2, false))).toBe(true);
 });
