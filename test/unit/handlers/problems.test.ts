@@ -56,3 +56,7 @@ it.each(Object.keys(NONE))('reports one problem for %s members', (kind) => {
 it.each(['a', 'a\r', 'a\nb', '\x1b[0m', 'a\udcff'])('dismisses %j by the name that health prints', (name) => {
   expect([printable(name), name, 'b'].map((word) => namesEvent(word, name))).toEqual([true, true, false]);
 });
+
+it('advises a sync for a persistent handler without a list, because a rerun only restarts it', () => {
+  expect(advice({ kind: 'persistent' }, [], { failed: ['web1'] })[0]).toContain('handlers sync h');
+});

@@ -137,3 +137,9 @@ it.each([
     expect([scene.sync('list').drain(), scene.problems]).toEqual([runs, []]);
   },
 );
+
+it('hands its state to the next process after a success of a handler without a list', () => {
+  const scene = settled(handler('greet', 'join'));
+  scene.ledger.succeeded('greet');
+  expect([scene.restart().drain(), scene.problems]).toEqual([[], []]);
+});

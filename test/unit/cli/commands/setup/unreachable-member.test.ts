@@ -26,7 +26,7 @@ async function join(address, answersAt, { status = 'alive', program = 'reeve' } 
     stats: async () => new Map([['agent', new Map([['name', 'self']])]]),
     call,
   };
-  const { code, stderr } = await run(['join', '-rpc-addr=agent', address], { client, program });
+  const { code, stderr } = await run(['join', '-rpc-addr=agent', ...address.split(' ')], { client, program });
   expect(code).toBe(0);
   return stderr;
 }
@@ -54,6 +54,8 @@ it('does not wait for a silent member that it has not contacted', async () => {
 
 it.each([
   ['127.0.0.2', 'reeve'],
+  // Only one of these has answered.
+  ['127.0.0.2 10.8.0.1', 'reeve'],
   ['10.8.0.1', 'serf'],
 ])('sends no ping after a join of %s by %s', async (address, program) => {
   expect(await join(address, [], { program })).toBe('');

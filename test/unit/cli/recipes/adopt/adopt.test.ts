@@ -218,3 +218,13 @@ test.each([
     expect(vars['loopback']).toBe(loopback);
   },
 );
+
+test('does not announce a server for a host that has a loopback line', async () => {
+  const { notes } = await plan('backend app\n server local 127.0.0.1:81\n server b 10.0.0.2:81\n', {
+    candidates: async () => [
+      { name: 'web1', node: 'web1', address: '10.0.0.1', isAlive: true, isLocal: true },
+      { name: 'web2', node: 'web2', address: '10.0.0.2', isAlive: true },
+    ],
+  });
+  expect(notes.join('\n')).toContain('skips web1');
+});

@@ -28,7 +28,16 @@ vi.mock('../../../../../src/features/render/file/command.ts', () => ({
       program.isLoading = program.reaction === 'slow';
       if (program.reaction === 'load') program.worker += 1;
     }
-    return { step, argv, ok: argv[0] !== 'false', outcome: 'exit', stdout: '', stderr: '', durationMs: 0 };
+    if (argv[0] === 'fail-during-load') program.isLoading = true;
+    return {
+      step,
+      argv,
+      ok: !['false', 'fail-during-load'].includes(argv[0]),
+      outcome: 'exit',
+      stdout: '',
+      stderr: '',
+      durationMs: 0,
+    };
   },
 }));
 
@@ -167,4 +176,14 @@ it("gives the script no previous version if another writer's change needs the re
   program.reaction = 'load';
   expect(await render('a', { shared: { needsReload: true } })).toEqual(['ok', 'reload', 'verify']);
   expect(program.old).toBeUndefined();
+});
+
+it('sends the reload of a rollback even if another load does not end', async () => {
+  program.reaction = 'load';
+  expect(await render('a', { verify: 'fail-during-load' })).toEqual([
+    'ERR_RENDER_ROLLED_BACK',
+    'reload',
+    'verify',
+    'reload',
+  ]);
 });

@@ -1,7 +1,14 @@
+import { Socket } from 'node:net';
 import { join } from 'node:path';
 import { describe, expect, it, vi } from 'vitest';
+import { CodedError } from '../../../../../src/base/errors.ts';
 import { RpcClient } from '../../../../../src/servers/rpc/client/client.ts';
-import { awaitRestart, RestartNotice } from '../../../../../src/servers/rpc/client/restart-wait.ts';
+import { Connection } from '../../../../../src/servers/rpc/client/connection.ts';
+import {
+  awaitRestart,
+  RestartNotice,
+  UnsentRequestError,
+} from '../../../../../src/servers/rpc/client/restart-wait.ts';
 import { folderOfTest } from '../../../../support/folder.ts';
 import { until } from '../../../../support/until.ts';
 import { rig } from '../harness.ts';
@@ -70,6 +77,28 @@ describe('a client of a restarting agent', () => {
     vi.runOnlyPendingTimers();
     vi.useRealTimers();
     expect(await result).toBe(expected);
+  });
+
+  it('repeats no request after a failed write if an earlier one is unanswered, because that one may have run', async () => {
+    const socket = new Socket();
+    const write = vi.spyOn(socket, 'write').mockReturnValue(true);
+    const connection = new Connection(socket);
+    const errors = [1n, 2n].map((seq) =>
+      connection.request('event', seq, {}, 60_000).catch((error) => error),
+    );
+    const broken = Object.assign(new Error('write EPIPE'), { code: 'EPIPE' });
+    write.mock.lastCall[1](broken);
+    socket.destroy(broken);
+    expect(await errors[0]).toMatchObject({ code: 'ERR_RPC_CLOSED' });
+    expect(await errors[0]).not.toBeInstanceOf(UnsentRequestError);
+  });
+
+  it('keeps waiting after a notice while nothing listens', async () => {
+    const connect = vi.fn(async () => {
+      if (connect.mock.calls.length < 4) throw new CodedError('ERR_RPC_CONNECT', 'refused');
+    });
+    await awaitRestart(new RestartNotice(), connect, new AbortController().signal);
+    expect(connect).toHaveBeenCalledTimes(4);
   });
 
   it('gives up if the agent does not return', async () => {

@@ -47,6 +47,14 @@ describe('a client that has not asked for the restart notice', () => {
     expect(await ending).toBe('closed');
   });
 
+  it('gets a reset for a refused change of tags', async () => {
+    const { server, client, ending } = await start();
+    await client.handshake();
+    await server.retire();
+    expect(await client.ask('tags', 1, {})).toEqual([]);
+    expect(await ending).toBe('ECONNRESET');
+  });
+
   it('gets a reset if it takes the notice for the reply to its handshake', async () => {
     const { server, client, ending } = await start();
     await server.retire();
