@@ -72,13 +72,17 @@ describe('a client that has not asked for the restart notice', () => {
   });
 
   it.each([
-    ['event', EVENT, 'ECONNRESET'],
-    ['stream', { Type: '*' }, 'closed'],
-    ['tags', {}, 'closed'],
-  ])('is disconnected while idle after %s', async (command, body, expected) => {
+    ['event', 1_000, EVENT, 'ECONNRESET'],
+    ['event', 60_000, EVENT, 'closed'],
+    ['stream', 0, { Type: '*' }, 'closed'],
+    ['tags', 0, {}, 'closed'],
+  ])('is disconnected after %s and a pause of %i ms', async (command, pauseMs, body, expected) => {
     const { server, client, finish, ending } = await start();
     await client.handshake();
+    const sentAt = performance.now();
     await client.ask(command, 1, body);
+    const now = vi.spyOn(performance, 'now').mockReturnValue(sentAt + pauseMs);
+    onTestFinished(() => now.mockRestore());
     await server.retire();
     await finish();
     expect([await ending, await client.rest()]).toEqual([expected, []]);
