@@ -13,11 +13,11 @@ it('counts the earlier lost events in health and in a rerun, which adds none', a
   expect((await reeve('health -json')).stdout).toContain('2 earlier events');
 });
 
-it.each(['handlers rerun h', 'event -wait page', 'handlers test h -event member-join=web1 -run'])(
+it.each(['handlers rerun h', 'handlers test h -event member-join=web1 -run'])(
   "reports only the failed run of a handler without a list, until '%s' succeeds",
   async (command) => {
     const fixed = `${folderOfTest()}/fixed`;
-    const { reeve, reaches } = await start(`test -e ${fixed}`, 'member-join', 'user:page');
+    const { reeve, reaches } = await start(`test -e ${fixed}`, 'member-join');
     await reaches({ failures: 1, state: 'idle' });
     const { stdout } = await reeve('health -json');
     expect(stdout).toContain('handlers rerun h');
@@ -27,6 +27,19 @@ it.each(['handlers rerun h', 'event -wait page', 'handlers test h -event member-
     expect((await reeve('health')).stdout).not.toContain('handler');
   },
 );
+
+it("ends an alert handler's warning with any later success", async () => {
+  const h = { run: 'test $SERF_EVENT = user', events: ['member-failed', 'user'] };
+  const { reeve, json, reaches } = await startAgent({ profile: 'local', handlers: { h } });
+  const other = await startAgent({ node_name: 'web2' });
+  await reeve(`join ${(await other.json('members')).members[0].addr}`);
+  expect((await json('members')).members).toHaveLength(2);
+  await other.stop();
+  await reaches({ failures: 1, state: 'idle' });
+  expect((await reeve('health -json')).stdout).toContain('handlers rerun h');
+  await reeve('event page');
+  await expect.poll(async () => (await reeve('health -json')).stdout).not.toContain('handlers rerun');
+});
 
 it("shows the script's error after a failed sync, and keeps a list's warning after an unrelated success", async () => {
   const { reeve, reaches } = await start('echo disk full >&2; test $SERF_EVENT = user', '*');

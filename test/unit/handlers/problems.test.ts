@@ -44,9 +44,8 @@ it.each([
   expect(advice(record, lost)[0]).toContain(command);
 });
 
-it('advises a rerun of each failed run if a handler without a list has failed for several members', () => {
-  expect(advice({}, [], { failed: ['web1'] })[0]).not.toContain('-id');
-  expect(advice({}, [], { failed: ['web1', 'web2'] })[0]).toContain('-id=RUN');
+it('advises a rerun by ID if a handler without a list has failed, because a later run may have succeeded', () => {
+  expect(advice({}, [], { failed: ['web1'] })[0]).toContain('-id=RUN');
 });
 
 it.each(Object.keys(NONE))('reports one problem for %s members', (kind) => {

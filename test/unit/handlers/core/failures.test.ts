@@ -138,8 +138,18 @@ it.each([
   },
 );
 
-it('hands its state to the next process after a success of a handler without a list', () => {
-  const scene = settled(handler('greet', 'join'));
-  scene.ledger.succeeded('greet');
+it.each([
+  ['failed', []],
+  ['join', ['h failed a']],
+  ['leave', ['h failed a']],
+] as const)('a lone %s script that succeeds for another member has the problems %j', (type, problems) => {
+  const scene = type === 'join' ? new Scene(handler('h', type)) : settled(handler('h', type));
+  scene.event(type, 'a').end(false).event(type, 'b').end(true).ledger.succeeded('h');
+  expect(scene.problems).toEqual(problems);
+});
+
+it('hands its state to the next process after a success of an alert handler', () => {
+  const scene = settled(handler('alert', 'failed'));
+  scene.ledger.succeeded('alert');
   expect([scene.restart().drain(), scene.problems]).toEqual([[], []]);
 });
