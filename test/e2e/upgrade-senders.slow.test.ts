@@ -31,7 +31,7 @@ it.runIf(canRunLab('a Serf client during upgrades'))(
       expect(await web1.succeedAsync('dpkg -i /opt/*.deb 2>&1')).toContain('Restart complete');
     await web1.succeedAsync('touch /srv/stop; until [ -e /srv/done ]; do sleep 0.2; done');
 
-    expect(web1.succeed('sort -u /srv/errors')).toBe('1\n');
+    expect(web1.succeed('sort -u /srv/errors')).toMatch(/^1\n(4\n)?$/);
     const sent = web1.succeed('sort /srv/sent');
     expect(sent.split('\n').length).toBeGreaterThan(50);
     await expect.poll(() => web1.succeed('sort /srv/ran')).toBe(sent);

@@ -72,17 +72,20 @@ describe('a client that has not asked for the restart notice', () => {
   });
 
   it.each([
+    ['handshake', 100, { Version: 1 }, 'ECONNRESET'],
+    ['handshake', 1_000, { Version: 1 }, 'closed'],
     ['event', 1_000, EVENT, 'ECONNRESET'],
-    ['event', 60_000, EVENT, 'closed'],
+    ['event', 3_000, EVENT, 'closed'],
     ['stream', 0, { Type: '*' }, 'closed'],
     ['tags', 0, {}, 'closed'],
   ])('is disconnected after %s and a pause of %i ms', async (command, pauseMs, body, expected) => {
     const { server, client, finish, ending } = await start();
-    await client.handshake();
     const sentAt = performance.now();
-    await client.ask(command, 1, body);
-    const now = vi.spyOn(performance, 'now').mockReturnValue(sentAt + pauseMs);
+    const now = vi.spyOn(performance, 'now').mockReturnValue(sentAt);
     onTestFinished(() => now.mockRestore());
+    if (command !== 'handshake') await client.handshake();
+    await client.ask(command, 1, body);
+    now.mockReturnValue(sentAt + pauseMs);
     await server.retire();
     await finish();
     expect([await ending, await client.rest()]).toEqual([expected, []]);
