@@ -57,13 +57,14 @@ ${lines.join('')}# END reeve haproxy
 }
 
 /** Puts a version in force; true when it took a reload. */
-function change(servers: readonly string[], more?: string, reload = 'true'): boolean {
+function change(servers: readonly string[], more?: string, reload = 'true', variables = {}): boolean {
   writeFileSync(join(folder, 'old'), readFileSync(join(folder, 'new')));
   write('new', servers, more);
   const env = {
     PATH: process.env['PATH'],
     REEVE_TARGET: join(folder, 'new'),
     REEVE_OLD: join(folder, 'old'),
+    ...variables,
   };
   const mark = join(folder, 'reloaded');
   rmSync(mark, { force: true });
@@ -109,6 +110,10 @@ describeWithHaproxy('a running haproxy', () => {
     expect(serving()).toEqual(['a 127.0.0.1 81 1', 'c ::1 81 7']);
     expect(change(['a 127.0.0.9:82', 'b 127.0.0.2:81 weight 3', 'c [::1]:81 weight 7'])).toBe(false);
     expect(serving()).toEqual(['a 127.0.0.9 82 1', 'b 127.0.0.2 81 3', 'c ::1 81 7']);
+  });
+
+  it('is reloaded for a removal if the agent asks for a full reload', () => {
+    expect(change(THREE.slice(1), undefined, reload(), { REEVE_FULL_RELOAD: '1' })).toBe(true);
   });
 
   it('is not reloaded only because a server has a guid', () => {

@@ -35,9 +35,9 @@ export async function runStep(
     [VARIABLES.name]: values.name,
   };
   if (step === 'check') variables[VARIABLES.staged] = values.staged;
+  if (step === 'reload' && existsSync(target.old)) variables['REEVE_OLD'] = target.oldPath;
   // If the backup has another writer's unloaded change, a script that compares the versions would skip the reload.
-  if (step === 'reload' && !shared?.needsReload && existsSync(target.old))
-    variables['REEVE_OLD'] = target.oldPath;
+  if (step === 'reload' && shared?.needsReload) variables['REEVE_FULL_RELOAD'] = '1';
   return await runCommand({
     step,
     argv: fillArguments(argv, values),

@@ -16,12 +16,16 @@ vi.mock('../../../../../src/features/render/reload/masters.ts', async (original)
       workers: [program.worker],
       reloadPid: program.reloads,
     })),
+  forgetInterimLoad: () => {
+    program.forgotAfter = program.reloads;
+  },
   isLoading: () => program.isLoading,
   isLoaded: ({ workers }) => !program.isLoading && workers[0] !== program.worker,
 }));
 
 vi.mock('../../../../../src/features/render/file/command.ts', () => ({
   runCommand: async ({ step, argv, env }) => {
+    if (step === 'reload') program.full = env.REEVE_FULL_RELOAD;
     if (step === 'reload') program.old = env.REEVE_OLD && text(env.REEVE_OLD);
     if (step === 'reload' && program.reaction !== 'socket') {
       program.reloads += 1;
@@ -172,10 +176,17 @@ it('reloads again if its record is damaged', async () => {
   expect(await render('a')).toEqual([NOT_LOADED, 'reload', 'verify']);
 });
 
-it("gives the script no previous version if another writer's change needs the reload too", async () => {
+it("asks the script for a full reload if another writer's change needs the reload too", async () => {
   program.reaction = 'load';
   expect(await render('a', { shared: { needsReload: true } })).toEqual(['ok', 'reload', 'verify']);
-  expect(program.old).toBeUndefined();
+  expect([program.full, program.old]).toEqual(['1', 'server a\nserver b\n']);
+  await render('c');
+  expect(program.full).toBeUndefined();
+});
+
+it('discounts an interim load only after the reload command has ended', async () => {
+  await render('a');
+  expect(program.forgotAfter).toBe(1);
 });
 
 it('sends the reload of a rollback even if another load does not end', async () => {
