@@ -13,6 +13,8 @@ const NEUTRAL_WORD = /^(?:sudo|timeout|-.*|[\d.]+[sm]?)$/;
 
 /** The renderers of this process whose files are written, and wait for a reload. */
 const waiting = new Set<SharedReload>();
+/** The renderers that are about to write their files, with their reload commands. */
+const writing = new Map<SharedReload, string>();
 
 /** One renderer's place among those with an identical reload command. One run of the command serves them all. */
 export class SharedReload {
@@ -20,6 +22,19 @@ export class SharedReload {
   #path = '';
   #isRunning = false;
   #served: { readonly version: string; readonly result: ReloadResult } | undefined;
+
+  /** Asks the renderers with the same command to delay it until `endWrite`, so that it covers this file too. */
+  beginWrite(spec: RendererSpec): void {
+    writing.set(this, commandOf(spec, spec.target));
+  }
+
+  endWrite(): void {
+    writing.delete(this);
+  }
+
+  get hasWritingPeer(): boolean {
+    return [...writing.values()].includes(this.#command);
+  }
 
   /** Call this after the file has been written. */
   join(spec: RendererSpec, path: string): void {
