@@ -18,6 +18,7 @@ const plan = (lines: string, more: Partial<SocketRequest> = {}) =>
     mayWrap: true,
     hasClient: true,
     reloaders: [],
+    scripted: [],
     ...more,
   });
 
