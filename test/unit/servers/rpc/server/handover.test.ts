@@ -55,20 +55,11 @@ describe('a client that has not asked for the restart notice', () => {
     expect(await ending).toBe('ECONNRESET');
   });
 
-  it('gets a reset if it takes the notice for the reply to its handshake', async () => {
-    const { server, client, ending } = await start();
+  it('gets the notice and an error for its handshake, and no connection for a further request', async () => {
+    const { server, client } = await start();
     await server.retire();
-    expect(await client.ask('handshake', 0, { Version: 1 })).toEqual([NOTICE]);
-    expect(await client.ask('event', 1, EVENT)).toEqual([]);
-    expect(await ending).toBe('ECONNRESET');
-  });
-
-  it('gets an error for its handshake if it skips the notice', async () => {
-    const { server, client, finish } = await start();
-    await server.retire();
-    await client.handshake();
-    await finish();
-    expect(await client.rest()).toEqual([refusal(0)]);
+    client.send('handshake', 0, { Version: 1 });
+    expect(await client.rest()).toEqual([NOTICE, refusal(0)]);
   });
 
   it.each([
