@@ -148,6 +148,18 @@ it.each([
   expect(scene.problems).toEqual(problems);
 });
 
+it.each(['stays away', 'returns'])(
+  'reports the failed removal of a member that %s until a sync, despite the removal of another',
+  (fate) => {
+    const scene = settled(handler('h', 'leave failed'));
+    scene.event('failed', 'a').end(false).event('leave', 'b').end(true).ledger.succeeded('h');
+    expect([scene.problems, scene.ledger.keepsList('h')]).toEqual([['h failed a'], true]);
+    if (fate === 'returns') scene.event('join', 'a');
+    scene.sync('h').drain();
+    expect(scene.problems).toEqual([]);
+  },
+);
+
 it('hands its state to the next process after a success of an alert handler', () => {
   const scene = settled(handler('alert', 'failed'));
   scene.ledger.succeeded('alert');
