@@ -9,10 +9,14 @@ function host({ live = 1, saved = [], isAside = false, joins = [], hasReachedEve
   };
 }
 
+const WEB2 = { name: 'web2' };
+const WORKER = { name: 'worker', isEphemeral: true };
+
 it.each([
   ['no cluster', false, {}],
-  ['saved peers', true, { saved: ['web2'] }],
-  ['a live peer', false, { saved: ['web2'], live: 2 }],
+  ['saved peers', true, { saved: [WEB2, WORKER] }],
+  ['only ephemeral saved peers', false, { saved: [WORKER] }],
+  ['a live peer', false, { saved: [WEB2], live: 2 }],
   ['peers that it has set aside', true, { isAside: true }],
   ['a silent join address', true, { joins: ['web2'] }],
   ['only its own join address', false, { joins: ['web1'], hasReachedEveryAddress: true }],
