@@ -45,9 +45,11 @@ vi.mock('../../../../../src/system/systemd/systemctl.ts', () => ({
 }));
 vi.mock('../../../../../src/features/render/file/command.ts', () => ({
   async runCommand({ step, argv, env }) {
-    const ok = step !== 'verify' || !world.broken.has(argv[1]);
+    const ok =
+      step === 'check' ? !world.rejected.has(argv[1]) : step !== 'verify' || !world.broken.has(argv[1]);
+    const ms = world.durations.get(`${step} ${argv[1]}`) ?? (step === 'check' ? 0 : ok ? 20 : 2_000);
     if (step === 'verify' && ok) world.verified.set(argv[1], linesOf(argv[1], world.program.running));
-    if (step !== 'stage') await new Promise((resolve) => setTimeout(resolve, ok ? 20 : 2_000));
+    if (step !== 'stage') await new Promise((resolve) => setTimeout(resolve, ms));
     if (step === 'reload') {
       world.reloaded.add(env.REEVE_TARGET);
       world.program.reload();
@@ -70,7 +72,7 @@ afterEach(async () => {
   vi.useRealTimers();
 });
 
-/** Starts a renderer for each letter of `layout`, which names its file. */
+/** Starts a renderer for each letter of `layout`, which names its file. The file `x` has its own reload command. */
 async function start(unit, loadMs, layout, wrapper = []) {
   const paths = [...new Set(layout)].map((file) => files.path(file));
   for (const path of paths) put(path, '');
@@ -80,7 +82,11 @@ async function start(unit, loadMs, layout, wrapper = []) {
     spec(files.path(file), {
       name: `r${at}`,
       block: layout.split(file).length > 2 ? { begin: `# BEGIN ${at}`, end: `# END ${at}` } : undefined,
-      commands: commands({ reload: [...wrapper, 'systemctl', 'reload', unit], verify: ['verify', `r${at}`] }),
+      commands: commands({
+        check: ['check', `r${at}`],
+        reload: [...wrapper, 'systemctl', file === 'x' ? 'reload-or-restart' : 'reload', unit],
+        verify: ['verify', `r${at}`],
+      }),
     }),
   );
   const versions = specs.map(() => 1);
@@ -117,6 +123,7 @@ async function start(unit, loadMs, layout, wrapper = []) {
   };
   const stop = () => Promise.all([...runners.map((runner) => runner.stop(0)), pass(4_000)]);
   Object.assign(world, { program, stop, broken: new Set(), verified: new Map(), reloaded: new Set() });
+  Object.assign(world, { rejected: new Set(), durations: new Map() });
   const isConfirmed = (at) => runners[at].report().state === 'idle';
   const checkConfirmations = () => {
     for (const at of specs.keys())
@@ -128,6 +135,7 @@ async function start(unit, loadMs, layout, wrapper = []) {
     read,
     wanted,
     all: [...specs.keys()],
+    runners: () => runners,
     run: (ms) => pass(ms, checkConfirmations),
     unconfirmed: () => rig.all.filter((at) => !isConfirmed(at)),
     restart: () => stop().then(boot),
@@ -253,5 +261,90 @@ describe.each(['nginx', 'haproxy'])('renderers for %s', (unit) => {
     rig.program.restart();
     await rig.run(2_000);
     expect([rig.unconfirmed(), rig.health()]).toEqual([[], '[]']);
+  });
+});
+
+describe('a reload command', () => {
+  /** Changes the files at once. Returns the time until the first load, rounded down to 100 ms. */
+  async function firstLoadMs(rig, changed = rig.all) {
+    rig.program.loads.length = 0;
+    const began = performance.now();
+    for (const at of changed) rig.change(at);
+    await rig.run(1_500);
+    return Math.floor((rig.program.loads[0] - began) / 100) * 100;
+  }
+
+  it('waits until the files with the same command are written, so that one load confirms them all', async () => {
+    const rig = await start('nginx', 6_000, 'abcdef');
+    for (const at of rig.all) world.durations.set(`check r${at}`, 100 * at);
+    expect(await firstLoadMs(rig)).toBe(500);
+    await rig.run(6_000);
+    expect([rig.unconfirmed(), rig.program.loads.length]).toEqual([[], 1]);
+  });
+
+  it('waits for at most a second, and the late file gets its own load', async () => {
+    const rig = await start('nginx', 100, 'abc');
+    world.durations.set('check r2', 5_000);
+    expect([await firstLoadMs(rig), rig.unconfirmed()]).toEqual([1_000, [2]]);
+    await rig.run(5_000);
+    expect([rig.unconfirmed(), rig.program.loads.length]).toEqual([[], 2]);
+  });
+
+  it("stops waiting when the other file's check fails", async () => {
+    const rig = await start('nginx', 100, 'ab');
+    world.durations.set('check r1', 300);
+    world.rejected.add('r1');
+    expect([await firstLoadMs(rig), rig.unconfirmed()]).toEqual([300, [1]]);
+  });
+
+  it('stops waiting when the agent stops', async () => {
+    const rig = await start('nginx', 100, 'ab');
+    world.durations.set('check r1', 3_000);
+    setTimeout(() => rig.runners()[0].stop(0), 300);
+    expect(await firstLoadMs(rig)).toBe(300);
+  });
+
+  it.each([
+    ['the renderer is alone', 'a', [0], []],
+    ['the other file does not change', 'ab', [0], []],
+    ['the other renderer has a different command', 'ax', [0, 1], []],
+    ['the other renderer waits for the same file', 'aa', [0, 1], []],
+    ["both renderers use an operator's wrapper", 'ab', [0, 1], ['publish.sh']],
+  ])('does not wait if %s', async (_, layout, changed, wrapper) => {
+    const rig = await start('nginx', 100, layout, wrapper);
+    world.durations.set('check r1', 500);
+    expect(await firstLoadMs(rig, changed)).toBe(0);
+  });
+
+  it('does not wait if the program is not running', async () => {
+    const rig = await start('nginx', 100, 'ab');
+    rig.program.show = () => 'MainPID=0';
+    rig.run = pass;
+    world.durations.set('check r1', 500);
+    expect(await firstLoadMs(rig)).toBe(0);
+  });
+
+  it("does not wait for another renderer's verify", async () => {
+    const rig = await start('nginx', 100, 'ab');
+    world.durations.set('verify r1', 3_000);
+    await firstLoadMs(rig, [1]);
+    expect(await firstLoadMs(rig, [0])).toBe(0);
+  });
+
+  it('does not wait for a file that was rolled back', async () => {
+    const rig = await start('nginx', 100, 'ab');
+    world.broken.add('r1');
+    rig.change(1);
+    await rig.run(2_600);
+    world.durations.set('check r1', 500);
+    expect(await firstLoadMs(rig)).toBe(0);
+  });
+
+  it('does not wait after a rollback', async () => {
+    const rig = await start('nginx', 100, 'ab');
+    world.broken.add('r0');
+    world.durations.set('verify r0', 1_500).set('check r1', 3_000);
+    await firstLoadMs(rig, [0]);
+    expect(await firstLoadMs(rig, [1])).toBeLessThan(300);
   });
 });
