@@ -1,6 +1,6 @@
 import { Socket } from 'node:net';
 import { join } from 'node:path';
-import { describe, expect, it, vi } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { CodedError } from '../../../../../src/base/errors.ts';
 import { RpcClient } from '../../../../../src/servers/rpc/client/client.ts';
 import { Connection } from '../../../../../src/servers/rpc/client/connection.ts';
@@ -48,6 +48,21 @@ describe('a client of a restarting agent', () => {
     });
     expect(await client.join(['a']).catch((error: Error) => error.message)).toBe(expected);
     old.server.releaseAddresses();
+  });
+
+  it.each([
+    ['two restarts in a row', 2, 1],
+    ['endless restarts', Number.POSITIVE_INFINITY, 'client closed'],
+  ])('has an answer after %s', async (_title, restarts, expected) => {
+    await using agent = await rig();
+    await using client = await RpcClient.connect({ address: agent.address });
+    const { request } = Connection.prototype;
+    let notices = 0;
+    const spy = vi.spyOn(Connection.prototype, 'request').mockImplementation(function (...args) {
+      return notices++ < restarts ? Promise.reject(new RestartNotice()) : request.apply(this, args);
+    });
+    onTestFinished(() => spy.mockRestore());
+    expect(await client.join(['a']).catch((error: Error) => error.message)).toBe(expected);
   });
 
   it('stops waiting when it is closed', async () => {

@@ -29,6 +29,7 @@ const STATES = [
   'idle',
   'streaming',
   'event waits for its turn',
+  'event is read, and waits again',
   'running',
 ];
 
@@ -91,7 +92,7 @@ async function exchange() {
 async function play({ kind, transport, state, ending, pace }) {
   const isTcp = transport === 'TCP';
   const { socket, client } = await connection(isTcp);
-  const [turn, work] = [gate(), gate()];
+  const [turn, secondTurn, work] = [gate(), gate(), gate()];
   const backend = new FakeBackend();
   const userEvent = vi.spyOn(backend, 'userEvent').mockImplementation(work.pass);
   const session = new Session({
@@ -101,7 +102,7 @@ async function play({ kind, transport, state, ending, pace }) {
     authKey: isTcp ? '' : undefined,
     others: 'use',
     isTrusted: async () => true,
-    turns: { wait: turn.pass, serve: async (_, run) => run(), spend: (run) => run() },
+    turns: { wait: turn.pass, serve: (_, run) => secondTurn.pass().then(run), spend: (run) => run() },
     log: () => {},
     now: () => 0,
     handshakeTimeoutMs: 60_000,
@@ -118,7 +119,11 @@ async function play({ kind, transport, state, ending, pace }) {
   let greeted = state === 'before the handshake' ? null : greet();
   await (turn.isSet ? turn.reached : greeted);
   if (state === 'streaming') await ask('stream', { Type: '*' });
-  const held = { 'event waits for its turn': turn, running: work }[state];
+  const held = {
+    'event waits for its turn': turn,
+    'event is read, and waits again': secondTurn,
+    running: work,
+  }[state];
   if (held !== undefined) {
     held.isSet = true;
     sent = send();
@@ -126,8 +131,7 @@ async function play({ kind, transport, state, ending, pace }) {
   }
 
   const ended = session[ending]();
-  turn.open();
-  work.open();
+  for (const one of [turn, secondTurn, work]) one.open();
   await ended;
   greeted ??= greet();
   const sendOnceGreeted = async () => {
