@@ -13,9 +13,12 @@ const SCRIPT = join(import.meta.dirname, '../../handlers-examples/haproxy/haprox
 let folder = '';
 /** The backend's lines above its servers. */
 let directives = '';
+/** Further lines and sections between the first defaults section and the backend. */
+let defaults = '';
 beforeEach(async () => {
   folder = folderOfTest();
   directives = '';
+  defaults = '';
   write('new', THREE);
   execFileSync('sh', ['-c', startCommand()]);
   await until(() => ask('show info').includes('Pid:'), { failFast: true });
@@ -48,6 +51,7 @@ defaults
     timeout connect 1s
     timeout client 1s
     timeout server 1s
+${defaults}
 # BEGIN reeve haproxy
 backend web
 ${directives}
@@ -270,4 +274,18 @@ describeWithHaproxy('servers with checks', () => {
       expect([change([A], undefined, reload()), healthOf('b')]).toEqual([true, undefined]);
     },
   );
+
+  it.each([
+    ['', `${STICKY}\noption persist # for the shop`, true],
+    ['option persist', STICKY, true],
+    ['defaults base\noption persist\ndefaults child from base # inherits', STICKY, true],
+    ['option persist', `${STICKY}\nno option persist`, false],
+    ['option persist\ndefaults', STICKY, false],
+    ['backend other\noption persist', STICKY, false],
+    ['', 'option persist', false],
+  ])('after the defaults %j and with %j, removes a server by a reload: %s', async (above, more, reloads) => {
+    defaults = above;
+    await restart(more);
+    expect(change([A], undefined, reload())).toBe(reloads);
+  });
 });

@@ -6,7 +6,11 @@ export interface Backend {
   readonly options?: (host: string) => string;
   /** The tag that selects the members, if it is not `role=web`. */
   readonly tag?: string;
-  /** The only warning that `recipe add` may print, and the faults or phases in which it excuses more failed requests. */
+  /** True if a second backend with a plain check lists the same hosts, and is adopted afterwards. */
+  readonly hasSecondBackend?: boolean;
+  /** The faults in which the adoption must lose no requests, although the static file does. */
+  readonly lossless?: readonly string[];
+  /** The only warning that the last `recipe add` may print, and the faults or phases in which it excuses more failed requests. */
   readonly warning?: { readonly text: RegExp; readonly faults: readonly string[] };
 }
 
@@ -28,6 +32,18 @@ export const BACKENDS = {
     path: '/slow',
     lines: ['option httpchk GET /slow', 'cookie S insert'],
     options: (host) => `cookie ${host}`,
+  },
+  persist: {
+    path: '/slow',
+    lines: ['option httpchk GET /slow', 'cookie S insert', 'option persist'],
+    options: (host) => `cookie ${host}`,
+    lossless: ['drain'],
+  },
+  'two-backends': {
+    path: '/slow',
+    lines: ['option httpchk GET /slow'],
+    hasSecondBackend: true,
+    warning: { text: /that you set on the socket/, faults: [] },
   },
   agent: {
     path: '/slow',

@@ -34,7 +34,10 @@ export class Balancer {
   }
 
   write(hosts: readonly Application[]): void {
-    const { lines, options } = this.#backend;
+    const { lines, options, hasSecondBackend } = this.#backend;
+    const servers = hosts.map(
+      ({ name, addresses }) => `server ${name} ${addresses[0]}:HTTP_PORT check ${options?.(name) ?? ''}`,
+    );
     const config = [
       ...[
         'global',
@@ -52,9 +55,8 @@ export class Balancer {
       // By default, a check fails if a busy machine delays its answer for one interval.
       'timeout check 15s',
       ...['listen app', `bind ${this.#listener.host}:${this.#listener.port}`, ...lines],
-      ...hosts.map(
-        ({ name, addresses }) => `server ${name} ${addresses[0]}:HTTP_PORT check ${options?.(name) ?? ''}`,
-      ),
+      ...servers,
+      ...(hasSecondBackend ? ['backend second', 'mode tcp', ...servers] : []),
       '',
     ].join('\n');
     writeFileSync(
@@ -75,7 +77,8 @@ export class Balancer {
   }
 
   lists(host: string): boolean {
-    return readFileSync(this.file, 'utf8').includes(`server ${host} `);
+    const lines = readFileSync(this.file, 'utf8').split(`server ${host} `).length - 1;
+    return lines >= (this.#backend.hasSecondBackend ? 2 : 1);
   }
 
   /** True if HAProxy would send requests to the host. */

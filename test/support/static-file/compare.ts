@@ -56,6 +56,8 @@ function measurer({ pairs }: Site, fault: FaultName): Measure {
           .soft(after, `${cell}: failed requests, ${before} with the static file`)
           .toBeLessThanOrEqual(before + tolerance);
       }
+      if (pair.backend.lossless?.includes(fault))
+        expect.soft(after, `${cell}: failed requests`).toBeLessThanOrEqual(IN_FLIGHT_TOLERANCE);
       const isOpen = session === 'survives';
       if (session !== undefined && pair.static.hasSession === isOpen)
         expect

@@ -85,22 +85,33 @@ export class Site {
       balancer.write([this.apps.web1, this.apps.web2]);
       await balancer.start();
     }
+    let warnings = await this.#adopt(pair, pair.name, 'app');
+    if (pair.backend.hasSecondBackend) warnings = await this.#adopt(pair, `${pair.name}-second`, 'second');
+    pair.warnings.push(...warnings);
+    this.pairs.push(pair);
+  }
+
+  /** Returns the command's warnings. */
+  async #adopt(pair: Pair, name: string, section: string): Promise<string[]> {
     const { code, stdout, stderr } = await this.reeve(
       'lb',
       ...[
         'recipe',
         'add',
         'haproxy',
-        `-name=${pair.name}`,
+        `-name=${name}`,
         `-config-dir=${this.#config}`,
         '-systemd=false',
         '-now',
       ],
-      ...[`-target=${pair.adopted.file}`, '-set=backend=app', `-tag=${pair.backend.tag ?? 'role=web'}`],
+      ...[
+        `-target=${pair.adopted.file}`,
+        `-set=backend=${section}`,
+        `-tag=${pair.backend.tag ?? 'role=web'}`,
+      ],
     );
     expect(code, stdout + stderr).toBe(0);
-    pair.warnings.push(...((stdout + stderr).match(/Warning: .*/g) ?? []));
-    this.pairs.push(pair);
+    return (stdout + stderr).match(/Warning: .*/g) ?? [];
   }
 
   async startAgent(name: HostName): Promise<void> {

@@ -1,9 +1,10 @@
-import { existsSync, writeFileSync } from 'node:fs';
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { describe, expect, it, vi } from 'vitest';
 import { ipBytes } from '../../../../../src/base/address.ts';
 import { processesHere } from '../../../../../src/cli/commands/recipe/agents.ts';
 import { sleep } from '../../../../../src/system/timers.ts';
 import { folderOfTest } from '../../../../support/folder.ts';
+import { needs } from '../../../../support/machine.ts';
 import { member, run } from '../../fake-context.ts';
 
 vi.mock('../../../../../src/cli/commands/recipe/agents.ts', async (original) => ({
@@ -43,9 +44,11 @@ function balancer(text: string, others = [web('web2', '10.0.0.2', 'left')], name
     return outcome;
   };
   const options = ['-json', '-force', `-target=${target}`];
-  if (name === 'haproxy') options.push('-set=reload=', '-set=check=true {staged}');
+  if (name === 'haproxy') options.push('-set=check=true {staged}');
+  if (name === 'haproxy' && !text.includes('stats socket')) options.push('-set=reload=');
   return {
     target,
+    usesScript: (one: string) => readFileSync(`${folder}/conf/${one}.json`, 'utf8').includes(`/${one}.sh`),
     add: async (...words: string[]) =>
       JSON.parse((await recipe('add', ...options, ...words)).stdout).warnings,
     remove: async (...words: string[]) => (await recipe('remove', '-dry-run', ...words)).stderr,
@@ -76,6 +79,50 @@ describe('recipe add', () => {
     expect(await warnings()).toEqual([]);
   });
 });
+
+describe(
+  "recipe add, if another recipe in the file uses HAProxy's socket",
+  needs({ program: 'perl' }),
+  () => {
+    const FILE = `global
+  stats socket /run/s level admin
+backend web
+  option httpchk
+  server web1 10.0.0.1:80 check
+backend tls
+  server web1 10.0.0.1:443 check
+`;
+    const TLS = ['-name=tls', '-set=backend=tls'];
+    const MANUAL = expect.stringMatching(/the recipe 'haproxy'.*set on the socket/);
+
+    it('uses the script for a plain backend, also when repeated, and warns of lost manual settings', async () => {
+      const { add, usesScript } = balancer(FILE);
+      await add();
+      expect([await add(...TLS), usesScript('tls')]).toEqual([[MANUAL], true]);
+      expect([await add(...TLS), usesScript('tls')]).toEqual([[MANUAL], true]);
+    });
+
+    it.each([
+      ['an installed recipe', TLS, 'tls'],
+      ['a generated backend', ['-name=new', '-set=backend=new', '-set=bind='], 'new'],
+    ])(
+      'keeps the reload command of %s, and warns until it has the advised one',
+      async (_kind, words, name) => {
+        const { add, usesScript } = balancer(FILE);
+        await add(...TLS);
+        await add();
+        const [warning] = await add(...words);
+        expect([warning, usesScript(name)]).toEqual([
+          expect.stringMatching(/affects.*recipe 'haproxy'/),
+          false,
+        ]);
+        const reload = /-set reload='(.+?)'/.exec(warning)![1];
+        const left = await add(...words, `-set=reload=${reload}`);
+        expect([left, usesScript(name)]).toEqual([[MANUAL], true]);
+      },
+    );
+  },
+);
 
 describe.each([true, false])('recipe add (terminal: %s)', (isTerminal) => {
   async function add(...words: string[]) {

@@ -44,7 +44,7 @@ test.each([
 });
 
 test.each<[string, Partial<SocketRequest>, RegExp]>([
-  ['backend app|option httpchk', {}, /add 'stats socket/],
+  ['backend app|option httpchk', {}, /add 'stats socket \/run\/haproxy\.sock /],
   [HTTP.replace('admin', 'user'), {}, /add 'stats socket/],
   [HTTP, { hasClient: false }, /install socat/],
   [`global|nbproc 2|${HTTP}`, {}, /remove 'nbproc'/],
@@ -73,6 +73,32 @@ test('keeps an earlier reload command, and advises one that ends the warning', (
   expect(optionValues(findRecipe(recipeDirectory(), 'haproxy'), choice).get('reload')).toBe(reload);
   expect(plan(HTTP, { mayWrap: false, reload })).toEqual({ ...plan(HTTP), wraps: false });
 });
+
+test.each([
+  ['backend app|cookie S insert|option persist', true],
+  ['defaults|option persist|backend app|stick on src', true],
+  ['defaults|option persist|backend app|cookie S insert|no option persist', false],
+  ['defaults|option persist|defaults|backend app|cookie S insert', false],
+  ['backend app|option persist', false],
+])('for %j, says that servers leave by a reload: %s', (lines, reloads) => {
+  expect(plan(`${SOCKET}|${lines}|option httpchk`)).toEqual({
+    wraps: true,
+    notes: [expect.stringMatching(reloads ? /by a reload.*'option persist'/ : /leave and return through/)],
+  });
+});
+
+test.each<[string, Partial<SocketRequest>, RegExp]>([
+  ['', { mayWrap: false }, /repeat this command/],
+  ['|load-server-state-from-file global', {}, /from-file none/],
+])(
+  'warns if a plain backend with %j and %j cannot use the script that another recipe uses',
+  (lines, more, fix) => {
+    const { wraps, notes } = plan(`${SOCKET}|backend app${lines}`, { scripted: ['api'], ...more });
+    expect(wraps).toBe(false);
+    expect(notes[0]).toMatch(/^Warning.*also affects the servers of the recipe 'api'/);
+    expect(notes[0]).toMatch(fix);
+  },
+);
 
 test('warns of another recipe that reloads the same HAProxy', () => {
   expect(plan(HTTP, { reloaders: ['tls'] }).notes[1]).toContain('/etc/reeve/tls.sh BACKEND');
