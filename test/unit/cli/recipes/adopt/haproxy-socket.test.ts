@@ -101,5 +101,5 @@ test.each<[string, Partial<SocketRequest>, RegExp]>([
 );
 
 test('warns of another recipe that reloads the same HAProxy', () => {
-  expect(plan(HTTP, { reloaders: ['tls'] }).notes[1]).toContain('/etc/reeve/tls.sh BACKEND');
+  expect(plan(HTTP, { reloaders: ['tls'] }).notes[1]).toContain('recipe add haproxy -name tls');
 });
