@@ -3,10 +3,11 @@ import { blocksUnder } from '../support/guides.ts';
 import { installBuild } from '../support/lab/install.ts';
 import { canRunLab, MAX_LAB_START_MS, startLab } from '../support/lab/lab.ts';
 
-const [REJOINS, RUNS_JOIN] = blocksUnder('docs/hosts.md', '### Machine images and clones', 'sh');
+const [REJOINS] = blocksUnder('docs/join.md', '## An image that rejoins automatically', 'sh');
+const [RUNS_JOIN] = blocksUnder('docs/hosts.md', '### Machine images and clones', 'sh');
 
 it.runIf(canRunLab('machine images')).each(['address', 'token'])(
-  "boots the guide's two kinds of image into the intended cluster after a join by %s",
+  "boots the guides' two kinds of image into the intended cluster after a join by %s",
   { timeout: MAX_LAB_START_MS + 180_000 },
   async (kind) => {
     const lab = await startLab(['prod', 'staging', 'web']);
