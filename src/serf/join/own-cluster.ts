@@ -1,7 +1,9 @@
-import { hostPort } from '../../base/address.ts';
+import { hostPort, ipText } from '../../base/address.ts';
+import type { MemberInfo } from '../../events/event.ts';
 import type { JoinTarget } from '../../swim/delegate.ts';
 import { STATE_NUMBERS } from '../../swim/exchange/state-codec.ts';
 import type { PreviousNode } from '../config.ts';
+import type { Departure } from '../members/departures.ts';
 import { decodePushPull } from '../members/push-pull.ts';
 
 type RemoteState = Parameters<NonNullable<JoinTarget['accepts']>>[0];
@@ -27,4 +29,27 @@ export function isInOwnCluster(peer: string, remote: RemoteState, known: readonl
     ({ name, address }) =>
       name !== peer && (live.has(name) ? live.get(name) === hostPort(address) : names.has(name)),
   );
+}
+
+interface Members {
+  members(): readonly MemberInfo[];
+  expectedBack(): readonly MemberInfo[];
+  departureOf(name: string): Departure | undefined;
+}
+
+/**
+ * Applies that test to whichever agent has the target's address. The former owner of the address proves nothing, because
+ * host names are often derived from addresses. Neither does a member that has left for good, because it may have moved.
+ */
+export function onlyInOwnCluster(target: JoinTarget, own: Members): JoinTarget {
+  const accepts = (remote: RemoteState): boolean => {
+    const known = [
+      ...own.members().filter(({ name }) => own.departureOf(name) !== 'gone'),
+      ...own.expectedBack(),
+    ]
+      .map(({ name, addr, port }) => ({ name, address: { ip: ipText(addr) ?? '', port } }))
+      .filter(({ address }) => hostPort(address) !== hostPort(target.address));
+    return isInOwnCluster('', remote, known);
+  };
+  return { ...target, accepts };
 }

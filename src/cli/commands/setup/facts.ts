@@ -2,10 +2,11 @@ import { randomBytes } from 'node:crypto';
 import { existsSync, readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { readKeyringFile } from '../../../agent/config/files/keyring-file.ts';
+import { FRAGMENT_NAME } from '../../../agent/config/saved-join.ts';
 import { hostAddresses } from '../../../runtime/network/interfaces.ts';
 import { decodeText } from '../../../system/files/decode-text.ts';
 import { failure } from '../../command.ts';
-import { type AgentState, FRAGMENT_NAME, type Host } from './host.ts';
+import type { AgentState, Host } from './host.ts';
 import { savedPeers } from './saved-state.ts';
 import type { Wish } from './wish.ts';
 

@@ -24,8 +24,6 @@ const MAX_CONNECT_MS = 10_000;
 /** The time that the unit allows for a stop. */
 const MAX_EXIT_MS = 45_000;
 export const POLL_MS = 50;
-/** The configuration file that `init` and `join` write. */
-export const FRAGMENT_NAME = 'cluster.json';
 
 export interface Host {
   readonly directory: string;

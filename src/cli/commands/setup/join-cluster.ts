@@ -53,7 +53,7 @@ export async function joinWithAddresses(
   const changed = await join(async () => credentials, entries, flags, context);
   if (keys.length === 0 && flags['new-cluster'])
     context.out.error(
-      "Warning: other hosts of the former cluster may have saved this host's address. Without a gossip key, they would merge the two clusters when they contact it. Remove the address from 'retry_join' on those hosts, usually in /etc/reeve/cluster.json, and restart their agents.",
+      "Warning: other hosts of the former cluster may have saved this host's address. Without a gossip key, they can merge the two clusters when they contact it. Remove the address from 'retry_join' on those hosts, usually in /etc/reeve/cluster.json, and restart their agents.",
     );
   if (keys.length === 0)
     context.out.error(

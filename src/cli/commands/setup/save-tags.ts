@@ -1,12 +1,13 @@
 import { statSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
+import { FRAGMENT_NAME } from '../../../agent/config/saved-join.ts';
 import { replaceFile } from '../../../system/files/files.ts';
 import { type AgentClient, type CommandContext, explained, failure } from '../../command.ts';
 import { ifSupported } from '../../if-supported.ts';
 import { DEFAULT_CONFIG_DIR } from '../recipe/flags.ts';
 import { readFragment } from './facts.ts';
-import { connectTo, FRAGMENT_NAME, type Host, readHost, stateOf } from './host.ts';
+import { connectTo, type Host, readHost, stateOf } from './host.ts';
 import { refuseUnusable } from './plan.ts';
 import { lockDirectory } from './set-up.ts';
 

@@ -1,5 +1,6 @@
 import { readdirSync } from 'node:fs';
 import { join, resolve } from 'node:path';
+import { FRAGMENT_NAME } from '../../../agent/config/saved-join.ts';
 import { tryOr } from '../../../base/try-or.ts';
 import { codeOf } from '../../../system/errors.ts';
 import { unitProperties } from '../../../system/systemd/systemctl.ts';
@@ -10,7 +11,7 @@ import { DEFAULT_CONFIG_DIR } from '../recipe/flags.ts';
 import { readFragment } from './facts.ts';
 import type { SetupFlags } from './flags.ts';
 import { refuseAfterLeave } from './former-cluster.ts';
-import { FRAGMENT_NAME, type Host, readHost } from './host.ts';
+import { type Host, readHost } from './host.ts';
 import { refuseBusyPort } from './plan.ts';
 import { hasLeft, statePath } from './saved-state.ts';
 

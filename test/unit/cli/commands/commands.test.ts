@@ -245,8 +245,14 @@ describe('join, leave, force-leave, tags, info', () => {
     [['failed'], /no member receives the leave.*'reeve force-leave self' on another/],
     [['failed', 'alive'], /^$/],
     [['left'], /^$/],
+    [['stopped'], /cannot reach stopped and has no live peer/],
   ])('leave with the peers %j warns with %s', async (statuses, warning) => {
-    const members = async () => [member('self'), ...statuses.map((status) => member(status, { status }))];
+    const members = async () => [
+      member('self'),
+      ...statuses.map((status) =>
+        member(status, status === 'stopped' ? { status: 'left', expectedBack: true } : { status }),
+      ),
+    ];
     const client = { members, leave: async () => undefined, call: () => remote('Unsupported command') };
     expect(await run(['leave'], { client })).toMatchObject({
       code: 0,

@@ -100,6 +100,24 @@ describe('saved peers', () => {
     ]);
   });
 
+  it('exclude a stopped member after a force-leave that seems stale because of earlier push/pulls', () => {
+    const { world, seed, others } = cluster(4);
+    const [sender, peerOfSeed, stopped] = others;
+    stopped.leave();
+    const isOfSender = ({ ip }) => ip === sender.node.address.ip;
+    world.partition((from, to) => isOfSender(from) || isOfSender(to), 'cut');
+    for (let count = 0; count < 4; count += 1) {
+      seed.node.run((now, id) =>
+        seed.node.serf.reach(now, id, [{ address: peerOfSeed.node.address, label: '' }]),
+      );
+      world.run(50);
+    }
+    world.heal('cut');
+    sender.node.run((now, id) => sender.node.serf.forceLeave(now, id, 'n4', false));
+    world.run(3_000);
+    expect(seed.saved()).toEqual(['n2', 'n3']);
+  });
+
   it('do not cause a join with a host that has left, or another name at the same address', () => {
     const world = new World(1);
     const left = boot(world, 2, [], true);

@@ -1,0 +1,188 @@
+import { describe, expect, it } from 'vitest';
+import { separate } from '../../../../src/sim/world/network/conditions.ts';
+import { addressesOf, cutFor } from '../faults.ts';
+import { Fleet, liveOn, NEVER } from './fleet.ts';
+
+const MINUTE_MS = 60_000;
+const STATELESS = { state_dir: '' };
+
+/** The host `first` at 10.0.0.1, and two hosts that have joined by its address. */
+async function cluster(config = {}, joinerConfig = {}) {
+  const fleet = new Fleet(config);
+  const first = await fleet.add(1, 'first');
+  const [a, b] = [await fleet.add(2, 'a', 1, joinerConfig), await fleet.add(3, 'b', 1, joinerConfig)];
+  await fleet.pass(5_000);
+  const remove = async (how) => {
+    if (how === 'leave') first.leave();
+    else if (how.startsWith('stop')) first.stop(NEVER);
+    else first.crash(NEVER);
+    await fleet.pass(MINUTE_MS);
+    if (how.endsWith('force-leave')) void a.agent.backend.forceLeave('first', true);
+    await fleet.pass(5_000);
+  };
+  /** Gives the first host's address to a member of another cluster, which is never seen alone. */
+  const reuseAddress = async (name) => {
+    cutFor(fleet.stage, 5_000, separate(addressesOf([a, b])));
+    await fleet.add(9, 'staging');
+    return fleet.add(1, name, 9);
+  };
+  return { fleet, first, a, b, remove, reuseAddress };
+}
+
+const REMOVALS = ['leave', 'stop', 'kill', 'kill and force-leave'];
+
+describe("a cluster that gets the first host's address", () => {
+  it.each([...REMOVALS.map((how) => [how, 'other']), ['leave', 'first'], ['stop', 'first']])(
+    'stays separate after a %s, under the name %s, also across restarts',
+    async (how, name) => {
+      const { fleet, a, b, remove, reuseAddress } = await cluster();
+      await remove(how);
+      const other = await reuseAddress(name);
+      await fleet.pass(5 * MINUTE_MS);
+      expect(fleet.lines.filter((line) => /^a WARN Not joining: .* another cluster/.test(line))).toHaveLength(
+        1,
+      );
+      for (const restart of [() => a.stop(1_000), () => a.crash(1_000), () => a.restart()]) {
+        restart();
+        await fleet.pass(MINUTE_MS);
+      }
+      expect([a, b, other].map(liveOn)).toEqual(['a,b', 'a,b', `${name},staging`]);
+    },
+  );
+
+  it('stays separate if the saved peers answer only after the first join has failed', async () => {
+    const { fleet, a, remove, reuseAddress } = await cluster();
+    await remove('leave');
+    cutFor(fleet.stage, 18_000, separate(addressesOf([a])));
+    a.crash(1_000);
+    await fleet.pass(22_000);
+    await reuseAddress('other');
+    await fleet.pass(2 * MINUTE_MS);
+    expect(liveOn(a)).toBe('a,b');
+  });
+
+  it('is refused by a lone agent only until another agent has that address', async () => {
+    const { fleet, a, b, remove, reuseAddress } = await cluster();
+    await remove('leave');
+    const other = await reuseAddress('other');
+    await fleet.pass(MINUTE_MS);
+    b.leave();
+    await fleet.pass(5 * MINUTE_MS);
+    expect(liveOn(a)).toBe('a');
+    other.leave();
+    await fleet.pass(MINUTE_MS);
+    await fleet.add(1, 'new');
+    await fleet.pass(MINUTE_MS);
+    expect(liveOn(a)).toBe('a,new');
+  });
+
+  it.each([
+    ['an anchor', { anchors: ['10.0.0.1'] }],
+    ['one of several addresses', { retry_join: ['10.0.0.1', '10.0.0.200'] }],
+  ])('is merged if the address is %s', async (_title, config) => {
+    const { fleet, a, remove, reuseAddress } = await cluster({}, config);
+    await remove('leave');
+    await reuseAddress('other');
+    await fleet.pass(2 * MINUTE_MS);
+    expect(liveOn(a)).toBe('a,b,other,staging');
+  });
+});
+
+describe('a reinstalled first host', () => {
+  const rows = REMOVALS.flatMap((how) =>
+    ['first', 'new'].flatMap((name) => [{}, STATELESS].map((config) => [how, name, config])),
+  );
+  it.each(rows)('is found after a %s, under the name %s, with %j', async (how, name, config) => {
+    const { fleet, a, b, remove } = await cluster(config);
+    await remove(how);
+    const host = await fleet.add(1, name);
+    await fleet.pass(MINUTE_MS);
+    expect([a, b, host].map(liveOn)).toEqual(Array(3).fill(`a,b,${name}`));
+  });
+
+  it('is found if a stopped member without a state directory has joined it first', async () => {
+    const { fleet, a, b, remove } = await cluster(STATELESS);
+    const c = await fleet.add(4, 'c', 1);
+    await remove('leave');
+    a.stop(NEVER);
+    await fleet.pass(MINUTE_MS);
+    cutFor(fleet.stage, 5_000, separate(addressesOf([b, c])));
+    await fleet.add(1, 'new');
+    a.start();
+    await fleet.pass(MINUTE_MS);
+    expect(liveOn(b)).toBe('a,b,c,new');
+  });
+});
+
+describe('a restarted host', () => {
+  it('joins the member that has its join address within 7 s if its saved peers are gone', async () => {
+    const { fleet, a, b, remove } = await cluster();
+    a.stop(NEVER);
+    await fleet.add(4, 'c', 1);
+    await remove('leave');
+    await fleet.add(1, 'd', 4);
+    b.leave();
+    await fleet.pass(MINUTE_MS);
+    a.start();
+    await fleet.pass(7_000);
+    expect(liveOn(a)).toBe('a,c,d');
+  });
+
+  it.each([
+    ['gives up if it stays alone', true],
+    ['keeps running with a peer', false],
+  ])('with retry_max_attempts %s', async (_title, isAlone) => {
+    const { fleet, a, b, remove } = await cluster({}, { retry_max_attempts: 1 });
+    await remove('leave');
+    if (isAlone) b.crash(NEVER);
+    a.crash(1_000);
+    await fleet.pass(2 * MINUTE_MS);
+    expect(fleet.lines.some((line) => line.startsWith('a ERR maximum retry join'))).toBe(isAlone);
+    expect(fleet.lines.some((line) => line.startsWith('a WARN Join failed'))).toBe(isAlone);
+  });
+
+  it.each([true, false])(
+    'with replay_on_join %s gets the events that it has missed, or not',
+    async (replay) => {
+      const { fleet, first, a } = await cluster({}, { replay_on_join: replay });
+      a.stop(NEVER);
+      await fleet.pass(MINUTE_MS);
+      first.agent.running.cluster.userEvent('deploy');
+      await fleet.pass(MINUTE_MS);
+      const names = [];
+      const record = async ({ running }) => {
+        for await (const event of running.cluster.events()) if (event.type === 'user') names.push(event.name);
+      };
+      fleet.stage.workloads.push({ onStart: (agent) => void record(agent) });
+      a.start();
+      await fleet.pass(MINUTE_MS);
+      expect(names).toEqual(replay ? ['deploy'] : []);
+    },
+  );
+});
+
+describe('a split cluster', () => {
+  it.each([
+    ['listed as failed', {}],
+    ['reaped', { reconnect_timeout: '1m' }],
+    ['reaped, without state directories', { reconnect_timeout: '1m', ...STATELESS }],
+  ])('heals after the other half was %s', async (_title, config) => {
+    const { fleet, first, a, b } = await cluster(config);
+    await fleet.add(4, 'c', 1);
+    cutFor(fleet.stage, 10 * MINUTE_MS, separate(addressesOf([a, b])));
+    await fleet.pass(11 * MINUTE_MS);
+    expect([first, a].map(liveOn)).toEqual(['a,b,c,first', 'a,b,c,first']);
+  });
+
+  it('heals after all hosts but the first have rebooted with new addresses', async () => {
+    const { fleet, first, a, b } = await cluster();
+    for (const host of [a, b]) host.stop(NEVER);
+    await fleet.pass(20_000);
+    for (const [index, old] of [a, b].entries()) {
+      const host = await fleet.add(20 + index, old.name, 1, {}, old);
+      await fleet.pass(MINUTE_MS);
+      expect(liveOn(host)).toBe(liveOn(first));
+    }
+    expect(liveOn(first)).toBe('a,b,first');
+  });
+});
