@@ -28,12 +28,6 @@ describe('whole agents with all features in a simulated cluster', () => {
     expect((await tryAgents(seed, { workloads: Object.values(others) })).violation).toBeUndefined();
   });
 
-  // A known limit (docs/protocol/departures.md): a node cannot share that it has reaped a failed member.
-  it.fails('agree on a failed member whose successor at its address only one of them has seen', async () => {
-    const { handlers: _handlers, ...others } = WORKLOADS;
-    expect((await tryAgents(384, { workloads: Object.values(others) })).violation).toBeUndefined();
-  });
-
   it('agree on a member whose leave intent was lost, although its SWIM leave arrived', async () => {
     expect((await tryAgents(813)).violation).toBeUndefined();
   });

@@ -53,7 +53,7 @@ export class List {
   readonly file = new UnsyncedFile(emptyContent());
   /** The members whose record the disk has lost. They may stay listed. */
   readonly forgotten = new Set<string>();
-  /** True if the handlers select only the roles `web` and `app`. */
+  /** True if the handlers select only the roles `web` and `cms`. */
   isSelective: boolean;
   readonly host: Host;
   /** A script needs to add a member on an update only if members can enter its selection. */
@@ -123,7 +123,7 @@ export class List {
   }
 
   #selects(role: string | undefined): boolean {
-    return !this.isSelective || role === 'web' || role === 'app';
+    return !this.isSelective || role === 'web' || role === 'cms';
   }
 }
 

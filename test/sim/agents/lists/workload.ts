@@ -32,7 +32,8 @@ export class ListWorkload implements Workload {
       this.host.reload();
     },
     'change a role': (host) => {
-      const role = pick(this.#stage.random, ['app', 'db']);
+      // A role implies a service, so it must differ from the services of the other workloads.
+      const role = pick(this.#stage.random, ['cms', 'db']);
       host.config['tags'] = { ...(host.config['tags'] as object), role };
       host.reload();
     },
@@ -222,7 +223,7 @@ export class ListWorkload implements Workload {
         timeout: list.kind.settings?.timeout ?? pick(random, ['2s', '5s', '10s', '40s']),
         retry: { attempts: pick(random, [1, 1, 3]) },
         queue: { limit: list.kind.settings?.isReliable ? 1_024 : pick(random, [SMALL_QUEUE, 1_024, 1_024]) },
-        ...(list.isSelective && { members: { tags: { role: 'web|app' } } }),
+        ...(list.isSelective && { members: { tags: { role: 'web|cms' } } }),
       };
       this.host.note?.(`has the handler ${JSON.stringify(this.#blocks[name])}`);
     }

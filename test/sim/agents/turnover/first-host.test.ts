@@ -186,3 +186,14 @@ describe('a split cluster', () => {
     expect(liveOn(first)).toBe('a,b,first');
   });
 });
+
+// A known limit (docs/protocol/departures.md): a node cannot share that it has reaped a failed member.
+it('a failed host stays expected on a member that has not seen its successor at the same address', async () => {
+  const { fleet, a, b, remove } = await cluster();
+  await remove('kill');
+  cutFor(fleet.stage, 2 * MINUTE_MS, separate(addressesOf([b])));
+  (await fleet.add(1, 'successor', 2)).leave();
+  await fleet.pass(5 * MINUTE_MS);
+  const expected = ({ agent }) => agent.running.cluster.expectedBack().map(({ name }) => name);
+  expect([liveOn(b), expected(a), expected(b)]).toEqual(['a,b', [], ['first']]);
+});
