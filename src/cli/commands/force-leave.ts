@@ -22,7 +22,8 @@ export const command = defineCommand({
   handler: async ({ _: args, ...flags }, context) => {
     const [name] = args;
     if (name === undefined || args.length > 1) {
-      throw usageError('A node name must be specified to force leave.');
+      const more = name === undefined ? '' : ' The command takes one name, so run it once for each member.';
+      throw usageError(`A node name must be specified to force leave.${more}`);
     }
     return withAgent(context, flags, async (client) => {
       const members = await explained('Error force leaving', client.membersFiltered({ absent: true }));

@@ -11,6 +11,9 @@ vi.mock('node:dns/promises', () => ({ lookup: () => Promise.reject(new Error('EN
 it.each([
   ['join reeve1-db', 1, 'not a valid join token, and no such host'],
   ['start', 127, "'reeve run'"],
+  ['log', 127, "'reeve monitor'? For past events, use 'reeve history'"],
+  ['events', 127, "'reeve event'? For past events, use 'reeve history'"],
+  ['force-leave a b', 1, 'takes one name'],
   ['job stop', 127, "'reeve job cancel'"],
   ['run --name a', 1, 'did you mean -node?'],
   ['run --port 1', 1, 'did you mean -bind?'],
@@ -30,7 +33,8 @@ it.each([
   ['status a', 1, "'reeve why NAME'"],
   ['members -o json', 1, 'did you mean -format?'],
   ['maint -disable', 1, "'reeve maint off [-node=NAME]'"],
-  ['event -node a deploy', 1, "'reeve query -node=MEMBER"],
+  ['event -node a deploy', 1, "'reeve query -strict -node=MEMBER"],
+  ['event -tag a=b deploy', 1, "'reeve query -strict -tag=KEY=VALUE"],
   ['query q -node a', 1, 'go before the name'],
 ])('%s exits %i and suggests %s', async (line, code, hint) => {
   const outcome = await run(line.split(' '), { client: { call: async () => ({ services: [] }) as never } });

@@ -21,7 +21,8 @@ export function activityOf(entries: readonly HistoryEntry[], max: number): Activ
   const found: { group: ActivityGroup; subjects: string[]; oldest: number }[] = [];
   for (let index = entries.length - 1; index >= 0; index -= 1) {
     const entry = entries[index];
-    if (entry === undefined) continue;
+    if (entry === undefined || (entry.type === 'renderer' && entry.ok && entry.exit === 'unchanged'))
+      continue;
     const at = Date.parse(entry.at);
     const last = found.at(-1);
     const subject = subjectOf(entry);

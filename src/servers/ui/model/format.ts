@@ -173,7 +173,6 @@ const RENDER_PHRASES = new Map<string | undefined, string>([
   ['created', 'wrote its file'],
   ['replaced', 'wrote its file'],
   ['in-place', 'wrote its file'],
-  ['unchanged', 'found its file up to date'],
   ['confirmed', 'found its file up to date and finished an interrupted reload'],
 ]);
 
@@ -241,6 +240,12 @@ export function describeEntry(entry: HistoryEntry): string {
  */
 export function entriesAbout(name: string, entries: readonly HistoryEntry[]): readonly HistoryEntry[] {
   return entries.filter(({ type, node, by }) => (type === 'query' ? by : node) === name);
+}
+
+/** Converts a phrase of `describeEntry` for several subjects. */
+export function pluralPhrase(phrase: string): string {
+  const own = phrase.replace(/^is /, 'are ').replace(/^has /, 'have ').replace(/^was /, 'were ');
+  return own.replace(' its file', ' their files').replace(/ its (?=services|checks|jobs|duties)/g, ' their ');
 }
 
 export function subjectOf({ type, node, name, by }: HistoryEntry): string {

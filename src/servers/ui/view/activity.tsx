@@ -2,7 +2,7 @@ import type { JSX } from 'preact';
 import type { HistoryEntry } from '../../../api/history.ts';
 import { now, recent } from '../data/state.ts';
 import { type ActivityGroup, activityOf } from '../model/feed.ts';
-import { describeEntry, exactTimeOf, listOf, timeOf } from '../model/format.ts';
+import { describeEntry, exactTimeOf, listOf, pluralPhrase, timeOf } from '../model/format.ts';
 import { MemberLink } from './list-parts.tsx';
 import { StatusIcon } from './status-icon.tsx';
 
@@ -80,7 +80,7 @@ function EntryText({ entry, subjects }: { entry: HistoryEntry; subjects: readonl
       ) : (
         <b>{who}</b>
       )}{' '}
-      {subjects.length > 1 ? phrase.replace(/^is /, 'are ').replace(' its file', ' their files') : phrase}
+      {subjects.length > 1 ? pluralPhrase(phrase) : phrase}
     </span>
   );
 }

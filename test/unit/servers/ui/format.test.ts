@@ -9,6 +9,7 @@ import {
   entriesAbout,
   headlineOf,
   listOf,
+  pluralPhrase,
   rttOf,
   spanOf,
   subjectOf,
@@ -141,12 +142,22 @@ describe('the list of events', () => {
     expect(lines(news)).toEqual(['update c', 'update b a']);
   });
 
-  it('reports a write only for renderers that wrote their file', () => {
+  it.each([
+    ['changed its duties', 'changed their duties'],
+    ['changed its jobs and its services', 'changed their jobs and their services'],
+    ['wrote its file', 'wrote their files'],
+    ['was removed from the member list', 'were removed from the member list'],
+    ['is in maintenance: its disk', 'are in maintenance: its disk'],
+  ])('turns %j into %j for several members', (phrase, expected) => {
+    expect(pluralPhrase(phrase)).toBe(expected);
+  });
+
+  it('leaves out renders that changed nothing', () => {
     const runs = ['replaced', 'unchanged'].map((exit, id): HistoryEntry => {
       return { id, at: new Date(0).toISOString(), type: 'renderer', name: `r${id}`, ok: true, exit };
     });
     expect(activityOf(runs, 9).map((line) => `${line.subjects.join()} ${describeEntry(line.entry)}`)).toEqual(
-      ['r1 found its file up to date', 'r0 wrote its file'],
+      ['r0 wrote its file'],
     );
   });
 
