@@ -57,7 +57,7 @@ export function explainLiving(facts: WhyContext, member: KnownMember): Explanati
   const next = found.flatMap((one) => one.next);
   // Other members do not notice a restart that takes less than a second. Suggest that the user ask the agent on the
   // member's own host.
-  const ask = `To see whether ${node} was restarted: on ${hostOf(member.address)}, reeve why ${shellWord(node)}`;
+  const ask = `To see what ${node} itself has recorded: on ${hostOf(member.address)}, reeve why ${shellWord(node)}`;
   const isWell = sentences.length === 0 && facts.hasProblems !== true;
   return {
     verdict: found.find(({ verdict }) => verdict !== undefined)?.verdict ?? plain,

@@ -26,11 +26,12 @@ export const command = defineCommand({
   examples: [
     ['', 'Explain the failed members and the unhealthy services'],
     ['db2', "Explain db2's status and suggest what to check"],
+    ['web3', 'On a load balancer: explain why web3 gets no requests'],
     ['api', 'Explain why instances of the service api are not healthy'],
     ['--json db2', 'Print the explanation as JSON'],
   ],
   describe:
-    "Explains a member's status: how this agent and others tried to reach the member, which members confirmed a failure, how long detection took, and what to check next. If you give the name of a service, the command explains that service. The exit code is 1 for any name that does not belong to a member, including a service. Without a name, the command explains up to ten failed members, all duty problems and up to ten unhealthy services. The JSON output includes only the failed members, not the duty problems or the services. Each agent knows only what it observed, so also run this command on other hosts.",
+    "Explains a member's status: how this agent and others tried to reach the member, which members confirmed a failure, how long detection took, and what to check next. On a load balancer, the answer starts with whether each balancer file lists the member, and why not. If you give the name of a service, the command explains that service. The exit code is 1 for any name that does not belong to a member, including a service. Without a name, the command explains up to ten failed members, all duty problems and up to ten unhealthy services. The JSON output includes only the failed members, not the duty problems or the services. Each agent knows only what it observed, so also run this command on other hosts.",
   flagsAnywhere: true,
   builder: { ...FORMAT_FLAGS, ...RPC_FLAGS },
   handler: async ({ _: args, ...flags }, context) => {
@@ -45,7 +46,11 @@ export const command = defineCommand({
       }
       const answer = await explained('Error explaining the status', client.call('why', { name }));
       if (format === 'json') context.out.line(goJson(answer as unknown as Json));
-      else context.out.line(whyText(answer, palette(context.screen.colours)));
+      else {
+        const paint = palette(context.screen.colours);
+        for (const { text } of answer.listings ?? []) context.out.line(paint.bold(printable(text)));
+        context.out.line(`${answer.listings ? '\n' : ''}${whyText(answer, paint)}`);
+      }
       return answer.status === null ? EXIT.error : EXIT.ok;
     });
   },

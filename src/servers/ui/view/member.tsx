@@ -99,7 +99,7 @@ function Why({ answer: { member, why } }: { answer: MemberDetail }): JSX.Element
       <p class="verdict">
         <Prose text={why.verdict} />
       </p>
-      {sentences.map((sentence) => (
+      {[...(why.listings ?? []).map(({ text }) => text), ...sentences].map((sentence) => (
         <p key={sentence}>
           <Prose text={sentence} />
         </p>
