@@ -2,6 +2,7 @@ import { nearest } from '../../base/suggest.ts';
 import type { MemberInfo } from '../../events/event.ts';
 import { type CommandContext, defineCommand, EXIT, explained, usageError, withAgent } from '../command.ts';
 import { RPC_FLAGS } from '../flags.ts';
+import { givesAdvice } from '../likely-mistake.ts';
 import { nameText } from '../style.ts';
 
 /** Like Serf, prints nothing on success. Warns on stderr if the member is unknown or alive. */
@@ -22,7 +23,7 @@ export const command = defineCommand({
   handler: async ({ _: args, ...flags }, context) => {
     const [name] = args;
     if (name === undefined || args.length > 1) {
-      const more = name === undefined ? '' : ' The command takes one name, so run it once for each member.';
+      const more = args.length > 1 && givesAdvice(context) ? ' The command takes one name.' : '';
       throw usageError(`A node name must be specified to force leave.${more}`);
     }
     return withAgent(context, flags, async (client) => {

@@ -65,7 +65,7 @@ it.each([
 });
 
 it('warns about a new name on disk, even after a failed reload', async () => {
-  const { hosts, pass } = await simulatedAgents({ retry_join: [] }, {});
+  const { hosts, pass } = await simulatedAgents({ anchors: [] }, {});
   await pass(2_000);
   const { reloads, rename, host } = featuresOf(hosts[0]);
   const onDisk = { values: { ...host.config().values, node_name: 'shop' } };

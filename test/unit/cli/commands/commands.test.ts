@@ -339,7 +339,7 @@ describe('join, leave, force-leave, tags, info', () => {
   it.each([[[]], [['a', 'b']], [['a', '-x']]])('force-leave %j is a usage error', async (words) => {
     expect(await run(['force-leave', ...words])).toMatchObject({
       code: 1,
-      stderr: 'A node name must be specified to force leave.\n',
+      stderr: `A node name must be specified to force leave.${words.length > 1 ? ' The command takes one name.' : ''}\n`,
       closed: 0,
     });
   });
