@@ -3,7 +3,7 @@ import { SET_ASIDE_STEP } from '../../../src/api/handlers.ts';
 import { viewHost } from '../../../src/features/dns/view-host.ts';
 import { featuresOf, simulatedAgents } from './simulated.ts';
 
-const CONFIG = { anchors: [], renderers: { list: { template: '/list.liquid', target: '/list' } } };
+const CONFIG = { retry_join: [], renderers: { list: { template: '/list.liquid', target: '/list' } } };
 const WAITING = { isWarned: true, hasRendered: false, answersDns: false, hasPeersSetAside: true };
 const WORKING = { isWarned: false, hasRendered: true, answersDns: true, hasPeersSetAside: undefined };
 

@@ -72,7 +72,8 @@ function EntryText({ entry, subjects }: { entry: HistoryEntry; subjects: readonl
   const who = listOf(subjects);
   // During a flood of events, the agent records some entries and only counts the rest. An entry without a subject
   // reports that count.
-  const phrase = who === '' && entry.text !== undefined ? entry.text : describeEntry(entry);
+  const isCount = who === '' && entry.type !== 'start' && entry.type !== 'stop';
+  const phrase = (isCount ? entry.text : undefined) ?? describeEntry(entry);
   return (
     <span>
       {node !== undefined && subjects.length === 1 && entry.name === undefined ? (
