@@ -67,6 +67,7 @@ const FEATURES = {
   'extended attributes': () => succeeds('setfattr -n user.reeve -v x .'),
   // Without SELinux, root can store a label like any other attribute.
   'SELinux labels': () => succeeds('chcon system_u:object_r:net_conf_t:s0 .'),
+  'mount namespaces': () => OWN_UID === 0 && succeeds('unshare -m mount --bind . .'),
   // A directory's mode does not prevent root from writing.
   'read-only directories': () => OWN_UID !== 0 || succeeds('chattr +i . && chattr -i .'),
 };

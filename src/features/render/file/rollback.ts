@@ -4,7 +4,7 @@ import type { RendererSpec } from '../spec.ts';
 import { isBackupLinked, readBackup, wasCreated } from './backup.ts';
 import { type BlockSpec, joinBlock, splitAtBlock } from './block.ts';
 import { stage } from './stage.ts';
-import { swapIn } from './swap.ts';
+import { isMounted, swapIn, unlessMounted } from './swap.ts';
 import { isChangedSince, readTarget, type Target } from './target.ts';
 
 /** A change whose reload or verification failed. */
@@ -38,10 +38,12 @@ export async function rollBack(target: Target, change: FailedChange): Promise<Ro
   const bytes = restoredBytes(target, change, now?.bytes, good);
   if (good === undefined && bytes.length === 0) await removeIfThere(target.file);
   else if (now?.bytes.equals(bytes) === true && bytes.equals(written)) return 'nothing';
-  else if (bytes === good && isBackupLinked(target, known)) await rename(target.old, target.file);
+  else if (bytes === good && isBackupLinked(target, known) && !(await isMounted(target)))
+    await rename(target.old, target.file);
   else if (now !== undefined && (change.inPlace || isEdited)) await swapIn(target, bytes, now, undefined);
   else {
-    const staged = await stage(target, bytes, now, known?.stats.mode ?? spec.mode, change.path);
+    const mode = known?.stats.mode ?? spec.mode;
+    const staged = await unlessMounted(target, await stage(target, bytes, now, mode, change.path));
     if (!change.inPlace && isChangedSince(target, now))
       return await rollBack(target, { ...change, inPlace: true });
     await swapIn(target, bytes, now, staged);

@@ -1,3 +1,5 @@
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
 import {
   chmodSync,
   chownSync,
@@ -15,7 +17,7 @@ import {
   writeSync,
 } from 'node:fs';
 import { dirname } from 'node:path';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished } from 'vitest';
 import type { MemberInfo } from '../../../../src/events/event.ts';
 import type { RenderResult } from '../../../../src/features/render/transaction.ts';
 import { holdTimers } from '../../../support/held-timers.ts';
@@ -73,13 +75,16 @@ describe('a render', () => {
     expect(text(files.path('real'))).toBe('10.0.0.2 a\n10.0.0.3 b\n');
   });
 
-  it('writes a file with hard links in place, so that the links are kept', async () => {
-    const target = files.path('f');
-    put(target, 'old\n');
-    linkSync(target, files.path('other'));
-    expect(outcomeOf(await run(spec(target), [A]))).toBe('in-place');
-    expect([text(files.path('other')), beside(target)]).toEqual([FILE_OF_A, ['f', 'other']]);
-  });
+  it.each([{}, { reload: sh('true') }])(
+    'keeps the hard links of a file, with the commands %j',
+    async (given) => {
+      const target = files.path('f');
+      put(target, 'old\n');
+      linkSync(target, files.path('other'));
+      expect(outcomeOf(await run(spec(target, { commands: commands(given) }), [A]))).toBe('in-place');
+      expect([text(files.path('other')), beside(target)]).toEqual([FILE_OF_A, ['f', 'other']]);
+    },
+  );
 
   it('leaves the target unchanged if the check fails', async () => {
     const target = files.path('f');
@@ -226,6 +231,49 @@ describe('root in a directory of another user', needs('root'), () => {
     symlinkSync(files.path('secret'), files.path(`theirs/${name}`));
     expect(outcomeOf(await run(spec(files.path('theirs/f')), [A]))).toBe(outcome);
     expect(text(files.path('secret'))).toBe('of root');
+  });
+});
+
+describe('a file that a container mounts', needs('mount namespaces'), () => {
+  async function container(source: string) {
+    const script = 'mount --bind "$0" "$0" && echo && exec cat';
+    const child = spawn('unshare', ['-m', 'sh', '-c', script, source]);
+    onTestFinished(() => void child.kill());
+    await once(child.stdout, 'data');
+    return () => Promise.all([once(child, 'exit'), child.kill()]);
+  }
+
+  it('keeps its inode through a change and a rollback, until the container has exited', async () => {
+    const target = files.path('f');
+    put(target, 'old\n');
+    const { ino } = statSync(target);
+    const stop = await container(target);
+    expect(outcomeOf(await run(spec(target), [A]))).toBe('in-place');
+    const failing = spec(target, { commands: commands({ verify: sh('exit 1') }) });
+    expect(outcomeOf(await run(failing, [B]))).toBe('ERR_RENDER_ROLLED_BACK');
+    expect([statSync(target).ino, text(target)]).toEqual([ino, FILE_OF_A]);
+    await stop();
+    expect(outcomeOf(await run(spec(target), [B]))).toBe('replaced');
+  });
+
+  it('keeps its inode in a rollback if the container has started during the reload', async () => {
+    const [target, started] = [files.path('f'), files.path('started')];
+    put(target, 'old\n');
+    const verify = sh(`until [ -e ${started} ]; do sleep 0.02; done; exit 1`);
+    const result = run(spec(target, { commands: commands({ verify }) }), [A]);
+    await until(() => text(target) === FILE_OF_A);
+    await container(target);
+    const { ino } = statSync(target);
+    put(started, '');
+    expect(outcomeOf(await result)).toBe('ERR_RENDER_ROLLED_BACK');
+    expect([statSync(target).ino, text(target)]).toEqual([ino, 'old\n']);
+  });
+
+  it('is still replaced if only its directory is mounted', async () => {
+    const target = files.path('f');
+    put(target, 'old\n');
+    await container(dirname(target));
+    expect(outcomeOf(await run(spec(target), [A]))).toBe('replaced');
   });
 });
 
