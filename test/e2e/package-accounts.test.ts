@@ -39,4 +39,13 @@ describe.skipIf(!CAN_MOUNT)('the post-install script', () => {
     expect(entries('group')).toEqual([group || `reeve:x:${gid}:\n`]);
     expect(entries('passwd')).toEqual([user || expect.stringContaining(`:${gid}::/var/lib/reeve:`)]);
   });
+
+  it('does not try to replace an agent in a chroot that shares /run, where systemctl prints nothing', () => {
+    const bin = folderOfTest();
+    for (const name of ['getent', 'systemctl', 'reeve'])
+      writeFileSync(join(bin, name), `#!/bin/sh\necho ${name} "$1" >>${bin}/calls\n`, { mode: 0o755 });
+    const script = 'mount -t tmpfs none /run; mkdir -p /run/systemd/system; PATH=$0:$PATH sh "$1" configure';
+    expect(spawnSync('unshare', ['--mount', 'sh', '-ec', script, bin, POSTINST]).status).toBe(0);
+    expect(readFileSync(join(bin, 'calls'), 'utf8')).not.toMatch(/^reeve|^systemctl (?:kill|start)/m);
+  });
 });

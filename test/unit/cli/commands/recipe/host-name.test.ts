@@ -1,5 +1,12 @@
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { hostNameWarning, reverseNameWarning } from '../../../../../src/cli/commands/recipe/host-name.ts';
+import {
+  hostNameWarning,
+  reverseNameWarning,
+  warnOfCloudInit,
+} from '../../../../../src/cli/commands/recipe/host-name.ts';
+import { folderOfTest } from '../../../../support/folder.ts';
 
 it.each([
   ['a', 'a.corp.test', '', /prints a instead of a.corp.test.*-set domain=corp.test$/],
@@ -18,4 +25,16 @@ it.each([
   ['ip-10-0-0-2.cloud.test', '', /^$/],
 ])('web2 with the reverse name %j and the domain %j gets the warning %s', (full, domain, expected) => {
   expect(reverseNameWarning('web2', full, domain) ?? '').toMatch(expected);
+});
+
+it.each([
+  ['hosts', "# Your system has configured 'manage_etc_hosts' as True.\n", /update_etc_hosts/],
+  ['hosts', '127.0.0.1 localhost\n', /^$/],
+  ['haproxy', '# manage_etc_hosts\n', /^$/],
+])('the recipe %s on the file %j gets the warning %s', (name, content, expected) => {
+  const target = join(folderOfTest(), 'hosts');
+  writeFileSync(target, content);
+  const lines = [];
+  warnOfCloudInit({ recipe: { name }, target }, { out: { error: (line) => lines.push(line) } });
+  expect(lines.join()).toMatch(expected);
 });

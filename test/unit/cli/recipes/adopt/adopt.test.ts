@@ -228,3 +228,12 @@ test('does not announce a server for a host that has a loopback line', async () 
   });
   expect(notes.join('\n')).toContain('skips web1');
 });
+
+test.each([
+  ['stick on src', 'a', true],
+  ['stick on src', 'web1', false],
+  ['stick-table type ip size 1k', 'a', false],
+])('a backend with %j and the server %s is told that sessions can move: %s', async (line, name, isTold) => {
+  const { notes } = (await plan(`backend app\n ${line}\n server ${name} web1:81\n`))!;
+  expect(notes.some((note) => note.includes('stick table'))).toBe(isTold);
+});

@@ -27,6 +27,8 @@ test.each([
   'defaults|option pgsql-check|listen app',
   'backend app|mode http|default-server port 8008',
   'backend app|default-server slowstart 1m',
+  'backend app|default-server healthcheck web',
+  'backend app|default-server init-state down',
   'backend app|mode http|stick-table type ip size 1k|default-server on-marked-down shutdown-sessions',
 ])('uses the socket for %j', (lines) => {
   expect(plan(`${SOCKET}|${lines}`)).toEqual({
