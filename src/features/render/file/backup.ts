@@ -53,7 +53,10 @@ export function isBackupLinked(target: Target, known: FileState | undefined): bo
 
 /** Replaces a hard-linked backup with a copy, because overwriting the target in place would change the backup too. */
 export async function unshareBackup(target: Target, known: FileState | undefined): Promise<void> {
-  if (known !== undefined && isBackupLinked(target, known)) await writeBackup(target, known.bytes);
+  // On overlayfs, two links to one file can have different inode numbers, so the content decides.
+  const hasLinks = (lstatSync(target.old, { throwIfNoEntry: false })?.nlink ?? 1) > 1;
+  if (known !== undefined && hasLinks && readBackup(target)?.equals(known.bytes))
+    await writeBackup(target, known.bytes);
 }
 
 export function writeBackup({ helpers, old }: Target, bytes: Buffer): Promise<void> {
