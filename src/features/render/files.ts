@@ -1,6 +1,6 @@
 import { existsSync } from 'node:fs';
 import { dirname } from 'node:path';
-import { isUnitStopped } from '../../system/systemd/reloaded-units.ts';
+import { isUnitStopped } from '../../system/systemd/unit-state.ts';
 import type { RenderContext } from './context.ts';
 import { holdsContent } from './file/compose.ts';
 import { isBeingWritten } from './file/open-writers.ts';

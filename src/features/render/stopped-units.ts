@@ -1,13 +1,16 @@
 import type { HealthProblem } from '../../api/health.ts';
 import { throttled } from '../../system/platform/throttle.ts';
-import { reloadedUnits } from '../../system/systemd/reloaded-units.ts';
 import type { RenderContext } from './context.ts';
+import { classifyReload, classifyUnit } from './core/reload-command.ts';
 import { nginxMasters, readsFile } from './reload/stray-nginx.ts';
 import type { RendererSpec } from './spec.ts';
 
 const CACHE_MS = 500;
 
-export const isNginx = (unit: string): boolean => /nginx|openresty/.test(unit);
+const isNginx = (unit: string): boolean => classifyUnit(unit).isNginx;
+
+export const nginxUnits = ({ commands }: RendererSpec): string[] =>
+  classifyReload(commands.reload).units.filter(isNginx);
 
 /** Finds the units that renderers reload, but that are not running. A reload of such a unit usually succeeds. */
 export class StoppedUnits {
@@ -21,7 +24,7 @@ export class StoppedUnits {
   ) {
     this.refresh = throttled(clock, CACHE_MS, async () => {
       const stopped = new Set<string>();
-      for (const unit of new Set(specs().flatMap(({ commands }) => reloadedUnits(commands.reload))))
+      for (const unit of new Set(specs().flatMap(({ commands }) => classifyReload(commands.reload).units)))
         if (await isStopped(unit)) stopped.add(unit);
       this.#stopped = stopped;
       this.#strays = [...stopped].some(isNginx) ? nginxMasters() : [];
@@ -31,7 +34,7 @@ export class StoppedUnits {
   problems(spec: RendererSpec): readonly HealthProblem[] {
     const stray = this.strayProblem(spec);
     if (stray !== undefined) return [stray];
-    const stopped = reloadedUnits(spec.commands.reload).filter((unit) => this.#stopped.has(unit));
+    const stopped = classifyReload(spec.commands.reload).units.filter((unit) => this.#stopped.has(unit));
     return stopped.map((unit) => ({
       what: 'unit',
       severity: 'warning',
@@ -42,7 +45,7 @@ export class StoppedUnits {
 
   /** Reports an nginx that serves requests although its unit is stopped. */
   strayProblem(spec: RendererSpec): HealthProblem | undefined {
-    const units = reloadedUnits(spec.commands.reload).filter(isNginx);
+    const units = nginxUnits(spec);
     const unit = units.every((one) => this.#stopped.has(one)) && units[0];
     const pid = unit && this.#strays.find(({ title }) => readsFile(title, spec.target, unit))?.pid;
     if (!pid) return undefined;

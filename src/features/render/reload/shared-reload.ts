@@ -1,15 +1,12 @@
 import { statSync } from 'node:fs';
-import { basename } from 'node:path';
 import { tryOr } from '../../../base/try-or.ts';
 import { readFile } from '../../../system/files/files.ts';
+import { classifyReload } from '../core/reload-command.ts';
 import type { ReloadResult } from '../core/reload-state.ts';
 import { identityOf } from '../file/target.ts';
 import { fillArguments, type RendererSpec } from '../spec.ts';
 
 const MAX_SCRIPT_BYTES = 1024 * 1024;
-/** `SCRIPT --reload NGINX CONFIG PREFIX DIRECTIVES` precedes the reload command. */
-const NGINX_SCRIPT_WORDS = 6;
-const NEUTRAL_WORD = /^(?:sudo|timeout|-.*|[\d.]+[sm]?)$/;
 
 /** The renderers of this process whose files are written, and wait for a reload. */
 const waiting = new Set<SharedReload>();
@@ -82,18 +79,12 @@ export class SharedReload {
   }
 }
 
-/** An unknown wrapper shares nothing, because it or a program that it calls may act on `REEVE_TARGET`. */
+/** Renderers share a run if this key is equal. A renderer's own name equals no other key. */
 function commandOf({ commands, name }: RendererSpec, target: string): string {
   const argv = fillArguments(commands.reload ?? [], { name, target, staged: target });
-  const script = nginxScriptOf(argv);
-  const command = argv.slice(script ? NGINX_SCRIPT_WORDS : 0).map((word) => basename(word));
-  if (command.find((word) => !NEUTRAL_WORD.test(word)) !== 'systemctl') return name;
-  return JSON.stringify(script ? argv.with(0, script) : argv);
-}
-
-/** The text of the nginx recipe's script, of which each recipe has a copy that the operator may edit. */
-function nginxScriptOf([path = '', flag]: readonly string[]): string | undefined {
-  if (flag !== '--reload') return undefined;
-  const text = tryOr(() => readFile(path, MAX_SCRIPT_BYTES)?.bytes.toString('latin1'), undefined);
-  return text?.includes('REEVE_') ? undefined : text;
+  const { sharing } = classifyReload(argv);
+  if (sharing !== 'nginx-script') return sharing === 'always' ? JSON.stringify(argv) : name;
+  // Each nginx recipe has its own copy of the script, which the operator may edit.
+  const text = tryOr(() => readFile(argv[0] ?? '', MAX_SCRIPT_BYTES)?.bytes.toString('latin1'), undefined);
+  return !text || text.includes('REEVE_') ? name : JSON.stringify(argv.with(0, text));
 }

@@ -10,7 +10,7 @@ import { clusterFacts } from '../../../../support/member.ts';
 import { commands, host, put, scratch, spec, text } from '../samples.ts';
 import { MASTER_PID, ProgramModel, pass } from './program-model.ts';
 
-/** Real renderers with real files, against a model of the program. `REEVE_SCHEDULE_SEEDS` sets the number of seeds. */
+/** Real renderers with real files, against a model of the program. */
 
 const world = vi.hoisted(() => ({}));
 
@@ -59,7 +59,7 @@ vi.mock('../../../../../src/features/render/file/command.ts', () => ({
 }));
 
 const files = scratch();
-const SEEDS = Array.from({ length: Number(process.env.REEVE_SCHEDULE_SEEDS ?? 4) }, (_, at) => at + 1);
+const SEEDS = [1, 2, 3, 4];
 const linesOf = (name, content) => content.match(new RegExp(`^server ${name} .*`, 'gm'))?.join() ?? '';
 
 beforeEach(() => {
