@@ -1,9 +1,10 @@
 import { execFileSync, spawnSync } from 'node:child_process';
-import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { folderOfTest } from '../support/folder.ts';
 import { describeWithHaproxy, HAPROXY_BIN } from '../support/interop.ts';
+import { programPath, skipWithout } from '../support/machine.ts';
 import { until } from '../support/until.ts';
 
 /** The recipe's script that tells a running haproxy of its servers, with the real one. */
@@ -65,7 +66,7 @@ function change(servers: readonly string[], more?: string, reload = 'true', vari
   writeFileSync(join(folder, 'old'), readFileSync(join(folder, 'new')));
   write('new', servers, more);
   const env = {
-    PATH: process.env['PATH'],
+    PATH: `${folder}:${process.env['PATH']}`,
     REEVE_TARGET: join(folder, 'new'),
     REEVE_OLD: join(folder, 'old'),
     ...variables,
@@ -107,7 +108,18 @@ function serving(): string[] {
     .map((words) => `${words[3]} ${words[4]} ${words[18]} ${words[7]}`);
 }
 
-describeWithHaproxy('a running haproxy', () => {
+function withEachAwk(title: string, tests: () => void): void {
+  for (const awk of ['gawk', 'mawk', 'original-awk', 'busybox'])
+    describeWithHaproxy(`${title}, with ${awk}`, () => {
+      beforeEach(() => {
+        skipWithout({ program: awk });
+        symlinkSync(programPath(awk), join(folder, 'awk'));
+      });
+      tests();
+    });
+}
+
+withEachAwk('a running haproxy', () => {
   it('lets servers go, return, move and change their weight without a reload', () => {
     expect(serving()).toEqual(['a 127.0.0.1 81 1', 'b 127.0.0.2 81 1', 'c ::1 81 7']);
     expect(change(['a 127.0.0.1:81', 'c [::1]:81 weight 7'])).toBe(false);
@@ -156,7 +168,7 @@ describeWithHaproxy('a running haproxy', () => {
   });
 });
 
-describeWithHaproxy('settings that an operator made on the socket', () => {
+withEachAwk('settings that an operator made on the socket', () => {
   const D = 'd 127.0.0.4:81';
   const MANUAL = ['a drain 1', 'b maint 1', 'c ready 20'];
   beforeEach(() => {
@@ -194,7 +206,7 @@ describeWithHaproxy('settings that an operator made on the socket', () => {
   });
 });
 
-describeWithHaproxy('servers with checks', () => {
+withEachAwk('servers with checks', () => {
   const [A, B, C] = ['a 127.0.0.1:81', 'b 127.0.0.2:81', 'c 127.0.0.3:81'] as const;
   const CUTS = 'default-server on-marked-down shutdown-sessions';
   const STICKY = 'cookie S insert';

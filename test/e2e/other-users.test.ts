@@ -1,10 +1,21 @@
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
-import { chmodSync, lchownSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
+import {
+  chmodSync,
+  cpSync,
+  lchownSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
+import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { AGENT, type Running, reeveCli, spawnReeve, stopAll, track } from '../support/agents.ts';
+import { afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
+import { AGENT, type Running, runProgram, spawnReeve, stopAll, track } from '../support/agents.ts';
 import { folderOfTest } from '../support/folder.ts';
 import { NO_MOUNTS } from '../support/host/mounts.ts';
+import { removeFolder } from '../support/remove-folder.ts';
 import { until } from '../support/until.ts';
 
 /** Who may drive an agent of root: its own command line, run by other users of the host. */
@@ -16,6 +27,16 @@ const GROUP = { name: 'daemon', gid: 1 };
 const isRoot = process.getuid?.() === 0;
 if (!isRoot)
   console.warn('Skipped: what other users may do with an agent of root, for only root can be one.');
+
+/** A build that other users can read, even if the checkout is in a private directory such as /root. */
+let copy = '';
+beforeAll(() => {
+  copy = mkdtempSync(join(tmpdir(), 'reeve-readable-'));
+  for (const part of ['dist', 'package.json'])
+    cpSync(join(AGENT, '../../..', part), join(copy, part), { recursive: true });
+  execFileSync('chmod', ['-R', 'a+rX', copy]);
+  return () => removeFolder(copy);
+});
 
 let folder = '';
 let started: Running;
@@ -54,7 +75,11 @@ const nobody: Caller = { uid: NOBODY, gid: NOBODY };
 
 /** What a command prints, both streams together. */
 async function run(caller: Caller, args: readonly string[], env: NodeJS.ProcessEnv = {}): Promise<string> {
-  const { stdout, stderr } = await reeveCli(args, { ...caller, cwd: '/', env, inheritsEnv: false });
+  const options = { ...caller, cwd: '/', env, inheritsEnv: false };
+  const { stdout, stderr } = await runProgram(
+    [process.execPath, join(copy, 'dist/bin/agent.js'), ...args],
+    options,
+  );
   return stdout + stderr;
 }
 
