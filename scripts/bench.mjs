@@ -21,11 +21,6 @@ const BENCHMARKS = {
     summary: 'CPU time per received datagram: plain, compressed and encrypted',
     file: 'test/bench/datagram.ts',
   },
-  forty: {
-    summary: 'Forty real agents: cluster formation, idle cost and failure detection',
-    file: 'test/bench/forty-agents.ts',
-    needsBuild: true,
-  },
   'mass-join': {
     summary: 'False failures and CPU time while 150 real agents start, compared with Serf',
     file: 'test/bench/mass-join.ts',
@@ -136,11 +131,6 @@ const BENCHMARKS = {
   'event-cost': {
     summary: 'CPU time and heap of user events for persistent and hung handlers, compared with another build',
     file: 'test/bench/events/cost.ts',
-    needsBuild: true,
-  },
-  'event-latency': {
-    summary: 'Time until a handler runs for a user event or a member event, compared with another build',
-    file: 'test/bench/events/latency.ts',
     needsBuild: true,
   },
   failover: {

@@ -6,8 +6,8 @@ import { until } from '../support/until.ts';
 
 /** Rounds, of which the first half warms the heap. */
 const ROUNDS = 4;
-/** In each round. `REEVE_HOSTILE_REQUESTS=100000` in all takes some minutes. */
-const REQUESTS = Number(process.env['REEVE_HOSTILE_REQUESTS'] ?? 20_000) / ROUNDS;
+/** In each round. */
+const REQUESTS = 20_000 / ROUNDS;
 /** As many as the server has places. */
 const SLOW = 256;
 const HEAP_MIB = 96;

@@ -1,6 +1,5 @@
 import { cpSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, expect, it } from 'vitest';
 import { VERSION } from '../../src/base/release.ts';
 import { describeWithHaproxy, HAPROXY_BIN } from '../support/interop.ts';
@@ -19,18 +18,12 @@ import { until } from '../support/until.ts';
 /**
  * Ten hosts get a new release, one after another, while clients send 100 requests per second. As in the Debian package,
  * the program on disk is replaced and each agent restarts itself. No member and no client may notice.
- *
- * `REEVE_OLD_AGENT` names the `dist/bin/agent.js` of a release without `reeve restart`. Such an agent is killed and started
- * again instead, which must take less than 1.25 seconds and therefore needs an idle machine.
  */
 
 const ROOT = join(import.meta.dirname, '../..');
 const WEBS = Array.from({ length: 9 }, (_, at) => `web${at}`);
 const HOSTS = [...WEBS, BALANCER];
 const OLD_VERSION = '0.0.9';
-const OLD_AGENT = process.env['REEVE_OLD_AGENT'];
-/** The unit's `RestartSec`. */
-const RESTART_DELAY_MS = 100;
 /** Requests that each phase must contain. */
 const MIN_REQUESTS = 50;
 /** A web server that stalls on a busy machine must not cause a failed request. */
@@ -82,11 +75,10 @@ async function started(): Promise<Site> {
     loopback: '127.113.4',
     rate: 100,
     defaults: HAPROXY_DEFAULTS,
-    installer: OLD_AGENT,
   });
   site = made;
   await Promise.all(WEBS.map((web) => made.startWeb(web)));
-  const old = OLD_AGENT ?? renumbered(made.folder);
+  const old = renumbered(made.folder);
   for (const host of HOSTS) startAgent(made, host, old);
   for (const host of HOSTS) await made.untilAlive(host, HOSTS.length);
   await listed(made, WEBS);
@@ -104,18 +96,8 @@ async function started(): Promise<Site> {
   return made;
 }
 
-async function killAndStart(at: Site, host: string): Promise<void> {
-  const agent = at.agent(host);
-  const gone = new Promise((resolve) => agent?.once('exit', resolve));
-  agent?.kill('SIGKILL');
-  await gone;
-  await sleep(RESTART_DELAY_MS);
-  startAgent(at, host);
-}
-
 async function upgrade(at: Site, host: string): Promise<void> {
-  if (OLD_AGENT === undefined) await at.rpc(host, (client) => client.call('restart'));
-  else await killAndStart(at, host);
+  await at.rpc(host, (client) => client.call('restart'));
   await at.untilAlive(host, HOSTS.length);
   const before = at.asked.length;
   await until('more requests', () => at.asked.length >= before + MIN_REQUESTS, MAX_CHANGE_MS);

@@ -2,12 +2,17 @@ import { readFileSync } from 'node:fs';
 import { transformSync } from 'esbuild';
 import { describe, expect, it } from 'vitest';
 import { changesOf, mutate } from './mutations/mutation.ts';
+import { SURVIVORS } from './mutations/survivors.ts';
 import { MUTATIONS } from './mutations/table.ts';
 
 describe('protocol mutations', () => {
   it('number at least 25 and have unique names', () => {
     expect(MUTATIONS.length).toBeGreaterThanOrEqual(25);
     expect(new Set(MUTATIONS.map(({ name }) => name)).size).toBe(MUTATIONS.length);
+  });
+
+  it('include every listed survivor', () => {
+    expect(MUTATIONS.map(({ name }) => name)).toEqual(expect.arrayContaining([...SURVIVORS]));
   });
 
   it.each(MUTATIONS.flatMap(changesOf).map((mutation) => [mutation.name, mutation] as const))(

@@ -2,10 +2,10 @@ import { median, sleep, startAgent, statuses, stopAll, timeUntil, usage } from '
 
 /**
  * `npm run bench -- http`: what the HTTP server costs an idle agent. Five agents form a cluster; two of them have it, and one of
- * these is scraped every 15 seconds, as Prometheus does by default. REEVE_BENCH_SECONDS sets how long that is watched.
+ * these is scraped every 15 seconds, as Prometheus does by default.
  */
 
-const SECONDS = Number(process.env['REEVE_BENCH_SECONDS'] ?? 180);
+const SECONDS = 180;
 const SCRAPE_MS = 15_000;
 const SAMPLES = 12;
 

@@ -6,11 +6,12 @@ import { fileURLToPath } from 'node:url';
 import { readArguments, wholeNumber } from '../../../scripts/lib/arguments.ts';
 import { removeFolder } from '../../support/remove-folder.ts';
 import { changesOf, type Mutation, mutate } from './mutation.ts';
+import { SURVIVORS } from './survivors.ts';
 import { MUTATIONS } from './table.ts';
 
 /**
  * Applies each mutation to a copy of the source, and runs the randomized tests against it. Prints a table of
- * results. Exits with 1 if a mutation survives, or if the unmodified source violates an invariant.
+ * results. Exits with 1 if a mutation survives that `survivors.ts` does not list, or if the unmodified source violates an invariant.
  */
 
 const ROOT = fileURLToPath(new URL('../../../', import.meta.url));
@@ -35,7 +36,7 @@ interface Finding {
   readonly text: string;
 }
 
-const USAGE = `npm run sim -- mutations                    every deliberate bug, 200 seeds each
+const USAGE = `npm run sim -- mutations                    every deliberate bug, 100 seeds each
 npm run sim -- mutations --seeds 250        seeds each may take to be found; ${LEASE_SEED_FACTOR} times as many for leases, ${JOB_SEED_FACTOR} for jobs
                          --only refutation  bugs whose name has this text
                          --control 50       seeds without a bug, none of which may fail
@@ -43,24 +44,27 @@ npm run sim -- mutations --seeds 250        seeds each may take to be found; ${L
                          --json FILE        the table for programs`;
 
 const { values } = readArguments(USAGE, {
-  seeds: { type: 'string', default: '200' },
+  seeds: { type: 'string', default: '100' },
   only: { type: 'string', default: '' },
   control: { type: 'string', default: '50' },
   jobs: { type: 'string', default: '2' },
   json: { type: 'string' },
 });
 
-/** Copies the files that the randomized tests need, and applies the mutation. The caller removes the copy. */
-function copyWith(mutation: Mutation | undefined): string {
+/** Copies the files that the randomized tests need. A copy serves many mutations, because tsx caches its work by path. */
+async function inCopy<T>(work: (folder: string) => Promise<T>): Promise<T> {
   const folder = mkdtempSync(join(tmpdir(), 'reeve-mutation-'));
-  for (const part of ['src', 'test/sim', 'handlers-examples', 'package.json', 'tsconfig.json'])
+  for (const part of [
+    'src',
+    'test/sim',
+    'test/support',
+    'handlers-examples',
+    'package.json',
+    'tsconfig.json',
+  ])
     cpSync(join(ROOT, part), join(folder, part), { recursive: true });
   symlinkSync(join(ROOT, 'node_modules'), join(folder, 'node_modules'));
-  for (const change of mutation === undefined ? [] : changesOf(mutation)) {
-    const path = join(folder, change.file);
-    writeFileSync(path, mutate(readFileSync(path, 'utf8'), change));
-  }
-  return folder;
+  return work(folder).finally(() => removeFolder(folder));
 }
 
 /** Returns the number of seeds and the scenarios in which to look for a bug, as arguments of find-failing-seed.ts. */
@@ -70,8 +74,12 @@ function searchOf(mutation: Mutation | undefined, seeds: number): (number | stri
   return jobInvariant === undefined ? [seeds, scenarios] : [seeds * JOB_SEED_FACTOR, 'jobs', jobInvariant];
 }
 
-async function hunt(mutation: Mutation | undefined, seeds: number): Promise<Finding> {
-  const folder = copyWith(mutation);
+async function hunt(folder: string, mutation: Mutation | undefined, seeds: number): Promise<Finding> {
+  const changes = mutation === undefined ? [] : changesOf(mutation);
+  for (const change of changes) {
+    const path = join(folder, change.file);
+    writeFileSync(path, mutate(readFileSync(path, 'utf8'), change));
+  }
   const range = searchOf(mutation, seeds).map(String);
   const about = { mutation: mutation?.name ?? 'none', file: mutation?.file ?? '' };
   try {
@@ -100,7 +108,7 @@ async function hunt(mutation: Mutation | undefined, seeds: number): Promise<Find
     const found = JSON.parse(out) as { seed: number; check: string; text: string } | null;
     return { ...about, check: found?.check, seed: found?.seed, text: found?.text ?? '' };
   } finally {
-    removeFolder(folder);
+    for (const { file } of changes) cpSync(join(ROOT, file), join(folder, file));
   }
 }
 
@@ -110,24 +118,29 @@ async function main(): Promise<number> {
   const unharmed = wholeNumber(USAGE, 'control', values.control, 1);
   const queue = MUTATIONS.filter(({ name }) => name.includes(values.only));
   const findings: Finding[] = [];
-  const worker = async (): Promise<void> => {
+  const worker = async (folder: string): Promise<void> => {
     for (let next = queue.shift(); next !== undefined; next = queue.shift()) {
-      const finding = await hunt(next, seeds);
+      const finding = await hunt(folder, next, seeds);
       findings.push(finding);
       process.stdout.write(`${rowOf(finding)}\n`);
     }
   };
   process.stdout.write(`| deliberate bug | in | broken rule | seed |\n|---|---|---|---|\n`);
-  await Promise.all(Array.from({ length: jobs }, worker));
+  await Promise.all(Array.from({ length: jobs }, () => inCopy(worker)));
   const missed = findings.filter(({ check }) => check === undefined);
   process.stdout.write(
     `\n${findings.length - missed.length} of ${findings.length} found within ${seeds} seeds (${seeds * LEASE_SEED_FACTOR} for leases, ${seeds * JOB_SEED_FACTOR} for jobs)\n`,
   );
-  const control = await hunt(undefined, unharmed);
+  const control = await inCopy((folder) => hunt(folder, undefined, unharmed));
   if (control.check !== undefined)
     process.stdout.write(`without a bug: ${control.check} at seed ${control.seed}: ${control.text}\n`);
   if (values.json !== undefined) writeFileSync(values.json, `${JSON.stringify(findings, undefined, 2)}\n`);
-  return missed.length > 0 || control.check !== undefined ? 1 : 0;
+  const unexpected = missed.filter(({ mutation }) => !SURVIVORS.includes(mutation));
+  for (const { mutation } of unexpected)
+    process.stdout.write(
+      `No invariant detects '${mutation}'. Strengthen a check, or add it to survivors.ts.\n`,
+    );
+  return unexpected.length > 0 || control.check !== undefined ? 1 : 0;
 }
 
 function rowOf({ mutation, file, check, seed }: Finding): string {

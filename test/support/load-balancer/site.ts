@@ -29,8 +29,6 @@ export interface SiteOptions {
   readonly loopback: string;
   /** Requests per second. */
   readonly rate: number;
-  /** The reeve program that installs the recipe, if it is not the current build. */
-  readonly installer?: string | undefined;
   /** True for one backend per service, updated by the recipe's socket script. */
   readonly usesSocket?: boolean;
   /** Lines to append to the `defaults` section of HAProxy's configuration. */
@@ -102,7 +100,7 @@ export class Site {
     };
     const words = Object.entries(settings).map(([name, value]) => `-set=${name}=${value}`);
     const places = [`-config-dir=${join(this.folder, 'recipe')}`, `-target=${this.config}`];
-    reeveOutput(['recipe', 'add', ...places, ...words, 'haproxy'], options.installer);
+    reeveOutput(['recipe', 'add', ...places, ...words, 'haproxy']);
   }
 
   /** Starts an agent. A killed agent restarts with its previous state. `more` adds to its configuration. */
