@@ -1,6 +1,7 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
+import { holdTimers } from '../../support/held-timers.ts';
 import { until } from '../../support/until.ts';
 import { member, user } from '../events/samples.ts';
 import { realRunner, supervised, supervisedRunner } from './harness.ts';
@@ -125,4 +126,24 @@ it('does not delay a join behind a turn that a removal gave up because its concu
   }
   runner.dispatch({ type: 'member-join', members: [member('d')] });
   expect(add.status).toMatchObject({ running: 1, queued: 0 });
+});
+
+it('keeps retries within a concurrency that was lowered during their backoff', async () => {
+  const run = 'if [ -e DIR/retry ]; then exec sleep 60; fi; exit 1';
+  const retry = { attempts: 2, backoffMs: 60_000, maxBackoffMs: 60_000, jitter: 0 };
+  const spec = (concurrency: number) =>
+    supervised('h', { run, retry, concurrency, fingerprint: `${concurrency}` });
+  const backoff = holdTimers(60_000);
+  const { runner, expand, folder } = supervisedRunner([spec(2)]);
+  for (const ltime of [1, 2]) runner.dispatch(user('u', ltime));
+  await until(
+    'both failures',
+    () => runner.history.of('h').filter(({ state }) => state === 'failed').length === 2,
+  );
+  writeFileSync(join(folder, 'retry'), '');
+  runner.replace([], [expand(spec(1))]);
+  await backoff.expire();
+  await until('a retry', () => runner.history.of('h').length > 2);
+  expect(runner.handlers[0]?.status.running).toBe(1);
+  await runner.abort();
 });

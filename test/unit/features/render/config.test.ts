@@ -25,3 +25,13 @@ describe('renderers that share a target', () => {
     expect(() => specsOf(blocks)).toThrow(names);
   });
 });
+
+describe.each(['begin', 'end'])('block.%s', (key) => {
+  it('may be one character', () => {
+    expect(specsOf({ a: { [key]: '#' } })).toHaveLength(1);
+  });
+
+  it.each(['', ' ', '#\n#', '#\r#', '#\0#'])('is refused if it is %j', (marker) => {
+    expect(() => specsOf({ a: { [key]: marker } })).toThrow('must each be one non-empty line');
+  });
+});

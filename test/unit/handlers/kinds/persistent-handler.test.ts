@@ -164,3 +164,11 @@ describe('a persistent handler', () => {
     expect(file('pids').trim().split('\n')).toHaveLength(1);
   });
 });
+
+test.each([200, 201])('a warning quotes 200 characters of a stray line of %i', async (length) => {
+  const run = `echo ${'x'.repeat(length)}; cat > /dev/null`;
+  const { context } = supervisedRunner([supervised('h', { kind, run, acknowledge: true })]);
+  const warning = () => context.lines.find((line) => line.includes('is not an acknowledgement'));
+  await until('the warning', () => warning() !== undefined);
+  expect(warning()).toMatch(/: x{200}$/);
+});

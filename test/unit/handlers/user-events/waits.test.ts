@@ -329,3 +329,23 @@ describe('an earlier event', () => {
     expect(found.map((one) => one.members.map(({ name }) => name).join(''))).toEqual(['b', 'ab', 'b', 'ab']);
   });
 });
+
+describe('a timeout that a client gives', () => {
+  it.each([60_000, 120_000])('of %i ms lets it wait a minute for a held event', async (timeoutMs) => {
+    const { find, pass, held } = await agent({ a: {} });
+    held.push(user('deploy', 1));
+    const refused = vi.fn();
+    void find({ timeoutMs }).catch(refused);
+    await pass(59_000);
+    expect(refused).not.toHaveBeenCalled();
+    await pass(2_000);
+    expect(refused).toHaveBeenCalledWith(expect.objectContaining(REFUSED));
+  });
+
+  it.each([7, 8])('of %i days lets it wait a week for results', async (days) => {
+    const { send, clock } = await agent({ a: {} }, ran('running'));
+    const after = vi.spyOn(clock, 'after');
+    send({ timeoutMs: days * 86_400_000 });
+    expect(Math.max(...after.mock.calls.map(([ms]) => ms))).toBe(7 * 86_400_000);
+  });
+});

@@ -124,3 +124,17 @@ describe('the service catalog', () => {
     expect(replica.catalog.instances('api')[0]?.healthy).toBe(false);
   });
 });
+
+it('stores documents of 32 MiB in all, and leaves further members pending', () => {
+  const { replica, set, reply, listed } = rig();
+  const filler = statementOf([definition('filler')]);
+  set('filler', filler.tags);
+  replica.restore([
+    { ...filler.document, bytes: new Uint8Array(32 * 1_024 * 1_024 - WEB.document.bytes.length) },
+  ]);
+  set('a', WEB.tags);
+  reply(WEB.document.bytes);
+  set('b', API.tags);
+  reply(API.document.bytes);
+  expect([listed(), replica.catalog.pending()]).toEqual([['filler:8080 passing', 'web:8080 passing'], ['b']]);
+});

@@ -242,3 +242,18 @@ describe('a history without a state directory', () => {
     expect(types(start(old.stores.restartState()).history)).toEqual(['start', 'stop', 'start']);
   });
 });
+
+it.each([
+  [101, 1],
+  [102, 2],
+])('after conflicts over %i names, has %i entries for a repeated conflict', async (names, entries) => {
+  const history = recorder();
+  const [address, rival] = [
+    { ip: '10.0.0.1', port: 1 },
+    { ip: '10.0.0.2', port: 1 },
+  ];
+  for (let i = 0; i <= names; i += 1)
+    history.finding({ type: 'conflict', node: `m${i % names}`, address, rival });
+  expect(types(history).filter((type) => type === 'conflict m0')).toHaveLength(entries);
+  await history.stop();
+});

@@ -1,5 +1,9 @@
+import { EventEmitter } from 'node:events';
+import type { ServerResponse } from 'node:http';
 import { describe, expect, it, vi } from 'vitest';
 import type { HistoryType } from '../../../../src/api/history.ts';
+import { Journal } from '../../../../src/runtime/history/journal.ts';
+import { eventList, streamEvents } from '../../../../src/servers/http/events.ts';
 import { until } from '../../../support/until.ts';
 import { rig } from './harness.ts';
 
@@ -160,3 +164,24 @@ describe('live events', () => {
     expect(rigged.errors).toEqual([]);
   });
 });
+
+it.each([1_000, 1_001])('without a limit, the newest 1000 of %i entries are listed', (count) => {
+  const history = new Journal({ entries: 100_000, ageMs: 1e9 });
+  for (let i = 1; i <= count; i += 1) history.add({ type: 'join', node: `m${i}` });
+  const { events } = eventList(history, {});
+  expect([events.length, events.at(-1)?.node]).toEqual([1_000, `m${count}`]);
+});
+
+it.each([1_000, 1_001])(
+  'a stream buffers 1000 of %i entries while its client does not read',
+  async (count) => {
+    const history = new Journal({ entries: 10, ageMs: 1e9 });
+    const following = vi.spyOn(history, 'follow');
+    const response = Object.assign(new EventEmitter(), { writeHead() {}, write: () => false });
+    const streaming = streamEvents(response as unknown as ServerResponse, history, {});
+    for (let i = 0; i < count; i += 1) history.add({ type: 'join', node: `m${i}` });
+    expect(following.mock.results[0]?.value.dropped).toBe(count - 1_000);
+    response.emit('close');
+    await streaming;
+  },
+);

@@ -198,3 +198,12 @@ describe('handlers and renderers', () => {
     ]);
   });
 });
+
+it.each([100, 101])('/metrics names 100 of %i failed members, and counts all', async (count) => {
+  await using rigged = await busy();
+  const members = Array.from({ length: count }, (_, i) => member(`m${i}`, 'failed'));
+  rigged.backend.nodeFigures = { ...rigged.backend.nodeFigures, members };
+  const { text } = await rigged.get('/metrics');
+  expect(text.match(/^reeve_failed_member\{/gm)).toHaveLength(100);
+  expect(text).toContain(`reeve_members{status="failed"} ${count}\n`);
+});

@@ -121,3 +121,32 @@ describe('HTTP clients', () => {
     await until(() => rigged.server.clients === 0);
   });
 });
+
+describe('the default limits', () => {
+  it.each([
+    [8_000, 200],
+    [8_193, 431],
+  ])('answer a header of %i bytes with %i', async (length, status) => {
+    await using rigged = await rig();
+    expect(await rigged.get('/livez', { headers: { long: 'x'.repeat(length) } })).toMatchObject({ status });
+  });
+
+  it.each([
+    [1_024, 200],
+    [1_025, 404],
+  ])('answer a path with a member name of %i characters with %i', async (length, status) => {
+    await using rigged = await rig();
+    const name = 'x'.repeat(length);
+    rigged.backend.memberList = [{ ...MEMBER, name }];
+    expect(await rigged.get(`/v1/members/${name}`)).toMatchObject({ status });
+  });
+
+  it('evict an idle client when 256 are connected', async () => {
+    await using rigged = await rig();
+    const idle = Array.from({ length: 256 }, () => rigged.raw('').rest);
+    await until(() => rigged.server.clients === 256);
+    expect((await rigged.get('/livez')).status).toBe(200);
+    expect(await Promise.race(idle)).toBe('');
+    await expect.poll(() => rigged.server.clients).toBe(256);
+  });
+});

@@ -28,3 +28,11 @@ it('applies the port and tag parameters to service instances', () => {
   expect(targetsOf([HOST], { port: '9100' }, 7470, SERVICES)).toHaveLength(2);
   expect(targetsOf([HOST], { tag: 'zone' }, 7470, SERVICES)).toEqual([]);
 });
+
+it.each([
+  ['1', '0'],
+  ['65535', '65536'],
+])('accepts port=%s and refuses port=%s', (valid, invalid) => {
+  expect(targetsOf([HOST], { port: valid }, 7470)).toMatchObject([{ targets: [`10.0.0.1:${valid}`] }]);
+  expect(() => targetsOf([HOST], { port: invalid }, 7470)).toThrow(`port=${invalid} is invalid`);
+});

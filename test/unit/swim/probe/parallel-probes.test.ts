@@ -144,3 +144,9 @@ it('ignores acks and nacks of other pings', () => {
   node.probes.nack(999);
   expect([node.probes.ack(999), node.suspectedBy(1_000)]).toEqual([false, []]);
 });
+
+it.each([16, 17])('pings 16 of %i peers in one round', (peers) => {
+  const node = setup({ alive: peers - 3 });
+  node.run(0);
+  expect(node.pinged).toHaveLength(16);
+});

@@ -15,7 +15,7 @@ import { describe, expect, it, vi } from 'vitest';
 import type { RpcAddress } from '../../../../../src/servers/rpc/protocol.ts';
 import { RpcServer } from '../../../../../src/servers/rpc/server/server.ts';
 import { folderOfFile } from '../../../../support/folder.ts';
-import { FOREIGN_UID, has, needs } from '../../../../support/machine.ts';
+import { FOREIGN_UID, has, needs, OWN_UID } from '../../../../support/machine.ts';
 import { member } from '../../../../support/member.ts';
 import { until } from '../../../../support/until.ts';
 import { FakeBackend } from '../fake-backend.ts';
@@ -309,4 +309,13 @@ describe('connections', () => {
     await client.handshake();
     expect(logs).toEqual([`[DEBUG] agent.ipc: Accepted client: ${path}#1`]);
   });
+});
+
+it('by default, an idle client is evicted when 512 are connected', async () => {
+  await using rigged = await rig({ userOf: async () => OWN_UID });
+  const first = await rigged.client();
+  for (let i = 1; i < 512; i += 1) await rigged.client();
+  expect(rigged.server.clients).toBe(512);
+  await rigged.client();
+  expect([rigged.server.clients, await first.rest()]).toEqual([512, []]);
 });
