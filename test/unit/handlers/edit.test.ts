@@ -147,3 +147,16 @@ it('keeps retries within a concurrency that was lowered during their backoff', a
   expect(runner.handlers[0]?.status.running).toBe(1);
   await runner.abort();
 });
+
+it('leaves events in the queue while a lowered concurrency is used up', async () => {
+  const run = 'read n; until [ -e DIR/$n ]; do sleep 0.01; done';
+  const spec = (concurrency: number) => supervised('h', { run, concurrency, fingerprint: `${concurrency}` });
+  const { runner, expand, folder } = supervisedRunner([spec(2)]);
+  for (const n of [1, 2, 3]) runner.dispatch(user('u', n, { payload: Buffer.from(`${n}`) }));
+  runner.replace([], [expand(spec(1))]);
+  writeFileSync(join(folder, '1'), '');
+  await until('the first run', () => runner.history.of('h').some(({ state }) => state === 'ok'));
+  await new Promise((resolve) => setImmediate(resolve));
+  expect(runner.handlers[0]?.status).toMatchObject({ running: 1, queued: 1 });
+  await runner.abort();
+});

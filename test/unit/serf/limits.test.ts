@@ -21,6 +21,7 @@ import { compilePattern } from '../../../src/serf/queries/filter.ts';
 import { InternalQueries } from '../../../src/serf/queries/internal.ts';
 import { InternalQuery } from '../../../src/serf/queries/params.ts';
 import { ResponseCollector } from '../../../src/serf/queries/responses.ts';
+import { LineReader } from '../../../src/serf/snapshot/line-reader.ts';
 import { World } from '../../../src/sim/world/world.ts';
 import { Packer } from '../../../src/swim/broadcasts/packer.ts';
 import type { Broadcast } from '../../../src/swim/broadcasts/queue.ts';
@@ -313,3 +314,20 @@ it.each([1e10, 1e13])(
     expect(b?.queries()[0]?.timeoutMs).toBeCloseTo(Number.MAX_SAFE_INTEGER / 1e6, -1);
   },
 );
+
+it('after a jump of the clock, only the last times before the jump are still accepted', () => {
+  const window = new DedupWindow(8);
+  window.beforeJump(101);
+  expect([93, 92].map((ltime) => window.isOld(ltime, 2 ** 50))).toEqual([false, true]);
+});
+
+it.each([
+  [9, 9],
+  [10, 0],
+])('of a snapshot line of %i bytes with a limit of 10, %i bytes are buffered', (length, buffered) => {
+  const reader = new LineReader(10, () => {});
+  const concat = vi.spyOn(Buffer, 'concat');
+  onTestFinished(() => concat.mockRestore());
+  reader.push(Buffer.from(`${'x'.repeat(length)}\n`));
+  expect(concat.mock.results.map(({ value }) => value.length)).toEqual([buffered]);
+});

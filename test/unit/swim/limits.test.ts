@@ -1,7 +1,9 @@
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { WireError } from '../../../src/base/errors.ts';
 import { DatagramDedup } from '../../../src/swim/broadcasts/dedup.ts';
+import { EagerPush } from '../../../src/swim/broadcasts/eager-push.ts';
 import type { Packer } from '../../../src/swim/broadcasts/packer.ts';
+import { AntiEntropy } from '../../../src/swim/exchange/push-pull.ts';
 import { StreamDecoder } from '../../../src/swim/exchange/stream-decoder.ts';
 import { type AliveClaim, factsOf, readAlive } from '../../../src/swim/members/claims.ts';
 import { Credibility } from '../../../src/swim/members/credibility.ts';
@@ -18,6 +20,7 @@ import { SILENT_DELEGATE } from '../../support/machines/silent-delegate.ts';
 import { envelope } from '../../vectors/load.ts';
 import { swimBench } from './context.ts';
 import { membershipBench } from './members/node.ts';
+import { recordingBench } from './recording.ts';
 
 const MIB = 1_024 * 1_024;
 const place = (index: number) => ({ ip: '10.0.0.2', port: 1 + index });
@@ -254,4 +257,32 @@ it('a compressed stream is closed if it expands to more than 40 MiB', () => {
   expect(() => new StreamDecoder(envelope(), 'accepting').push(bomb)).toThrow(
     `larger than limit (${40 * MIB})`,
   );
+});
+
+it.each([4, 5])('an eager push sends four of %i full datagrams at once', (count) => {
+  let waiting = count;
+  const delegate = {
+    newBytes: () => waiting * 1_300,
+    contributeEager(packer: Packer) {
+      waiting -= 1;
+      packer.addUser(new Uint8Array(1_300));
+    },
+  };
+  const { context, sender, set } = recordingBench({}, delegate);
+  set('b', 'alive');
+  new EagerPush(context, sender).afterInput(0);
+  expect(count - waiting).toBe(4);
+});
+
+it.each([
+  [60, 1],
+  [61, 0],
+])('after %i push/pulls that did not list this node, %i more starts early', (misses, rechecks) => {
+  const { context, set, runUntil } = swimBench();
+  set('b', 'alive');
+  const open = vi.fn(() => 1);
+  for (let i = 0; i < misses; i += 1) context.members.visibility.synced(0, 'absent');
+  new AntiEntropy(context, open).exchanged(0, 7, undefined);
+  runUntil(2_000);
+  expect(open).toHaveBeenCalledTimes(rechecks);
 });

@@ -172,3 +172,12 @@ test.each([200, 201])('a warning quotes 200 characters of a stray line of %i', a
   await until('the warning', () => warning() !== undefined);
   expect(warning()).toMatch(/: x{200}$/);
 });
+
+test('a burst of events stays in the queue of a handler that does not read', async () => {
+  const queue = { limit: 100, overflow: 'drop-oldest' } as const;
+  const { runner } = supervisedRunner([supervised('h', { kind, run: 'exec sleep 60', queue })]);
+  for (let n = 1; n <= 100; n += 1) runner.dispatch(user('u', n, payload('x'.repeat(65_536))));
+  await until('the first write', () => (runner.handlers[0]?.status.figures['delivered'] ?? 0) > 0);
+  expect(runner.handlers[0]?.status.queued).toBeGreaterThan(0);
+  await runner.abort();
+});

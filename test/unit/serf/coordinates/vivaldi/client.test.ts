@@ -169,6 +169,7 @@ describe('an update', () => {
     };
     expect(seen([10, 40, 20, 900])).toEqual(effective([10, 40, 20, 40]));
     expect(seen([40, 10])).toEqual(effective([40, 40]));
+    expect(seen([900, 40, 20, 10])).toEqual(effective([900, 900, 40, 20]));
   });
 
   it('resets the latency filter of a forgotten node', () => {

@@ -1,6 +1,7 @@
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { UnprivilegedThrottle } from '../../../../../src/servers/rpc/server/throttle.ts';
 import { encodeFrame } from '../../../../../src/servers/rpc/wire/codec.ts';
+import { OWN_UID } from '../../../../support/machine.ts';
 import { FakeBackend } from '../fake-backend.ts';
 import { ok, rig } from '../harness.ts';
 
@@ -97,4 +98,23 @@ it('the agent does other work between the pipelined requests of an unprivileged 
   );
   await vi.waitFor(() => expect(turnsOfRequests).toHaveLength(REQUESTS), 15_000);
   expect(new Set(turnsOfRequests).size).toBe(REQUESTS);
+});
+
+it('the agent does other work after every four pipelined requests of a privileged client', async () => {
+  const served: number[] = [];
+  let turn = 0;
+  const backend = new FakeBackend();
+  backend.members = () => {
+    served.push(turn);
+    setImmediate(() => {
+      turn += 1;
+    });
+    return [];
+  };
+  await using rigged = await rig({ userOf: () => Promise.resolve(OWN_UID) }, backend);
+  const client = await rigged.client();
+  const requests = Array.from({ length: 16 }, (_, i) => encodeFrame({ Command: 'members', Seq: i + 1 }));
+  client.socket.write(Buffer.concat(requests));
+  await client.read(32);
+  expect(Math.max(...served.map((one) => served.filter((other) => other === one).length))).toBe(4);
 });
