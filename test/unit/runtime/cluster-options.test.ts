@@ -1,4 +1,6 @@
-import { describe, expect, it } from 'vitest';
+import { syncBuiltinESMExports } from 'node:module';
+import v8 from 'node:v8';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { bindAddressOf, type ClusterOptions, serfConfigOf } from '../../../src/runtime/cluster-options.ts';
 
 const options = (more: Partial<ClusterOptions> = {}): ClusterOptions => ({
@@ -86,4 +88,18 @@ describe('serfConfigOf', () => {
     tags.set('role', 'db');
     expect(config.tags.get('role')).toBe('web');
   });
+});
+
+it.each([
+  [64, 8_192],
+  [16_384, 1_048_576],
+])('a heap of %i MiB limits the cluster to %i members', (mib, members) => {
+  const statistics = { ...v8.getHeapStatistics(), heap_size_limit: mib * 1_024 * 1_024 };
+  const heap = vi.spyOn(v8, 'getHeapStatistics').mockReturnValue(statistics);
+  syncBuiltinESMExports();
+  onTestFinished(() => {
+    heap.mockRestore();
+    syncBuiltinESMExports();
+  });
+  expect(serfConfigOf(options(), 4_000).swim.membersLimit).toBe(members);
 });

@@ -6,7 +6,7 @@ import { SERVICES_TAG } from '../../../src/api/services.ts';
 import { Counters } from '../../../src/base/counters.ts';
 import { seededRandom } from '../../../src/base/random.ts';
 import { decodeDocument, encodeDocument } from '../../../src/runtime/catalog/document.ts';
-import { Fetcher } from '../../../src/runtime/catalog/fetcher.ts';
+import { Fetcher, type FetcherParts } from '../../../src/runtime/catalog/fetcher.ts';
 import { describeEntry } from '../../../src/runtime/history/describe.ts';
 import { JobCounters } from '../../../src/runtime/history/jobs.ts';
 import { Journal } from '../../../src/runtime/history/journal.ts';
@@ -19,6 +19,19 @@ import { definition } from '../../support/services.ts';
 const services = (count: number) => Array.from({ length: count }, (_, i) => definition(`s${1_000 + i}`));
 const json = (definitions: unknown, length = 0) =>
   Buffer.from(JSON.stringify({ services: definitions }).padEnd(length));
+
+const fetcherOf = (more: Partial<FetcherParts> = {}) =>
+  new Fetcher({
+    random: seededRandom(1),
+    counters: new Counters(),
+    memberCount: () => 1,
+    sources: () => [],
+    anyPeer: () => undefined,
+    request() {},
+    store: () => true,
+    unsupported() {},
+    ...more,
+  });
 
 describe('a service document', () => {
   it('of a peer may have 64 KiB', () => {
@@ -59,16 +72,7 @@ it.each([
   [18, 18],
   [19, 0],
 ])('of %i digests that no member announces any more, %i stay queued for a fetch', (count, queued) => {
-  const fetcher = new Fetcher({
-    random: seededRandom(1),
-    counters: new Counters(),
-    memberCount: () => 1,
-    sources: () => [],
-    anyPeer: () => undefined,
-    request() {},
-    store: () => true,
-    unsupported() {},
-  });
+  const fetcher = fetcherOf();
   for (let i = 0; i < count; i += 1) fetcher.want(0, `d${i}`);
   expect(fetcher.missingSince(0)).toHaveLength(queued);
 });
@@ -155,18 +159,21 @@ it('refuses to read a state file of more than 64 MiB', () => {
 
 it.each([15, 16])('another fetch is scheduled only while fewer than 16 are open (%i)', (count) => {
   const request = vi.fn();
-  const fetcher = new Fetcher({
-    random: seededRandom(1),
-    counters: new Counters(),
-    memberCount: () => 1,
-    sources: () => ['a'],
-    anyPeer: () => undefined,
-    request,
-    store: () => true,
-    unsupported() {},
-  });
+  const fetcher = fetcherOf({ sources: () => ['a'], request });
   for (let i = 0; i < count; i += 1) fetcher.want(0, `d${i}`);
   fetcher.tick(10);
   fetcher.want(10, 'next');
   expect([request.mock.calls.length, Number.isFinite(fetcher.nextDeadline())]).toEqual([count, count < 16]);
 });
+
+it.each([5_000, 5_001])(
+  '%i members spread their requests for a service document over ten seconds',
+  (members) => {
+    const fetcher = fetcherOf({
+      random: { ...seededRandom(1), float: () => 0.5 },
+      memberCount: () => members,
+    });
+    fetcher.want(0, 'd');
+    expect(fetcher.nextDeadline()).toBe(5_000);
+  },
+);

@@ -12,14 +12,21 @@ import { Reconnector } from '../../../src/serf/join/reconnect.ts';
 import { ReconnectTargets } from '../../../src/serf/join/reconnect-targets.ts';
 import { SavedPeers } from '../../../src/serf/join/saved-peers.ts';
 import { readAbsence } from '../../../src/serf/members/absences.ts';
-import { AbsentMembers } from '../../../src/serf/members/absent-members.ts';
+import { AbsentMembers, type RosterParts } from '../../../src/serf/members/absent-members.ts';
 import type { Departures } from '../../../src/serf/members/departures.ts';
 import { PrunedMembers } from '../../../src/serf/members/pruned.ts';
+import { RosterSaver } from '../../../src/serf/members/roster-saver.ts';
 import { memberInfo, type SerfMemberRow, SerfMembers } from '../../../src/serf/members/table.ts';
-import { keyRequestCodec, QueryFlag, type QueryResponseMessage } from '../../../src/serf/messages.ts';
-import { compilePattern } from '../../../src/serf/queries/filter.ts';
+import {
+  keyRequestCodec,
+  QueryFlag,
+  type QueryMessage,
+  type QueryResponseMessage,
+} from '../../../src/serf/messages.ts';
+import { compilePattern, filterCrashesSerf } from '../../../src/serf/queries/filter.ts';
 import { InternalQueries } from '../../../src/serf/queries/internal.ts';
 import { InternalQuery } from '../../../src/serf/queries/params.ts';
+import { QueryReplies } from '../../../src/serf/queries/replies.ts';
 import { ResponseCollector } from '../../../src/serf/queries/responses.ts';
 import { LineReader } from '../../../src/serf/snapshot/line-reader.ts';
 import { World } from '../../../src/sim/world/world.ts';
@@ -330,4 +337,37 @@ it.each([
   onTestFinished(() => concat.mockRestore());
   reader.push(Buffer.from(`${'x'.repeat(length)}\n`));
   expect(concat.mock.results.map(({ value }) => value.length)).toEqual([buffered]);
+});
+
+it('a node filter is checked for an impossible length only if the length is complete', () => {
+  const filter = Uint8Array.of(0, 0xdd, 0xff, 0xff, 0xff, 0xff);
+  expect([filterCrashesSerf(filter), filterCrashesSerf(filter.slice(0, 5))]).toEqual([true, false]);
+});
+
+it.each([60_000, 60_001])('the roster of %i members is saved within ten minutes', (size) => {
+  const { context } = bench({ peerStore: { ...PEER_STORE, saveRoster() {} } });
+  new RosterSaver({ context, table: { size } } as RosterParts, {} as AbsentMembers, () => false).saveSoon(0);
+  expect(context.deadlines.next()).toBe(600_000);
+});
+
+it('a new address is announced for ten minutes', () => {
+  const rounds: Millis[] = [];
+  const { context, wake } = bench({ port: { mover: { announce: (now: Millis) => rounds.push(now) } } });
+  const table = new SerfMembers(1);
+  table.add(facts('silent'), 'alive');
+  const parts = {
+    table,
+    wanted: new ReconnectTargets(seededRandom(1)),
+    remembered: { isDormant: () => false },
+  };
+  new MoveAnnouncer(context, parts as MoveAnnouncerParts).start(0);
+  for (const now of [600_000, 700_000]) wake(now);
+  expect(rounds).toEqual([0, 600_000]);
+});
+
+it('a response draws ten members for each relay, however many cannot relay', () => {
+  const any = vi.fn();
+  const replies = new QueryReplies(bench().context, { size: 1_000, any } as unknown as SerfMembers);
+  replies.ack({ ...facts('b'), ltime: 1, id: 1, sourceNode: 'b', relayFactor: 2 } as unknown as QueryMessage);
+  expect(any).toHaveBeenCalledTimes(20);
 });

@@ -2,7 +2,8 @@ import { describe, expect, it, vi } from 'vitest';
 import { WireError } from '../../../src/base/errors.ts';
 import { DatagramDedup } from '../../../src/swim/broadcasts/dedup.ts';
 import { EagerPush } from '../../../src/swim/broadcasts/eager-push.ts';
-import type { Packer } from '../../../src/swim/broadcasts/packer.ts';
+import { Packer } from '../../../src/swim/broadcasts/packer.ts';
+import { BroadcastQueue } from '../../../src/swim/broadcasts/queue.ts';
 import { AntiEntropy } from '../../../src/swim/exchange/push-pull.ts';
 import { StreamDecoder } from '../../../src/swim/exchange/stream-decoder.ts';
 import { type AliveClaim, factsOf, readAlive } from '../../../src/swim/members/claims.ts';
@@ -286,3 +287,18 @@ it.each([
   runUntil(2_000);
   expect(open).toHaveBeenCalledTimes(rechecks);
 });
+
+it.each([
+  [0, 2],
+  [1, 1],
+])(
+  'an eager push of a broadcast that is %i bytes too long for the rest of a datagram has %i parts',
+  (more, parts) => {
+    const queue = new BroadcastQueue(true);
+    const packer = new Packer(1_400, 127);
+    queue.enqueue(new Uint8Array(700), {});
+    queue.enqueue(new Uint8Array(packer.freeForMessage - 702 + more), {});
+    queue.fillEager(packer, 1, 4, 'message');
+    expect(packer.parts).toHaveLength(parts);
+  },
+);

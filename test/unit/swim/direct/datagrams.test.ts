@@ -97,3 +97,17 @@ describe('direct messages', () => {
     expect(() => send(a, 'b', 'x'.repeat(MAX_DIRECT_MESSAGE_BYTES + 1))).toThrow(/limit is 1024/);
   });
 });
+
+it.each([
+  [700, ['a:waited']],
+  [1_100, []],
+])('a message for a member that answers after %i ms yields %j', (pauseMs, expected) => {
+  const { world, a, b } = threeNodes();
+  const received = inbox(b);
+  b.pause();
+  send(a, 'b', 'waited');
+  world.run(pauseMs);
+  b.resume();
+  world.run(1_000);
+  expect(received).toEqual(expected);
+});

@@ -128,6 +128,29 @@ describe('an incoming request', () => {
     expect(admit()).toMatchObject({ member: 'b' });
   });
 
+  it('takes no more memory than it has announced', () => {
+    const { world, a, b } = threeNodes({ keys: [] });
+    const allocated: number[] = [];
+    serve(b, (_now, _from, payload) => allocated.push(payload.buffer.byteLength));
+    request(a, 'b', new Uint8Array(64 * KIB + 1));
+    world.run(100);
+    expect(allocated).toEqual([64 * KIB + 1]);
+  });
+
+  it('is aborted after ten minutes', () => {
+    const { context, runUntil } = swimBench({ tcpTimeoutMs: 1e9 });
+    const accepting = new Acceptor(context);
+    new Requests(context, {} as Connector, accepting).serve('t', () => {});
+    const endpoint = accepting.admit({ from: 'b', topic: 't', size: 1 });
+    if (typeof endpoint === 'number') throw new Error('refused');
+    const connection = new Connection(0, context, 'b', { send() {}, close() {} }, endpoint.established);
+    connection.start(0);
+    runUntil(599_999);
+    expect(connection.isClosed).toBe(false);
+    runUntil(600_000);
+    expect(connection.isClosed).toBe(true);
+  });
+
   it('is refused if its body is longer than announced', () => {
     const { context, admit } = acceptor();
     const endpoint = admit(10);

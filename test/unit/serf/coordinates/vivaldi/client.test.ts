@@ -203,3 +203,10 @@ describe('an update', () => {
 function rttText(given: string): string {
   return `round trip time not in valid range, duration ${given} is not a positive value less than 10s`;
 }
+
+it('does not let a wildly wrong estimate raise its error above the initial error', () => {
+  const { client } = fresh();
+  const initial = client.coordinate.error;
+  client.update('n', far(5), 1);
+  expect(client.coordinate.error).toBe(initial);
+});

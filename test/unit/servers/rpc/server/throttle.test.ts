@@ -118,3 +118,15 @@ it('the agent does other work after every four pipelined requests of a privilege
   await client.read(32);
   expect(Math.max(...served.map((one) => served.filter((other) => other === one).length))).toBe(4);
 });
+
+it.each([1_000, 5_000])('after a request of %i ms, unprivileged clients wait one second', async (costMs) => {
+  const work = stopTime();
+  const turns = new UnprivilegedThrottle();
+  turns.spend(() => work(costMs));
+  const served = vi.fn();
+  void turns.serve(() => Promise.resolve(false), served);
+  await vi.advanceTimersByTimeAsync(999);
+  expect(served).not.toHaveBeenCalled();
+  await vi.advanceTimersByTimeAsync(2);
+  expect(served).toHaveBeenCalled();
+});
