@@ -10,7 +10,7 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { join, relative } from 'node:path';
 import { afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { AGENT, type Running, runProgram, spawnReeve, stopAll, track } from '../support/agents.ts';
 import { folderOfTest } from '../support/folder.ts';
@@ -20,6 +20,7 @@ import { until } from '../support/until.ts';
 
 /** Who may drive an agent of root: its own command line, run by other users of the host. */
 
+const ROOT = join(import.meta.dirname, '../..');
 const NOBODY = 65_534;
 /** A group that `nobody` is given for one test; every system has it. */
 const GROUP = { name: 'daemon', gid: 1 };
@@ -33,7 +34,7 @@ let copy = '';
 beforeAll(() => {
   copy = mkdtempSync(join(tmpdir(), 'reeve-readable-'));
   for (const part of ['dist', 'package.json'])
-    cpSync(join(AGENT, '../../..', part), join(copy, part), { recursive: true });
+    cpSync(join(ROOT, part), join(copy, part), { recursive: true });
   execFileSync('chmod', ['-R', 'a+rX', copy]);
   return () => removeFolder(copy);
 });
@@ -77,7 +78,7 @@ const nobody: Caller = { uid: NOBODY, gid: NOBODY };
 async function run(caller: Caller, args: readonly string[], env: NodeJS.ProcessEnv = {}): Promise<string> {
   const options = { ...caller, cwd: '/', env, inheritsEnv: false };
   const { stdout, stderr } = await runProgram(
-    [process.execPath, join(copy, 'dist/bin/agent.js'), ...args],
+    [process.execPath, join(copy, relative(ROOT, AGENT)), ...args],
     options,
   );
   return stdout + stderr;
