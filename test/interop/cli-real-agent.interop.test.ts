@@ -37,7 +37,6 @@ describeWithSerf('commands that need no agent', () => {
     [['query', '-tag=x', 'x']],
     [['join']],
     [['force-leave']],
-    [['force-leave', 'a', 'b']],
     [['members', '-format']],
     [['members', '-detailed=maybe']],
     [['members', '-tag=foo']],
@@ -46,5 +45,13 @@ describeWithSerf('commands that need no agent', () => {
   ])('%j fails with the same message', async (args) => {
     const [theirs, ours] = await Promise.all([serfCli(args), reeveCli(args)]);
     expectSameFailure(ours, theirs);
+  });
+
+  it("force-leave with two names adds a sentence to Serf's message", async () => {
+    const args = ['force-leave', 'a', 'b'];
+    const [theirs, ours] = await Promise.all([serfCli(args), reeveCli(args)]);
+    const [message, added] = ours.stderr.split(' The command takes one name.');
+    expect(added).toBe('\n');
+    expectSameFailure({ ...ours, stderr: message }, theirs);
   });
 });
