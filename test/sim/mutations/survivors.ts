@@ -9,6 +9,9 @@ export const SURVIVORS: readonly string[] = [
   'join intents are ignored',
   'queries are not told apart from repeated ones',
   'checksums are not compared',
+  'lease: an extension is not stored',
+  'lease: a resumed claim releases its partial grants',
+  'a resumed job ignores the ledger',
   'a job tolerates one failure too many',
   'a target that leaves during the drain of a job frees its slot',
 ];
