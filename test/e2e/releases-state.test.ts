@@ -214,3 +214,19 @@ it.each(releasesSince('839ac7f3'))(
     expect(health).not.toContain('purge');
   },
 );
+
+it.each(releasesSince('753285d3'))('the count of lost events of release %s continues', async (release) => {
+  const state = withoutPeers(frozenState(release));
+  // The warnings expire, so the loss in the copy gets the current time.
+  const losses = join(state, 'lost-events.json');
+  writeFileSync(losses, readFileSync(losses, 'utf8').replace(/"at":\d+/, `"at":${Date.now()}`));
+  const file = join(dirname(state), 'agent.json');
+  const handlers = { migrate: { run: 'exit 3', events: ['user:migrate'] } };
+  writeFileSync(file, JSON.stringify({ handlers }), { mode: 0o600 });
+  const args = [`-config-file=${file}`, `-state-dir=${state}`];
+  const agent = await startReeve({ name: 'web1', ip: '127.28.68.61', args });
+  const ask = (command, ...words) => agent.cli([command, `-rpc-addr=unix:${state}/rpc.sock`, ...words]);
+  expect((await ask('health')).stdout).toContain('1 earlier event of that name');
+  await ask('event', '-coalesce=false', 'migrate', 'v8');
+  await expect.poll(async () => (await ask('health')).stdout).toContain('2 earlier events of that name');
+});

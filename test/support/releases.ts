@@ -15,6 +15,7 @@ export const RELEASES = [
   'fd83e406',
   '839ac7f3',
   '9d4c87dc',
+  '753285d3',
 ] as const;
 
 export function releasesSince(first: (typeof RELEASES)[number]): readonly string[] {
