@@ -102,6 +102,6 @@ test.each<[string, Partial<SocketRequest>, RegExp]>([
   },
 );
 
-test('warns of another recipe that reloads the same HAProxy', () => {
-  expect(plan(HTTP, { reloaders: ['tls'] }).notes[1]).toContain('recipe add haproxy -name tls');
+test('gives the option for another recipe that reloads the same HAProxy', () => {
+  expect(plan(HTTP, { reloaders: ['tls'] }).notes[1]).toContain("-set reload='/etc/reeve/tls.sh BACKEND");
 });
