@@ -7,7 +7,7 @@ import { splitAtBlock } from '../../features/render/file/block.ts';
 import { recover } from '../../features/render/file/in-place.ts';
 import { withLock } from '../../features/render/file/lock.ts';
 import { stage } from '../../features/render/file/stage.ts';
-import { swapIn, unlessMounted } from '../../features/render/file/swap.ts';
+import { checkMounts, swapIn } from '../../features/render/file/swap.ts';
 import {
   isChangedSince,
   readTarget,
@@ -168,10 +168,10 @@ export async function cleanBlock(
       try {
         const staged = await stage(opened, bytes, known, known.stats.mode, path);
         if (!isAdopted) await check?.(opened);
-        const renamed = await unlessMounted(opened, staged);
+        const replacement = await checkMounts(opened, staged);
         if (isChangedSince(opened, known))
           throw targetError(target, 'another program changed the file; repeat the command');
-        await swapIn(opened, bytes, known, renamed);
+        await swapIn(opened, bytes, known, replacement);
       } finally {
         await removeIfThere(opened.staged);
       }

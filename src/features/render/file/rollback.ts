@@ -4,7 +4,7 @@ import type { RendererSpec } from '../spec.ts';
 import { isBackupLinked, readBackup, wasCreated } from './backup.ts';
 import { type BlockSpec, joinBlock, splitAtBlock } from './block.ts';
 import { stage } from './stage.ts';
-import { isMounted, swapIn, unlessMounted } from './swap.ts';
+import { checkMounts, isMounted, swapIn } from './swap.ts';
 import { isChangedSince, readTarget, type Target } from './target.ts';
 
 /** A change whose reload or verification failed. */
@@ -43,7 +43,7 @@ export async function rollBack(target: Target, change: FailedChange): Promise<Ro
   else if (now !== undefined && (change.inPlace || isEdited)) await swapIn(target, bytes, now, undefined);
   else {
     const mode = known?.stats.mode ?? spec.mode;
-    const staged = await unlessMounted(target, await stage(target, bytes, now, mode, change.path));
+    const staged = await checkMounts(target, await stage(target, bytes, now, mode, change.path));
     if (!change.inPlace && isChangedSince(target, now))
       return await rollBack(target, { ...change, inPlace: true });
     await swapIn(target, bytes, now, staged);

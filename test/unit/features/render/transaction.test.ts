@@ -232,6 +232,17 @@ describe('root in a directory of another user', needs('root'), () => {
     expect(outcomeOf(await run(spec(files.path('theirs/f')), [A]))).toBe(outcome);
     expect(text(files.path('secret'))).toBe('of root');
   });
+
+  it('replaces a file that has a hard link, because it must not be overwritten', async () => {
+    const target = files.path('theirs/f');
+    mkdirSync(files.path('theirs'));
+    chownSync(files.path('theirs'), 65_534, 65_534);
+    put(target, 'old\n');
+    linkSync(target, files.path('snapshot'));
+    const result = await run(spec(target, { commands: commands({ reload: sh('true') }) }), [A]);
+    expect(outcomeOf(result)).toBe('replaced');
+    expect([text(target), text(files.path('snapshot'))]).toEqual([FILE_OF_A, 'old\n']);
+  });
 });
 
 describe('a file that a container mounts', needs('mount namespaces'), () => {
