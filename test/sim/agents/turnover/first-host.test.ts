@@ -39,9 +39,9 @@ describe("a cluster that gets the first host's address", () => {
       await remove(how);
       const other = await reuseAddress(name);
       await fleet.pass(5 * MINUTE_MS);
-      expect(fleet.lines.filter((line) => /^a WARN Not joining: .* another cluster/.test(line))).toHaveLength(
-        1,
-      );
+      expect(fleet.lines.filter((line) => /^a WARN Not joining: .* another cluster/.test(line))).toEqual([
+        expect.stringContaining("remove 'retry_join'"),
+      ]);
       for (const restart of [() => a.stop(1_000), () => a.crash(1_000), () => a.restart()]) {
         restart();
         await fleet.pass(MINUTE_MS);

@@ -331,6 +331,33 @@ describe('a reload command', () => {
     expect(await firstLoadMs(rig, [0])).toBe(0);
   });
 
+  it("waits for another renderer's slow command, instead of failing", async () => {
+    const rig = await start('nginx', 100, 'ab');
+    world.durations.set('reload reload', 600);
+    rig.change(0);
+    await rig.run(200);
+    rig.change(1);
+    await rig.run(1_500);
+    expect(rig.unconfirmed()).toEqual([]);
+    expect(
+      rig
+        .runners()[1]
+        .report()
+        .attempts.map(({ outcome }) => outcome),
+    ).not.toContain('failed');
+  });
+
+  it('that is dropped stays unconfirmed if systemd has forgotten its PID', async () => {
+    const rig = await start('nginx', 100, 'a');
+    Object.assign(rig.program, {
+      mode: 'drops',
+      show: () => `MainPID=${MASTER_PID}\nExecReload={ pid=0 }\n`,
+    });
+    rig.change(0);
+    await rig.run(10_000);
+    expect(rig.unconfirmed()).toEqual([0]);
+  });
+
   it('does not wait for a file that was rolled back', async () => {
     const rig = await start('nginx', 100, 'ab');
     world.broken.add('r1');
