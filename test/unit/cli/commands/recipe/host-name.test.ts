@@ -28,13 +28,20 @@ it.each([
 });
 
 it.each([
-  ['hosts', "# Your system has configured 'manage_etc_hosts' as True.\n", /update_etc_hosts/],
-  ['hosts', '127.0.0.1 localhost\n', /^$/],
-  ['haproxy', '# manage_etc_hosts\n', /^$/],
-])('the recipe %s on the file %j gets the warning %s', (name, content, expected) => {
-  const target = join(folderOfTest(), 'hosts');
-  writeFileSync(target, content);
-  const lines = [];
-  warnOfCloudInit({ recipe: { name }, target }, { out: { error: (line) => lines.push(line) } });
-  expect(lines.join()).toMatch(expected);
-});
+  ['hosts', "# Your system has configured 'manage_etc_hosts' as True.\n", 'new', /update_etc_hosts/],
+  ['hosts', "# Your system has configured 'manage_etc_hosts' as True.\n", 'same', /^$/],
+  ['hosts', '127.0.0.1 localhost\n', 'new', /^$/],
+  ['haproxy', '# manage_etc_hosts\n', 'new', /^$/],
+])(
+  'the recipe %s on the file %j, with %s files, gets the warning %s',
+  (name, content, standing, expected) => {
+    const target = join(folderOfTest(), 'hosts');
+    writeFileSync(target, content);
+    const lines = [];
+    warnOfCloudInit(
+      { recipe: { name }, target, files: [{ standing }] },
+      { out: { error: (line) => lines.push(line) } },
+    );
+    expect(lines.join()).toMatch(expected);
+  },
+);
