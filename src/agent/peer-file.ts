@@ -66,7 +66,6 @@ type Host = Pick<StartupHost, 'clock' | 'stores'>;
 export class PeerFile implements PeerStore {
   readonly initial: readonly PreviousNode[];
   readonly roster: SavedRoster | undefined;
-  wantsReplay = false;
   readonly #host: Host;
   readonly #store: Store<s.Infer<typeof SAVED>>;
   #peers: readonly PreviousNode[];

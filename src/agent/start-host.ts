@@ -96,7 +96,6 @@ export async function prepareHost(
   };
   const keys = keyringFile?.inherited ?? state.keys;
   const peerStore = stores.hasDirectory ? new PeerFile(startup, values.rejoin_after_leave, keys) : undefined;
-  if (peerStore?.hasPeers) peerStore.wantsReplay = values.replay_on_join && config.savedJoinIp !== undefined;
   if (formerMember !== undefined) peerStore?.peersSetAside(formerMember);
   const noteKeyring = recordRetiredKeys(stores, keys);
   const saveKeyring: ClusterHooks['saveKeyring'] =

@@ -266,8 +266,6 @@ export interface PeerStore {
   readonly willReturn: boolean;
   /** True if this node left its cluster permanently in an earlier run, and has had no peer since. */
   readonly isDetached: boolean;
-  /** True if a rejoin through these peers takes the place of a join with replay. */
-  readonly wantsReplay?: boolean;
   /** Reports that another member is alive. */
   met(): void;
   save(peers: readonly PreviousNode[]): void;

@@ -174,8 +174,7 @@ export class SerfDelegate implements SwimDelegate {
     if (decoded === undefined) return;
     const { joins, userEvents, recorder } = this.#parts;
     const isNew = this.#isNew;
-    const wantsReplay = joins.wantsReplay || this.#context.config.peerStore?.wantsReplay === true;
-    const ignoreOld = isNew ? !wantsReplay : joining && joins.ignoresOld === true;
+    const ignoreOld = isNew ? !joins.wantsReplay : joining && joins.ignoresOld === true;
     const isBack = isNew && this.#context.config.isAfterLeave === true;
     if (isBack && !ignoreOld) userEvents.acceptOld();
     if (this.#context.swim.members.size > 1) this.#isNew = false;

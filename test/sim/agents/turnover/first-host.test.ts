@@ -29,6 +29,16 @@ async function cluster(config = {}, joinerConfig = {}) {
   return { fleet, first, a, b, remove, reuseAddress };
 }
 
+/** Collects the names of the user events that agents deliver if they start from now on. */
+function userEventsAfterStart(fleet) {
+  const names = [];
+  const record = async ({ running }) => {
+    for await (const event of running.cluster.events()) if (event.type === 'user') names.push(event.name);
+  };
+  fleet.stage.workloads.push({ onStart: (agent) => void record(agent) });
+  return names;
+}
+
 const REMOVALS = ['leave', 'stop', 'kill', 'kill and force-leave'];
 
 describe("a cluster that gets the first host's address", () => {
@@ -149,16 +159,26 @@ describe('a restarted host', () => {
       await fleet.pass(MINUTE_MS);
       first.agent.running.cluster.userEvent('deploy');
       await fleet.pass(MINUTE_MS);
-      const names = [];
-      const record = async ({ running }) => {
-        for await (const event of running.cluster.events()) if (event.type === 'user') names.push(event.name);
-      };
-      fleet.stage.workloads.push({ onStart: (agent) => void record(agent) });
+      const names = userEventsAfterStart(fleet);
       a.start();
       await fleet.pass(MINUTE_MS);
       expect(names).toEqual(replay ? ['deploy'] : []);
     },
   );
+
+  it('with replay_on_join does not repeat an old event if it rejoins through a saved peer', async () => {
+    const { fleet, a, b, remove } = await cluster({}, { replay_on_join: true, retry_interval: '1h' });
+    await remove('leave');
+    b.agent.running.cluster.userEvent('reboot');
+    await fleet.pass(MINUTE_MS);
+    a.stop(NEVER);
+    await fleet.pass(MINUTE_MS);
+    const names = userEventsAfterStart(fleet);
+    cutFor(fleet.stage, 30_000, separate(addressesOf([a])));
+    a.start();
+    await fleet.pass(2 * MINUTE_MS);
+    expect([liveOn(a), names]).toEqual(['a,b', []]);
+  });
 });
 
 describe('a split cluster', () => {
