@@ -38,7 +38,7 @@ interface Members {
 }
 
 /**
- * Applies that test to whichever agent has the target's address. The former owner of the address proves nothing, because
+ * Applies that test to whichever agent has the target's address. An owner of the address that has stopped proves nothing, because
  * host names are often derived from addresses. Neither does a member that has left for good, because it may have moved.
  */
 export function onlyInOwnCluster(target: JoinTarget, own: Members): JoinTarget {
@@ -48,7 +48,9 @@ export function onlyInOwnCluster(target: JoinTarget, own: Members): JoinTarget {
       ...own.expectedBack(),
     ]
       .map(({ name, addr, port }) => ({ name, address: { ip: ipText(addr) ?? '', port } }))
-      .filter(({ address }) => hostPort(address) !== hostPort(target.address));
+      .filter(
+        ({ name, address }) => hostPort(address) !== hostPort(target.address) || !own.departureOf(name),
+      );
     return isInOwnCluster('', remote, known);
   };
   return { ...target, accepts };

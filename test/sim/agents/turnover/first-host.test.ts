@@ -60,6 +60,16 @@ describe("a cluster that gets the first host's address", () => {
     },
   );
 
+  it('stays separate under the name of a host whose stop has expired', async () => {
+    const { fleet, a, remove, reuseAddress } = await cluster({ tombstone_timeout: '2m' });
+    await remove('stop');
+    await reuseAddress('first');
+    await fleet.pass(10 * MINUTE_MS);
+    a.crash(1_000);
+    await fleet.pass(2 * MINUTE_MS);
+    expect(liveOn(a)).toBe('a,b');
+  });
+
   it('stays separate if the saved peers answer only after the first join has failed', async () => {
     const { fleet, a, remove, reuseAddress } = await cluster();
     await remove('leave');
@@ -191,6 +201,17 @@ describe('a split cluster', () => {
     await fleet.add(4, 'c', 1);
     cutFor(fleet.stage, 10 * MINUTE_MS, separate(addressesOf([a, b])));
     await fleet.pass(11 * MINUTE_MS);
+    expect([first, a].map(liveOn)).toEqual(['a,b,c,first', 'a,b,c,first']);
+  });
+
+  it('heals if two hosts start together after the first host has forgotten them', async () => {
+    const { fleet, first, a, b } = await cluster({ tombstone_timeout: '1m' });
+    for (const host of [a, b]) host.stop(NEVER);
+    await fleet.pass(MINUTE_MS);
+    await fleet.add(4, 'c', 1);
+    await fleet.pass(10 * MINUTE_MS);
+    for (const host of [a, b]) host.start();
+    await fleet.pass(MINUTE_MS);
     expect([first, a].map(liveOn)).toEqual(['a,b,c,first', 'a,b,c,first']);
   });
 
