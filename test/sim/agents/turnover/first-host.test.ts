@@ -191,6 +191,60 @@ describe('a restarted host', () => {
   });
 });
 
+describe('a new host that meets another new host before its join addresses answer', () => {
+  async function newPair(config = {}) {
+    const fleet = new Fleet();
+    const main = await fleet.add(9, 'main');
+    main.agent.running.cluster.userEvent('old');
+    await fleet.pass(MINUTE_MS);
+    const joins = { retry_join: ['10.0.0.1', '10.0.0.200'], retry_max_attempts: 2, ...config };
+    const a = await fleet.add(2, 'a', undefined, joins);
+    const names = [];
+    void (async () => {
+      for await (const event of a.agent.running.cluster.events())
+        if (event.type === 'user') names.push(event.name);
+    })();
+    await fleet.add(3, 'b', 2);
+    await fleet.pass(2 * MINUTE_MS);
+    const startSeed = async () => {
+      cutFor(fleet.stage, 5_000, separate(addressesOf([a])));
+      await fleet.add(1, 'seed', 9, { replay_on_join: true });
+      await fleet.pass(MINUTE_MS);
+    };
+    return { fleet, main, a, names, startSeed };
+  }
+
+  it('waits silently', async () => {
+    const { fleet, a } = await newPair();
+    fleet.lines.length = 0;
+    await fleet.pass(10 * MINUTE_MS);
+    expect([liveOn(a), fleet.lines]).toEqual(['a,b', []]);
+  });
+
+  it.each([
+    [false, ['new']],
+    [true, ['old', 'new']],
+  ])("with replay_on_join %s runs these of the cluster's events: %s", async (replay, expected) => {
+    const { fleet, main, a, names, startSeed } = await newPair({ replay_on_join: replay });
+    await startSeed();
+    main.agent.running.cluster.userEvent('new');
+    await fleet.pass(MINUTE_MS);
+    expect([liveOn(a), names]).toEqual(['a,b,main,seed', expected]);
+  });
+
+  it('joins only once, so it gets the events that were sent during a later split', async () => {
+    const { fleet, main, a, names, startSeed } = await newPair();
+    await startSeed();
+    cutFor(fleet.stage, 5 * MINUTE_MS, separate(addressesOf([a])));
+    await fleet.pass(2 * MINUTE_MS);
+    main.agent.running.cluster.userEvent('missed');
+    await fleet.pass(5 * MINUTE_MS);
+    fleet.lines.length = 0;
+    await fleet.pass(2 * MINUTE_MS);
+    expect([names, fleet.lines]).toEqual([['missed'], []]);
+  });
+});
+
 describe('a split cluster', () => {
   it.each([
     ['listed as failed', {}],
