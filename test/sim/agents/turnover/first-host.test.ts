@@ -1,4 +1,4 @@
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { separate } from '../../../../src/sim/world/network/conditions.ts';
 import { addressesOf, cutFor } from '../faults.ts';
 import { Fleet, liveOn, NEVER } from './fleet.ts';
@@ -230,6 +230,21 @@ describe('a new host that meets another new host before its join addresses answe
     main.agent.running.cluster.userEvent('new');
     await fleet.pass(MINUTE_MS);
     expect([liveOn(a), names]).toEqual(['a,b,main,seed', expected]);
+  });
+
+  it('stays separate from another cluster at a saved address', async () => {
+    const { a, startSeed } = await newPair({ retry_join: ['10.0.0.1'] });
+    await startSeed();
+    expect(liveOn(a)).toBe('a,b');
+  });
+
+  it("stops its joins, which delay an operator's, once it has restarted with saved peers", async () => {
+    const { fleet, a } = await newPair();
+    a.crash(1_000);
+    await fleet.pass(2 * MINUTE_MS);
+    const join = vi.spyOn(a.agent.running.cluster, 'join');
+    await fleet.pass(2 * MINUTE_MS);
+    expect([liveOn(a), join.mock.calls]).toEqual(['a,b', []]);
   });
 
   it('joins only once, so it gets the events that were sent during a later split', async () => {
