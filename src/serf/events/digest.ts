@@ -18,17 +18,20 @@ export type Digest = typeof digestKind.zero;
 const requestKind = structOf({ from: ['From', u64], hashes: ['Hashes', arrayOf(u32)] });
 export type RepairRequest = typeof requestKind.zero;
 
-/** Complete user event messages, as gossip carries them. */
-const replyKind = structOf({ events: ['Events', arrayOf(bytes)] });
+/**
+ * Complete user event messages, and their ages in seconds. The ages are separate, because older releases gossip each
+ * message unchanged, and a larger message might not fit in a datagram.
+ */
+const replyKind = structOf({ events: ['Events', arrayOf(bytes)], ages: ['Ages', arrayOf(u32)] });
+type RepairReply = typeof replyKind.zero;
 
 /** The decoders throw WireError. */
 export const encodeDigest = (digest: Digest): Uint8Array => encode(digestKind, digest);
 export const decodeDigest = (input: Uint8Array): Digest => decode(digestKind, input);
 export const encodeRepairRequest = (request: RepairRequest): Uint8Array => encode(requestKind, request);
 export const decodeRepairRequest = (input: Uint8Array): RepairRequest => decode(requestKind, input);
-export const encodeRepairReply = (events: Uint8Array[]): Uint8Array => encode(replyKind, { events });
-export const decodeRepairReply = (input: Uint8Array): readonly Uint8Array[] =>
-  decode(replyKind, input).events;
+export const encodeRepairReply = (reply: RepairReply): Uint8Array => encode(replyKind, reply);
+export const decodeRepairReply = (input: Uint8Array): RepairReply => decode(replyKind, input);
 
 const FNV_PRIME = 0x0100_0193;
 

@@ -80,7 +80,7 @@ export class Recorder {
   }
 
   /**
-   * Records the event clock after a state sync, because a restart must not deliver the events that the sync skipped.
+   * Records the event clock after a state sync or a skipped event, because a restart must not deliver skipped events.
    * The first call writes even the time 0, which shows that every event is new to this node.
    */
   synced(): void {

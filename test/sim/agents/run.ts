@@ -1,5 +1,6 @@
 import { exitWithUsage, readArguments, wholeNumber } from '../../../scripts/lib/arguments.ts';
 import { BALANCER_TRIAL } from './balancer/trial.ts';
+import { GROUP_TRIAL } from './events/groups.ts';
 import { RESULT_TRIAL } from './events/results.ts';
 import { PATCHING_TRIAL } from './jobs/trial.ts';
 import { listTrial } from './lists/trial.ts';
@@ -16,6 +17,7 @@ const USAGE = `npm run sim -- agents --seeds 200        the number of seeds
                       --entries          the same, with most scripts in event_handlers
                       --serial           the same, with serial_event_handlers
                       --events           run only 'event -wait', with handlers that are slow or fail
+                      --groups           run only user events, with hosts that start together and reach the others later
                       --patching         only drain or reboot the hosts of a duty, without faults
                       --trace            print the faults, the commands and the agents' logs`;
 
@@ -28,6 +30,7 @@ const { values } = readArguments(USAGE, {
   entries: { type: 'boolean', default: false },
   serial: { type: 'boolean', default: false },
   events: { type: 'boolean', default: false },
+  groups: { type: 'boolean', default: false },
   patching: { type: 'boolean', default: false },
   trace: { type: 'boolean', default: false },
 });
@@ -41,6 +44,7 @@ const options = (values.churn && BALANCER_TRIAL) ||
   (values.entries && listTrial('concurrent')) ||
   (values.handlers && listTrial()) ||
   (values.events && RESULT_TRIAL) ||
+  (values.groups && GROUP_TRIAL) ||
   (values.patching && PATCHING_TRIAL) || { workloads };
 const print = (line: string): void => void process.stdout.write(`${line}\n`);
 

@@ -1,3 +1,4 @@
+import { GROUP_TRIAL } from '../agents/events/groups.ts';
 import { PATCHING_TRIAL, tryJobs } from '../agents/jobs/trial.ts';
 import { tryAgents } from '../agents/trial.ts';
 import { WORKLOADS } from '../agents/workloads.ts';
@@ -15,7 +16,7 @@ import { tryLongAbsences } from '../scenarios/settings/trial.ts';
 const [from, count] = process.argv.slice(2).map(Number);
 if (from === undefined || count === undefined)
   throw new Error(
-    'usage: find-failing-seed.ts FROM COUNT [random | settings | services | local-state | absence | patching | jobs INVARIANT | LEASE_VARIANT]',
+    'usage: find-failing-seed.ts FROM COUNT [random | settings | services | local-state | absence | patching | groups | jobs INVARIANT | LEASE_VARIANT]',
   );
 const scenarios = process.argv[4] ?? 'random';
 
@@ -31,6 +32,7 @@ async function firstViolation(
   if (scenarios === 'local-state') return tryWorkloads('services', 'maintenance');
   if (scenarios === 'absence') return tryWorkloads('events', 'absence');
   if (scenarios === 'patching') return (await tryAgents(seed, PATCHING_TRIAL)).violation;
+  if (scenarios === 'groups') return (await tryAgents(seed, GROUP_TRIAL)).violation;
   if (scenarios === 'jobs') return (await tryJobs(seed, { only: process.argv[5] })).violation;
   return (await tryLeases(seed, { variant: scenarios as VariantName })).violation;
 }

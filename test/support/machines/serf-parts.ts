@@ -121,5 +121,5 @@ export function userEventsOn({
   queues,
   pipeline,
 }: Pick<Bench, 'context' | 'queues' | 'pipeline'>): UserEvents {
-  return new UserEvents(context, queues, pipeline);
+  return new UserEvents(context, queues, pipeline, { synced: nothing });
 }

@@ -1,9 +1,11 @@
 import type { Millis } from '../../../../src/base/machine.ts';
 import { repeat } from '../../../../src/system/platform/clock.ts';
 import type { Agent, AgentEnd } from '../agent.ts';
+import type { FaultName } from '../faults.ts';
 import type { Host } from '../host.ts';
-import type { Stage } from '../stage.ts';
+import type { Stage, Violation } from '../stage.ts';
 import type { Workload } from '../workload.ts';
+import { EventTruth } from './truth.ts';
 
 const DELIVERY = 'Received event: user-event: ';
 const POLL_MS: Millis = 500;
@@ -17,16 +19,23 @@ interface Passed {
   isDurable: boolean;
 }
 
-const eventTimeOf = ({ features }: Agent): number => Number(features.host.cluster.stats().get('event_time'));
+/** These faults delay events or stop a clock, so that a host underestimates the age of an event. */
+const AGE_FAULTS: readonly FaultName[] = ['suspend', 'stall', 'delayed links', 'reeve restart'];
+
+const statOf = ({ features }: Agent, name: string): number => Number(features.host.cluster.stats().get(name));
 
 /**
  * Sends user events. No host may deliver an event twice, or deliver an event that it had skipped before a restart. The
  * only excuse is a write that the disk has not completed or has lost. A write that the agent omits is not an excuse.
+ * `EventTruth` decides which events a host must run, and which it must not run.
  */
 export class EventWorkload implements Workload {
   readonly #stage: Stage;
-  /** The Lamport time of each event. */
-  readonly #sent = new Map<string, number>();
+  readonly #truth = new EventTruth();
+  readonly #sent = this.#truth.events;
+  /** The events that each host has delivered in its current run, and can therefore pass on. */
+  readonly #held = new Map<Host, Set<string>>();
+  #delayedUntil: Millis = 0;
   readonly #passed = new Map<Host, Map<string, Passed>>();
 
   constructor(stage: Stage) {
@@ -35,7 +44,12 @@ export class EventWorkload implements Workload {
       const passed = new Map<string, Passed>();
       this.#passed.set(host, passed);
       host.keepsSnapshot = true;
-      host.machine.disk.onLoss.push((what) => (what === 'any' ? passed.clear() : excuseUnsynced(passed)));
+      this.#held.set(host, new Set());
+      host.machine.disk.onLoss.push((what) => {
+        if (what === 'any') passed.clear();
+        else excuseUnsynced(passed);
+        this.#truth.lostState(host, host.machine.disk.files.size === 0);
+      });
     }
   }
 
@@ -43,7 +57,7 @@ export class EventWorkload implements Workload {
   send({ agent }: Host): string {
     const name = `deploy-${this.#sent.size + 1}`;
     if (agent?.isExiting !== false) return name;
-    this.#sent.set(name, eventTimeOf(agent));
+    this.#truth.sent(this.#stage.world.now, name, statOf(agent, 'event_time'));
     agent.features.host.cluster.userEvent(name, null);
     this.#stage.count('user event');
     return name;
@@ -54,13 +68,19 @@ export class EventWorkload implements Workload {
   }
 
   /** Events are sent around faults instead of as commands, which would make the other workloads' commands rarer. */
-  onFault(): void {
+  onFault(fault: FaultName, victim: Host, forMs: Millis): void {
     const { world, random, hosts } = this.#stage;
+    if (fault === 'wall clock step') this.#truth.lostStart(victim);
+    if (AGE_FAULTS.includes(fault)) {
+      this.#truth.ageLost(forMs);
+      this.#delayedUntil = Math.max(this.#delayedUntil, world.now + forMs + POLL_MS);
+    }
     const host = hosts[random.below(hosts.length)];
     world.after(random.below(1_000), () => host?.isAwake && this.send(host));
   }
 
   onStart(agent: Agent): void {
+    this.#truth.started(this.#stage.world.now, agent.host);
     repeat(agent.process.clock, POLL_MS, () => this.#poll(agent), agent.features.host.cluster.signal);
   }
 
@@ -70,6 +90,9 @@ export class EventWorkload implements Workload {
     if (!this.#sent.has(name)) return;
     const passed = this.#passed.get(host);
     const earlier = passed?.get(name);
+    if (this.#truth.verdict(this.#stage.world.now, host, name) === 'must not run')
+      this.#stage.fail('no-old-event', `${host.name} delivers ${name}, which was sent before its start`);
+    this.#held.get(host)?.add(name);
     if (earlier?.isDelivered) this.#stage.fail('event-once', `${host.name} delivers ${name} again`);
     else if (earlier?.isFromEarlierRun)
       this.#stage.fail(
@@ -81,15 +104,43 @@ export class EventWorkload implements Workload {
 
   onEnd({ host, process }: Agent, how: AgentEnd): void {
     const passed = this.#passed.get(host) ?? new Map<string, Passed>();
-    if (process.snapshot?.isWritten !== true) excuseUnsynced(passed);
-    if (how !== 'restart') for (const event of passed.values()) event.isFromEarlierRun = true;
+    this.#truth.ended(host, how);
+    if (process.snapshot?.isWritten !== true) {
+      excuseUnsynced(passed);
+      this.#truth.lostState(host, false);
+    }
+    if (how === 'restart') return;
+    for (const event of passed.values()) event.isFromEarlierRun = true;
+    this.#held.get(host)?.clear();
+  }
+
+  /** An event is lost legitimately only if all agents that had it have ended. */
+  unsettled(): Violation | undefined {
+    const { hosts, world } = this.#stage;
+    for (const name of new Set([...this.#held.values()].flatMap((names) => [...names])))
+      for (const host of hosts)
+        if (!this.#held.get(host)?.has(name) && this.#truth.verdict(world.now, host, name) === 'must run')
+          return { check: 'no-lost-event', text: `${host.name} never delivers ${name}` };
+    return undefined;
+  }
+
+  finish(): void {
+    const { hosts, world } = this.#stage;
+    for (const name of this.#sent.keys())
+      for (const host of hosts)
+        this.#stage.count(`user event that a host ${this.#truth.verdict(world.now, host, name)}`);
   }
 
   #poll(agent: Agent): void {
     const passed = this.#passed.get(agent.host);
     if (passed === undefined) return;
-    const time = passed.size < this.#sent.size ? eventTimeOf(agent) : 0;
-    for (const [name, ltime] of this.#sent)
+    const { hosts, world } = this.#stage;
+    if (statOf(agent, 'members') > 1 + statOf(agent, 'failed')) this.#truth.hasPeer(world.now, agent.host);
+    const isGossiping = ({ agent: one }: Host) =>
+      one?.running !== undefined && statOf(one, 'event_queue') > 0;
+    if (world.now > this.#delayedUntil && !hosts.some(isGossiping)) this.#truth.gossipEnded(world.now);
+    const time = passed.size < this.#sent.size ? statOf(agent, 'event_time') : 0;
+    for (const [name, { ltime }] of this.#sent)
       if (ltime < time && !passed.has(name))
         passed.set(name, { isDelivered: false, isFromEarlierRun: false, isDurable: false });
     if (agent.process.snapshot?.isDurable) for (const event of passed.values()) event.isDurable = true;

@@ -1,0 +1,51 @@
+import { expect, it } from 'vitest';
+import { userEventLog } from '../../../../src/serf/events/receipts.ts';
+import { UserEvents } from '../../../../src/serf/events/user-events.ts';
+import { bench } from '../../../support/machines/serf-parts.ts';
+
+/** A node that started at the time 0, and receives events 10 s later. */
+function node(config = {}, wallMs = 10_000) {
+  const state = { wall: 0, recorded: 0 };
+  const on = bench({ ...config, effects: { wallClock: () => state.wall } });
+  const events = new UserEvents(on.context, on.queues, on.pipeline, { synced: () => state.recorded++ });
+  events.cutoff.start(0);
+  state.wall = wallMs;
+  const receive = (ageSeconds, ltime = 1) =>
+    events.receive(10_000, { ltime, name: 'deploy', payload: null, coalesce: false, ageSeconds });
+  return { on, state, events, receive };
+}
+
+it.each([
+  ['skips an event from before its start', {}, 10_000, 11, false],
+  ['delivers an event from the moment of its start', {}, 10_000, 10, true],
+  ['delivers an event without an age', {}, 10_000, undefined, true],
+  ['delivers an event from the time of its suspend', {}, 70_000, 60, true],
+  ['delivers a new event after its wall clock was set back', {}, -70_000, 5, true],
+  ['delivers an old event if it continues an earlier run', { isReturning: true }, 10_000, 60, true],
+  ['delivers an old event with replay_on_join', { replaysOnJoin: true }, 10_000, 60, true],
+])('a node %s', (_title, config, wallMs, age, isDelivered) => {
+  const { on, receive } = node(config, wallMs);
+  expect([receive(age), on.events.length > 0]).toEqual([isDelivered, isDelivered]);
+});
+
+it('remembers a skipped event for later copies, for event -wait and for the next start', () => {
+  const { on, state, events, receive } = node();
+  expect([receive(60), receive(undefined), state.recorded]).toEqual([false, false, 1]);
+  expect(userEventLog(on.context, events, on.pipeline).receiptOf(1, 'deploy')).toBe('ignored');
+});
+
+it('logs one line for the skipped events, and none for their copies', () => {
+  const { on, receive } = node();
+  for (const now of [11_000, 12_000]) {
+    for (const ltime of [1, 2]) receive(60, ltime);
+    on.wake(now);
+  }
+  expect(on.texts()).toEqual(['Skipped 2 user events from before this agent started']);
+});
+
+it('passes an age on with its own time added and rounded down, also after a planned restart', () => {
+  const [old, successor] = [node(), node()];
+  old.receive(60);
+  successor.events.markSeen(0, old.events.slots(12_999)[0]);
+  expect(successor.events.slots(1_000)[0].events).toMatchObject([{ ageSeconds: 63 }]);
+});
