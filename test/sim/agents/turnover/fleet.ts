@@ -32,6 +32,18 @@ export class Fleet {
     return host;
   }
 
+  /** Forwards the TCP connections to `ip` to the host that `backend` returns, as a balancer does. */
+  forward(ip: string, backend: () => Host): void {
+    const { world } = this.stage;
+    const add = world.add.bind(world);
+    world.add = (address, create) =>
+      add(address, (effects, ...rest) => {
+        const open = effects.openStream.bind(effects);
+        effects.openStream = (to) => open(to.ip === ip ? backend().machine.address : to);
+        return create(effects, ...rest);
+      });
+  }
+
   async pass(ms: number): Promise<void> {
     await pass(this.stage, ms);
     if (this.stage.violation !== undefined) throw new Error(this.stage.violation.text);

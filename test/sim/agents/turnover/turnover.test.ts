@@ -8,6 +8,7 @@ const REMOVALS = {
   'a stop and force-leave': (host) => host.stop(NEVER),
   'a kill and force-leave': (host) => host.crash(NEVER),
 };
+const BALANCER = '10.0.0.250';
 const KEY = Buffer.alloc(32, 7).toString('base64');
 
 /** The bytes in the state directories and the entries in the member lists. The history has its own limit. */
@@ -24,16 +25,27 @@ function stateOf(hosts) {
   };
 }
 
-it.each(Object.keys(REMOVALS).flatMap((removal) => ['address', 'token'].map((way) => [way, removal])))(
+it.each([
+  ...Object.keys(REMOVALS).flatMap((removal) => ['address', 'token'].map((way) => [way, removal])),
+  ['a TCP balancer', 'leave'],
+  ['a TCP balancer as anchor', 'leave'],
+])(
   'a cluster whose hosts join by %s and are replaced by %s is silent, and its state does not grow',
   async (way, removal) => {
     const fleet = new Fleet({ tombstone_timeout: '2m', ...(way === 'token' && { encrypt_key: KEY }) });
     const live = [];
+    fleet.forward(BALANCER, () => live[0]);
     let number = 10;
     const replaceAll = async (times) => {
       for (let count = 0; count < times * SIZE; count += 1) {
         const via = live[0]?.machine.address.ip;
-        const saved = way === 'address' && via ? { retry_join: [via], retry_max_attempts: 3 } : {};
+        const saved =
+          via &&
+          {
+            address: { retry_join: [via], retry_max_attempts: 3 },
+            'a TCP balancer': { retry_join: [BALANCER] },
+            'a TCP balancer as anchor': { anchors: [BALANCER] },
+          }[way];
         const host = await fleet.add(++number, `n${number}`, undefined, saved);
         if (way === 'token' && via) void host.agent.backend.join([via], false, false);
         live.push(host);

@@ -2,6 +2,7 @@ import { closeSync, fstatSync, mkdtempSync, openSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
+import { jsonLines } from '../../../../src/system/log/json-lines.ts';
 import { AgentLog } from '../../../../src/system/log/logging.ts';
 import { isJournal } from '../../../../src/system/systemd/journal.ts';
 import { removeFolder } from '../../../support/remove-folder.ts';
@@ -21,6 +22,15 @@ it('each line is sent to the journal with its priority', () => {
   ]);
   log.write('WARN', 'agent', 'two\nlines');
   expect(out.lines.at(-1)).toMatch(/^<4>.*: two\n<4>lines$/);
+});
+
+it('a JSON line is sent with its priority, and is valid JSON without it', () => {
+  const out = memoryWriter();
+  const log = new AgentLog({ level: 'INFO', out, journal: true, json: jsonLines(() => new Date()) });
+  log.open();
+  log.write('ERR', 'agent', 'two\nlines');
+  expect(out.lines[0].slice(0, 3)).toBe('<3>');
+  expect(JSON.parse(out.lines[0].slice(3))).toMatchObject({ msg: 'two\nlines' });
 });
 
 it('output counts as the journal only if it is the file that systemd specified', () => {
