@@ -1,9 +1,11 @@
-import { existsSync, readdirSync, rmSync } from 'node:fs';
+import { existsSync, readdirSync, rmSync, statSync } from 'node:fs';
+import { open } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import fc from 'fast-check';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { recover, writeInPlace } from '../../../../../src/features/render/file/in-place.ts';
 import { openTarget } from '../../../../../src/features/render/file/target.ts';
+import { overwriteFile } from '../../../../../src/system/files/files.ts';
 import { put, scratch, text } from '../samples.ts';
 
 const files = scratch();
@@ -39,6 +41,31 @@ describe('a write in place', () => {
     expect([await recover(paths), text(paths.file)]).toEqual([outcome, then]);
     expect(existsSync(paths.journal)).toBe(false);
     expect(await recover(paths)).toBe('none');
+  });
+
+  it('shows empty lines instead of the old end until the truncation, unlike a write of a state file', async () => {
+    const paths = await openTarget(files.path('f'));
+    put(paths.file, 'longer');
+    const handle = await open(paths.file);
+    await handle.close();
+    const seen = [];
+    const { truncate } = handle;
+    const spy = vi.spyOn(Object.getPrototypeOf(handle), 'truncate').mockImplementation(function (length) {
+      seen.push(text(paths.file));
+      return truncate.call(this, length);
+    });
+    onTestFinished(() => spy.mockRestore());
+    await writeInPlace(paths, latin1('longer'), latin1('new'));
+    await overwriteFile(paths.place, latin1('f'), statSync(paths.file));
+    expect(seen).toEqual(['new\n\n\n', 'few']);
+  });
+
+  it.each([
+    ['write', 'longer', 'new', 'new\n\n\n'],
+    ['rollback', 'old', 'longer', 'old\n\n'],
+  ])('is completed after a crash that left the padding of its %s', async (_title, before, after, now) => {
+    const paths = await interrupted(before, after, now);
+    expect([await recover(paths), text(paths.file)]).toEqual(['completed', after]);
   });
 
   it('whose file was changed by others since is left alone, and its journal put aside', async () => {
