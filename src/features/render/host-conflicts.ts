@@ -34,13 +34,18 @@ export function hostConflicts(
   // cloud-init gives the host's own name a loopback address when it regenerates the file.
   const isOwnLine = outside.some(({ name, address, listed }) => name === self && listed.includes(address));
   const lost = unmarked.filter((name) => name !== self || isOwnLine);
-  const texts = [
-    wrong.length > 0 && `lines outside reeve's block in ${target} give a wrong address to ${named(wrong)}`,
-    lost.length > 0 &&
-      `the lines for ${named(lost)} in ${target} have lost their markers, so they are no longer updated`,
-  ];
   const next = `remove these names from the lines outside the block; reeve then lists them below '${block?.begin}'`;
-  return texts.flatMap((text) => (text ? { what: 'renderer', severity: 'warning', text, next } : []));
+  const problems = [
+    wrong.length > 0 && {
+      text: `lines outside reeve's block in ${target} give a wrong address to ${named(wrong)}`,
+      next: `${next}. To keep those lines, for example for public addresses, add the recipe again with -set names=REGEX, matching only the other members`,
+    },
+    lost.length > 0 && {
+      text: `the lines for ${named(lost)} in ${target} have lost their markers, so they are no longer updated`,
+      next,
+    },
+  ];
+  return problems.flatMap((one) => (one ? { what: 'renderer', severity: 'warning', ...one } : []));
 }
 
 function wrongAddress({ address, listed }: OutsideHost, isSelf: boolean): string | undefined {

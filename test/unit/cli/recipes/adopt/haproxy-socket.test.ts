@@ -105,3 +105,15 @@ test.each<[string, Partial<SocketRequest>, RegExp]>([
 test('gives the option for another recipe that reloads the same HAProxy', () => {
   expect(plan(HTTP, { reloaders: ['tls'] }).notes[1]).toContain("-set reload='/etc/reeve/tls.sh BACKEND");
 });
+
+test.each([
+  ['', 'check inter 30s', true],
+  ['|default-server inter 5m', 'check', true],
+  ['', 'check inter 10000', true],
+  ['', 'check inter 9999ms', false],
+  ['|default-server inter 5m', 'check inter 2s', false],
+  ['|default-server inter 5m', 'no-check', false],
+])('with %j and %j, the warning about a long check interval is %s', (lines, server, warns) => {
+  const { notes } = plan(HTTP + lines, { server, scripted: ['other'] });
+  expect(notes.some((note) => note.includes("Keep 'inter' below 10 s"))).toBe(warns);
+});
