@@ -38,7 +38,7 @@ if from_conda ansible 'ansible-core>=2.19'; then
 fi
 
 section 'Code caches on the Node.js of the released packages'
-# bin/start.ts sets V8 flags that are specific to this release.
+# bin/launchers/start.ts sets V8 flags that are specific to this release.
 PACKAGED=24
 if from_conda packaged "nodejs=$PACKAGED"; then
   check_tests packaged "$work/packaged/bin/node" scripts/test.mjs test/smoke/code-cache.test.ts

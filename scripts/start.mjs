@@ -137,7 +137,7 @@ async function start(given, args) {
 await main(async () => {
   const args = process.argv.slice(2);
   await installIfNeeded();
-  await buildIfStale();
+  await buildIfStale({ needsTypes: false });
   const given = await givenKeys(args);
   // The lock keeps two simultaneous starts from choosing the same name and ports.
   const { exited } = await withLock(join(RUN, '.lock'), () => start(given, args));

@@ -127,7 +127,7 @@ function cutUp(partOf, outputs) {
 const DYNAMIC_IMPORT = /(?<![\w$.]|\blauncher\d*\([\w.]+\):)import\([^)]*\)/;
 
 /**
- * Wraps a chunk in a function that `bin/launch.ts` calls. The function loads the chunk's imports and returns its
+ * Wraps a chunk in a function that `bin/launchers/launch.ts` calls. The function loads the chunk's imports and returns its
  * exports. Imports are bound once, so they are as fast as local variables. As a result, an exported variable must never
  * be reassigned (`test/tidy` checks this rule). The launcher's helpers have names that no source file uses.
  */
@@ -225,7 +225,7 @@ async function bundleCommand(outdir) {
     ),
   );
   writeFileSync(join(folder, 'package.json'), '{"type":"commonjs"}\n');
-  return [program, await bundleLauncher('bin/launch.ts', names, join(outdir, 'bin/agent.js'))];
+  return [program, await bundleLauncher('bin/launchers/launch.ts', names, join(outdir, 'bin/agent.js'))];
 }
 
 /** Bundles the launcher, a script that starts the program from the files in `names`. */
@@ -245,7 +245,7 @@ function bundleLauncher(entry, names, outfile) {
  */
 export async function bundleSingle(folder, outfile) {
   const names = readdirSync(folder).filter((name) => /^\w+-[\da-f]+\.js$/.test(name));
-  await bundleLauncher('bin/single.ts', names, outfile);
+  await bundleLauncher('bin/launchers/single.ts', names, outfile);
   return names;
 }
 

@@ -91,9 +91,14 @@ export async function installIfNeeded() {
   });
 }
 
-/** True if the built command is missing from dist/ or is older than its sources. */
-export function buildNeeded() {
-  if (!existsSync(AGENT)) return true;
+/** False if dist/ is missing, or was built without the type check. */
+export function hasDeclarations() {
+  return existsSync(join(ROOT, 'dist/src/index.d.ts'));
+}
+
+/** True if dist/ is incomplete or older than its sources. */
+export function buildNeeded({ needsTypes = true } = {}) {
+  if (!existsSync(AGENT) || (needsTypes && !hasDeclarations())) return true;
   const built = modified(BUILD_STAMP);
   return BUILD_INPUTS.some((path) => newest(join(ROOT, path)) > built);
 }
@@ -120,13 +125,14 @@ export function linkCommands() {
 }
 
 /** Rebuilds dist/ if it is out of date. */
-export async function buildIfStale() {
-  if (!buildNeeded()) {
+export async function buildIfStale({ needsTypes = true } = {}) {
+  if (!buildNeeded({ needsTypes })) {
     linkCommands();
     return;
   }
   process.stderr.write('Building...\n');
-  const code = await run(process.execPath, [join(ROOT, 'scripts/build.mjs'), '--if-stale']);
+  const flags = needsTypes ? ['--if-stale'] : ['--if-stale', '--types-optional'];
+  const code = await run(process.execPath, [join(ROOT, 'scripts/build.mjs'), ...flags]);
   if (code !== 0) throw new Error('the build failed; its messages are above');
 }
 

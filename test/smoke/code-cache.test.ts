@@ -7,7 +7,7 @@ import { folderOfFile } from '../support/folder.ts';
 import { until } from '../support/until.ts';
 
 /**
- * V8 accepts a code cache only under the flags with which the cache was created, and `bin/start.ts` changes those flags
+ * V8 accepts a code cache only under the flags with which the cache was created, and `bin/launchers/start.ts` changes those flags
  * differently for each Node.js release. A rejected cache only slows the start, so no other test would fail.
  */
 

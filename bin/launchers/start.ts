@@ -1,7 +1,7 @@
 import { stat } from 'node:fs';
 import { setFlagsFromString } from 'node:v8';
 import type { Script } from 'node:vm';
-import { disableDebuggerSignal } from '../src/cli/no-debugger.ts';
+import { disableDebuggerSignal } from '../../src/cli/no-debugger.ts';
 
 /**
  * Links the program's chunks and starts the program. The caller supplies the chunks, from files or from the single

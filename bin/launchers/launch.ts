@@ -13,7 +13,7 @@ import {
 import { join } from 'node:path';
 import { setFlagsFromString } from 'node:v8';
 import { constants, Script } from 'node:vm';
-import { ownPages } from '../src/base/bytes.ts';
+import { ownPages } from '../../src/base/bytes.ts';
 import { lendImport, linker, tune, use } from './start.ts';
 
 /** File names of the program bundles. */
