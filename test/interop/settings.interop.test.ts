@@ -1,7 +1,7 @@
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, expect, it } from 'vitest';
-import type { StateInput } from '../../src/handlers/input/event-json.ts';
+import type { StateInput } from '../../src/api/state-input.ts';
 import {
   type Daemon,
   LAN,

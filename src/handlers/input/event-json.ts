@@ -1,6 +1,6 @@
 import type { RunRecord } from '../../api/handlers.ts';
 import * as s from '../../api/schema.ts';
-import type { ServiceInstance } from '../../api/services.ts';
+import type { StateInput } from '../../api/state-input.ts';
 import { ipBytes } from '../../base/address.ts';
 import { NO_BYTES } from '../../base/bytes.ts';
 import { byName, jsonIn } from '../../base/text.ts';
@@ -10,7 +10,6 @@ import {
   MEMBER_STATUSES,
   type MemberInfo,
 } from '../../events/event.ts';
-import type { MemberJson } from '../../events/json.ts';
 import { memberJson } from '../../events/json.ts';
 import {
   byService,
@@ -115,32 +114,6 @@ export function memberOfJson({ addr, tags, ...member }: s.Infer<typeof MEMBER>):
     delegateMax: 5,
     delegateCur: 5,
   };
-}
-
-/** What a state handler reads from its standard input, as one JSON object and a newline. */
-export interface StateInput {
-  /** Why the handler runs: `start`, `change`, `reload`, `resync`, `retry` or `approve`. */
-  readonly reason: string;
-  readonly self: { readonly name: string; readonly tags: Readonly<Record<string, string>> };
-  /** All members that the handler selects, sorted by name. */
-  readonly members: readonly MemberJson[];
-  /** The changes since the last successful run. A removed member is listed with its previous values. */
-  readonly added: readonly MemberJson[];
-  readonly removed: readonly MemberJson[];
-  readonly changed: readonly MemberJson[];
-  /** The cluster settings that the handler receives, by key. */
-  readonly settings: Readonly<Record<string, string>>;
-  /** A counter that increases whenever the member list or a setting changes. The counter is reset when the agent restarts. */
-  readonly generation: number;
-  /**
-   * The following fields exist only if the handler sets `members.provides`. In that case, the `members` field lists the
-   * members that have an instance.
-   */
-  readonly instances?: readonly ServiceInstance[];
-  readonly services?: readonly { readonly name: string; readonly instances: readonly ServiceInstance[] }[];
-  readonly added_instances?: readonly ServiceInstance[];
-  readonly removed_instances?: readonly ServiceInstance[];
-  readonly changed_instances?: readonly ServiceInstance[];
 }
 
 /** @param before - The entries of the last successful run. Given only if the handler selects service instances */

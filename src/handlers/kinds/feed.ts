@@ -1,6 +1,6 @@
 import { Ring } from '../../base/ring.ts';
 import { jsonIn, jsonText } from '../../base/text.ts';
-import { eventJson } from '../../events/json.ts';
+import { eventJson, type PersistentEventJson } from '../../events/json.ts';
 import { plainOutcome } from '../../system/scripts/outcome.ts';
 import { DROP_REASONS, type Job, UNCONFIRMED } from '../handler.ts';
 import type { SupervisedSpec } from '../supervised.ts';
@@ -79,7 +79,8 @@ export class Feed {
     else this.#delivered(sent, UNCONFIRMED);
     if (sent.event.type === 'query') this.#trackQuery(sent.id, sent.event.id);
     const again = sent.attempt === 1 ? {} : { attempt: sent.attempt };
-    return `${jsonText({ id: sent.id, ...eventJson(sent.event), ...again })}\n`;
+    const line: PersistentEventJson = { id: sent.id, ...eventJson(sent.event), ...again };
+    return `${jsonText(line)}\n`;
   }
 
   /** Marks an event as processed. Returns false if the event was not awaiting an acknowledgement. */

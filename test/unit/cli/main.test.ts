@@ -6,7 +6,7 @@ import { COMMANDS, commandsBelow, loadCommand, nameOf } from '../../../src/cli/c
 import { programName } from '../../../src/cli/main.ts';
 import { run } from './fake-context.ts';
 
-const USAGE = 'Usage: reeve <command>\n\nSee what is happening:\n  reeve status ';
+const USAGE = 'Usage: reeve <command>\n\nJoin a cluster and see its members:\n  reeve join ';
 
 describe('the command line', () => {
   it('without a command shows the list on stderr, exit 127', async () => {
@@ -21,10 +21,10 @@ describe('the command line', () => {
     expect(outcome.stdout).toContain(USAGE);
   });
 
-  it('lists every command once in the help, and starts the examples with init', async () => {
+  it('lists every command once in the help, and starts the examples with join', async () => {
     const [list = '', examples] = (await run(['--help'])).stdout.split('Examples:\n');
     expect(list.match(/(?<=^ {2}reeve )\S+/gm)?.sort()).toEqual(commandsBelow('').map(([name]) => name));
-    expect(examples).toMatch(/^ {2}reeve init /);
+    expect(examples).toMatch(/^ {2}reeve join ADDRESS /);
   });
 
   it('an unknown command names the nearest, exit 127', async () => {

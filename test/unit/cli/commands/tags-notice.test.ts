@@ -5,11 +5,19 @@ it.each([
   { showsErrors: true, hasFile: false, isShown: true },
   { showsErrors: true, hasFile: true, isShown: false },
   { showsErrors: false, hasFile: false, isShown: false },
+  { env: { SUDO_USER: 'sre' }, isShown: true },
+  { env: { SSH_CONNECTION: 'x' }, isShown: true },
+  { env: { SUDO_USER: 'sre', SERF_EVENT: 'query' }, isShown: false },
+  { env: { SUDO_USER: 'sre' }, program: 'serf', isShown: false },
 ])(
-  'warns that a tag is temporary only on a terminal and without a tags file: %j',
-  async ({ showsErrors, hasFile, isShown }) => {
+  'warns that a tag is temporary only to an operator and without a tags file: %j',
+  async ({ showsErrors = false, hasFile = false, isShown, ...caller }) => {
     const client = { updateTags: async () => undefined, call: async () => ({ hasFile }) } as never;
-    const { code, stderr } = await run(['tags', '-set', 'a=b'], { client, screen: { showsErrors } });
+    const { code, stderr } = await run(['tags', '-set', 'a=b'], {
+      ...caller,
+      client,
+      screen: { showsErrors },
+    });
     expect([code, stderr.includes('add -save')]).toEqual([0, isShown]);
   },
 );

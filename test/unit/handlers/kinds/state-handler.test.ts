@@ -1,7 +1,7 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
-import type { StateInput } from '../../../../src/handlers/input/event-json.ts';
+import type { StateInput } from '../../../../src/api/state-input.ts';
 import { until } from '../../../support/until.ts';
 import { member } from '../../events/samples.ts';
 import { supervised, supervisedRunner } from '../harness.ts';

@@ -81,3 +81,21 @@ describe('a configuration file', () => {
     );
   });
 });
+
+it.each([
+  ['package.json', 'dependencies', [], '{ "devDependencies": {} }'],
+  ['package.json', 'a byte order mark', [], '\ufeff{\r\n"type": "module" }'],
+  ['package-lock.json', 'more than 1 MiB', [], `{ "lockfileVersion": 3 ${' '.repeat(1 << 20)}}`],
+  ['tsconfig.json', 'a trailing comma', [], '{ // tsc\n"compilerOptions": { "strict": true, } }'],
+  ['tsconfig.build.json', 'a base', [], '{ "extends": "./tsconfig.json" }'],
+  ['tsconfig.json', 'configuration', ['read'], '{ /* ours */ "tags": { "compilerOptions": "x" } }'],
+  ['package-lock.json', 'configuration', ['read'], '{ "tags": { "version": "1" } }'],
+  ['package.json', 'a misspelled key', ['refused'], '{ "tagz": { "version": "1" } }'],
+  ['package.json', 'broken configuration', ['refused'], '{ "tags": { "version": "1" }, }'],
+  ['host.json', "npm's keys", ['refused'], '{ "version": "1" }'],
+])('a directory whose %s has %s gives the sources %j', async (name, _what, expected, text) => {
+  const folder = folderOfTest();
+  writeFileSync(join(folder, name), text);
+  const sources = await readSources(CONFIG_TABLE, [folder]);
+  expect(sources.map(({ read }) => ('layer' in read ? 'read' : 'refused'))).toEqual(expected);
+});

@@ -1,0 +1,22 @@
+import { statSync } from 'node:fs';
+import { basename } from 'node:path';
+import { tryOr } from '../../../base/try-or.ts';
+import { readText } from '../../../system/files/read-text.ts';
+import { runAtOnce } from '../../../system/time-slices.ts';
+import { parseJsonSteps } from './json.ts';
+
+const NAMES = /^(?:package(?:-lock)?|npm-shrinkwrap|[jt]sconfig(?:\..+)?)\.json$/;
+/** None of these is a configuration key, so a file that is valid configuration has none. */
+const KEYS =
+  /^(?:name|version|type|private|scripts|\w*dependencies|lockfileVersion|compilerOptions|extends|include|exclude|files|references)$/i;
+
+/** True for the files that npm and tsc create beside a handler. */
+export function isNodeProjectFile(path: string, maxBytes: number): boolean {
+  if (!NAMES.test(basename(path))) return false;
+  if (statSync(path).size > maxBytes) return true;
+  const text = tryOr(() => readText(path, maxBytes), '');
+  const root = tryOr(() => runAtOnce(parseJsonSteps(text)), undefined);
+  // `tsc --init` writes a trailing comma.
+  if (root === undefined) return text.includes('"compilerOptions"');
+  return root.kind === 'object' && root.entries.some(({ key }) => KEYS.test(key));
+}
