@@ -217,20 +217,26 @@ describe('the packed package', () => {
     expect(stderr.length).toBeLessThan(4_000);
   });
 
-  it('ships types that work without its sources', () => {
+  it('ships types that work without its sources, also for the example handlers', () => {
     writeFileSync(
       join(folder, 'use.mts'),
-      `import { Cluster, CodedError, RpcClient, type ClusterEvent } from 'reeve';
+      `import { Cluster, CodedError, RpcClient, type ClusterEvent, type PersistentEventJson } from 'reeve';
+       export const ackOf = (line: PersistentEventJson): number => line.id;
        export const started: Promise<Cluster> = Cluster.start({ nodeName: 'n', bind: { ip: '127.50.8.2' } });
        export const connected: Promise<RpcClient> = RpcClient.connect({ address: { host: 'h', port: 1 } });
        export const nameOf = (event: ClusterEvent): string => event.type;
        export const coded = (error: unknown): boolean => error instanceof CodedError;\n`,
     );
+    const examples = ['web-servers.mts', 'deploy.mts'];
+    for (const name of examples)
+      cpSync(join(installed, 'handlers-examples/typescript', name), join(folder, name));
     const types = join(ROOT, 'node_modules/@types');
     const options = ['--noEmit', '--strict', '--module', 'nodenext', '--target', 'es2023'];
     const lib = ['--lib', 'es2023,esnext.disposable', '--typeRoots', types, '--types', 'node'];
     const compiler = join(ROOT, 'node_modules/typescript/bin/tsc');
-    const checked = spawnSync(process.execPath, [compiler, ...options, ...lib, 'use.mts'], { cwd: folder });
+    const checked = spawnSync(process.execPath, [compiler, ...options, ...lib, 'use.mts', ...examples], {
+      cwd: folder,
+    });
     expect(String(checked.stdout)).toBe('');
   });
 

@@ -1,0 +1,88 @@
+import { cpSync, mkdirSync, readFileSync, readlinkSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterEach, expect, it } from 'vitest';
+import { startReeve, stopAll } from '../support/agents.ts';
+import { folderOfTest } from '../support/folder.ts';
+import { skipWithout } from '../support/machine.ts';
+
+const ROOT = join(import.meta.dirname, '../..');
+const TSX = process.features.typescript ? '' : `node --import ${ROOT}/node_modules/tsx/dist/loader.mjs `;
+
+afterEach(stopAll);
+
+function start(folder, config = {}) {
+  writeFileSync(join(folder, 'more.json'), JSON.stringify(config));
+  return startReeve({
+    name: 'web1',
+    ip: '127.138.125.1',
+    args: [`-config-dir=${folder}`, '-tag=role=web', '-log-level=info'],
+    env: { LIST_FILE: join(folder, 'list'), APP_DIR: folder },
+  });
+}
+
+it.each([
+  ['shell', [{ program: 'jq' }], ''],
+  ['python', [{ program: 'python3' }], ''],
+  ['typescript', [], TSX],
+])('the %s examples keep a list and run a deploy', async (language, programs, loader) => {
+  skipWithout(...programs);
+  const folder = folderOfTest();
+  cpSync(join(ROOT, 'handlers-examples', language), folder, { recursive: true });
+  for (const file of [join(folder, 'deploy.json'), join(folder, 'web-servers.json')])
+    writeFileSync(file, readFileSync(file, 'utf8').replace('/etc/reeve', loader + folder));
+  const agent = await start(folder);
+  const list = () => readFileSync(join(folder, 'list'), 'utf8');
+  const peer = await startReeve({
+    name: 'web2',
+    ip: '127.138.125.2',
+    args: [`-join=${agent.ip}`, '-tag=role=web'],
+  });
+  await expect.poll(list).toBe(`${agent.ip}\n${peer.ip}\n`);
+  await peer.cli(['leave']);
+  await expect.poll(list).toBe(`${agent.ip}\n`);
+
+  const deploy = async (version) => (await agent.cli(['event', '-wait', 'deploy', version])).code;
+  for (const version of ['v1', 'v2']) {
+    mkdirSync(join(folder, 'releases', version), { recursive: true });
+    expect(await deploy(version)).toBe(0);
+  }
+  for (const version of ['', '..', 'v1/..', 'v3']) expect(await deploy(version), version).not.toBe(0);
+  expect(readlinkSync(join(folder, 'current'))).toBe('releases/v2');
+  expect(agent.logs()).toMatch(/payload must be a version.*releases\/v3 is missing/s);
+  expect(agent.logs()).toContain("Handler 'web-servers' succeeded");
+  expect(agent.logs().match(/Handler 'deploy' succeeded|Deployed v/g)).toHaveLength(2);
+});
+
+it('logs no success for a query or for event_handlers', async () => {
+  const handlers = { named: { run: 'echo', events: ['query', 'user'] } };
+  const agent = await start(folderOfTest(), { handlers, event_handlers: ['user=true'] });
+  await agent.cli(['query', 'load']);
+  await agent.cli(['event', '-wait', 'go']);
+  await expect
+    .poll(() => agent.logs().match(/Handler .* succeeded on [^(]+/g))
+    .toEqual(["Handler 'named' succeeded on user-event: go "]);
+});
+
+it('names the place of each mistake in a module or a path', async () => {
+  const folder = folderOfTest();
+  const modules = {
+    'throws.mjs': '\nexport const handle = () => JSON.parse("{");',
+    'syntax.mjs': '\n\nexport const handle = a b;',
+    'imports.mjs': 'import "./syntax.mjs";',
+    'typed.mts': 'export const handle = (): void => {};',
+  };
+  for (const [name, text] of Object.entries(modules)) writeFileSync(join(folder, name), text);
+  const agent = await start(folder, {
+    event_handlers: Object.keys(modules).map((name) => `user,module=${folder}/${name}`),
+    handlers: { lost: { run: './lost.sh', directory: folder, events: ['query'] } },
+  });
+  await agent.cli(['event', '-wait', 'go']);
+  for (const line of [
+    /throws.mjs': .*\(line 2\)/,
+    /syntax.mjs': .*\(line 3\)/,
+    /imports.mjs': .*\/syntax.mjs:3\)/,
+    `'./lost.sh' does not exist in the working directory '${folder}'`,
+  ])
+    await expect.poll(() => agent.logs()).toMatch(line);
+  expect(agent.logs().includes('which cannot load TypeScript')).toBe(!process.features.typescript);
+});
