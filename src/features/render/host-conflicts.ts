@@ -38,7 +38,7 @@ export function hostConflicts(
   const problems = [
     wrong.length > 0 && {
       text: `lines outside reeve's block in ${target} give a wrong address to ${named(wrong)}`,
-      next: `${next}. To keep those lines, for example for public addresses, add the recipe again with -set names=REGEX, matching only the other members`,
+      next: `${next}. To keep those lines, for example for public addresses, add the recipe again with -set names=REGEX, which must match all other members, including future ones`,
     },
     lost.length > 0 && {
       text: `the lines for ${named(lost)} in ${target} have lost their markers, so they are no longer updated`,

@@ -38,9 +38,12 @@ function emptiedTables(sections: readonly Section[], directives: readonly Statem
   const tables = [...directives, ...shared].filter(
     ({ words }) => words[0] === 'stick-table' && !words.includes('peers'),
   );
+  const advice = directives.some(({ words }) => words[0] === 'stick')
+    ? "If this backend does not use the socket script yet, start with that (docs/haproxy-socket.md): it spreads a removed server's clients, whereas a reload with peers sends them all to one server. To keep the table across reloads, append"
+    : 'Append';
   return [...new Set(tables.map(quoted))].map(
     (table) =>
-      `Warning: a change of the list can reload HAProxy, which empties ${table}, so its sticky sessions and counters are lost. Use the recipe's socket script (haproxy-socket.md in the manual), which removes a server without a reload and spreads its clients; a reload with peers sends them all to one server. To keep the table across the remaining reloads, append 'peers local' to that line, and add a section 'peers local' with the line 'peer HOSTNAME 127.0.0.1:10000', using this host's name.`,
+      `Warning: a change of the list can reload HAProxy, which empties ${table}, so its sticky sessions and counters are lost. ${advice} 'peers local' to that line, and add a section 'peers local' with the line 'peer HOSTNAME 127.0.0.1:10000', using this host's name.`,
   );
 }
 

@@ -117,3 +117,9 @@ test.each([
   const { notes } = plan(HTTP + lines, { server, scripted: ['other'] });
   expect(notes.some((note) => note.includes("Keep 'inter' below 10 s"))).toBe(warns);
 });
+
+test('warns of a long interval in a plain backend only if the operator has chosen the script', () => {
+  const notesWith = (reload) => plan(`${SOCKET}|backend app`, { server: 'check inter 30s', reload }).notes;
+  expect(notesWith('/etc/reeve/lb.sh app true')).toEqual([expect.stringContaining("'inter'")]);
+  expect(notesWith('true')).toEqual([]);
+});
