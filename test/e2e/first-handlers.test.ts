@@ -1,7 +1,7 @@
 import { cpSync, mkdirSync, readFileSync, readlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, expect, it } from 'vitest';
-import { startReeve, stopAll } from '../support/agents.ts';
+import { reeveCommand, startReeve, stopAll } from '../support/agents.ts';
 import { folderOfTest } from '../support/folder.ts';
 import { skipWithout } from '../support/machine.ts';
 
@@ -61,6 +61,15 @@ it('logs no success for a query or for event_handlers', async () => {
   await expect
     .poll(() => agent.logs().match(/Handler .* succeeded on [^(]+/g))
     .toEqual(["Handler 'named' succeeded on user-event: go "]);
+});
+
+it('keeps the notice of a temporary tag out of the response of a handler that uses sudo', async () => {
+  skipWithout('root', { program: 'sudo' });
+  const script = `sudo ${reeveCommand().join(' ')} tags -rpc-addr=127.138.125.1:7373 -set a=b`;
+  const agent = await start(folderOfTest(), { event_handlers: [`query=${script}`] });
+  const { stdout } = await agent.cli(['query', '-timeout=8s', 'tag']);
+  expect(stdout).toContain('Successfully updated');
+  expect(stdout).not.toContain('temporary');
 });
 
 it('names the place of each mistake in a module or a path', async () => {
