@@ -12,6 +12,16 @@ const BENCHMARKS = {
     file: 'test/bench/memory.ts',
     needsBuild: true,
   },
+  'change-cost': {
+    summary: 'Cost of a membership change on a host with the hosts recipe, compared with Serf',
+    file: 'test/bench/changes/cost.ts',
+    needsBuild: true,
+  },
+  'same-files': {
+    summary: 'Checks that another build writes the same hosts and HAProxy files through 200 changes',
+    file: 'test/bench/changes/same-files.ts',
+    needsBuild: true,
+  },
   http: {
     summary: 'Cost of the HTTP server to an idle agent',
     file: 'test/bench/evaluation/http.ts',

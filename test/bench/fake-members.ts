@@ -27,8 +27,8 @@ export interface Crowd {
   join(agentIp: string, size: number): Promise<void>;
   /** Reports to the agent that a member has failed. That member stops answering. */
   fail(agentIp: string, index: number): void;
-  /** Gives a member the tag `load`. The value must be higher than at the last call. */
-  setLoad(agentIp: string, index: number, load: number): void;
+  /** Announces a member, which may be new or failed, with the tag `load`. The value must be higher than its last one. */
+  setLoad(agentIp: string, index: number, load: number, tags?: Readonly<Record<string, string>>): void;
   close(): void;
 }
 
@@ -38,6 +38,7 @@ export async function openCrowd(port: number): Promise<Crowd> {
   await new Promise<void>((resolve) => udp.bind(port, '0.0.0.0', resolve));
   await new Promise<void>((resolve) => tcp.listen(port, '0.0.0.0', resolve));
   const failed = new Set<string>();
+  const loads = new Map<number, number>();
   const answer = (message: Uint8Array, to: RemoteInfo): void => {
     if (message[0] !== MessageType.ping) return;
     const { seqNo, node } = decodePing(message.subarray(1));
@@ -55,10 +56,16 @@ export async function openCrowd(port: number): Promise<Crowd> {
     fail(agentIp, index) {
       const node = crowdName(index);
       failed.add(node);
-      udp.send(encodeDead({ incarnation: 1, node, from: crowdName(0) }), GOSSIP_PORT, agentIp);
+      udp.send(
+        encodeDead({ incarnation: 1 + (loads.get(index) ?? 0), node, from: crowdName(0) }),
+        GOSSIP_PORT,
+        agentIp,
+      );
     },
-    setLoad(agentIp, index, load) {
-      const member = memberAt(index, port, { load: `${load}` });
+    setLoad(agentIp, index, load, tags) {
+      const member = memberAt(index, port, { load: `${load}`, ...tags });
+      loads.set(index, load);
+      failed.delete(member.name);
       udp.send(encodeAlive({ ...member, node: member.name, incarnation: 1 + load }), GOSSIP_PORT, agentIp);
     },
     close: () => {
