@@ -220,8 +220,9 @@ export function rosterJson({ members, departures, isRekeyed }: SavedRoster, at: 
   return {
     at,
     ...(isRekeyed && { isRekeyed }),
-    members: members.map(({ meta, vsn, absentMs, ...node }) => ({
-      ...node,
+    members: members.map(({ name, address, meta, vsn, absentMs }) => ({
+      name,
+      address,
       meta: encodeBase64(meta),
       vsn: encodeBase64(vsn),
       ...(absentMs !== undefined && { absentMs: Math.round(absentMs) }),

@@ -9,9 +9,6 @@ const SHORT_COPY = 160;
 /** Up to this many bytes, comparing in a loop is faster than a native comparison. */
 const SHORT_COMPARISON = 32;
 
-const INVALID_LOW = 0xdc80;
-const INVALID_HIGH = 0xdcff;
-
 /** Wraps the bytes in a Buffer without making a copy. */
 export function asBuffer(bytes: Uint8Array): Buffer {
   return Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
@@ -72,12 +69,7 @@ export function textOfBytes(bytes: Uint8Array): string {
 
 /** The inverse of `textOfBytes`. Lone surrogates that `textOfBytes` cannot produce become U+FFFD. */
 export function bytesOfText(text: string): Uint8Array {
-  let invalid = false;
-  for (let i = 0; i < text.length && !invalid; i += 1) {
-    const unit = text.charCodeAt(i);
-    invalid = unit >= INVALID_LOW && unit <= INVALID_HIGH;
-  }
-  if (!invalid) return Buffer.from(text, 'utf8');
+  if (!/[\udc80-\udcff]/.test(text)) return Buffer.from(text, 'utf8');
   // With the flag `u`, the second half of a valid surrogate pair does not match. Every second part is one invalid byte.
   const parts = text.split(/([\udc80-\udcff])/u);
   return Buffer.concat(

@@ -45,7 +45,7 @@ export function savedHosts(entries: readonly ViewEntry[]): readonly SavedHost[] 
   for (const entry of entries.filter(({ isNameOnly }) => isNameOnly !== true)) {
     const { name, addr, port, status, tags, instance } = entry;
     const host = hosts.get(nodeOf(entry)) ?? {
-      ...(instance === undefined && { name }),
+      name: instance === undefined ? name : undefined,
       addr: ipText(addr) ?? '',
       port,
       status,

@@ -15,8 +15,8 @@ type Host = Pick<Span, 'node' | 'place'>;
 export class Absences {
   readonly #facts: ClusterFacts;
   readonly #options: GovernorOptions;
-  readonly #members: ReadonlyMap<string, MemberInfo>;
   readonly #removed: ReadonlySet<string>;
+  #byName: ReadonlyMap<string, MemberInfo> | undefined;
   #owners: ReadonlyMap<string, string> | undefined;
 
   /** @param removed the ephemeral hosts that were removed from the member list */
@@ -24,7 +24,11 @@ export class Absences {
     this.#removed = removed;
     this.#facts = facts;
     this.#options = options;
-    this.#members = new Map(facts.members.map((member) => [member.name, member]));
+  }
+
+  get #members(): ReadonlyMap<string, MemberInfo> {
+    this.#byName ??= new Map(this.#facts.members.map((member) => [member.name, member]));
+    return this.#byName;
   }
 
   /** True if the member no longer counts for `require_quorum`. */

@@ -91,8 +91,21 @@ export function withoutServicesTag(member: MemberInfo): MemberInfo {
 export function isSameEntry(a: ViewEntry, b: ViewEntry): boolean {
   if (a === b) return true;
   if (a.port !== b.port || a.status !== b.status || a.tags.size !== b.tags.size) return false;
-  for (const [tag, value] of a.tags) if (b.tags.get(tag) !== value) return false;
+  if (a.tags !== b.tags) for (const [tag, value] of a.tags) if (b.tags.get(tag) !== value) return false;
   return isSameList(a.addr, b.addr) && isSameInstance(a.instance, b.instance);
+}
+
+/**
+ * Returns `members` with the known object in place of each unchanged member, so that later steps can recognize it by
+ * identity, and the copy is collected while it is young. Both lists are sorted by name.
+ */
+export function reusing(known: readonly MemberInfo[], members: readonly MemberInfo[]): readonly MemberInfo[] {
+  let at = 0;
+  return members.map((member) => {
+    while ((known[at]?.name ?? member.name) < member.name) at += 1;
+    const old = known[at];
+    return old?.name === member.name && isSameEntry(old, member) ? old : member;
+  });
 }
 
 const INSTANCE_FIELDS = ['address', 'port', 'weight', 'source', 'status'] as const;

@@ -4,7 +4,7 @@ import type { Metrics } from '../../base/metrics.ts';
 import type { TraceLevel } from '../../base/trace.ts';
 import type { MemberInfo } from '../../events/event.ts';
 import { AppliedViews, type Balancer, isInMaintenance, mayList } from './balancer.ts';
-import { isSameEntry, nodeOf } from './entries.ts';
+import { isSameEntry, nodeOf, reusing } from './entries.ts';
 import { Governor } from './governor.ts';
 import type {
   Action,
@@ -90,7 +90,8 @@ export class GovernorLoop {
   wake(): void {
     if (this.#isStopped || this.#context.isStaying?.() === false) return;
     const now = this.#context.clock.now();
-    this.#facts = this.#context.facts();
+    const facts = this.#context.facts();
+    this.#facts = { ...facts, members: reusing(this.#facts?.members ?? [], facts.members) };
     this.governor.observe(now, this.#facts);
     for (let action = this.governor.tick(now); action !== undefined; action = this.governor.tick(now)) {
       this.#views.began(action.view.members);

@@ -38,9 +38,11 @@ export class Presence {
   observe(now: Millis, entries: readonly ViewEntry[]): readonly ViewEntry[] {
     const before = this.#present;
     const from = ++this.#observation;
-    this.#present = new Map(
-      entries.map((entry) => [entry.name, { entry, from: before.get(entry.name)?.from ?? from }]),
-    );
+    this.#present = new Map();
+    for (const entry of entries) {
+      const known = before.get(entry.name);
+      this.#present.set(entry.name, known?.entry === entry ? known : { entry, from: known?.from ?? from });
+    }
     const ended = [...before.values()].filter(({ entry }) => !this.#present.has(entry.name));
     this.#ended = [...this.#ended, ...ended.map((one) => spanOf(one, from, now))].slice(-MAX_ENDED_SPANS);
     return ended.map(({ entry }) => entry);

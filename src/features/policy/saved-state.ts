@@ -5,7 +5,11 @@ import type { Span } from './presence.ts';
 /** True if two states are the same apart from their times and the tags of their entries. */
 export function differsOnlyInTags(a: SavedGuardState, b: SavedGuardState): boolean {
   return (
-    allPairs(a.entries, b.entries, (x, y) => x.name === y.name && isSameEntry({ ...x, tags: y.tags }, y)) &&
+    allPairs(
+      a.entries,
+      b.entries,
+      (x, y) => x === y || (x.name === y.name && isSameEntry({ ...x, tags: y.tags }, y)),
+    ) &&
     allPairs(a.alive, b.alive, isSameSpan) &&
     allPairs(a.live, b.live, isSameSpan) &&
     JSON.stringify([a.ephemeral, a.foreign]) === JSON.stringify([b.ephemeral, b.foreign])

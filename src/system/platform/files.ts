@@ -1,9 +1,10 @@
 import type { HealthProblem } from '../../api/health.ts';
 import * as s from '../../api/schema.ts';
 import { decodeBase64, encodeBase64 } from '../../base/base64.ts';
-import { bytesOfText, textOfBytes } from '../../base/bytes.ts';
+import { bytesOfText, NO_BYTES, textOfBytes } from '../../base/bytes.ts';
 import { messageOf } from '../../base/errors.ts';
 import { jsonIn } from '../../base/text.ts';
+import { tryOr } from '../../base/try-or.ts';
 import { STATE_VERSION, versionedLine, versionOf, withoutVersion } from '../files/state-file.ts';
 import type { Disk } from './disk.ts';
 import type { Unsaved, WriteReport, Writer } from './writer.ts';
@@ -165,8 +166,13 @@ function newerVersionOf(file: JsonFile<unknown> | undefined): number | undefined
   return file !== undefined && 'reason' in file ? file.newerVersion : undefined;
 }
 
+const OWN_START = `{"version":${STATE_VERSION},`;
+
 function isNewer(disk: Disk | undefined, name: string): boolean {
-  return name.endsWith('.json') && newerVersionOf(parseFile(() => disk?.read(name), Boolean)) !== undefined;
+  const bytes = name.endsWith('.json') ? tryOr(() => disk?.read(name), undefined) : undefined;
+  // This release writes its version first, so its own files need not be parsed.
+  if (textOfBytes(bytes?.subarray(0, OWN_START.length) ?? NO_BYTES) === OWN_START) return false;
+  return newerVersionOf(parseFile(() => bytes, Boolean)) !== undefined;
 }
 
 /**

@@ -143,6 +143,16 @@ export function exclusionReason(rules: readonly FieldRule[], member: ViewEntry):
   return rules.length === 0 ? controlIn(member) : undefined;
 }
 
+/** Like `exclusionReason`, but validates an entry only once. Entries are immutable. */
+export function validator(rules: readonly FieldRule[]): (entry: ViewEntry) => string | undefined {
+  const valid = new WeakSet<ViewEntry>();
+  return (entry) => {
+    const reason = valid.has(entry) ? undefined : exclusionReason(rules, entry);
+    if (reason === undefined) valid.add(entry);
+    return reason;
+  };
+}
+
 export function isSettingRule({ field }: FieldRule): boolean {
   return field.startsWith('settings.');
 }

@@ -60,6 +60,8 @@ const REFUSED_FILTERS = /^(?:date|sample|shuffle|.*_exp$|inspect$)/;
 /** A parsed and validated template. */
 export interface Template {
   readonly readsDrained?: boolean;
+  /** False if the template cannot use `only_active`. */
+  readonly maySwitch?: boolean;
   /**
    * Renders the template with these values, and returns the resulting text.
    * @throws CodedError `ERR_TEMPLATE` with line and column
@@ -107,6 +109,7 @@ export function* compileInSteps(name: string, text: string): Steps<Template> {
   }
   return {
     renderInSteps,
+    maySwitch: text.includes('only_active'),
     readsDrained: names.some((use) => use.name === 'drained'),
     settingKeys: (vars) => (settings === undefined ? [] : keysRead(settings, vars)),
   };
