@@ -59,6 +59,12 @@ export class EventTruth {
     if (run !== undefined) run.metAt ??= now;
   }
 
+  /** A join that is still running continues after the pause. */
+  paused(now: Millis, host: Host, ms: Millis): void {
+    const run = this.#runs.get(host);
+    if (run?.metAt !== undefined && now < run.metAt + JOIN_MS) run.metAt += ms;
+  }
+
   /** The agent no longer knows when its run began. */
   lostStart(host: Host): void {
     const run = this.#runs.get(host);

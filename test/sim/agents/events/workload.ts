@@ -71,6 +71,7 @@ export class EventWorkload implements Workload {
   onFault(fault: FaultName, victim: Host, forMs: Millis): void {
     const { world, random, hosts } = this.#stage;
     if (fault === 'wall clock step') this.#truth.lostStart(victim);
+    if (fault === 'suspend') this.#truth.paused(world.now, victim, forMs);
     if (AGE_FAULTS.includes(fault)) {
       this.#truth.ageLost(forMs);
       this.#delayedUntil = Math.max(this.#delayedUntil, world.now + forMs + POLL_MS);
