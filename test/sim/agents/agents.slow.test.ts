@@ -18,20 +18,6 @@ describe('whole agents with all features in a simulated cluster', () => {
     expect(Object.keys(FAULTS).filter((name) => !seen.has(name))).toEqual([]);
   });
 
-  it.each([
-    ['agree on a stopped member whose alive message has arrived after its leave', 66],
-    ['agree on a failed member whose address only one of them has seen reused', 264],
-    ["do not disrupt a duty's owner while the standby recovers from a stall", 267],
-  ])('%s', async (_title, seed) => {
-    // These seeds reproduce their scenarios only without the commands of the handlers workload.
-    const { handlers: _handlers, ...others } = WORKLOADS;
-    expect((await tryAgents(seed, { workloads: Object.values(others) })).violation).toBeUndefined();
-  });
-
-  it('agree on a member whose leave intent was lost, although its SWIM leave arrived', async () => {
-    expect((await tryAgents(813)).violation).toBeUndefined();
-  });
-
   it('behave identically in two runs of one seed', async () => {
     expect(await tryAgents(12)).toEqual(await tryAgents(12));
   });

@@ -139,6 +139,11 @@ export const JOB_MUTATIONS: readonly Mutation[] = [
     file: `${COORDINATOR}/scheduler.ts`,
     from: 'failed.size <= maxFailures',
     to: 'failed.size <= maxFailures + 1',
+    also: {
+      file: `${COORDINATOR}/scheduler.ts`,
+      from: 'this.#retrying.size > (rollout',
+      to: 'this.#retrying.size > 1 + (rollout',
+    },
   },
   {
     name: 'a job relies on gossip to count its own drains',

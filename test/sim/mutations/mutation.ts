@@ -10,7 +10,7 @@ export interface Mutation {
   /** Must occur exactly once in the file. */
   readonly from: string;
   readonly to: string;
-  /** A change in another file, for a bug that a second safeguard would hide. */
+  /** A second change, for a bug that a second safeguard would hide. */
   readonly also?: Pick<Mutation, 'file' | 'from' | 'to'>;
   /** The variant of the lease scenarios that must find the bug. Without it, the random gossip scenarios must find it. */
   readonly leaseVariant?: VariantName;
@@ -20,7 +20,7 @@ export interface Mutation {
   readonly jobInvariant?: Invariant;
 }
 
-/** Returns the changes of a bug, one for each file. */
+/** Returns the changes of a bug. */
 export const changesOf = (mutation: Mutation): Mutation[] =>
   mutation.also === undefined ? [mutation] : [mutation, { ...mutation, ...mutation.also }];
 

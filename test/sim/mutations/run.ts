@@ -1,4 +1,4 @@
-import { spawn } from 'node:child_process';
+import { execFileSync, spawn } from 'node:child_process';
 import { cpSync, mkdtempSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -39,6 +39,7 @@ interface Finding {
 const USAGE = `npm run sim -- mutations                    every deliberate bug, 100 seeds each
 npm run sim -- mutations --seeds 250        seeds each may take to be found; ${LEASE_SEED_FACTOR} times as many for leases, ${JOB_SEED_FACTOR} for jobs
                          --only refutation  bugs whose name has this text
+                         --since COMMIT     bugs in the files that have changed since that commit
                          --control 50       seeds without a bug, none of which may fail
                          --jobs 2           hunts at a time
                          --json FILE        the table for programs`;
@@ -46,6 +47,7 @@ npm run sim -- mutations --seeds 250        seeds each may take to be found; ${L
 const { values } = readArguments(USAGE, {
   seeds: { type: 'string', default: '100' },
   only: { type: 'string', default: '' },
+  since: { type: 'string' },
   control: { type: 'string', default: '50' },
   jobs: { type: 'string', default: '2' },
   json: { type: 'string' },
@@ -116,7 +118,14 @@ async function main(): Promise<number> {
   const seeds = wholeNumber(USAGE, 'seeds', values.seeds, 1);
   const jobs = wholeNumber(USAGE, 'jobs', values.jobs, 1);
   const unharmed = wholeNumber(USAGE, 'control', values.control, 1);
-  const queue = MUTATIONS.filter(({ name }) => name.includes(values.only));
+  const changed =
+    values.since &&
+    execFileSync('git', ['diff', '--name-only', values.since], { cwd: ROOT, encoding: 'utf8' }).split('\n');
+  const queue = MUTATIONS.filter(
+    (one) =>
+      one.name.includes(values.only) &&
+      (!changed || changesOf(one).some(({ file }) => changed.includes(file))),
+  );
   const findings: Finding[] = [];
   const worker = async (folder: string): Promise<void> => {
     for (let next = queue.shift(); next !== undefined; next = queue.shift()) {

@@ -12,6 +12,5 @@ export const SURVIVORS: readonly string[] = [
   'lease: an extension is not stored',
   'lease: a resumed claim releases its partial grants',
   'a resumed job ignores the ledger',
-  'a job tolerates one failure too many',
   'a target that leaves during the drain of a job frees its slot',
 ];

@@ -1,4 +1,4 @@
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { seededRandom } from '../../../../../../src/base/random.ts';
 import type { LeaseRequest } from '../../../../../../src/features/duties/core/paxos-lease/messages.ts';
 import { Proposer } from '../../../../../../src/features/duties/core/paxos-lease/proposer.ts';
@@ -157,4 +157,23 @@ describe('a proposer', () => {
     after.deliver(5_000);
     expect(after.proposer.epoch).toBe(epoch);
   });
+});
+
+it('a resumed claim keeps the grant of the only voter that it reaches', () => {
+  const add = rig();
+  const [before, after] = [add('a'), add('a')];
+  before.acquire(0);
+  after.proposer.resume(100, 1, before.proposer.ticket);
+  // The voters promise, but only v1 receives the proposal.
+  for (const name of ['v2', 'v3']) {
+    const voter = after.voters.get(name);
+    const ask = (now, from, request) =>
+      request.type === 'propose' ? undefined : voter.ask(now, from, request);
+    after.voters.set(name, { ...voter, ask });
+  }
+  const v1 = vi.spyOn(after.voters.get('v1'), 'ask');
+  for (let now = 100; now < 5_000; now += 10) after.deliver(now);
+  const requests = v1.mock.calls.map(([, , { type }]) => type);
+  expect(requests.lastIndexOf('prepare')).toBeGreaterThan(requests.indexOf('propose'));
+  expect(new Set(requests)).toEqual(new Set(['prepare', 'propose']));
 });
