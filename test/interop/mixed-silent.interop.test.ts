@@ -78,8 +78,17 @@ describeWithNamespaces('unresponsive hosts in a cluster of Serf and reeve agents
         `-rpc-addr=${at.address(name)}:7373`,
         ...args,
       ]);
-    const reachesAll = (name: string) =>
-      until(`${name} to reach all members`, async () => (await serf(name, 'reachability')).code === 0);
+    // At a query's deadline, a Serf agent may stream empty acks. Serf's own command exits at the first one, and the agent
+    // then logs a broken pipe. reeve's command reads the stream to its end.
+    const reachesAll = (name: string) => {
+      const command = [
+        ...at.enter(name),
+        ...reeveCommand(),
+        'reachability',
+        `-rpc-addr=${at.address(name)}:7373`,
+      ];
+      return until(`${name} to reach all members`, async () => (await runProgram(command)).code === 0);
+    };
     let rounds = 0;
     /** A tag update raises the incarnation, so a member that has applied it holds no earlier suspicion. */
     const suspicionsOver = async (): Promise<void> => {
