@@ -2,7 +2,7 @@ import type { CheckRecord } from '../../api/checks.ts';
 import type { Verdict } from '../../api/service.ts';
 import { defineCommand, EXIT, explained, failure, usageError, withAgent } from '../command.ts';
 import { FORMAT_FLAGS, outputFormat, RPC_FLAGS } from '../flags.ts';
-import { goJson, type Json } from '../format.ts';
+import { goJson } from '../format.ts';
 import { fill, type Palette, palette, printable } from '../style.ts';
 import { ageText } from './handlers/text.ts';
 
@@ -31,7 +31,7 @@ export const command = defineCommand({
         throw failure(`No check '${name}'; this agent has ${known || 'none'}`);
       }
       const lines = name === undefined ? OUTPUT_LINES : Number.POSITIVE_INFINITY;
-      if (format === 'json') context.out.line(goJson({ checks } as unknown as Json));
+      if (format === 'json') context.out.line(goJson({ checks }));
       else context.out.line(checksText(checks, lines, palette(context.screen.colours), Date.now()));
       return EXIT.ok;
     });

@@ -113,7 +113,7 @@ export const command = defineCommand({
         const hosts = [...(isOwn ? [own] : []), ...others(members, own.node)];
         const services = await explained('Error listing services', servicesInMaintenance(client, flags));
         const records = flags.service === '' ? [...hosts, ...services] : services;
-        if (format === 'json') context.out.line(goJson({ maintenance: records } as unknown as Json));
+        if (format === 'json') context.out.line(goJson({ maintenance: records }));
         else context.out.line(listText(records, paint));
         return EXIT.ok;
       });

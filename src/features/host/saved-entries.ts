@@ -40,11 +40,17 @@ export function nameOnlyEntry(name: string): ViewEntry {
   };
 }
 
-export function savedHosts(entries: readonly ViewEntry[]): readonly SavedHost[] {
-  const hosts = new Map<string, SavedHost & { instances: ServiceInstance[] }>();
+/** JSON omits an undefined name. */
+type HostToSave = Omit<SavedHost, 'name' | 'instances'> & {
+  name: string | undefined;
+  instances: ServiceInstance[];
+};
+
+export function savedHosts(entries: readonly ViewEntry[]): readonly HostToSave[] {
+  const hosts = new Map<string, HostToSave>();
   for (const entry of entries.filter(({ isNameOnly }) => isNameOnly !== true)) {
     const { name, addr, port, status, tags, instance } = entry;
-    const host = hosts.get(nodeOf(entry)) ?? {
+    const host: HostToSave = hosts.get(nodeOf(entry)) ?? {
       name: instance === undefined ? name : undefined,
       addr: ipText(addr) ?? '',
       port,

@@ -53,5 +53,5 @@ export function onlyInOwnCluster(target: JoinTarget, own: Members): JoinTarget {
       );
     return isInOwnCluster('', remote, known);
   };
-  return { ...target, accepts };
+  return { ...target, isSavedJoinIp: true, accepts };
 }

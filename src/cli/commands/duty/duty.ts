@@ -1,6 +1,6 @@
 import { defineCommand, EXIT, usageError, withAgent } from '../../command.ts';
 import { FORMAT_FLAGS, outputFormat, RPC_FLAGS } from '../../flags.ts';
-import { goJson, type Json } from '../../format.ts';
+import { goJson } from '../../format.ts';
 import { palette } from '../../style.ts';
 import { askDuties } from './ask.ts';
 import { move } from './move.ts';
@@ -33,7 +33,7 @@ export const command = defineCommand({
       const list = await askDuties(client);
       const shown =
         name === undefined ? list : await move(client, list, { name, member }, context.interrupted());
-      if (format === 'json') context.out.line(goJson(shown as unknown as Json));
+      if (format === 'json') context.out.line(goJson(shown));
       else context.out.line(dutiesText(shown, palette(context.screen.colours)));
       return EXIT.ok;
     });

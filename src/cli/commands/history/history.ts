@@ -11,7 +11,7 @@ import {
   withAgent,
 } from '../../command.ts';
 import { COUNT, FORMAT_FLAGS, type OutputFormat, outputFormat, RPC_FLAGS } from '../../flags.ts';
-import { compactJson, goJson, type Json } from '../../format.ts';
+import { compactJson, goJson } from '../../format.ts';
 import { palette } from '../../style.ts';
 import { parseTime, TIME_FORMATS } from './parse-time.ts';
 import { HistoryText } from './text.ts';
@@ -123,9 +123,9 @@ function printer(
     printed.clear();
     for (const warning of page.warnings) printed.add(warning);
     if (format === 'json' && isStream) {
-      for (const entry of page.entries) out.line(compactJson(entry as unknown as Json));
+      for (const entry of page.entries) out.line(compactJson(entry));
     } else if (format === 'json') {
-      out.line(goJson(page as unknown as Json));
+      out.line(goJson(page));
     } else {
       text.measure(page.entries);
       for (const line of page.entries.flatMap((entry) => text.lines(entry))) out.line(line);

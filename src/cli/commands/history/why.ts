@@ -13,7 +13,7 @@ import {
   withAgent,
 } from '../../command.ts';
 import { FORMAT_FLAGS, type OutputFormat, outputFormat, RPC_FLAGS } from '../../flags.ts';
-import { goJson, type Json } from '../../format.ts';
+import { goJson } from '../../format.ts';
 import { ifSupported } from '../../if-supported.ts';
 import { type Palette, palette, printable } from '../../style.ts';
 
@@ -45,7 +45,7 @@ export const command = defineCommand({
         return EXIT.ok;
       }
       const answer = await explained('Error explaining the status', client.call('why', { name }));
-      if (format === 'json') context.out.line(goJson(answer as unknown as Json));
+      if (format === 'json') context.out.line(goJson(answer));
       else {
         const paint = palette(context.screen.colours);
         for (const { text } of answer.listings ?? []) context.out.line(paint.bold(printable(text)));
@@ -67,7 +67,7 @@ async function explainCluster(
     answers.push(await explained('Error explaining the status', client.call('why', { name })));
   }
   if (format === 'json') {
-    out.line(goJson(answers as unknown as Json));
+    out.line(goJson(answers));
     return;
   }
   const paint = palette(screen.colours);

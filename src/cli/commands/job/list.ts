@@ -3,7 +3,7 @@ import { span } from '../../../base/format.ts';
 import { clock } from '../../../system/local-time.ts';
 import { defineCommand, EXIT } from '../../command.ts';
 import { FORMAT_FLAGS, outputFormat, RPC_FLAGS } from '../../flags.ts';
-import { goJson, type Json } from '../../format.ts';
+import { goJson } from '../../format.ts';
 import { titledTable } from '../../layout.ts';
 import { type Palette, palette, printable } from '../../style.ts';
 import { withLink } from './agent-link.ts';
@@ -22,9 +22,7 @@ export const command = defineCommand({
     );
     const paint = palette(context.screen.colours);
     context.out.line(
-      format === 'json'
-        ? goJson(list as unknown as Json)
-        : `${jobsText(list, paint)}\n\n${runsText(list, paint)}`,
+      format === 'json' ? goJson(list) : `${jobsText(list, paint)}\n\n${runsText(list, paint)}`,
     );
     return EXIT.ok;
   },

@@ -4,7 +4,7 @@ import { span } from '../../../base/format.ts';
 import { plural } from '../../../base/text.ts';
 import { defineCommand, EXIT, usageError } from '../../command.ts';
 import { type FlagTable, outputFormat } from '../../flags.ts';
-import { goJson, type Json } from '../../format.ts';
+import { goJson } from '../../format.ts';
 import { titledTable } from '../../layout.ts';
 import { hostAsArgument, warnOfMistakes } from '../../likely-mistake.ts';
 import { operatorName } from '../../operator.ts';
@@ -105,11 +105,7 @@ export const command = defineCommand({
       if (flags['dry-run']) {
         const json = { dryRun: true, job, args, inputBytes: input.length, rollout, targets };
         const paint = palette(context.screen.colours);
-        context.out.line(
-          format === 'json'
-            ? goJson(json as unknown as Json)
-            : dryRunText(plan, targets, input.length, paint),
-        );
+        context.out.line(format === 'json' ? goJson(json) : dryRunText(plan, targets, input.length, paint));
         return EXIT.ok;
       }
       const line = { command: 'job run', given, args: [job, ...args], dashesAt };

@@ -21,7 +21,7 @@ import {
 } from '../../command.ts';
 import { positiveDuration } from '../../duration-flag.ts';
 import { FORMAT_FLAGS, outputFormat, RPC_FLAGS } from '../../flags.ts';
-import { goJson, type Json } from '../../format.ts';
+import { goJson } from '../../format.ts';
 import { operatorName } from '../../operator.ts';
 import { readValue } from './stdin.ts';
 import { changeText, listText } from './text.ts';
@@ -79,7 +79,7 @@ export const command = defineCommand({
       const change = await (value === undefined
         ? explained('Error deleting the setting', client.call('setting-delete', request))
         : explained('Error changing the setting', client.call('setting-set', { ...request, value })));
-      context.out.line(isJson ? goJson(change as unknown as Json) : changeText(change));
+      context.out.line(isJson ? goJson(change) : changeText(change));
       if (!isJson) warn(change.warnings, context);
       return isComplete(change) ? EXIT.ok : EXIT.answerMissing;
     });
@@ -102,7 +102,7 @@ async function read(
   const { out } = context;
   const list = await explained('Error reading the settings', client.call('settings'));
   if (wanted === undefined) {
-    out.line(isJson ? goJson(list as unknown as Json) : listText(list, new Date()));
+    out.line(isJson ? goJson(list) : listText(list, new Date()));
     if (!isJson) warn(list.warnings, context);
     return EXIT.ok;
   }
