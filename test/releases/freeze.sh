@@ -222,3 +222,14 @@ SH
   rm -rf "$here/$2/unconfirmed" unconfirmed/.*lock
   cp -r unconfirmed "$here/$2"
 fi
+
+# A blue/green switch that has selected green, while a blue member is idle.
+if [ -e "$1/src/features/render/template/switch.ts" ]; then
+  echo '{% assign active = members | only_active: "color", "green" %}{{ active | map: "name" | join }}' >switch.liquid
+  echo '{ "renderers": { "f": { "template": "/mnt/switch.liquid", "target": "/mnt/switched" } } }' >switch.json
+  node "$program" run -node=green1 -bind=127.0.0.9 -rpc-addr=none -tag=color=green -config-file=switch.json -state-dir=/mnt/switch >green1.log 2>&1 &
+  await grep green1 switched
+  node "$program" run -node=blue1 -bind=127.0.0.10 -rpc-addr=none -tag=color=blue -join=127.0.0.9 >idle.log 2>&1 &
+  await grep 'it is idle' switch/guards/renderer-f.json
+  install -D -m 644 -t "$here/$2/switch/guards" switch/guards/renderer-f.json
+fi

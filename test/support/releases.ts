@@ -16,6 +16,7 @@ export const RELEASES = [
   '839ac7f3',
   '9d4c87dc',
   '753285d3',
+  '0862bf21',
 ] as const;
 
 export function releasesSince(first: (typeof RELEASES)[number]): readonly string[] {
