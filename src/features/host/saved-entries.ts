@@ -17,6 +17,7 @@ export const SAVED_HOST = s.object({
   instances: s.list(SERVICE_INSTANCE),
 });
 type SavedHost = s.Infer<typeof SAVED_HOST>;
+type HostToSave = SavedHost & { instances: ServiceInstance[] };
 
 const NO_VERSIONS = {
   protocolMin: 0,
@@ -40,25 +41,18 @@ export function nameOnlyEntry(name: string): ViewEntry {
   };
 }
 
-/** JSON omits an undefined name. */
-type HostToSave = Omit<SavedHost, 'name' | 'instances'> & {
-  name: string | undefined;
-  instances: ServiceInstance[];
-};
-
-export function savedHosts(entries: readonly ViewEntry[]): readonly HostToSave[] {
+export function savedHosts(entries: readonly ViewEntry[]): readonly SavedHost[] {
   const hosts = new Map<string, HostToSave>();
   for (const entry of entries.filter(({ isNameOnly }) => isNameOnly !== true)) {
     const { name, addr, port, status, tags, instance } = entry;
     const host: HostToSave = hosts.get(nodeOf(entry)) ?? {
-      name: instance === undefined ? name : undefined,
       addr: ipText(addr) ?? '',
       port,
       status,
       tags: [...tags],
       instances: [],
     };
-    hosts.set(nodeOf(entry), host);
+    hosts.set(nodeOf(entry), instance === undefined ? { name, ...host } : host);
     if (instance !== undefined) host.instances.push(instance);
   }
   return [...hosts.values()];

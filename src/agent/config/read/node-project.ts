@@ -8,7 +8,7 @@ import { parseJsonSteps } from './json.ts';
 const NAMES = /^(?:package(?:-lock)?|npm-shrinkwrap|[jt]sconfig(?:\..+)?)\.json$/;
 /** None of these is a configuration key, so a file that is valid configuration has none. */
 const KEYS =
-  /^(?:name|version|type|private|scripts|\w*dependencies|lockfileVersion|compilerOptions|extends|include|exclude|files|references)$/i;
+  /^(?:version|description|main|type|private|scripts|\w*dependencies|lockfileVersion|compilerOptions|extends|include|exclude|files|references)$/i;
 
 /** True for the files that npm and tsc create beside a handler. */
 export function isNodeProjectFile(path: string, maxBytes: number): boolean {
@@ -16,7 +16,9 @@ export function isNodeProjectFile(path: string, maxBytes: number): boolean {
   if (statSync(path).size > maxBytes) return true;
   const text = tryOr(() => readText(path, maxBytes), '');
   const root = tryOr(() => runAtOnce(parseJsonSteps(text)), undefined);
-  // `tsc --init` writes a trailing comma.
+  // A syntax error in tsc's file is no reason to stop the agent.
   if (root === undefined) return text.includes('"compilerOptions"');
-  return root.kind === 'object' && root.entries.some(({ key }) => KEYS.test(key));
+  const keys = root.kind === 'object' ? root.entries.map(({ key }) => key) : [];
+  // Beside other keys, `name` may be a mistake for `node_name`.
+  return keys.join() === 'name' || keys.some((key) => KEYS.test(key));
 }

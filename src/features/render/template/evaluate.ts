@@ -5,8 +5,6 @@ import type { Steps } from '../../../system/time-slices.ts';
 
 /** How many times generators are resumed before the clock is read again. Reading the clock is relatively slow. */
 const RESUMES_PER_STEP = 512;
-/** The CPU time of a process with many threads is slow to read, so the limit ignores this first part of a render. */
-const UNCOUNTED_MS: Millis = 200;
 
 /**
  * Runs a liquidjs generator in steps that can be paused. If the generator yields a value, the generator is
@@ -19,9 +17,8 @@ export function* evaluate(root: Iterator<unknown>, maxCpuMs: Millis = Infinity):
   let value: unknown;
   let isThrown = false;
   let spentMs = 0;
-  const countsFrom = performance.now() + UNCOUNTED_MS;
   for (;;) {
-    const began = performance.now() < countsFrom ? undefined : cpuMs();
+    const began = cpuMs();
     for (let count = 0; count < RESUMES_PER_STEP; count += 1) {
       const current = stack.at(-1);
       if (current === undefined && isThrown) throw value;
@@ -42,7 +39,7 @@ export function* evaluate(root: Iterator<unknown>, maxCpuMs: Millis = Infinity):
         value = error;
       }
     }
-    if (began !== undefined) spentMs += cpuMs() - began;
+    spentMs += cpuMs() - began;
     if (spentMs > maxCpuMs) {
       throw new Error(`template render limit exceeded: more than ${Math.round(maxCpuMs)} ms of CPU time`);
     }

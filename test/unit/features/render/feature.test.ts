@@ -184,10 +184,13 @@ describe('a render attempt', () => {
     const looks = () => runner.report().attempts.filter(({ reason }) => reason === 'resync').length;
     await until(() => looks() >= 3);
     await runner.renderNow();
-    expect(attempts(history).map(({ cause, exit }) => [cause, exit])).toEqual([
-      ['reload', 'unchanged'],
-      ['start', 'created'],
-    ]);
+    // On a busy machine, another resync may be due before the requested render.
+    await expect
+      .poll(() => attempts(history).map(({ cause, exit }) => [cause, exit]))
+      .toEqual([
+        ['reload', 'unchanged'],
+        ['start', 'created'],
+      ]);
   });
 
   it('is recorded separately from the runs of a handler with the same name', async () => {

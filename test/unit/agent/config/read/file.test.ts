@@ -91,7 +91,9 @@ it.each([
   ['tsconfig.json', 'configuration', ['read'], '{ /* ours */ "tags": { "compilerOptions": "x" } }'],
   ['package-lock.json', 'configuration', ['read'], '{ "tags": { "version": "1" } }'],
   ['package.json', 'a misspelled key', ['refused'], '{ "tagz": { "version": "1" } }'],
-  ['package.json', 'broken configuration', ['refused'], '{ "tags": { "version": "1" }, }'],
+  ['package.json', 'broken configuration', ['refused'], '{ "tags": { "version": "1" }'],
+  ['package.json', 'a name', [], '{ "name": "handlers" }'],
+  ['package.json', 'a mistake for node_name', ['refused'], '{ "name": "web1", "tags": {} }'],
   ['host.json', "npm's keys", ['refused'], '{ "version": "1" }'],
 ])('a directory whose %s has %s gives the sources %j', async (name, _what, expected, text) => {
   const folder = folderOfTest();

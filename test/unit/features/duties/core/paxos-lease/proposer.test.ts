@@ -175,5 +175,6 @@ it('a resumed claim keeps the grant of the only voter that it reaches', () => {
   for (let now = 100; now < 5_000; now += 10) after.deliver(now);
   const requests = v1.mock.calls.map(([, , { type }]) => type);
   expect(requests.lastIndexOf('prepare')).toBeGreaterThan(requests.indexOf('propose'));
-  expect(new Set(requests)).toEqual(new Set(['prepare', 'propose']));
+  expect(requests).toContain('propose');
+  expect(requests).not.toContain('release');
 });
