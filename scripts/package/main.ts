@@ -1,6 +1,6 @@
 import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
-import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, join, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
@@ -8,13 +8,12 @@ import { buildIfStale, main, ROOT } from '../lib/project.mjs';
 import { billOfMaterials, licencesOf } from './contents.ts';
 import { writeDebianPackage } from './debian.ts';
 import { embeddedNodeText, needsLibatomic } from './node-support.ts';
+import { removeOtherVersions } from './other-versions.ts';
 import { progress } from './progress.ts';
 import { rpmName, writeRpm } from './rpm.ts';
 import { runtimeOf, singleProgram } from './single.ts';
 
 const DEFAULT_OUT = join(ROOT, 'release');
-/** The outputs whose names include a version, and which a later build therefore does not overwrite. */
-const VERSIONED = /^reeve(?:_\d[^_]*_\w+\.deb|-\d.*\.(?:rpm|tgz))$/;
 
 /**
  * `npm run package`: builds all release artifacts into `release/`. The command needs no network, and its
@@ -53,8 +52,6 @@ await main(async () => {
   };
   try {
     mkdirSync(out, { recursive: true });
-    if (out === DEFAULT_OUT)
-      for (const name of readdirSync(out)) if (VERSIONED.test(name)) rmSync(join(out, name));
     step('Building the single executable');
     const program = write('reeve', await singleProgram(runtime, work), 0o755);
     const licences = licencesOf(runtime);
@@ -97,6 +94,8 @@ await main(async () => {
   } finally {
     rmSync(work, { recursive: true, force: true });
   }
+  if (out === DEFAULT_OUT)
+    for (const path of removeOtherVersions(out, version)) process.stderr.write(`Removed ${path}\n`);
   process.stdout.write(`${written.join('\n')}\n`);
 });
 

@@ -1,11 +1,22 @@
-import { readdirSync, readFileSync } from 'node:fs';
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { ROOT } from '../../scripts/lib/project.mjs';
 import { manualFiles } from '../../scripts/package/manual.ts';
 import { embeddedNodeText, needsLibatomic } from '../../scripts/package/node-support.ts';
+import { removeOtherVersions } from '../../scripts/package/other-versions.ts';
+import { folderOfTest } from '../support/folder.ts';
 
 describe('the packages', () => {
+  it("replace other versions, but not another architecture or the user's files", () => {
+    const folder = folderOfTest();
+    const old = ['reeve_0.9.0_amd64.deb', 'reeve-0.9.0-1.x86_64.rpm', 'reeve-0.9.0.tgz'];
+    const kept = ['reeve-2026-12-backup.tgz', 'reeve_0.10.0_arm64.deb', 'reeve_0.9.0_amd64_signed.deb'];
+    for (const name of [...old, ...kept]) writeFileSync(join(folder, name), '');
+    removeOtherVersions(folder, '0.10.0');
+    expect(readdirSync(folder).sort()).toEqual(kept);
+  });
+
   it('include every page of the manual that the program names', () => {
     const named = readdirSync(join(ROOT, 'src'), { recursive: true, encoding: 'utf8' })
       .filter((path) => path.endsWith('.ts'))
