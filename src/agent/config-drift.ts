@@ -90,7 +90,7 @@ export class ConfigDrift {
   async #compare(): Promise<void> {
     const { clock, paths } = this.#sources;
     const [loaded, last, at] = [this.#loaded, this.#last, clock.now()];
-    const stamps = stampsOf(paths);
+    const stamps = stampsOf(CONFIG_TABLE, paths);
     if (stamps === undefined || loaded.stamps === undefined) return;
     const isDue = last !== undefined && last.keys === undefined && at - last.at >= RECHECK_MS;
     if (!isDue && isDeepStrictEqual(stamps, (last ?? loaded).stamps)) return;

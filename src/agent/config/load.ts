@@ -100,7 +100,7 @@ export async function loadConfig(
   env: Environment,
   host: ConfigHost,
 ): Promise<LoadedConfig> {
-  const stamps = stampsOf(configPaths(flags));
+  const stamps = stampsOf(CONFIG_TABLE, configPaths(flags));
   const { files, fixed, config, notes, error } = await readConfiguration(flags, env, host);
   if (config === undefined || error !== undefined) throw error;
   const layers = new Map(files.map(({ path, read }) => [path, 'error' in read ? [] : read.layer]));

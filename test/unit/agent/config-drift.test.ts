@@ -59,7 +59,7 @@ it('reports an invalid file at once, and ignores a file that changes no value', 
 });
 
 it('does not compare a source that is not a regular file', () => {
-  expect(stampsOf(['/dev/null'])).toBeUndefined();
+  expect(stampsOf({}, ['/dev/null'])).toBeUndefined();
 });
 
 it('names the overriding file only for a value that was edited', async () => {

@@ -1,17 +1,17 @@
 import { statSync } from 'node:fs';
 import { basename } from 'node:path';
+import type { KeyTable } from '../../../base/config-spec.ts';
 import { tryOr } from '../../../base/try-or.ts';
 import { readText } from '../../../system/files/read-text.ts';
 import { runAtOnce } from '../../../system/time-slices.ts';
 import { parseJsonSteps } from './json.ts';
 
 const NAMES = /^(?:package(?:-lock)?|npm-shrinkwrap|[jt]sconfig(?:\..+)?)\.json$/;
-/** None of these is a configuration key, so a file that is valid configuration has none. */
 const KEYS =
   /^(?:version|description|main|type|private|scripts|\w*dependencies|lockfileVersion|compilerOptions|extends|include|exclude|files|references)$/i;
 
 /** True for the files that npm and tsc create beside a handler. */
-export function isNodeProjectFile(path: string, maxBytes: number): boolean {
+export function isNodeProjectFile(table: KeyTable, path: string, maxBytes: number): boolean {
   if (!NAMES.test(basename(path))) return false;
   if (statSync(path).size > maxBytes) return true;
   const text = tryOr(() => readText(path, maxBytes), '');
@@ -19,6 +19,7 @@ export function isNodeProjectFile(path: string, maxBytes: number): boolean {
   // A syntax error in tsc's file is no reason to stop the agent.
   if (root === undefined) return text.includes('"compilerOptions"');
   const keys = root.kind === 'object' ? root.entries.map(({ key }) => key) : [];
+  if (keys.some((key) => Object.hasOwn(table, key.toLowerCase()))) return false;
   // Beside other keys, `name` may be a mistake for `node_name`.
   return keys.join() === 'name' || keys.some((key) => KEYS.test(key));
 }

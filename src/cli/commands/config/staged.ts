@@ -4,13 +4,14 @@ import { basename, dirname, join } from 'node:path';
 import { systemHost } from '../../../agent/config/host.ts';
 import { filesOf } from '../../../agent/config/read/file.ts';
 import { flagsForPaths, type GivenFlag } from '../../../agent/config/read/flags.ts';
+import { CONFIG_TABLE } from '../../../agent/config/table/table.ts';
 import { type Inspection, inspectSources } from '../../../agent/inspect/inspect.ts';
 import type { Environment } from '../../../system/programs/programs.ts';
 
 /** Lists the configuration files of `destination`'s directory in the order of their merge, with `draft` in its place. */
 export function filesWithDraft(destination: string, draft: string): readonly string[] {
   const directory = dirname(destination);
-  return [...new Set([...(existsSync(directory) ? filesOf(directory) : []), destination])]
+  return [...new Set([...(existsSync(directory) ? filesOf(CONFIG_TABLE, directory) : []), destination])]
     .sort((a, b) => Buffer.compare(Buffer.from(a), Buffer.from(b)))
     .map((path) => (path === destination ? draft : path));
 }

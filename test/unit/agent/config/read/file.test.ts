@@ -94,6 +94,7 @@ it.each([
   ['package.json', 'broken configuration', ['refused'], '{ "tags": { "version": "1" }'],
   ['package.json', 'a name', [], '{ "name": "handlers" }'],
   ['package.json', 'a mistake for node_name', ['refused'], '{ "name": "web1", "tags": {} }'],
+  ['package.json', "configuration and one of npm's keys", ['refused'], '{ "description": "", "tags": {} }'],
   ['host.json', "npm's keys", ['refused'], '{ "version": "1" }'],
 ])('a directory whose %s has %s gives the sources %j', async (name, _what, expected, text) => {
   const folder = folderOfTest();
