@@ -3,7 +3,7 @@ import * as s from '../../api/schema.ts';
 import { lamportTime } from '../../base/lamport-time.ts';
 import type { FeatureHost } from '../../features/host/host.ts';
 import type { UserDelivery } from '../user-delivery.ts';
-import { type EventId, idText, isWanted, outcomeOf } from './outcomes.ts';
+import { type EventId, eventId, idText, isWanted, outcomeOf } from './outcomes.ts';
 
 /** The request with which a sender asks a member what became of an event (docs/protocol/event-results.md). */
 
@@ -29,7 +29,8 @@ export function serveOutcomes(
   const { outcomes } = users;
   const undelivered = (id: EventId): EventOutcome => {
     const [ltime, { name }] = [lamportTime(BigInt(id.ltime)), id];
-    const receipt = cluster.userEventLog.receiptOf(ltime, name);
+    const isPayload = (bytes: Uint8Array | null): boolean => eventId(ltime, name, bytes).digest === id.digest;
+    const receipt = cluster.userEventLog.receiptOf(ltime, name, isPayload);
     if (receipt === 'missing') return plainResult('not received', false);
     const isHeld = users.held().some((event) => isWanted(event, { name, id: idText(id) }));
     if (!isHeld && ltime <= outcomes.evictedUntil(name))

@@ -1,4 +1,6 @@
-import { expect, it } from 'vitest';
+import { expect, it, vi } from 'vitest';
+import { eventId } from '../../../../src/handlers/user-events/outcomes.ts';
+import { serveOutcomes } from '../../../../src/handlers/user-events/topic.ts';
 import { userEventLog } from '../../../../src/serf/events/receipts.ts';
 import { UserEvents } from '../../../../src/serf/events/user-events.ts';
 import { bench } from '../../../support/machines/serf-parts.ts';
@@ -32,6 +34,20 @@ it('remembers a skipped event for later copies, for event -wait and for the next
   const { on, state, events, receive } = node();
   expect([receive(60), receive(undefined), state.recorded]).toEqual([false, false, 1]);
   expect(userEventLog(on.context, events, on.pipeline).receiptOf(1, 'deploy')).toBe('ignored');
+});
+
+it('lets event -wait wait for a new event with the time and name of a skipped one', () => {
+  const { on, events, receive } = node();
+  receive(60);
+  const cluster = { userEventLog: userEventLog(on.context, events, on.pipeline) };
+  const serve = vi.fn();
+  const outcomes = { since: 0, get: () => undefined, evictedUntil: () => 0 };
+  serveOutcomes(
+    { clock: { now: () => 0 }, cluster, topics: { requests: () => ({ serve }) } },
+    { outcomes, held: () => [], takers: () => ['handler'] },
+  );
+  const isFinal = (payload) => serve.mock.calls[0][1]('sender', eventId(1, 'deploy', payload)).outcome.final;
+  expect([isFinal(null), isFinal(Buffer.from('new'))]).toEqual([true, false]);
 });
 
 it('logs one line for the skipped events, and none for their copies', () => {
