@@ -244,11 +244,31 @@ export function testStoredState(
     await expect.poll(async () => (await ask('health')).stdout).toContain('2 earlier events of that name');
   });
 
-  it.each(since('0862bf21'))('the switch of release %s keeps its side and its idle members', (release) => {
-    const saved = JSON.parse(readFileSync(frozenPath(release, 'switch/guards/renderer-f.json'), 'utf8'));
-    expect(parseState(saved, saved.at).foreign).toMatchObject({
-      sides: ['color=green'],
-      idle: [{ name: 'blue1' }],
-    });
-  });
+  it.each(since('0862bf21'))(
+    'the switch of release %s keeps its side and its idle members',
+    async (release) => {
+      const state = frozenState(release, 'switch');
+      const [file, template, target] = ['agent.json', 'f.liquid', 'f'].map((name) =>
+        join(dirname(state), name),
+      );
+      const guards = join(state, 'guards/renderer-f.json');
+      const saved = {
+        ...JSON.parse(readFileSync(guards, 'utf8').replace('/mnt/switched', target)),
+        at: Date.now(),
+      };
+      expect(parseState(saved, saved.at).foreign.idle).toMatchObject([{ name: 'blue1' }]);
+      writeFileSync(guards, JSON.stringify(saved).replaceAll('127.0.0.', `${block}.1`));
+      writeFileSync(target, 'green1', { mode: 0o600 });
+      // Only the guard keeps blue1, so the agent must refuse this change of sides.
+      writeFileSync(template, '{{ members | only_active: "color", "blue" | map: "name" | join }}', {
+        mode: 0o600,
+      });
+      const renderers = { f: { template, target, guards: { min_members: 2 } } };
+      writeFileSync(file, JSON.stringify({ renderers }), { mode: 0o600 });
+      const args = [`-config-file=${file}`, `-state-dir=${state}`, '-tag=color=green'];
+      const agent = await startReeve({ name: 'green1', ip: `${block}.19`, args });
+      await expect.poll(() => agent.logs()).toContain('no live member');
+      expect(readFileSync(target, 'utf8')).toBe('green1');
+    },
+  );
 }

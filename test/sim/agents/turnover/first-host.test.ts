@@ -96,6 +96,26 @@ describe("a cluster that gets the first host's address", () => {
     expect(liveOn(a)).toBe('a,new');
   });
 
+  it('is joined by an agent that was already alone', async () => {
+    const { fleet, a, b, remove, reuseAddress } = await cluster({}, { retry_interval: '5m' });
+    b.leave();
+    await remove('leave');
+    await fleet.pass(10 * MINUTE_MS);
+    await reuseAddress('other');
+    await fleet.pass(6 * MINUTE_MS);
+    expect(liveOn(a)).toBe('a,other,staging');
+  });
+
+  it('is merged if the saved address is a different one', async () => {
+    const { fleet, a, remove, reuseAddress } = await cluster();
+    await remove('leave');
+    await reuseAddress('other');
+    await fleet.pass(MINUTE_MS);
+    void a.agent.running.cluster.reach(['10.0.0.1'], '10.0.0.200');
+    await fleet.pass(MINUTE_MS);
+    expect(liveOn(a)).toBe('a,b,other,staging');
+  });
+
   it.each([
     ['an anchor', { anchors: ['10.0.0.1'] }],
     ['one of several addresses', { retry_join: ['10.0.0.1', '10.0.0.200'] }],

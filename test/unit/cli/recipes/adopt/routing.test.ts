@@ -41,6 +41,7 @@ test.each([
   ['backend app|server a web1.test:80', 'does not resolve'],
   ['backend app|stick-table type ip size 1k|server a web1:80', 'peers'],
   ['backend t|stick-table type ip size 1k|backend app|stick on src table t|server a web1:80', 'peers'],
+  ['backend app|stick-table type ip size 1k|stick on src|server a web1:80', 'socket script'],
   ['upstream app { hash $uri consistent; server 10.0.0.1; }', '10.0.0.1 becomes 10.0.0.1:80'],
 ])('warns about %j', async (lines, message) => {
   expect(await warnings(lines)).toContain(message);

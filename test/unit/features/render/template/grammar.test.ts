@@ -3,6 +3,7 @@ import {
   exclusionReason,
   fieldRules,
   GRAMMARS,
+  validator,
 } from '../../../../../src/features/render/template/grammar.ts';
 import { member } from '../../policy/samples.ts';
 
@@ -101,4 +102,10 @@ describe('the rules of fields', () => {
   ])('are rejected if they are invalid: %j', (fields, expected) => {
     expect(() => rules(fields as unknown as Record<string, string>)).toThrow(expected);
   });
+});
+
+it('refuses an invalid member at every observation', () => {
+  const refuse = validator(fieldRules(new Map([['name', 'hostname']])));
+  const [good, bad] = [member('web1'), member('a b')];
+  expect([good, bad, good, bad].filter(refuse)).toEqual([bad, bad]);
 });
