@@ -29,7 +29,8 @@ describe('whole agents with all features in a simulated cluster', () => {
     };
     const workloads = [...Object.values(WORKLOADS), blockingDisks];
     let violation: unknown;
-    for (const seed of SEEDS)
+    // Few seeds reach this fault, and the search ends sooner from the last one.
+    for (const seed of SEEDS.toReversed())
       violation ??= (await tryAgents(seed, { workloads, faults: ['slow disk'], only: 'one-holder' }))
         .violation;
     expect(violation).toMatchObject({ check: 'one-holder' });
