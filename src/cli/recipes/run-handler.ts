@@ -16,6 +16,7 @@ import { type ClusterEvent, MEMBER_EVENT_TYPES, type MemberInfo } from '../../ev
 import { dutyWork } from '../../features/duties/program-input.ts';
 import { selectEvent } from '../../handlers/input/selection.ts';
 import type { SupervisedSpec } from '../../handlers/supervised.ts';
+import { throughShell } from '../../system/programs/spawn.ts';
 import { eventVariables, supervisedEnvironment } from '../../system/scripts/environment.ts';
 import type { NamedProgram } from '../../system/scripts/spec.ts';
 import { handlerInput } from '../../system/scripts/stdin.ts';
@@ -91,7 +92,7 @@ function runOnce(
   writeFileSync(input, invocation.input);
   writeFileSync(errors, '');
   const [stdin, stderr] = [openSync(input, 'r'), openSync(errors, 'a')];
-  const run = spawnSync(program, args, {
+  const run = spawnSync('/bin/sh', throughShell(program, args), {
     env,
     stdio: [stdin, 'ignore', stderr],
     cwd: work,

@@ -1,4 +1,4 @@
-import { type ChildProcess, spawn } from 'node:child_process';
+import type { ChildProcess } from 'node:child_process';
 import { closeSync } from 'node:fs';
 import { asBuffer } from '../../base/bytes.ts';
 import { codeOf } from '../errors.ts';
@@ -7,6 +7,7 @@ import { type OutputEnds, openOutputPair, outputStream } from './pipes.ts';
 import { type ProgramExit, RunningProgram, type StartedProgram } from './running-program.ts';
 import { diagnoseScript } from './script-diagnostics.ts';
 import { refuseForeignProgram } from './script-files.ts';
+import { spawnProgram } from './spawn.ts';
 
 /** Delay between TERM and KILL for a program that timed out. */
 const KILL_GRACE_MS = 2_000;
@@ -75,7 +76,7 @@ function start(
     refuseForeignProgram(argv);
     if (pipes === undefined) requireSpawnDescriptors();
     const writers = pipes?.map(({ writer }) => writer) ?? (['pipe', 'pipe'] as const);
-    const child = spawn(program, args, {
+    const child = spawnProgram(program, args, {
       env: { ...env },
       stdio: ['ignore', ...writers, ...descriptors],
       detached: true,

@@ -1,4 +1,4 @@
-import { type ChildProcess, type StdioOptions, spawn } from 'node:child_process';
+import type { ChildProcess, StdioOptions } from 'node:child_process';
 import { closeSync } from 'node:fs';
 import { messageOf } from '../../base/errors.ts';
 import { codeOf } from '../errors.ts';
@@ -17,6 +17,7 @@ import {
 } from '../programs/pipes.ts';
 import { exitOf } from '../programs/programs.ts';
 import type { Channels, StartedProgram } from '../programs/running-program.ts';
+import { spawnProgram } from '../programs/spawn.ts';
 import { launchFailure, type SpawnSpec } from './spawn-spec.ts';
 
 /** Redirects stderr to stdout, then uses `exec` so that no extra shell process remains. */
@@ -143,7 +144,7 @@ function socketChannels(launch: SpawnSpec, input: Uint8Array | undefined): Chann
 function spawnDetached(launch: SpawnSpec, stdio: StdioOptions): ChildProcess {
   const { file, args, directory, environment } = launch;
   try {
-    return spawn(file, args, { stdio, cwd: directory, env: environment, detached: true });
+    return spawnProgram(file, args, { stdio, cwd: directory, env: environment, detached: true });
   } catch (error) {
     throw new Error(launchFailure(launch, error));
   }

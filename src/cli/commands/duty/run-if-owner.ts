@@ -1,9 +1,9 @@
-import { spawn } from 'node:child_process';
 import { constants } from 'node:os';
 import { parseDuration } from '../../../base/duration.ts';
 import { CodedError, messageOf } from '../../../base/errors.ts';
 import { signalChild } from '../../../system/programs/groups.ts';
 import { exitOf } from '../../../system/programs/programs.ts';
+import { spawnProgram } from '../../../system/programs/spawn.ts';
 import { sleep } from '../../../system/timers.ts';
 import { type CommandContext, defineCommand, EXIT, usageError, withAgent } from '../../command.ts';
 import { type FlagValues, RPC_FLAGS } from '../../flags.ts';
@@ -111,7 +111,7 @@ async function execute(
   // Install the signal handlers first. Otherwise a signal could kill this process and leave the command running.
   const forward = (signal: NodeJS.Signals): void => void signalChild(child, signal);
   for (const signal of FORWARDED_SIGNALS) process.on(signal, forward);
-  const child = spawn(program, args, {
+  const child = spawnProgram(program, args, {
     stdio: 'inherit',
     env: { ...env, REEVE_DUTY: name, REEVE_DUTY_EPOCH: String(epoch) },
   });
