@@ -8,6 +8,8 @@ import { until } from '../support/until.ts';
 
 afterEach(stopAll);
 
+const UNIT_ENV = { MALLOC_TRIM_THRESHOLD_: '131072' };
+
 /** Starts an agent with one handler per script, which takes the user event of its name. */
 async function start(ip: string, scripts: Readonly<Record<string, string>>, more: object = {}) {
   const folder = folderOfTest();
@@ -23,7 +25,7 @@ async function start(ip: string, scripts: Readonly<Record<string, string>>, more
   );
   const config = join(folder, 'web.json');
   writeFileSync(config, JSON.stringify({ handlers }));
-  const agent = await startReeve({ name: 'web', ip, args: [`-config-file=${config}`] });
+  const agent = await startReeve({ name: 'web', ip, args: [`-config-file=${config}`], env: UNIT_ENV });
   const output = (): string =>
     existsSync(join(folder, 'out')) ? readFileSync(join(folder, 'out'), 'utf8') : '';
   return {
@@ -60,6 +62,14 @@ describe("a command in a handler's run", needs('/proc'), () => {
     await printed('queued');
     expect(output()).toContain('b ended');
     expect(output()).not.toContain(pings()[0]?.replace('ping', 'queued'));
+  });
+
+  it("does not inherit the unit's allocator setting, which the agent keeps after a restart", async () => {
+    const { agent, output } = await start('127.138.207.7', {
+      a: 'echo script $(env | grep -c ^MALLOC_) agent $(grep -c MALLOC_TRIM /proc/$PPID/environ)',
+    });
+    for (const command of ['event -wait a', 'restart', 'event -wait a']) await agent.cli(command.split(' '));
+    expect(output()).toBe('script 0 agent 1\n'.repeat(2));
   });
 
   it('restarts the agent when the run has timed out', async () => {
