@@ -123,7 +123,7 @@ export function privateAddress(bindIp: string, find = hostAddresses): string {
   }
   throw new CodedError(
     'ERR_NO_PRIVATE_ADDRESS',
-    `${why}: bound to ${bindIp}; set -advertise to the address that other members use to reach this node`,
+    `${why}: bound to ${bindIp}; set the key 'advertise', or -advertise, to the address that other members use to reach this node. For the service, write 'advertise: ADDRESS' to /etc/reeve/advertise.yaml`,
     { cause },
   );
 }

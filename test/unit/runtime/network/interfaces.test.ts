@@ -47,7 +47,7 @@ it('suggests what to configure when the host reports no addresses', () => {
     throw new Error('uv_interface_addresses returned Unknown system error 97');
   };
   expect(() => privateAddress('0.0.0.0', find)).toThrow(
-    /without netlink\): bound to 0\.0\.0\.0; .*-advertise/,
+    /without netlink\): bound to 0\.0\.0\.0; .*-advertise.*'advertise: ADDRESS' to \/etc\/reeve\/advertise\.yaml/,
   );
 });
 
