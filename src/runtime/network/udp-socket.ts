@@ -25,11 +25,9 @@ const MAX_SEND_QUEUE_BYTES = 4 * 1024 * 1024;
 const BURST_DATAGRAMS = 32;
 const BURST_MS = 2_000;
 
-/**
- * The address family of a socket. A `dual` socket is an IPv6 socket that also carries IPv4, using IPv4-mapped
- * addresses.
- */
-export type SocketFamily = 'v4' | 'v6' | 'dual';
+type IpFamily = 'v4' | 'v6';
+/** A `dual` socket is an IPv6 socket that also carries IPv4, using IPv4-mapped addresses. */
+export type SocketFamily = IpFamily | 'dual';
 
 export interface DatagramSink {
   datagram(from: Address, bytes: Uint8Array): void;
@@ -46,7 +44,7 @@ export function unmapped(ip: string): string {
 /** One UDP socket. Send failures are reported asynchronously through `undeliverable`, never during `send`. */
 export class UdpSocket {
   readonly #socket: Socket;
-  readonly #family: SocketFamily;
+  readonly #family: IpFamily;
   readonly #counters: Counters;
   #sink: DatagramSink | undefined;
   #received = 0;
@@ -54,21 +52,21 @@ export class UdpSocket {
   #overflowTimer: Timer | undefined;
   #overflow = 0;
 
-  private constructor(socket: Socket, family: SocketFamily, counters: Counters) {
+  private constructor(socket: Socket, family: IpFamily, counters: Counters) {
     this.#socket = socket;
     this.#family = family;
     this.#counters = counters;
     socket.on('message', (bytes: Buffer, from: RemoteInfo) => {
       this.#received += 1;
       if (this.#received % BURST_DATAGRAMS === 0) this.#checkAfterBurst();
-      this.#sink?.datagram({ ip: unmapped(from.address), port: from.port }, bytes);
+      this.#sink?.datagram({ ip: from.address, port: from.port }, bytes);
     });
     // A receive error, such as an ICMP error or a lack of memory, affects only one datagram. The socket stays usable.
     socket.on('error', (error) => counters.add(`udp-error:${codeOf(error)}`));
   }
 
   /** Binds a UDP socket. On failure, rejects with the system error and leaves nothing open. */
-  static bind(ip: string, port: number, family: SocketFamily, counters: Counters): Promise<UdpSocket> {
+  static bind(ip: string, port: number, family: IpFamily, counters: Counters): Promise<UdpSocket> {
     const socket = createSocket({
       type: family === 'v4' ? 'udp4' : 'udp6',
       ipv6Only: family === 'v6',
@@ -105,15 +103,13 @@ export class UdpSocket {
       this.#failed(to, 'local');
       return;
     }
-    const isV4 = isIPv4(to.ip);
-    if (isV4 ? this.#family === 'v6' : this.#family === 'v4') {
+    if (isIPv4(to.ip) !== (this.#family === 'v4')) {
       this.#counters.add('drop:address-family');
       this.#failed(to, 'unreachable');
       return;
     }
-    const host = isV4 && this.#family === 'dual' ? MAPPED + to.ip : to.ip;
     try {
-      this.#socket.send(bytes, to.port, host, (error) => {
+      this.#socket.send(bytes, to.port, to.ip, (error) => {
         if (error !== null) this.#sendFailed(to, error);
       });
     } catch (error) {
