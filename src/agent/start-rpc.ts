@@ -1,7 +1,7 @@
 import { statSync } from 'node:fs';
 import { hostPort } from '../base/address.ts';
 import { CodedError, messageOf } from '../base/errors.ts';
-import { readPort, splitHostPort } from '../base/host-port.ts';
+import { pinLocalhost, readPort, splitHostPort } from '../base/host-port.ts';
 import type { TraceLevel } from '../base/trace.ts';
 import { tryOr } from '../base/try-or.ts';
 import type { RpcBackend } from '../servers/rpc/backend.ts';
@@ -185,7 +185,7 @@ export function rpcPort(text: string): TcpAddress | undefined {
   if (text === NO_PORT) return undefined;
   try {
     const { host, port } = splitHostPort(text);
-    return { host: host === '' ? '0.0.0.0' : host, port: readPort(port) };
+    return { host: host === '' ? '0.0.0.0' : pinLocalhost(host), port: readPort(port) };
   } catch (error) {
     throw new CodedError('ERR_RPC_LISTEN', `listen tcp: ${messageOf(error)}`, { cause: error });
   }

@@ -144,3 +144,11 @@ export function sameIp(a: Uint8Array, b: Uint8Array): boolean {
   const text = ipText(a);
   return text !== undefined && text === ipText(b);
 }
+
+/** True for 169.254.0.0/16, fe80::/10, and a string that is not a plain IP address. */
+export function isLinkLocal(address: string): boolean {
+  const bytes = ipBytes(address);
+  if (bytes === undefined) return true;
+  if (bytes.length === 4) return bytes[0] === 169 && bytes[1] === 254;
+  return bytes[0] === 0xfe && ((bytes[1] as number) & 0xc0) === 0x80;
+}

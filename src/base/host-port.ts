@@ -38,3 +38,8 @@ export function readPort(text: string): number {
   if (port < 0 || port > MAX_PORT) throw new CodedError('ERR_ADDRESS', `address ${text}: invalid port`);
   return port;
 }
+
+/** Maps `localhost` to 127.0.0.1, where Serf's clients expect a listener. The system resolver may return ::1 first. */
+export function pinLocalhost(host: string): string {
+  return host === 'localhost' ? '127.0.0.1' : host;
+}

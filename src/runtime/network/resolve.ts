@@ -1,8 +1,8 @@
 import { lookup as systemLookup } from 'node:dns/promises';
 import { isIP } from 'node:net';
-import { hostPort, ipBytes, ipText } from '../../base/address.ts';
+import { hostPort, ipBytes, ipText, isLinkLocal } from '../../base/address.ts';
 import { CodedError, messageOf } from '../../base/errors.ts';
-import { MAX_PORT, splitHostPort } from '../../base/host-port.ts';
+import { MAX_PORT, pinLocalhost, splitHostPort } from '../../base/host-port.ts';
 import { escapeLineForTerminal } from '../../base/terminal-escape.ts';
 import type { ConflictingMember } from '../../serf/effects.ts';
 import type { JoinFailure, JoinTarget } from '../../swim/delegate.ts';
@@ -155,15 +155,18 @@ async function resolveEntry(text: string, options: ResolveOptions): Promise<Reso
   }
 }
 
-/** Resolves an IP or host name to its first address. Throws `lookup NAME: …` as Go does. */
+/**
+ * Resolves an IP or host name to one address: `current` if the name still has it, and otherwise the first that is not
+ * link-local, if there is one. Throws `lookup NAME: …` as Go does.
+ */
 export async function resolveHost(
   host: string,
   options: Omit<ResolveOptions, 'defaultPort'>,
+  current?: string,
 ): Promise<string> {
-  if (isIP(host) !== 0) return canonical(host);
-  const [first] = await lookUp(host, options);
-  if (first === undefined) throw invalid(`lookup ${host}: no such host`);
-  return canonical(first);
+  if (isIP(pinLocalhost(host)) !== 0) return canonical(pinLocalhost(host));
+  const ips = (await lookUp(host, options)).map(canonical);
+  return ips.find((ip) => ip === current) ?? ips.find((ip) => !isLinkLocal(ip)) ?? (ips[0] as string);
 }
 
 async function lookUp(

@@ -11,6 +11,8 @@ const BACKLOG_BYTES = 256 * 1024;
 const FLUSH_MS = 100;
 const INITIAL_BACKOFF_MS = 1_000;
 const MAX_BACKOFF_MS = 60_000;
+/** How often the name of a statsd server is resolved again. */
+const LOOKUP_EVERY_MS = 15_000;
 /** Timeout for sending the remaining lines at shutdown. */
 const CLOSE_MS = 1_000;
 /** The size of a statsd packet. Serf uses the same size, which fits common MTUs. */
@@ -24,8 +26,8 @@ export interface MetricsTarget {
 
 export interface SenderOptions {
   readonly target: MetricsTarget;
-  /** Resolves a host name to one IP address. */
-  readonly lookup: (host: string) => Promise<string>;
+  /** Resolves a host name to one IP address, preferably `current`. */
+  readonly lookup: (host: string, current?: string) => Promise<string>;
   /** Called when sending starts to fail, and when sending recovers. */
   readonly onError: (text: string) => void;
   /** The initial delay before reconnecting. The delay doubles, up to a maximum of one minute. */
@@ -102,10 +104,10 @@ export class MetricsSender implements MetricsSink {
     this.#buffer = '';
   }
 
-  async #open(): Promise<void> {
+  async #open(found?: string): Promise<void> {
     const { target, lookup } = this.#options;
     try {
-      const host = await lookup(target.host);
+      const host = found ?? (await lookup(target.host));
       if (this.#isClosed) return;
       this.#connection = CONNECT[this.#kind](host, target.port, {
         works: () => this.#works(),
@@ -115,10 +117,25 @@ export class MetricsSender implements MetricsSink {
         },
         broken: (why) => this.#broken(why),
       });
+      if (this.#kind === 'statsd') this.#followName(host, LOOKUP_EVERY_MS);
     } catch (error) {
       this.#reportError(messageOf(error));
       this.#broken(messageOf(error));
     }
+  }
+
+  /** UDP does not report that a server has moved. While the name does not resolve, the current address stays in use. */
+  #followName(current: string, delayMs: number): void {
+    const check = async (): Promise<void> => {
+      const found = await this.#options.lookup(this.#options.target.host, current).catch(() => undefined);
+      if (this.#isClosed) return;
+      if (found === undefined) return this.#followName(current, MAX_BACKOFF_MS);
+      if (found === current) return this.#followName(current, LOOKUP_EVERY_MS);
+      void this.#connection?.close();
+      this.#connection = undefined;
+      await this.#open(found);
+    };
+    this.#retry = startTimer(() => void check(), delayMs).unref();
   }
 
   #works(): void {

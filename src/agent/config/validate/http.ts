@@ -1,5 +1,5 @@
 import { CodedError, messageOf } from '../../../base/errors.ts';
-import { readPort, splitHostPort } from '../../../base/host-port.ts';
+import { pinLocalhost, readPort, splitHostPort } from '../../../base/host-port.ts';
 import type { HttpConfig } from '../config.ts';
 import { readSecretFile } from '../files/secrets.ts';
 import type { ConfigValues } from '../table/table.ts';
@@ -37,7 +37,7 @@ export async function httpConfig(
 function hostAndPort(key: AddressKey, address: string): { readonly host: string; readonly port: number } {
   try {
     const { host, port } = splitHostPort(address);
-    return { host: host === '' ? '::' : host, port: readPort(port) };
+    return { host: host === '' ? '::' : pinLocalhost(host), port: readPort(port) };
   } catch (error) {
     const text = `Invalid ${key}: ${messageOf(error)}; write it like 127.0.0.1:${USUAL_PORTS[key]}`;
     throw new CodedError('ERR_HTTP', text, { cause: error });

@@ -1,4 +1,4 @@
-import { ipBytes } from '../../../base/address.ts';
+import { isLinkLocal } from '../../../base/address.ts';
 import { CodedError } from '../../../base/errors.ts';
 import type { ConfigHost } from '../host.ts';
 import type { ConfigValues } from '../table/table.ts';
@@ -57,11 +57,4 @@ export function interfaceAddress(
   const usable = addresses.find((address) => !isLinkLocal(address) && !virtualIps.includes(address));
   if (usable !== undefined) return usable;
   throw new CodedError('ERR_INTERFACE', `Failed to find usable address for interface '${name}'`);
-}
-
-function isLinkLocal(address: string): boolean {
-  const bytes = ipBytes(address);
-  if (bytes === undefined) return true;
-  if (bytes.length === 4) return bytes[0] === 169 && bytes[1] === 254;
-  return bytes[0] === 0xfe && ((bytes[1] as number) & 0xc0) === 0x80;
 }

@@ -189,6 +189,26 @@ describe('resolveHost', () => {
     expect(await resolveHost('seed.example', { signal, lookup })).toBe('10.0.0.2');
     expect(await resolveHost('::1', { signal, lookup })).toBe('::1');
   });
+
+  it.each([
+    ['127.0.0.1 for localhost', 'localhost', ['::1', '127.0.0.1'], '127.0.0.1'],
+    ['IPv6 if it comes first', 'web1', ['fd00::1', '127.0.1.1'], 'fd00::1'],
+    [
+      'the address after link-local ones',
+      'web1',
+      ['fe80::1', 'fe80::2%eth0', '169.254.0.7', '10.0.0.1'],
+      '10.0.0.1',
+    ],
+    ['a link-local address if the name has no other', 'web1', ['fe80::1', 'fe80::2'], 'fe80::1'],
+  ])('takes %s', async (_title, host, ips, expected) => {
+    expect(await resolveHost(host, { signal, lookup: async () => ips })).toBe(expected);
+  });
+
+  it('keeps the current address only while the name has it', async () => {
+    const lookup: Lookup = async () => ['10.0.0.2', '10.0.0.3'];
+    expect(await resolveHost('stats', { signal, lookup }, '10.0.0.3')).toBe('10.0.0.3');
+    expect(await resolveHost('stats', { signal, lookup }, '10.0.0.4')).toBe('10.0.0.2');
+  });
 });
 
 describe('joinError', () => {

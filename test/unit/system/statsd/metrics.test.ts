@@ -5,6 +5,7 @@ import { describe, expect, it, vi } from 'vitest';
 import { MetricsHub, type MetricsSink, metricLine } from '../../../../src/system/statsd/hub.ts';
 import { MetricsSender } from '../../../../src/system/statsd/sender.ts';
 import { startMetrics } from '../../../../src/system/statsd/start.ts';
+import { holdTimers } from '../../../support/held-timers.ts';
 
 const lookup = (host: string) => Promise.resolve(host);
 
@@ -119,6 +120,29 @@ describe('statsd', () => {
     await sink.close();
     server.close();
     expect(sink.dropped).toBe(0);
+  });
+
+  it('is followed to the new address of its name, also after a failed lookup', async () => {
+    const server = createSocket('udp4').bind(0, '127.0.0.1');
+    await once(server, 'listening');
+    const [usual, afterFailure] = [holdTimers(15_000), holdTimers(60_000)];
+    const answers = vi
+      .fn<(host: string, current?: string) => Promise<string>>()
+      .mockResolvedValueOnce('127.0.0.2')
+      .mockResolvedValueOnce('127.0.0.2')
+      .mockRejectedValueOnce(new Error('i/o timeout'))
+      .mockResolvedValueOnce('127.0.0.1')
+      .mockRejectedValue(new Error('i/o timeout'));
+    const onError = vi.fn();
+    const target = { host: 'stats', port: server.address().port };
+    const sink = new MetricsSender('statsd', { target, lookup: answers, onError });
+    for (const timers of [usual, usual, afterFailure, usual]) await timers.expire();
+    expect(answers).toHaveBeenLastCalledWith('stats', '127.0.0.1');
+    sink.line('moved:1.000000|c\n');
+    expect(String((await once(server, 'message'))[0])).toBe('moved:1.000000|c\n');
+    await sink.close();
+    server.close();
+    expect(onError).not.toHaveBeenCalled();
   });
 
   it('whose address does not resolve drops and counts its lines, and logs one warning', async () => {
