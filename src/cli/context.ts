@@ -8,6 +8,8 @@ import { streamOutput } from './output.ts';
 import { hasPipedInput } from './piped-input.ts';
 import { processScreen } from './screen.ts';
 
+export { exitProcess } from '../system/stalled-exit.ts';
+
 /**
  * Builds the context from the streams, environment, signals and user of the real process. Also sets the process title
  * to the name under which the program was invoked. Any secrets in the command line are hidden.

@@ -7,7 +7,7 @@ import { AgentProcesses } from '../../agent/restart/processes.ts';
 import type { KeySpec } from '../../base/config-spec.ts';
 import { TRACE_LEVELS } from '../../base/trace.ts';
 import { MAX_FLUSH_MS } from '../../system/log/background-file.ts';
-import { prepareExit } from '../../system/stalled-exit.ts';
+import { exitProcess, prepareExit } from '../../system/stalled-exit.ts';
 import { within } from '../../system/timers.ts';
 import { type CommandContext, defineCommand } from '../command.ts';
 import { isSingleExecutable } from '../embedded-assets.ts';
@@ -50,7 +50,7 @@ export const command = defineCommand({
     await prepareExit(code);
     // `main` would wait indefinitely for a stalled reader to take this command's own warnings.
     const flushed = context.out.flush().then(() => true);
-    if (!(await within(MAX_FLUSH_MS, flushed))) process.exit(code);
+    if (!(await within(MAX_FLUSH_MS, flushed))) exitProcess(code);
     return code;
   },
 });
