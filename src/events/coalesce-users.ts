@@ -19,17 +19,20 @@ export class HeldUserEvents {
     return this.#size >= MAX_HELD_USER_EVENTS;
   }
 
-  hold(event: UserEvent): void {
+  /** Returns the events that are discarded: the held events that this event replaces, or this event if it is older. */
+  hold(event: UserEvent): readonly UserEvent[] {
     const held = this.#byName.get(event.name);
     const first = held?.[0];
     const order = first === undefined ? 1 : compareEvents(event, first);
     if (held === undefined || order > 0) {
       this.#size += 1 - (held?.length ?? 0);
       this.#byName.set(event.name, [event]);
-    } else if (order === 0) {
-      this.#size += 1;
-      held.push(event);
+      return held ?? [];
     }
+    if (order < 0) return [event];
+    this.#size += 1;
+    held.push(event);
+    return [];
   }
 
   get events(): UserEvent[] {

@@ -1,3 +1,4 @@
+import { equalBytes, NO_BYTES } from '../base/bytes.ts';
 import { type LamportTime, laterOf } from '../base/lamport-time.ts';
 import type { Millis } from '../base/machine.ts';
 import { keepNewest } from '../base/newest.ts';
@@ -21,6 +22,8 @@ interface Burst {
   readonly quietEnd: Millis;
   /** The highest Lamport time in this period, including an event that was already released. */
   readonly newest: LamportTime;
+  /** The payload of the last event that was not discarded. */
+  readonly payload: Uint8Array;
   /** When the held events are due, unless the window ends first. */
   readonly releaseAt: Millis;
   /** The start of the window that the last event arrived in. */
@@ -76,8 +79,11 @@ export class UserEventWindows {
     return this.#held.events;
   }
 
-  /** Holds an event. The caller must first take the events that are due at `now`. */
-  hold(now: Millis, event: UserEvent): void {
+  /**
+   * Holds an event, and returns the number of events that are discarded for one with another payload. The caller must
+   * first take the events that are due at `now`.
+   */
+  hold(now: Millis, event: UserEvent): number {
     const { userCoalescePeriodMs: periodMs, userQuiescentPeriodMs: quietMs, userEventHoldMs } = this.#config;
     const quietEnd = now + quietMs;
     if (now >= this.#windowEnd) this.#windowStart = now;
@@ -90,24 +96,28 @@ export class UserEventWindows {
     // Gossip can reorder a burst. An older event must lose even if the newer event was released early, because
     // handlers would otherwise finish the burst with the older event.
     const isSuperseded = !isLikeSerf && open !== undefined && time < open.newest;
+    const isLate = isSuperseded && !this.#holding.has(event.name);
+    const discarded = isLate ? [event] : this.#held.hold(event);
+    const payload = (discarded.includes(event) ? last : event)?.payload ?? NO_BYTES;
     // One unused release carries over, so that a second lone event in a window need not wait.
     const earned = RELEASES_PER_WINDOW + (last === undefined || last.releases > 0 ? 1 : 0);
     const burst: Burst = {
       periodEnd: open?.periodEnd ?? now + periodMs,
       quietEnd,
       newest: isSuperseded ? open.newest : time,
+      payload,
       releaseAt: isLikeSerf ? NEVER : isBurst ? quietEnd : now + userEventHoldMs,
       window: this.#windowStart,
       releases: last?.window === this.#windowStart ? last.releases : earned,
     };
-    if (isSuperseded && !this.#holding.has(event.name)) {
+    if (isLate) {
       keepNewest(this.#idle, event.name, burst, MAX_IDLE_BURSTS);
     } else {
-      this.#held.hold(event);
       this.#idle.delete(event.name);
       this.#holding.set(event.name, burst);
     }
     this.#updateDeadline();
+    return discarded.filter((one) => !equalBytes(one.payload ?? NO_BYTES, payload)).length;
   }
 
   /** Removes and returns the events that are due at `now` and all older ones, ordered by Lamport time. */

@@ -15,6 +15,8 @@ export interface CoalesceConfig extends UserWindowConfig {
   readonly quiescentPeriodMs: number;
 }
 
+type OnDiscard = (now: Millis, name: string, count: number) => void;
+
 /**
  * Merges bursts of events (serf.md 15.3). Unlike Serf's coalescer, this class never hides or repeats a member's
  * transition. If a join and an update fall in one window, both are emitted, in order. Before a non-coalescing user
@@ -24,13 +26,15 @@ export interface CoalesceConfig extends UserWindowConfig {
  */
 export class Coalescer {
   readonly #sink: (event: ClusterEvent) => void;
+  readonly #onDiscard: OnDiscard | undefined;
   readonly #memberWindow: QuietWindow;
   readonly #members = new HeldMembers();
   readonly #users: UserEventWindows;
 
-  /** @param sink receives the released events, in order */
-  constructor(config: CoalesceConfig, sink: (event: ClusterEvent) => void) {
+  /** `sink` receives the released events, in order. `onDiscard` is called if user events lose to another payload. */
+  constructor(config: CoalesceConfig, sink: (event: ClusterEvent) => void, onDiscard?: OnDiscard) {
     this.#sink = sink;
+    this.#onDiscard = onDiscard;
     this.#memberWindow = new QuietWindow(config.coalescePeriodMs, config.quiescentPeriodMs, MEMBER_LEAD_MS);
     this.#users = new UserEventWindows(config);
   }
@@ -93,7 +97,8 @@ export class Coalescer {
     }
     if (this.#users.full) this.#emit(this.#users.takeAll());
     this.#emit(this.#users.takeEnded(now, event.name));
-    this.#users.hold(now, event);
+    const discarded = this.#users.hold(now, event);
+    if (discarded > 0) this.#onDiscard?.(now, event.name, discarded);
   }
 
   #flushMembers(): void {

@@ -3,6 +3,7 @@ import { Coalescer } from '../../events/coalesce.ts';
 import type { ClusterEvent, QueryEvent, UserEvent } from '../../events/event.ts';
 import type { SerfContext } from '../context.ts';
 import { INTERNAL_PREFIX } from '../queries/params.ts';
+import { discardLog } from './discard-log.ts';
 import { FlappingMembers } from './flapping.ts';
 import { StaleEvents } from './stale.ts';
 
@@ -34,7 +35,7 @@ export class EventPipeline {
     this.flapping = new FlappingMembers(context, (now, event) => this.#coalescer.accept(now, event));
     this.#watchers = watchers;
     this.#internal = internal;
-    this.#coalescer = new Coalescer(config, (event) => effects.publish(event));
+    this.#coalescer = new Coalescer(config, (event) => effects.publish(event), discardLog(context));
   }
 
   accept(now: Millis, event: ClusterEvent): void {
