@@ -31,11 +31,25 @@ function together(events: EventWorkload, takeDown: Action): Action {
   };
 }
 
+/** A host sends an event before it has a peer. Another host starts after that event, and before the sender's uplink. */
+function bootScript(events: EventWorkload): Action {
+  return (sender: Host, forMs: Millis) => {
+    const { stage } = sender;
+    if (!isFormed(stage)) return;
+    const others = stage.hosts.filter((host) => host !== sender);
+    cutFor(stage, forMs + 60_000, separate(addressesOf([sender])));
+    sender.stop(forMs);
+    pick(stage.random, others).stop(forMs + 25_000);
+    stage.endAfter(forMs + 15_000, () => sender.isAwake && events.send(sender));
+  };
+}
+
 function groupWorkload(stage: Stage): Workload {
   const events = new EventWorkload(stage);
   const commands = {
     'group of new hosts': together(events, FAULTS['lost state directory']),
     'group back from a stop': together(events, FAULTS['graceful stop']),
+    'boot script': bootScript(events),
     'mixed group': together(events, (host, forMs) => {
       const fault = pick(stage.random, ['lost state directory', 'graceful stop', 'power loss'] as const);
       FAULTS[fault](host, forMs);

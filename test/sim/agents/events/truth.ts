@@ -14,6 +14,8 @@ export type Verdict = 'must run' | 'must not run' | 'may run';
 interface SentEvent {
   readonly ltime: number;
   readonly sentAt: Millis;
+  /** The last time at which the sender still had no peer. The event counts as sent then. */
+  aloneUntil?: Millis | undefined;
   /** When gossip last carried the event, plus the time since then that some host could not add to its age. */
   oldFrom: Millis | undefined;
 }
@@ -25,6 +27,8 @@ interface Run {
   skipsEarlier: boolean;
   /** Since when the agent has had a peer. */
   metAt: Millis | undefined;
+  /** The events that the current process has sent, while it still waits for its first peer. */
+  readonly unshared: SentEvent[];
 }
 
 /** Decides from the times at which events were sent and hosts ran whether a host has to run an event. */
@@ -34,8 +38,11 @@ export class EventTruth {
   /** The hosts whose state directory shows that their last agent did not stop gracefully. */
   readonly #returning = new Set<Host>();
 
-  sent(now: Millis, name: string, ltime: number): void {
-    this.events.set(name, { ltime, sentAt: now, oldFrom: undefined });
+  sent(now: Millis, host: Host, name: string, ltime: number): void {
+    const event = { ltime, sentAt: now, oldFrom: undefined };
+    this.events.set(name, event);
+    const run = this.#runs.get(host);
+    if (run?.metAt === undefined) run?.unshared.push(event);
   }
 
   /** No event is in a gossip queue or on its way to a host. */
@@ -51,12 +58,17 @@ export class EventTruth {
   started(now: Millis, host: Host): void {
     if (this.#runs.has(host)) return;
     const skipsEarlier = !this.#returning.has(host) && host.machine.wallErrorMs === 0;
-    this.#runs.set(host, { startedAt: now, skipsEarlier, metAt: undefined });
+    this.#runs.set(host, { startedAt: now, skipsEarlier, metAt: undefined, unshared: [] });
   }
 
   hasPeer(now: Millis, host: Host): void {
     const run = this.#runs.get(host);
     if (run !== undefined) run.metAt ??= now;
+    run?.unshared.splice(0);
+  }
+
+  hasNoPeer(now: Millis, host: Host): void {
+    for (const event of this.#runs.get(host)?.unshared ?? []) event.aloneUntil = now;
   }
 
   /** A join that is still running continues after the pause. */
@@ -72,6 +84,7 @@ export class EventTruth {
   }
 
   ended(host: Host, how: AgentEnd): void {
+    for (const event of this.#runs.get(host)?.unshared.splice(0) ?? []) event.aloneUntil = undefined;
     if (how === 'restart') this.lostStart(host);
     else this.#runs.delete(host);
     if (how === 'exit') this.#returning.delete(host);
@@ -92,7 +105,9 @@ export class EventTruth {
       return 'must not run';
     // A join discards by Lamport time, and the clock of a partitioned or new sender can be behind.
     const joinedAt = (run.metAt ?? now) + JOIN_MS;
-    const isAfterJoin = [...this.events.values()].every((one) => one.sentAt > joinedAt || one.ltime < ltime);
+    const isAfterJoin = [...this.events.values()].every(
+      (one) => (one.aloneUntil ?? one.sentAt) > joinedAt || one.ltime < ltime,
+    );
     return isAfterJoin ? 'must run' : 'may run';
   }
 }

@@ -54,10 +54,11 @@ export class EventWorkload implements Workload {
   }
 
   /** Returns the name of the new event. */
-  send({ agent }: Host): string {
+  send(host: Host): string {
+    const { agent } = host;
     const name = `deploy-${this.#sent.size + 1}`;
     if (agent?.isExiting !== false) return name;
-    this.#truth.sent(this.#stage.world.now, name, statOf(agent, 'event_time'));
+    this.#truth.sent(this.#stage.world.now, host, name, statOf(agent, 'event_time'));
     agent.features.host.cluster.userEvent(name, null);
     this.#stage.count('user event');
     return name;
@@ -137,6 +138,7 @@ export class EventWorkload implements Workload {
     if (passed === undefined) return;
     const { hosts, world } = this.#stage;
     if (statOf(agent, 'members') > 1 + statOf(agent, 'failed')) this.#truth.hasPeer(world.now, agent.host);
+    else this.#truth.hasNoPeer(world.now, agent.host);
     const isGossiping = ({ agent: one }: Host) =>
       one?.running !== undefined && statOf(one, 'event_queue') > 0;
     if (world.now > this.#delayedUntil && !hosts.some(isGossiping)) this.#truth.gossipEnded(world.now);

@@ -65,3 +65,23 @@ it('passes an age on with its own time added and rounded down, also after a plan
   successor.events.markSeen(0, old.events.slots(12_999)[0]);
   expect(successor.events.slots(1_000)[0].events).toMatchObject([{ ageSeconds: 63 }]);
 });
+
+it('gives only its own new events no age until its first contact', () => {
+  const { events, receive } = node();
+  const ages = (now) => events.slots(now).map((slot) => slot.events[0].ageSeconds);
+  events.markSeen(10_000, { ltime: 1, events: [{ name: 'restored', payload: null, ageSeconds: 30 }] });
+  receive(5, 2);
+  events.send(10_000, 'boot', null, false);
+  expect(ages(20_000)).toEqual([40, 15, 0]);
+  events.metPeer(20_000);
+  events.send(20_000, 'later', null, false);
+  events.metPeer(25_000);
+  expect(ages(30_000)).toEqual([50, 25, 10, 10]);
+});
+
+it('ages its own event at once if a restart has restored its peers', () => {
+  const { events } = node({ port: { members: { size: 2 } } });
+  events.send(10_000, 'deploy', null, false);
+  events.metPeer(15_000);
+  expect(events.slots(20_000)[0].events).toMatchObject([{ ageSeconds: 10 }]);
+});
