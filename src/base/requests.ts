@@ -39,6 +39,21 @@ export type QueryReply =
   | { readonly type: 'ack'; readonly from: string }
   | { readonly type: 'response'; readonly from: string; readonly payload: Uint8Array };
 
+/** How a query has ended. */
+export interface QueryEnd {
+  /** The targets that neither acknowledged nor responded. */
+  readonly silent: readonly string[];
+  /** @internal After a follow-up: why each member has not responded, with one reason per line. */
+  readonly reasons?: ReadonlyMap<string, string>;
+  /** @internal After a follow-up: true if the agent sent the query before it had reached its cluster. */
+  readonly awaitsJoin?: boolean;
+}
+
+/** A running query: its replies and, once it has ended, the nodes that did not respond. */
+export interface QueryRun extends AsyncIterable<QueryReply> {
+  readonly tally?: QueryEnd | undefined;
+}
+
 /** A query to all nodes, with default options. */
 export function plainQuery(name: string, payload: Uint8Array | null): QueryParams {
   return {

@@ -29,6 +29,8 @@ export interface HandlerLimits {
   readonly stopWaitMs: number;
   /** Delay between TERM and KILL when the agent must stop immediately. */
   readonly abortGraceMs: number;
+  /** The size limit of a query response. */
+  readonly responseBytes: number;
 }
 
 export const DEFAULT_HANDLER_LIMITS: HandlerLimits = {
@@ -37,4 +39,5 @@ export const DEFAULT_HANDLER_LIMITS: HandlerLimits = {
   termGraceMs: 5_000,
   stopWaitMs: 5_000,
   abortGraceMs: 500,
+  responseBytes: 1_024,
 };

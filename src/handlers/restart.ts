@@ -58,7 +58,7 @@ export class HandlerRestart implements HandlerRuns {
     const { runner } = this.#parts;
     if ('members' in event && event.members.length === 0) {
       if (this.#held !== undefined) return;
-      for (const handler of runner.handlers) if (handler.spec.kind === 'state') handler.offer(event);
+      for (const handler of runner.handlers) handler.offer?.(event);
     } else if (this.#held === undefined || event.type === 'query') {
       // A query is never held, because only the process that received the query can respond.
       runner.dispatch(event);

@@ -2,7 +2,7 @@ import { Ring } from '../../base/ring.ts';
 import { jsonIn, jsonText } from '../../base/text.ts';
 import { eventJson, type PersistentEventJson } from '../../events/json.ts';
 import { plainOutcome } from '../../system/scripts/outcome.ts';
-import { DROP_REASONS, type Job, UNCONFIRMED } from '../handler.ts';
+import { DROP_REASONS, hasQuery, type Job, UNCONFIRMED } from '../handler.ts';
 import type { SupervisedSpec } from '../supervised.ts';
 import { pushWithin } from './backlog.ts';
 
@@ -55,6 +55,10 @@ export class Feed {
 
   get inFlight(): number {
     return this.#inFlight.size;
+  }
+
+  isQueued(queryId: number): boolean {
+    return hasQuery([...this.#again, ...this.#waiting], queryId);
   }
 
   /** Queues an event. Returns false if either this event or an older queued event had to be dropped. */

@@ -1,8 +1,9 @@
 import { asBuffer } from '../../base/bytes.ts';
-import { CodedError, messageOf } from '../../base/errors.ts';
+import { messageOf } from '../../base/errors.ts';
 import { type ClusterEvent, describeEvent } from '../../events/event.ts';
 import { memberTypesOf } from '../../events/filter.ts';
 import { viewFilter } from '../../features/policy/view.ts';
+import { codeOf } from '../../system/errors.ts';
 import { within } from '../../system/platform/clock.ts';
 import { eventVariables, handlerEnvironment } from '../../system/scripts/environment.ts';
 import type { ProgramRun, RunOutcome } from '../../system/scripts/outcome.ts';
@@ -29,14 +30,29 @@ export function classicWork(spec: SupervisedSpec, parts: HandlerParts): EventWor
   return {
     spec,
     async run(job) {
-      return answering(await (parts.runProgram ?? runSupervised)(spec, parts, workOf(job.event)), job, parts);
+      return answering(
+        await (parts.runProgram ?? runSupervised)(spec, parts, workOf(job.event, parts)),
+        job,
+        parts,
+      );
     },
     environment: (event) => supervisedVariables(spec, new Map(eventVariables(event)), parts),
   };
 }
 
-function workOf(event: ClusterEvent): SupervisedWork {
-  return { input: handlerInput(event), about: new Map(eventVariables(event)), subject: describeEvent(event) };
+function workOf(event: ClusterEvent, parts: HandlerParts): SupervisedWork {
+  const about = new Map(eventVariables(event));
+  return {
+    input: handlerInput(event),
+    about,
+    subject: describeEvent(event),
+    keepBytes: keptBytes(event, parts),
+  };
+}
+
+/** Output that is cut to the size limit is still too large as a response, so it is sent whole or not at all. */
+function keptBytes({ type }: ClusterEvent, { limits }: HandlerParts): number | undefined {
+  return type === 'query' ? limits.responseBytes : undefined;
 }
 
 /**
@@ -140,7 +156,7 @@ async function start(
     return parts.runProgram(
       { command: command.split(' '), timeoutMs: limits.timeoutMs },
       parts,
-      workOf(event),
+      workOf(event, parts),
     );
   const run = await runHandlerProgram({
     parts,
@@ -152,6 +168,7 @@ async function start(
       return scriptLaunch(command, handlerEnvironment(event, source));
     },
     input: handlerInput(event),
+    keepBytes: keptBytes(event, parts),
     timeoutMs: limits.timeoutMs,
     termGraceMs: limits.termGraceMs,
     onSlow: () => context.log('WARN', `Script '${command}' slow, execution exceeding 1s`),
@@ -178,13 +195,12 @@ function answering(
       context.respond(event.id, outcome.output);
     } catch (error) {
       context.log('WARN', `Failed to respond to query '${describeEvent(event)}': ${messageOf(error)}`);
-      if (error instanceof CodedError && error.code === 'ERR_RESPONSE_SIZE')
-        return {
-          ...outcome,
-          ok: false,
-          isFinal: true,
-          exit: `${error.message}, so it was not sent; print less`,
-        };
+      const unsent = `${messageOf(error)}, so it was not sent`;
+      if (codeOf(error) === 'ERR_RESPONSE_SIZE')
+        return { ...outcome, ok: false, isFinal: true, exit: `${unsent}; print less` };
+      // The run keeps its result, because a query may also be sent for its effect.
+      if (codeOf(error) === 'ERR_QUERY_OVER')
+        return { ...outcome, exit: `${outcome.exit}; ${unsent}; raise -timeout` };
     }
     return outcome;
   };

@@ -1,6 +1,8 @@
+import { copyBytes } from '../../base/bytes.ts';
 import { CodedError } from '../../base/errors.ts';
 import type { LamportTime } from '../../base/lamport-time.ts';
 import type { Millis } from '../../base/machine.ts';
+import { keepNewest } from '../../base/newest.ts';
 import type { QueueUsage } from '../../base/queue-usage.ts';
 import { eventTime } from '../../events/event.ts';
 import { DedupWindow } from '../clocks/dedup-window.ts';
@@ -29,11 +31,20 @@ interface Slot {
   readonly ids: Set<number>;
 }
 
-interface OpenQuery {
+/** A query that was delivered on this node. */
+interface ReceivedQuery {
+  /** The ID of the query's event. */
+  readonly id: number;
   readonly message: QueryMessage;
   readonly deadline: Millis;
-  answered: boolean;
+  /** The payload of the response that was sent. */
+  response?: Uint8Array;
+  /** The code of the error with which a response was last refused. */
+  refusal?: string;
 }
+
+/** `unknown` means that the query may have arrived, but was not delivered or is no longer remembered. */
+export type QueryReceipt = Readonly<ReceivedQuery> | 'missing' | 'unknown';
 
 /** Deduplicates, filters and acknowledges incoming queries. Allows one response per query (serf.md 10.4, 10.5). */
 export class IncomingQueries {
@@ -42,7 +53,9 @@ export class IncomingQueries {
   readonly #replies: QueryReplies;
   readonly #pipeline: Pick<EventPipeline, 'accept'>;
   readonly #recent: DedupWindow<Slot>;
-  readonly #open = new Map<number, OpenQuery>();
+  readonly #open = new Map<number, ReceivedQuery>();
+  /** The latest queries, which stay here after their deadline, so that a sender can ask what became of its query. */
+  readonly #received = new Map<number, ReceivedQuery>();
   #nextId = 1;
 
   constructor(context: SerfContext, members: SerfMemberView, pipeline: Pick<EventPipeline, 'accept'>) {
@@ -104,20 +117,33 @@ export class IncomingQueries {
    * the deadline has passed. The conditions are checked in that order.
    */
   respond(now: Millis, id: number, payload: Uint8Array): void {
+    const received = this.#received.get(id);
+    const refuse: (code: string, why: string) => never = (code, why) => {
+      if (received !== undefined) received.refusal = code;
+      throw new CodedError(code, REFUSAL_PREFIX + why);
+    };
     const open = this.#open.get(id);
     if (open === undefined) refuse('ERR_QUERY_OVER', PAST_DEADLINE);
     const response = this.#replies.encodeResponse(open.message, payload);
     const limit = this.#context.config.queryResponseSizeLimit;
     if (response.length > limit) refuse('ERR_RESPONSE_SIZE', `response exceeds limit of ${limit} bytes`);
-    if (open.answered) refuse('ERR_QUERY_ANSWERED', 'response already sent');
+    if (open.response !== undefined) refuse('ERR_QUERY_ANSWERED', 'response already sent');
     if (now > open.deadline) refuse('ERR_QUERY_OVER', PAST_DEADLINE);
-    open.answered = true;
+    open.response = copyBytes(payload);
     try {
       this.#replies.send(open.message, response);
     } catch (error) {
       if (error instanceof CodedError) refuse(error.code, error.message);
       throw error;
     }
+  }
+
+  /** Looks up a query by the Lamport time and the ID that its sender gave it. */
+  receiptOf(ltime: LamportTime, id: number): QueryReceipt {
+    for (const query of this.#received.values())
+      if (query.message.id === id && query.message.ltime === ltime) return query;
+    const isOld = this.#recent.isOld(ltime, this.#context.clocks.query.time);
+    return isOld || this.#recent.get(ltime)?.ids.has(id) ? 'unknown' : 'missing';
   }
 
   #remember(message: QueryMessage): boolean {
@@ -146,8 +172,9 @@ export class IncomingQueries {
     const timeoutMs = message.timeoutNs / NANOS_PER_MILLI;
     const deadline = now + timeoutMs;
     // Drop the payload, which can take 64 KiB and is not needed for the response.
-    const kept = { ...message, payload: null, filters: [] };
-    this.#open.set(id, { message: kept, deadline, answered: false });
+    const received = { id, message: { ...message, payload: null, filters: [] }, deadline };
+    this.#open.set(id, received);
+    keepNewest(this.#received, id, received, MAX_OPEN_QUERIES);
     const removeAt = Math.ceil(deadline / EXPIRY_INTERVAL_MS) * EXPIRY_INTERVAL_MS;
     this.#context.deadlines.set(`query-expired:${id}`, removeAt, () => this.#open.delete(id));
     if (this.#open.size > MAX_OPEN_QUERIES) this.#abandonOldest();
@@ -177,8 +204,7 @@ export class IncomingQueries {
     } catch (error) {
       if (!(error instanceof CodedError)) throw error;
       this.#context.counters.add('drop:query-ack');
-      const verb = error.code === 'ERR_RESPONSE_SIZE' ? 'relay' : 'send';
-      const text = `failed to ${verb} ack: ${error.message}`;
+      const text = `failed to send ack: ${error.message}`;
       this.#context.log('ERR', 'failed to send ack', text, { query: message.name });
     }
   }
@@ -216,10 +242,6 @@ export function crashesSerf({ filters, name, payload }: QueryMessage): boolean {
  */
 const REFUSAL_PREFIX = 'failed to respond to key query: ';
 const PAST_DEADLINE = 'response is past the deadline';
-
-function refuse(code: string, why: string): never {
-  throw new CodedError(code, REFUSAL_PREFIX + why);
-}
 
 /** Formats a `respond` error for the log, without the misleading "key query" prefix. */
 export function withoutRefusalPrefix(error: unknown): unknown {

@@ -27,6 +27,7 @@ const NANOS_PER_MILLI = 1_000_000;
 export interface RunningQuery {
   /** Identifies the query among this node's running queries. */
   readonly ltime: LamportTime;
+  readonly id: number;
   readonly timeoutMs: number;
 }
 
@@ -99,7 +100,7 @@ export class OutgoingQueries {
     deadlines.set(`query-over:${ltime}`, overAt, (at) => this.over(at, ltime));
     incoming.receive(now, message);
     queues.add('queries', encoded);
-    return { ltime, timeoutMs };
+    return { ltime, id, timeoutMs };
   }
 
   /** Handles an incoming ack or response. */

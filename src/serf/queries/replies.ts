@@ -47,10 +47,7 @@ export class QueryReplies {
     return queryResponseCodec.encode(this.#answer(query, payload));
   }
 
-  /**
-   * Acknowledges the query. Throws a CodedError if the query's reply address is unusable, or if the relayed copy of the
-   * ack is too large.
-   */
+  /** Acknowledges the query. Throws a CodedError if the query's reply address is unusable. */
   ack(query: QueryMessage): void {
     const response = { ...this.#answer(query, null), flags: QueryFlag.ack };
     this.send(query, queryResponseCodec.encode(response));
@@ -62,10 +59,7 @@ export class QueryReplies {
     return { ltime: query.ltime, id: query.id, from: this.#context.self, flags: 0, payload: content };
   }
 
-  /**
-   * Sends an encoded ack or response. Throws a CodedError if the address is unusable. Also throws if the relayed copy is
-   * too large. In that case, the direct response has already been sent.
-   */
+  /** Sends an encoded ack or response. Throws a CodedError if the address is unusable. */
   send(query: QueryMessage, encoded: Uint8Array): void {
     const to = addressOfBytes(query.addr, query.port);
     if (to === undefined) {
@@ -82,7 +76,9 @@ export class QueryReplies {
     const dest = { ip: query.addr, port: query.port, zone: '' };
     const relayed = encodeRelay({ dest, destName: query.sourceNode }, encoded);
     if (relayed.length > sizeLimit) {
-      throw new CodedError('ERR_RESPONSE_SIZE', `relayed response exceeds limit of ${sizeLimit} bytes`);
+      // The direct copy has been sent, so this is not an error.
+      this.#context.counters.add('drop:relay-too-large');
+      return;
     }
     for (const { facts, name } of this.#pickRelays(relayFactor)) {
       this.#context.swim.sendUser(facts.address, relayed, name);

@@ -132,8 +132,8 @@ function runText(run: RunRecord, paint: Palette, now: number): string {
   const cause = run.cause === 'event' ? '' : ` (${run.cause})`;
   const attempt = run.attempt > 1 ? `, attempt ${run.attempt}` : '';
   const took = run.duration_ms === undefined ? '' : ` after ${formatDuration(run.duration_ms)}`;
-  // Omit the result of a successful handler run, because that result is always exit code 0. Always show a renderer's result.
-  const silent = run.state === 'ok' && run.kind !== 'renderer';
+  // The result of a successful handler run is always the same, unless a remark follows a semicolon.
+  const silent = run.state === 'ok' && run.kind !== 'renderer' && !run.exit?.includes(';');
   const exit = run.exit === undefined || silent ? '' : `: ${printable(run.exit)}`;
   const head = `${paint.bold(`run ${run.id}`)}  ${clock(run.started, new Date(now))}  ${printable(run.event + membersText(run))}${cause}${attempt}`;
   return [

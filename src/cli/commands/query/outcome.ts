@@ -1,7 +1,7 @@
 import { RE2JS } from 're2js';
 import { bytesOfText, textOfBytes } from '../../../base/bytes.ts';
 import { messageOf } from '../../../base/errors.ts';
-import type { QueryParams } from '../../../base/requests.ts';
+import type { QueryEnd, QueryParams } from '../../../base/requests.ts';
 import { byName } from '../../../base/text.ts';
 import { isAbsent } from '../../../events/absence.ts';
 import { isEphemeral } from '../../../events/ephemeral.ts';
@@ -13,7 +13,7 @@ import { startTimer } from '../../../system/timers.ts';
 import { type AgentClient, explained, failure } from '../../command.ts';
 import { untilAborted } from '../../until-aborted.ts';
 
-export interface QueryOutcome {
+export interface QueryOutcome extends Omit<QueryEnd, 'silent'> {
   readonly acks: readonly string[];
   /** The latest response of each member, in the order that the members first responded. */
   readonly answers: ReadonlyMap<string, Uint8Array>;
@@ -33,11 +33,14 @@ export class QueryTally {
   readonly #answers = new Map<string, Uint8Array>();
   readonly #silent = new Set<string>();
   #responses = 0;
+  #followUp: Omit<QueryEnd, 'silent'> = {};
 
   add(record: ClientQueryRecord): void {
     if (record.type === 'ack') this.#acks.push(record.from);
-    else if (record.type === 'silent') for (const name of record.names) this.#silent.add(name);
-    else {
+    else if (record.type === 'silent') {
+      for (const name of record.names) this.#silent.add(name);
+      this.#followUp = record;
+    } else {
       this.#responses += 1;
       this.#answers.set(record.from, record.payload);
     }
@@ -56,7 +59,9 @@ export class QueryTally {
   outcome(asked: ReadonlySet<string>, acksSuffice: boolean): QueryOutcome {
     const responded = new Set(acksSuffice ? this.#acks : this.#answers.keys());
     const missing = [...new Set([...asked, ...this.#silent])].filter((name) => !responded.has(name));
+    const { reasons, awaitsJoin = false } = this.#followUp;
     return {
+      ...(reasons && { reasons, awaitsJoin }),
       acks: this.#acks,
       answers: this.#answers,
       missing: missing.sort(),
@@ -74,8 +79,8 @@ const FAILURE_WORDS = /^\s*(?:error|fail|failed|failure|critical)(?::|\s+-\s|\s*
 /**
  * True if a response reports failure. A text response reports failure if its first line starts with ERROR, FAIL,
  * FAILED, FAILURE or CRITICAL (case-insensitive), followed by a colon, ` - ` or nothing. A JSON object reports failure
- * if it has `"ok": false` or a non-empty `error`. The exit code cannot be used, because a handler that exits non-zero
- * sends no response.
+ * if it has `"ok": false` or an `error` other than null, false, 0, "" and []. `{}` counts, because that is how
+ * JavaScript serializes an Error. The exit code cannot be used, because a handler that exits non-zero sends no response.
  */
 export function reportsFailure(payload: Uint8Array): boolean {
   if (payload.length > MAX_REPORT_BYTES) return false;
@@ -86,7 +91,7 @@ export function reportsFailure(payload: Uint8Array): boolean {
     const value: unknown = JSON.parse(text);
     if (typeof value !== 'object' || value === null) return false;
     const { ok, error } = value as { readonly ok?: unknown; readonly error?: unknown };
-    return ok === false || (error !== undefined && error !== null && error !== false && error !== '');
+    return ok === false || (Array.isArray(error) ? error.length > 0 : Boolean(error));
   } catch {
     return false;
   }

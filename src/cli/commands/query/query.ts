@@ -15,10 +15,16 @@ import {
 } from '../../command.ts';
 import { FORMAT_FLAGS, RPC_FLAGS } from '../../flags.ts';
 import { flagAsPayload, refuseExtraArguments } from '../../late-flag.ts';
-import { hostAsArgument, isOperatorCall, tagAsPayload, warnOfMistakes } from '../../likely-mistake.ts';
+import {
+  givesAdvice,
+  hostAsArgument,
+  isOperatorCall,
+  tagAsPayload,
+  warnOfMistakes,
+} from '../../likely-mistake.ts';
 import type { Output } from '../../output.ts';
 import { PAYLOAD_FLAGS, readPayload } from '../../payload.ts';
-import { nameText } from '../../style.ts';
+import { nameText, printable } from '../../style.ts';
 import { absentMatches, type QueryOutcome, QueryTally, queryTargets, startQuery } from './outcome.ts';
 import { partialMatch } from './partial-match.ts';
 import { groupReport, jsonReport, linesReport, type QueryReport, textReport } from './report.ts';
@@ -38,9 +44,9 @@ export const command = defineCommand({
     ['--json uptime', 'Print responses as JSON when the query ends'],
   ],
   describe: [
-    'Sends a query to the cluster. Each node runs its handlers for that query name and returns their standard output. The query ends when every targeted live member has responded or the timeout expires. On a terminal, members that did not respond are listed.',
-    'With --strict, members that did not respond are always listed on standard error. The exit code is 0 if all targets responded, 3 if a response reports failure, or 4 if a response is missing. A node named with -node counts as a target even if the node is not a live member. Standard error also lists the failed and stopped members that match the filters. Such a member affects the exit code only if you name that member with -node.',
-    'A response counts as a failure if its first line starts with ERROR, FAIL, FAILED, FAILURE or CRITICAL, followed by a colon, " - " or the end of the line. A response also counts as a failure if it is a JSON object that has "ok": false or a non-empty "error".',
+    'Sends a query to the cluster. Each node runs its handlers for that query name and returns their standard output. The query ends when every targeted live member has responded or the timeout expires. On a terminal or with --strict, the agent then asks the missing members for up to 2 s more. Each repeats its response or gives a reason, which is listed on standard error.',
+    'Scripts should use --strict. The exit code is then 0 if all targets responded, 3 if a response reports failure, or 4 if a response is missing. Without -node, it is also 4 if the agent has not reached its cluster yet. A node named with -node counts as a target even if the node is not a live member. Standard error also lists the failed and stopped members that match the filters. Such a member affects the exit code only if you name that member with -node.',
+    'A response counts as a failure if its first line starts with ERROR, FAIL, FAILED, FAILURE or CRITICAL, followed by a colon, " - " or the end of the line. A response also counts as a failure if it is a JSON object that has "ok": false, or an "error" other than null, false, 0, "" and []. An "error" of {} counts, because that is how JavaScript serializes an Error.',
   ].join('\n\n'),
   builder: {
     format: {
@@ -78,7 +84,8 @@ export const command = defineCommand({
       value: 'duration',
       default: '0s',
       coerce: timeoutOf,
-      describe: 'How long to wait, such as 5s. Default: scaled to the cluster size.',
+      describe:
+        'How long to wait, such as 5s. Default: 3.2 seconds with up to 9 members, 6.4 with up to 99, and 9.6 with up to 999.',
     },
     'no-ack': { type: 'boolean', describe: 'Do not request acknowledgements.' },
     'relay-factor': {
@@ -105,6 +112,7 @@ export const command = defineCommand({
     const until: QueryUntil = acksSuffice ? 'acks' : 'responses';
     const tally = new QueryTally();
     const report = reportFor(flags, name, tally, context);
+    const listsMissing = flags.strict || isHumanOutput(flags, context);
     const request = {
       name,
       payload,
@@ -114,6 +122,7 @@ export const command = defineCommand({
       relayFactor,
       timeoutMs: flags.timeout,
       until,
+      followsUp: listsMissing && givesAdvice(context) && !acksSuffice,
     };
     const late = await flagAsPayload(line, flags, context, (members) => queryTargets(members, request));
     return withAgent(context, flags, async (client) => {
@@ -140,10 +149,10 @@ export const command = defineCommand({
       if (interrupted.aborted) return EXIT.error;
       const outcome = tally.outcome(asked, acksSuffice);
       report.finished(outcome);
-      if (flags.strict || isHumanOutput(flags, context)) reportMissing(outcome, context);
+      if (listsMissing) reportMissing(outcome, context);
       if (!flags.strict) return EXIT.ok;
       reportAbsentMembers(absentMatches(members, request), outcome, context);
-      return strictExit(outcome, context.out);
+      return strictExit(outcome, flags.node.length > 0, context.out);
     });
   },
 });
@@ -204,14 +213,19 @@ function nameList(names: readonly string[]): string {
   return names.slice(0, MAX_NAMES).join(', ') + more;
 }
 
-/** Lists members that did not respond. Uses stderr, so that stdout stays compatible with scripts. */
-function reportMissing({ missing, acks }: QueryOutcome, { out, screen }: CommandContext): void {
+/** Lists members that did not respond, and their reasons. Uses stderr, so that stdout stays compatible with scripts. */
+function reportMissing({ missing, acks, reasons }: QueryOutcome, { out, screen }: CommandContext): void {
   if (missing.length === 0) return;
   const acked = new Set(acks);
   const names = missing.map(
     (name) => nameText(name, screen) + (acked.has(name) ? ' (only acknowledged)' : ''),
   );
   out.error(`No answer from: ${nameList(names)}`);
+  const groups = new Map<string, string[]>();
+  for (const name of missing)
+    for (const reason of reasons?.get(name)?.split('\n') ?? [])
+      groups.set(reason, [...(groups.get(reason) ?? []), nameText(name, screen)]);
+  for (const [reason, group] of groups) out.error(`  ${nameList(group)}: ${printable(reason)}`);
 }
 
 /**
@@ -237,11 +251,20 @@ function reportAbsentMembers(
  * Returns the exit code for `--strict`. A reported failure takes precedence over a missing response, because only the
  * failure is certain.
  */
-function strictExit({ failed, missing, nobodyAsked }: QueryOutcome, out: Output): number {
+function strictExit(
+  { failed, missing, nobodyAsked, awaitsJoin }: QueryOutcome,
+  namesNodes: boolean,
+  out: Output,
+): number {
+  const isAlone = awaitsJoin === true && !namesNodes;
+  if (isAlone)
+    out.error(
+      "This agent has not reached its cluster yet, so it queried only itself. See 'reeve health', and send the query again when the agent has joined.",
+    );
   if (failed.length > 0) {
     out.error(`Failure reported by: ${failed.join(', ')}`);
     return EXIT.failureReported;
   }
   if (nobodyAsked) out.error('No member was queried: no live member matches the filters.');
-  return missing.length > 0 || nobodyAsked ? EXIT.answerMissing : EXIT.ok;
+  return missing.length > 0 || nobodyAsked || isAlone ? EXIT.answerMissing : EXIT.ok;
 }

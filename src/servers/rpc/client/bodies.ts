@@ -7,7 +7,11 @@ import { bytesField } from '../wire/fields.ts';
 const NANOSECONDS_PER_MS = 1e6;
 
 /** The parameters of a query. Only the name is required. */
-export type ClientQuery = Pick<QueryParams, 'name'> & Partial<QueryParams>;
+export type ClientQuery = Pick<QueryParams, 'name'> &
+  Partial<QueryParams> & {
+    /** @internal After the deadline, the agent asks each missing member for its response or a reason. */
+    readonly followsUp?: boolean;
+  };
 
 export function queryBody(query: ClientQuery): WireStruct {
   const payload = checkedPayload(query.payload ?? null);
@@ -24,6 +28,7 @@ export function queryBody(query: ClientQuery): WireStruct {
     // `Until` is a reeve extension. Omit the field if it has its default value, `deadline`. Serf agents
     // support only the `deadline` behaviour.
     ...((query.until ?? 'deadline') === 'deadline' ? {} : { Until: query.until }),
+    ...(query.followsUp && { FollowUp: true }),
   };
 }
 

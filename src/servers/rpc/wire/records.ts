@@ -1,7 +1,7 @@
 import { NO_BYTES } from '../../../base/bytes.ts';
 import { WireError } from '../../../base/errors.ts';
 import { lamportTime } from '../../../base/lamport-time.ts';
-import type { KeyReport, QueryReply } from '../../../base/requests.ts';
+import type { KeyReport, QueryEnd, QueryReply } from '../../../base/requests.ts';
 import {
   type EventTime,
   eventTime,
@@ -48,10 +48,12 @@ export function streamedEvent(fields: Fields): StreamedEvent {
 }
 
 /** A query reply, or the final list of nodes that did not respond. Not every agent sends that list. */
-export type ClientQueryRecord = QueryReply | { readonly type: 'silent'; readonly names: readonly string[] };
+export type ClientQueryRecord =
+  | QueryReply
+  | ({ readonly type: 'silent'; readonly names: readonly string[] } & Omit<QueryEnd, 'silent'>);
 
 /** The end of a query. `silent` lists the nodes that did not respond, if the agent reports them. */
-export interface QueryOver {
+export interface QueryOver extends Omit<QueryEnd, 'silent'> {
   readonly type: 'over';
   readonly silent: readonly string[] | undefined;
 }
@@ -62,7 +64,13 @@ export function queryRecord(fields: Fields): QueryReply | QueryOver | undefined 
   const from = textField(fields, 'From');
   if (type === 'done') {
     const silent = fields.has('Silent') ? textsField(fields, 'Silent') : undefined;
-    return { type: 'over', silent };
+    if (!fields.has('Reasons')) return { type: 'over', silent };
+    return {
+      type: 'over',
+      silent,
+      reasons: textMapField(fields, 'Reasons'),
+      awaitsJoin: boolField(fields, 'AwaitsJoin'),
+    };
   }
   // Near the deadline, Serf agents may send records without a sender.
   if (from === '') return undefined;

@@ -202,6 +202,11 @@ describe('an answer reports failure', () => {
     ['all well\nERROR: in the log', false],
     ['{"ok": true, "error": null}', false],
     ['{"error": ""}', false],
+    ['{"error": []}', false],
+    ['{"error": 0}', false],
+    ['{"error": {}}', true],
+    ['{"error": ["full"]}', true],
+    ['{"error": 2}', true],
     ['{"ok": fals', false],
     ['[{"ok": false}]', false],
   ])('%j: %s', (text, expected) => {
@@ -233,4 +238,48 @@ it('query --strict asks for stopped members, and lists those that are expected b
   const membersFiltered = async ({ absent }) => [...MEMBERS, ...(absent ? away : [])];
   const { code, stderr } = await run(['query', '--strict', 'up'], { client: { ...client, membersFiltered } });
   expect([code, stderr]).toEqual([0, expect.stringMatching(/1 failed.*: c\n.*2 stopped.*: y, z\n$/)]);
+});
+
+describe('the follow-up of a query', () => {
+  const ended = (more = {}) => ({ type: 'silent', names: [], reasons: new Map(), ...more });
+
+  it.each([
+    ['with -strict', ['-strict', 'up'], {}, true],
+    ['on a terminal', ['up'], { screen: { interactive: true, showsErrors: true } }, true],
+    ['in a script without -strict', ['up'], {}, false],
+    ['under the name serf', ['-strict', 'up'], { program: 'serf' }, false],
+    ['for a ping', ['-strict', '_serf_ping'], {}, false],
+  ])('is requested %s: %j %j %s', async (_when, words, world, expected) => {
+    const requests = [];
+    const query = async (request) => requests.push(request) && streamOf([]);
+    await run(['query', ...words], { ...world, client: { members: async () => [member('a')], query } });
+    expect(requests.map(({ followsUp }) => followsUp === true)).toEqual([expected]);
+  });
+
+  it('groups the members by their reasons, below the list of missing members', async () => {
+    const reasons = new Map(Object.entries({ a: 'slow', b: 'slow\nfailed\u001b[2J' }));
+    const members = ['a', 'b', 'serf'].map((name) => member(name));
+    const { code, stderr } = await run(['query', '-strict', 'up'], clusterOf(members, ended({ reasons })));
+    expect(code).toBe(4);
+    expect(stderr).toMatch(/^No answer from: a, b, serf\n {2}a, b: slow\n {2}b: failed.*\n$/);
+    expect(stderr).not.toContain('\u001b');
+  });
+
+  it.each([
+    [['-strict'], true, 4],
+    [['-strict', '-node=a'], true, 0],
+    [['-strict'], false, 0],
+    [[], true, 0],
+  ])(
+    'with %j, if awaiting the first join is %s, prints the response and exits %i',
+    async (words, awaitsJoin, code) => {
+      const world = clusterOf([member('a')], response('a', 'fine'), ended({ awaitsJoin }));
+      const result = await run(['query', ...words, 'up'], world);
+      expect([result.code, result.stderr.includes('has not reached its cluster')]).toEqual([
+        code,
+        code === 4,
+      ]);
+      expect(result.stdout).toContain('fine');
+    },
+  );
 });

@@ -236,13 +236,11 @@ describe('relaying', () => {
     expect(sent.slice(1).map((copy) => copy.peer)).toEqual(['m3']);
   });
 
-  it('a copy over the limit is an error although the answer left', () => {
+  it('skips a relayed copy over the limit without an error, because the response was sent', () => {
     const { sent, queries, idOfLast } = answering(3);
     queries.receive(0, question({ relayFactor: 1 }));
     const payload = new Uint8Array(960);
-    expect(() => queries.respond(0, idOfLast(), payload)).toThrow(
-      'failed to respond to key query: relayed response exceeds limit of 1024 bytes',
-    );
+    queries.respond(0, idOfLast(), payload);
     expect(sent).toHaveLength(1);
   });
 });
@@ -280,7 +278,8 @@ describe('asking a query', () => {
 
   it('is handled here, then gossiped, with our address and a time of its own', () => {
     const { on, local, ask } = asking();
-    expect(ask()).toEqual({ ltime: 1, timeoutMs: 3_200 });
+    const first = ask();
+    expect(first).toEqual({ ltime: 1, id: local[0].id, timeoutMs: 3_200 });
     expect(ask().ltime).toBe(2);
     expect(on.sent.map((message) => queryCodec.decode(message))).toEqual(local);
     expect(local[0]).toMatchObject({ port: 7946, sourceNode: 'me', timeoutNs: 3_200 * NANOS, flags: 0 });

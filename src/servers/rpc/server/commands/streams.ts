@@ -40,8 +40,8 @@ export const monitor: Command = {
 };
 
 /**
- * Sends a query. Acks and responses follow, and a `done` record ends the stream at the deadline. `Until` is a
- * reeve extension that ends the query earlier; Serf ignores this field.
+ * Sends a query. Acks and responses follow, and a `done` record ends the stream at the deadline. `Until` ends the
+ * query earlier, and `FollowUp` asks the missing members. Both are reeve's extensions, which Serf ignores.
  */
 export const query: Command = {
   run({ backend, seq, streams, isUnprivileged }, body) {
@@ -60,7 +60,7 @@ export const query: Command = {
     const isPing = name === PING_QUERY && payload === null;
     if (name.startsWith(INTERNAL_QUERY_PREFIX) && !isPing) throw refusal(RPC_ERRORS.internalQuery);
     if (streams.isFull) throw tooManyStreams();
-    const records = backend.query({ ...request, isUnprivileged });
+    const records = backend.query({ ...request, isUnprivileged }, boolField(body, 'FollowUp'));
     return { afterReply: () => streams.startQuery(seq, records, request.until !== 'deadline') };
   },
 };

@@ -1,8 +1,8 @@
 import type { Millis } from '../../../../base/machine.ts';
+import type { QueryRun } from '../../../../base/requests.ts';
 import type { TraceLevel } from '../../../../base/trace.ts';
 import type { EventFilter } from '../../../../events/filter.ts';
-import type { QueryRun } from '../../backend.ts';
-import { wirePayload, wireText } from '../../wire/codec.ts';
+import { wirePayload, wireText, wireTextMap } from '../../wire/codec.ts';
 import { pumpEvents, type StreamHost } from './event.ts';
 import { pumpLogs } from './monitor.ts';
 import { PendingQueries } from './pending.ts';
@@ -125,8 +125,14 @@ async function pumpQuery({ host, seq, records, counted, signal }: PumpedQuery): 
       host.record(seq, { From: wireText(record.from), Payload: payload, Type: record.type });
     }
   } finally {
-    const done = { From: '', Payload: null, Type: 'done' };
-    const silent = counted ? { Silent: (records.tally?.silent ?? []).map(wireText) } : {};
-    if (!signal.aborted) host.record(seq, { ...done, ...silent });
+    const { silent = [], reasons, awaitsJoin = false } = records.tally ?? {};
+    const done = {
+      From: '',
+      Payload: null,
+      Type: 'done',
+      ...(counted && { Silent: silent.map(wireText) }),
+      ...(reasons && { Reasons: wireTextMap(reasons), AwaitsJoin: awaitsJoin }),
+    };
+    if (!signal.aborted) host.record(seq, done);
   }
 }

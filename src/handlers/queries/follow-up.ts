@@ -1,0 +1,161 @@
+import * as s from '../../api/schema.ts';
+import { bytesOfText, textOfBytes } from '../../base/bytes.ts';
+import { isUnsupported, MAX_DIRECT_MESSAGE_BYTES } from '../../base/direct.ts';
+import { lamportTime } from '../../base/lamport-time.ts';
+import type { Millis } from '../../base/machine.ts';
+import type { QueryReply, QueryRun } from '../../base/requests.ts';
+import type { FeatureHost } from '../../features/host/host.ts';
+import type { QueryReplies } from '../../runtime/node.ts';
+import { sleep } from '../../system/platform/clock.ts';
+import { TEXT } from '../../system/platform/topics.ts';
+import type { QueryDelivery } from './delivery.ts';
+
+/**
+ * After a query's deadline, its sender asks each missing member for its response, or for the reason why it has none
+ * (docs/protocol/query-follow-up.md). The question never runs a handler.
+ */
+
+const QUESTION = s.object({
+  ltime: s.where(s.text, (text) => /^\d{1,20}$/.test(text)),
+  id: s.count,
+  ageMs: s.duration,
+});
+type Question = s.Infer<typeof QUESTION>;
+const TOPICS = { 'query.result': { request: QUESTION, reply: TEXT } };
+
+/** A reply starts with one of these characters. In a datagram, the query's ID and a space precede it. */
+const RESPONSE = '+';
+const REASONS = '-';
+
+const MAX_FOLLOW_UP_MS: Millis = 2_000;
+/** A member is not asked if less than this time remains for its reply. */
+const MIN_REPLY_MS: Millis = 500;
+/** The limit for all queries together. It leaves some connections of the direct channel to jobs and settings. */
+const MAX_OPEN_QUESTIONS = 32;
+const SLOT_POLL_MS: Millis = 20;
+/** The question is repeated in datagrams, because TCP needs a second to repeat a lost SYN. */
+const REPEAT_MS: Millis = 100;
+/** One TCP request follows these datagrams. It carries large responses, passes a UDP filter, and detects older agents. */
+const DATAGRAMS_BEFORE_TCP = 2;
+const MAX_REASONS_LENGTH = 600;
+
+const NOT_ASKED =
+  'not asked for a reason, because too many members are silent; select fewer with -node or -tag';
+const NO_REPLY = "it did not reply to a second request either; run 'reeve reachability'";
+const NOT_RECEIVED = 'it has not received the query; send it again';
+const NO_RECORD =
+  "it has no record of the query, after a restart, a change of its tags or many queries; see 'reeve handlers' there";
+const TOO_LARGE = "its response was too large; print less, or raise 'query_response_size_limit' there";
+const TOO_LATE = 'its response was ready only after the deadline; raise -timeout';
+const REFUSALS: Readonly<Record<string, string>> = { ERR_RESPONSE_SIZE: TOO_LARGE, ERR_QUERY_OVER: TOO_LATE };
+
+type FollowUpHost = Pick<FeatureHost, 'clock' | 'cluster' | 'topics'>;
+
+/** Replies to the questions of other members, and of this one. */
+export function serveFollowUps({ clock, cluster, topics }: FollowUpHost, queries: QueryDelivery): void {
+  const startedAt = clock.now();
+  const replyTo = (from: string, { ltime, id, ageMs }: Question): string => {
+    const receipt = cluster.queryReceipt(lamportTime(BigInt(ltime)), id);
+    if (typeof receipt === 'string')
+      return REASONS + (receipt === 'missing' && clock.now() - ageMs > startedAt ? NOT_RECEIVED : NO_RECORD);
+    if (receipt.message.sourceNode !== from) return '';
+    if (receipt.response !== undefined) return RESPONSE + textOfBytes(receipt.response);
+    return (
+      REASONS + (REFUSALS[receipt.refusal ?? ''] ?? queries.reasons(receipt.id)?.join('\n') ?? NO_RECORD)
+    );
+  };
+  topics.requests(TOPICS).serve('query.result', replyTo);
+  topics.datagrams('query.ask', QUESTION).listen((from, question) => {
+    const reply = replyTo(from, question);
+    const message = `${question.id} ${reply}`;
+    if (reply !== '' && bytesOfText(message).length <= MAX_DIRECT_MESSAGE_BYTES)
+      topics.datagrams('query.reply', TEXT).send(from, message);
+  });
+}
+
+/** Asks the members that have not responded to this agent's queries. */
+export class QueryFollowUp {
+  readonly #host: FollowUpHost;
+  /** The receiver of each awaited reply, by the query's ID and the member's name. */
+  readonly #open = new Map<string, (reply: string) => void>();
+
+  constructor(host: FollowUpHost) {
+    this.#host = host;
+    host.topics.datagrams('query.reply', TEXT).listen((from, message) => {
+      const [id = ''] = message.split(' ', 1);
+      this.#open.get(`${id} ${from}`)?.(message.slice(id.length + 1));
+    });
+  }
+
+  /** Adds the recovered responses to a query's replies, and the reasons to its tally. */
+  follow(replies: QueryReplies, awaitsJoin: boolean): QueryRun {
+    const sentAt = this.#host.clock.now();
+    const tally = { silent: [] as string[], reasons: new Map<string, string>(), awaitsJoin };
+    const askMissing = () => this.#askMissing(replies, sentAt);
+    async function* records(): AsyncGenerator<QueryReply> {
+      yield* replies;
+      const silent = new Set(replies.tally?.silent);
+      for (const [from, asking] of await askMissing()) {
+        const reply = await asking;
+        if (reply.startsWith(REASONS)) tally.reasons.set(from, reply.slice(1, MAX_REASONS_LENGTH));
+        if (!reply.startsWith(RESPONSE)) continue;
+        silent.delete(from);
+        yield { type: 'response', from, payload: bytesOfText(reply.slice(1)) };
+      }
+      tally.silent = [...silent];
+    }
+    return { tally, [Symbol.asyncIterator]: records };
+  }
+
+  /** Starts the questions, and returns each member's future reply. Serf agents are not asked. */
+  async #askMissing(
+    { tally, sent }: QueryReplies,
+    sentAt: Millis,
+  ): Promise<Map<string, Promise<string> | string>> {
+    const { clock, cluster } = this.#host;
+    const endsAt = clock.now() + MAX_FOLLOW_UP_MS;
+    const replies = new Map<string, Promise<string> | string>();
+    // The members that have acknowledged come first, because they are likely to free their slot at once.
+    const missing = [...(tally?.acknowledged ?? []), ...(tally?.silent ?? [])];
+    if (missing.length === 0 || sent === undefined) return replies;
+    const question = (): Question => ({
+      ltime: String(sent.ltime),
+      id: sent.id,
+      ageMs: clock.now() - sentAt,
+    });
+    const live = cluster.members().filter(({ status, agent }) => status === 'alive' && agent !== undefined);
+    const askable = new Set(live.map(({ name }) => name));
+    const isFull = (): boolean => this.#open.size >= MAX_OPEN_QUESTIONS;
+    for (const name of missing.filter((one) => askable.has(one))) {
+      while (isFull() && clock.now() < endsAt - MIN_REPLY_MS) await sleep(clock, SLOT_POLL_MS);
+      replies.set(name, isFull() ? REASONS + NOT_ASKED : this.#ask(name, question, endsAt));
+    }
+    return replies;
+  }
+
+  /** Resolves to the member's reply, which is empty if the member runs an older release. */
+  async #ask(name: string, question: () => Question, endsAt: Millis): Promise<string> {
+    const { clock, topics } = this.#host;
+    const key = `${question().id} ${name}`;
+    const over = new AbortController();
+    const { signal } = over;
+    let result = REASONS + NO_REPLY;
+    const settle = (reply: string): void => {
+      result = reply;
+      this.#open.delete(key);
+      over.abort();
+    };
+    this.#open.set(key, settle);
+    for (let sent = 0; clock.now() < endsAt && !signal.aborted; sent += 1) {
+      topics.datagrams('query.ask', QUESTION).send(name, question());
+      if (sent === DATAGRAMS_BEFORE_TCP)
+        topics
+          .requests(TOPICS)
+          .ask(name, 'query.result', question(), { timeoutMs: MAX_FOLLOW_UP_MS, signal })
+          .then(settle, (error) => isUnsupported(error) && settle(''));
+      await sleep(clock, Math.min(REPEAT_MS, endsAt - clock.now()), signal);
+    }
+    settle(result);
+    return result;
+  }
+}

@@ -1,0 +1,162 @@
+import { describe, expect, it } from 'vitest';
+import { plainQuery } from '../../../../src/base/requests.ts';
+import { TEXT } from '../../../../src/system/platform/topics.ts';
+import { Stage } from '../../../sim/agents/stage.ts';
+import { pass, startAgents } from '../../../sim/agents/trial.ts';
+import { runToEnd } from '../../../sim/platform/run.ts';
+
+const TIMEOUT_MS = 300;
+
+/** Simulated agents. n1 sends the queries, and `plan` describes the run of the other agents' handler for `q`. */
+async function cluster(plan, hosts = 2) {
+  const stage = new Stage(1, { hosts });
+  const { world } = stage;
+  const runs = [];
+  stage.scripts.set('script', ({ agent }) => {
+    runs.push(agent.host.name);
+    return { tookMs: 1, ...plan };
+  });
+  stage.scripts.set('quiet', () => ({ tookMs: 1 }));
+  for (const host of stage.hosts) {
+    host.anchors = stage.hosts.slice(0, 1);
+    host.config.handlers = {
+      reply: { command: ['script', 'SECRET'], events: ['query:q'] },
+      audit: { command: ['quiet'], events: ['query:q'] },
+    };
+  }
+  await startAgents(stage, []);
+  const [sender, ...others] = stage.hosts;
+  const { features } = sender.agent;
+  const start = (name = 'q') => {
+    const filterNodes = others.map((host) => host.name);
+    const params = { ...plainQuery(name, null), filterNodes, timeoutMs: TIMEOUT_MS, until: 'responses' };
+    return features.host.cluster.query(params);
+  };
+  async function collect(replies) {
+    const began = world.now;
+    const run = features.handlers.followUp.follow(replies, false);
+    const responses = [];
+    for await (const { from, payload } of run) responses.push(`${from}: ${Buffer.from(payload)}`);
+    return { responses, ...run.tally, reason: run.tally.reasons.get('n2'), tookMs: world.now - began };
+  }
+  return {
+    stage,
+    runs,
+    start,
+    sender,
+    others,
+    asked: () => features.host.cluster.counters().get('direct-messages-sent') ?? 0,
+    query: (name) => runToEnd(world, collect(start(name))),
+    /** Drops the datagrams from one host to another, for a time or indefinitely. */
+    drop(from, to, forMs) {
+      const link = (conditions) => world.link(from.machine.address, to.machine.address, conditions);
+      link({ loss: 1 });
+      if (forMs !== undefined) world.after(forMs, () => link(undefined));
+    },
+  };
+}
+
+describe('a response that was lost', () => {
+  it.each([
+    ['a datagram', TIMEOUT_MS],
+    ['TCP if UDP stays blocked', undefined],
+  ])('is repeated over %s, without a second run', async (_way, lossMs) => {
+    const { query, drop, sender, others, runs } = await cluster({ output: '- 42' });
+    drop(others[0], sender, lossMs);
+    expect(await query()).toMatchObject({ responses: ['n2: - 42'], silent: [], reason: undefined });
+    expect(runs).toEqual(['n2']);
+  });
+
+  it("is not given to a member other than the query's sender", async () => {
+    const { stage, start, sender, others } = await cluster({ output: '42' }, 3);
+    const { ltime, id } = start().sent;
+    await pass(stage, TIMEOUT_MS);
+    const ask = ({ agent }) =>
+      agent.features.host.topics
+        .requests({ 'query.result': { request: TEXT, reply: TEXT } })
+        .ask('n2', 'query.result', JSON.stringify({ ltime: String(ltime), id, ageMs: 1 }), {
+          timeoutMs: 1_000,
+        });
+    expect(await runToEnd(stage.world, Promise.all([sender, others[1]].map(ask)))).toEqual(['+42', '']);
+  });
+});
+
+it('asks nothing after a complete query', async () => {
+  const { query, asked } = await cluster({ output: '42' });
+  const before = asked();
+  expect((await query()).responses).toEqual(['n2: 42']);
+  expect(asked()).toBe(before);
+});
+
+describe('a member without a response', () => {
+  it.each([
+    ['has no handler', {}, 'other', /^no handler matches/],
+    ['is slow', { tookMs: 5_000, output: 'SECRET' }, 'q', /^its handler is still running; raise -timeout$/],
+    [
+      'has failed',
+      { code: 3, output: 'SECRET' },
+      'q',
+      /^its handler failed \(exit status 3\); see 'reeve handlers log NAME' there$/,
+    ],
+    ['has printed nothing', {}, 'q', /^its handler succeeded without output on stdout; [^\n]*$/],
+    ['has printed too much', { output: 'SECRET'.repeat(200) }, 'q', /^its response was too large/],
+  ])('says that it %s', async (_cause, plan, name, reason) => {
+    const result = await (await cluster(plan)).query(name);
+    expect(result.reason).toMatch(reason);
+    expect(result.reason).not.toContain('SECRET');
+    expect(result.tookMs).toBeLessThan(TIMEOUT_MS + 100);
+  });
+
+  it('says that the query is queued behind a slow run', async () => {
+    const { query } = await cluster({ tookMs: 5_000 });
+    await query();
+    expect((await query()).reason).toMatch(/still queued/);
+  });
+
+  it("says that the response was too late, and so does the run's record", async () => {
+    const { query, drop, sender, others } = await cluster({ tookMs: TIMEOUT_MS + 50, output: '42' });
+    drop(others[0], sender);
+    expect(await query()).toMatchObject({
+      responses: [],
+      reason: expect.stringMatching(/after the deadline/),
+    });
+    expect(others[0].agent.features.runner.history.last('reply')).toMatchObject({
+      state: 'ok',
+      exit: 'exit status 0; response is past the deadline, so it was not sent; raise -timeout',
+    });
+  });
+
+  it('says that it has not received the query, and does not run it', async () => {
+    const { query, drop, sender, others, runs } = await cluster({ output: '42' });
+    drop(sender, others[0]);
+    expect((await query()).reason).toMatch(/has not received/);
+    expect(runs).toEqual([]);
+  });
+
+  it('does not deny a query that it may have run before a restart', async () => {
+    const { stage, sender, others } = await cluster({});
+    const question = JSON.stringify({ ltime: '1', id: 7, ageMs: stage.world.now + 1 });
+    const asking = sender.agent.features.host.topics
+      .requests({ 'query.result': { request: TEXT, reply: TEXT } })
+      .ask(others[0].name, 'query.result', question, { timeoutMs: 1_000 });
+    expect(await runToEnd(stage.world, asking)).toMatch(/^-it has no record/);
+  });
+});
+
+describe('more missing members than may be asked at a time', () => {
+  const countOf = ({ reasons }, pattern) => [...reasons.values()].filter((text) => pattern.test(text)).length;
+
+  it('are all asked if they reply, and otherwise are reported as not asked after 2 s', async () => {
+    const { stage, query } = await cluster({}, 41);
+    expect(countOf(await query('other'), /^no handler/)).toBe(40);
+
+    stage.world.partition((from, to) => from.ip !== to.ip);
+    const result = await query('other');
+    expect([countOf(result, /did not reply/), countOf(result, /^not asked/)]).toEqual([32, 8]);
+    expect(result.tookMs).toBeLessThanOrEqual(TIMEOUT_MS + 2_010);
+
+    stage.world.heal();
+    await pass(stage, 30_000);
+    expect(countOf(await query('other'), /^no handler/)).toBe(40);
+  });
+});
