@@ -48,6 +48,8 @@ const SAVED = s.object({
   left: s.optional(s.flag),
   /** True from a failed `reeve join TOKEN` until the agent has a peer. */
   joinFailed: s.optional(s.flag),
+  /** True from a start without this file on a host that had joined, until the agent has a peer. */
+  stateLost: s.optional(s.flag),
   /** The node whose peers were set aside, until the agent has a peer. */
   formerName: s.optional(s.text),
   /** Only in the restart state: the previous process had already found its cluster. */
@@ -75,10 +77,17 @@ export class PeerFile implements PeerStore {
   #hasMet: boolean;
   #hasFailedJoin: boolean;
   #formerName: string | undefined;
+  #lostPeer: string | undefined;
   #willReturn = true;
   #isSaveDue = false;
 
-  constructor(host: Host, rejoinAfterLeave: boolean, keys: readonly Uint8Array[] = []) {
+  /** @param joinedThrough the member through which the host has joined, if only this file can lead back to the cluster */
+  constructor(
+    host: Host,
+    rejoinAfterLeave: boolean,
+    keys: readonly Uint8Array[] = [],
+    joinedThrough?: string,
+  ) {
     this.#keyDigests = keyDigests(keys);
     this.#host = host;
     this.#store = host.stores.open({
@@ -94,6 +103,7 @@ export class PeerFile implements PeerStore {
         ...(this.#roster && { roster: this.#roster, keyDigests: this.#keyDigests }),
         ...(this.#hasLeft && { left: true }),
         ...(this.#hasFailedJoin && { joinFailed: true }),
+        ...(this.#lostPeer !== undefined && { stateLost: true }),
         // A leaving agent keeps the name in memory, so that its renderers do not write before it stops.
         ...(this.#formerName !== undefined && this.#willReturn && { formerName: this.#formerName }),
         ...(isRestart && { met: this.#hasMet }),
@@ -108,6 +118,8 @@ export class PeerFile implements PeerStore {
     this.#hasMet = met;
     this.#formerName = this.#store.initial?.formerName;
     this.#hasFailedJoin = this.#store.initial?.joinFailed === true;
+    // A host that has left, or has outlived its peers, still has the file.
+    if (this.#store.initial === undefined || this.#store.initial.stateLost) this.#lostPeer = joinedThrough;
     const before = this.#store.initial?.keyDigests ?? this.#keyDigests;
     const isRekeyed =
       before.length + keys.length > 0 && !before.some((one) => this.#keyDigests.includes(one));
@@ -145,6 +157,10 @@ export class PeerFile implements PeerStore {
     return this.#formerName;
   }
 
+  get lostPeer(): string | undefined {
+    return this.#lostPeer;
+  }
+
   peersSetAside(formerName: string): void {
     this.#formerName = formerName;
     this.#saveSoon();
@@ -156,9 +172,10 @@ export class PeerFile implements PeerStore {
     this.#saveSoon();
   }
 
-  /** Makes an agent that has left, or has failed to join, the first member of a cluster. */
+  /** Makes an agent that has left, has failed to join or has lost its peers the first member of a cluster. */
   acceptJoins(): void {
-    if (this.#hasLeft || this.#hasFailedJoin || this.#formerName !== undefined) this.save(this.#peers);
+    if (this.#hasLeft || this.#hasFailedJoin || (this.#formerName ?? this.#lostPeer) !== undefined)
+      this.save(this.#peers);
   }
 
   met(): void {
@@ -171,6 +188,7 @@ export class PeerFile implements PeerStore {
     this.#hasLeft = false;
     this.#hasFailedJoin = false;
     this.#formerName = undefined;
+    this.#lostPeer = undefined;
     this.#saveSoon();
   }
 
@@ -198,6 +216,7 @@ export class PeerFile implements PeerStore {
     const hadPeers = this.#peers.length > 0;
     this.#willReturn = false;
     this.#hasLeft = true;
+    this.#lostPeer = undefined;
     this.#peers = [];
     this.#roster = undefined;
     void this.#store.save();

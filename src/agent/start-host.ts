@@ -2,6 +2,7 @@ import { messageOf } from '../base/errors.ts';
 import { listed } from '../base/format.ts';
 import { ephemeralTags } from '../events/ephemeral.ts';
 import { AgentTags, EPHEMERAL_TAG_OWNER } from '../features/host/agent-tags.ts';
+import { hasJoinAddresses } from '../features/host/cluster-facts.ts';
 import type { FeatureHost, StartupHost } from '../features/host/host.ts';
 import { LocalServices } from '../features/host/local-services.ts';
 import { ReachabilitySweep } from '../features/policy/reachability.ts';
@@ -95,7 +96,10 @@ export async function prepareHost(
     ...current,
   };
   const keys = keyringFile?.inherited ?? state.keys;
-  const peerStore = stores.hasDirectory ? new PeerFile(startup, values.rejoin_after_leave, keys) : undefined;
+  const joinedThrough = isClone || hasJoinAddresses(config) ? undefined : config.route?.peer;
+  const peerStore = stores.hasDirectory
+    ? new PeerFile(startup, values.rejoin_after_leave, keys, joinedThrough)
+    : undefined;
   if (formerMember !== undefined) peerStore?.peersSetAside(formerMember);
   const noteKeyring = recordRetiredKeys(stores, keys);
   const saveKeyring: ClusterHooks['saveKeyring'] =

@@ -22,7 +22,13 @@ const JOIN_FAILED: HealthProblem = {
   next: "repeat 'reeve join TOKEN'; to start a new cluster instead, run 'reeve init'",
 };
 
-function setAsideProblems(formerName: string | undefined): HealthProblem[] {
+function aloneProblems({ hasFailedJoin, formerName, lostPeer }: JoinState): HealthProblem[] {
+  if (hasFailedJoin) return [JOIN_FAILED];
+  if (formerName === undefined && lostPeer !== undefined) {
+    const text = 'this node is alone: it has joined a cluster before, but its saved peers are missing';
+    const next = `run 'reeve join ${lostPeer}', or give another member's address; to stay alone, run 'reeve init'`;
+    return [{ what: 'alone', severity: 'warning', text, next }];
+  }
   if (formerName === undefined) return [];
   const text = `this node is alone: its state directory belonged to ${formerName}, so it has set the saved peers aside; renderers, state handlers and DNS wait`;
   const next = `${SET_ASIDE_STEP}; give a container a fixed --hostname or REEVE_JOIN_TOKEN`;
@@ -33,6 +39,8 @@ function setAsideProblems(formerName: string | undefined): HealthProblem[] {
 interface JoinState {
   readonly hasFailedJoin: boolean;
   readonly formerName: string | undefined;
+  /** The member through which the host had joined, if the saved peers are lost. */
+  readonly lostPeer: string | undefined;
   joinFailed(): void;
   acceptJoins(): void;
 }
@@ -80,6 +88,6 @@ export function tokenJoinFeature({ cluster, random, topics }: FeatureHost, state
         return {};
       },
     },
-    problems: () => (state?.hasFailedJoin ? [JOIN_FAILED] : setAsideProblems(state?.formerName)),
+    problems: () => (state === undefined ? [] : aloneProblems(state)),
   } satisfies Feature;
 }

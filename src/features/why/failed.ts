@@ -190,7 +190,7 @@ function nextSteps(cause: Cause, { node }: WhyContext, { address, tags }: KnownM
     ];
   const host = hostOf(address);
   const port = address.slice(address.lastIndexOf(':') + 1);
-  const back = `${node} rejoins automatically once it is reachable. If ${node} is gone permanently: reeve force-leave ${shellWord(node)}`;
+  const back = `If ${node} does not rejoin once it is reachable, run reeve health there. If ${node} is gone permanently: reeve force-leave ${shellWord(node)}`;
   switch (cause) {
     case 'process':
       return [`Start the agent on ${host}: systemctl enable --now reeve`, WHY_ENDED, back];
