@@ -47,6 +47,15 @@ describe('reeve restart', () => {
       code: 1,
       stderr: expect.stringMatching(/nope.*the agent keeps running/s),
     });
+    // These tags fit the limit, but not together with the temporary one.
+    await web.cli(['tags', '-set', `long=${'x'.repeat(250)}`]);
+    writeFileSync(config, JSON.stringify({ tags: { longer: 'x'.repeat(300) } }));
+    expect(await web.cli(['restart'])).toMatchObject({
+      code: 1,
+      stderr: expect.stringMatching(/limit of 512 bytes.*tags -delete.*the agent keeps running/s),
+    });
+    await web.cli(['tags', '-delete', 'long']);
+    expect(await web.cli(['restart'])).toMatchObject({ code: 0 });
     writeFileSync(config, '{"tags":{"release":"new"},"event_hold":"1s"}');
 
     await using client = await RpcClient.connect({ address: { host: peer.ip, port: 7373 } });

@@ -35,7 +35,7 @@ export interface PreparedRestart {
   finish(handover: Handover, releasePort: () => Promise<void>, releaseRpc?: () => void): Promise<void>;
 }
 
-export interface RestartParts extends Pick<FeatureHost<AgentConfig>, 'clock' | 'log' | 'config'> {
+export interface RestartParts extends Pick<FeatureHost<AgentConfig>, 'clock' | 'log' | 'config' | 'tags'> {
   /** Gives access to the other processes of a restart. Undefined if the agent is embedded in another program. */
   readonly processes: RestartProcesses | undefined;
   readonly features: () => readonly Feature[];
@@ -250,6 +250,13 @@ export class Restart implements Feature {
       throw refusal(`the new process cannot start: ${messageOf(error)}`);
     });
     refuseNewIdentity(this.#started, identity);
+    try {
+      if (next.tags) this.#parts.tags.reconfigured(this.#parts.config().tags, new Map(next.tags));
+    } catch (error) {
+      throw refusal(
+        `the configured tags do not fit beside the current ones: ${messageOf(error)}. Shorten them, or delete a temporary tag with 'reeve tags -delete'.`,
+      );
+    }
     // The new process sends nothing while it waits for `start`. Until `start` is sent, this promise therefore settles
     // only if the connection to the new process is lost.
     const binding = expect(successor, 'binding');

@@ -174,7 +174,11 @@ describe('a restart that a script requests', () => {
 
 it('a new process announces that it inherits the results of events', () => {
   const send = vi.fn();
-  void awaitHandover({ send, receive: never }, { duties: [], bind: { ip: '10.0.0.1', port: 7946 } } as never);
+  void awaitHandover({ send, receive: never }, {
+    duties: [],
+    values: {},
+    bind: { ip: '10.0.0.1', port: 7946 },
+  } as never);
   expect(send.mock.calls).toMatchObject([[{ next: { keepsOutcomes: true } }]]);
 });
 
