@@ -56,6 +56,16 @@ export async function protectTarget(request: TargetRequest, context: CommandCont
     return { diff: '' };
   }
   const cluster = await clusterOf(plan.directory, context);
+  const found = cluster && select(cluster.members, spec.policy.filter, cluster.self.name, cluster.services);
+  // A recipe with a duty selects the members that run the recipe, so its first host has no match.
+  if (
+    found?.members.length === 0 &&
+    found.leftOut.length === 0 &&
+    !('recipe_duties' in plan.recipe.additions)
+  )
+    context.out.error(
+      `Warning: no live member matches the filter of ${plan.name} yet, so it has no member to list. If you expected a match, compare ${spec.policy.filter.provides === undefined ? "-tag with 'reeve members'" : "-set provides with 'reeve services'"}.`,
+    );
   const { text, caveat } = predict(plan, spec, adopted ?? present, cluster);
   const diff = text === undefined ? '' : unifiedDiff(spec.target, present?.toString(), text);
   if (present === undefined || present.length === 0) return { diff, caveat };

@@ -51,11 +51,24 @@ function balancer(text: string, others = [web('web2', '10.0.0.2', 'left')], name
     usesScript: (one: string) => readFileSync(`${folder}/conf/${one}.json`, 'utf8').includes(`/${one}.sh`),
     add: async (...words: string[]) =>
       JSON.parse((await recipe('add', ...options, ...words)).stdout).warnings,
+    addErrors: async (...words: string[]) => (await recipe('add', ...options, ...words)).stderr,
     remove: async (...words: string[]) => (await recipe('remove', '-dry-run', ...words)).stderr,
   };
 }
 
 describe('recipe add', () => {
+  it.each([
+    ['-tag=role=wbe', /no live member matches.*'reeve members'/],
+    ['-set=provides=api', /no live member matches.*'reeve services'/],
+    ['-tag=role=web', /^$/],
+  ])('with %s, warns only if no member matches', async (flag, stderr) => {
+    expect(await balancer('').addErrors(flag)).toMatch(stderr);
+  });
+
+  it('expects no match on the first host of a recipe that selects its own duty', async () => {
+    expect(await balancer('', [], 'redis').addErrors('-dry-run')).not.toContain('no live member');
+  });
+
   it('warns of another backend with the same members, until that is adopted too', async () => {
     const { add } = balancer(backend('web') + backend('api'));
     expect(await add()).toEqual([expect.stringMatching(/backend api.* not adopted.* web1/)]);
