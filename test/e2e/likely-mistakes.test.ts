@@ -48,6 +48,16 @@ it('join reports that it reached only itself, and takes flags after the address'
   expect(await piped(`join ${lb.ip} ${web.ip}`)).toMatchObject({ code: 0, stderr: '' });
 });
 
+it.each([
+  ['without a key', 3, []],
+  ['with a key', 4, [`-encrypt=${Buffer.alloc(32, 1).toString('base64')}`]],
+])('join to an HTTP port names the gossip port, %s', async (_, host, args) => {
+  const ip = `127.173.1.${host}`;
+  const agent = await startReeve({ name: 'new', ip, args: [...args, `-http-addr=${ip}:7380`] });
+  const { code, stdout, stderr } = await agent.cli(['join', `${ip}:7380`]);
+  expect([code, stdout + stderr]).toEqual([1, expect.stringContaining('use the gossip port (7946')]);
+});
+
 describe('through pipes', () => {
   it.each([
     ['query q -node=web1', 'query -node=web1 q', 'query -- q -node=web1', "from 'lb': ran"],

@@ -139,7 +139,9 @@ export class StreamDecoder {
       this.#phase = 'encrypted';
       return;
     }
-    if (hasKeys(this.#config) && this.#config.verifyIncoming) {
+    // The H of an HTTP server's reply must not be reported as an agent without a key.
+    const isHttp = this.#side === 'dialling' && type === 0x48;
+    if (hasKeys(this.#config) && this.#config.verifyIncoming && !isHttp) {
       throw new WireError(
         'stream-not-encrypted',
         'encryption is configured but remote state is not encrypted',

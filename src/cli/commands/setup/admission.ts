@@ -5,6 +5,7 @@ import { plural } from '../../../base/text.ts';
 import { sleep } from '../../../system/timers.ts';
 import { type AgentClient, type CommandContext, explained, failure } from '../../command.ts';
 import { ifSupported } from '../../if-supported.ts';
+import { warnOfSharedAddress } from '../join-checks.ts';
 import { type AgentState, addressOf, type Host, POLL_MS } from './host.ts';
 import { type Answer, type Credentials, probe } from './probe.ts';
 
@@ -32,7 +33,7 @@ export class Admission {
     this.#out = out;
   }
 
-  /** Reports another running agent that has this host's name, which is common among cloned machines. */
+  /** Reports another running agent that has this host's name or address, which is common among cloned machines. */
   async checkName(
     { config, launch }: Host,
     agent: AgentState | undefined,
@@ -40,6 +41,11 @@ export class Admission {
   ): Promise<void> {
     const name = agent?.name ?? config.nodeName;
     const self = agent?.self && hostPort(addressOf(agent.self));
+    const { port = config.bind.port } = config.advertise ?? config.bind;
+    const alive = [...this.#answer.members].flatMap(([name, one]) =>
+      one.state === 'alive' ? { name, ...one } : [],
+    );
+    if (ip !== undefined) warnOfSharedAddress({ name, address: { ip, port } }, alive, this.#out);
     for (;;) {
       const { address, state } = this.#answer.members.get(name) ?? {};
       if (address === undefined || state === 'failed' || hostPort(address) === self) return;

@@ -54,7 +54,8 @@ const REASONS = {
   label:
     "A member (%) closed the connection without an answer. Its cluster label differs from the token's label, or the port is not a gossip port. Get a new token with 'reeve token' on a member.",
   left: "The agent at % has left its cluster. Give the address of a current member after the token, or get a new token with 'reeve token' on a member.",
-  garbage: "The program at % is not a gossip agent. Get a new token with 'reeve token' on a member.",
+  garbage:
+    "The program at % is not a gossip agent. Use the gossip port (7946 by default), or get a new token with 'reeve token' on a member.",
   stalled:
     'A member (%) accepted the connection, but its answer did not arrive. The path probably drops large packets: lower the MTU of the interface on both hosts. Otherwise, check whether that agent hangs.',
   own: "The address % is this host's own. If hosts share it, as behind the NAT of a hypervisor, the member advertises the wrong address: run 'reeve init -iface NAME' there, and use the new token. If this host replaces that member, give the address of another member after the token.",
@@ -73,7 +74,8 @@ const ADDRESS_REASONS: Readonly<Record<Miss['reason'], string>> = {
   plaintext: `A member (%) does not encrypt its gossip, but this host has a key. Remove the key from this host's configuration. To encrypt that cluster instead, ${MIGRATION}`,
   label: `A member (%) closed the connection without an answer. Its cluster label differs from this host's 'label', or the port is not a gossip port. ${NEEDS_TOKEN}`,
   left: "The agent at % has left its cluster. Give the address of a current member. To start a cluster with that agent, run 'sudo systemctl enable --now reeve' here, and repeat this command without flags.",
-  garbage: 'The program at % is not a gossip agent. Check the address and the port.',
+  garbage:
+    'The program at % is not a gossip agent. Check the address, and use the gossip port (7946 by default).',
   stalled: REASONS.stalled,
   own: "The address % is this host's own. Give the address of another host. To make this host the first member, run 'sudo reeve init', or 'sudo systemctl enable --now reeve' for a cluster without encryption.",
   refused:

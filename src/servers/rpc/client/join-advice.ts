@@ -36,6 +36,7 @@ const ADVICE: readonly (readonly [text: string, advice: string])[] = [
     'cluster label may differ',
     'Give both agents the same -label, and check that the port is the gossip port (7946 by default).',
   ],
+  ['invalid msgtype', 'That port has another protocol, such as HTTP: use the gossip port (7946 by default).'],
   [
     'is incompatible: [',
     'On the agent named in the error, set -protocol to a version within the range shown, or update the older agents.',

@@ -1,6 +1,7 @@
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import { messageOf } from '../../../../src/base/errors.ts';
 import type { AgentClient } from '../../../../src/cli/command.ts';
+import { checkJoin } from '../../../../src/cli/commands/join-checks.ts';
 import { Admission } from '../../../../src/cli/commands/setup/admission.ts';
 import { warnOfBadEntries } from '../../../../src/cli/commands/setup/find-member.ts';
 import { type Answer, probe } from '../../../../src/cli/commands/setup/probe.ts';
@@ -54,6 +55,31 @@ it.each([1, 2])('joins through n%i if no member answers for a few seconds', asyn
 it('gives up during a long outage, unless -timeout covers it', async () => {
   expect(await join(1, 60_000)).toMatch(/connection refused\n.*has not joined. Repeat this command/);
   expect(await join(1, 60_000, 90_000)).toContain('Joined the cluster');
+});
+
+it.each([
+  ['a live member', 'n2', 7946, 'alive', true],
+  ['a failed member', 'n2', 7946, 'failed', false],
+  ['a member on another port', 'n2', 7947, 'alive', false],
+  ['its own entry', 'n3', 7946, 'alive', false],
+] as const)('a new host that finds %s at its address', async (_, name, port, state, isWarned) => {
+  vi.mocked(probe).mockResolvedValue([]);
+  const { context, outcome } = fakeContext();
+  const answer = { members: new Map([[name, { address: { ...addressOf(2), port }, state }]]) };
+  const host = { config: { nodeName: 'n3', bind: { ip: '0.0.0.0', port: 7946 } }, launch: {} };
+  await new Admission({} as never, answer as never, context).checkName(host as never, undefined, '10.0.0.2');
+  expect(outcome().stderr).toMatch(isWarned ? /n2 is alive at 10.0.0.2:7946, .* address of n3/ : /^$/);
+});
+
+it("warns after a running agent's join if another live member has its address", async () => {
+  const { context, client, outcome } = fakeContext({
+    client: {
+      stats: async () => new Map([['agent', new Map([['name', 'n3']])]]),
+      members: async () => ['n2', 'n3'].map((name) => member(name, { addr: Uint8Array.of(10, 0, 0, 2) })),
+    },
+  });
+  await checkJoin(client, [], 1, context);
+  expect(outcome().stderr).toMatch(/n2 is alive at 10.0.0.2:7946, .* address of n3/);
 });
 
 it('warns about a join address that gives no member', async () => {

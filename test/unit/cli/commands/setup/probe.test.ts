@@ -76,7 +76,11 @@ it.each([
   ['has no key', STATE, 'does not encrypt its gossip'],
   ['closes the connection', NO_BYTES, 'Its cluster label differs'],
   ['has left', sealed(encodeErrorReply({ error: DETACHED_ERROR })), 'has left its cluster'],
-  ['is a web server', Buffer.from('HTTP/1.1 400 Bad Request\r\n\r\n'), 'is not a gossip agent'],
+  [
+    'is a web server',
+    Buffer.from('HTTP/1.1 400 Bad Request\r\n\r\n'),
+    'is not a gossip agent. Use the gossip port',
+  ],
 ])('names the address and the cause if the peer %s', async (_, reply, cause) => {
   const address = await listen((socket) => socket.end(reply));
   expect(await errorsFor(address)).toEqual([expect.stringMatching(`127.0.0.1:${address.port}.* ${cause}`)]);
