@@ -96,10 +96,7 @@ export async function prepareHost(
     ...current,
   };
   const keys = keyringFile?.inherited ?? state.keys;
-  const joinedThrough = isClone || hasJoinAddresses(config) ? undefined : config.route?.peer;
-  const peerStore = stores.hasDirectory
-    ? new PeerFile(startup, values.rejoin_after_leave, keys, joinedThrough)
-    : undefined;
+  const peerStore = stores.hasDirectory ? openPeerFile(startup, keys, isClone) : undefined;
   if (formerMember !== undefined) peerStore?.peersSetAside(formerMember);
   const noteKeyring = recordRetiredKeys(stores, keys);
   const saveKeyring: ClusterHooks['saveKeyring'] =
@@ -110,6 +107,16 @@ export async function prepareHost(
       return keyringFile.save(next, waitMs);
     });
   return { startup, saved: { keys, saveKeyring, peerStore, isClone } };
+}
+
+function openPeerFile(
+  host: StartupHost<AgentConfig>,
+  keys: readonly Uint8Array[],
+  isClone: boolean,
+): PeerFile {
+  const config = host.config();
+  const joinedThrough = isClone || hasJoinAddresses(config) ? undefined : config.route?.peer;
+  return new PeerFile(host, config.values.rejoin_after_leave, keys, joinedThrough);
 }
 
 /** Opens the state directory. The cleanup waits for the last writes, so it must run after the features have stopped. */
