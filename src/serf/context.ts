@@ -100,6 +100,7 @@ export class SerfContext {
 
 /** The methods of `Swim` that the Serf layer uses. */
 export interface SwimPort extends Machine {
+  readonly maxUserBytes: number;
   start(now: Millis): void;
   join(now: Millis, operation: OperationId, targets: readonly JoinTarget[]): void;
   leave(now: Millis, operation: OperationId, timeoutMs: number): void;

@@ -129,6 +129,11 @@ export class Sender {
     return true;
   }
 
+  /** The size of the largest user broadcast that fits in a gossip datagram. */
+  get maxUserBytes(): number {
+    return new Packer(this.#budget, 1).freeForUser;
+  }
+
   /** The number of bytes available for messages in one datagram. */
   get #budget(): number {
     const { config, envelope } = this.#context;

@@ -159,6 +159,10 @@ export class Swim implements Machine {
     return this.#context.awareness.score;
   }
 
+  get maxUserBytes(): number {
+    return this.#sender.maxUserBytes;
+  }
+
   /** True when at least one key is installed. */
   get encrypted(): boolean {
     return (this.#context.config.keyring?.size ?? 0) > 0;

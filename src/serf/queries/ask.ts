@@ -2,6 +2,7 @@ import { CodedError } from '../../base/errors.ts';
 import type { LamportTime } from '../../base/lamport-time.ts';
 import type { Millis } from '../../base/machine.ts';
 import { log10 } from '../../base/math.ts';
+import { keepNewest } from '../../base/newest.ts';
 import type { QueueUsage } from '../../base/queue-usage.ts';
 import type { QueryParams } from '../../base/requests.ts';
 import type { SerfContext } from '../context.ts';
@@ -38,7 +39,7 @@ export function defaultQueryTimeoutMs(gossipIntervalMs: number, mult: number, li
 
 export interface OutgoingParts {
   readonly members: SerfMemberView;
-  readonly queues: Pick<SerfQueues, 'add'>;
+  readonly queues: Pick<SerfQueues, 'add' | 'queries'>;
   /**
    * The handler of incoming queries. This handler also receives local queries, because this node may be one of their
    * targets.
@@ -52,6 +53,10 @@ export class OutgoingQueries {
   readonly #parts: OutgoingParts;
   readonly #unprivileged = new WeakSet<ResponseCollector>();
   readonly #running = new Map<LamportTime, ResponseCollector>();
+  /** The encoded message of each running query. */
+  readonly #broadcasts = new Map<LamportTime, Uint8Array>();
+  /** The deadlines of the latest queries that have ended, by query ID. */
+  readonly #ended = new Map<number, Millis>();
 
   constructor(context: SerfContext, parts: OutgoingParts) {
     this.#context = context;
@@ -73,7 +78,7 @@ export class OutgoingQueries {
 
   /** Starts a query, or throws a CodedError with Serf's error message. */
   ask(now: Millis, params: QueryParams, sink: AnswerSink): RunningQuery {
-    const { config, clocks, random, swim, deadlines } = this.#context;
+    const { config, clocks, random, swim, deadlines, self } = this.#context;
     const { queues, incoming } = this.#parts;
     if (config.protocolVersion < FIRST_PROTOCOL_WITH_QUERIES) {
       throw new CodedError('ERR_FEATURE', 'Feature not supported');
@@ -84,22 +89,28 @@ export class OutgoingQueries {
     if (encoded.length > config.querySizeLimit) {
       throw new CodedError('ERR_QUERY_SIZE', `query exceeds limit of ${config.querySizeLimit} bytes`);
     }
+    const audience = queryTargetsOf(params, this.#parts.members);
+    const isOversized = encoded.length > swim.maxUserBytes;
+    if (isOversized && (!audience || [...audience.alive].some((name) => name !== self))) {
+      const why = `query of ${encoded.length} bytes cannot reach other members, because gossip carries at most ${swim.maxUserBytes} bytes`;
+      throw new CodedError('ERR_QUERY_SIZE', `${why}; send less, or use 'reeve job run'`);
+    }
     const { ltime, id } = message;
     this.over(now, ltime);
     if (this.#running.size >= MAX_RUNNING_QUERIES) this.#evict(now);
     const members = swim.members.liveCount;
     const { requestAck: wantsAcks, until } = params;
-    const audience = queryTargetsOf(params, this.#parts.members);
     const endsAt = now + timeoutMs;
     const collector = new ResponseCollector({ id, endsAt, wantsAcks, members, sink, until, audience });
     this.#running.set(ltime, collector);
+    this.#broadcasts.set(ltime, encoded);
     if (params.isUnprivileged) this.#unprivileged.add(collector);
     // A query without targets ends at the next tick instead of now, so that the caller receives the query's ID before
     // the query ends.
     const overAt = collector.isComplete ? now : endsAt;
     deadlines.set(`query-over:${ltime}`, overAt, (at) => this.over(at, ltime));
     incoming.receive(now, message);
-    queues.add('queries', encoded);
+    if (!isOversized) queues.add('queries', encoded);
     return { ltime, id, timeoutMs };
   }
 
@@ -110,6 +121,8 @@ export class OutgoingQueries {
     if (now > (this.#running.get(ltime)?.endsAt ?? now)) this.over(now, ltime);
     const collector = this.#running.get(ltime);
     if (collector === undefined) {
+      // After an early end, relayed copies and other replies still arrive in time.
+      if (now <= (this.#ended.get(id) ?? Number.NEGATIVE_INFINITY)) return;
       const text = `reply for non-running query (LTime: ${ltime}, ID: ${id}) From: ${from}`;
       this.#drop('reply-not-running', 'reply for non-running query', text);
       return;
@@ -149,11 +162,21 @@ export class OutgoingQueries {
     if (collector === undefined) return;
     this.#running.delete(ltime);
     this.#context.deadlines.cancel(`query-over:${ltime}`);
+    keepNewest(this.#ended, collector.id, collector.endsAt, MAX_RUNNING_QUERIES);
+    this.#broadcasts.delete(ltime);
+    this.withdrawIfAlone();
     collector.close(now);
+  }
+
+  /** Without a live peer, a queued query would run on the next host to appear, however late. Only running ones stay. */
+  withdrawIfAlone(): void {
+    if (this.#context.swim.members.liveCount <= 1)
+      this.#parts.queues.queries.keepOnly(new Set(this.#broadcasts.values()));
   }
 
   /** Stops waiting for a member that is no longer alive, so that queries can still end early. */
   memberDown(now: Millis, name: string): void {
+    this.withdrawIfAlone();
     for (const [ltime, collector] of [...this.#running]) {
       collector.memberDown(name);
       if (collector.isComplete) this.over(now, ltime);

@@ -182,6 +182,17 @@ export class BroadcastQueue {
     if (this.#holdsEager && !entry.gone && entry.transmits > 0) this.#retire(entry);
   }
 
+  /** Removes all messages except `kept`, whether or not they have been sent. */
+  keepOnly(kept: ReadonlySet<Uint8Array>): void {
+    for (const entry of this.#eager) if (!entry.gone && !kept.has(entry.bytes)) this.#retire(entry);
+    for (const tier of this.#tiers)
+      tier.filter((entry) => {
+        if (!entry.gone && !kept.has(entry.bytes)) this.#finish(entry);
+        return !entry.gone;
+      });
+    this.#gone = 0;
+  }
+
   /**
    * Drops the lowest-priority entries (most sent, shortest, oldest) until `keep` entries remain. Returns the number of
    * dropped entries.

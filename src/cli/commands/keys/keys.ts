@@ -13,6 +13,7 @@ import {
 import { FORMAT_FLAGS, outputFormat, RPC_FLAGS } from '../../flags.ts';
 import { goJson, type Json, sortedByBytes } from '../../format.ts';
 import { serfTable } from '../../layout.ts';
+import { givesAdvice } from '../../likely-mistake.ts';
 import { reportChange } from '../../report-change.ts';
 import { nameText } from '../../style.ts';
 import { saveRequest } from './drift.ts';
@@ -128,6 +129,8 @@ export const command = defineCommand({
       if (!json) context.out.line(`==> ${messages.start}`);
       const report = await explained(messages.error, client.keys(request));
       if (flags.use !== '' || flags.remove !== '') await warnOfAbsent(client, context);
+      if (flags.install !== '' && report.numResp > report.numErr && givesAdvice(context))
+        await warnOfAbsent(client, context, 'When it is back, repeat -install before -use.');
       if (json) context.out.line(goJson(reportJson(report)));
       if (json && report.error === undefined) return EXIT.ok;
       if (report.error !== undefined)
@@ -138,12 +141,14 @@ export const command = defineCommand({
   },
 });
 
-async function warnOfAbsent(client: AgentClient, { out, screen, program }: CommandContext): Promise<void> {
+async function warnOfAbsent(client: AgentClient, context: CommandContext, step?: string): Promise<void> {
+  const { out, screen, program } = context;
+  const fix = step ?? `If it cannot rejoin, run '${program} join -force TOKEN' on it.`;
   try {
     for (const { name, expectedBack } of await client.membersFiltered({ absent: true })) {
       if (expectedBack !== true) continue;
       out.error(
-        `warning: ${nameText(name, screen)} is absent and expected back, and misses key changes. If it cannot rejoin, run '${program} join -force TOKEN' on it.`,
+        `warning: ${nameText(name, screen)} is absent and expected back, and misses key changes. ${fix}`,
       );
     }
   } catch (error) {

@@ -471,10 +471,31 @@ describe('keys', () => {
     expect(keys).toHaveBeenCalledTimes(1);
   });
 
+  it.each([
+    ['reeve', true, expect.stringMatching(/^warning: web2 is absent .* repeat -install before -use\.\n$/)],
+    ['reeve', false, ''],
+    ['serf', true, ''],
+  ])(
+    '-install as %s names an absent member if it is expected back (%s)',
+    async (program, expectedBack, stderr) => {
+      const client = {
+        keys: async () => report,
+        membersFiltered: async () => [{ name: 'web2', expectedBack }],
+      };
+      const stdout = '==> Installing key on all members...\n==> Successfully installed key!\n';
+      expect(await run(['keys', '-install=k=='], { client, program })).toMatchObject({
+        code: 0,
+        stdout,
+        stderr,
+      });
+    },
+  );
+
   it('messages from members on success are printed as warnings on stderr', async () => {
     const messages = new Map([['b', 'truncated']]);
     const keys = async () => ({ ...report, messages });
-    expect(await run(['keys', '-install=k=='], { client: { keys } })).toMatchObject({
+    const client = { keys, membersFiltered: async () => [] };
+    expect(await run(['keys', '-install=k=='], { client })).toMatchObject({
       code: 0,
       stdout: '==> Installing key on all members...\n==> Successfully installed key!\n',
       stderr: 'warning: b: truncated\n',

@@ -247,7 +247,10 @@ describe('relaying', () => {
 
 /** The asking side on a bench. */
 function asking(live = 3) {
-  const on = bench({ swim: { gossipIntervalMs: 200 }, port: { members: { liveCount: live } } });
+  const on = bench({
+    swim: { gossipIntervalMs: 200 },
+    port: { members: { liveCount: live }, maxUserBytes: 1_395 },
+  });
   const answers: (QueryAnswer | undefined)[] = [];
   const local: QueryMessage[] = [];
   const receive = (_now: number, message: QueryMessage): boolean => {
@@ -325,6 +328,16 @@ describe('asking a query', () => {
     part.over(2, 1);
     reply();
     expect(answers).toEqual([undefined]);
+  });
+
+  it('a reply after an early end logs a warning only if it is past the deadline', () => {
+    const { on, part, ask, reply } = asking();
+    const { ltime, id, timeoutMs } = ask();
+    part.over(1, ltime);
+    reply();
+    expect(on.texts()).toEqual([]);
+    part.response(timeoutMs + 1, { ltime, id, from: 'a', flags: 0, payload: null });
+    expect(on.texts()).toEqual([expect.stringContaining('reply for non-running query')]);
   });
 
   it('evicts the query with the latest deadline when too many are running', () => {
