@@ -20,6 +20,7 @@ import {
   OutgoingQueries,
 } from '../../../../src/serf/queries/ask.ts';
 import { encodeFilters } from '../../../../src/serf/queries/filter.ts';
+import { BroadcastQueue } from '../../../../src/swim/broadcasts/queue.ts';
 import { bench, facts, statusesOn } from '../../../support/machines/serf-parts.ts';
 
 const NANOS = 1_000_000;
@@ -259,7 +260,8 @@ function asking(live = 3) {
     return true;
   };
   const members = new SerfMembers(1);
-  const part = new OutgoingQueries(on.context, { members, queues: on.queues, incoming: { receive } });
+  const queues = { ...on.queues, queries: new BroadcastQueue() };
+  const part = new OutgoingQueries(on.context, { members, queues, incoming: { receive } });
   const ask = (requestAck = false) =>
     part.ask(0, { ...plainQuery('load', null), requestAck }, (_now, answer) => void answers.push(answer));
   const reply = (over: Partial<QueryResponseMessage> = {}) =>
