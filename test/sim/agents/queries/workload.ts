@@ -133,7 +133,10 @@ export class QueryWorkload implements Workload {
         endedAt = world.now;
       },
     };
-    const followed = random.below(2) === 0 ? features.handlers.followUp.follow(timed, false) : undefined;
+    const followed =
+      random.below(2) === 0
+        ? features.handlers.followUp.follow(timed as unknown as typeof replies, false)
+        : undefined;
     const responders = new Set<string>();
     for await (const { type, from, payload } of followed ?? replies) {
       if (type !== 'response') continue;
