@@ -142,7 +142,8 @@ export class IncomingQueries {
   receiptOf(ltime: LamportTime, id: number): QueryReceipt {
     for (const query of this.#received.values())
       if (query.message.id === id && query.message.ltime === ltime) return query;
-    const isOld = this.#recent.isOld(ltime, this.#context.clocks.query.time);
+    const { config, clocks } = this.#context;
+    const isOld = ltime < config.queryMinTime || this.#recent.isOld(ltime, clocks.query.time);
     return isOld || this.#recent.get(ltime)?.ids.has(id) ? 'unknown' : 'missing';
   }
 

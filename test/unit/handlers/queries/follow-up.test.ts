@@ -133,7 +133,21 @@ describe('a member without a response', () => {
     expect(runs).toEqual([]);
   });
 
-  it('does not deny a query that it may have run before a restart', async () => {
+  it('does not deny a query that it ran before `reeve restart`, even if the question understates its age', async () => {
+    const { stage, start, sender, others } = await cluster({});
+    const { ltime, id } = start().sent;
+    await pass(stage, TIMEOUT_MS);
+    others[0].restart();
+    await pass(stage, 10_000);
+    const asking = sender.agent.features.host.topics
+      .requests({ 'query.result': { request: TEXT, reply: TEXT } })
+      .ask('n2', 'query.result', JSON.stringify({ ltime: String(ltime), id, ageMs: 1 }), {
+        timeoutMs: 1_000,
+      });
+    expect(await runToEnd(stage.world, asking)).toMatch(/^-it has no record/);
+  });
+
+  it('does not deny a query that it may have run before a crash', async () => {
     const { stage, sender, others } = await cluster({});
     const question = JSON.stringify({ ltime: '1', id: 7, ageMs: stage.world.now + 1 });
     const asking = sender.agent.features.host.topics
