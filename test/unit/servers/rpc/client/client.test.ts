@@ -457,6 +457,31 @@ describe('calls against a misbehaving agent', () => {
     expect(await take(logs, 1)).toEqual(['line 10']);
   });
 
+  it("a reader slower than an event stream gets one gap for the client's and the agent's drops, and then an event", async () => {
+    let send: (from: number, count: number) => void = () => {};
+    await using agent = await scripted((socket) => {
+      send = (from, count) => {
+        for (let LTime = from; LTime < from + count; LTime += 1)
+          socket.write(frame(2, '', { Event: 'user', Name: 'job', LTime, Payload: null, Coalesce: false }));
+      };
+      socket.write(frame(2, ''));
+      socket.write(frame(2, '', { Event: 'gap', Dropped: 100 }));
+      send(1, CLIENT_STREAM_CAPACITY + 2);
+    });
+    await using client = await RpcClient.connect({ address: agent.address });
+    const events = await client.stream();
+    const next = async () => (await events.next()).value;
+    await until(() => events.dropped === 3);
+    expect(await next()).toEqual({ type: 'gap', dropped: 102 });
+    send(2_000, 2);
+    await until(() => events.dropped === 4);
+    expect([await next(), await next(), await next()]).toMatchObject([
+      { ltime: 3 },
+      { type: 'gap', dropped: 1 },
+      { ltime: 5 },
+    ]);
+  });
+
   it('no timer outlives a call', async () => {
     // Stop the clock, because a request that takes 5 ms starts the cooldown timer of the server's throttle.
     const clock = vi.spyOn(performance, 'now').mockReturnValue(0);
