@@ -18,6 +18,8 @@ export type EventResult = (typeof EVENT_RESULTS)[number];
 export const HANDLER_RESULT = s.object({
   /** The name that is safe to show, which the `handlers` commands accept. */
   name: s.text,
+  /** The name of a module's file. */
+  module: s.optional(s.text),
   result: s.oneOf(EVENT_RESULTS),
   reason: s.optional(s.text),
   /** True if no filter of the handler names the event, so that the handler may have ignored it. */

@@ -1,5 +1,5 @@
 import { CHECK_KINDS, type CheckRecord } from './checks.ts';
-import { type HandlerRecord, shortNames } from './handlers.ts';
+import { type HandlerRecord, moduleOf, shortNames } from './handlers.ts';
 import { ROLLOUT, type RunStatus, SUMMARY_FIELDS, TARGET_RECORD } from './jobs.ts';
 import { LEFT_OUT, REJECTED, type RendererRecord, withoutOutput } from './renderers.ts';
 import * as s from './schema.ts';
@@ -44,6 +44,8 @@ type PublicCheckStatus = s.Infer<typeof PUBLIC_CHECK_STATUS>;
 export const PUBLIC_HANDLER_STATUS = s.object({
   ...SHOWN_RECORD_FIELDS,
   kind: s.text,
+  /** The name of a module's file. */
+  module: s.optional(s.text),
   queued: s.count,
   dropped: s.count,
 });
@@ -106,9 +108,10 @@ function redactChecks(checks: readonly CheckRecord[]): readonly PublicCheckStatu
 
 export function redactHandlers(handlers: readonly HandlerRecord[]): readonly PublicHandlerStatus[] {
   const names = shortNames(handlers);
-  return handlers.map(({ kind, state, queued, runs, failures, dropped, holds, last }, index) => ({
+  return handlers.map(({ name, kind, state, queued, runs, failures, dropped, holds, last }, index) => ({
     name: names[index] ?? '',
     kind,
+    ...moduleOf(name),
     state,
     queued,
     runs,

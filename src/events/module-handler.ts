@@ -8,7 +8,10 @@ export interface ModuleContext {
   readonly json: EventJson;
   /** This signal aborts when the handler times out or when the agent stops. */
   readonly signal: AbortSignal;
-  /** Answers the query being handled; text is sent as UTF-8. Throws ERR_NOT_A_QUERY for other events. */
+  /**
+   * Answers the query being handled; text is sent as UTF-8. A late or repeated response is only logged. Throws
+   * ERR_RESPONSE_SIZE if the response is too large, and ERR_NOT_A_QUERY for other events.
+   */
   respond(payload: Uint8Array | string): void;
   log(text: string): void;
 }

@@ -17,7 +17,14 @@ const DELIVERED = plainOutcome(true, 'delivered');
 interface Sent extends Job {
   readonly id: number;
   readonly attempt: number;
+  /** True if a process has exited on its own while this was its oldest unacknowledged event. */
+  readonly isSuspect?: boolean;
+  /** True after a timeout on this event, or a second such exit. */
+  readonly isStuck?: boolean;
 }
+
+/** Why a process has ended. `requested` means an edit, a rerun or a stop. */
+export type ProcessEnd = 'requested' | 'exit' | 'timeout';
 
 /**
  * Delivers events to the process of a persistent handler. Events wait in a bounded queue and are sent as JSON lines. If
@@ -107,6 +114,11 @@ export class Feed {
     return this.#inFlight.values().next().value;
   }
 
+  /** The current attempt of the event that the processes keep failing to acknowledge, if there is one. */
+  get stuckAttempt(): number | undefined {
+    return [...this.#inFlight.values(), ...this.#again].find(({ isStuck }) => isStuck)?.attempt;
+  }
+
   /** Drops the queued events that match. */
   drop(matches: (job: Job) => boolean): number {
     const [again, waiting] = [this.#again.splice(0), this.#waiting.takeAll()];
@@ -119,10 +131,18 @@ export class Feed {
   }
 
   /** Call after the process has exited. Unacknowledged events are resent unless they have used up their attempts. */
-  restarted(): void {
+  restarted(end: ProcessEnd = 'requested'): void {
     const { attempts } = this.#owner.spec.retry;
     const unacknowledged = [...this.#inFlight.values()];
     this.#inFlight.clear();
+    const [oldest] = unacknowledged;
+    // The later events may only have waited behind the oldest.
+    if (oldest !== undefined && end !== 'requested')
+      unacknowledged[0] = {
+        ...oldest,
+        isSuspect: true,
+        isStuck: end === 'timeout' || oldest.isSuspect === true,
+      };
     for (const sent of unacknowledged) {
       if (attempts > 0 && sent.attempt >= attempts) {
         this.counts.givenUp += 1;
@@ -160,14 +180,15 @@ export class Feed {
 
 export interface Acknowledgement {
   readonly ack: number;
-  readonly answer: string | undefined;
+  /** Undefined if the line has no answer, or if the answer is `null` or `false`. */
+  readonly answer: unknown;
 }
 
 /** The acknowledgement in a line of output, such as `{"ack": 7, "answer": "fine"}`; undefined for any other line. */
 export function acknowledgementIn(line: string): Acknowledgement | undefined {
   const { ack, answer } = ((line.startsWith('{') && jsonIn(line)) || {}) as Readonly<Record<string, unknown>>;
   return typeof ack === 'number'
-    ? { ack, answer: typeof answer === 'string' ? answer : undefined }
+    ? { ack, answer: answer === null || answer === false ? undefined : answer }
     : undefined;
 }
 

@@ -1,9 +1,7 @@
 import { asBuffer } from '../../base/bytes.ts';
-import { messageOf } from '../../base/errors.ts';
 import { type ClusterEvent, describeEvent } from '../../events/event.ts';
 import { memberTypesOf } from '../../events/filter.ts';
 import { viewFilter } from '../../features/policy/view.ts';
-import { codeOf } from '../../system/errors.ts';
 import { within } from '../../system/platform/clock.ts';
 import { eventVariables, handlerEnvironment } from '../../system/scripts/environment.ts';
 import type { ProgramRun, RunOutcome } from '../../system/scripts/outcome.ts';
@@ -17,6 +15,7 @@ import { scriptLaunch } from '../../system/scripts/spawn-spec.ts';
 import { handlerInput } from '../../system/scripts/stdin.ts';
 import { addsAndRemoves } from '../core/roles.ts';
 import type { HandlerParts, Job } from '../handler.ts';
+import { unsentOutcome, unsentText } from '../queries/unsent.ts';
 import type { HandlerSpec } from '../spec.ts';
 import type { SupervisedSpec } from '../supervised.ts';
 import { EventHandler, type EventWork } from './event-handler.ts';
@@ -194,13 +193,8 @@ function answering(
     try {
       context.respond(event.id, outcome.output);
     } catch (error) {
-      context.log('WARN', `Failed to respond to query '${describeEvent(event)}': ${messageOf(error)}`);
-      const unsent = `${messageOf(error)}, so it was not sent`;
-      if (codeOf(error) === 'ERR_RESPONSE_SIZE')
-        return { ...outcome, ok: false, isFinal: true, exit: `${unsent}; print less` };
-      // The run keeps its result, because a query may also be sent for its effect.
-      if (codeOf(error) === 'ERR_QUERY_OVER')
-        return { ...outcome, exit: `${outcome.exit}; ${unsent}; raise -timeout` };
+      context.log('WARN', unsentText(event, error));
+      return unsentOutcome(outcome, error);
     }
     return outcome;
   };

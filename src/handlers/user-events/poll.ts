@@ -126,6 +126,10 @@ function bounded(outcome: EventOutcome): EventOutcome {
   const handlers = outcome.handlers.slice(0, MAX_NAMED_HANDLERS);
   return {
     ...clip(outcome),
-    handlers: handlers.map((one) => ({ ...clip(one), name: one.name.slice(0, MAX_TEXT_LENGTH) })),
+    handlers: handlers.map((one) => ({
+      ...clip(one),
+      name: one.name.slice(0, MAX_TEXT_LENGTH),
+      ...(one.module && { module: one.module.slice(0, MAX_TEXT_LENGTH) }),
+    })),
   };
 }

@@ -1,3 +1,4 @@
+import { moduleText } from '../../api/handlers.ts';
 import { HEALTH_TAG, MAINT_TAG } from '../../api/service.ts';
 import { SERVICES_TAG } from '../../api/services.ts';
 import { span } from '../../base/format.ts';
@@ -39,7 +40,7 @@ export function describeEntry(fact: Fact, self: string): string | undefined {
       return `${fact.deleted === true ? 'deleted' : 'set'} by ${fact.by}`;
     case 'handler':
     case 'renderer':
-      return describeRun(fact);
+      return describeRun(fact) + moduleText(fact);
     default:
       return fact.text;
   }

@@ -1,6 +1,6 @@
 import { uptime } from 'node:os';
 import { join } from 'node:path';
-import { type RunRecord, shownHandler } from '../../api/handlers.ts';
+import { moduleOf, type RunRecord, shownHandler } from '../../api/handlers.ts';
 import { HISTORY_TYPES, type HistoryEntry } from '../../api/history.ts';
 import * as s from '../../api/schema.ts';
 import { HEALTH_TAG, NEVER_PASSED_TAG, type Verdict } from '../../api/service.ts';
@@ -153,6 +153,7 @@ export class HistoryRecorder {
       const how = step === undefined ? safeExit(exit) : `${step} failed`;
       return {
         name: shownHandler(handler),
+        ...moduleOf(handler),
         ok,
         event,
         ...(how !== undefined && { exit: state === 'interrupted' ? 'the agent exited during the run' : how }),

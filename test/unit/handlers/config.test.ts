@@ -191,3 +191,7 @@ it('accepts each field for exactly its kinds of handler', () => {
       'command directory environment kind members retry run stop_grace timeout user'.split(' '),
   });
 });
+
+it('points to event_handlers if a named handler has the key module', () => {
+  expect(failureOf({ module: './notify.mjs' })).toContain('declare a module as "event_handlers"');
+});

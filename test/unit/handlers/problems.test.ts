@@ -10,7 +10,7 @@ const failed = (more = {}) => ({
 
 function advice(record: object, lost: string[] = [], members = {}): string[] {
   return handlerProblems(
-    [{ name: 'h', kind: 'classic', state: 'idle', holds: [], ...record }],
+    [{ name: 'h', kind: 'classic', state: 'idle', holds: [], figures: {}, ...record }],
     [{ ...NONE, ...members }],
     [lost.map((name) => ({ event: user(name, 1), cause: 'failed' }))],
   ).map(({ next }) => next);

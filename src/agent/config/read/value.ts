@@ -216,6 +216,8 @@ function decodeBlock(
 }
 
 function unknownField(where: string, name: string, known: readonly string[]): string {
+  if (name === 'module' && where.startsWith('handlers'))
+    return `'${where}': unknown key 'module'; declare a module as "event_handlers": ["EVENTS,module=FILE"]`;
   const guess = nearest(name.toLowerCase(), known);
   const hint = guess === undefined ? `; valid keys are ${known.join(', ')}` : `, did you mean '${guess}'?`;
   return `'${where}': unknown key '${name}'${hint}`;

@@ -5,6 +5,7 @@ import {
   type FoundEvent,
   type MemberResult,
 } from '../../../api/event-results.ts';
+import { moduleText } from '../../../api/handlers.ts';
 import { decodeBase64 } from '../../../base/base64.ts';
 import { textOfBytes } from '../../../base/bytes.ts';
 import { listed, span } from '../../../base/format.ts';
@@ -72,15 +73,15 @@ function detailOf(
   program: string,
   excusesEphemeral: boolean,
 ): string {
-  const names = handlers.filter((one) => one.result === result).map((one) => one.name);
-  const [first = ''] = names;
+  const names = handlers.filter((one) => one.result === result);
+  const first = names[0]?.name ?? '';
   if (result === 'failed') {
     const word = /^[\w.-]+ \(\d+\)$/.test(first) ? `"${first}"` : shellWord(first);
     return `${reason}; on ${name}, see '${program} handlers log ${word}'`;
   }
   if (ephemeral && excusesEphemeral) return `${reason}; ephemeral, so it does not change the exit code`;
   if (reason !== undefined || names.length === 0) return reason ?? '';
-  const who = `${names.length > 1 ? 'handlers' : 'handler'} ${listed(names.map((one) => `'${one}'`))}`;
+  const who = `${names.length > 1 ? 'handlers' : 'handler'} ${listed(names.map((one) => `'${one.name}'${moduleText(one)}`))}`;
   return ms === undefined ? who : `${span(ms)}  ${who}`;
 }
 

@@ -1,3 +1,4 @@
+import { handlerLabels, shortNames } from '../../../api/handlers.ts';
 import { listed } from '../../../base/format.ts';
 import { MEMBER_EVENT_TYPES } from '../../../events/event.ts';
 import { ownCallers } from '../../../system/programs/lineage.ts';
@@ -128,7 +129,9 @@ const ACTIONS: Readonly<Record<string, (work: Work) => Promise<number>>> = {
       'Error dismissing the event',
       client.call('handler-dismiss', { event: name }),
     );
-    const handlers = listed(result.handlers.map((handler) => `'${handler}'`));
+    const all = result.handlers.some((one) => one.startsWith('script')) ? await client.call('handlers') : [];
+    const labels = handlerLabels(all);
+    const handlers = listed(result.handlers.map((one) => labels[shortNames(all).indexOf(one)] ?? `'${one}'`));
     // Having nothing to dismiss is a success, so that a job can run this command on every host.
     show(context, format, result, () =>
       printable(
@@ -220,6 +223,7 @@ export const command = defineCommand({
   ],
   describe: [
     "Lists the agent's event handlers, shows their run history, and lets you run a handler manually. The 'log' and 'approve' actions also accept a renderer name. For an entry of event_handlers, give its full text, or the short name that 'health' prints. The 'dismiss' action takes the name of a user event or query instead.",
+    "After you edit the script of a persistent handler, 'rerun' restarts its process. A reload keeps the old process.",
     'This command requires full access to the agent. It needs a reeve agent, because Serf keeps no run history.',
   ].join('\n\n'),
   builder: FLAGS,

@@ -2,9 +2,9 @@ import {
   type HandlerRecord,
   type HandlerSyncRecord,
   type HandlerTestRecord,
+  handlerLabels,
   noCatchUpText,
   type RunRecord,
-  shortNames,
 } from '../../../api/handlers.ts';
 import * as s from '../../../api/schema.ts';
 import { formatDuration } from '../../../base/duration.ts';
@@ -65,7 +65,7 @@ export function handlersText(handlers: readonly HandlerRecord[], options: TextOp
     lines.push(body[i] ?? '');
     for (const hold of handler.holds) lines.push(paint.yellow(`${GAP}held: ${printable(hold)}`));
   });
-  const unrecorded = shortNames(handlers).filter((_, at) => handlers[at]?.no_catch_up);
+  const unrecorded = handlerLabels(handlers).filter((_, at) => handlers[at]?.no_catch_up);
   if (unrecorded.length > 0) lines.push('', paint.yellow(`${printable(noCatchUpText(unrecorded))}.`));
   return lines.join('\n');
 }
@@ -135,10 +135,11 @@ function runText(run: RunRecord, paint: Palette, now: number): string {
   // The result of a successful handler run is always the same, unless a remark follows a semicolon.
   const silent = run.state === 'ok' && run.kind !== 'renderer' && !run.exit?.includes(';');
   const exit = run.exit === undefined || silent ? '' : `: ${printable(run.exit)}`;
+  const remark = run.remark === undefined ? '' : `; ${printable(run.remark)}`;
   const head = `${paint.bold(`run ${run.id}`)}  ${clock(run.started, new Date(now))}  ${printable(run.event + membersText(run))}${cause}${attempt}`;
   return [
     head,
-    `${GAP}${mark}${run.step === undefined ? '' : ` at ${run.step}`}${took}${exit}${processText(run)}`,
+    `${GAP}${mark}${run.step === undefined ? '' : ` at ${run.step}`}${took}${exit}${processText(run)}${remark}`,
     ...outputLines('stdout', run.stdout ?? '', paint),
     ...outputLines('stderr', run.stderr ?? '', paint),
   ].join('\n');

@@ -60,7 +60,11 @@ function handlerLine(record: PublicHandlerStatus): Line {
   const { name, state, last } = record;
   const idle = state === 'running' ? 'running' : 'has not run yet';
   const text = last === null ? idle : `ran ${timeOf(Date.parse(last.at), now.value)}`;
-  return { key: `handler ${name}`, name, ...stateOf(record, 'event', text) };
+  return {
+    key: `handler ${name}`,
+    name: record.module === undefined ? name : `${name} (module ${record.module})`,
+    ...stateOf(record, 'event', text),
+  };
 }
 
 /** Returns the state to display. Current problems take precedence over the last result. */

@@ -1,0 +1,75 @@
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterEach, describe, expect, it } from 'vitest';
+import { reeveCommand, runProgram, startReeve, stopAll } from '../support/agents.ts';
+import { folderOfTest } from '../support/folder.ts';
+import { blocksUnder } from '../support/guides.ts';
+import { needs } from '../support/machine.ts';
+
+afterEach(stopAll);
+
+it("runs the reference's persistent handler", needs({ program: 'python3' }), async () => {
+  const folder = folderOfTest();
+  const args = [`-config-dir=${folder}`];
+  const agent = await startReeve({ name: 'one', ip: '127.28.6.1', args, env: { PYTHONUNBUFFERED: '' } });
+  const [block] = blocksUnder('docs/handler-reference.md', '### Persistent handlers', 'sh');
+  const script = block.replaceAll('/etc/reeve', folder).replaceAll('sudo ', '');
+  const reeve = `reeve() { ${reeveCommand().join(' ')} "$@"; }`;
+  const pasted = await runProgram(['sh', '-ec', `${reeve}\n${script}`], {
+    env: { REEVE_RPC_ADDR: agent.rpcAddr },
+  });
+  expect(pasted).toMatchObject({ code: 0 });
+  expect((await agent.cli(['event', '-wait', 'deploy', 'v1'])).code).toBe(0);
+  const { stdout } = await agent.cli(['query', '-strict', '-timeout=20s', 'deploys']);
+  expect(stdout).toContain("Response from 'one': 1\n");
+});
+
+it("keeps a module's short name, and adds its file in every message", async () => {
+  const file = join(folderOfTest(), 'notify.mjs');
+  writeFileSync(file, "export function handle() { throw new Error('broken'); }");
+  const args = [`-event-handler=user:deploy,module=${file}`];
+  const agent = await startReeve({ name: 'one', ip: '127.28.6.3', args });
+  const output = async (command: string) => (await agent.cli(command.split(' '))).stdout;
+  expect(await output('event -wait deploy')).toMatch(/\(module notify.mjs\).*handlers log script'/);
+  expect(await output('health')).toMatch(/handler 'script' failed .*\(module notify.mjs\)/);
+  expect(await output('history')).toMatch(/script .*\(module notify.mjs\)/);
+  expect(await output('handlers log script')).toContain('broken');
+  expect(await output('handlers dismiss deploy')).toContain("'script' (module notify.mjs)");
+});
+
+describe('a module that responds from a callback', () => {
+  const MODULE = `
+    const big = 'x'.repeat(2000);
+    const steps = {
+      timer: (respond) => setTimeout(() => respond(big)),
+      promise: (respond) => void Promise.resolve().then(() => respond(big)),
+      twice: (respond) => setTimeout(() => [respond('a'), respond('b')]),
+      late: (respond) => setTimeout(() => respond('a'), 300),
+      shorter: (respond) => setTimeout(() => { try { respond(big); } catch { respond('short'); } }),
+      bug: () => setTimeout(() => { throw new Error('an unrelated bug'); }),
+    };
+    export function handle({ name }, { respond }) { steps[name](respond); }`;
+
+  it('does not end the agent with any response, but an unrelated error still does', async () => {
+    const file = join(folderOfTest(), 'module.mjs');
+    writeFileSync(file, MODULE);
+    const agent = await startReeve({
+      name: 'one',
+      ip: '127.28.6.2',
+      args: [`-event-handler=user,query,module=${file}`],
+    });
+    const count = (text: string): number => agent.logs().split(text).length - 1;
+    for (const name of ['timer', 'promise']) await agent.cli(['query', '-timeout=3s', name]);
+    await agent.cli(['query', '-timeout=20s', 'twice']);
+    await agent.cli(['query', '-timeout=50ms', 'late']);
+    await agent.cli(['event', 'timer']);
+    expect((await agent.cli(['query', '-timeout=20s', 'shorter'])).stdout).toContain("'one': short");
+    await expect
+      .poll(() => ['exceeds limit', 'already sent', 'past the deadline', 'is not a query'].map(count))
+      .toEqual([2, 1, 1, 1]);
+
+    await agent.cli(['event', 'bug']);
+    expect(await agent.gone).toBe(1);
+    expect(agent.logs()).toContain('an unrelated bug');
+  });
+});
