@@ -47,8 +47,13 @@ const BENCHMARKS = {
     needsBuild: true,
   },
   queries: {
+    summary: 'Share of complete queries at 0, 10 and 30 % packet loss, compared with Serf',
+    file: 'test/bench/propagation/query-loss.ts',
+    needsBuild: true,
+  },
+  'query-load': {
     summary: 'CPU time and latency of a stream of queries, compared with Serf',
-    file: 'test/bench/propagation/queries.ts',
+    file: 'test/bench/propagation/query-load.ts',
     needsBuild: true,
   },
   mixed: {

@@ -2,8 +2,8 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { plainQuery } from '../../src/base/requests.ts';
 import { RpcClient } from '../../src/servers/rpc/client/client.ts';
 import { PING_QUERY } from '../../src/servers/rpc/protocol.ts';
-import { stopAll } from '../support/agents.ts';
-import { type Cluster, describeMixed, startCluster, succeed } from './mixed.ts';
+import { LATE_PROBE, stopAll } from '../support/agents.ts';
+import { type Cluster, complaints, describeMixed, startCluster, succeed } from './mixed.ts';
 
 afterAll(stopAll);
 
@@ -47,6 +47,15 @@ describeMixed('queries in a mixed cluster', (real) => {
         stdout: "Query 'all' dispatched\nTotal Acks: 0\nTotal Responses: 0\n",
         stderr: 'No answer from: ghost\n',
       });
+    });
+
+    it('or at the deadline, with no reason for a silent Serf agent and no warning in its log', async () => {
+      const warnings = () => complaints(cluster.s2).filter((line) => !LATE_PROBE.test(line));
+      const before = warnings();
+      const { code, stderr } = await cluster.r1.cli(['query', '-timeout=1s', '-strict', '-node=s2', 'some']);
+      expect(code).toBe(4);
+      expect(stderr).toMatch(/^No answer from: s2( \(only acknowledged\))?\n$/);
+      expect(warnings()).toEqual(before);
     });
 
     it('once every member has acknowledged the ping that reachability sends', async () => {

@@ -7,7 +7,7 @@ import { type Agent, connect, formCluster, sleep, stopAll } from '../fleet.ts';
 /**
  * Measures the CPU time and latency of a steady stream of queries that every agent answers through its RPC stream. A
  * reeve cluster and a Serf cluster take turns, so that both see the same machine.
- * Run: npm run bench -- queries [--nodes 24 --rate 20 --seconds 10 --rounds 3]
+ * Run: npm run bench -- query-load [--nodes 24 --rate 20 --seconds 10 --rounds 3]
  */
 
 const { values } = parseArgs({
