@@ -1,8 +1,10 @@
 import { describe, expect, it } from 'vitest';
+import { FlappingMembers } from '../../../../src/serf/events/flapping.ts';
 import { SimCluster } from '../../../../src/sim/cluster/cluster.ts';
 import type { SimNode } from '../../../../src/sim/cluster/node.ts';
 import { separate } from '../../../../src/sim/world/network/conditions.ts';
 import { formConverged } from '../../../sim/converged.ts';
+import { type BenchOptions, bench, facts } from '../../../support/machines/serf-parts.ts';
 
 const SECOND = 1_000;
 
@@ -121,5 +123,65 @@ describe('every return is reported at once', () => {
     const { story, flip } = scene(2);
     flip(3);
     expect(story).toEqual(THRICE);
+  });
+});
+
+/** The damping rules without a network. The node keeps receiving messages, and no host answers a TCP probe. */
+function damping(size = 6, options: BenchOptions = {}) {
+  const members = { size, heardAt: 0, get: (name: string) => ({ facts: facts(name) }) };
+  const on = bench({ port: { members, probeTcp() {} }, ...options });
+  const flapping = new FlappingMembers(on.context, on.pipeline.accept);
+  const report = (name: string, types: readonly string[]): void => {
+    for (const type of types) flapping.accept(0, { type: `member-${type}`, members: [{ name }] });
+  };
+  const storyOf = (name: string): string[] =>
+    on.events.filter(({ members }) => members[0].name === name).map(({ type }) => type.slice(7));
+  return { ...on, members, flapping, report, storyOf };
+}
+
+describe('damping', () => {
+  it('does not count the first join of a member as a return', () => {
+    const { report, storyOf } = damping();
+    report('web', ['join', 'failed', 'join']);
+    expect(storyOf('web')).toEqual(['join', 'failed', 'join']);
+  });
+
+  it('holds no event if it is disabled', () => {
+    const { report, storyOf } = damping(6, { steadyMs: 0 });
+    report('web', THRICE);
+    expect(storyOf('web')).toEqual(THRICE);
+  });
+
+  it('tracks no further member after a mass failure, until those failures have expired', () => {
+    const { context, report, storyOf, wake } = damping();
+    report('early', ['failed']);
+    for (let i = 0; i < 5_000; i += 1) report(`other-${i}`, ['failed']);
+    report('early', THRICE.slice(1));
+    report('late', THRICE);
+    expect([storyOf('early'), storyOf('late')]).toEqual([HELD, THRICE]);
+    wake(context.config.flapTimeoutMs);
+    report('later', THRICE);
+    expect(storyOf('later')).toEqual(HELD);
+  });
+
+  it('warns once for each return that it holds, and not for a failure or a reported return', () => {
+    const { report, log } = damping();
+    const warnings = [...THRICE, 'failed'].map((type) => {
+      report('web', [type]);
+      return log.splice(0).length;
+    });
+    expect(warnings).toEqual([0, 0, 0, 1, 0, 1, 0]);
+  });
+
+  it.each([
+    [1, 3, 1],
+    [2, 9, 0],
+    [2, 10, 2],
+    [3, 10, 0],
+  ])('if %i of %i members flap, holds the events of %i', (count, size, held) => {
+    const { flapping, report, storyOf } = damping(size);
+    for (let i = 0; i < count; i += 1) report(`web-${i}`, [...HELD, 'join']);
+    expect(flapping.held.size).toBe(held);
+    expect(storyOf('web-0')).toEqual(held > 0 ? HELD : [...HELD, 'join']);
   });
 });
