@@ -165,3 +165,16 @@ it('hands its state to the next process after a success of an alert handler', ()
   scene.ledger.succeeded('alert');
   expect([scene.restart().drain(), scene.problems]).toEqual([[], []]);
 });
+
+it('ends the report of an alert that fails after an earlier success', () => {
+  const scene = settled(handler('alert', 'failed'));
+  scene.ledger.succeeded('alert');
+  expect(scene.event('failed', 'a').end(false).problems).toEqual(['alert failed a']);
+  scene.ledger.succeeded('alert');
+  expect(scene.problems).toEqual([]);
+});
+
+it('reports a failed run while a later event is still queued', () => {
+  const scene = new Scene(LIST).event('join', 'a').event('failed', 'a');
+  expect(scene.end(false).problems).toEqual(['list failed a']);
+});

@@ -336,3 +336,8 @@ it('does not request a state sync for every membership change after a start', ()
 it('repeats a join if only the port of the member changes', () => {
   expect(settled(LIST).event('update', 'a', { port: 1 }).drain()).toEqual(['list join* a']);
 });
+
+it('reports a member that leaves the selection while its rejoin is queued', () => {
+  const scene = settled(handler('web', 'join leave', ONLY_WEB)).event('leave', 'a').event('join', 'a', WEB);
+  expect(scene.end(true).event('update', 'a', DB).problems).toEqual(['web stranded a']);
+});

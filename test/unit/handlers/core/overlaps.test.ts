@@ -231,3 +231,8 @@ it('names all members whose failures expire together', () => {
     'list a,b',
   ]);
 });
+
+it('repeats only the selected members to a handler that has lost its list', () => {
+  const scene = settled(handler('web', 'join leave', ONLY_WEB)).event('join', 'c', DB);
+  expect(scene.input(() => scene.ledger.lostMemory('web')).drain()).toEqual(['web join* a,b']);
+});
