@@ -2,8 +2,8 @@ import { bytesOfText } from '../base/bytes.ts';
 import { messageOf } from '../base/errors.ts';
 import type { TraceLevel } from '../base/trace.ts';
 import { type ClusterEvent, describeEvent, type QueryEvent } from '../events/event.ts';
-import type { Feature } from '../features/feature.ts';
-import type { FeatureHost } from '../features/host/host.ts';
+import type { Feature } from '../feature-api/feature.ts';
+import type { FeatureHost } from '../feature-api/feature-host.ts';
 import { withoutRefusalPrefix } from '../serf/queries/answer.ts';
 import { oneLine } from '../system/log/log-rate-limit.ts';
 

@@ -1,11 +1,11 @@
 import type { OperationHandlers } from '../api/operations.ts';
+import type { Feature } from '../feature-api/feature.ts';
+import type { FeatureHost, StartupHost } from '../feature-api/feature-host.ts';
 import { systemProbe } from '../features/checks/probes/system.ts';
 import { joinInfoFeature } from '../features/discovery/join-info.ts';
 import { tokenJoinFeature } from '../features/discovery/token-joins.ts';
 import { DutyManager } from '../features/duties/feature.ts';
 import { voterFeature } from '../features/duties/voter/feature.ts';
-import type { Feature } from '../features/feature.ts';
-import type { FeatureHost, StartupHost } from '../features/host/host.ts';
 import { coordinatorFeature } from '../features/jobs/coordinator/feature.ts';
 import { drainFeature } from '../features/jobs/drain/feature.ts';
 import { announceJobs, targetFeature } from '../features/jobs/target/feature.ts';

@@ -1,11 +1,11 @@
 import type { OwnerReport } from '../api/duties.ts';
 import type { HealthProblem } from '../api/health.ts';
+import type { Feature } from '../feature-api/feature.ts';
+import type { FeatureHost } from '../feature-api/feature-host.ts';
 import { consulFeature } from '../features/consul/feature.ts';
 import { dnsFeature } from '../features/dns/feature.ts';
 import { viewHost } from '../features/dns/view-host.ts';
-import type { Feature } from '../features/feature.ts';
 import { healthFeature } from '../features/health/feature.ts';
-import type { FeatureHost } from '../features/host/host.ts';
 import { readBootId } from '../features/jobs/target/host-identity.ts';
 import { JobScripts } from '../features/jobs/target/scripts.ts';
 import type { JobSystem } from '../features/jobs/target/system.ts';

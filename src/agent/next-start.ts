@@ -1,5 +1,5 @@
-import type { Feature } from '../features/feature.ts';
-import type { FeatureHost } from '../features/host/host.ts';
+import type { Feature } from '../feature-api/feature.ts';
+import type { FeatureHost } from '../feature-api/feature-host.ts';
 import type { AgentConfig } from './config/config.ts';
 import { keyringDrift } from './keyring-drift.ts';
 

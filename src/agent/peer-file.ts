@@ -3,7 +3,7 @@ import * as s from '../api/schema.ts';
 import { encodeBase64 } from '../base/base64.ts';
 import { CodedError } from '../base/errors.ts';
 import { lamportTime } from '../base/lamport-time.ts';
-import type { StartupHost } from '../features/host/host.ts';
+import type { StartupHost } from '../feature-api/feature-host.ts';
 import type { PeerStore, PreviousNode, SavedRoster } from '../serf/config.ts';
 import { within } from '../system/platform/clock.ts';
 import type { Store } from '../system/platform/stores.ts';

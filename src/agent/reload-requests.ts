@@ -2,7 +2,7 @@ import { resolve as absolute } from 'node:path';
 import type { HealthProblem } from '../api/health.ts';
 import type { ReloadRecord } from '../api/reload.ts';
 import { CodedError } from '../base/errors.ts';
-import type { Feature } from '../features/feature.ts';
+import type { Feature } from '../feature-api/feature.ts';
 import type { AgentConfig } from './config/config.ts';
 
 export type ReloadOutcome = ReloadRecord | CodedError;

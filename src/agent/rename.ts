@@ -3,8 +3,8 @@ import { hostname } from 'node:os';
 import type { HealthProblem } from '../api/health.ts';
 import { hostPort, ipText } from '../base/address.ts';
 import { tryOr } from '../base/try-or.ts';
-import type { Feature } from '../features/feature.ts';
-import type { FeatureHost } from '../features/host/host.ts';
+import type { Feature } from '../feature-api/feature.ts';
+import type { FeatureHost } from '../feature-api/feature-host.ts';
 import type { AgentConfig } from './config/config.ts';
 
 /**

@@ -1,7 +1,7 @@
 import { resolve } from 'node:path';
 import type { HealthProblem } from '../api/health.ts';
 import { hostPort } from '../base/address.ts';
-import type { Feature } from '../features/feature.ts';
+import type { Feature } from '../feature-api/feature.ts';
 import type { RpcAddress } from '../servers/rpc/protocol.ts';
 import type { Environment } from '../system/programs/programs.ts';
 import { withBuiltInSandbox } from '../system/systemd/confinement.ts';

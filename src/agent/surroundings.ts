@@ -1,4 +1,4 @@
-import type { FeatureHost } from '../features/host/host.ts';
+import type { FeatureHost } from '../feature-api/feature-host.ts';
 import { ClusterSettings } from '../features/settings/feature.ts';
 import { type HistoryParts, HistoryRecorder } from '../runtime/history/recorder.ts';
 import { systemPlatform } from '../runtime/platform.ts';

@@ -1,7 +1,7 @@
 import type { HealthProblem } from '../api/health.ts';
 import { messageOf } from '../base/errors.ts';
 import type { Millis } from '../base/machine.ts';
-import type { Feature } from '../features/feature.ts';
+import type { Feature } from '../feature-api/feature.ts';
 import { type Clock, sleep } from '../system/platform/clock.ts';
 import type { UnitMounts } from '../system/systemd/unit-mounts.ts';
 

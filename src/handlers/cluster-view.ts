@@ -1,7 +1,7 @@
 import { isEphemeral } from '../events/ephemeral.ts';
 import type { MemberInfo } from '../events/event.ts';
-import { type ClusterFactsConfig, hasNoJoinTargets } from '../features/host/cluster-facts.ts';
-import type { FeatureHost } from '../features/host/host.ts';
+import { type ClusterFactsConfig, hasNoJoinTargets } from '../feature-api/cluster-facts.ts';
+import type { FeatureHost } from '../feature-api/feature-host.ts';
 import type { ClusterView } from './core/types.ts';
 
 /** Handlers list a leaving member until its leave event, which never comes if the member refutes the leave. */

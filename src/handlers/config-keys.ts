@@ -1,6 +1,6 @@
 import type { BlockFields } from '../base/config-spec.ts';
-import { MEMBER_FIELDS, POLICY_FIELDS } from '../features/policy/config-keys.ts';
 import { PROGRAM_FIELDS } from '../system/scripts/config.ts';
+import { MEMBER_FIELDS, POLICY_FIELDS } from '../view-policy/config-keys.ts';
 import { HANDLER_KINDS, type HandlerKind, OVERFLOW_RULES } from './supervised.ts';
 
 /** The fields of one entry of `handlers`; docs/handlers.md explains them with examples. */

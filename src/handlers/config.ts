@@ -2,10 +2,10 @@ import { SETTING_KEY, SETTING_KEY_RULE } from '../api/settings.ts';
 import { BLOCKS, type Block, type KeySpec, type Stated, stated } from '../base/config-spec.ts';
 import { CodedError, messageOf } from '../base/errors.ts';
 import { type EventFilter, eventSuggestion, parseEventFilter } from '../events/filter.ts';
-import { policyOf } from '../features/policy/config-keys.ts';
-import { viewFilter } from '../features/policy/view.ts';
 import type { SpecSources } from '../system/scripts/config.ts';
 import { fingerprintOf, programProblem, programSpec } from '../system/scripts/config.ts';
+import { policyOf } from '../view-policy/config-keys.ts';
+import { viewFilter } from '../view-policy/view.ts';
 import { HANDLER_FIELDS, type HandlerFields } from './config-keys.ts';
 import type { SupervisedSpec } from './supervised.ts';
 

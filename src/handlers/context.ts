@@ -1,7 +1,7 @@
 import type { Random } from '../base/random.ts';
-import type { LoopContext } from '../features/policy/loop.ts';
 import type { Clock } from '../system/platform/clock.ts';
 import type { ProgramSelf } from '../system/scripts/environment.ts';
+import type { LoopContext } from '../view-policy/loop.ts';
 import type { ClusterView } from './core/types.ts';
 
 /** The agent services that handlers depend on. */

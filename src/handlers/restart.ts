@@ -1,7 +1,7 @@
 import { Ring } from '../base/ring.ts';
 import type { ClusterEvent, MemberInfo } from '../events/event.ts';
 import { eventJson } from '../events/json.ts';
-import type { HandlerRuns } from '../features/feature.ts';
+import type { HandlerRuns } from '../feature-api/feature.ts';
 import { type Clock, sleep, within } from '../system/platform/clock.ts';
 import type { ProgramRun } from '../system/scripts/outcome.ts';
 import type { Handler } from './handler.ts';

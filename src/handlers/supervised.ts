@@ -1,8 +1,8 @@
 import type { EventFilter } from '../events/filter.ts';
-import type { ActingRules } from '../features/policy/governor-types.ts';
-import type { ViewFilter } from '../features/policy/view.ts';
 import type { RetryRule } from '../system/scripts/retry.ts';
 import type { NamedProgram } from '../system/scripts/spec.ts';
+import type { ActingRules } from '../view-policy/governor-types.ts';
+import type { ViewFilter } from '../view-policy/view.ts';
 
 /** A named, supervised handler, as defined by the configuration key `handlers`. */
 

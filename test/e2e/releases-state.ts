@@ -2,7 +2,7 @@ import { execFileSync } from 'node:child_process';
 import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { afterEach, describe, expect, it, onTestFinished } from 'vitest';
-import { parseState } from '../../src/features/host/guard-state.ts';
+import { parseState } from '../../src/feature-api/guard-state.ts';
 import type { SavedMember } from '../../src/handlers/saved.ts';
 import { RpcClient } from '../../src/index.ts';
 import { startReeve, stopAll } from '../support/agents.ts';

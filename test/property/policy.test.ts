@@ -1,8 +1,8 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import type { Governor } from '../../src/features/policy/governor.ts';
-import type { Action } from '../../src/features/policy/governor-types.ts';
-import { facts, governor } from '../unit/features/policy/samples.ts';
+import type { Governor } from '../../src/view-policy/governor.ts';
+import type { Action } from '../../src/view-policy/governor-types.ts';
+import { facts, governor } from '../unit/view-policy/samples.ts';
 
 /** One thing that happens to a governor. */
 type Step =

@@ -77,10 +77,10 @@ describe('the rule of the import graph', () => {
       'config may not import checks',
     ],
     [
-      'a host that imports a feature',
-      'src/features/host/a.ts',
-      "import '../checks/feature.ts';",
-      'feature may not import checks',
+      'the feature API importing a feature',
+      'src/feature-api/a.ts',
+      "import '../features/checks/feature.ts';",
+      'feature-api may not import checks',
     ],
     [
       'pure rules that import their feature',

@@ -27,7 +27,7 @@ describe('the rule of purity', () => {
     ['a socket in the simulator', 'src/sim/a.ts', "import 'node:net';", 'node:net'],
     ['a clock', 'src/base/a.ts', 'const now = Date.now();', 'Date'],
     ['a clock in the rules of duties', 'src/features/duties/core/a.ts', 'const now = Date.now();', 'Date'],
-    ['a clock in a guard', 'src/features/policy/a.ts', 'const now = Date.now();', 'Date'],
+    ['a clock in a guard', 'src/view-policy/a.ts', 'const now = Date.now();', 'Date'],
     ['a precise clock', 'src/base/a.ts', 'const now = performance.now();', 'performance'],
     ['a timer', 'src/swim/a.ts', 'setTimeout(f, 1);', 'setTimeout'],
     ['a timer through the global object', 'src/swim/a.ts', "globalThis['setTimeout'](f, 1);", 'globalThis'],

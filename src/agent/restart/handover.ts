@@ -1,7 +1,7 @@
 import { decodeBase64, encodeBase64 } from '../../base/base64.ts';
 import { NO_BYTES } from '../../base/bytes.ts';
-import { reconfiguredTags } from '../../features/host/agent-tags.ts';
-import type { FeatureHost } from '../../features/host/host.ts';
+import { reconfiguredTags } from '../../feature-api/agent-tags.ts';
+import type { FeatureHost } from '../../feature-api/feature-host.ts';
 import type { AgentConfig } from '../config/config.ts';
 import type { StartState } from '../start-node.ts';
 import type { Handover } from './messages.ts';

@@ -1,7 +1,7 @@
 import type { RestartRecord } from '../../api/restart.ts';
 import { hostPort } from '../../base/address.ts';
 import type { Address } from '../../base/machine.ts';
-import type { NextConfig } from '../../features/feature.ts';
+import type { NextConfig } from '../../feature-api/feature.ts';
 import type { ResumeState } from '../../serf/config.ts';
 import type { RestartState } from '../../system/platform/stores.ts';
 import type { AgentConfig } from '../config/config.ts';

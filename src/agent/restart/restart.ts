@@ -1,8 +1,8 @@
 import { RELOAD_DURING_RESTART, STOP_AND_START } from '../../api/reload.ts';
 import { type RestartRecord, scheduledText } from '../../api/restart.ts';
 import { CodedError, messageOf } from '../../base/errors.ts';
-import type { Feature, HandlerRuns, NextConfig } from '../../features/feature.ts';
-import type { FeatureHost } from '../../features/host/host.ts';
+import type { Feature, HandlerRuns, NextConfig } from '../../feature-api/feature.ts';
+import type { FeatureHost } from '../../feature-api/feature-host.ts';
 import { oneLine } from '../../system/log/log-rate-limit.ts';
 import { within } from '../../system/platform/clock.ts';
 import { callersOfRestartCommands } from '../../system/programs/lineage.ts';

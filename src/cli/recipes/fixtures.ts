@@ -4,11 +4,11 @@ import type { SettingValues } from '../../api/settings.ts';
 import { CodedError, messageOf } from '../../base/errors.ts';
 import { textMap } from '../../base/text.ts';
 import type { MemberInfo } from '../../events/event.ts';
-import type { InstanceSource } from '../../features/policy/view.ts';
 import { listedInstances } from '../../features/render/template/listed-instances.ts';
 import { membersOf, placeholderMember } from '../../features/render/template/listed-members.ts';
 import { decodeText } from '../../system/files/decode-text.ts';
 import { isSidecarFile } from '../../system/files/read-text.ts';
+import type { InstanceSource } from '../../view-policy/view.ts';
 import type { Choice } from './options.ts';
 import type { Recipe } from './recipe.ts';
 

@@ -4,12 +4,12 @@ import type { OperationHandlers } from '../../api/operations.ts';
 import * as s from '../../api/schema.ts';
 import { HEALTH_TAG, NEVER_PASSED_TAG, VERDICTS, type Verdict } from '../../api/service.ts';
 import { messageOf } from '../../base/errors.ts';
+import type { Feature } from '../../feature-api/feature.ts';
+import type { StartupHost } from '../../feature-api/feature-host.ts';
 import { oneLine } from '../../system/log/log-rate-limit.ts';
 import type { Clock } from '../../system/platform/clock.ts';
 import type { Store } from '../../system/platform/stores.ts';
 import type { RunHistory } from '../../system/scripts/history.ts';
-import type { Feature } from '../feature.ts';
-import type { StartupHost } from '../host/host.ts';
 import { Checks, type Probe } from './checks.ts';
 import type { CheckSpec } from './spec.ts';
 

@@ -1,6 +1,6 @@
+import type { Feature } from '../../feature-api/feature.ts';
+import type { FeatureHost } from '../../feature-api/feature-host.ts';
 import type { ViewHost } from '../dns/server/live-view.ts';
-import type { Feature } from '../feature.ts';
-import type { FeatureHost } from '../host/host.ts';
 import type { ConsulConfig } from './config.ts';
 import type { ConsulServer } from './server.ts';
 

@@ -1,13 +1,13 @@
 import { readFileSync } from 'node:fs';
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { HealthProblem } from '../../api/health.ts';
+import type { FeatureHost } from '../../feature-api/feature-host.ts';
 import { type AccessRules, accessRules, refusalOf } from '../../servers/http/access.ts';
 import { keepListening } from '../../servers/http/keep-listening.ts';
 import { type HttpApi, HttpListener } from '../../servers/http/listener.ts';
 import { type Refusal, send, sendText } from '../../servers/http/reply.ts';
 import { oneLine } from '../../system/log/log-rate-limit.ts';
 import type { ViewHost } from '../dns/server/live-view.ts';
-import type { FeatureHost } from '../host/host.ts';
 import { Answers, type Reply } from './answers.ts';
 import type { ConsulConfig } from './config.ts';
 import { parseQuery, splitUrl } from './query.ts';

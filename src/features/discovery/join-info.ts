@@ -4,9 +4,9 @@ import { hostPort, ipText } from '../../base/address.ts';
 import { encodeBase64 } from '../../base/base64.ts';
 import { membersWithAbsent } from '../../events/absence.ts';
 import { isEphemeral } from '../../events/ephemeral.ts';
+import type { Feature } from '../../feature-api/feature.ts';
+import type { FeatureHost } from '../../feature-api/feature-host.ts';
 import type { Cluster } from '../../runtime/cluster.ts';
-import type { Feature } from '../feature.ts';
-import type { FeatureHost } from '../host/host.ts';
 
 /** More addresses would keep a token usable for longer, but each adds ten characters. */
 const MAX_ADDRESSES = 4;

@@ -2,9 +2,9 @@ import { SET_ASIDE_STEP } from '../../api/handlers.ts';
 import type { HealthProblem } from '../../api/health.ts';
 import * as s from '../../api/schema.ts';
 import { shuffle } from '../../base/random.ts';
+import type { Feature } from '../../feature-api/feature.ts';
+import type { FeatureHost } from '../../feature-api/feature-host.ts';
 import { codeOf } from '../../system/errors.ts';
-import type { Feature } from '../feature.ts';
-import type { FeatureHost } from '../host/host.ts';
 
 const TOPICS = {
   'dial-back': { request: s.object({}), reply: s.object({ isBlocked: s.flag }) },

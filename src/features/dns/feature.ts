@@ -1,6 +1,6 @@
+import type { Feature } from '../../feature-api/feature.ts';
+import type { FeatureHost } from '../../feature-api/feature-host.ts';
 import { oneLine } from '../../system/log/log-rate-limit.ts';
-import type { Feature } from '../feature.ts';
-import type { FeatureHost } from '../host/host.ts';
 import type { DnsConfig } from './config.ts';
 import type { ViewHost } from './server/live-view.ts';
 import type { DnsServer } from './server/server.ts';

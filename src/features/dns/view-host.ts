@@ -1,7 +1,7 @@
+import { type ClusterFactsConfig, hasNoJoinTargets, maxSilenceMs } from '../../feature-api/cluster-facts.ts';
+import type { FeatureHost } from '../../feature-api/feature-host.ts';
 import type { Journal } from '../../runtime/history/journal.ts';
 import { EXCHANGES } from '../../swim/exchange/push-pull.ts';
-import { type ClusterFactsConfig, hasNoJoinTargets, maxSilenceMs } from '../host/cluster-facts.ts';
-import type { FeatureHost } from '../host/host.ts';
 import type { ViewHost } from './server/live-view.ts';
 
 type ViewConfig = ClusterFactsConfig & { readonly values: { readonly disable_coordinates: boolean } };

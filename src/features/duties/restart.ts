@@ -1,7 +1,7 @@
 import { CodedError } from '../../base/errors.ts';
 import type { Millis } from '../../base/machine.ts';
+import type { NextConfig } from '../../feature-api/feature.ts';
 import { type Clock, sleep, within } from '../../system/platform/clock.ts';
-import type { NextConfig } from '../feature.ts';
 import type { Duties } from './core/duties.ts';
 import { MAX_LEASE_MS } from './core/paxos-lease/messages.ts';
 import type { LeaseDriver } from './lease-driver.ts';

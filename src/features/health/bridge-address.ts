@@ -1,8 +1,8 @@
 import type { HealthProblem } from '../../api/health.ts';
 import { STOP_AND_START } from '../../api/reload.ts';
 import { ipText } from '../../base/address.ts';
+import type { FeatureHost } from '../../feature-api/feature-host.ts';
 import { containerBridgeOf, hostAddresses } from '../../runtime/network/interfaces.ts';
-import type { FeatureHost } from '../host/host.ts';
 import type { HealthConfig } from './config.ts';
 
 /**

@@ -1,6 +1,6 @@
+import type { Feature } from '../../feature-api/feature.ts';
+import type { FeatureHost } from '../../feature-api/feature-host.ts';
 import { within } from '../../system/platform/clock.ts';
-import type { Feature } from '../feature.ts';
-import type { FeatureHost } from '../host/host.ts';
 import type { HealthConfig } from './config.ts';
 import { type HealthSources, healthOf } from './health.ts';
 import { MemberRecords } from './member-records.ts';

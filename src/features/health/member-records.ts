@@ -2,10 +2,10 @@ import type { MemberListRecord, MemberRecord } from '../../api/health.ts';
 import { ipText } from '../../base/address.ts';
 import { membersWithAbsent } from '../../events/absence.ts';
 import type { MemberInfo } from '../../events/event.ts';
+import type { FeatureHost } from '../../feature-api/feature-host.ts';
 import { statusOriginOf } from '../../runtime/history/reader.ts';
 import { type Coordinate, distance, isCompatible } from '../../serf/coordinates/vivaldi/coordinate.ts';
 import { Plane } from '../../serf/coordinates/vivaldi/plane.ts';
-import type { FeatureHost } from '../host/host.ts';
 import type { HealthConfig } from './config.ts';
 import type { NetworkMonitor } from './network-monitor.ts';
 

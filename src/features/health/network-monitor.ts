@@ -1,12 +1,12 @@
 import { ipBytes, ipText, sameIp } from '../../base/address.ts';
 import { NO_BYTES } from '../../base/bytes.ts';
 import { isAbsentEphemeral } from '../../events/ephemeral.ts';
+import { isNetworkSilent, maxSilenceMs } from '../../feature-api/cluster-facts.ts';
+import type { FeatureHost } from '../../feature-api/feature-host.ts';
 import { hostAddresses, type InterfaceAddress } from '../../runtime/network/interfaces.ts';
 import { logTime } from '../../system/log/log-rate-limit.ts';
 import { repeat } from '../../system/platform/clock.ts';
 import { incompatiblePeers } from '../discovery/incompatible-peers.ts';
-import { isNetworkSilent, maxSilenceMs } from '../host/cluster-facts.ts';
-import type { FeatureHost } from '../host/host.ts';
 import { bridgeProblems } from './bridge-address.ts';
 import type { HealthConfig } from './config.ts';
 

@@ -1,6 +1,6 @@
 import type { Millis } from '../../base/machine.ts';
+import type { FeatureHost } from '../../feature-api/feature-host.ts';
 import { repeat } from '../../system/platform/clock.ts';
-import type { FeatureHost } from '../host/host.ts';
 
 const SAMPLE_MS: Millis = 5_000;
 

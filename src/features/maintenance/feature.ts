@@ -11,9 +11,9 @@ import { textOfBytes } from '../../base/bytes.ts';
 import { messageOf } from '../../base/errors.ts';
 import { jsonIn } from '../../base/text.ts';
 import type { QueryEvent } from '../../events/event.ts';
+import type { Feature } from '../../feature-api/feature.ts';
+import type { StartupHost } from '../../feature-api/feature-host.ts';
 import { oneLine } from '../../system/log/log-rate-limit.ts';
-import type { Feature } from '../feature.ts';
-import type { StartupHost } from '../host/host.ts';
 import { Maintenance } from './maintenance.ts';
 
 export interface MaintenanceConfig {

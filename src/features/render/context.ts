@@ -1,6 +1,6 @@
 import type { MemberInfo } from '../../events/event.ts';
 import type { Clock } from '../../system/platform/clock.ts';
-import type { LoopContext } from '../policy/loop.ts';
+import type { LoopContext } from '../../view-policy/loop.ts';
 import type { AttemptRecorder } from './attempt-record.ts';
 import type { OwnWrites, SharedFiles } from './file/siblings.ts';
 import type { RendererSpec } from './spec.ts';

@@ -1,5 +1,5 @@
 import { type LeftOut, REJECTED } from '../../api/renderers.ts';
-import { nodeOf, type ViewEntry } from '../policy/entries.ts';
+import { nodeOf, type ViewEntry } from '../../view-policy/entries.ts';
 
 /**
  * Finds the members whose lines make a renderer's `check` command fail, so that the file can be written with the

@@ -2,7 +2,7 @@ import { dirname } from 'node:path';
 import { listed } from '../../base/format.ts';
 import { shellWord } from '../../base/text.ts';
 import type { MemberInfo } from '../../events/event.ts';
-import { select } from '../policy/view.ts';
+import { select } from '../../view-policy/view.ts';
 import { haproxyBackends } from './adopted/haproxy.ts';
 import { ownerAt } from './adopted/lines.ts';
 import { nginxUpstreams } from './adopted/nginx.ts';

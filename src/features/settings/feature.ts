@@ -12,11 +12,11 @@ import {
 } from '../../api/settings.ts';
 import { CodedError } from '../../base/errors.ts';
 import type { Millis } from '../../base/machine.ts';
+import type { Feature } from '../../feature-api/feature.ts';
+import type { FeatureHost } from '../../feature-api/feature-host.ts';
 import { within } from '../../system/platform/clock.ts';
 import { Driver } from '../../system/platform/driver.ts';
 import { RAW } from '../../system/platform/topics.ts';
-import type { Feature } from '../feature.ts';
-import type { FeatureHost } from '../host/host.ts';
 import type { Confirmations } from './core/confirmation.ts';
 import { type Copy, totalSize } from './core/copy.ts';
 import { SETTINGS_TOPIC } from './core/messages.ts';

@@ -1,5 +1,5 @@
 import type { Millis } from '../../base/machine.ts';
-import { fingerprint } from '../../features/policy/view.ts';
+import { fingerprint } from '../../view-policy/view.ts';
 import { deadlineOf, expire } from './marks.ts';
 import type { MemberOrder } from './order.ts';
 import { catchUpEvents, lastDeparture } from './reconcile.ts';

@@ -11,16 +11,10 @@ import {
   type MemberInfo,
 } from '../../events/event.ts';
 import { memberJson } from '../../events/json.ts';
-import {
-  byService,
-  countText,
-  instancesIn,
-  membersIn,
-  type ViewEntry,
-} from '../../features/policy/entries.ts';
-import type { Action } from '../../features/policy/governor-types.ts';
-import { changeBetween, inputEntries } from '../../features/policy/view.ts';
 import type { ProgramSelf } from '../../system/scripts/environment.ts';
+import { byService, countText, instancesIn, membersIn, type ViewEntry } from '../../view-policy/entries.ts';
+import type { Action } from '../../view-policy/governor-types.ts';
+import { changeBetween, inputEntries } from '../../view-policy/view.ts';
 
 /** The JSON form of events and members, used by persistent handlers, state handlers and the run history. */
 

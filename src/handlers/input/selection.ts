@@ -1,6 +1,6 @@
 import type { ClusterEvent } from '../../events/event.ts';
 import { type EventFilter, matchesAny } from '../../events/filter.ts';
-import { selects, type ViewFilter } from '../../features/policy/view.ts';
+import { selects, type ViewFilter } from '../../view-policy/view.ts';
 
 /**
  * Reduces a member event to the members that the handler selects. Returns undefined if no member remains. The selection

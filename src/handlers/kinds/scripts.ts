@@ -1,7 +1,6 @@
 import { asBuffer } from '../../base/bytes.ts';
 import { type ClusterEvent, describeEvent } from '../../events/event.ts';
 import { memberTypesOf } from '../../events/filter.ts';
-import { viewFilter } from '../../features/policy/view.ts';
 import { within } from '../../system/platform/clock.ts';
 import { eventVariables, handlerEnvironment } from '../../system/scripts/environment.ts';
 import type { ProgramRun, RunOutcome } from '../../system/scripts/outcome.ts';
@@ -13,6 +12,7 @@ import {
 } from '../../system/scripts/program.ts';
 import { scriptLaunch } from '../../system/scripts/spawn-spec.ts';
 import { handlerInput } from '../../system/scripts/stdin.ts';
+import { viewFilter } from '../../view-policy/view.ts';
 import { addsAndRemoves } from '../core/roles.ts';
 import type { HandlerParts, Job } from '../handler.ts';
 import { unsentOutcome, unsentText } from '../queries/unsent.ts';

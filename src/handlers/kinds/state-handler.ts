@@ -2,15 +2,15 @@ import type { HandlerStatus } from '../../api/handlers.ts';
 import { bytesOfText } from '../../base/bytes.ts';
 import { jsonText } from '../../base/text.ts';
 import type { ClusterEvent } from '../../events/event.ts';
-import type { Balancer } from '../../features/policy/balancer.ts';
-import type { ViewEntry } from '../../features/policy/entries.ts';
-import type { Action, GovernorOptions } from '../../features/policy/governor-types.ts';
-import { type Governed, GovernorLoop } from '../../features/policy/loop.ts';
-import { isSameSettings, NO_SETTINGS } from '../../features/policy/settings-input.ts';
-import { changeBetween, isUnchanged, select } from '../../features/policy/view.ts';
 import type { ProgramRun, RunOutcome } from '../../system/scripts/outcome.ts';
 import { runSupervised, supervisedVariables } from '../../system/scripts/program.ts';
 import { recordedRun } from '../../system/scripts/runner.ts';
+import type { Balancer } from '../../view-policy/balancer.ts';
+import type { ViewEntry } from '../../view-policy/entries.ts';
+import type { Action, GovernorOptions } from '../../view-policy/governor-types.ts';
+import { type Governed, GovernorLoop } from '../../view-policy/loop.ts';
+import { isSameSettings, NO_SETTINGS } from '../../view-policy/settings-input.ts';
+import { changeBetween, isUnchanged, select } from '../../view-policy/view.ts';
 import type { DryRun, Handler, HandlerParts } from '../handler.ts';
 import { stateInput, viewText } from '../input/event-json.ts';
 import type { SupervisedSpec } from '../supervised.ts';
@@ -18,7 +18,7 @@ import type { SupervisedSpec } from '../supervised.ts';
 type StartRun = (action: Action, spec: SupervisedSpec) => ProgramRun | Promise<ProgramRun>;
 
 /**
- * A handler that receives the whole member list. A governor (src/features/policy) schedules the handler's runs. Events only wake
+ * A handler that receives the whole member list. A governor (src/view-policy) schedules the handler's runs. Events only wake
  * the governor and are not passed to the handler. Each run receives the member list that is current when the run
  * starts.
  */

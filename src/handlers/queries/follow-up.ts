@@ -4,7 +4,7 @@ import { isUnsupported, MAX_DIRECT_MESSAGE_BYTES } from '../../base/direct.ts';
 import { lamportTime } from '../../base/lamport-time.ts';
 import type { Millis } from '../../base/machine.ts';
 import type { QueryReply, QueryRun } from '../../base/requests.ts';
-import type { FeatureHost } from '../../features/host/host.ts';
+import type { FeatureHost } from '../../feature-api/feature-host.ts';
 import type { QueryReplies } from '../../runtime/node.ts';
 import { sleep } from '../../system/platform/clock.ts';
 import { TEXT } from '../../system/platform/topics.ts';

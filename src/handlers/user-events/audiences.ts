@@ -3,7 +3,7 @@ import type { Millis } from '../../base/machine.ts';
 import { Ring } from '../../base/ring.ts';
 import { isAbsent, membersWithAbsent } from '../../events/absence.ts';
 import { isEphemeral } from '../../events/ephemeral.ts';
-import type { FeatureHost } from '../../features/host/host.ts';
+import type { FeatureHost } from '../../feature-api/feature-host.ts';
 
 /** After this many changes of membership, the audience of an earlier event is forgotten. */
 export const MAX_AUDIENCE_CHANGES = 16_384;

@@ -2,7 +2,7 @@ import { HANDLER_RESULT } from '../../api/event-results.ts';
 import * as s from '../../api/schema.ts';
 import { lamportTime } from '../../base/lamport-time.ts';
 import { eventJson } from '../../events/json.ts';
-import type { FeatureHost } from '../../features/host/host.ts';
+import type { FeatureHost } from '../../feature-api/feature-host.ts';
 import { eventOfJson } from '../input/event-json.ts';
 import { Audiences, SAVED_AUDIENCES } from './audiences.ts';
 import { Outcomes, type Progress } from './outcomes.ts';

@@ -2,7 +2,7 @@ import { BACK_WITHOUT_RUN, type EventOutcome, laterResult } from '../../api/even
 import { backoffMs } from '../../base/backoff.ts';
 import { CodedError } from '../../base/errors.ts';
 import type { Millis } from '../../base/machine.ts';
-import type { FeatureHost } from '../../features/host/host.ts';
+import type { FeatureHost } from '../../feature-api/feature-host.ts';
 import { sleep } from '../../system/platform/clock.ts';
 import type { Requests } from '../../system/platform/topics.ts';
 import { type EventId, MAX_NAMED_HANDLERS } from './outcomes.ts';

@@ -1,7 +1,7 @@
 import { EVENT_OUTCOME, type EventOutcome, type EventResult } from '../../api/event-results.ts';
 import * as s from '../../api/schema.ts';
 import { lamportTime } from '../../base/lamport-time.ts';
-import type { FeatureHost } from '../../features/host/host.ts';
+import type { FeatureHost } from '../../feature-api/feature-host.ts';
 import type { UserDelivery } from '../user-delivery.ts';
 import { type EventId, eventId, idText, isWanted, outcomeOf } from './outcomes.ts';
 

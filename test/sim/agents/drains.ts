@@ -1,6 +1,6 @@
 import { dutyStatusesOf } from '../../../src/api/duties.ts';
 import { outOfService } from '../../../src/api/service.ts';
-import type { FeatureHost } from '../../../src/features/host/host.ts';
+import type { FeatureHost } from '../../../src/feature-api/feature-host.ts';
 import type { SavedRun } from '../../../src/features/jobs/core/messages.ts';
 import type { Agent } from './agent.ts';
 import { DUTY } from './duties/work.ts';

@@ -2,7 +2,7 @@ import '../../support/checked-ledger.ts';
 import type { AgentConfig } from '../../../src/agent/config/config.ts';
 import type { HostFeatureSources } from '../../../src/agent/host-features.ts';
 import { CodedError } from '../../../src/base/errors.ts';
-import type { FeatureHost } from '../../../src/features/host/host.ts';
+import type { FeatureHost } from '../../../src/feature-api/feature-host.ts';
 import { Renderers } from '../../../src/features/render/feature.ts';
 import { compose } from '../../../src/features/render/file/compose.ts';
 import type { RenderFiles } from '../../../src/features/render/files.ts';

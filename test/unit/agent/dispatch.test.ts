@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { dispatchEvents } from '../../../src/agent/dispatch.ts';
 import { textOfBytes } from '../../../src/base/bytes.ts';
-import type { Feature } from '../../../src/features/feature.ts';
+import type { Feature } from '../../../src/feature-api/feature.ts';
 import { settled } from './fakes.ts';
 
 const query = (name: string) => ({ type: 'query', name, id: 7, sourceNode: 'web1', payload: null });

@@ -9,7 +9,7 @@ import { CONFIG_KEYS, CONFIG_TABLE } from '../../../src/agent/config/table/table
 import { planReload, reload } from '../../../src/agent/reload.ts';
 import { keepsIdentity } from '../../../src/agent/restart/messages.ts';
 import { savedFile, TAGS_FILE } from '../../../src/agent/saved-files.ts';
-import { AgentTags } from '../../../src/features/host/agent-tags.ts';
+import { AgentTags } from '../../../src/feature-api/agent-tags.ts';
 import { SYSTEM_CLOCK } from '../../../src/runtime/platform.ts';
 import { folderOfTest } from '../../support/folder.ts';
 import { givenFlags } from '../../support/given-flags.ts';

@@ -8,7 +8,7 @@ import { invokedPath } from '../../../src/agent/restart/launch.ts';
 import { Restart, type RestartParts } from '../../../src/agent/restart/restart.ts';
 import { awaitHandover } from '../../../src/agent/restart/successor.ts';
 import { signalDeduplicator } from '../../../src/agent/signals.ts';
-import type { Feature } from '../../../src/features/feature.ts';
+import type { Feature } from '../../../src/feature-api/feature.ts';
 import { SYSTEM_CLOCK } from '../../../src/runtime/platform.ts';
 import { processKey } from '../../../src/system/programs/lineage.ts';
 import { folderOfTest } from '../../support/folder.ts';

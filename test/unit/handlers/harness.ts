@@ -4,17 +4,17 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { onTestFinished } from 'vitest';
 import type { MemberInfo } from '../../../src/events/event.ts';
-import { viewFilter } from '../../../src/features/policy/view.ts';
 import type { HandlerContext, HandlerLimits } from '../../../src/handlers/context.ts';
 import { HandlerRunner, type HandlerRunnerOptions } from '../../../src/handlers/runner.ts';
 import { parseHandlerSpec } from '../../../src/handlers/spec.ts';
 import type { SupervisedSpec } from '../../../src/handlers/supervised.ts';
 import { SYSTEM_CLOCK } from '../../../src/runtime/platform.ts';
 import { systemRandom } from '../../../src/runtime/system.ts';
+import { viewFilter } from '../../../src/view-policy/view.ts';
 import { has } from '../../support/machine.ts';
 import { clusterFacts } from '../../support/member.ts';
 import { removeFolder } from '../../support/remove-folder.ts';
-import { DEFAULT_GUARDS } from '../features/policy/samples.ts';
+import { DEFAULT_GUARDS } from '../view-policy/samples.ts';
 import { fakeView } from './core/fake-view.ts';
 
 /** A context that records the log lines and query responses of handlers. */

@@ -1,6 +1,6 @@
 import { existsSync, writeFileSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
-import { viewFilter } from '../../../src/features/policy/view.ts';
+import { viewFilter } from '../../../src/view-policy/view.ts';
 import { holdTimers } from '../../support/held-timers.ts';
 import { needs } from '../../support/machine.ts';
 import { until } from '../../support/until.ts';

@@ -1,6 +1,6 @@
 import { type EventFilter, memberTypesOf } from '../../../events/filter.ts';
-import type { ViewFilter } from '../../../features/policy/view.ts';
 import { INTERNAL_PREFIX } from '../../../serf/queries/params.ts';
+import type { ViewFilter } from '../../../view-policy/view.ts';
 import type { AgentConfig } from '../config.ts';
 
 /** Returns warnings about handlers whose filters are valid but match nothing or have no effect, and about repeated entries. */

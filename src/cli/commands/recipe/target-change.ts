@@ -1,13 +1,13 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { CodedError, messageOf } from '../../../base/errors.ts';
-import { inputEntries, select } from '../../../features/policy/view.ts';
 import { unifiedDiff } from '../../../features/render/diff.ts';
 import { compose } from '../../../features/render/file/compose.ts';
 import { readTarget, withTarget } from '../../../features/render/file/target.ts';
 import type { RendererSpec } from '../../../features/render/spec.ts';
 import { placeholderMember } from '../../../features/render/template/listed-members.ts';
 import { compileTemplate } from '../../../features/render/template/template.ts';
+import { inputEntries, select } from '../../../view-policy/view.ts';
 import type { CommandContext } from '../../command.ts';
 import { type InstallPlan, install } from '../../recipes/install.ts';
 import { lostLines } from '../../recipes/lost-lines.ts';

@@ -30,7 +30,7 @@ export async function previewOffline(request: OfflineRequest): Promise<PreviewRe
       import('../../../features/render/preview.ts'),
       import('../../../features/render/file/siblings.ts'),
       import('../../../features/render/template/listed-members.ts'),
-      import('../../../features/policy/view.ts'),
+      import('../../../view-policy/view.ts'),
     ]);
   const { config } = await loadConfig(flagsForPaths(request.sources), request.env, systemHost);
   const spec = config.renderers.find(({ name }) => name === request.name);

@@ -1,8 +1,8 @@
 import * as s from '../../../api/schema.ts';
 import { bytesOfText } from '../../../base/bytes.ts';
+import type { Feature } from '../../../feature-api/feature.ts';
+import type { FeatureHost } from '../../../feature-api/feature-host.ts';
 import { digestOf } from '../../../wire/digest.ts';
-import type { Feature } from '../../feature.ts';
-import type { FeatureHost } from '../../host/host.ts';
 import { isLeaseNumber, MAX_LEASE_MS } from '../core/paxos-lease/messages.ts';
 import { MAX_VOTER_DUTIES, type VoterState } from '../core/paxos-lease/voter.ts';
 import { VoterService } from '../core/paxos-lease/voter-service.ts';

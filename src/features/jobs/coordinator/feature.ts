@@ -1,9 +1,9 @@
 import type { DeclaredJob, JobList, JobTargets, RunSummary } from '../../../api/jobs.ts';
 import type { RequestOf } from '../../../api/operations.ts';
 import { messageOf } from '../../../base/errors.ts';
+import type { Feature } from '../../../feature-api/feature.ts';
+import type { FeatureHost } from '../../../feature-api/feature-host.ts';
 import { oneLine } from '../../../system/log/log-rate-limit.ts';
-import type { Feature } from '../../feature.ts';
-import type { FeatureHost } from '../../host/host.ts';
 import { JOB_MESSAGES } from '../core/messages.ts';
 import type { DrainService } from '../drain/service.ts';
 import { type CoordinatorHost, RUNS_DIRECTORY } from './host.ts';

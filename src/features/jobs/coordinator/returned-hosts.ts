@@ -1,5 +1,5 @@
 import { isResult, type RunStatus } from '../../../api/jobs.ts';
-import { isInMaintenance } from '../../policy/balancer.ts';
+import { isInMaintenance } from '../../../view-policy/balancer.ts';
 import type { Peers } from './peers.ts';
 
 /** A target stops reporting once it has a result, so its record does not show that the host has returned to service. */

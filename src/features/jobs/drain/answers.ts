@@ -1,6 +1,6 @@
 import { MAINT_TAG } from '../../../api/service.ts';
 import type { MemberInfo } from '../../../events/event.ts';
-import type { Balancer } from '../../policy/balancer.ts';
+import type { Balancer } from '../../../view-policy/balancer.ts';
 import type { JobSpec } from '../config.ts';
 import { hasUndeclaredReboot } from '../reboot-command.ts';
 import type { DrainReply } from './messages.ts';

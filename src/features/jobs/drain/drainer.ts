@@ -7,7 +7,7 @@ import { isEphemeral } from '../../../events/ephemeral.ts';
 import type { MemberInfo } from '../../../events/event.ts';
 import { type Clock, sleep } from '../../../system/platform/clock.ts';
 import type { Unsaved } from '../../../system/platform/writer.ts';
-import { isInMaintenance } from '../../policy/balancer.ts';
+import { isInMaintenance } from '../../../view-policy/balancer.ts';
 import { awaitSave } from '../await-save.ts';
 import { lostMajority } from '../core/coordinator/duty-guard.ts';
 import { LEGACY_DRAIN_WAIT_MS } from '../core/drain-wait.ts';

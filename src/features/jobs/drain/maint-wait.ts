@@ -4,7 +4,7 @@ import { listed } from '../../../base/format.ts';
 import type { Millis } from '../../../base/machine.ts';
 import { isAbsentEphemeral } from '../../../events/ephemeral.ts';
 import { sleep } from '../../../system/platform/clock.ts';
-import { isInMaintenance } from '../../policy/balancer.ts';
+import { isInMaintenance } from '../../../view-policy/balancer.ts';
 import { collectConfirmations } from './confirmations.ts';
 import { type DrainerParts, isExcused } from './drainer.ts';
 import type { WaitOptions } from './service.ts';

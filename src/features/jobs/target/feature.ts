@@ -7,10 +7,10 @@ import {
   type RunSummary,
   type TargetRecord,
 } from '../../../api/jobs.ts';
+import type { Feature } from '../../../feature-api/feature.ts';
+import type { FeatureHost, StartupHost } from '../../../feature-api/feature-host.ts';
 import { oneLine } from '../../../system/log/log-rate-limit.ts';
 import { within } from '../../../system/platform/clock.ts';
-import type { Feature } from '../../feature.ts';
-import type { FeatureHost, StartupHost } from '../../host/host.ts';
 import { declaredJob, type JobSpec, requireStateDirectory, tagsOfJobs } from '../config.ts';
 import { JOB_MESSAGES } from '../core/messages.ts';
 import { withStoreId } from '../core/tag.ts';

@@ -1,7 +1,7 @@
 import { RE2JS } from 're2js';
 import { ipBytes, ipText } from '../../../base/address.ts';
 import { CodedError, messageOf } from '../../../base/errors.ts';
-import { nodeOf, type ViewEntry } from '../../policy/entries.ts';
+import { nodeOf, type ViewEntry } from '../../../view-policy/entries.ts';
 
 /**
  * Validates member fields before the fields are written to a file, because names and tags come from other

@@ -5,7 +5,7 @@ import { ipText } from '../../../base/address.ts';
 import type { CodedError } from '../../../base/errors.ts';
 import type { MemberInfo } from '../../../events/event.ts';
 import { buildInstances, fallbackFields, isListed, NO_SERVICES } from '../../../runtime/catalog/instances.ts';
-import type { InstanceSource } from '../../policy/view.ts';
+import type { InstanceSource } from '../../../view-policy/view.ts';
 
 /** Provides service instances from JSON instead of from an agent, for offline previews and recipe fixtures. */
 

@@ -3,7 +3,7 @@ import { ipBytes } from '../../../base/address.ts';
 import { CodedError, messageOf } from '../../../base/errors.ts';
 import { MEMBER_STATUSES, type MemberInfo } from '../../../events/event.ts';
 import { readText } from '../../../system/files/read-text.ts';
-import type { InstanceSource } from '../../policy/view.ts';
+import type { InstanceSource } from '../../../view-policy/view.ts';
 import { listedInstances } from './listed-instances.ts';
 
 /** Reads a member list in the format of `members -format=json`. */

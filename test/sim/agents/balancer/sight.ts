@@ -1,7 +1,7 @@
 import { MAINT_TAG, outOfService } from '../../../../src/api/service.ts';
 import { ipText } from '../../../../src/base/address.ts';
 import type { MemberInfo } from '../../../../src/events/event.ts';
-import { steadyFacts } from '../../../../src/features/host/cluster-facts.ts';
+import { steadyFacts } from '../../../../src/feature-api/cluster-facts.ts';
 import type { Agent } from '../agent.ts';
 import { SERVICE } from './policy.ts';
 

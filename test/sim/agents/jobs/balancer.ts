@@ -1,7 +1,7 @@
 import type { Millis } from '../../../../src/base/machine.ts';
 import type { MemberInfo } from '../../../../src/events/event.ts';
-import { isInMaintenance, type Balancer as Renderer } from '../../../../src/features/policy/balancer.ts';
-import { viewFilter } from '../../../../src/features/policy/view.ts';
+import { isInMaintenance, type Balancer as Renderer } from '../../../../src/view-policy/balancer.ts';
+import { viewFilter } from '../../../../src/view-policy/view.ts';
 import type { Agent } from '../agent.ts';
 import type { Host } from '../host.ts';
 import { upTo } from '../stage.ts';

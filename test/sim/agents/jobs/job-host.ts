@@ -1,5 +1,5 @@
 import type { Millis } from '../../../../src/base/machine.ts';
-import type { FeatureHost } from '../../../../src/features/host/host.ts';
+import type { FeatureHost } from '../../../../src/feature-api/feature-host.ts';
 import type { SavedRun } from '../../../../src/features/jobs/core/messages.ts';
 import type { StoredRun } from '../../../../src/features/jobs/core/target/stored.ts';
 import type { Agent } from '../agent.ts';

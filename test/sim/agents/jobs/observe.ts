@@ -1,7 +1,7 @@
 import type { TargetState } from '../../../../src/api/jobs.ts';
-import type { FeatureHost } from '../../../../src/features/host/host.ts';
+import type { FeatureHost } from '../../../../src/feature-api/feature-host.ts';
 import type { SavedRun } from '../../../../src/features/jobs/core/messages.ts';
-import { isInMaintenance } from '../../../../src/features/policy/balancer.ts';
+import { isInMaintenance } from '../../../../src/view-policy/balancer.ts';
 import type { Agent } from '../agent.ts';
 import type { JobHost } from './job-host.ts';
 

@@ -1,7 +1,7 @@
 import type { Surroundings } from '../../../../src/agent/surroundings.ts';
 import type { SettingChange } from '../../../../src/api/settings.ts';
 import type { Millis } from '../../../../src/base/machine.ts';
-import type { FeatureHost } from '../../../../src/features/host/host.ts';
+import type { FeatureHost } from '../../../../src/feature-api/feature-host.ts';
 import { Copy } from '../../../../src/features/settings/core/copy.ts';
 import { RETENTION_MS } from '../../../../src/features/settings/core/replica.ts';
 import { ClusterSettings } from '../../../../src/features/settings/feature.ts';

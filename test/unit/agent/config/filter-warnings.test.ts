@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import type { AgentConfig } from '../../../../src/agent/config/config.ts';
 import { filterWarnings, handlerOrderNotes } from '../../../../src/agent/config/validate/filter-warnings.ts';
 import { parseEventFilter } from '../../../../src/events/filter.ts';
-import { viewFilter } from '../../../../src/features/policy/view.ts';
+import { viewFilter } from '../../../../src/view-policy/view.ts';
 import { parseConfig } from '../../../sim/agents/config.ts';
 
 const tags = new Map([['role', 'db']]);

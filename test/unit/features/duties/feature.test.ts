@@ -1,9 +1,9 @@
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import type { AgentConfig } from '../../../../src/agent/config/config.ts';
+import { AgentTags } from '../../../../src/feature-api/agent-tags.ts';
+import type { FeatureHost } from '../../../../src/feature-api/feature-host.ts';
 import { DutyManager } from '../../../../src/features/duties/feature.ts';
 import type { DutyRunner } from '../../../../src/features/duties/programs.ts';
-import { AgentTags } from '../../../../src/features/host/agent-tags.ts';
-import type { FeatureHost } from '../../../../src/features/host/host.ts';
 import { sleep } from '../../../../src/system/platform/clock.ts';
 import { Topics } from '../../../../src/system/platform/topics.ts';
 import { reachabilitySweep } from '../../../support/member.ts';

@@ -3,7 +3,7 @@ import type { DutyAnswer } from '../../../../src/api/duties.ts';
 import type { MemberInfo } from '../../../../src/events/event.ts';
 import type { DutyRule } from '../../../../src/features/duties/core/ownership.ts';
 import { handoverObstacle } from '../../../../src/features/duties/handover.ts';
-import { member } from '../policy/samples.ts';
+import { member } from '../../view-policy/samples.ts';
 
 const candidate = (name: string, tags: Record<string, string> = {}, status: MemberInfo['status'] = 'alive') =>
   ({ ...member(name, status, { duties: 'vip', ...tags }), agent: {} }) as MemberInfo;

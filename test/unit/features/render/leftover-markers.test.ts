@@ -1,8 +1,8 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { viewFilter } from '../../../../src/features/policy/view.ts';
 import { uncoveredFor } from '../../../../src/features/render/uncovered.ts';
+import { viewFilter } from '../../../../src/view-policy/view.ts';
 import { folderOfTest } from '../../../support/folder.ts';
 import { member } from '../../../support/member.ts';
 

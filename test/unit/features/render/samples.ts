@@ -2,15 +2,15 @@ import { readFileSync, unwatchFile, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeEach, onTestFinished, vi } from 'vitest';
 import type { MemberInfo } from '../../../../src/events/event.ts';
-import { DEFAULT_RETRY } from '../../../../src/features/policy/config.ts';
 import { TargetWatch } from '../../../../src/features/render/file/watch.ts';
 import type { RendererSpec } from '../../../../src/features/render/spec.ts';
 import { compileTemplate } from '../../../../src/features/render/template/template.ts';
 import { type RenderResult, render, type Transaction } from '../../../../src/features/render/transaction.ts';
 import { SYSTEM_CLOCK } from '../../../../src/runtime/platform.ts';
+import { DEFAULT_RETRY } from '../../../../src/view-policy/config.ts';
 import { folderOfTest } from '../../../support/folder.ts';
 import { has } from '../../../support/machine.ts';
-import { ALIVE_ONLY, DEFAULT_GUARDS, member } from '../policy/samples.ts';
+import { ALIVE_ONLY, DEFAULT_GUARDS, member } from '../../view-policy/samples.ts';
 
 /** Creates a separate temporary directory for each test in the calling file. */
 export function scratch(): { readonly path: (name: string) => string } {

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { viewFilter } from '../../../../src/features/policy/view.ts';
 import { uncoveredFor, uncoveredWarnings } from '../../../../src/features/render/uncovered.ts';
+import { viewFilter } from '../../../../src/view-policy/view.ts';
 import { featuresOf, simulatedAgents } from '../../agent/simulated.ts';
 import { host, put, scratch } from './samples.ts';
 

@@ -1,17 +1,17 @@
 import { describe, expect, it } from 'vitest';
 import type { ServiceDefinition } from '../../../../src/api/services.ts';
 import { bytesOfText } from '../../../../src/base/bytes.ts';
+import { AgentTags } from '../../../../src/feature-api/agent-tags.ts';
+import { LocalServices } from '../../../../src/feature-api/local-services.ts';
 import { listedInstances } from '../../../../src/features/dns/core/view.ts';
-import { AgentTags } from '../../../../src/features/host/agent-tags.ts';
-import { LocalServices } from '../../../../src/features/host/local-services.ts';
-import { select, viewFilter } from '../../../../src/features/policy/view.ts';
 import { listedInstances as instancesFromJson } from '../../../../src/features/render/template/listed-instances.ts';
 import { decodeDocument, encodeDocument } from '../../../../src/runtime/catalog/document.ts';
 import { buildInstances, NO_SERVICES } from '../../../../src/runtime/catalog/instances.ts';
 import { announcementOf } from '../../../../src/runtime/catalog/tag.ts';
 import { SYSTEM_CLOCK } from '../../../../src/runtime/platform.ts';
+import { select, viewFilter } from '../../../../src/view-policy/view.ts';
 import { definition } from '../../../support/services.ts';
-import { facts, governor, member, step } from '../policy/samples.ts';
+import { facts, governor, member, step } from '../../view-policy/samples.ts';
 
 const NEVER_PASSED = { health: 'failing', 'reeve.never_passed': '1' };
 

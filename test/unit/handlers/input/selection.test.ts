@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
-import { select, viewFilter } from '../../../../src/features/policy/view.ts';
 import { selectEvent } from '../../../../src/handlers/input/selection.ts';
+import { select, viewFilter } from '../../../../src/view-policy/view.ts';
 import { member, query, user } from '../../events/samples.ts';
 
 const ANY = [{ type: '*' }] as const;

@@ -5,7 +5,7 @@ import {
   confirmReturned,
   withReturned,
 } from '../../../../../src/features/jobs/coordinator/returned-hosts.ts';
-import { member } from '../../policy/samples.ts';
+import { member } from '../../../view-policy/samples.ts';
 
 it.each([
   ['has the maintenance tag', 'run 1', true, true],

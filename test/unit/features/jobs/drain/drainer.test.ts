@@ -12,9 +12,9 @@ import {
 } from '../../../../../src/features/jobs/drain/answers.ts';
 import type { SendDrainRequest } from '../../../../../src/features/jobs/drain/ask.ts';
 import { Drainer } from '../../../../../src/features/jobs/drain/drainer.ts';
-import { viewFilter } from '../../../../../src/features/policy/view.ts';
 import { SYSTEM_CLOCK } from '../../../../../src/runtime/platform.ts';
-import { member } from '../../policy/samples.ts';
+import { viewFilter } from '../../../../../src/view-policy/view.ts';
+import { member } from '../../../view-policy/samples.ts';
 
 beforeEach(() => void vi.useFakeTimers());
 afterEach(() => void vi.useRealTimers());

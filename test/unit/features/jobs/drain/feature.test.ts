@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { viewFilter } from '../../../../../src/features/policy/view.ts';
+import { viewFilter } from '../../../../../src/view-policy/view.ts';
 import { featuresOf, simulatedAgents } from '../../../agent/simulated.ts';
 
 const LONG = 'x'.repeat(800);

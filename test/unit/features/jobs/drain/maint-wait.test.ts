@@ -3,7 +3,7 @@ import { messageOf } from '../../../../../src/base/errors.ts';
 import { awaitMaintenance } from '../../../../../src/features/jobs/drain/maint-wait.ts';
 import { StoppedBalancers } from '../../../../../src/features/jobs/drain/stopped-balancers.ts';
 import { virtualHost } from '../../../../support/platform.ts';
-import { member } from '../../policy/samples.ts';
+import { member } from '../../../view-policy/samples.ts';
 
 const STOPPED = member('lb', 'left');
 

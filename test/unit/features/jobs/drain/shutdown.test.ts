@@ -9,7 +9,7 @@ import {
 import { Maintenance } from '../../../../../src/features/maintenance/maintenance.ts';
 import { sleep } from '../../../../../src/system/platform/clock.ts';
 import { virtualHost } from '../../../../support/platform.ts';
-import { member } from '../../policy/samples.ts';
+import { member } from '../../../view-policy/samples.ts';
 
 const OPERATOR = { on: true, reason: 'new disk', by: 'anna', forMs: 0 };
 const LISTS = { isBalancer: true, listsSender: true, dnsTtlMs: 0 };

@@ -5,7 +5,7 @@ import {
   GRAMMARS,
   validator,
 } from '../../../../../src/features/render/template/grammar.ts';
-import { member } from '../../policy/samples.ts';
+import { member } from '../../../view-policy/samples.ts';
 
 type Row = readonly [grammar: keyof typeof GRAMMARS, good: readonly string[], bad: readonly string[]];
 

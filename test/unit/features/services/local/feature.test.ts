@@ -5,7 +5,7 @@ import { systemHost } from '../../../../../src/agent/config/host.ts';
 import { loadConfig } from '../../../../../src/agent/config/load.ts';
 import type { RegisterRequest, ServiceMaintRequest } from '../../../../../src/api/local-services.ts';
 import type { LocalService } from '../../../../../src/api/services.ts';
-import { AgentTags } from '../../../../../src/features/host/agent-tags.ts';
+import { AgentTags } from '../../../../../src/feature-api/agent-tags.ts';
 import { HostServices } from '../../../../../src/features/services/local/feature.ts';
 import { SYSTEM_CLOCK } from '../../../../../src/runtime/platform.ts';
 import type { RestartState } from '../../../../../src/system/platform/stores.ts';

@@ -1,0 +1,56 @@
+import type { ServiceCatalog } from '../api/services.ts';
+import type { SettingsSource } from '../api/settings.ts';
+import type { Random } from '../base/random.ts';
+import type { Cluster } from '../runtime/cluster.ts';
+import type { HistoryRecorder } from '../runtime/history/recorder.ts';
+import type { AgentLog } from '../system/log/logging.ts';
+import type { Clock } from '../system/platform/clock.ts';
+import type { Stores } from '../system/platform/stores.ts';
+import type { Topics } from '../system/platform/topics.ts';
+import type { Environment } from '../system/programs/programs.ts';
+import type { MetricsHub } from '../system/statsd/hub.ts';
+import type { ReachabilitySweep } from '../view-policy/reachability.ts';
+import type { AgentTags } from './agent-tags.ts';
+import type { LocalServices } from './local-services.ts';
+
+/**
+ * The services that the agent provides to features before the node starts. If a feature sets tags at this stage, the
+ * node's first announcement includes those tags. `C` is the part of the configuration that the feature reads.
+ */
+export interface StartupHost<C = unknown> {
+  readonly nodeName: string;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly stores: Stores;
+  readonly env: Environment;
+  /** The wall clock of `clock`. */
+  readonly now: () => Date;
+  readonly log: AgentLog;
+  /** Undefined if no metrics are configured. */
+  readonly metrics: MetricsHub | undefined;
+  readonly history: HistoryRecorder;
+  readonly tags: AgentTags;
+  /** Announces the services of this member. */
+  readonly localServices: LocalServices;
+  /** The current configuration, which a reload replaces. */
+  readonly config: () => C;
+  /** Returns the configuration keys that changed in a reload but take effect only after a restart. */
+  readonly needsRestart: () => readonly string[];
+  /** Returns true if `reeve restart` would refuse the current configuration, because the name or address would change. */
+  readonly needsStop: () => boolean;
+}
+
+/** The services that the agent provides to features while the node is running. */
+export interface FeatureHost<C = unknown> extends StartupHost<C> {
+  readonly cluster: Cluster;
+  /** Exchanges messages and requests with other reeve agents. */
+  readonly topics: Topics;
+  /** The service instances of all members. */
+  readonly services: ServiceCatalog;
+  /** The cluster settings. Absent only for the feature that provides the cluster settings. */
+  readonly clusterSettings?: SettingsSource;
+  /** Finds the members that do not answer this node. */
+  readonly reachability: ReachabilitySweep;
+  /** True from a start under a new name until the agent has a peer again, or is told to stay alone. */
+  readonly hasPeersSetAside?: () => boolean;
+}

@@ -1,0 +1,71 @@
+import * as s from '../api/schema.ts';
+import { SERVICE_INSTANCE, type ServiceInstance } from '../api/services.ts';
+import { ipBytes, ipText } from '../base/address.ts';
+import { NO_BYTES } from '../base/bytes.ts';
+import { MEMBER_STATUSES } from '../events/event.ts';
+import { instanceEntry, nodeOf, type ViewEntry } from '../view-policy/entries.ts';
+
+/** The JSON form of the applied entries in the saved guard state. Service instances are grouped by member. */
+
+export const SAVED_HOST = s.object({
+  /** Set if the member itself is the entry. 0.3.0 ignores such a host, because it has no instances. */
+  name: s.optional(s.text),
+  addr: s.text,
+  port: s.count,
+  status: s.oneOf(MEMBER_STATUSES),
+  tags: s.list(s.texts),
+  instances: s.list(SERVICE_INSTANCE),
+});
+type SavedHost = s.Infer<typeof SAVED_HOST>;
+type HostToSave = SavedHost & { instances: ServiceInstance[] };
+
+const NO_VERSIONS = {
+  protocolMin: 0,
+  protocolMax: 0,
+  protocolCur: 0,
+  delegateMin: 0,
+  delegateMax: 0,
+  delegateCur: 0,
+};
+
+/** The entry of a member for which an earlier release saved only the name. */
+export function nameOnlyEntry(name: string): ViewEntry {
+  return {
+    ...NO_VERSIONS,
+    name,
+    addr: NO_BYTES,
+    port: 0,
+    status: 'alive',
+    tags: new Map(),
+    isNameOnly: true,
+  };
+}
+
+export function savedHosts(entries: readonly ViewEntry[]): readonly SavedHost[] {
+  const hosts = new Map<string, HostToSave>();
+  for (const entry of entries.filter(({ isNameOnly }) => isNameOnly !== true)) {
+    const { name, addr, port, status, tags, instance } = entry;
+    const host: HostToSave = hosts.get(nodeOf(entry)) ?? {
+      addr: ipText(addr) ?? '',
+      port,
+      status,
+      tags: [...tags],
+      instances: [],
+    };
+    hosts.set(nodeOf(entry), instance === undefined ? { name, ...host } : host);
+    if (instance !== undefined) host.instances.push(instance);
+  }
+  return [...hosts.values()];
+}
+
+export function entriesOfHost(host: SavedHost): readonly ViewEntry[] {
+  const member = {
+    ...NO_VERSIONS,
+    addr: ipBytes(host.addr) ?? NO_BYTES,
+    port: host.port,
+    status: host.status,
+    tags: new Map(host.tags.map(([tag = '', text = '']) => [tag, text])),
+  };
+  if (host.name !== undefined) return [{ ...member, name: host.name }];
+  return host.instances.map((instance) => instanceEntry({ ...member, name: instance.node }, instance));
+}
