@@ -2,7 +2,7 @@ import type { Random } from '../base/random.ts';
 import type { Clock } from '../system/platform/clock.ts';
 import type { ProgramSelf } from '../system/scripts/environment.ts';
 import type { LoopContext } from '../view-policy/loop.ts';
-import type { ClusterView } from './core/types.ts';
+import type { ClusterView } from './member-events/ledger/types.ts';
 
 /** The agent services that handlers depend on. */
 export interface HandlerContext extends LoopContext {

@@ -7,8 +7,8 @@ import { fileURLToPath } from 'node:url';
 import { beforeEach, expect, test } from 'vitest';
 import { ipBytes } from '../../src/base/address.ts';
 import type { MemberEventType } from '../../src/events/event.ts';
+import { parseHandlerSpec } from '../../src/handlers/config/serf-entry.ts';
 import { HandlerRunner } from '../../src/handlers/runner.ts';
-import { parseHandlerSpec } from '../../src/handlers/spec.ts';
 import { SYSTEM_CLOCK } from '../../src/runtime/platform.ts';
 import { systemRandom } from '../../src/runtime/system.ts';
 import { folderOfTest } from '../support/folder.ts';
@@ -16,7 +16,7 @@ import { describeWithHaproxy, HAPROXY_BIN } from '../support/interop.ts';
 import { clusterFacts } from '../support/member.ts';
 import { until } from '../support/until.ts';
 import { member } from '../unit/events/samples.ts';
-import { fakeView } from '../unit/handlers/core/fake-view.ts';
+import { fakeView } from '../unit/handlers/member-events/ledger/fake-view.ts';
 
 const example = fileURLToPath(new URL('../../handlers-examples/scripts/haproxy/', import.meta.url));
 

@@ -3,7 +3,7 @@ import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, write
 import { dirname, join } from 'node:path';
 import { afterEach, describe, expect, it, onTestFinished } from 'vitest';
 import { parseState } from '../../src/feature-api/guard-state.ts';
-import type { SavedMember } from '../../src/handlers/saved.ts';
+import type { SavedMember } from '../../src/handlers/member-events/ledger-file.ts';
 import { RpcClient } from '../../src/index.ts';
 import { startReeve, stopAll } from '../support/agents.ts';
 import { BadDisk, skipsBadDisk } from '../support/bad-disk.ts';

@@ -3,7 +3,7 @@ import { describe, expect, test } from 'vitest';
 import type { MemberInfo } from '../../src/events/event.ts';
 import { DEFAULT_HANDLER_LIMITS, type HandlerContext } from '../../src/handlers/context.ts';
 import type { HandlerParts } from '../../src/handlers/handler.ts';
-import { StateHandler } from '../../src/handlers/kinds/state-handler.ts';
+import { StateHandler } from '../../src/handlers/kinds/state.ts';
 import { SYSTEM_CLOCK } from '../../src/runtime/platform.ts';
 import { systemRandom } from '../../src/runtime/system.ts';
 import { ChannelPool } from '../../src/system/scripts/channels.ts';
@@ -11,8 +11,8 @@ import { RunHistory } from '../../src/system/scripts/history.ts';
 import { plainOutcome, type RunOutcome } from '../../src/system/scripts/outcome.ts';
 import { clusterFacts } from '../support/member.ts';
 import { member } from '../unit/events/samples.ts';
-import { fakeView } from '../unit/handlers/core/fake-view.ts';
 import { supervised } from '../unit/handlers/harness.ts';
+import { fakeView } from '../unit/handlers/member-events/ledger/fake-view.ts';
 
 /** One step of a scenario: a membership change whose event may be lost, a delay, a restart or a reload. */
 type Step =

@@ -1,4 +1,4 @@
-import { MemberLedger } from '../../src/handlers/core/ledger.ts';
+import { MemberLedger } from '../../src/handlers/member-events/ledger/ledger.ts';
 
 /** Importing this module makes every ledger in the process check its invariants after each step. */
 

@@ -1,6 +1,6 @@
 import { ipText } from '../../base/address.ts';
 import type { MemberInfo } from '../../events/event.ts';
-import { handlerInput } from '../../system/scripts/stdin.ts';
+import { handlerInput } from '../../handlers/input/stdin.ts';
 
 /** One run of a duty's program, or of its `verify` or `rank` command. */
 export interface DutyCall {

@@ -4,7 +4,7 @@ import { matchesAny } from '../../events/filter.ts';
 import { MAX_OPEN_QUERIES } from '../../serf/queries/answer.ts';
 import type { RunOutcome } from '../../system/scripts/outcome.ts';
 import type { QueuedHandler } from '../handler.ts';
-import { resultOf } from '../user-delivery.ts';
+import { resultOf } from '../user-events/delivery.ts';
 
 const SEE_LOG = "see 'reeve handlers log NAME' there";
 const NO_HANDLER =

@@ -1,4 +1,4 @@
-import type { SavedMember } from '../../../src/handlers/saved.ts';
+import type { SavedMember } from '../../../src/handlers/member-events/ledger-file.ts';
 import type { RecordStore, RecordStores } from '../../../src/system/platform/record-file.ts';
 import type { Agent } from './agent.ts';
 

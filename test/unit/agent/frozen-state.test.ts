@@ -7,7 +7,7 @@ import { recordRetiredKeys } from '../../../src/agent/retired-keys.ts';
 import { GuardStateFile, stateJson } from '../../../src/feature-api/guard-state.ts';
 import { AgentChecks } from '../../../src/features/checks/feature.ts';
 import { openDutyStore } from '../../../src/features/duties/state.ts';
-import { memberFile, readMembers, savedMember } from '../../../src/handlers/saved.ts';
+import { memberFile, readMembers, savedMember } from '../../../src/handlers/member-events/ledger-file.ts';
 import { lossesJson, lossesOfJson } from '../../../src/handlers/user-events/lost.ts';
 import { HistoryRecorder } from '../../../src/runtime/history/recorder.ts';
 import { SYSTEM_CLOCK } from '../../../src/runtime/platform.ts';

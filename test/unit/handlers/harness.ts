@@ -4,10 +4,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { onTestFinished } from 'vitest';
 import type { MemberInfo } from '../../../src/events/event.ts';
+import type { SupervisedSpec } from '../../../src/handlers/config/named-handler.ts';
+import { parseHandlerSpec } from '../../../src/handlers/config/serf-entry.ts';
 import type { HandlerContext, HandlerLimits } from '../../../src/handlers/context.ts';
 import { HandlerRunner, type HandlerRunnerOptions } from '../../../src/handlers/runner.ts';
-import { parseHandlerSpec } from '../../../src/handlers/spec.ts';
-import type { SupervisedSpec } from '../../../src/handlers/supervised.ts';
 import { SYSTEM_CLOCK } from '../../../src/runtime/platform.ts';
 import { systemRandom } from '../../../src/runtime/system.ts';
 import { viewFilter } from '../../../src/view-policy/view.ts';
@@ -15,7 +15,7 @@ import { has } from '../../support/machine.ts';
 import { clusterFacts } from '../../support/member.ts';
 import { removeFolder } from '../../support/remove-folder.ts';
 import { DEFAULT_GUARDS } from '../view-policy/samples.ts';
-import { fakeView } from './core/fake-view.ts';
+import { fakeView } from './member-events/ledger/fake-view.ts';
 
 /** A context that records the log lines and query responses of handlers. */
 class FakeContext implements HandlerContext {

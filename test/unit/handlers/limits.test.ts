@@ -1,8 +1,8 @@
 import { describe, expect, it, vi } from 'vitest';
 import type { UserEvent } from '../../../src/events/event.ts';
+import type { SupervisedSpec } from '../../../src/handlers/config/named-handler.ts';
 import type { Handler, Job } from '../../../src/handlers/handler.ts';
-import { Feed, lineSplitter } from '../../../src/handlers/kinds/feed.ts';
-import type { SupervisedSpec } from '../../../src/handlers/supervised.ts';
+import { Feed, lineSplitter } from '../../../src/handlers/kinds/persistent/feed.ts';
 import { countOf, LostEvents } from '../../../src/handlers/user-events/lost.ts';
 import { PendingEvents } from '../../../src/handlers/user-events/pending.ts';
 

@@ -7,7 +7,7 @@ import { JOB_KEYS } from '../../../features/jobs/config.ts';
 import { MAINTENANCE_KEYS } from '../../../features/maintenance/config.ts';
 import { RENDERER_KEYS } from '../../../features/render/config.ts';
 import { SERVICE_KEYS } from '../../../features/services/config.ts';
-import { HANDLER_KEYS } from '../../../handlers/config.ts';
+import { HANDLER_KEYS } from '../../../handlers/config/read-named-handlers.ts';
 import { HISTORY_KEYS } from '../../../runtime/history/config.ts';
 import { EVENT_KEYS, HTTP_KEYS, LIFE_KEYS, LOG_KEYS, METRICS_KEYS, RPC_KEYS } from './keys-agent.ts';
 import { JOIN_KEYS, MEMBER_KEYS } from './keys-members.ts';

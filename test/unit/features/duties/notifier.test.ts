@@ -2,7 +2,7 @@ import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { Duty } from '../../../../src/features/duties/core/duty.ts';
 import { DutyNotifier } from '../../../../src/features/duties/notifier.ts';
 import { dutyWork } from '../../../../src/features/duties/program-input.ts';
-import type { SupervisedSpec } from '../../../../src/handlers/supervised.ts';
+import type { SupervisedSpec } from '../../../../src/handlers/config/named-handler.ts';
 import { plainOutcome, type RunOutcome } from '../../../../src/system/scripts/outcome.ts';
 import type { SupervisedWork } from '../../../../src/system/scripts/program.ts';
 import { deferred } from '../../agent/fakes.ts';

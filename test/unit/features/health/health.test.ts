@@ -5,7 +5,7 @@ import { checkProblems } from '../../../../src/features/checks/feature.ts';
 import { type HealthSources, healthOf } from '../../../../src/features/health/health.ts';
 import { maintenanceProblems } from '../../../../src/features/maintenance/feature.ts';
 import { rendererProblems } from '../../../../src/features/render/problems.ts';
-import { handlerProblems } from '../../../../src/handlers/problems.ts';
+import { handlerProblems } from '../../../../src/handlers/operator/health-warnings.ts';
 import { member } from '../../../support/member.ts';
 import { HANDLERS, RENDERERS } from '../../servers/http/runs.ts';
 

@@ -1,6 +1,6 @@
 import { expect, it, vi } from 'vitest';
-import { eventId } from '../../../../src/handlers/user-events/outcomes.ts';
-import { serveOutcomes } from '../../../../src/handlers/user-events/topic.ts';
+import { eventId } from '../../../../src/handlers/user-events/results/outcomes.ts';
+import { serveOutcomes } from '../../../../src/handlers/user-events/results/reply.ts';
 import { userEventLog } from '../../../../src/serf/events/receipts.ts';
 import { UserEvents } from '../../../../src/serf/events/user-events.ts';
 import { bench } from '../../../support/machines/serf-parts.ts';

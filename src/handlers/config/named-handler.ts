@@ -1,0 +1,33 @@
+import type { EventFilter } from '../../events/filter.ts';
+import type { RetryRule } from '../../system/scripts/retry.ts';
+import type { NamedProgram } from '../../system/scripts/spec.ts';
+import type { ActingRules } from '../../view-policy/governor-types.ts';
+import type { ViewFilter } from '../../view-policy/view.ts';
+
+/** A named, supervised handler, as defined by the configuration key `handlers`. */
+
+export const HANDLER_KINDS = ['classic', 'persistent', 'state'] as const;
+export type HandlerKind = (typeof HANDLER_KINDS)[number];
+
+export const OVERFLOW_RULES = ['drop-oldest', 'drop-newest'] as const;
+export type OverflowRule = (typeof OVERFLOW_RULES)[number];
+
+/** A validated supervised handler with all defaults filled in. Times are in milliseconds; 0 means no limit. */
+export interface SupervisedSpec extends NamedProgram {
+  readonly kind: HandlerKind;
+  readonly filters: readonly EventFilter[];
+  /** True if the handler does not receive stale user events. */
+  readonly skipStale: boolean;
+  readonly members: ViewFilter;
+  /** The keys of the cluster settings that a `state` handler receives. If absent, the handler receives all settings. */
+  readonly settings?: readonly string[] | undefined;
+  readonly queue: { readonly limit: number; readonly overflow: OverflowRule };
+  readonly retry: RetryRule;
+  readonly concurrency: number;
+  readonly rerunInterrupted: boolean;
+  /** The rules for when a `state` handler runs. Other kinds of handler ignore these rules. */
+  readonly policy: ActingRules;
+  /** True if a `persistent` handler must acknowledge each event. Other kinds of handler ignore this field. */
+  readonly acknowledge: boolean;
+  readonly inFlight: number;
+}

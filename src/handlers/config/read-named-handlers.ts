@@ -1,0 +1,115 @@
+import { SETTING_KEY, SETTING_KEY_RULE } from '../../api/settings.ts';
+import { BLOCKS, type Block, type KeySpec, type Stated, stated } from '../../base/config-spec.ts';
+import { CodedError, messageOf } from '../../base/errors.ts';
+import { type EventFilter, eventSuggestion, parseEventFilter } from '../../events/filter.ts';
+import type { SpecSources } from '../../system/scripts/config.ts';
+import { fingerprintOf, programProblem, programSpec } from '../../system/scripts/config.ts';
+import { policyOf } from '../../view-policy/config-keys.ts';
+import { viewFilter } from '../../view-policy/view.ts';
+import { HANDLER_FIELDS, type HandlerFields } from './keys.ts';
+import type { SupervisedSpec } from './named-handler.ts';
+
+/** Converts the `handlers` blocks to specs: compiles expressions, fills in defaults and looks up users. */
+
+type Handler = Stated<typeof HANDLER_FIELDS>;
+
+/** @throws CodedError `ERR_HANDLER_SPEC` naming the handler */
+export function supervisedSpecs(
+  blocks: ReadonlyMap<string, Block>,
+  sources: SpecSources,
+): readonly SupervisedSpec[] {
+  return [...blocks].map(([name, block]) => {
+    try {
+      return supervisedSpec(name, block, sources);
+    } catch (error) {
+      throw new CodedError('ERR_HANDLER_SPEC', `Invalid handler '${name}': ${messageOf(error)}`, {
+        cause: error,
+      });
+    }
+  });
+}
+
+function supervisedSpec(name: string, block: Block, sources: SpecSources): SupervisedSpec {
+  const handler = stated(HANDLER_FIELDS, block);
+  const { kind, retry } = handler;
+  const program = programSpec(handler, sources);
+  return {
+    ...program,
+    name,
+    kind,
+    filters: filtersOf(handler),
+    skipStale: handler.skip_stale,
+    members: viewFilter(handler.members, handler.guards),
+    settings: settingKeysOf(handler.settings),
+    queue: handler.queue,
+    retry: {
+      attempts: retry.attempts ?? (kind === 'classic' ? 1 : 0),
+      backoffMs: retry.backoff,
+      maxBackoffMs: retry.max_backoff,
+      jitter: retry.jitter,
+    },
+    concurrency: handler.concurrency,
+    rerunInterrupted: handler.rerun_interrupted,
+    policy: policyOf(handler),
+    acknowledge: handler.acknowledge,
+    inFlight: handler.in_flight,
+    fingerprint: fingerprintOf(block, program),
+  };
+}
+
+function settingKeysOf(keys: readonly string[] | undefined): readonly string[] | undefined {
+  const invalid = keys?.find((key) => !SETTING_KEY.test(key));
+  if (invalid === undefined) return keys;
+  throw new CodedError(
+    'ERR_HANDLER_SPEC',
+    `'settings' contains ${JSON.stringify(invalid)}, which is not a valid key: ${SETTING_KEY_RULE}`,
+  );
+}
+
+function filtersOf({ events }: Handler): readonly EventFilter[] {
+  return events.flatMap((entry) => {
+    const filters = parseEventFilter(entry);
+    if (!('invalid' in filters)) return filters;
+    throw new CodedError(
+      'ERR_HANDLER_SPEC',
+      `'events' contains '${filters.invalid}', which is not a valid event${eventSuggestion(filters.invalid)}`,
+    );
+  });
+}
+
+function checkHandler(block: Block): string | undefined {
+  const handler = stated(HANDLER_FIELDS, block);
+  const { kind } = handler;
+  const problem = programProblem(handler);
+  if (problem !== undefined) return problem;
+  for (const field of block.keys()) {
+    const kinds = (HANDLER_FIELDS as HandlerFields)[field]?.kinds;
+    if (kinds !== undefined && !kinds.includes(kind)) {
+      return `'${field}' requires kind ${kinds.join(' or ')}, but this handler has kind ${kind}`;
+    }
+  }
+  if (kind === 'state' && handler.retry.attempts !== undefined) {
+    return "'retry.attempts' is not allowed for kind state, because a state handler is retried until it succeeds";
+  }
+  if (kind !== 'state' && handler.members.statuses !== undefined)
+    return "'members.statuses' requires kind state";
+  if (kind !== 'state' && handler.members.service === 'in') return "'members.service' requires kind state";
+  if (kind !== 'state' && handler.members.provides !== undefined)
+    return "'members.provides' requires kind state";
+  try {
+    filtersOf(handler);
+    viewFilter(handler.members);
+    policyOf(handler);
+  } catch (error) {
+    return messageOf(error);
+  }
+  return undefined;
+}
+
+export const HANDLER_KEYS = {
+  handlers: {
+    ...BLOCKS,
+    doc: 'Supervised handlers, by name; see [handlers.md](handlers.md).',
+    blocks: { noun: 'handler', fields: HANDLER_FIELDS, check: checkHandler },
+  },
+} as const satisfies Readonly<Record<string, KeySpec>>;

@@ -1,0 +1,58 @@
+import { CodedError } from '../../base/errors.ts';
+import { type EventFilter, eventSuggestion, parseEventFilter } from '../../events/filter.ts';
+
+export interface HandlerSpec {
+  /** The configured text, which identifies the handler across reloads. */
+  readonly text: string;
+  readonly kind: 'script' | 'module';
+  /** The event filters. As in Serf, the handler runs once for each filter that an event matches. */
+  readonly filters: readonly EventFilter[];
+  /** A shell command, or the path of an ES module. */
+  readonly command: string;
+}
+
+const MODULE_ENTRY = 'module';
+
+/**
+ * Parses `[FILTER=]SCRIPT`, splitting at the first `=` (agent.md 14.1). If the filter contains the entry `module`, the
+ * text after `=` is the path of an ES module. Examples are `module=./notify.js` and `member-join,module=./notify.js`.
+ * Serf has no `module` entry, so every handler that Serf accepts keeps its meaning. Throws ERR_HANDLER_SPEC with Serf's
+ * message (agent.md 9.3) if an entry is not a valid filter.
+ */
+export function parseHandlerSpec(text: string): HandlerSpec {
+  const equals = text.indexOf('=');
+  const entries = equals < 0 ? [] : text.slice(0, equals).split(',');
+  const command = text.slice(equals + 1);
+  const kind = entries.includes(MODULE_ENTRY) ? 'module' : 'script';
+  const filterText = entries.filter((entry) => entry !== MODULE_ENTRY).join(',');
+  const filters = parseEventFilter(filterText);
+  if ('invalid' in filters) {
+    throw new CodedError(
+      'ERR_HANDLER_SPEC',
+      `Invalid event script: Event '${filters.invalid}' invoking '${command}'${eventSuggestion(filters.invalid)}`,
+    );
+  }
+  return { text, kind, filters, command };
+}
+
+/** A redirection of output at the end of a command, such as `>>log`, `2>&1` or `&>"my log"`. */
+const LAST_REDIRECTION = /(\s\d|&)?>[>&|]?\s*((?:[^\s'"`;|&<>()\\]|\\.|'[^']*'|"[^"]*"|\([^()]*\))+)$/;
+
+/** Returns the command without its trailing output redirections. */
+export function withoutRedirections(command: string): string {
+  for (let rest = command.trim(); ; ) {
+    const shorter = rest.replace(LAST_REDIRECTION, '').trimEnd();
+    if (shorter === rest) return rest;
+    rest = shorter;
+  }
+}
+
+/** Returns the file to which a trailing redirection sends the command's stdout, unless that is a device. */
+export function stdoutFile(command: string): string | undefined {
+  const match = LAST_REDIRECTION.exec(command.trimEnd());
+  if (match === null) return undefined;
+  const [redirection, stream = '1', word = ''] = match;
+  if (!/[1&]/.test(stream)) return stdoutFile(command.slice(0, match.index));
+  const file = word.replace(/['"]/g, '');
+  return />&\s*[\d-]$/.test(redirection) || /^\/dev\/\w+$/.test(file) ? undefined : file;
+}

@@ -1,0 +1,341 @@
+import type { HandlerStatus, RunCause } from '../../api/handlers.ts';
+import { NO_BYTES } from '../../base/bytes.ts';
+import { Ring } from '../../base/ring.ts';
+import type { ClusterEvent } from '../../events/event.ts';
+import { matches, matchesAny, memberTypesOf } from '../../events/filter.ts';
+import { sleep } from '../../system/platform/clock.ts';
+import type { ProgramRun, RunOutcome } from '../../system/scripts/outcome.ts';
+import { backoffAfter, triesAgain } from '../../system/scripts/retry.ts';
+import { recordedRun } from '../../system/scripts/runner.ts';
+import type { SupervisedSpec } from '../config/named-handler.ts';
+import {
+  byArrival,
+  DROP_REASONS,
+  type DryRun,
+  type HandlerParts,
+  hasQuery,
+  type Job,
+  notConcerned,
+  type QueuedHandler,
+  type Settled,
+  survivesRestart,
+} from '../handler.ts';
+import { selectEvent } from '../input/filters.ts';
+import { handlerInput } from '../input/stdin.ts';
+import type { Turn } from '../member-events/join-removal-order.ts';
+import { isSkipped, SKIPPED_AS_STALE } from '../user-events/skip-stale.ts';
+import { BacklogNotice, pushWithin } from './queue-limit.ts';
+import type { SerialOrder, SerialQueue } from './serf-entry-order.ts';
+
+export interface EventWork {
+  readonly spec: QueuedHandler['spec'] & Pick<SupervisedSpec, 'queue' | 'retry'>;
+  readonly run: (job: Job) => ProgramRun | Promise<ProgramRun>;
+  /** Resolves to true if the next run will not know what the earlier runs were told. */
+  readonly losesMemory?: () => Promise<boolean>;
+  /** Returns the environment variables that a run gets in addition to those inherited from the agent. */
+  readonly environment: (event: ClusterEvent) => Readonly<Record<string, string>>;
+}
+
+/**
+ * A handler that runs once per event. Runs start in event order, and the concurrency limit caps how many run at once.
+ * Failed runs are retried with backoff. The queue is bounded. Dropped events are counted, and the start and end of an
+ * overflow are logged.
+ */
+export class EventHandler implements QueuedHandler, SerialQueue {
+  #work: EventWork;
+  readonly #parts: HandlerParts;
+  /** Undefined for a named handler. */
+  readonly #order: SerialOrder | undefined;
+  readonly #backlog: BacklogNotice;
+  /** `#push` enforces the limit, which a reload may change. */
+  readonly #waiting = new Ring<Job>(Number.POSITIVE_INFINITY);
+  /** The jobs that are set aside for the next process. Undefined unless a restart is being prepared. */
+  #parked: Job[] | undefined;
+  readonly #running = new Set<ProgramRun>();
+  /** Aborting this controller ends the current backoffs. */
+  #backoffs = new AbortController();
+  #awaitedTurn: Turn | undefined;
+  #isCleared = false;
+  #workers = 0;
+  #idle: (() => void)[] = [];
+  #runs = 0;
+  #failures = 0;
+  #dropped = 0;
+
+  constructor(work: EventWork, parts: HandlerParts, order?: SerialOrder) {
+    this.#work = work;
+    this.#order = order;
+    this.#parts = parts;
+    this.#backlog = new BacklogNotice(this, (text) => parts.context.log('WARN', text));
+  }
+
+  get spec(): EventWork['spec'] {
+    return this.#work.spec;
+  }
+
+  /** True while a job runs or waits for a retry. */
+  get isActive(): boolean {
+    return this.#workers > 0;
+  }
+
+  get isBusy(): boolean {
+    return this.isActive || this.#waiting.size > 0;
+  }
+
+  get isSerial(): boolean {
+    return this.#order?.isEnabled === true;
+  }
+
+  get nextArrival(): number | undefined {
+    return this.#waiting.first?.arrival;
+  }
+
+  get activeRuns(): readonly ProgramRun[] {
+    return [...this.#running];
+  }
+
+  get status(): HandlerStatus {
+    const waitingTurns = this.#awaitedTurn === undefined ? 0 : 1;
+    const queued = waitingTurns + this.#waiting.size + (this.#parked?.length ?? 0);
+    const running = this.#running.size;
+    return {
+      state:
+        running > 0
+          ? 'running'
+          : this.isActive && waitingTurns === 0
+            ? 'retrying'
+            : queued > 0
+              ? 'waiting'
+              : 'idle',
+      queued,
+      running,
+      runs: this.#runs,
+      failures: this.#failures,
+      dropped: this.#dropped,
+      holds: [],
+      figures: {},
+    };
+  }
+
+  /** Applies an edit to the runs that have not started yet. */
+  reconfigure(work: EventWork): void {
+    this.#work = work;
+    this.#advance();
+  }
+
+  isQueued(queryId: number): boolean {
+    return hasQuery(this.#waiting, queryId);
+  }
+
+  enqueue({ event, cause, notices, attempt, retryAt, settled }: Job): void {
+    const copies = attempt === undefined ? this.#timesOf(event) : 1;
+    const last = copies > 1 ? this.#pushCopies({ event, cause, settled }, copies - 1) : settled;
+    this.#push({ event, cause, notices, attempt: attempt ?? 1, retryAt, settled: last });
+  }
+
+  /** Queues the extra runs of an event, and returns the function that settles its last run. */
+  #pushCopies({ event, cause, settled }: Job, count: number): Settled {
+    // Every run of a user event must succeed. For a list, only the last run matters.
+    let failure: Parameters<Settled> | undefined;
+    const noteFailure: Settled = (...result) => {
+      if (event.type === 'user' && !result[0]?.ok) failure ??= result;
+    };
+    for (let copy = 0; copy < count; copy += 1)
+      this.#push({ event, cause, attempt: 1, settled: noteFailure });
+    return (...result) => settled?.(...(failure ?? result));
+  }
+
+  again(event: ClusterEvent | undefined, cause: RunCause): Promise<RunOutcome | undefined> {
+    if (event === undefined) return Promise.resolve(undefined);
+    return new Promise((settled) => this.#push({ event, cause, settled }));
+  }
+
+  dryRun(event: ClusterEvent | undefined): DryRun {
+    const { filters, members } = this.spec;
+    const part = event && selectEvent(filters, members, event, this.#parts.context.self().name);
+    if (part === undefined || isSkipped(this.spec, part)) {
+      const verdict = `would not run: ${part === undefined ? notConcerned(event) : SKIPPED_AS_STALE}`;
+      return { verdict, runs: false, environment: {}, input: NO_BYTES };
+    }
+    const times = this.#timesOf(part);
+    return {
+      verdict: `would run ${times === 1 ? 'once' : `${times} times, once for each filter that matches`}`,
+      runs: true,
+      environment: this.#work.environment(part),
+      input: handlerInput(part),
+    };
+  }
+
+  /** A restart would terminate a run that started now, so the queued jobs wait for the next process. */
+  setRestarting(isRestarting: boolean): void {
+    const jobs = [...(this.#parked ?? []), ...this.#waiting.takeAll()].sort(byArrival);
+    this.#parked = isRestarting ? [] : undefined;
+    for (const job of jobs) this.#queueOf(job).push(job);
+    this.#endBackoffs();
+    this.#advance();
+  }
+
+  takeQueue(): Job[] {
+    this.setRestarting(true);
+    const jobs = this.#parked ?? [];
+    this.#parked = undefined;
+    return jobs;
+  }
+
+  async finish(): Promise<void> {
+    if (this.isBusy) await new Promise<void>((resolve) => this.#idle.push(resolve));
+  }
+
+  clear(): void {
+    this.#isCleared = true;
+    this.#endBackoffs();
+    const lost = this.#waiting.takeAll();
+    if (lost.length > 0) {
+      this.#parts.context.log(
+        'WARN',
+        `Dropped ${lost.length} events that were queued for handler '${this.spec.name}'`,
+      );
+    }
+    for (const job of lost) this.#drop(job, 'cleared');
+    this.#advance();
+  }
+
+  admit(): void {
+    void this.#drain();
+  }
+
+  stop(graceMs: number): void {
+    for (const run of this.#running) run.stop(graceMs);
+  }
+
+  /** As in Serf, an entry of `event_handlers` runs once for each filter that matches. */
+  #timesOf(event: ClusterEvent): number {
+    const { kind, filters } = this.spec;
+    return kind === 'classic' ? 1 : filters.filter((filter) => matches(filter, event)).length;
+  }
+
+  #queueOf(job: Job): Ring<Job> | Job[] {
+    return this.#parked !== undefined && survivesRestart(job) ? this.#parked : this.#waiting;
+  }
+
+  #push({ event, cause, notices, attempt, retryAt, settled }: Job): void {
+    // A hung handler keeps thousands of jobs, and a spread would make each of them several times larger.
+    const job = { event, cause, notices, attempt, retryAt, settled, arrival: this.#order?.nextArrival() };
+    if (this.#queueOf(job) === this.#parked) this.#parked.push(job);
+    else if (this.#isCleared) this.#drop(job, 'cleared');
+    else {
+      const lost = pushWithin(this.#waiting, job, this.spec.queue);
+      if (lost !== undefined) {
+        this.#backlog.lost();
+        this.#drop(lost, 'full');
+      }
+    }
+    this.#advance();
+  }
+
+  #drop(job: Job, reason: keyof typeof DROP_REASONS): void {
+    this.#dropped += 1;
+    job.settled?.(undefined, DROP_REASONS[reason]);
+  }
+
+  #endBackoffs(): void {
+    this.#backoffs.abort();
+    this.#awaitedTurn?.end();
+    this.#backoffs = new AbortController();
+  }
+
+  /** Starts the jobs that may start, or reports that none is left. */
+  #advance(): void {
+    while (!this.isSerial && this.#waiting.size > 0 && this.#workers < this.spec.concurrency) this.admit();
+    this.#order?.update(this);
+    if (this.isBusy) return;
+    for (const resolve of this.#idle.splice(0)) resolve();
+    this.#backlog.caughtUp();
+  }
+
+  async #drain(): Promise<void> {
+    this.#workers += 1;
+    while (this.#workers <= this.spec.concurrency) {
+      const { losesMemory } = this.#work;
+      if (losesMemory && this.#waiting.size > 0 && (await losesMemory())) this.#catchUpFirst();
+      const job = this.#waiting.shift();
+      if (job === undefined) break;
+      await this.#execute(job);
+      if (this.isSerial) break;
+    }
+    this.#workers -= 1;
+    this.#advance();
+  }
+
+  /** Otherwise the next event would make the handler write an incomplete list. */
+  #catchUpFirst(): void {
+    const jobs = this.#waiting.takeAll();
+    this.#parts.lostMemory(this);
+    const joins = this.#waiting.takeAll().map((job) => ({ ...job, arrival: (jobs[0] ?? job).arrival }));
+    for (const job of [...joins, ...jobs]) this.#waiting.push(job);
+  }
+
+  async #execute(job: Job): Promise<void> {
+    const { clock, random } = this.#parts.context;
+    let { attempt = 1, retryAt } = job;
+    let outcome: RunOutcome | undefined;
+    // A user event that a restart has terminated is not retried, because its script may have requested the restart.
+    while (!this.#isCleared || ('members' in job.event && this.#queueOf(job) === this.#parked)) {
+      if (this.#queueOf(job) === this.#parked) {
+        this.#parked.unshift({ ...job, attempt, retryAt });
+        return;
+      }
+      if (retryAt !== undefined) {
+        const { signal } = this.#backoffs;
+        await sleep(clock, Math.max(0, retryAt - clock.hostNow()), signal);
+        if (!signal.aborted) retryAt = undefined;
+        continue;
+      }
+      // An edit may have lowered the concurrency while this job waited for its retry.
+      if (this.#running.size >= this.spec.concurrency) {
+        await Promise.race([...this.#running].map(({ done }) => done));
+        continue;
+      }
+      // An edit may have narrowed the filters.
+      if (job.cause === 'event' && !matchesAny(this.spec.filters, job.event))
+        return this.#drop(job, 'filtered');
+      const turn = this.#takeTurn(job);
+      if (turn?.ready !== undefined && !(await this.#awaitTurn(turn))) continue;
+      outcome = await this.#attempt(job, attempt);
+      turn?.end();
+      if (outcome.ok || outcome.isFinal || !triesAgain(attempt, this.spec.retry)) break;
+      retryAt = clock.hostNow() + backoffAfter(attempt, this.spec.retry, random.float());
+      attempt += 1;
+    }
+    job.settled?.(outcome);
+  }
+
+  #takeTurn({ event }: Job): Turn | undefined {
+    const { name, filters, concurrency } = this.spec;
+    const takesTurns = 'members' in event && concurrency === 1;
+    return takesTurns ? this.#parts.turns.take(name, memberTypesOf(filters), this.isSerial) : undefined;
+  }
+
+  /** Returns false, and gives up the turn, if a stop, a restart or an edit has intervened. */
+  async #awaitTurn(turn: Turn): Promise<boolean> {
+    const { signal } = this.#backoffs;
+    this.#awaitedTurn = turn;
+    await turn.ready;
+    this.#awaitedTurn = undefined;
+    const mayRun = !signal.aborted && this.#running.size < this.spec.concurrency;
+    if (!mayRun) turn.end();
+    return mayRun;
+  }
+
+  async #attempt(job: Job, attempt: number): Promise<RunOutcome> {
+    const start = { handler: this.spec.name, cause: job.cause, attempt, about: job.event };
+    const run = recordedRun(this.#parts.history, start, () => this.#work.run(job));
+    this.#running.add(run);
+    const outcome = await run.done;
+    this.#running.delete(run);
+    this.#runs += 1;
+    if (outcome.ok) this.#parts.succeeded(this);
+    else this.#failures += 1;
+    return outcome;
+  }
+}

@@ -1,0 +1,210 @@
+import { Ring } from '../../../base/ring.ts';
+import { jsonIn, jsonText } from '../../../base/text.ts';
+import { eventJson, type PersistentEventJson } from '../../../events/json.ts';
+import { plainOutcome } from '../../../system/scripts/outcome.ts';
+import type { SupervisedSpec } from '../../config/named-handler.ts';
+import { DROP_REASONS, hasQuery, type Job, UNCONFIRMED } from '../../handler.ts';
+import { pushWithin } from '../queue-limit.ts';
+
+/**
+ * The maximum number of queries that are remembered so that the handler process can answer those queries.
+ * Beyond this limit, the oldest queries are forgotten. Those queries have usually expired already.
+ */
+const MAX_OPEN_QUERIES = 1_024;
+
+const DELIVERED = plainOutcome(true, 'delivered');
+
+interface Sent extends Job {
+  readonly id: number;
+  readonly attempt: number;
+  /** True if a process has exited on its own while this was its oldest unacknowledged event. */
+  readonly isSuspect?: boolean;
+  /** True after a timeout on this event, or a second such exit. */
+  readonly isStuck?: boolean;
+}
+
+/** Why a process has ended. `requested` means an edit, a rerun or a stop. */
+export type ProcessEnd = 'requested' | 'exit' | 'timeout';
+
+/**
+ * Delivers events to the process of a persistent handler. Events wait in a bounded queue and are sent as JSON lines. If
+ * acknowledgements are enabled, an event is kept until it is acknowledged. Event ids start at 1 and are never reused.
+ * After the process restarts, unacknowledged events are resent first, in order and with their original ids.
+ */
+export class Feed {
+  readonly counts = {
+    /**
+     * The number of events that were acknowledged. If acknowledgements are disabled, the number of events that were
+     * written.
+     */
+    delivered: 0,
+    /** Events dropped because the queue was full. */
+    dropped: 0,
+    /** The number of events that were abandoned because they were still unacknowledged after the last attempt. */
+    givenUp: 0,
+  };
+  lastDelivered: Job | undefined;
+  readonly #owner: { readonly spec: SupervisedSpec };
+  /** `offer` enforces the limit, which a reload may change. */
+  readonly #waiting = new Ring<Job>(Number.POSITIVE_INFINITY);
+  readonly #again: Sent[] = [];
+  readonly #inFlight = new Map<number, Sent>();
+  readonly #queries = new Map<number, number>();
+  #lastId = 0;
+
+  constructor(owner: { readonly spec: SupervisedSpec }) {
+    this.#owner = owner;
+  }
+
+  get queued(): number {
+    return this.#waiting.size + this.#again.length;
+  }
+
+  get inFlight(): number {
+    return this.#inFlight.size;
+  }
+
+  isQueued(queryId: number): boolean {
+    return hasQuery([...this.#again, ...this.#waiting], queryId);
+  }
+
+  /** Queues an event. Returns false if either this event or an older queued event had to be dropped. */
+  offer(job: Job): boolean {
+    const lost = pushWithin(this.#waiting, job, this.#owner.spec.queue);
+    if (lost === undefined) return true;
+    this.counts.dropped += 1;
+    lost.settled?.(undefined, DROP_REASONS.full);
+    return false;
+  }
+
+  /**
+   * The next line to write, with its newline. Undefined if the queue is empty or too many events are unacknowledged.
+   */
+  next(): string | undefined {
+    const { acknowledge, inFlight } = this.#owner.spec;
+    if (acknowledge && this.#inFlight.size >= inFlight) return undefined;
+    const sent = this.#again.shift() ?? this.#fresh();
+    if (sent === undefined) return undefined;
+    // Without acknowledgements, a line counts as delivered once it is written.
+    if (acknowledge) this.#inFlight.set(sent.id, sent);
+    else this.#delivered(sent, UNCONFIRMED);
+    if (sent.event.type === 'query') this.#trackQuery(sent.id, sent.event.id);
+    const again = sent.attempt === 1 ? {} : { attempt: sent.attempt };
+    const line: PersistentEventJson = { id: sent.id, ...eventJson(sent.event), ...again };
+    return `${jsonText(line)}\n`;
+  }
+
+  /** Marks an event as processed. Returns false if the event was not awaiting an acknowledgement. */
+  acknowledge(id: number): boolean {
+    const sent = this.#inFlight.get(id);
+    if (sent === undefined) return false;
+    this.#inFlight.delete(id);
+    this.#delivered(sent);
+    return true;
+  }
+
+  takeQuery(id: number): number | undefined {
+    const handle = this.#queries.get(id);
+    this.#queries.delete(id);
+    return handle;
+  }
+
+  /** The oldest event that the process has not acknowledged. */
+  get oldestInFlight(): Job | undefined {
+    return this.#inFlight.values().next().value;
+  }
+
+  /** The current attempt of the event that the processes keep failing to acknowledge, if there is one. */
+  get stuckAttempt(): number | undefined {
+    return [...this.#inFlight.values(), ...this.#again].find(({ isStuck }) => isStuck)?.attempt;
+  }
+
+  /** Drops the queued events that match. */
+  drop(matches: (job: Job) => boolean): number {
+    const [again, waiting] = [this.#again.splice(0), this.#waiting.takeAll()];
+    for (const job of again) if (!matches(job)) this.#again.push(job);
+    for (const job of waiting) if (!matches(job)) this.#waiting.push(job);
+    const lost = [...again, ...waiting].filter(matches);
+    this.counts.dropped += lost.length;
+    for (const job of lost) job.settled?.(undefined, DROP_REASONS.cleared);
+    return lost.length;
+  }
+
+  /** Call after the process has exited. Unacknowledged events are resent unless they have used up their attempts. */
+  restarted(end: ProcessEnd = 'requested'): void {
+    const { attempts } = this.#owner.spec.retry;
+    const unacknowledged = [...this.#inFlight.values()];
+    this.#inFlight.clear();
+    const [oldest] = unacknowledged;
+    // The later events may only have waited behind the oldest.
+    if (oldest !== undefined && end !== 'requested')
+      unacknowledged[0] = {
+        ...oldest,
+        isSuspect: true,
+        isStuck: end === 'timeout' || oldest.isSuspect === true,
+      };
+    for (const sent of unacknowledged) {
+      if (attempts > 0 && sent.attempt >= attempts) {
+        this.counts.givenUp += 1;
+        sent.settled?.(undefined, DROP_REASONS.unacknowledged);
+      } else this.#again.push({ ...sent, attempt: sent.attempt + 1 });
+    }
+    this.#again.sort((a, b) => a.id - b.id);
+  }
+
+  takeQueue(): Job[] {
+    return [...this.#again.splice(0), ...this.#waiting.takeAll()];
+  }
+
+  #delivered(sent: Sent, outcome = DELIVERED): void {
+    this.counts.delivered += 1;
+    this.lastDelivered = sent;
+    sent.settled?.(outcome);
+  }
+
+  #fresh(): Sent | undefined {
+    const job = this.#waiting.shift();
+    if (job === undefined) return undefined;
+    this.#lastId += 1;
+    const { event, cause, notices, settled, attempt = 1 } = job;
+    return { id: this.#lastId, event, cause, notices, settled, attempt };
+  }
+
+  #trackQuery(id: number, handle: number): void {
+    this.#queries.set(id, handle);
+    if (this.#queries.size <= MAX_OPEN_QUERIES) return;
+    const [oldest] = this.#queries.keys();
+    if (oldest !== undefined) this.#queries.delete(oldest);
+  }
+}
+
+export interface Acknowledgement {
+  readonly ack: number;
+  /** Undefined if the line has no answer, or if the answer is `null` or `false`. */
+  readonly answer: unknown;
+}
+
+/** The acknowledgement in a line of output, such as `{"ack": 7, "answer": "fine"}`; undefined for any other line. */
+export function acknowledgementIn(line: string): Acknowledgement | undefined {
+  const { ack, answer } = ((line.startsWith('{') && jsonIn(line)) || {}) as Readonly<Record<string, unknown>>;
+  return typeof ack === 'number'
+    ? { ack, answer: answer === null || answer === false ? undefined : answer }
+    : undefined;
+}
+
+/** Longer lines are truncated; no valid reply is this long. */
+const MAX_LINE_CHARS = 65_536;
+
+/**
+ * Splits a byte stream into lines and passes the lines to `onLine` without line endings. Invalid UTF-8
+ * becomes U+FFFD.
+ */
+export function lineSplitter(onLine: (line: string) => void): (bytes: Uint8Array) => void {
+  const decoder = new TextDecoder('utf-8', { ignoreBOM: true });
+  let rest = '';
+  return (bytes) => {
+    const lines = `${rest}${decoder.decode(bytes, { stream: true })}`.split('\n');
+    rest = (lines.pop() ?? '').slice(0, MAX_LINE_CHARS);
+    for (const line of lines) onLine(line.slice(0, MAX_LINE_CHARS));
+  };
+}

@@ -1,0 +1,37 @@
+import { isEphemeral } from '../../events/ephemeral.ts';
+import type { MemberInfo } from '../../events/event.ts';
+import { type ClusterFactsConfig, hasNoJoinTargets } from '../../feature-api/cluster-facts.ts';
+import type { FeatureHost } from '../../feature-api/feature-host.ts';
+import type { ClusterView } from './ledger/types.ts';
+
+/** Handlers list a leaving member until its leave event, which never comes if the member refutes the leave. */
+export function isLive({ status }: MemberInfo): boolean {
+  return status === 'alive' || status === 'leaving';
+}
+
+export function clusterView(host: FeatureHost<ClusterFactsConfig>): ClusterView {
+  const { cluster } = host;
+  return {
+    liveMember(name) {
+      const member = cluster.directory.member(name);
+      return member !== undefined && isLive(member) ? member : undefined;
+    },
+    liveMembers: () => cluster.members().filter(isLive),
+    isInTable: (name) => cluster.directory.member(name) !== undefined,
+    isStandalone: () =>
+      !cluster.roster.isSynced && cluster.directory.size === 1 && cluster.remembered().length === 0,
+    hasTombstone: (name) => cluster.roster.hasTombstone(name),
+    evidenceOf(name) {
+      const evidence = cluster.roster.evidenceOf(name);
+      const isLastMember = cluster.directory.size === 1 && hasNoJoinTargets(host);
+      return evidence.hasLeft && isLastMember ? { ...evidence, isConfirmed: true } : evidence;
+    },
+    isSynced: () => cluster.roster.isSynced || cluster.expectedBack().length === 0,
+    seesHalfOfRoster: () =>
+      cluster.members().filter((member) => isLive(member) && !isEphemeral(member)).length >=
+      cluster.expectedBack().length,
+    requestSync() {
+      if (cluster.state === 'alive') cluster.requestSync();
+    },
+  };
+}

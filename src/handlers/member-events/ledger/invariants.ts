@@ -1,0 +1,63 @@
+import { assert } from '../../../base/assert.ts';
+import { catchUpEvents } from './reconcile.ts';
+import type { LedgerRecord, LedgerState, Subscriber } from './types.ts';
+
+/** Throws unless the ledger is consistent. The tests and the simulator call this after every `take`. */
+export function assertInvariants(
+  { lastId, rows, notices }: LedgerState,
+  subscribers: ReadonlyMap<string, Subscriber>,
+  records: readonly LedgerRecord[],
+): void {
+  const saved = new Map(records.map((record) => [record.id, record]));
+  const pending = new Set(notices.map(({ key, member }) => `${key} ${member.name}`));
+  assert(new Set(rows.map(({ id }) => id)).size === rows.length, 'each row has its own id');
+  for (const { id, key, isHeld } of notices) {
+    assert(id <= lastId, 'no notice has an id that is still to be assigned');
+    assert(
+      !isHeld || subscribers.get(key)?.isSerial === false,
+      'a held notice has a subscriber that is not serial',
+    );
+  }
+  for (const row of rows) {
+    const { member, state, marks } = row;
+    const holds = (condition: boolean, rule: string): void => assert(condition, `${rule} (${member.name})`);
+    const isLive = state === 'live';
+    holds(
+      !isLive || !(row.isReaped || row.hasFailed || row.isUnseen),
+      'a live member has no trace of a departure',
+    );
+    holds(state !== 'failed' || row.hasFailed, 'a failure is remembered');
+    holds(row.isUnseen || row.realReapUntil === undefined, 'only an unseen member awaits a real reap');
+    holds(isLive || marks.size > 0, 'an absent member without marks has no row');
+    holds(
+      [...marks.keys()].every((key) => subscribers.has(key)),
+      'each mark has a subscriber',
+    );
+    for (const [key, subscriber] of subscribers) {
+      const mark = marks.get(key);
+      holds(
+        (mark?.isSelected ?? false) === (isLive && subscriber.selects(member)),
+        'exactly the live members that match are selected',
+      );
+      if (mark === undefined) continue;
+      const { runs, isSelected } = mark;
+      const { handlers, told } = saved.get(row.id) ?? {};
+      // A member's return causes no input until its join is released, so either answer may be the last one.
+      const isDue = [true, false].every(
+        (hasReturned) => catchUpEvents(row, mark, subscriber, hasReturned).length > 0,
+      );
+      holds(
+        !isDue || pending.has(`${key} ${member.name}`),
+        'a catch-up event is due only behind an unfinished notice',
+      );
+      holds(
+        new Set(runs.map((run) => `${run.key} ${run.type}`)).size === runs.length,
+        'a mark has one run per subscriber and type',
+      );
+      holds(
+        handlers?.includes(key) || (!isSelected && told?.[key] !== undefined),
+        'each mark is saved, and a selected one as listed',
+      );
+    }
+  }
+}

@@ -1,0 +1,89 @@
+import type { Millis } from '../../../base/machine.ts';
+import type { MemberEventType } from '../../../events/event.ts';
+import {
+  isPresence,
+  isRemoval,
+  type Mark,
+  type Notice,
+  type Row,
+  type Run,
+  type Subscriber,
+} from './types.ts';
+
+/** Writes what a handler has been told, and with which result. Nothing here sends an event. */
+
+export const MAX_FAILURE_AGE_MS: Millis = 24 * 3_600_000;
+/** Linux writes dirty pages back after about 30 s. */
+export const UNSYNCED_MS: Millis = 60_000;
+
+export function markOf({ marks }: Row, key: string): Mark {
+  const mark = marks.get(key) ?? { isSelected: false, since: 0, runs: [] };
+  marks.set(key, mark);
+  return mark;
+}
+
+/** Notes whether the handler should list the member. Returns true if the member has entered its selection. */
+export function select(row: Row, { key, selects }: Subscriber, lastId: number): boolean {
+  const isSelected = row.state === 'live' && selects(row.member);
+  if (isSelected === (row.marks.get(key)?.isSelected ?? false)) return false;
+  const mark = markOf(row, key);
+  const fresh = { runs: [], failure: mark.failure };
+  row.marks.set(key, { ...(isSelected ? fresh : mark), isSelected, since: lastId });
+  return isSelected;
+}
+
+export function recordRun(mark: Mark, { id, key, type, member }: Omit<Run, 'isOk'>, isOk: boolean): void {
+  const before = mark.runs.find((run) => run.key === key && run.type === type);
+  // A late run of the same type does not make the newer event untold.
+  const run = { id: Math.max(id, before?.id ?? 0), key, type, member, isOk };
+  mark.runs = [...mark.runs.filter((other) => other !== before), run];
+}
+
+export function forgetJoin(mark: Mark): void {
+  if (mark.isSelected) mark.runs = mark.runs.filter(({ type }) => type !== 'member-join');
+}
+
+/** Call this function before `recordRun`. */
+export function recordFailure(
+  now: Millis,
+  mark: Mark,
+  { id, key, type }: Pick<Notice, 'id' | 'key' | 'type'>,
+): void {
+  const { failure, runs, failingSince = now } = mark;
+  // A persistent handler may finish an event after a later one.
+  if (runs.some((run) => run.key === key && run.isOk && run.id > id && supersedes(run.type, type))) return;
+  if (failure !== undefined && !failure.isExpired && (failure.id > id || !supersedes(type, failure.type)))
+    return;
+  mark.failure = { id, type, at: isPresence(type) ? now : failingSince };
+}
+
+/** A success supersedes the handler's own failure. A partner's join or removal supersedes the failure of its opposite. */
+export function recordSuccess(mark: Mark, { id, type }: Notice, isOwn: boolean): void {
+  const { failure } = mark;
+  if (failure !== undefined && failure.id < id) {
+    const isOpposite = isPresence(failure.type) ? isRemoval(type) : type === 'member-join';
+    if (isOwn ? supersedes(type, failure.type) : isOpposite) mark.failure = undefined;
+  }
+}
+
+/** Scripts often ignore reaps and updates, so the result of such an event says nothing about a removal or a join. */
+function supersedes(later: MemberEventType, earlier: MemberEventType): boolean {
+  if (later === 'member-reap') return earlier === later;
+  return later !== 'member-update' || earlier !== 'member-join';
+}
+
+/** When time alone next changes the mark. */
+export function deadlineOf({ failure, unsyncedUntil, keptUntil }: Mark): Millis {
+  const expiry =
+    failure === undefined || failure.isExpired ? Number.POSITIVE_INFINITY : failure.at + MAX_FAILURE_AGE_MS;
+  return Math.min(expiry, unsyncedUntil ?? expiry, keptUntil ?? expiry);
+}
+
+/** Applies the deadlines that have passed. Returns true if a failure has expired. */
+export function expire(now: Millis, mark: Mark): boolean {
+  if (now >= (mark.unsyncedUntil ?? now)) mark.unsyncedUntil = undefined;
+  if (now >= (mark.keptUntil ?? now)) mark.keptUntil = undefined;
+  if (mark.failure === undefined || mark.failure.isExpired || now < deadlineOf(mark)) return false;
+  mark.failure = { ...mark.failure, isExpired: true };
+  return true;
+}

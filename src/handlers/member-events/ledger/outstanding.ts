@@ -1,0 +1,51 @@
+import type { Millis } from '../../../base/machine.ts';
+import { missedRemoval } from './absence.ts';
+import { MAX_FAILURE_AGE_MS } from './marks.ts';
+import { catchUpEvents, lacksExit } from './reconcile.ts';
+import {
+  type ClusterView,
+  isRemoval,
+  type LedgerState,
+  type Mark,
+  type Outstanding,
+  type Row,
+  type Subscriber,
+} from './types.ts';
+
+export const LATE_MS: Millis = 60_000;
+
+export const NOTHING_OUTSTANDING: Outstanding = { failed: [], unconfirmed: [], stranded: [], late: [] };
+
+/** Finds the members for which a handler's list may be wrong. */
+export function outstandingOf(
+  now: Millis,
+  { rows, notices }: LedgerState,
+  view: ClusterView,
+  subscriber: Subscriber,
+  keepsList: boolean,
+): Outstanding {
+  const { key, types } = subscriber;
+  const names = (holds: (mark: Mark, row: Row) => boolean): string[] =>
+    rows.flatMap((row) => {
+      const mark = row.marks.get(key);
+      return mark !== undefined && holds(mark, row) ? row.member.name : [];
+    });
+  const awaitsRemoval = (mark: Mark, row: Row): boolean => {
+    if (row.state !== 'unconfirmed' || view.liveMember(row.member.name) !== undefined) return false;
+    if (now - (mark.failingSince ?? now) >= MAX_FAILURE_AGE_MS) return false;
+    const state = missedRemoval(row, view) === 'member-leave' ? 'left' : 'failed';
+    return catchUpEvents({ ...row, state }, mark, subscriber).length > 0;
+  };
+  const canStrand = keepsList && types.has('member-join') && !types.has('member-update');
+  const pending = new Set(notices.filter(({ type }) => isRemoval(type)).map(({ member }) => member.name));
+  const isStranded = (mark: Mark, { state, member }: Row): boolean =>
+    state === 'live' && !mark.isSelected && !pending.has(member.name) && lacksExit(mark, subscriber);
+  const late = notices.filter((notice) => notice.key === key && now - notice.at >= LATE_MS);
+  return {
+    failed: names(({ failure }) => failure !== undefined && !failure.isExpired),
+    // A lone leave script may prune a list that something else fills. Without a cluster, its wait would not end.
+    unconfirmed: keepsList || (types.has('member-leave') && !view.isStandalone()) ? names(awaitsRemoval) : [],
+    stranded: canStrand ? names(isStranded) : [],
+    late: [...new Set(late.map(({ member }) => member.name))],
+  };
+}

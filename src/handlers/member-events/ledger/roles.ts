@@ -1,0 +1,92 @@
+import type { MemberEventType } from '../../../events/event.ts';
+import { isPresence, isRemoval, type Notice, type Subscriber } from './types.ts';
+
+/** Infers from the handlers' event filters which of them maintain a list together. */
+
+type Types = ReadonlySet<MemberEventType>;
+
+export function takesRemovals(types: Types): boolean {
+  return types.has('member-leave') || types.has('member-failed');
+}
+
+export function addsAndRemoves(types: Types): boolean {
+  return types.has('member-join') && takesRemovals(types);
+}
+
+/** True if the handler keeps a failed member until its leave, which never comes once the member has been replaced. */
+export function awaitsLeave(types: Types): boolean {
+  return types.has('member-leave') && !types.has('member-failed') && !types.has('member-reap');
+}
+
+const onlyAdds = (types: Types): boolean => types.has('member-join') && !takesRemovals(types);
+const onlyRemoves = (types: Types): boolean => takesRemovals(types) && !types.has('member-join');
+
+function isPair(a: Types, b: Types): boolean {
+  return (onlyAdds(a) && onlyRemoves(b)) || (onlyRemoves(a) && onlyAdds(b));
+}
+
+/** True for a pair, and for separate leave and failure scripts. */
+export function mayShareFile(a: Types, b: Types): boolean {
+  return isPair(a, b) || (onlyRemoves(a) && onlyRemoves(b) && ![...a].some((type) => b.has(type)));
+}
+
+/** True if the second handler depends on the first for this event, and the first on the second for its opposite. */
+function isPartner(first: Types, second: Types, type: MemberEventType): boolean {
+  if (second.has(effectOf(first, type))) return false;
+  if (!isPresence(type)) return second.has('member-join') && !first.has('member-join');
+  const opposites = [...second].filter(
+    takesRemovals(second) ? isRemoval : (other) => other === 'member-reap',
+  );
+  return opposites.length > 0 && !opposites.some((other) => first.has(other));
+}
+
+/** A handler that adds on a join may also add on an update. */
+export function effectOf(types: Types, type: MemberEventType): MemberEventType {
+  return type === 'member-update' && types.has('member-join') ? 'member-join' : type;
+}
+
+export class HandlerRoles {
+  readonly subscribers = new Map<string, Subscriber>();
+  /** For each removed handler with unfinished runs, the handlers whose list those runs may still change. */
+  #heirs = new Map<string, readonly string[]>();
+
+  /** @param added the new handlers, each of which may be the edited or renamed form of a removed one */
+  replace(
+    subscribers: readonly Subscriber[],
+    added: readonly Subscriber[],
+    pending: readonly Notice[],
+  ): void {
+    this.subscribers.clear();
+    for (const subscriber of subscribers) this.subscribers.set(subscriber.key, subscriber);
+    const removed = new Set(pending.map(({ key }) => key).filter((key) => !this.subscribers.has(key)));
+    const heirs = (removed.size === 0 ? [] : subscribers)
+      .filter((other) => added.some((one) => one === other || isPair(one.types, other.types)))
+      .map(({ key }) => key);
+    this.#heirs = new Map(
+      [...removed].map((key) => [key, [...new Set([...(this.#heirs.get(key) ?? []), ...heirs])]]),
+    );
+  }
+
+  /** True if this run may change the list of `subscriber`. */
+  affects({ key, type }: Pick<Notice, 'key' | 'type'>, subscriber: Subscriber): boolean {
+    const runner = this.subscribers.get(key);
+    if (runner === undefined) return this.#heirs.get(key)?.includes(subscriber.key) === true;
+    return runner === subscriber || isPartner(runner.types, subscriber.types, type);
+  }
+
+  /** True if the handler, alone or with another, adds members on a join and removes them only on a reap. */
+  listsUntilReap({ types }: Subscriber): boolean {
+    const isList = (adder: Types, remover: Types): boolean =>
+      onlyAdds(adder) && remover.has('member-reap') && !takesRemovals(remover);
+    return [...this.subscribers.values()].some(
+      (other) => isList(types, other.types) || isList(other.types, types),
+    );
+  }
+
+  /** True if the handler, alone or in a pair, both adds and removes members. An alert script does not. */
+  keepsList({ types }: Subscriber): boolean {
+    return (
+      addsAndRemoves(types) || [...this.subscribers.values()].some((other) => isPair(types, other.types))
+    );
+  }
+}

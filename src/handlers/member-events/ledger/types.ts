@@ -1,0 +1,158 @@
+import type { Millis } from '../../../base/machine.ts';
+import type { AbsenceEvidence } from '../../../events/absence.ts';
+import type { MemberEvent, MemberEventType, MemberInfo } from '../../../events/event.ts';
+
+/** What the ledger knows about a handler that takes member events. */
+export interface Subscriber {
+  /** Identifies the handler across reloads and starts. */
+  readonly key: string;
+  readonly types: ReadonlySet<MemberEventType>;
+  readonly selects: (member: MemberInfo) => boolean;
+  /** Limits both how long the handler waits for another one, and how long it makes another one wait. */
+  readonly timeoutMs: Millis;
+  /** True if the handler's own queue does not keep its runs in order. */
+  readonly isConcurrent: boolean;
+  /** True if the handler shares one order of runs with all others that have this flag. */
+  readonly isSerial: boolean;
+}
+
+/** The node's current knowledge, which may be ahead of the events because they are coalesced. */
+export interface ClusterView {
+  /** Returns the member unless it has failed, has left or is unknown. */
+  liveMember(name: string): MemberInfo | undefined;
+  /** Copies and sorts the member table, so do not call it for each member. */
+  liveMembers(): readonly MemberInfo[];
+  /** True if the member is in the member table, whatever its status. Its next change then causes a real event. */
+  isInTable(name: string): boolean;
+  /** True if this host has left its cluster or has never had one, and has not joined a cluster since. */
+  isStandalone(): boolean;
+  /** True if the member has left, and its reap is not due yet. */
+  hasTombstone(name: string): boolean;
+  evidenceOf(name: string): AbsenceEvidence;
+  /** True after the first state sync, or if no member is expected with which to sync. */
+  isSynced(): boolean;
+  seesHalfOfRoster(): boolean;
+  requestSync(): void;
+}
+
+/** One event about one member, on its way to one handler. */
+export interface Notice {
+  /** Increases in the order of the events. */
+  readonly id: number;
+  /** Changes if a reload edits the handler's `event_handlers` entry. */
+  key: string;
+  readonly type: MemberEventType;
+  readonly member: MemberInfo;
+  readonly isCatchUp: boolean;
+  readonly at: Millis;
+  /** True while the notice waits for an earlier one. */
+  isHeld: boolean;
+  /** The members that have taken over this member's address. Their events wait for this notice too. */
+  successors?: readonly string[] | undefined;
+}
+
+/** An event for a handler's queue. Its result must be reported to `MemberLedger.settle`, even if it is dropped. */
+export interface Delivery {
+  readonly key: string;
+  readonly event: MemberEvent;
+  readonly notices: readonly number[];
+}
+
+/** A failed member that was replaced at its address, and whose leave the removal script `key` will never get. */
+export interface MissedLeave {
+  readonly key: string;
+  readonly name: string;
+  readonly successor: string;
+}
+
+/** An event about one member that a script has been told. `id` is that of the notice. */
+export interface Run extends Pick<Notice, 'id' | 'key' | 'type' | 'member'> {
+  /** False if the run is unfinished, has failed or was dropped. */
+  readonly isOk: boolean;
+}
+
+/** What one handler's list has been told about one member. A mark without runs means "may be listed". */
+export interface Mark {
+  /** True while the member is live and the handler selects it. */
+  isSelected: boolean;
+  /** The last id before `isSelected` changed. Only later events describe the member as it is now. */
+  since: number;
+  /** The latest run of each type, of the handler and of its partners, in finishing order. */
+  runs: readonly Run[];
+  /** An expired failure is no longer reported, but a sync still repairs it. */
+  failure?: (Pick<Notice, 'id' | 'type' | 'at'> & { readonly isExpired?: boolean }) | undefined;
+  /** When the removal first failed, if that was before the start. */
+  failingSince?: Millis | undefined;
+  /** Until when a power cut may undo the script's removal. */
+  unsyncedUntil?: Millis | undefined;
+  /** Until when the mark of a replaced member is kept without any run, in case a leave becomes known. */
+  keptUntil?: Millis | undefined;
+}
+
+/** A member's state according to the events so far. It is `unconfirmed` from the start until there is evidence. */
+export const MEMBER_STATES = ['live', 'unconfirmed', 'failed', 'left'] as const;
+
+/** All that the ledger knows about one member. */
+export interface Row {
+  readonly id: number;
+  /** The member as of its latest event. */
+  member: MemberInfo;
+  state: (typeof MEMBER_STATES)[number];
+  isReaped: boolean;
+  /** True if the member has failed since it was last live, so that the handlers are owed its leave and its reap. */
+  hasFailed: boolean;
+  /** True if the member has had no real join or reap since the start, so that no real event about it may ever arrive. */
+  isUnseen: boolean;
+  /** Until when an unseen member may get a real reap. Infinite while the member is in the member table. */
+  realReapUntil?: Millis | undefined;
+  /** By the key of the handler. */
+  readonly marks: Map<string, Mark>;
+}
+
+/** What a start needs to know about a member. A record without `handlers` and `told` deletes the member. */
+export interface LedgerRecord {
+  readonly id: number;
+  readonly member: MemberInfo;
+  /** The handlers that may list the member. */
+  readonly handlers: readonly string[];
+  /** The last departure event of each handler that has finished one. */
+  readonly told?: Readonly<Record<string, MemberEventType>>;
+  /** The handlers in `told` that may list the member after a power cut. */
+  readonly unsynced?: readonly string[];
+  /** True if the agent has stopped cleanly, so that a new boot does not indicate a power cut. */
+  readonly isStopped?: boolean;
+  readonly failingSince?: Readonly<Record<string, Millis>>;
+  readonly hasFailed?: boolean;
+}
+
+/** The whole ledger, as `reeve restart` passes it on. */
+export interface LedgerState {
+  readonly lastId: number;
+  readonly rows: readonly Row[];
+  readonly notices: readonly Notice[];
+}
+
+/** The members for which a handler's list may be wrong, by cause. */
+export interface Outstanding {
+  /** The latest event failed, timed out or was dropped. */
+  readonly failed: readonly string[];
+  /** An event has been unfinished for a minute. */
+  readonly late: readonly string[];
+  /** The member has been absent since the start, and its removal waits for evidence. */
+  readonly unconfirmed: readonly string[];
+  readonly stranded: readonly string[];
+}
+
+export interface MemberReport extends Outstanding {
+  /** False for a handler such as an alert script, whose failure leaves no list wrong. */
+  readonly keepsList: boolean;
+}
+
+export function isRemoval(type: string): boolean {
+  return type === 'member-leave' || type === 'member-failed';
+}
+
+/** True if an event of this type is about a live member. */
+export function isPresence(type: MemberEventType): type is 'member-join' | 'member-update' {
+  return type === 'member-join' || type === 'member-update';
+}

@@ -1,0 +1,157 @@
+import {
+  ALL_FAILING_STEP,
+  type HandlerRecord,
+  moduleOf,
+  moduleText,
+  settlingStep,
+  shortNames,
+} from '../../api/handlers.ts';
+import type { HealthProblem } from '../../api/health.ts';
+import { listed } from '../../base/format.ts';
+import { escapeLineForTerminal } from '../../base/terminal-escape.ts';
+import { plural, shellWord } from '../../base/text.ts';
+import { eventNameOf, userEventOf } from '../input/event-json.ts';
+import { GRACE_MS } from '../member-events/ledger/grace.ts';
+import type { MemberReport, Outstanding } from '../member-events/ledger/types.ts';
+import type { Loss } from '../user-events/lost.ts';
+
+type Finding = Pick<HealthProblem, 'text' | 'next'>;
+
+/** Reports the handlers that are held, that have failed, or whose list may be wrong. All lists have the same order. */
+export function handlerProblems(
+  handlers: readonly HandlerRecord[],
+  outstanding: readonly MemberReport[] = [],
+  losses: readonly (readonly Loss[])[] = [],
+): readonly HealthProblem[] {
+  const names = shortNames(handlers);
+  return handlers.flatMap((handler, index) => {
+    const [name = '', members] = [names[index], outstanding[index]];
+    const module = moduleText(moduleOf(handler.name));
+    return [
+      ...(members === undefined ? [] : memberProblems(name, members, repairStep(name, handler, members))),
+      ...lossProblems(name, handler, losses[index] ?? []),
+      ...runProblems(name, handler, members, losses[index]),
+    ].map(
+      ({ text, next }): HealthProblem => ({
+        what: 'handler',
+        severity: 'warning',
+        text: text + module,
+        next,
+      }),
+    );
+  });
+}
+
+function runProblems(
+  name: string,
+  { state, holds, last, figures, warnings = [] }: HandlerRecord,
+  members?: Outstanding,
+  losses?: readonly Loss[],
+): Finding[] {
+  const who = `handler '${name}'`;
+  const [hold] = holds;
+  if (hold !== undefined) {
+    const next = hold.startsWith('settle:')
+      ? settlingStep(hold)
+      : "see 'reeve handlers', then approve the held change";
+    return [{ text: `${who} is held: ${hold}`, next }];
+  }
+  if (figures['stuck_attempt'] !== undefined) {
+    const text = `${who} gets the same event repeatedly (attempt ${figures['stuck_attempt']}), because it does not acknowledge it`;
+    const next = `the usual cause is buffered output, so flush stdout after each {"ack": ID}; for a wrong ID or a crash, see ${handlerCommand('log', name)}`;
+    return [{ text, next }];
+  }
+  if (last?.state !== 'failed' || last.dismissed)
+    return warnings.map((text) => ({ text: `${who}: ${text}`, next: ALL_FAILING_STEP }));
+  // After its last attempt, an event is reported with its members or its name, for as long as it matters.
+  const isMemberEvent = members !== undefined && last.cause === 'event' && last.event.startsWith('member-');
+  const userEvent = userEventOf(last);
+  const isLoss =
+    losses !== undefined && userEvent !== undefined && (last.cause === 'event' || losses.length > 0);
+  if ((isMemberEvent || isLoss) && state !== 'retrying') return [];
+  const event = eventNameOf(last);
+  const dismiss = event === undefined ? '' : `; ${dismissStep(event)}`;
+  return [{ text: `the last run of ${who} failed`, next: `see ${handlerCommand('log', name)}${dismiss}` }];
+}
+
+/** True if `word` is the event's name, or the form in which `health` prints a name with control characters. */
+export function namesEvent(word: string, event: string | undefined): boolean {
+  if (event === undefined) return false;
+  const valid = event.replace(/\p{Surrogate}/gu, '\ufffd');
+  return [event, valid, escapeLineForTerminal(valid)].includes(word);
+}
+
+/** Any member can choose an event's name, so the command must be safe to paste into a shell. */
+function dismissStep(event: string): string {
+  const line = `reeve handlers dismiss ${event.startsWith('-') ? '-- ' : ''}${shellWord(event)}`;
+  return `to end this warning, run ${line.includes("'") ? `this command: ${line}` : `'${line}'`}`;
+}
+
+const LOSS_TEXTS = {
+  failed: 'failed on',
+  dropped: 'dropped',
+  interrupted: 'was stopped before it had finished',
+} as const;
+
+function lossProblems(name: string, { kind }: HandlerRecord, losses: readonly Loss[]): Finding[] {
+  return losses.map(({ event, cause, earlier }) => {
+    // Without a flag, a rerun takes the newest lost event, or restarts a persistent process.
+    const flag = losses.length > 1 || kind === 'persistent' ? ` -lost=${shellWord(event.name)}` : '';
+    const rerun = flag.includes("'")
+      ? `this command: reeve handlers rerun ${shellWord(name)}${flag}`
+      : handlerCommand('rerun', name, flag);
+    return {
+      text: `handler '${name}' ${LOSS_TEXTS[cause]} the user event '${event.name}'${earlier ? `, and ${earlierText(earlier)}` : ''}`,
+      next: `see ${handlerCommand('log', name)}; if the event should still run here, fix the cause and run ${rerun}; ${dismissStep(event.name)}`,
+    };
+  });
+}
+
+/** Gives no advice to repeat these events, because an old deploy would undo a new one. */
+export function earlierText(count: number): string {
+  return `${plural(count, 'earlier event')} of that name ${count === 1 ? 'was' : 'were'} also lost`;
+}
+
+function repairStep(name: string, { kind }: HandlerRecord, { keepsList }: MemberReport): string {
+  // A rerun of a persistent handler only restarts its process.
+  const repair =
+    keepsList || kind === 'persistent'
+      ? `${handlerCommand('sync', name)}, which repeats the failed removals, and all joins if the handler takes joins, so the script must be idempotent`
+      : `${handlerCommand('rerun', name)}, with -id=RUN for any run but the last`;
+  return `see ${handlerCommand('log', name)}, fix the cause, and run ${repair}`;
+}
+
+/** @param afterFailure the next step if an event has failed */
+export function memberProblems(
+  name: string,
+  { failed, late, unconfirmed, stranded, keepsList }: MemberReport,
+  afterFailure: string,
+): Finding[] {
+  const who = `handler '${name}'`;
+  const findings = [
+    failed.length > 0 && {
+      text: keepsList
+        ? `${who} failed or dropped the last event for ${listed(failed)}, so its list may be wrong`
+        : `the run of ${who} for ${listed(failed)} failed or was dropped`,
+      next: afterFailure,
+    },
+    late.length > 0 && {
+      text: `events for ${listed(late)} have waited over a minute for ${who}`,
+      next: `see 'reeve handlers' and ${handlerCommand('log', name)} for a run that hangs or keeps failing`,
+    },
+    unconfirmed.length > 0 && {
+      text: `${who} may still list ${listed(unconfirmed)}, which this agent has not seen since it started`,
+      next: `wait: the removal follows ${GRACE_MS / 1_000}s after the first contact with a peer, once half of the members are up. If this host has left its cluster, run 'reeve join'. If a host is gone, run 'reeve force-leave NAME'`,
+    },
+    stranded.length > 0 && {
+      text: `${who} may still list ${listed(stranded)}, which its 'members' filter no longer selects`,
+      next: "add member-update to the handler's 'events', make the script add an updated member that matches and remove one that does not, and run 'reeve reload'",
+    },
+  ];
+  return findings.filter((finding) => finding !== false);
+}
+
+export function handlerCommand(action: string, name: string, flags = ''): string {
+  const word = shellWord(name) === name ? name : `"${name}"`;
+  return `'reeve handlers ${action} ${word}${flags}'`;
+}

@@ -1,0 +1,178 @@
+import * as s from '../../api/schema.ts';
+import { MEMBER_EVENT_TYPES, type MemberInfo } from '../../events/event.ts';
+import { eventJson, memberJson } from '../../events/json.ts';
+import type { Job } from '../handler.ts';
+import { eventOfJson, MEMBER, memberOfJson } from '../input/event-json.ts';
+import { depart } from '../member-events/ledger/absence.ts';
+import { lastDeparture } from '../member-events/ledger/reconcile.ts';
+import { newRow } from '../member-events/ledger/records.ts';
+import {
+  isPresence,
+  type LedgerState,
+  type Mark,
+  MEMBER_STATES,
+  type Row,
+} from '../member-events/ledger/types.ts';
+
+/**
+ * The format in which `reeve restart` passes on the ledger and the queues. Times are on the host's monotonic clock. Version
+ * 0.6.0 has the same format without the fields `record`, so a restart works in both directions. Other releases read these
+ * field names, so they must not follow a rename in the ledger.
+ */
+
+export interface CarriedWork {
+  readonly ledger: LedgerState;
+  readonly jobs: readonly (Job & { readonly key: string })[];
+}
+
+const EVENT_FIELDS = { id: s.count, type: s.oneOf(MEMBER_EVENT_TYPES) };
+const MARK = s.object({
+  state: s.oneOf(['known', 'joined', 'exited', 'stranded', 'removed']),
+  failure: s.optional(s.object({ ...EVENT_FIELDS, at: s.number, isExpired: s.optional(s.flag) })),
+  record: s.optional(
+    s.object({
+      isSelected: s.flag,
+      since: s.count,
+      /** A run has its own member only if that differs from the row's. */
+      runs: s.list(s.object({ ...EVENT_FIELDS, key: s.text, isOk: s.flag, member: s.optional(MEMBER) })),
+      failingSince: s.optional(s.number),
+      /** In a mark without a departure, this is `keptUntil`. */
+      unsyncedUntil: s.optional(s.number),
+    }),
+  ),
+});
+const ROW = s.object({
+  id: s.count,
+  member: MEMBER,
+  marks: s.map(MARK),
+  record: s.optional(
+    s.object({ state: s.oneOf(MEMBER_STATES), isReaped: s.flag, hasFailed: s.flag, isUnseen: s.flag }),
+  ),
+});
+const CARRIED_WORK = s.object({
+  ledger: s.object({
+    lastId: s.count,
+    live: s.texts,
+    unseen: s.texts,
+    entries: s.list(ROW),
+    notices: s.list(
+      s.object({
+        ...EVENT_FIELDS,
+        at: s.number,
+        key: s.text,
+        member: MEMBER,
+        isCatchUp: s.flag,
+        isHeld: s.flag,
+        successors: s.optional(s.texts),
+      }),
+    ),
+  }),
+  jobs: s.list(
+    s.object({
+      key: s.text,
+      event: s.unknown,
+      notices: s.optional(s.list(s.count)),
+      attempt: s.optional(s.count),
+      retryAt: s.optional(s.number),
+    }),
+  ),
+});
+
+export function workJson({ ledger: { lastId, rows, notices }, jobs }: CarriedWork): object {
+  const names = (wanted: Row['state']): string[] =>
+    rows.filter(({ state }) => state === wanted).map(({ member }) => member.name);
+  return {
+    ledger: {
+      lastId,
+      live: names('live'),
+      unseen: names('unconfirmed'),
+      entries: rows.filter(({ marks }) => marks.size > 0).map(rowJson),
+      notices: notices.map((notice) => ({ ...notice, member: memberJson(notice.member), overtakenBy: [] })),
+    },
+    jobs: jobs.map(({ key, event, notices, attempt, retryAt }) => ({
+      key,
+      event: eventJson(event),
+      notices,
+      attempt,
+      retryAt,
+    })),
+  };
+}
+
+function rowJson({ id, member, marks, state, isReaped, hasFailed, isUnseen }: Row): object {
+  const json = [...marks].map(([key, mark]) => [key, markJson(mark, key, member)]);
+  return {
+    id,
+    member: memberJson(member),
+    marks: Object.fromEntries(json),
+    record: { state, isReaped, hasFailed, isUnseen },
+  };
+}
+
+function markJson(mark: Mark, key: string, current: MemberInfo): object {
+  const { isSelected, since, failure, failingSince, unsyncedUntil = mark.keptUntil } = mark;
+  const runs = mark.runs.map(({ member, ...run }) =>
+    member === current ? run : { ...run, member: memberJson(member) },
+  );
+  const state = isSelected ? 'joined' : lastDeparture(mark, key) === undefined ? 'known' : 'removed';
+  return { state, settledId: 0, failure, record: { isSelected, since, runs, failingSince, unsyncedUntil } };
+}
+
+/** Returns undefined unless a restart has passed the work on. Releases up to 0.5.0 never do. */
+export function workOfJson(json: unknown): CarriedWork | undefined {
+  const work = s.parse(CARRIED_WORK, json);
+  if (work === undefined) return undefined;
+  const { lastId, entries: rows, notices } = work.ledger;
+  const [live, unseen] = [new Set(work.ledger.live), new Set(work.ledger.unseen)];
+  return {
+    ledger: {
+      lastId,
+      rows: rows.map((row) => rowOfJson(row, live, unseen)),
+      notices: notices.map((notice) => ({ ...notice, member: memberOfJson(notice.member) })),
+    },
+    jobs: work.jobs.flatMap((job) => {
+      const event = eventOfJson(job.event);
+      return event === undefined ? [] : { ...job, event, cause: 'event' };
+    }),
+  };
+}
+
+function rowOfJson(json: s.Infer<typeof ROW>, live: ReadonlySet<string>, unseen: ReadonlySet<string>): Row {
+  const row = newRow({ id: json.id, member: memberOfJson(json.member) });
+  const { name, status } = row.member;
+  if (json.record !== undefined) Object.assign(row, json.record);
+  else if (live.has(name)) row.state = 'live';
+  else if (unseen.has(name)) row.isUnseen = true;
+  else depart(row, status === 'failed' ? 'member-failed' : 'member-leave');
+  for (const [key, mark] of Object.entries(json.marks)) row.marks.set(key, markOfJson(mark, key, row));
+  return row;
+}
+
+function markOfJson({ state, failure, record }: s.Infer<typeof MARK>, key: string, row: Row): Mark {
+  const { id, member } = row;
+  if (record !== undefined) {
+    const runs = record.runs.map((run) => ({
+      ...run,
+      member: run.member ? memberOfJson(run.member) : member,
+    }));
+    const { unsyncedUntil, ...rest } = record;
+    const deadline = runs.every(({ type }) => isPresence(type))
+      ? { keptUntil: unsyncedUntil }
+      : { unsyncedUntil };
+    return { ...rest, ...deadline, failure, runs };
+  }
+  const removed = member.status === 'failed' ? 'member-failed' : 'member-leave';
+  const told = {
+    joined: ['member-join'],
+    exited: ['member-update'],
+    removed: [removed],
+    known: [],
+    stranded: [],
+  } as const;
+  return {
+    isSelected: state === 'joined',
+    since: 0,
+    failure,
+    runs: told[state].map((type) => ({ id, key, type, member, isOk: failure === undefined })),
+  };
+}

@@ -1,0 +1,290 @@
+import type { HandlerResult } from '../../api/event-results.ts';
+import { moduleOf, type RunRecord, shortNames } from '../../api/handlers.ts';
+import type { Millis } from '../../base/machine.ts';
+import type { ClusterEvent, UserEvent } from '../../events/event.ts';
+import { matchesAny } from '../../events/filter.ts';
+import type { Cancel } from '../../system/platform/clock.ts';
+import type { Store, Stores } from '../../system/platform/stores.ts';
+import type { Unsaved } from '../../system/platform/writer.ts';
+import { AGENT_STOPPING, type RunOutcome } from '../../system/scripts/outcome.ts';
+import type { HandlerContext } from '../context.ts';
+import { type Handler, hasQueue, type QueuedHandler, type Settled, UNCONFIRMED } from '../handler.ts';
+import { eventOfRecord } from '../input/event-json.ts';
+import {
+  countOf,
+  isLossOf,
+  type Loss,
+  LostEvents,
+  lossesJson,
+  lossesOfJson,
+  MAX_LOST_NAMES,
+} from './lost.ts';
+import { PendingEvents } from './pending.ts';
+import { idOf, idText, isRunning, Outcomes, type Progress } from './results/outcomes.ts';
+import { isSkipped, SKIPPED_AS_STALE, skippedText } from './skip-stale.ts';
+
+/** Most runs end sooner, and cause no write. The snapshot records an event later, so a crash in this time repeats it. */
+const SAVE_DELAY_MS: Millis = 250;
+
+/** The part of a run's result that may leave the host. The rest can quote the command line or a module's error. */
+const PUBLIC_EXIT =
+  /^(?:exit status \d+|signal: [\w ]+$|ended after its timeout of [\d.]+s|terminated because the agent is stopping)/;
+
+const CHANGED_BY_RESTART = { result: 'unknown', reason: 'a restart has changed the handler' } as const;
+
+interface Taker {
+  readonly handler: QueuedHandler;
+  /** The handler's first result, if a filter names the event and if none does. All queued events share these objects. */
+  readonly named: HandlerResult;
+  readonly unfiltered: HandlerResult;
+}
+
+/** Queues user events for the handlers, and records each result for the sender and for `health`. */
+export class UserDelivery {
+  readonly outcomes: Outcomes;
+  /** The unfinished results of the previous process, until their events are queued again. */
+  readonly #orphans: Set<HandlerResult>;
+  /** The outcomes that have such results, by ID. */
+  readonly #carried = new Map<string, Progress>();
+  readonly #context: HandlerContext;
+  readonly #lost = new LostEvents();
+  readonly #store: Store<Loss[]> | undefined;
+  readonly #pending = new PendingEvents();
+  #takers: readonly Taker[] = [];
+  readonly #hasDisk: boolean;
+  #saved: readonly Loss[];
+  #cancelSave: Cancel | undefined;
+  #isClosed = false;
+  readonly #buffers: (() => Iterable<ClusterEvent>)[] = [];
+
+  constructor(
+    context: HandlerContext,
+    stores?: Pick<Stores, 'open' | 'hasDirectory'>,
+    outcomes = new Outcomes(),
+  ) {
+    this.outcomes = outcomes;
+    this.#orphans = new Set(outcomes.all().flatMap(({ handlers }) => handlers.filter(isRunning)));
+    for (const progress of outcomes.all())
+      if (progress.handlers.some(isRunning)) this.#carried.set(idText(idOf(progress.event)), progress);
+    this.#context = context;
+    this.#hasDisk = stores?.hasDirectory ?? false;
+    this.#store = stores?.open({
+      file: 'lost-events.json',
+      restartKey: 'lost-events',
+      what: 'state',
+      subject: 'the unfinished user events',
+      consequence: 'they would not be reported after a stop',
+      ifUnreadable: "Check 'reeve handlers log' for events that did not succeed.",
+      parse: lossesOfJson,
+      // A restart passes the queues on, so their events are not lost.
+      current: (isRestart) => {
+        const losses = isRestart ? this.#lost.all(context.clock.wall()) : this.#saved;
+        return isRestart || losses.length > 0 ? lossesJson(losses) : undefined;
+      },
+    });
+    this.#saved = this.#store?.initial ?? [];
+    for (const loss of this.#saved) this.#lost.add(loss);
+  }
+
+  /** Replaces the handlers. A new handler may be the edited form of a removed one, so it inherits the events that it takes. */
+  configure(handlers: readonly Handler[], isNew: (name: string) => boolean): void {
+    const short = shortNames(handlers.map(({ spec }) => spec));
+    this.#takers = handlers.flatMap((handler, at) => {
+      const named = {
+        name: short[at] ?? '',
+        ...moduleOf(handler.spec.name),
+        result: 'running',
+        unfiltered: false,
+      } as const;
+      return hasQueue(handler) ? { handler, named, unfiltered: { ...named, unfiltered: true } } : [];
+    });
+    const names = new Set(this.#takers.map(({ handler }) => handler.spec.name));
+    for (const loss of this.#lost.all(this.#context.clock.wall()))
+      for (const { handler } of names.has(loss.handler) ? [] : this.takers(loss.event.name))
+        if (isNew(handler.spec.name)) this.#lost.add({ ...loss, handler: handler.spec.name });
+    this.#lost.keepOnly(names);
+    this.#save();
+  }
+
+  /**
+   * A crash also loses the events that are held for coalescing or for a restart, because the snapshot counts them as received.
+   * Returns the function to call when `buffer` gets a user event.
+   */
+  watchHeld(buffer: () => Iterable<ClusterEvent>): () => void {
+    this.#buffers.push(buffer);
+    return () => this.#saveLater();
+  }
+
+  /** The handlers whose filters match an event of this name. */
+  takers(name: string): Taker[] {
+    const event = { type: 'user', name, ltime: 0, payload: null, coalesce: false } as const;
+    return this.#takers.filter(({ handler }) => matchesAny(handler.spec.filters, event));
+  }
+
+  /** The user events that have been received, but not yet queued. */
+  held(): UserEvent[] {
+    return this.#buffers.flatMap((buffer) => [...buffer()]).filter((event) => event.type === 'user');
+  }
+
+  event(event: UserEvent, isStopped: boolean): void {
+    const takers = this.takers(event.name);
+    const results = takers.map(({ handler: { spec }, named, unfiltered }): HandlerResult => {
+      const isNamed = spec.filters.some((filter) => filter.type === 'user' && filter.name === event.name);
+      const running = isNamed ? named : unfiltered;
+      return isSkipped(spec, event) ? { ...running, result: 'dropped', reason: SKIPPED_AS_STALE } : running;
+    });
+    const progress = this.outcomes.add(this.#context.clock.now(), event, results);
+    for (const [at, { handler }] of takers.entries()) {
+      const { spec } = handler;
+      if (isSkipped(spec, event)) {
+        this.#context.log('INFO', skippedText(spec.name, event));
+        continue;
+      }
+      this.#lost.arrived(spec.name, event);
+      const settled = this.#track(handler, event, progress, at);
+      if (isStopped) settled(undefined, AGENT_STOPPING);
+      else handler.enqueue({ event, cause: 'event', settled });
+    }
+  }
+
+  /** Tracks an event that the previous process had queued for the handler. */
+  resume(handler: QueuedHandler, event: UserEvent): Settled {
+    const name = this.#takers.find((one) => one.handler === handler)?.named.name;
+    const progress = this.#carried.get(idText(idOf(event)));
+    const at = progress?.handlers.findIndex((one) => one.name === name && this.#orphans.delete(one)) ?? -1;
+    return this.#track(handler, event, at < 0 ? undefined : progress, at);
+  }
+
+  /** Ends the results that no resumed event will report, because the restart has removed or renamed their handler. */
+  resumed(): void {
+    this.#carried.clear();
+    for (const progress of this.outcomes.all())
+      for (const [at, result] of progress.handlers.entries())
+        if (this.#orphans.delete(result))
+          this.outcomes.report(this.#context.clock.now(), progress, at, CHANGED_BY_RESTART);
+  }
+
+  /** Counts the event as lost until the returned function reports its success. `at` is the handler's index in `progress`. */
+  #track(handler: Handler, event: UserEvent, progress: Progress | undefined, at: number): Settled {
+    this.#pending.add(handler, event);
+    this.#saveSoon();
+    return (outcome, why) => {
+      const { clock } = this.#context;
+      this.#pending.delete(handler, event);
+      if (progress !== undefined) this.outcomes.report(clock.now(), progress, at, resultOf(outcome, why));
+      if (outcome?.ok) this.succeeded(handler, event);
+      else
+        this.#lose({
+          handler: handler.spec.name,
+          event,
+          cause: outcome ? 'failed' : 'dropped',
+          at: clock.wall(),
+        });
+    };
+  }
+
+  succeeded({ spec }: Handler, event: UserEvent): void {
+    this.#lost.succeeded(spec.name, event);
+    this.#saveSoon();
+  }
+
+  /**
+   * Adds a handler's last run before the start if it did not succeed. An earlier release, or a crash, may not have saved it.
+   * The runs are ordered newest first.
+   */
+  adopt([run, ...earlier]: readonly RunRecord[]): void {
+    if (run?.cause !== 'event' || (run.state !== 'failed' && run.state !== 'interrupted')) return;
+    const event = eventOfRecord(run);
+    if (event?.type !== 'user' || event.stale || run.dismissed) return;
+    // The saved loss of a later event has counted this run.
+    const known = this.#lost.get(run.handler, event.name);
+    if (known !== undefined && known.event.ltime >= event.ltime && !isLossOf(known, event)) return;
+    // A retry can fail after a newer event has succeeded.
+    const isSuperseded = earlier.some((success) => {
+      const other = success.state === 'ok' && success.cause !== 'test' ? eventOfRecord(success) : undefined;
+      return other?.type === 'user' && other.name === event.name && other.ltime > event.ltime;
+    });
+    if (!isSuperseded)
+      this.#lose({ handler: run.handler, event, cause: run.state, at: Date.parse(run.started) });
+  }
+
+  #lose(loss: Loss): void {
+    const evicted = this.#lost.add(loss);
+    if (evicted !== undefined)
+      this.#context.log(
+        'WARN',
+        `Handler '${loss.handler}' has lost events of over ${MAX_LOST_NAMES} names, so 'reeve health' no longer reports '${evicted.event.name}'`,
+      );
+    this.#saveSoon();
+  }
+
+  /** The handler's lost events, oldest first. */
+  lossesOf({ spec }: Handler): Loss[] {
+    const losses = this.#lost.all(this.#context.clock.wall()).filter(({ handler }) => handler === spec.name);
+    return losses.sort((a, b) => a.event.ltime - b.event.ltime);
+  }
+
+  /** Forgets the handler's lost event of this name. Returns false if there is none. */
+  dismiss({ spec }: Handler, name: string): boolean {
+    const wasLost = this.#lost.dismiss(spec.name, name);
+    this.#save();
+    return wasLost;
+  }
+
+  async whyUnsaved(): Promise<Unsaved> {
+    return this.#hasDisk ? this.#store?.whyUnsaved() : undefined;
+  }
+
+  hasPending(handler: Handler, name: string): boolean {
+    return this.#pending.has(handler, name);
+  }
+
+  /** Saves the changes that are still being collected. Later changes are saved at once, because the process is about to exit. */
+  close(): void {
+    this.#isClosed = true;
+    this.#save();
+  }
+
+  #saveSoon(): void {
+    if (this.#pending.isEmpty) this.#save();
+    else this.#saveLater();
+  }
+
+  #saveLater(): void {
+    if (this.#isClosed) this.#save();
+    else if (this.#hasDisk) this.#cancelSave ??= this.#context.clock.after(SAVE_DELAY_MS, () => this.#save());
+  }
+
+  /** Saves what would be lost if the agent crashed now. */
+  #save(): void {
+    if (!this.#hasDisk) return;
+    this.#cancelSave?.();
+    this.#cancelSave = undefined;
+    const now = this.#context.clock.wall();
+    const table = new LostEvents();
+    for (const loss of this.#lost.all(now)) table.add(loss);
+    const held = this.held().flatMap((event) =>
+      this.takers(event.name).flatMap(({ handler }) =>
+        isSkipped(handler.spec, event) ? [] : { handler, event, all: [event] },
+      ),
+    );
+    for (const { handler, event, all } of [...this.#pending.newest(), ...held]) {
+      const loss = { handler: handler.spec.name, event, at: now, cause: 'interrupted' } as const;
+      if (!this.#lost.isSuperseded(loss)) table.add({ ...loss, ...countOf([...all]) });
+    }
+    const [before, after] = [this.#saved, table.all(now)];
+    this.#saved = after;
+    if (before.length !== after.length || after.some((loss, at) => loss !== before[at]))
+      void this.#store?.save();
+  }
+}
+
+export function resultOf(
+  outcome: RunOutcome | undefined,
+  why = AGENT_STOPPING,
+): Pick<HandlerResult, 'result' | 'reason'> {
+  if (outcome === undefined) return { result: 'dropped', reason: why };
+  if (outcome === UNCONFIRMED) return { result: 'unknown', reason: "it does not set 'acknowledge'" };
+  if (outcome.ok) return { result: 'succeeded' };
+  return { result: 'failed', reason: PUBLIC_EXIT.exec(outcome.exit)?.[0] ?? 'the run ended with an error' };
+}

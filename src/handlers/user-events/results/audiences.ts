@@ -1,0 +1,84 @@
+import * as s from '../../../api/schema.ts';
+import type { Millis } from '../../../base/machine.ts';
+import { Ring } from '../../../base/ring.ts';
+import { isAbsent, membersWithAbsent } from '../../../events/absence.ts';
+import { isEphemeral } from '../../../events/ephemeral.ts';
+import type { FeatureHost } from '../../../feature-api/feature-host.ts';
+
+/** After this many changes of membership, the audience of an earlier event is forgotten. */
+export const MAX_AUDIENCE_CHANGES = 16_384;
+/** Peers report which stopped members are expected back, and that is not a change of any member's status. */
+const MAX_AGE_MS: Millis = 1_000;
+
+const PRESENCE = s.oneOf(['live', 'absent', 'absent ephemeral']);
+/** The members whose results count for an event, by name. */
+export type Audience = ReadonlyMap<string, s.Infer<typeof PRESENCE>>;
+
+const CHANGE = s.object({ name: s.text, before: s.optional(PRESENCE) });
+export const SAVED_AUDIENCES = s.object({
+  current: s.list(s.object({ name: s.text, presence: PRESENCE })),
+  changes: s.list(CHANGE),
+  version: s.count,
+});
+type Saved = s.Infer<typeof SAVED_AUDIENCES>;
+
+type Host = Pick<FeatureHost, 'clock' | 'cluster' | 'history'>;
+
+export function currentAudience({ cluster }: Pick<Host, 'cluster'>): Audience {
+  const members = membersWithAbsent(cluster).filter((one) => one.status !== 'left' || isAbsent(one));
+  return new Map(
+    members.map((one) => [
+      one.name,
+      !isAbsent(one) ? 'live' : isEphemeral(one) ? 'absent ephemeral' : 'absent',
+    ]),
+  );
+}
+
+/** Remembers the audience of past events as a log of changes, so that an event needs only a version number. */
+export class Audiences {
+  readonly #host: Host;
+  readonly #changes = new Ring<s.Infer<typeof CHANGE>>(MAX_AUDIENCE_CHANGES);
+  #current: Audience;
+  #version: number;
+  #read: { readonly at: Millis; readonly statusChanges: number } | undefined;
+
+  constructor(host: Host, saved?: Saved) {
+    this.#host = host;
+    this.#current = new Map(saved?.current.map(({ name, presence }) => [name, presence]));
+    this.#version = saved?.version ?? 0;
+    for (const change of saved?.changes ?? []) this.#changes.push(change);
+  }
+
+  /** Returns the version of the current audience. */
+  version(): number {
+    const [at, { statusChanges }] = [this.#host.clock.now(), this.#host.history];
+    if (statusChanges === this.#read?.statusChanges && at - this.#read.at < MAX_AGE_MS) return this.#version;
+    this.#read = { at, statusChanges };
+    const next = currentAudience(this.#host);
+    for (const name of new Set([...this.#current.keys(), ...next.keys()])) {
+      const before = this.#current.get(name);
+      if (before === next.get(name)) continue;
+      this.#changes.push({ name, ...(before && { before }) });
+      this.#version += 1;
+    }
+    this.#current = next;
+    return this.#version;
+  }
+
+  /** Returns undefined if that version is forgotten. */
+  at(version: number): Audience | undefined {
+    const kept = this.#changes.size - (this.#version - version);
+    if (kept < 0) return undefined;
+    const audience = new Map(this.#current);
+    for (const { name, before } of [...this.#changes].slice(kept).reverse()) {
+      if (before === undefined) audience.delete(name);
+      else audience.set(name, before);
+    }
+    return audience;
+  }
+
+  save(): Saved {
+    const current = [...this.#current].map(([name, presence]) => ({ name, presence }));
+    return { current, changes: [...this.#changes], version: this.#version };
+  }
+}

@@ -1,0 +1,135 @@
+import { BACK_WITHOUT_RUN, type EventOutcome, laterResult } from '../../../api/event-results.ts';
+import { backoffMs } from '../../../base/backoff.ts';
+import { CodedError } from '../../../base/errors.ts';
+import type { Millis } from '../../../base/machine.ts';
+import type { FeatureHost } from '../../../feature-api/feature-host.ts';
+import { sleep } from '../../../system/platform/clock.ts';
+import type { Requests } from '../../../system/platform/topics.ts';
+import { type EventId, MAX_NAMED_HANDLERS } from './outcomes.ts';
+import { plainResult, TOPICS } from './reply.ts';
+
+const FIRST_POLL_MS: Millis = 40;
+/** The backoff ends at this interval, or in a large cluster at the interval that gives 100 requests per second. */
+const SLOW_POLL_MS: Millis = 1_000;
+const POLL_MS_PER_MEMBER: Millis = 10;
+const MAX_REQUEST_MS: Millis = 4_000;
+/** Leaves some connections of the direct channel to jobs and settings. */
+const MAX_OPEN_REQUESTS = 32;
+/** Allows for the drift between two hosts' clocks. */
+const MAX_CLOCK_RATIO = 1.05;
+const MAX_TEXT_LENGTH = 200;
+
+const UNSUPPORTED = ['ERR_DIRECT_UNSUPPORTED', 'ERR_DIRECT_TOPIC'];
+export const CANNOT_REPORT = plainResult(
+  'unknown',
+  true,
+  'it runs Serf or an older reeve, which reports no results',
+);
+export const SILENT = plainResult(
+  'unknown',
+  false,
+  'it has not answered; check that TCP is open on its gossip port',
+);
+
+export type PollHost = Pick<FeatureHost, 'clock' | 'cluster' | 'topics'>;
+
+export interface SentEvent {
+  readonly id: EventId;
+  /** When this agent sent or received the event. */
+  readonly sentAt: Millis;
+  /** True for an event that was looked up, which other members may have received earlier. */
+  readonly isEarlier?: boolean;
+  /** The result of each member that was absent then, unless it reports what its handlers did. */
+  readonly absent?: ReadonlyMap<string, EventOutcome>;
+  /** True if this member's outcome cannot change until the run that waits for it has ended. */
+  readonly awaitsCaller?: ((outcome: EventOutcome) => boolean) | undefined;
+  /** True if an unprivileged client waits. Its polls get a connection last. */
+  readonly isUnprivileged?: boolean;
+  readonly signal: AbortSignal;
+  readonly results: Map<string, EventOutcome>;
+}
+
+export function slowPollMs(members: number): Millis {
+  return Math.max(SLOW_POLL_MS, members * POLL_MS_PER_MEMBER);
+}
+
+/** Asks members for the outcome of an event. */
+export class OutcomePoller {
+  readonly #host: PollHost;
+  readonly #requests: Requests<typeof TOPICS>;
+  /** The polls that wait for a connection, at most one for each member and event. */
+  readonly #waiting: (() => void)[] = [];
+  readonly #unprivileged: (() => void)[] = [];
+  #open = 0;
+
+  constructor(host: PollHost) {
+    this.#host = host;
+    this.#requests = host.topics.requests(TOPICS);
+  }
+
+  /** Updates the member's result until it is final or the signal aborts. Never rejects. */
+  async follow(name: string, sent: SentEvent): Promise<void> {
+    const { signal, results } = sent;
+    const backoff = { firstMs: FIRST_POLL_MS, maxMs: slowPollMs(results.size) };
+    for (let polls = 0; results.get(name)?.final === false && !signal.aborted; polls += 1) {
+      await sleep(this.#host.clock, backoffMs(backoff, polls));
+      if (this.#open++ >= MAX_OPEN_REQUESTS)
+        await new Promise<void>((resolve) =>
+          (sent.isUnprivileged ? this.#unprivileged : this.#waiting).push(resolve),
+        );
+      const known = results.get(name) ?? SILENT;
+      const absence = known === SILENT ? sent.absent?.get(name) : undefined;
+      const outcome = signal.aborted ? SILENT : await this.#ask(name, sent, absence !== undefined);
+      this.#open -= 1;
+      (this.#waiting.shift() ?? this.#unprivileged.shift())?.();
+      if (!signal.aborted)
+        results.set(name, laterResult(known, absence ? afterAbsence(absence, outcome) : outcome));
+      if (sent.awaitsCaller?.(outcome) && name === this.#host.cluster.localMember().name) return;
+    }
+  }
+
+  async #ask(name: string, { id, sentAt, isEarlier }: SentEvent, wasAbsent: boolean): Promise<EventOutcome> {
+    const { clock, cluster } = this.#host;
+    const status = cluster.directory.member(name)?.status ?? 'left';
+    if (status === 'failed' || status === 'left')
+      return plainResult(
+        'unknown',
+        true,
+        `it ${status === 'left' ? 'stopped' : 'failed'} before it reported a result`,
+      );
+    const askedAfterMs = clock.now() - sentAt;
+    try {
+      const { uptimeMs, ageMs, outcome } = await this.#requests.ask(name, 'event.outcome', id, {
+        timeoutMs: MAX_REQUEST_MS,
+      });
+      if (!wasAbsent && uptimeMs < askedAfterMs && outcome.handlers.length === 0)
+        return plainResult('unknown', true, 'it restarted before it reported a result');
+      // If this agent has missed an identical event, both have the same Lamport time.
+      if (!isEarlier && ageMs > (clock.now() - sentAt) * MAX_CLOCK_RATIO)
+        return plainResult('unknown', true, 'it took the event for an identical earlier one; send it again');
+      return bounded(outcome);
+    } catch (error) {
+      return error instanceof CodedError && UNSUPPORTED.includes(error.code) ? CANNOT_REPORT : SILENT;
+    }
+  }
+}
+
+/** The result of a member that was absent at the time of the event, and has been asked since. */
+function afterAbsence(absence: EventOutcome, outcome: EventOutcome): EventOutcome {
+  if (outcome.handlers.length > 0 || outcome.result === 'no handler') return outcome;
+  return outcome.result === 'unknown' ? absence : { ...absence, reason: BACK_WITHOUT_RUN };
+}
+
+function bounded(outcome: EventOutcome): EventOutcome {
+  const clip = <T extends { readonly reason?: string }>(one: T): T =>
+    one.reason === undefined ? one : { ...one, reason: one.reason.slice(0, MAX_TEXT_LENGTH) };
+  const handlers = outcome.handlers.slice(0, MAX_NAMED_HANDLERS);
+  return {
+    ...clip(outcome),
+    handlers: handlers.map((one) => ({
+      ...clip(one),
+      name: one.name.slice(0, MAX_TEXT_LENGTH),
+      ...(one.module && { module: one.module.slice(0, MAX_TEXT_LENGTH) }),
+    })),
+  };
+}

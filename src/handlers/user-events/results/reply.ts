@@ -1,0 +1,55 @@
+import { EVENT_OUTCOME, type EventOutcome, type EventResult } from '../../../api/event-results.ts';
+import * as s from '../../../api/schema.ts';
+import { lamportTime } from '../../../base/lamport-time.ts';
+import type { FeatureHost } from '../../../feature-api/feature-host.ts';
+import type { UserDelivery } from '../delivery.ts';
+import { type EventId, eventId, idText, isWanted, outcomeOf } from './outcomes.ts';
+
+/** The request with which a sender asks a member what became of an event (docs/protocol/event-results.md). */
+
+export const TOPICS = {
+  'event.outcome': {
+    request: s.object({
+      ltime: s.where(s.text, (text) => /^\d{1,20}$/.test(text)),
+      name: s.text,
+      digest: s.text,
+    }),
+    reply: s.object({ uptimeMs: s.number, ageMs: s.number, outcome: EVENT_OUTCOME }),
+  },
+};
+
+export function plainResult(result: EventResult, final: boolean, reason?: string): EventOutcome {
+  return { result, final, ...(reason !== undefined && { reason }), handlers: [] };
+}
+
+export function serveOutcomes(
+  { clock, cluster, topics }: Pick<FeatureHost, 'clock' | 'cluster' | 'topics'>,
+  users: Pick<UserDelivery, 'outcomes' | 'takers' | 'held'>,
+): void {
+  const { outcomes } = users;
+  const undelivered = (id: EventId): EventOutcome => {
+    const [ltime, { name }] = [lamportTime(BigInt(id.ltime)), id];
+    const isPayload = (bytes: Uint8Array | null): boolean => eventId(ltime, name, bytes).digest === id.digest;
+    const receipt = cluster.userEventLog.receiptOf(ltime, name, isPayload);
+    if (receipt === 'missing') return plainResult('not received', false);
+    const isHeld = users.held().some((event) => isWanted(event, { name, id: idText(id) }));
+    if (!isHeld && ltime <= outcomes.evictedUntil(name))
+      return plainResult('unknown', true, 'it no longer remembers the result');
+    if (users.takers(name).length === 0) return plainResult('no handler', true);
+    if (receipt === 'ignored')
+      return plainResult('not received', true, 'it ignores events from before its join');
+    if (receipt === 'expired' && !isHeld)
+      return plainResult('not received', true, 'the event was coalesced, or is too old to reach it');
+    if (receipt === 'coalesced' && !isHeld)
+      return plainResult('dropped', true, 'coalesced with a newer event of that name');
+    return plainResult('unknown', false, 'it has received the event, but has no result');
+  };
+  topics.requests(TOPICS).serve('event.outcome', (_from, id) => {
+    const progress = outcomes.get(id);
+    return {
+      uptimeMs: Math.ceil(clock.now() - outcomes.since),
+      ageMs: progress === undefined ? 0 : Math.floor(clock.now() - progress.receivedAt),
+      outcome: progress === undefined ? undelivered(id) : outcomeOf(progress),
+    };
+  });
+}

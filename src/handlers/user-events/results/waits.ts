@@ -1,0 +1,225 @@
+import type {
+  EventFindRequest,
+  EventOutcome,
+  EventReport,
+  EventSendRequest,
+  FoundEvent,
+} from '../../../api/event-results.ts';
+import { decodeBase64, encodeBase64 } from '../../../base/base64.ts';
+import { NO_BYTES } from '../../../base/bytes.ts';
+import { CodedError } from '../../../base/errors.ts';
+import { span } from '../../../base/format.ts';
+import type { Millis } from '../../../base/machine.ts';
+import { isAbsent, membersWithAbsent } from '../../../events/absence.ts';
+import type { MemberInfo } from '../../../events/event.ts';
+import { type ClusterFactsConfig, hasNoJoinTargets } from '../../../feature-api/cluster-facts.ts';
+import type { FeatureHost } from '../../../feature-api/feature-host.ts';
+import { statusOriginOf } from '../../../runtime/history/reader.ts';
+import { type Cancel, sleep, within } from '../../../system/platform/clock.ts';
+import type { UserDelivery } from '../delivery.ts';
+import { type Audience, currentAudience } from './audiences.ts';
+import { eventId, idOf, idText, isWanted } from './outcomes.ts';
+import { CANNOT_REPORT, OutcomePoller, type PollHost, type SentEvent, SILENT, slowPollMs } from './poll.ts';
+import { plainResult } from './reply.ts';
+
+/** Unprivileged clients are counted separately, so that they cannot lock root out. */
+export const MAX_WAITS = 64;
+/** A wait ends if its client has not asked for this long, as after Ctrl-C. */
+export const MAX_IDLE_MS: Millis = 15_000;
+/** How long a request for the results waits for the last of them. */
+const REPORT_MS: Millis = 250;
+const MAX_TIMEOUT_MS: Millis = 7 * 24 * 3_600_000;
+/** Longer than a coalescing window, and than a restart's wait for the handlers. */
+const MAX_HELD_MS: Millis = 60_000;
+/** How long a rollback waits for this agent's own commands. */
+const MAX_LINGER_MS: Millis = 30_000;
+const HELD_POLL_MS: Millis = 50;
+
+type Obstacle = readonly [problem: string, fix: string];
+type Users = Pick<UserDelivery, 'outcomes' | 'takers' | 'held'>;
+
+interface Wait extends SentEvent {
+  readonly over: AbortController;
+  readonly finished: Promise<void>;
+  cancelExpiry?: Cancel;
+}
+
+type Host = PollHost &
+  Pick<FeatureHost<ClusterFactsConfig>, 'config' | 'history' | 'random' | 'hasPeersSetAside'>;
+
+/** Sends the events of `reeve event -wait`, and collects an event's results while the command asks for them. */
+export class EventWaits {
+  readonly #host: Host;
+  readonly #poller: OutcomePoller;
+  readonly #users: Users;
+  readonly #waits = new Map<string, Wait>();
+  #isStopped = false;
+
+  constructor(host: Host, users: Users) {
+    this.#users = users;
+    this.#host = host;
+    this.#poller = new OutcomePoller(host);
+  }
+
+  send(
+    { name, payload = '', hasPayload, coalesce, timeoutMs }: EventSendRequest,
+    awaitsCaller?: SentEvent['awaitsCaller'],
+    isUnprivileged = false,
+  ): EventReport {
+    const { clock, cluster } = this.#host;
+    const bytes = payload === '' && !hasPayload ? null : decodeBase64(payload);
+    const id = eventId(cluster.userEventLog.nextTime, name, bytes);
+    const audience = currentAudience(this.#host);
+    const obstacle = this.#overload(isUnprivileged) ?? this.#isolation(name, audience);
+    if (obstacle !== undefined) throw refused(`${obstacle[0]}, so nothing was sent; ${obstacle[1]}`);
+    const sentAt = clock.now();
+    cluster.userEvent(name, bytes, { coalesce, isUnprivileged });
+    return this.#start({ id, sentAt, awaitsCaller, isUnprivileged }, audience, timeoutMs);
+  }
+
+  /** Collects the results of an event that this agent has received earlier. */
+  async find(
+    { name, payload = '', hasPayload, id, timeoutMs }: EventFindRequest,
+    awaitsCaller?: SentEvent['awaitsCaller'],
+    isUnprivileged = false,
+  ): Promise<FoundEvent> {
+    const { clock } = this.#host;
+    const { outcomes } = this.#users;
+    const wanted = {
+      name: name || (id ? undefined : ''),
+      id: id || undefined,
+      payload: payload === '' && !hasPayload ? undefined : decodeBase64(payload),
+    };
+    // An event that was just sent has no outcome while it is held, and an older one must not stand in for it.
+    const held = this.#users.held().findLast((event) => isWanted(event, wanted));
+    const heldUntil = clock.now() + Math.min(timeoutMs, MAX_HELD_MS);
+    while (held !== undefined && (outcomes.newest({ name: held.name })?.event.ltime ?? -1) < held.ltime) {
+      if (clock.now() > heldUntil || this.#isStopped)
+        throw refused('the event has not reached the handlers of this agent yet; try again');
+      await sleep(clock, HELD_POLL_MS);
+    }
+    const found = outcomes.newest(wanted);
+    const audience = found && outcomes.audiences?.at(found.audience);
+    if (found === undefined || audience === undefined)
+      throw refused(
+        'this agent remembers no such event; check the name, payload and ID, or run the command on a member whose agent has not stopped since the event',
+      );
+    const overload = this.#overload(isUnprivileged);
+    if (overload !== undefined) throw refused(overload.join('; '));
+    const { event, receivedAt } = found;
+    return {
+      ...this.#start(
+        { id: idOf(event), sentAt: receivedAt, isEarlier: true, awaitsCaller, isUnprivileged },
+        audience,
+        timeoutMs,
+      ),
+      name: event.name,
+      payload: encodeBase64(event.payload ?? NO_BYTES),
+      age_ms: Math.round(clock.now() - receivedAt),
+    };
+  }
+
+  async results(key: string): Promise<EventReport> {
+    const wait = this.#waits.get(key);
+    if (wait === undefined)
+      throw refused(
+        `the agent has ended this wait, because nothing asked for ${MAX_IDLE_MS / 1_000}s or the agent is stopping`,
+      );
+    await within(this.#host.clock, REPORT_MS, wait.finished);
+    return this.#report(key, wait);
+  }
+
+  /** Gives the senders time to collect the results, before a restart into a release that forgets them. */
+  async linger(): Promise<void> {
+    const { clock, cluster } = this.#host;
+    await sleep(clock, 3 * slowPollMs(cluster.members().length));
+    const until = clock.now() + MAX_LINGER_MS;
+    while (this.#waits.size > 0 && clock.now() < until) await sleep(clock, REPORT_MS);
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    for (const [key, wait] of this.#waits) this.#end(key, wait);
+  }
+
+  #report(key: string, wait: Wait): EventReport {
+    const finished = wait.signal.aborted;
+    wait.cancelExpiry?.();
+    if (finished) this.#end(key, wait);
+    else wait.cancelExpiry = this.#host.clock.after(MAX_IDLE_MS, () => this.#end(key, wait));
+    const members = [...wait.results].map(([name, outcome]) => ({ name, ...outcome }));
+    return { id: key, event_id: idText(wait.id), ltime: Number(wait.id.ltime), finished, members };
+  }
+
+  #end(key: string, wait: Wait): void {
+    wait.cancelExpiry?.();
+    wait.over.abort();
+    this.#waits.delete(key);
+  }
+
+  #overload(isUnprivileged: boolean): Obstacle | undefined {
+    if ([...this.#waits.values()].filter((wait) => wait.isUnprivileged === isUnprivileged).length < MAX_WAITS)
+      return undefined;
+    return [`${MAX_WAITS} commands are already waiting for events`, 'try again later'];
+  }
+
+  /** An event that reaches nobody now is delivered when the members return, and could then undo a later one. */
+  #isolation(name: string, audience: Audience): Obstacle | undefined {
+    const host = this.#host;
+    const alone = "see 'reeve health', or omit -wait to send the event to this host alone";
+    if (host.hasPeersSetAside?.()) return ['this agent has a new name, and has set its peers aside', alone];
+    if (audience.size === 1 && !host.cluster.roster.isSynced && !hasNoJoinTargets(host))
+      return ['this agent has not reached its cluster yet', alone];
+    const live = [...audience.values()].filter((presence) => presence === 'live');
+    if (audience.size === live.length || live.length > 1 || this.#users.takers(name).length > 0)
+      return undefined;
+    return [
+      'all other members are absent, and this host has no handler for the event',
+      "see 'reeve members', and try again when this host reaches its cluster",
+    ];
+  }
+
+  #start(
+    event: Pick<SentEvent, 'id' | 'sentAt' | 'isEarlier' | 'awaitsCaller' | 'isUnprivileged'>,
+    audience: Audience,
+    timeoutMs: Millis,
+  ): EventReport {
+    const { clock, cluster, random } = this.#host;
+    const members = new Map(membersWithAbsent(cluster).map((member) => [member.name, member]));
+    const [results, absent] = [new Map<string, EventOutcome>(), new Map<string, EventOutcome>()];
+    for (const [name, presence] of [...audience].sort(([a], [b]) => (a < b ? -1 : 1))) {
+      const member = members.get(name);
+      const isAlive = member?.status === 'alive';
+      if (presence !== 'live') absent.set(name, this.#absence(member, presence === 'absent ephemeral'));
+      const first = isAlive && member.agent === undefined ? CANNOT_REPORT : SILENT;
+      results.set(name, (isAlive && !first.final ? undefined : absent.get(name)) ?? first);
+    }
+    const over = new AbortController();
+    const sent = { ...event, signal: over.signal, results, absent };
+    void Promise.all([...results.keys()].map((name) => this.#poller.follow(name, sent))).then(() =>
+      over.abort(),
+    );
+    const finished = sleep(clock, Math.min(timeoutMs, MAX_TIMEOUT_MS), over.signal).then(() => over.abort());
+    const [key, wait] = [
+      `${event.id.ltime}-${random.float().toString(36).slice(2)}`,
+      { ...sent, over, finished },
+    ];
+    this.#waits.set(key, wait);
+    return this.#report(key, wait);
+  }
+
+  #absence(member: MemberInfo | undefined, ephemeral: boolean): EventOutcome {
+    const { history, clock } = this.#host;
+    let reason = 'at the time of the event';
+    if (member !== undefined && isAbsent(member)) {
+      const { since } = statusOriginOf(history.journal, member);
+      const ago = since === undefined ? '' : ` ${span(clock.wall() - Date.parse(since))} ago`;
+      reason = `${member.status === 'left' ? 'stopped' : 'failed'}${ago}`;
+    }
+    return { ...plainResult('absent', true, reason), ...(ephemeral && { ephemeral }) };
+  }
+}
+
+function refused(text: string): CodedError {
+  return new CodedError('ERR_EVENT_WAIT', text);
+}

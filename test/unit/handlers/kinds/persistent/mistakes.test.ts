@@ -1,0 +1,123 @@
+import { writeFileSync } from 'node:fs';
+import { describe, expect, test } from 'vitest';
+import { CodedError } from '../../../../../src/base/errors.ts';
+import { handlerProblems } from '../../../../../src/handlers/operator/health-warnings.ts';
+import { holdTimers } from '../../../../support/held-timers.ts';
+import { until } from '../../../../support/until.ts';
+import { query, user } from '../../../events/samples.ts';
+import { supervised, supervisedRunner } from '../../harness.ts';
+
+const TIMEOUT_MS = 60_123;
+const retry = { attempts: 0, backoffMs: 1, maxBackoffMs: 5, jitter: 0 };
+const ACK_WHEN_FIXED = `until [ -e DIR/fixed ]; do sleep 0.02; done; echo '{"ack": 1}'`;
+
+/** A persistent handler that records each line in `got`, and then runs `step`. */
+function persistent(step: string, fields = {}) {
+  const run = `while read -r line; do echo >> DIR/got; ${step}; done`;
+  const spec = supervised('h', {
+    kind: 'persistent',
+    run,
+    acknowledge: true,
+    retry,
+    timeoutMs: TIMEOUT_MS,
+    ...fields,
+  });
+  const { runner, context, folder, file } = supervisedRunner([spec]);
+  const [handler] = runner.handlers;
+  return {
+    runner,
+    context,
+    handler,
+    received: (count: number) => until(`line ${count}`, () => file('got').length >= count),
+    fix: () => writeFileSync(`${folder}/fixed`, ''),
+    warnings: () => handlerProblems([{ name: 'h', kind: 'persistent', last: null, ...handler.status }]),
+    active: () => runner.history.withProgress(runner.history.last('h')),
+  };
+}
+
+describe('an event that is not acknowledged', () => {
+  test('causes a warning from the first timeout until its acknowledgement', async () => {
+    const timeout = holdTimers(TIMEOUT_MS);
+    const { runner, received, fix, warnings } = persistent(ACK_WHEN_FIXED);
+    runner.dispatch(user('deploy', 1));
+    await received(1);
+    expect(warnings()).toEqual([]);
+    await timeout.expire();
+    await received(2);
+    expect(warnings()).toMatchObject([
+      { text: expect.stringContaining('attempt 2'), next: expect.stringContaining('flush') },
+    ]);
+    expect(runner.history.of('h').at(-1).exit).toMatch(/; it has not read or acknowledged any event for/);
+    fix();
+    await until('the end of the warning', () => warnings().length === 0);
+  });
+
+  test.each([
+    [1, 0],
+    [2, 1],
+  ])('after %i exits of the process causes %i warnings', async (exits, count) => {
+    const { runner, received, warnings } = persistent(`[ $(wc -l < DIR/got) -gt ${exits} ] || exit 1`);
+    runner.dispatch(user('deploy', 1));
+    await received(exits + 1);
+    expect(warnings()).toHaveLength(count);
+  });
+
+  test('causes no warning if reruns and edits restart the process', async () => {
+    const { runner, handler, received, warnings } = persistent('true');
+    runner.dispatch(user('deploy', 1));
+    for (let count = 1; count <= 4; count += 1) {
+      await received(count);
+      if (count <= 2) await runner.again(handler, undefined, 'rerun');
+      else runner.replace([], [{ ...handler.spec, fingerprint: String(count) }]);
+    }
+    await received(5);
+    expect(warnings()).toEqual([]);
+  });
+});
+
+describe('an answer', () => {
+  async function answering(answer: string, refusal?: Error) {
+    const setup = persistent(`echo '{"ack": 1, "answer": ${answer}}'`);
+    setup.context.refusal = refusal;
+    setup.runner.dispatch(query('load'));
+    await until('the acknowledgement', () => setup.handler.status.figures.delivered === 1);
+    return { answers: setup.context.answers, lines: setup.context.lines, remark: setup.active().remark };
+  }
+
+  test.each(['{"load": 0.7}', '0', 'true'])(
+    'of %s is not sent, and the log and the record say so',
+    async (answer) => {
+      expect(await answering(answer)).toEqual({
+        answers: [],
+        lines: [expect.stringMatching(/^\[WARN\] Handler 'h' .*send a string$/)],
+        remark: expect.stringContaining('send a string'),
+      });
+    },
+  );
+
+  test.each(['null', 'false'])('of %s is not a mistake', async (answer) => {
+    expect(await answering(answer)).toEqual({ answers: [], lines: [], remark: undefined });
+  });
+
+  test('that is too late appears in the record of the process', async () => {
+    const { remark } = await answering(
+      '"0.7"',
+      new CodedError('ERR_QUERY_OVER', 'response is past the deadline'),
+    );
+    expect(remark).toBe('it failed to respond to a query: response is past the deadline');
+  });
+});
+
+test.each([
+  ['is terminated without acknowledgements', 1, 'sleep 30', false],
+  ['is terminated with acknowledgements', 0, 'sleep 30', true],
+  ['exits in time', 0, 'true', false],
+])("a process that %s in the agent's restart causes %i warnings", async (_how, count, step, acknowledge) => {
+  const { runner, context, received } = persistent(step, { acknowledge });
+  runner.dispatch(user('deploy', 1));
+  await received(1);
+  runner.setRestarting(true);
+  if (step === 'true') await runner.stop();
+  await Promise.all([runner.abort(), runner.abort()]);
+  expect(context.lines.filter((line) => /^\[WARN\].*set 'acknowledge'/.test(line))).toHaveLength(count);
+});
