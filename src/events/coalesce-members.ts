@@ -5,7 +5,7 @@ import type { MemberEvent, MemberEventType, MemberInfo } from './event.ts';
  * The maximum number of buffered member status changes. Above this limit, the buffered changes are emitted early to
  * limit memory use.
  */
-export const MAX_HELD_TRANSITIONS = 8192;
+export const MAX_BUFFERED_TRANSITIONS = 8192;
 
 interface Transition {
   readonly type: MemberEventType;
@@ -13,18 +13,18 @@ interface Transition {
 }
 
 /**
- * Holds the member status changes of one coalescing window. Each member's changes stay in order. If consecutive changes
+ * Buffers the member status changes of one coalescing window. Each member's changes stay in order. If consecutive changes
  * have the same type, only the latest change is kept. `take` clears the window, so no change is reported twice.
  */
-export class HeldMembers {
+export class BufferedMembers {
   readonly #byName = new Map<string, Transition[]>();
   #size = 0;
 
   get full(): boolean {
-    return this.#size >= MAX_HELD_TRANSITIONS;
+    return this.#size >= MAX_BUFFERED_TRANSITIONS;
   }
 
-  hold(type: MemberEventType, member: MemberInfo): void {
+  add(type: MemberEventType, member: MemberInfo): void {
     const transitions = this.#byName.get(member.name);
     if (transitions === undefined) {
       this.#byName.set(member.name, [{ type, member }]);
@@ -40,7 +40,7 @@ export class HeldMembers {
   }
 
   /**
-   * Converts the held changes into as few events as possible and clears the window. The first pass emits the first
+   * Converts the buffered changes into as few events as possible and clears the window. The first pass emits the first
    * change of every member, the second pass emits the second change, and so on. Each pass emits one event per change
    * type, in the order in which the types first appear. The members in an event are sorted by name.
    */

@@ -5,33 +5,33 @@ import { exactTimeOf, type UserEvent } from './event.ts';
  * The maximum number of buffered user events. Above this limit, the buffered events are emitted early, because each
  * event can take several KiB.
  */
-export const MAX_HELD_USER_EVENTS = 1024;
+export const MAX_BUFFERED_USER_EVENTS = 1024;
 
 /**
- * Holds user events until their coalescing window ends. For each name, only the events with the highest Lamport time are kept
+ * Buffers user events until their coalescing window ends. For each name, only the events with the highest Lamport time are kept
  * (serf.md 15.3). Several distinct events can share that time.
  */
-export class HeldUserEvents {
+export class BufferedUserEvents {
   readonly #byName = new Map<string, UserEvent[]>();
   #size = 0;
 
   get full(): boolean {
-    return this.#size >= MAX_HELD_USER_EVENTS;
+    return this.#size >= MAX_BUFFERED_USER_EVENTS;
   }
 
-  /** Returns the events that are discarded: the held events that this event replaces, or this event if it is older. */
-  hold(event: UserEvent): readonly UserEvent[] {
-    const held = this.#byName.get(event.name);
-    const first = held?.[0];
+  /** Returns the events that are discarded: the buffered events that this event replaces, or this event if it is older. */
+  add(event: UserEvent): readonly UserEvent[] {
+    const buffered = this.#byName.get(event.name);
+    const first = buffered?.[0];
     const order = first === undefined ? 1 : compareEvents(event, first);
-    if (held === undefined || order > 0) {
-      this.#size += 1 - (held?.length ?? 0);
+    if (buffered === undefined || order > 0) {
+      this.#size += 1 - (buffered?.length ?? 0);
       this.#byName.set(event.name, [event]);
-      return held ?? [];
+      return buffered ?? [];
     }
     if (order < 0) return [event];
     this.#size += 1;
-    held.push(event);
+    buffered.push(event);
     return [];
   }
 
@@ -39,18 +39,18 @@ export class HeldUserEvents {
     return [...this.#byName.values()].flat();
   }
 
-  /** The Lamport time of the held events with this name, or 0 if there are none. */
+  /** The Lamport time of the buffered events with this name, or 0 if there are none. */
   timeOf(name: string): LamportTime {
     const first = this.#byName.get(name)?.[0];
     return first === undefined ? 0 : exactTimeOf(first);
   }
 
-  /** Removes and returns the held events with this name, in order of arrival. */
+  /** Removes and returns the buffered events with this name, in order of arrival. */
   takeName(name: string): UserEvent[] {
-    const held = this.#byName.get(name) ?? [];
+    const buffered = this.#byName.get(name) ?? [];
     this.#byName.delete(name);
-    this.#size -= held.length;
-    return held;
+    this.#size -= buffered.length;
+    return buffered;
   }
 }
 

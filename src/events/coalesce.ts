@@ -1,10 +1,10 @@
 import type { Millis } from '../base/machine.ts';
-import { HeldMembers } from './coalesce-members.ts';
+import { BufferedMembers } from './coalesce-members.ts';
 import { UserEventWindows, type UserWindowConfig } from './coalesce-windows.ts';
 import type { ClusterEvent, MemberEvent, UserEvent } from './event.ts';
 
 /**
- * The first membership change after a quiet period is held for this many milliseconds. The delay is long enough to
+ * The first membership change after a quiet period is buffered for this many milliseconds. The delay is long enough to
  * group related changes, such as the changes in one datagram. The delay is also too short to be noticeable.
  */
 const MEMBER_LEAD_MS = 20;
@@ -20,15 +20,15 @@ type OnDiscard = (now: Millis, name: string, count: number) => void;
 /**
  * Merges bursts of events (serf.md 15.3). Unlike Serf's coalescer, this class never hides or repeats a member's
  * transition. If a join and an update fall in one window, both are emitted, in order. Before a non-coalescing user
- * event is emitted, the held events with the same name are released. Coalescing user events stay in order.
- * Queries are never held. The first membership change after a quiet period is held only briefly, so that handlers react
+ * event is emitted, the buffered events with the same name are released. Coalescing user events stay in order.
+ * Queries are never buffered. The first membership change after a quiet period is buffered only briefly, so that handlers react
  * immediately. `userEventHoldMs` does the same for user events.
  */
 export class Coalescer {
   readonly #sink: (event: ClusterEvent) => void;
   readonly #onDiscard: OnDiscard | undefined;
   readonly #memberWindow: QuietWindow;
-  readonly #members = new HeldMembers();
+  readonly #members = new BufferedMembers();
   readonly #users: UserEventWindows;
 
   /** `sink` receives the released events, in order. `onDiscard` is called if user events lose to another payload. */
@@ -39,7 +39,7 @@ export class Coalescer {
     this.#users = new UserEventWindows(config);
   }
 
-  /** Releases the events whose window has ended by `now`, then holds or emits the new event. */
+  /** Releases the events whose window has ended by `now`, then buffers or emits the new event. */
   accept(now: Millis, event: ClusterEvent): void {
     this.tick(now);
     switch (event.type) {
@@ -62,17 +62,17 @@ export class Coalescer {
     if (this.#users.deadline() <= now) this.#emit(this.#users.takeDue(now));
   }
 
-  get heldUserEvents(): readonly UserEvent[] {
+  get bufferedUserEvents(): readonly UserEvent[] {
     return this.#users.events;
   }
 
-  /** Releases all held events when the node stops. */
+  /** Releases all buffered events when the node stops. */
   flush(_now: Millis): void {
     this.#flushMembers();
     this.#emit(this.#users.takeAll());
   }
 
-  /** The time when `tick` must next be called; `Infinity` while nothing is held. */
+  /** The time when `tick` must next be called; `Infinity` while nothing is buffered. */
   nextDeadline(): Millis {
     return Math.min(this.#memberWindow.deadline(), this.#users.deadline());
   }
@@ -84,7 +84,7 @@ export class Coalescer {
     }
     for (const member of event.members) {
       if (this.#members.full) this.#flushMembers();
-      this.#members.hold(event.type, member);
+      this.#members.add(event.type, member);
       this.#memberWindow.touch(now);
     }
   }
@@ -97,7 +97,7 @@ export class Coalescer {
     }
     if (this.#users.full) this.#emit(this.#users.takeAll());
     this.#emit(this.#users.takeEnded(now, event.name));
-    const discarded = this.#users.hold(now, event);
+    const discarded = this.#users.add(now, event);
     if (discarded > 0) this.#onDiscard?.(now, event.name, discarded);
   }
 
@@ -125,14 +125,14 @@ class QuietWindow {
   #periodEnd: Millis = Number.POSITIVE_INFINITY;
   #quietEnd: Millis = Number.POSITIVE_INFINITY;
 
-  /** @param leadMs how long the first event after a quiet period is held */
+  /** @param leadMs how long the first event after a quiet period is buffered */
   constructor(periodMs: number, quiescentMs: number, leadMs: number) {
     this.#periodMs = periodMs;
     this.#quiescentMs = quiescentMs;
     this.#leadMs = leadMs;
   }
 
-  /** False if either duration is 0, in which case no events are held. */
+  /** False if either duration is 0, in which case no events are buffered. */
   get enabled(): boolean {
     return this.#periodMs > 0 && this.#quiescentMs > 0;
   }

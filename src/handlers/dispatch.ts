@@ -3,10 +3,10 @@ import type { ClusterEvent, MemberInfo } from '../events/event.ts';
 import { eventJson } from '../events/json.ts';
 import type { HandlerRuns } from '../feature-api/feature.ts';
 import { type Clock, sleep, within } from '../system/platform/clock.ts';
-import type { ProgramRun } from '../system/scripts/outcome.ts';
+import type { ScriptRun } from '../system/scripts/outcome.ts';
 import type { Handler } from './handler.ts';
 import { eventOfJson } from './input/event-json.ts';
-import { EventHandler } from './kinds/per-event-queue.ts';
+import { PerEventHandler } from './kinds/per-event-queue.ts';
 import type { HandlerRunner } from './runner.ts';
 
 /** How long a restart waits for active runs, and for the queues of persistent handlers. */
@@ -18,7 +18,7 @@ const POLL_MS = 25;
  * The maximum number of events that are buffered during a restart. If more events arrive, the oldest events
  * are dropped.
  */
-export const MAX_HELD_EVENTS = 4_096;
+export const MAX_BUFFERED_EVENTS = 4_096;
 
 export interface HandlerRestartParts {
   readonly runner: HandlerRunner;
@@ -33,11 +33,11 @@ export interface HandlerRestartParts {
  */
 export class HandlerRestart implements HandlerRuns {
   readonly #parts: HandlerRestartParts;
-  readonly #onUserEventHeld: () => void;
+  readonly #onUserEventBuffered: () => void;
   #held: Ring<ClusterEvent> | undefined;
   #dropped = 0;
   /** The active runs that have requested a restart. */
-  readonly #spared = new Set<ProgramRun>();
+  readonly #spared = new Set<ScriptRun>();
   #requests = 0;
   #isCancelled = false;
   /** Set from the start of `drain` until the restart is cancelled. */
@@ -49,7 +49,7 @@ export class HandlerRestart implements HandlerRuns {
 
   constructor(parts: HandlerRestartParts) {
     this.#parts = parts;
-    this.#onUserEventHeld = parts.runner.users.watchHeld(() => this.#held ?? []);
+    this.#onUserEventBuffered = parts.runner.userEvents.watchBuffer(() => this.#held ?? []);
   }
 
   dispatch(received: ClusterEvent): void {
@@ -64,7 +64,7 @@ export class HandlerRestart implements HandlerRuns {
       runner.dispatch(event);
     } else {
       if (this.#held.push(event) !== undefined) this.#dropped += 1;
-      if (event.type === 'user') this.#onUserEventHeld();
+      if (event.type === 'user') this.#onUserEventBuffered();
     }
   }
 
@@ -97,7 +97,7 @@ export class HandlerRestart implements HandlerRuns {
   }
 
   /** Makes any restart wait until the run has ended, which only its timeout limits. Events flow until then. */
-  spare(run: ProgramRun): void {
+  spare(run: ScriptRun): void {
     if (this.#spared.has(run) || this.#drain?.isOver) return;
     this.#spared.add(run);
     this.#requests += 1;
@@ -137,7 +137,7 @@ export class HandlerRestart implements HandlerRuns {
   }
 
   #hold(): void {
-    this.#held ??= new Ring(MAX_HELD_EVENTS);
+    this.#held ??= new Ring(MAX_BUFFERED_EVENTS);
     this.#parts.runner.setRestarting(true);
   }
 
@@ -165,7 +165,7 @@ export class HandlerRestart implements HandlerRuns {
     this.#skipsOwnJoin = true;
     for (const event of Array.isArray(saved) ? saved.map(eventOfJson) : [])
       if (event !== undefined) runner.dispatch(event);
-    runner.members.resume(members);
+    runner.memberEvents.resume(members);
   }
 
   #takeHeld(): readonly ClusterEvent[] {
@@ -179,7 +179,7 @@ export class HandlerRestart implements HandlerRuns {
 }
 
 async function untilIdle(clock: Clock, handler: Handler, signal: AbortSignal): Promise<void> {
-  if (handler instanceof EventHandler) return handler.finish();
+  if (handler instanceof PerEventHandler) return handler.finish();
   const isBusy = (): boolean => {
     const { running, queued, figures } = handler.status;
     return running > 0 && (handler.spec.kind !== 'persistent' || queued + (figures['in_flight'] ?? 0) > 0);

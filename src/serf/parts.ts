@@ -32,18 +32,28 @@ export type SerfParts = ReturnType<typeof buildParts>;
  * @param evict called if this node loses a name conflict vote
  */
 export function buildParts(context: SerfContext, evict: (now: Millis, reason: string) => void) {
-  const { table, queues, recorder, wanted, savedPeers, roster, coordinates, remembered, pipeline, statuses } =
-    buildMemberParts(context, (now, query): ReturnType<QueryHandler> => internal.handle(now, query));
+  const {
+    table,
+    queues,
+    recorder,
+    reconnectTargets,
+    savedPeers,
+    roster,
+    coordinates,
+    remembered,
+    pipeline,
+    statuses,
+  } = buildMemberParts(context, (now, query): ReturnType<QueryHandler> => internal.handle(now, query));
   const userEvents = new UserEvents(context, queues, pipeline, recorder);
   const incoming = new IncomingQueries(context, table, pipeline);
   const outgoing = new OutgoingQueries(context, { members: table, queues, incoming });
   const internal = new InternalQueries(context, table, incoming);
   const keyManager = new KeyManager(context, outgoing, table);
-  const conflict = new NameConflict(context, { queries: outgoing, wanted, evict });
-  const joins = new Joins(context, statuses, conflict, wanted);
+  const conflict = new NameConflict(context, { queries: outgoing, reconnectTargets, evict });
+  const joins = new Joins(context, statuses, conflict, reconnectTargets);
   const leaving = new Leaving(context, statuses, queues);
-  const reconnector = new Reconnector(context, table, wanted, remembered);
-  const farTimes = new ClockJumpGuard(context, (clock) => {
+  const reconnector = new Reconnector(context, table, reconnectTargets, remembered);
+  const jumpGuard = new ClockJumpGuard(context, (clock) => {
     if (clock === 'event') userEvents.beforeJump();
     if (clock === 'query') incoming.beforeJump();
   });
@@ -65,7 +75,7 @@ export function buildParts(context: SerfContext, evict: (now: Millis, reason: st
   const delegate: SerfDelegate = new SerfDelegate(context, {
     ...shared,
     conflict,
-    farTimes,
+    jumpGuard,
     flapping,
     recorder,
   });
@@ -74,13 +84,13 @@ export function buildParts(context: SerfContext, evict: (now: Millis, reason: st
     table,
     directory: new MemberDirectory(table, context.self),
     recorder,
-    wanted,
+    reconnectTargets,
     savedPeers,
     pipeline,
     keyManager,
     leaving,
     reconnector,
-    moveAnnouncer: new MoveAnnouncer(context, { table, wanted, remembered }),
+    moveAnnouncer: new MoveAnnouncer(context, { table, reconnectTargets, remembered }),
     delegate,
   };
 }
@@ -94,7 +104,7 @@ function buildMemberParts(context: SerfContext, onQuery: QueryHandler) {
   );
   const queues = new SerfQueues(context, table);
   const recorder = new Recorder(context, table);
-  const wanted = new ReconnectTargets(context.random);
+  const reconnectTargets = new ReconnectTargets(context.random);
   const savedPeers = new SavedPeers(context, table);
   const roster: Roster = new Roster(
     context,
@@ -103,8 +113,8 @@ function buildMemberParts(context: SerfContext, onQuery: QueryHandler) {
     (name) => {
       const record = table.get(name);
       if (record !== undefined) table.erase(record);
-      wanted.drop('failed', name);
-      wanted.drop('lost', name);
+      reconnectTargets.drop('failed', name);
+      reconnectTargets.drop('lost', name);
       remembered.drop(name);
       recorder.forget(name);
       savedPeers.forget(name);
@@ -113,17 +123,17 @@ function buildMemberParts(context: SerfContext, onQuery: QueryHandler) {
   const coordinates = new Coordinates(context, table);
   const remembered: RememberedFailures = new RememberedFailures(context, {
     table,
-    wanted,
+    reconnectTargets,
     recorder,
     leaveIntent: (...intent) => statuses.leaveIntent(...intent),
   });
   const pipeline: EventPipeline = new EventPipeline(
     context,
-    [recorder, wanted, remembered, savedPeers, roster, coordinates],
+    [recorder, reconnectTargets, remembered, savedPeers, roster, coordinates],
     onQuery,
   );
   const unknownMemberLeft = (name: string): void => {
-    if (wanted.drop('lost', name) || remembered.drop(name)) recorder.forget(name);
+    if (reconnectTargets.drop('lost', name) || remembered.drop(name)) recorder.forget(name);
   };
   const statuses = new MemberStatuses(context, {
     table,
@@ -133,5 +143,16 @@ function buildMemberParts(context: SerfContext, onQuery: QueryHandler) {
     roster,
     unknownMemberLeft,
   });
-  return { table, queues, recorder, wanted, savedPeers, roster, coordinates, remembered, pipeline, statuses };
+  return {
+    table,
+    queues,
+    recorder,
+    reconnectTargets,
+    savedPeers,
+    roster,
+    coordinates,
+    remembered,
+    pipeline,
+    statuses,
+  };
 }

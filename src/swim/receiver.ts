@@ -159,7 +159,7 @@ export class Receiver {
   }
 
   #message(now: Millis, from: Address, message: Uint8Array): void {
-    const { pings, prober, contacts, suspectPings: questions, fastFailure, direct } = this.#parts;
+    const { pings, prober, contacts, suspectPings, fastFailure, direct } = this.#parts;
     if ((message[0] === MessageType.ping || message[0] === MessageType.ack) && carriesFrame(message)) {
       direct.datagrams.receive(now, from, message);
       return;
@@ -173,7 +173,7 @@ export class Receiver {
         const expected =
           pings.relayedAck(seqNo) ||
           prober.ack(now, seqNo, payload, digest) ||
-          questions.ack(now, seqNo) ||
+          suspectPings.ack(now, seqNo) ||
           fastFailure.ack(seqNo) ||
           this.#parts.parallel.ack(seqNo) ||
           contacts.ack(now, seqNo) ||

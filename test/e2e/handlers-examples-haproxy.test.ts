@@ -7,7 +7,7 @@ import { fileURLToPath } from 'node:url';
 import { beforeEach, expect, test } from 'vitest';
 import { ipBytes } from '../../src/base/address.ts';
 import type { MemberEventType } from '../../src/events/event.ts';
-import { parseHandlerSpec } from '../../src/handlers/config/serf-entry.ts';
+import { parseSerfEntry } from '../../src/handlers/config/serf-entry.ts';
 import { HandlerRunner } from '../../src/handlers/runner.ts';
 import { SYSTEM_CLOCK } from '../../src/runtime/platform.ts';
 import { systemRandom } from '../../src/runtime/system.ts';
@@ -268,8 +268,8 @@ function startRunner(template: string, haproxy: ChildProcess): HandlerRunner {
   ];
   const filter = 'member-join,member-leave,member-failed,member-update,member-reap';
   return new HandlerRunner({
-    handlers: [
-      parseHandlerSpec(`${filter}=${settings.join(' ')} exec '${process.execPath}' '${example}haproxy.mjs'`),
+    serfEntries: [
+      parseSerfEntry(`${filter}=${settings.join(' ')} exec '${process.execPath}' '${example}haproxy.mjs'`),
     ],
     context: {
       self: () => ({ name: 'balancer', tags: new Map() }),

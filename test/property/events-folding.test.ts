@@ -320,7 +320,7 @@ test('user events from a push/pull are emitted once, in Lamport order, after hel
         clocks: m.on.context.clocks,
         statuses: m.statuses,
         userEvents: m.userEvents,
-        farTimes: new ClockJumpGuard(m.on.context, () => {}),
+        jumpGuard: new ClockJumpGuard(m.on.context, () => {}),
         ignoreOld: false,
         isNew: false,
         isUp: () => false,

@@ -14,11 +14,11 @@ import { basename, delimiter, join } from 'node:path';
 import { CodedError } from '../../base/errors.ts';
 import { type ClusterEvent, MEMBER_EVENT_TYPES, type MemberInfo } from '../../events/event.ts';
 import { dutyWork } from '../../features/duties/program-input.ts';
-import type { SupervisedSpec } from '../../handlers/config/named-handler.ts';
+import type { NamedHandlerSpec } from '../../handlers/config/named-handler.ts';
 import { selectEvent } from '../../handlers/input/filters.ts';
 import { handlerInput } from '../../handlers/input/stdin.ts';
 import { throughShell } from '../../system/programs/spawn.ts';
-import { eventVariables, supervisedEnvironment } from '../../system/scripts/environment.ts';
+import { eventVariables, programEnvironment } from '../../system/scripts/environment.ts';
 import type { NamedProgram } from '../../system/scripts/spec.ts';
 import { daemonPath } from './checker.ts';
 import type { Fixture, FixtureEvent } from './fixtures.ts';
@@ -27,7 +27,7 @@ import type { JsonObject } from './recipe.ts';
 /** Loads the handler or duty program `name` from a configuration fragment, as an agent would. */
 export type HandlerLoader = (fragment: JsonObject, name: string) => TestedProgram;
 
-type TestedProgram = SupervisedSpec | NamedProgram;
+type TestedProgram = NamedHandlerSpec | NamedProgram;
 
 const DUTY_TRANSITIONS = ['acquired', 'lost'] as const;
 
@@ -83,7 +83,7 @@ function runOnce(
   if (invocation === undefined) return;
   const [program = '', ...args] = spec.command.map((word) => places.get(word) ?? word);
   const set = new Map([...spec.environment.set].map(([name, value]) => [name, places.get(value) ?? value]));
-  const env = supervisedEnvironment(
+  const env = programEnvironment(
     { inherited: { PATH: stubDirectory + delimiter + daemonPath(path), HOME: work }, self },
     { rule: { inherit: undefined, set }, user: undefined, about: invocation.about },
   );

@@ -1,6 +1,6 @@
 import { type Clock, sleep } from '../../system/platform/clock.ts';
-import type { ProgramRun } from '../../system/scripts/outcome.ts';
-import { lastLine, type SupervisedWork } from '../../system/scripts/program.ts';
+import type { ScriptRun } from '../../system/scripts/outcome.ts';
+import { lastLine, type ProgramWork } from '../../system/scripts/program.ts';
 import { backoffAfter } from '../../system/scripts/retry.ts';
 import type { ProgramRunner } from '../../system/scripts/runner.ts';
 import type { NamedProgram } from '../../system/scripts/spec.ts';
@@ -23,7 +23,7 @@ const RETRY = { attempts: 0, backoffMs: 1_000, maxBackoffMs: 60_000, jitter: 0 }
 export interface NotifierParts {
   readonly clock: Clock;
   readonly duty: Duty;
-  readonly work: (transition: DutyTransition) => SupervisedWork;
+  readonly work: (transition: DutyTransition) => ProgramWork;
   /** Returns the length of the lease that is in effect, or 0 if no lease is in effect. */
   readonly leaseMs: () => number;
   readonly logError: (text: string) => void;
@@ -41,7 +41,7 @@ export class DutyNotifier {
   /** The first program of the latest `acquired`, until a `lost` has succeeded. */
   #acquiredBy: NamedProgram | undefined;
   #run:
-    | { readonly transition: DutyTransition; readonly run: ProgramRun; readonly graceMs: number }
+    | { readonly transition: DutyTransition; readonly run: ScriptRun; readonly graceMs: number }
     | undefined;
   /** Interrupts the backoff before a retry. */
   #wake = new AbortController();

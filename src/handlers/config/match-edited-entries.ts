@@ -1,10 +1,10 @@
 import { memberTypesOf } from '../../events/filter.ts';
-import { type HandlerSpec, withoutRedirections } from './serf-entry.ts';
+import { type SerfEntry, withoutRedirections } from './serf-entry.ts';
 
-const scriptOf = ({ kind, command }: HandlerSpec): string => `${kind} ${withoutRedirections(command)}`;
+const scriptOf = ({ kind, command }: SerfEntry): string => `${kind} ${withoutRedirections(command)}`;
 
 /** Several entries may run one script, so the closest matches are made first. */
-const LIKENESSES: readonly ((entry: HandlerSpec) => string)[] = [
+const LIKENESSES: readonly ((entry: SerfEntry) => string)[] = [
   ({ text }) => text,
   (entry) => `${JSON.stringify(entry.filters)} ${scriptOf(entry)}`,
   (entry) => `${memberTypesOf(entry.filters).has('member-join')} ${scriptOf(entry)}`,
@@ -15,9 +15,9 @@ const LIKENESSES: readonly ((entry: HandlerSpec) => string)[] = [
  * Finds the handler that each `event_handlers` entry continues after a reload, in linear time. The two may differ in their
  * filter and their trailing output redirections.
  */
-export function matchEntries<H extends { readonly entry: HandlerSpec }>(
+export function matchEntries<H extends { readonly entry: SerfEntry }>(
   handlers: readonly H[],
-  entries: readonly HandlerSpec[],
+  entries: readonly SerfEntry[],
 ): readonly (H | undefined)[] {
   let matches: (H | undefined)[] = [];
   for (const likeness of LIKENESSES) {

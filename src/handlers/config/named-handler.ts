@@ -4,7 +4,7 @@ import type { NamedProgram } from '../../system/scripts/spec.ts';
 import type { ActingRules } from '../../view-policy/governor-types.ts';
 import type { ViewFilter } from '../../view-policy/view.ts';
 
-/** A named, supervised handler, as defined by the configuration key `handlers`. */
+/** A named handler, as defined by the configuration key `handlers`. */
 
 export const HANDLER_KINDS = ['classic', 'persistent', 'state'] as const;
 export type HandlerKind = (typeof HANDLER_KINDS)[number];
@@ -12,8 +12,8 @@ export type HandlerKind = (typeof HANDLER_KINDS)[number];
 export const OVERFLOW_RULES = ['drop-oldest', 'drop-newest'] as const;
 export type OverflowRule = (typeof OVERFLOW_RULES)[number];
 
-/** A validated supervised handler with all defaults filled in. Times are in milliseconds; 0 means no limit. */
-export interface SupervisedSpec extends NamedProgram {
+/** A validated named handler with all defaults filled in. Times are in milliseconds; 0 means no limit. */
+export interface NamedHandlerSpec extends NamedProgram {
   readonly kind: HandlerKind;
   readonly filters: readonly EventFilter[];
   /** True if the handler does not receive stale user events. */

@@ -7,20 +7,20 @@ import { fingerprintOf, programProblem, programSpec } from '../../system/scripts
 import { policyOf } from '../../view-policy/config-keys.ts';
 import { viewFilter } from '../../view-policy/view.ts';
 import { HANDLER_FIELDS, type HandlerFields } from './keys.ts';
-import type { SupervisedSpec } from './named-handler.ts';
+import type { NamedHandlerSpec } from './named-handler.ts';
 
 /** Converts the `handlers` blocks to specs: compiles expressions, fills in defaults and looks up users. */
 
 type Handler = Stated<typeof HANDLER_FIELDS>;
 
 /** @throws CodedError `ERR_HANDLER_SPEC` naming the handler */
-export function supervisedSpecs(
+export function namedHandlerSpecs(
   blocks: ReadonlyMap<string, Block>,
   sources: SpecSources,
-): readonly SupervisedSpec[] {
+): readonly NamedHandlerSpec[] {
   return [...blocks].map(([name, block]) => {
     try {
-      return supervisedSpec(name, block, sources);
+      return namedHandlerSpec(name, block, sources);
     } catch (error) {
       throw new CodedError('ERR_HANDLER_SPEC', `Invalid handler '${name}': ${messageOf(error)}`, {
         cause: error,
@@ -29,7 +29,7 @@ export function supervisedSpecs(
   });
 }
 
-function supervisedSpec(name: string, block: Block, sources: SpecSources): SupervisedSpec {
+function namedHandlerSpec(name: string, block: Block, sources: SpecSources): NamedHandlerSpec {
   const handler = stated(HANDLER_FIELDS, block);
   const { kind, retry } = handler;
   const program = programSpec(handler, sources);

@@ -1,7 +1,7 @@
 import { CodedError } from '../../base/errors.ts';
 import { type EventFilter, eventSuggestion, parseEventFilter } from '../../events/filter.ts';
 
-export interface HandlerSpec {
+export interface SerfEntry {
   /** The configured text, which identifies the handler across reloads. */
   readonly text: string;
   readonly kind: 'script' | 'module';
@@ -19,7 +19,7 @@ const MODULE_ENTRY = 'module';
  * Serf has no `module` entry, so every handler that Serf accepts keeps its meaning. Throws ERR_HANDLER_SPEC with Serf's
  * message (agent.md 9.3) if an entry is not a valid filter.
  */
-export function parseHandlerSpec(text: string): HandlerSpec {
+export function parseSerfEntry(text: string): SerfEntry {
   const equals = text.indexOf('=');
   const entries = equals < 0 ? [] : text.slice(0, equals).split(',');
   const command = text.slice(equals + 1);

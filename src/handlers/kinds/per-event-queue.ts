@@ -4,10 +4,10 @@ import { Ring } from '../../base/ring.ts';
 import type { ClusterEvent } from '../../events/event.ts';
 import { matches, matchesAny, memberTypesOf } from '../../events/filter.ts';
 import { sleep } from '../../system/platform/clock.ts';
-import type { ProgramRun, RunOutcome } from '../../system/scripts/outcome.ts';
+import type { RunOutcome, ScriptRun } from '../../system/scripts/outcome.ts';
 import { backoffAfter, triesAgain } from '../../system/scripts/retry.ts';
 import { recordedRun } from '../../system/scripts/runner.ts';
-import type { SupervisedSpec } from '../config/named-handler.ts';
+import type { NamedHandlerSpec } from '../config/named-handler.ts';
 import {
   byArrival,
   DROP_REASONS,
@@ -25,11 +25,11 @@ import { handlerInput } from '../input/stdin.ts';
 import type { Turn } from '../member-events/join-removal-order.ts';
 import { isSkipped, SKIPPED_AS_STALE } from '../user-events/skip-stale.ts';
 import { BacklogNotice, pushWithin } from './queue-limit.ts';
-import type { SerialOrder, SerialQueue } from './serf-entry-order.ts';
+import type { SerfEntryOrder, SerfEntryQueue } from './serf-entry-order.ts';
 
 export interface EventWork {
-  readonly spec: QueuedHandler['spec'] & Pick<SupervisedSpec, 'queue' | 'retry'>;
-  readonly run: (job: Job) => ProgramRun | Promise<ProgramRun>;
+  readonly spec: QueuedHandler['spec'] & Pick<NamedHandlerSpec, 'queue' | 'retry'>;
+  readonly run: (job: Job) => ScriptRun | Promise<ScriptRun>;
   /** Resolves to true if the next run will not know what the earlier runs were told. */
   readonly losesMemory?: () => Promise<boolean>;
   /** Returns the environment variables that a run gets in addition to those inherited from the agent. */
@@ -41,17 +41,17 @@ export interface EventWork {
  * Failed runs are retried with backoff. The queue is bounded. Dropped events are counted, and the start and end of an
  * overflow are logged.
  */
-export class EventHandler implements QueuedHandler, SerialQueue {
+export class PerEventHandler implements QueuedHandler, SerfEntryQueue {
   #work: EventWork;
   readonly #parts: HandlerParts;
   /** Undefined for a named handler. */
-  readonly #order: SerialOrder | undefined;
+  readonly #serfEntryOrder: SerfEntryOrder | undefined;
   readonly #backlog: BacklogNotice;
   /** `#push` enforces the limit, which a reload may change. */
   readonly #waiting = new Ring<Job>(Number.POSITIVE_INFINITY);
   /** The jobs that are set aside for the next process. Undefined unless a restart is being prepared. */
   #parked: Job[] | undefined;
-  readonly #running = new Set<ProgramRun>();
+  readonly #running = new Set<ScriptRun>();
   /** Aborting this controller ends the current backoffs. */
   #backoffs = new AbortController();
   #awaitedTurn: Turn | undefined;
@@ -62,9 +62,9 @@ export class EventHandler implements QueuedHandler, SerialQueue {
   #failures = 0;
   #dropped = 0;
 
-  constructor(work: EventWork, parts: HandlerParts, order?: SerialOrder) {
+  constructor(work: EventWork, parts: HandlerParts, order?: SerfEntryOrder) {
     this.#work = work;
-    this.#order = order;
+    this.#serfEntryOrder = order;
     this.#parts = parts;
     this.#backlog = new BacklogNotice(this, (text) => parts.context.log('WARN', text));
   }
@@ -83,14 +83,14 @@ export class EventHandler implements QueuedHandler, SerialQueue {
   }
 
   get isSerial(): boolean {
-    return this.#order?.isEnabled === true;
+    return this.#serfEntryOrder?.isEnabled === true;
   }
 
   get nextArrival(): number | undefined {
     return this.#waiting.first?.arrival;
   }
 
-  get activeRuns(): readonly ProgramRun[] {
+  get activeRuns(): readonly ScriptRun[] {
     return [...this.#running];
   }
 
@@ -220,7 +220,15 @@ export class EventHandler implements QueuedHandler, SerialQueue {
 
   #push({ event, cause, notices, attempt, retryAt, settled }: Job): void {
     // A hung handler keeps thousands of jobs, and a spread would make each of them several times larger.
-    const job = { event, cause, notices, attempt, retryAt, settled, arrival: this.#order?.nextArrival() };
+    const job = {
+      event,
+      cause,
+      notices,
+      attempt,
+      retryAt,
+      settled,
+      arrival: this.#serfEntryOrder?.nextArrival(),
+    };
     if (this.#queueOf(job) === this.#parked) this.#parked.push(job);
     else if (this.#isCleared) this.#drop(job, 'cleared');
     else {
@@ -247,7 +255,7 @@ export class EventHandler implements QueuedHandler, SerialQueue {
   /** Starts the jobs that may start, or reports that none is left. */
   #advance(): void {
     while (!this.isSerial && this.#waiting.size > 0 && this.#workers < this.spec.concurrency) this.admit();
-    this.#order?.update(this);
+    this.#serfEntryOrder?.update(this);
     if (this.isBusy) return;
     for (const resolve of this.#idle.splice(0)) resolve();
     this.#backlog.caughtUp();
@@ -313,7 +321,9 @@ export class EventHandler implements QueuedHandler, SerialQueue {
   #takeTurn({ event }: Job): Turn | undefined {
     const { name, filters, concurrency } = this.spec;
     const takesTurns = 'members' in event && concurrency === 1;
-    return takesTurns ? this.#parts.turns.take(name, memberTypesOf(filters), this.isSerial) : undefined;
+    return takesTurns
+      ? this.#parts.joinRemovalOrder.take(name, memberTypesOf(filters), this.isSerial)
+      : undefined;
   }
 
   /** Returns false, and gives up the turn, if a stop, a restart or an edit has intervened. */

@@ -1,16 +1,16 @@
 import type { Ring } from '../../base/ring.ts';
-import type { SupervisedSpec } from '../config/named-handler.ts';
+import type { NamedHandlerSpec } from '../config/named-handler.ts';
 import type { Job } from '../handler.ts';
 
 interface Owner {
-  readonly spec: Pick<SupervisedSpec, 'name' | 'queue'>;
+  readonly spec: Pick<NamedHandlerSpec, 'name' | 'queue'>;
 }
 
 /** Queues a job. If the queue is full, returns the job that the overflow policy drops. */
 export function pushWithin(
   jobs: Ring<Job>,
   job: Job,
-  { limit, overflow }: SupervisedSpec['queue'],
+  { limit, overflow }: NamedHandlerSpec['queue'],
 ): Job | undefined {
   const isFull = jobs.size >= limit;
   if (isFull && overflow !== 'drop-oldest') return job;

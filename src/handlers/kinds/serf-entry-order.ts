@@ -1,5 +1,5 @@
 /** The queue of an `event_handlers` entry. */
-export interface SerialQueue {
+export interface SerfEntryQueue {
   /** The `arrival` of the first job. Undefined if there is none, or if all jobs are parked for a restart. */
   readonly nextArrival: number | undefined;
   /** True while a job runs. */
@@ -12,11 +12,11 @@ export interface SerialQueue {
  * Runs the `event_handlers` entries one at a time and in order of arrival, as Serf does. A job stays in its own queue until
  * it starts, so that limits, stops and restarts treat it like any other queued job.
  */
-export class SerialOrder {
+export class SerfEntryOrder {
   #isEnabled = false;
   #arrivals = 0;
   /** The queues with work. They are tracked in both modes, because a reload may enable the order while several are active. */
-  readonly #queues = new Set<SerialQueue>();
+  readonly #queues = new Set<SerfEntryQueue>();
   #isDue = false;
 
   get isEnabled(): boolean {
@@ -34,7 +34,7 @@ export class SerialOrder {
   }
 
   /** Call this method when a queue has gained, lost or finished a job. */
-  update(queue: SerialQueue): void {
+  update(queue: SerfEntryQueue): void {
     this.#queues[queue.isActive || queue.nextArrival !== undefined ? 'add' : 'delete'](queue);
     if (this.#isEnabled) this.#admitSoon();
   }

@@ -3,43 +3,43 @@ import { type ClusterEvent, describeEvent } from '../../events/event.ts';
 import { memberTypesOf } from '../../events/filter.ts';
 import { within } from '../../system/platform/clock.ts';
 import { eventVariables, handlerEnvironment } from '../../system/scripts/environment.ts';
-import type { ProgramRun, RunOutcome } from '../../system/scripts/outcome.ts';
+import type { RunOutcome, ScriptRun } from '../../system/scripts/outcome.ts';
 import {
+  type ProgramWork,
+  programVariables,
   runHandlerProgram,
-  runSupervised,
-  type SupervisedWork,
-  supervisedVariables,
+  runNamedProgram,
 } from '../../system/scripts/program.ts';
 import { scriptLaunch } from '../../system/scripts/spawn-spec.ts';
 import { viewFilter } from '../../view-policy/view.ts';
-import type { SupervisedSpec } from '../config/named-handler.ts';
-import type { HandlerSpec } from '../config/serf-entry.ts';
+import type { NamedHandlerSpec } from '../config/named-handler.ts';
+import type { SerfEntry } from '../config/serf-entry.ts';
 import type { HandlerParts, Job } from '../handler.ts';
 import { handlerInput } from '../input/stdin.ts';
 import { addsAndRemoves } from '../member-events/ledger/roles.ts';
 import { unsentOutcome, unsentText } from '../queries/response.ts';
 import { runModuleHandler, versionedUrl } from './module.ts';
-import { EventHandler, type EventWork } from './per-event-queue.ts';
+import { type EventWork, PerEventHandler } from './per-event-queue.ts';
 
 /**
- * Describes a supervised `classic` handler. The handler gets Serf's environment and input. If the event is a query, the
+ * Describes a named `classic` handler. The handler gets Serf's environment and input. If the event is a query, the
  * handler's stdout is sent as the response.
  */
-export function classicWork(spec: SupervisedSpec, parts: HandlerParts): EventWork {
+export function classicWork(spec: NamedHandlerSpec, parts: HandlerParts): EventWork {
   return {
     spec,
     async run(job) {
       return answering(
-        await (parts.runProgram ?? runSupervised)(spec, parts, workOf(job.event, parts)),
+        await (parts.runProgram ?? runNamedProgram)(spec, parts, workOf(job.event, parts)),
         job,
         parts,
       );
     },
-    environment: (event) => supervisedVariables(spec, new Map(eventVariables(event)), parts),
+    environment: (event) => programVariables(spec, new Map(eventVariables(event)), parts),
   };
 }
 
-function workOf(event: ClusterEvent, parts: HandlerParts): SupervisedWork {
+function workOf(event: ClusterEvent, parts: HandlerParts): ProgramWork {
   const about = new Map(eventVariables(event));
   return {
     input: handlerInput(event),
@@ -58,20 +58,20 @@ function keptBytes({ type }: ClusterEvent, { limits }: HandlerParts): number | u
  * A script or module from `event_handlers`, with its handler. The text of the configuration entry is the handler's name.
  * The handler uses Serf's queue and messages, and never retries a failed run.
  */
-export class ScriptEntry {
-  entry: HandlerSpec;
-  readonly handler: EventHandler;
+export class SerfEntryHandler {
+  entry: SerfEntry;
+  readonly handler: PerEventHandler;
   readonly #parts: HandlerParts;
   /** The version of the module at its last event. Empty if the file was missing. */
   #version: string | undefined;
 
-  constructor(entry: HandlerSpec, parts: HandlerParts) {
+  constructor(entry: SerfEntry, parts: HandlerParts) {
     this.entry = entry;
     this.#parts = parts;
-    this.handler = new EventHandler(this.#work(), parts, parts.order);
+    this.handler = new PerEventHandler(this.#work(), parts, parts.serfEntryOrder);
   }
 
-  edit(entry: HandlerSpec): this {
+  edit(entry: SerfEntry): this {
     const isEdited = entry.text !== this.entry.text;
     this.entry = entry;
     if (isEdited) this.handler.reconfigure(this.#work());
@@ -94,7 +94,7 @@ export class ScriptEntry {
   }
 }
 
-function entryWork(spec: HandlerSpec, parts: HandlerParts): EventWork {
+function entryWork(spec: SerfEntry, parts: HandlerParts): EventWork {
   const { context, limits } = parts;
   return {
     spec: {
@@ -133,8 +133,8 @@ const EARLIER_WAIT_MS = 250;
  */
 function startInOrder(
   event: ClusterEvent,
-  begin: (earlier: Promise<unknown> | undefined) => Promise<ProgramRun>,
-): Promise<ProgramRun> {
+  begin: (earlier: Promise<unknown> | undefined) => Promise<ScriptRun>,
+): Promise<ScriptRun> {
   const earlier = runsOn.get(event);
   const run = begin(earlier);
   if (event.type === 'query') runsOn.set(event, Promise.all([earlier, run.then(({ done }) => done)]));
@@ -142,11 +142,11 @@ function startInOrder(
 }
 
 async function start(
-  { kind, command }: HandlerSpec,
+  { kind, command }: SerfEntry,
   { event, cause }: Job,
   parts: HandlerParts,
   earlier: Promise<unknown> | undefined,
-): Promise<ProgramRun> {
+): Promise<ScriptRun> {
   const { context, limits, inherited } = parts;
   // If a query is replayed from the run history, no client is waiting for the response.
   const isAsked = event.type === 'query' && cause === 'event';
@@ -181,11 +181,11 @@ async function start(
 
 /** Sends the output of a successful run as the response to a query. The run fails if the response is too large. */
 function answering(
-  run: ProgramRun,
+  run: ScriptRun,
   { event, cause }: Job,
   { context }: HandlerParts,
   earlier?: Promise<unknown>,
-): ProgramRun {
+): ScriptRun {
   if (event.type !== 'query' || cause !== 'event') return run;
   const answer = async (outcome: RunOutcome): Promise<RunOutcome> => {
     if (!outcome.ok || outcome.output.length === 0) return outcome;

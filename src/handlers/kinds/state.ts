@@ -2,8 +2,8 @@ import type { HandlerStatus } from '../../api/handlers.ts';
 import { bytesOfText } from '../../base/bytes.ts';
 import { jsonText } from '../../base/text.ts';
 import type { ClusterEvent } from '../../events/event.ts';
-import type { ProgramRun, RunOutcome } from '../../system/scripts/outcome.ts';
-import { runSupervised, supervisedVariables } from '../../system/scripts/program.ts';
+import type { RunOutcome, ScriptRun } from '../../system/scripts/outcome.ts';
+import { programVariables, runNamedProgram } from '../../system/scripts/program.ts';
 import { recordedRun } from '../../system/scripts/runner.ts';
 import type { Balancer } from '../../view-policy/balancer.ts';
 import type { ViewEntry } from '../../view-policy/entries.ts';
@@ -11,11 +11,11 @@ import type { Action, GovernorOptions } from '../../view-policy/governor-types.t
 import { type Governed, GovernorLoop } from '../../view-policy/loop.ts';
 import { isSameSettings, NO_SETTINGS } from '../../view-policy/settings-input.ts';
 import { changeBetween, isUnchanged, select } from '../../view-policy/view.ts';
-import type { SupervisedSpec } from '../config/named-handler.ts';
+import type { NamedHandlerSpec } from '../config/named-handler.ts';
 import type { DryRun, Handler, HandlerParts } from '../handler.ts';
 import { stateInput, viewText } from '../input/event-json.ts';
 
-type StartRun = (action: Action, spec: SupervisedSpec) => ProgramRun | Promise<ProgramRun>;
+type StartRun = (action: Action, spec: NamedHandlerSpec) => ScriptRun | Promise<ScriptRun>;
 
 /**
  * A handler that receives the whole member list. A governor (src/view-policy) schedules the handler's runs. Events only wake
@@ -27,8 +27,8 @@ export class StateHandler implements Handler, Governed {
   readonly #parts: HandlerParts;
   readonly #start: StartRun;
   readonly #loop: GovernorLoop;
-  #spec: SupervisedSpec;
-  #run: ProgramRun | undefined;
+  #spec: NamedHandlerSpec;
+  #run: ScriptRun | undefined;
   #runs = 0;
   #skipped = 0;
   #failures = 0;
@@ -40,7 +40,7 @@ export class StateHandler implements Handler, Governed {
   /** The callbacks that are waiting for the outcome of the next run. */
   #waiting: ((outcome: Promise<RunOutcome> | undefined) => void)[] = [];
 
-  constructor(spec: SupervisedSpec, parts: HandlerParts, start?: StartRun) {
+  constructor(spec: NamedHandlerSpec, parts: HandlerParts, start?: StartRun) {
     this.#spec = spec;
     this.#parts = parts;
     this.#start = start ?? ((action, current) => programRun(action, current, parts, this.#input(action)));
@@ -49,11 +49,11 @@ export class StateHandler implements Handler, Governed {
     parts.context.clock.after(0, () => this.#loop.wake());
   }
 
-  get spec(): SupervisedSpec {
+  get spec(): NamedHandlerSpec {
     return this.#spec;
   }
 
-  get activeRuns(): readonly ProgramRun[] {
+  get activeRuns(): readonly ScriptRun[] {
     return this.#run === undefined ? [] : [this.#run];
   }
 
@@ -92,7 +92,7 @@ export class StateHandler implements Handler, Governed {
   }
 
   /** Applies a new configuration and triggers a run, because the same members may now produce a different result. */
-  reconfigure(spec: SupervisedSpec): void {
+  reconfigure(spec: NamedHandlerSpec): void {
     this.#spec = spec;
     this.#forced = true;
     this.#loop.reload();
@@ -132,7 +132,7 @@ export class StateHandler implements Handler, Governed {
     return {
       verdict,
       runs: holds === '' && !isSame,
-      environment: supervisedVariables(this.#spec, STATE_VARIABLES, this.#parts),
+      environment: programVariables(this.#spec, STATE_VARIABLES, this.#parts),
       input: this.#input({ reason: 'change', view, change }),
     };
   }
@@ -224,11 +224,11 @@ export class StateHandler implements Handler, Governed {
 /** Runs the handler's program with the view on its standard input. */
 function programRun(
   action: Action,
-  spec: SupervisedSpec,
+  spec: NamedHandlerSpec,
   parts: HandlerParts,
   input: Uint8Array,
-): Promise<ProgramRun> {
-  return (parts.runProgram ?? runSupervised)(spec, parts, {
+): Promise<ScriptRun> {
+  return (parts.runProgram ?? runNamedProgram)(spec, parts, {
     input,
     about: STATE_VARIABLES,
     subject: viewText(action),

@@ -37,7 +37,7 @@ export class MemberDelivery {
   readonly #context: HandlerContext;
   readonly #store: RecordStore<SavedMember> | undefined;
   /** Records the results of the user events in the queues that a restart has passed on. */
-  readonly #users: Pick<UserDelivery, 'resume'>;
+  readonly #userEvents: Pick<UserDelivery, 'resume'>;
   readonly #boot: Boot;
   readonly #ledger: MemberLedger;
   readonly #byKey = new Map<string, QueuedHandler>();
@@ -54,9 +54,9 @@ export class MemberDelivery {
 
   constructor(
     { context, memberStore, carried, bootId }: MemberDeliveryOptions,
-    users: Pick<UserDelivery, 'resume'>,
+    userEvents: Pick<UserDelivery, 'resume'>,
   ) {
-    this.#users = users;
+    this.#userEvents = userEvents;
     const { clock, view } = context;
     this.#context = context;
     this.#store = memberStore;
@@ -206,9 +206,9 @@ export class MemberDelivery {
   }
 
   /** The number of the handler's notices that wait for an earlier run. */
-  held(handler: Handler): number {
+  waitingNotices(handler: Handler): number {
     const own = this.#keyOf(handler);
-    return this.#ledger.unfinished.filter(({ key, isHeld }) => isHeld && key === own).length;
+    return this.#ledger.unfinished.filter(({ key, isWaiting }) => isWaiting && key === own).length;
   }
 
   /** Empties the queues for the next process. Call this method after the handlers have stopped. */
@@ -280,7 +280,7 @@ export class MemberDelivery {
       };
       handler?.enqueue({
         ...job,
-        settled: job.event.type === 'user' ? this.#users.resume(handler, job.event) : settled,
+        settled: job.event.type === 'user' ? this.#userEvents.resume(handler, job.event) : settled,
       });
     }
     this.#outbox.length = 0;

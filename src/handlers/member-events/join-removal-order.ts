@@ -21,7 +21,7 @@ interface Place {
 }
 
 /** Runs separate join and removal scripts one at a time, as Serf does, because they often edit the same file. */
-export class Turns {
+export class JoinRemovalOrder {
   readonly #context: Pick<HandlerContext, 'clock' | 'log'>;
   /** The active and the waiting runs in order of arrival, at most one for each handler. */
   readonly #line = new Set<Place>();

@@ -55,16 +55,16 @@ export class HandlerOperations {
     const { runner } = this.#parts;
     return runner.handlers.map((handler) => {
       const { spec, status } = handler;
-      const held = runner.members.held(handler);
+      const waiting = runner.memberEvents.waitingNotices(handler);
       return {
         name: spec.name,
         kind: spec.kind,
         command: spec.shown,
         ...status,
-        state: held > 0 && status.state === 'idle' ? 'waiting' : status.state,
-        queued: status.queued + held,
+        state: waiting > 0 && status.state === 'idle' ? 'waiting' : status.state,
+        queued: status.queued + waiting,
         last: withoutContent(runner.history.last(spec.name)),
-        ...(hasQueue(handler) && runner.members.lacksRecord(handler) && { no_catch_up: true }),
+        ...(hasQueue(handler) && runner.memberEvents.lacksRecord(handler) && { no_catch_up: true }),
       };
     });
   }
@@ -94,7 +94,7 @@ export class HandlerOperations {
       (run === 0 ? this.#lostEvent(handler, lost) : undefined) ?? this.#eventToRepeat(handler, run),
     );
     this.#note(`Handler '${handler.spec.name}' is being rerun at a client's request`);
-    const loss = this.#parts.runner.users
+    const loss = this.#parts.runner.userEvents
       .lossesOf(handler)
       .find((one) => event?.type === 'user' && isLossOf(one, event));
     const skipped = loss?.earlier
@@ -121,13 +121,13 @@ export class HandlerOperations {
       const hasFailed = (last?.state === 'failed' || last?.state === 'interrupted') && !last.dismissed;
       const isLast = hasFailed && namesEvent(name, eventNameOf(last));
       if (isLast) writes.push(runner.history.dismiss(last));
-      const lost = runner.users.lossesOf(handler).filter(({ event }) => namesEvent(name, event.name));
-      for (const { event } of lost) runner.users.dismiss(handler, event.name);
+      const lost = runner.userEvents.lossesOf(handler).filter(({ event }) => namesEvent(name, event.name));
+      for (const { event } of lost) runner.userEvents.dismiss(handler, event.name);
       return lost.length > 0 || isLast ? (short[at] ?? []) : [];
     });
     if (handlers.length > 0)
       this.#note(`The user event or query '${name}' was dismissed at a client's request`);
-    const [unsaved] = await Promise.all([runner.users.whyUnsaved(), ...writes]);
+    const [unsaved] = await Promise.all([runner.userEvents.whyUnsaved(), ...writes]);
     if (unsaved === undefined) return { handlers };
     const warning = `the dismissal is not saved yet, so a crash would undo it: ${unsaved}; the agent keeps trying`;
     return { handlers, warning };
@@ -145,10 +145,10 @@ export class HandlerOperations {
     this.#note(`Handler '${handler.spec.name}' is being synced at a client's request`);
     const short = this.#shortNames()[runner.handlers.indexOf(handler)] ?? name;
     const lastId = runner.history.last(handler.spec.name)?.id ?? 0;
-    const { notices, finished } = runner.members.sync(handler);
+    const { notices, finished } = runner.memberEvents.sync(handler);
     const isFinished =
       (await within(clock, this.#isBlocked(handler, callers) ? 0 : LATE_MS, finished)) ?? false;
-    const outstanding = runner.members.outstanding(handler);
+    const outstanding = runner.memberEvents.outstanding(handler);
     const run = runner.history
       .of(handler.spec.name)
       .find(({ id, state, event }) => id > lastId && state === 'failed' && event.startsWith('member-'));
@@ -273,16 +273,16 @@ export class HandlerOperations {
 
   /** Returns the handler's newest lost user event, or the one with this name. */
   #lostEvent(handler: Handler, name: string | undefined): ClusterEvent | undefined {
-    const { users } = this.#parts.runner;
+    const { userEvents } = this.#parts.runner;
     if (name === undefined && handler.spec.kind === 'persistent') return undefined;
-    const loss = users.lossesOf(handler).findLast(({ event }) => event.name === (name ?? event.name));
+    const loss = userEvents.lossesOf(handler).findLast(({ event }) => event.name === (name ?? event.name));
     if (loss === undefined && name === undefined) return undefined;
     if (loss === undefined)
       throw refused(
         `Handler '${handler.spec.name}' has not lost an event '${name}'; to repeat a run, give its -id`,
       );
     const { event } = loss;
-    if (!users.hasPending(handler, event.name)) return event;
+    if (!userEvents.hasPending(handler, event.name)) return event;
     throw refused(
       `Handler '${handler.spec.name}' has not finished a later event '${event.name}', which a rerun could undo; wait for its result`,
     );

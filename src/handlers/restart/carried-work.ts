@@ -87,7 +87,12 @@ export function workJson({ ledger: { lastId, rows, notices }, jobs }: CarriedWor
       live: names('live'),
       unseen: names('unconfirmed'),
       entries: rows.filter(({ marks }) => marks.size > 0).map(rowJson),
-      notices: notices.map((notice) => ({ ...notice, member: memberJson(notice.member), overtakenBy: [] })),
+      notices: notices.map(({ isWaiting, ...notice }) => ({
+        ...notice,
+        isHeld: isWaiting,
+        member: memberJson(notice.member),
+        overtakenBy: [],
+      })),
     },
     jobs: jobs.map(({ key, event, notices, attempt, retryAt }) => ({
       key,
@@ -128,7 +133,11 @@ export function workOfJson(json: unknown): CarriedWork | undefined {
     ledger: {
       lastId,
       rows: rows.map((row) => rowOfJson(row, live, unseen)),
-      notices: notices.map((notice) => ({ ...notice, member: memberOfJson(notice.member) })),
+      notices: notices.map(({ isHeld, ...notice }) => ({
+        ...notice,
+        isWaiting: isHeld,
+        member: memberOfJson(notice.member),
+      })),
     },
     jobs: work.jobs.flatMap((job) => {
       const event = eventOfJson(job.event);

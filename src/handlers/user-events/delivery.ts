@@ -20,7 +20,7 @@ import {
   MAX_LOST_NAMES,
 } from './lost.ts';
 import { PendingEvents } from './pending.ts';
-import { idOf, idText, isRunning, Outcomes, type Progress } from './results/outcomes.ts';
+import { idOf, idText, isRunning, Outcomes, type TrackedEvent } from './results/outcomes.ts';
 import { isSkipped, SKIPPED_AS_STALE, skippedText } from './skip-stale.ts';
 
 /** Most runs end sooner, and cause no write. The snapshot records an event later, so a crash in this time repeats it. */
@@ -45,7 +45,7 @@ export class UserDelivery {
   /** The unfinished results of the previous process, until their events are queued again. */
   readonly #orphans: Set<HandlerResult>;
   /** The outcomes that have such results, by ID. */
-  readonly #carried = new Map<string, Progress>();
+  readonly #carried = new Map<string, TrackedEvent>();
   readonly #context: HandlerContext;
   readonly #lost = new LostEvents();
   readonly #store: Store<Loss[]> | undefined;
@@ -64,8 +64,8 @@ export class UserDelivery {
   ) {
     this.outcomes = outcomes;
     this.#orphans = new Set(outcomes.all().flatMap(({ handlers }) => handlers.filter(isRunning)));
-    for (const progress of outcomes.all())
-      if (progress.handlers.some(isRunning)) this.#carried.set(idText(idOf(progress.event)), progress);
+    for (const tracked of outcomes.all())
+      if (tracked.handlers.some(isRunning)) this.#carried.set(idText(idOf(tracked.event)), tracked);
     this.#context = context;
     this.#hasDisk = stores?.hasDirectory ?? false;
     this.#store = stores?.open({
@@ -107,10 +107,10 @@ export class UserDelivery {
   }
 
   /**
-   * A crash also loses the events that are held for coalescing or for a restart, because the snapshot counts them as received.
+   * A crash also loses the events that are buffered for coalescing or for a restart, because the snapshot counts them as received.
    * Returns the function to call when `buffer` gets a user event.
    */
-  watchHeld(buffer: () => Iterable<ClusterEvent>): () => void {
+  watchBuffer(buffer: () => Iterable<ClusterEvent>): () => void {
     this.#buffers.push(buffer);
     return () => this.#saveLater();
   }
@@ -122,7 +122,7 @@ export class UserDelivery {
   }
 
   /** The user events that have been received, but not yet queued. */
-  held(): UserEvent[] {
+  buffered(): UserEvent[] {
     return this.#buffers.flatMap((buffer) => [...buffer()]).filter((event) => event.type === 'user');
   }
 
@@ -133,7 +133,7 @@ export class UserDelivery {
       const running = isNamed ? named : unfiltered;
       return isSkipped(spec, event) ? { ...running, result: 'dropped', reason: SKIPPED_AS_STALE } : running;
     });
-    const progress = this.outcomes.add(this.#context.clock.now(), event, results);
+    const tracked = this.outcomes.add(this.#context.clock.now(), event, results);
     for (const [at, { handler }] of takers.entries()) {
       const { spec } = handler;
       if (isSkipped(spec, event)) {
@@ -141,7 +141,7 @@ export class UserDelivery {
         continue;
       }
       this.#lost.arrived(spec.name, event);
-      const settled = this.#track(handler, event, progress, at);
+      const settled = this.#track(handler, event, tracked, at);
       if (isStopped) settled(undefined, AGENT_STOPPING);
       else handler.enqueue({ event, cause: 'event', settled });
     }
@@ -150,28 +150,28 @@ export class UserDelivery {
   /** Tracks an event that the previous process had queued for the handler. */
   resume(handler: QueuedHandler, event: UserEvent): Settled {
     const name = this.#takers.find((one) => one.handler === handler)?.named.name;
-    const progress = this.#carried.get(idText(idOf(event)));
-    const at = progress?.handlers.findIndex((one) => one.name === name && this.#orphans.delete(one)) ?? -1;
-    return this.#track(handler, event, at < 0 ? undefined : progress, at);
+    const tracked = this.#carried.get(idText(idOf(event)));
+    const at = tracked?.handlers.findIndex((one) => one.name === name && this.#orphans.delete(one)) ?? -1;
+    return this.#track(handler, event, at < 0 ? undefined : tracked, at);
   }
 
   /** Ends the results that no resumed event will report, because the restart has removed or renamed their handler. */
   resumed(): void {
     this.#carried.clear();
-    for (const progress of this.outcomes.all())
-      for (const [at, result] of progress.handlers.entries())
+    for (const tracked of this.outcomes.all())
+      for (const [at, result] of tracked.handlers.entries())
         if (this.#orphans.delete(result))
-          this.outcomes.report(this.#context.clock.now(), progress, at, CHANGED_BY_RESTART);
+          this.outcomes.report(this.#context.clock.now(), tracked, at, CHANGED_BY_RESTART);
   }
 
   /** Counts the event as lost until the returned function reports its success. `at` is the handler's index in `progress`. */
-  #track(handler: Handler, event: UserEvent, progress: Progress | undefined, at: number): Settled {
+  #track(handler: Handler, event: UserEvent, tracked: TrackedEvent | undefined, at: number): Settled {
     this.#pending.add(handler, event);
     this.#saveSoon();
     return (outcome, why) => {
       const { clock } = this.#context;
       this.#pending.delete(handler, event);
-      if (progress !== undefined) this.outcomes.report(clock.now(), progress, at, resultOf(outcome, why));
+      if (tracked !== undefined) this.outcomes.report(clock.now(), tracked, at, resultOf(outcome, why));
       if (outcome?.ok) this.succeeded(handler, event);
       else
         this.#lose({
@@ -263,12 +263,12 @@ export class UserDelivery {
     const now = this.#context.clock.wall();
     const table = new LostEvents();
     for (const loss of this.#lost.all(now)) table.add(loss);
-    const held = this.held().flatMap((event) =>
+    const buffered = this.buffered().flatMap((event) =>
       this.takers(event.name).flatMap(({ handler }) =>
         isSkipped(handler.spec, event) ? [] : { handler, event, all: [event] },
       ),
     );
-    for (const { handler, event, all } of [...this.#pending.newest(), ...held]) {
+    for (const { handler, event, all } of [...this.#pending.newest(), ...buffered]) {
       const loss = { handler: handler.spec.name, event, at: now, cause: 'interrupted' } as const;
       if (!this.#lost.isSuperseded(loss)) table.add({ ...loss, ...countOf([...all]) });
     }

@@ -1,12 +1,12 @@
 import { type ClusterEvent, exactTimeOf, type UserEvent } from '../../events/event.ts';
-import type { SupervisedSpec } from '../config/named-handler.ts';
+import type { NamedHandlerSpec } from '../config/named-handler.ts';
 
 /** The rule and the messages of `skip_stale`. */
 
 export const SKIPPED_AS_STALE = 'the event is stale, and the handler sets skip_stale';
 
 export function isSkipped(
-  { skipStale }: Pick<SupervisedSpec, 'skipStale'>,
+  { skipStale }: Pick<NamedHandlerSpec, 'skipStale'>,
   event: ClusterEvent,
 ): event is UserEvent & { readonly stale: true } {
   return skipStale && event.type === 'user' && event.stale === true;

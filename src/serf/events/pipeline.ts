@@ -45,15 +45,15 @@ export class EventPipeline {
     else this.#coalescer.accept(now, event.type === 'user' ? this.stale.mark(event) : event);
   }
 
-  get heldUserEvents(): readonly UserEvent[] {
-    return this.#coalescer.heldUserEvents;
+  get bufferedUserEvents(): readonly UserEvent[] {
+    return this.#coalescer.bufferedUserEvents;
   }
 
   tick(now: Millis): void {
     this.#coalescer.tick(now);
   }
 
-  /** Emits all held events when the node stops. */
+  /** Emits all buffered events when the node stops. */
   flush(now: Millis): void {
     this.#coalescer.flush(now);
   }

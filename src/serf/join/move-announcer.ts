@@ -21,7 +21,7 @@ const DELIVERIES = 3;
 
 export interface MoveAnnouncerParts {
   readonly table: SerfMemberView;
-  readonly wanted: Pick<ReconnectTargets, 'all'>;
+  readonly reconnectTargets: Pick<ReconnectTargets, 'all'>;
   readonly remembered: Pick<RememberedFailures, 'isDormant'>;
 }
 
@@ -89,12 +89,12 @@ export class MoveAnnouncer {
 
   /** Includes claimed addresses, because a member may have moved at the same time as this node. */
   #targets(now: Millis): PreviousNode[] {
-    const { table, wanted, remembered } = this.#parts;
+    const { table, reconnectTargets, remembered } = this.#parts;
     const members = [...table.values()]
       .filter(({ name, status }) => status !== 'left' && name !== this.#context.self)
       .filter(({ name }) => !remembered.isDormant(name))
       .map(({ name, facts }) => ({ name, address: facts.address }));
-    return [...members, ...wanted.all(now, 'lost'), ...wanted.all(now, 'claimed')];
+    return [...members, ...reconnectTargets.all(now, 'lost'), ...reconnectTargets.all(now, 'claimed')];
   }
 
   /** Exchanges state with the first member that answers, and with each member that answers although it is not alive. */

@@ -15,7 +15,7 @@ import { decodeTags } from './tags.ts';
 
 export interface RememberedParts {
   readonly table: SerfMembers;
-  readonly wanted: Pick<ReconnectTargets, 'add'>;
+  readonly reconnectTargets: Pick<ReconnectTargets, 'add'>;
   readonly recorder: Pick<Recorder, 'failedState'>;
   readonly leaveIntent: MemberStatuses['leaveIntent'];
 }
@@ -49,7 +49,7 @@ export class RememberedFailures {
         continue;
       if (!this.#list(now, failure)) continue;
       if (failure.isDormant) this.#dormant.set(failure.name, failure);
-      else this.#parts.wanted.add(now, 'failed', failure);
+      else this.#parts.reconnectTargets.add(now, 'failed', failure);
     }
   }
 
@@ -80,7 +80,7 @@ export class RememberedFailures {
     tombstones: readonly string[],
     isOwnJoin: boolean,
   ): void {
-    const { table, leaveIntent, recorder, wanted } = this.#parts;
+    const { table, leaveIntent, recorder, reconnectTargets } = this.#parts;
     // A push/pull with this node itself confirms nothing.
     if (this.#context.swim.members.size <= 1) return;
     for (const [name, failure] of this.#dormant) {
@@ -88,7 +88,7 @@ export class RememberedFailures {
         if (isOwnJoin) this.#unlist(name);
       } else if (table.get(name) !== undefined || this.#list(now, failure)) {
         this.drop(name);
-        wanted.add(now, 'failed', failure);
+        reconnectTargets.add(now, 'failed', failure);
         recorder.failedState(name, 'listed');
       }
     }

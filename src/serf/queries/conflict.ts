@@ -16,7 +16,7 @@ export interface ConflictParts {
   /**
    * The reconnect targets. If a node at another address claims a member's name, that address is added to these targets.
    */
-  readonly wanted: Pick<ReconnectTargets, 'add'>;
+  readonly reconnectTargets: Pick<ReconnectTargets, 'add'>;
   /** Called if this node loses the vote and must shut down. */
   readonly evict: (now: Millis, reason: string) => void;
 }
@@ -60,7 +60,7 @@ export class NameConflict {
     const { name: node, address } = existing;
     this.#context.onFinding?.({ type: 'conflict', node, address, rival: other.address });
     if (existing.name !== this.#context.self) {
-      this.#parts.wanted.add(now, 'claimed', { name: existing.name, address: other.address });
+      this.#parts.reconnectTargets.add(now, 'claimed', { name: existing.name, address: other.address });
       const text = `Name conflict for '${existing.name}' both ${hostPort(existing.address)} and ${claimant} are claiming`;
       this.#context.log('WARN', 'Name conflict', text);
       return;

@@ -203,11 +203,11 @@ function makePipes(): Promise<Pipe[]> {
     holder.once('error', reject);
     // Without free descriptors, the child has no streams, whatever its type declares.
     if (holder.pid === undefined) return;
-    let stderrText = '';
+    let stdoutText = '';
     let pipes: Pipe[] = [];
     holder.stdout.on('data', (chunk: Buffer) => {
-      stderrText += chunk.toString('latin1');
-      const pid = /^(\d+)\n/.exec(stderrText)?.[1];
+      stdoutText += chunk.toString('latin1');
+      const pid = /^(\d+)\n/.exec(stdoutText)?.[1];
       if (pid === undefined || pipes.length > 0) return;
       try {
         pipes = openHeld(pid);

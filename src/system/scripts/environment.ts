@@ -42,10 +42,10 @@ const SCRIPT_RULE: EnvironmentRule = { inherit: undefined, set: new Map() };
 
 /** Builds the environment of a Serf handler script (agent.md 14.3). */
 export function handlerEnvironment(event: ClusterEvent, source: EnvironmentSource): ProgramEnvironment {
-  return supervisedEnvironment(source, { rule: SCRIPT_RULE, user: undefined, about: eventVariables(event) });
+  return programEnvironment(source, { rule: SCRIPT_RULE, user: undefined, about: eventVariables(event) });
 }
 
-export interface SupervisedVariables {
+export interface ProgramVariables {
   readonly rule: EnvironmentRule;
   readonly user: ProgramUser | undefined;
   /**
@@ -56,13 +56,13 @@ export interface SupervisedVariables {
 }
 
 /**
- * Builds the environment of a supervised handler from four sources. From lowest to highest precedence, the sources are:
+ * Builds the environment of a named handler from four sources. From lowest to highest precedence, the sources are:
  * (1) the inherited variables, (2) the home directory and name of the handler's user, (3) the configured variables, (4)
  * Serf's variables.
  */
-export function supervisedEnvironment(
+export function programEnvironment(
   { inherited, self }: EnvironmentSource,
-  { rule, user, about }: SupervisedVariables,
+  { rule, user, about }: ProgramVariables,
 ): ProgramEnvironment {
   const variables: Record<string, string> = {};
   for (const [name, value] of Object.entries(inherited)) {
@@ -79,11 +79,8 @@ export function supervisedEnvironment(
  * Builds the environment of a job, which always has HOME, USER and LOGNAME. If no other source sets one of these
  * variables, it describes the agent's user.
  */
-export function jobEnvironment(
-  source: EnvironmentSource,
-  variables: SupervisedVariables,
-): ProgramEnvironment {
-  const environment = { ...supervisedEnvironment(source, variables) };
+export function jobEnvironment(source: EnvironmentSource, variables: ProgramVariables): ProgramEnvironment {
+  const environment = { ...programEnvironment(source, variables) };
   const missing = (['HOME', 'USER', 'LOGNAME'] as const).filter(
     (name) => !environment[name] && !variables.rule.set.has(name),
   );

@@ -22,7 +22,7 @@ export function plainOutcome(ok: boolean, exit: string): RunOutcome {
 export const AGENT_STOPPING = 'the agent is stopping';
 
 /** One run of a program. `done` never rejects: a failure is logged and returned as a value. */
-export interface ProgramRun {
+export interface ScriptRun {
   readonly done: Promise<RunOutcome>;
   /** The run's first process. Undefined if no process has been started. */
   readonly pid?: number | undefined;

@@ -1,17 +1,17 @@
 import type { RunCause } from '../../api/handlers.ts';
 import { messageOf } from '../../base/errors.ts';
-import type { ScriptResult } from '../programs/running-program.ts';
+import type { ProgramResult } from '../programs/running-program.ts';
 import type { RunHistory, RunStart } from './history.ts';
-import type { ProgramRun, RunOutcome } from './outcome.ts';
+import type { RunOutcome, ScriptRun } from './outcome.ts';
 import { AGENT_STOPPING, plainOutcome } from './outcome.ts';
-import type { SupervisedWork } from './program.ts';
+import type { ProgramWork } from './program.ts';
 import type { NamedProgram } from './spec.ts';
 
 /** Runs the programs of checks and duties with the agent's pipes, environment and run history. */
 export interface ProgramRunner {
   readonly history: RunHistory;
   /** Starts a run that is logged and recorded in the run history. */
-  begin(spec: NamedProgram, work: SupervisedWork, cause: RunCause, attempt: number): ProgramRun;
+  begin(spec: NamedProgram, work: ProgramWork, cause: RunCause, attempt: number): ScriptRun;
   /**
    * Runs a program without logging or recording the run. Rejects if the program is not allowed to run or cannot be
    * started. If `until` aborts, the program is terminated within `abortGraceMs`.
@@ -21,7 +21,7 @@ export interface ProgramRunner {
     about: ReadonlyMap<string, string>,
     until: AbortSignal,
     abortGraceMs?: number,
-  ): Promise<ScriptResult>;
+  ): Promise<ProgramResult>;
 }
 
 /**
@@ -33,11 +33,11 @@ export interface ProgramRunner {
 export function recordedRun(
   history: RunHistory,
   start: RunStart,
-  begin: () => ProgramRun | Promise<ProgramRun>,
+  begin: () => ScriptRun | Promise<ScriptRun>,
   isUrgent = false,
-): ProgramRun {
+): ScriptRun {
   const { id, saved } = history.begin(start);
-  let run: ProgramRun | undefined;
+  let run: ScriptRun | undefined;
   let stopped: { readonly graceMs: number; readonly reason: string } | undefined;
   const stopIfRequested = (): void => stopped && run?.stop(stopped.graceMs, stopped.reason);
   const execute = async (): Promise<RunOutcome> => {

@@ -59,11 +59,11 @@ function rawVariables(variables: ProgramEnvironment): string {
 }
 
 /**
- * Describes how to start a supervised handler.
+ * Describes how to start a named handler.
  *
  * @throws CodedError `ERR_SCRIPT_WRITERS`
  */
-export function supervisedLaunch(
+export function namedProgramLaunch(
   spec: Pick<NamedProgram, 'command' | 'user' | 'directory'>,
   environment: ProgramEnvironment,
 ): SpawnSpec {

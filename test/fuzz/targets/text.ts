@@ -16,7 +16,7 @@ import { runFlags } from '../../../src/cli/commands/run.ts';
 import { command as simCommand } from '../../../src/cli/commands/sim/sim.ts';
 import { decodeDns } from '../../../src/features/dns/core/codec.ts';
 import { compileTemplate } from '../../../src/features/render/template/template.ts';
-import { parseHandlerSpec } from '../../../src/handlers/config/serf-entry.ts';
+import { parseSerfEntry } from '../../../src/handlers/config/serf-entry.ts';
 import { parseJoinEntry } from '../../../src/runtime/network/resolve.ts';
 import { LineReader } from '../../../src/serf/snapshot/line-reader.ts';
 import { MAX_SNAPSHOT_LINE_BYTES, Snapshot } from '../../../src/serf/snapshot/snapshot.ts';
@@ -147,7 +147,7 @@ export const TEXT_TARGETS: readonly Target[] = [
   {
     name: 'handler-spec',
     seeds: () => bytes('member-join,user:deploy=./x.sh', 'query:load=uptime', '*=cat'),
-    run: (input) => void refusable(() => parseHandlerSpec(text(input))),
+    run: (input) => void refusable(() => parseSerfEntry(text(input))),
   },
   {
     name: 'argv',

@@ -22,7 +22,7 @@ const TEMPLATE = compileTemplate(
 /** Creates the shipped handlers and renderers, if the host has any. Scripts and the file transaction are replaced. */
 export function shippedHandlers(agent: Agent, host: FeatureHost<AgentConfig>, { add }: HostFeatureSources) {
   const config = host.config();
-  if (config.handlers.length + config.supervised.length + config.renderers.length === 0) return {};
+  if (config.serfEntries.length + config.namedHandlers.length + config.renderers.length === 0) return {};
   const { begin, runQuietly } = fakeRunner(agent);
   // The run history file bypasses the simulated platform, so it is disabled.
   const withoutHistoryFile = { ...config, values: { ...config.values, state_dir: '' } };

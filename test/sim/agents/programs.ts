@@ -1,6 +1,6 @@
 import { NO_BYTES } from '../../../src/base/bytes.ts';
 import type { Millis } from '../../../src/base/machine.ts';
-import type { ScriptResult } from '../../../src/system/programs/running-program.ts';
+import type { ProgramResult } from '../../../src/system/programs/running-program.ts';
 import { RunHistory } from '../../../src/system/scripts/history.ts';
 import type { ProgramRunner } from '../../../src/system/scripts/runner.ts';
 import type { ProgramSpec } from '../../../src/system/scripts/spec.ts';
@@ -40,9 +40,9 @@ export function startScript(
   if (script === undefined) throw new Error(`no workload has defined the script '${name}'`);
   const plan = script({ agent, args, env, input });
   const beganAt = world.now;
-  let why: ScriptResult['why'] = 'finished';
-  let settle: (result: ScriptResult) => void = () => undefined;
-  const done = new Promise<ScriptResult>((resolve) => {
+  let why: ProgramResult['why'] = 'finished';
+  let settle: (result: ProgramResult) => void = () => undefined;
+  const done = new Promise<ProgramResult>((resolve) => {
     settle = resolve;
   });
   const end = (isComplete: boolean): void => {
@@ -50,19 +50,19 @@ export function startScript(
     cancelTimeout?.();
     plan.onEnd?.(isComplete);
     const output = Buffer.from(plan.output ?? '');
-    const result: ScriptResult = {
+    const result: ProgramResult = {
       exit: isComplete ? { type: 'code', code: plan.code ?? 0 } : { type: 'signal', signal: 'SIGTERM' },
       why,
       output,
       outputBytes: output.length,
       errors: NO_BYTES,
-      outputHeld: false,
+      isOutputOpen: false,
       tookMs: world.now - beganAt,
     };
     process.later(0, () => settle(result));
   };
   const kill = (): void => end(false);
-  const stop = (graceMs: Millis, reason: ScriptResult['why'] = 'stopped'): void => {
+  const stop = (graceMs: Millis, reason: ProgramResult['why'] = 'stopped'): void => {
     if (!host.scripts.has(kill)) return;
     if (why === 'finished') why = reason;
     // Most scripts exit at SIGTERM, and some need SIGKILL.

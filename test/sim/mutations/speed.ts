@@ -110,7 +110,7 @@ export const SPEED_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a flapping member is never held',
     file: 'src/serf/events/flapping.ts',
-    from: 'this.#held.add(name);',
+    from: 'this.#suppressed.add(name);',
     to: '',
   },
   {

@@ -17,7 +17,7 @@ import { movesAfterLeaving } from './trials/move.ts';
 import {
   confirmedDeath,
   falseAccusation,
-  farTimes,
+  jumpGuard,
   loneAccuser,
   provenDeath,
   quietNetwork,
@@ -85,7 +85,7 @@ export class FinaleRun {
     quickNews(this.#parts);
     if (scenario.seed % COSTLY_EVERY === 2) trickle(this.#parts);
     if (scenario.seed % COSTLY_EVERY === 3) streamFromAll(this.#parts);
-    farTimes(this.#parts);
+    jumpGuard(this.#parts);
     falseAccusation(this.#parts);
     provenDeath(this.#parts);
     loneAccuser(this.#parts);

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { type CoalesceConfig, Coalescer } from '../../../src/events/coalesce.ts';
-import { MAX_HELD_TRANSITIONS } from '../../../src/events/coalesce-members.ts';
-import { MAX_HELD_USER_EVENTS } from '../../../src/events/coalesce-users.ts';
+import { MAX_BUFFERED_TRANSITIONS } from '../../../src/events/coalesce-members.ts';
+import { MAX_BUFFERED_USER_EVENTS } from '../../../src/events/coalesce-users.ts';
 import type { ClusterEvent, MemberEventType, MemberInfo } from '../../../src/events/event.ts';
 import { member, query, user } from './samples.ts';
 
@@ -143,11 +143,11 @@ describe('member events', () => {
 
   test('above the limit are flushed early and none is lost', () => {
     const { coalescer, out, change } = setup();
-    for (let i = 0; i <= MAX_HELD_TRANSITIONS; i += 1) change(0, 'member-join', `n${i}`);
+    for (let i = 0; i <= MAX_BUFFERED_TRANSITIONS; i += 1) change(0, 'member-join', `n${i}`);
     expect(out).toHaveLength(1);
     coalescer.flush(1);
     expect(out.map((event) => ('members' in event ? event.members.length : 0))).toEqual([
-      MAX_HELD_TRANSITIONS,
+      MAX_BUFFERED_TRANSITIONS,
       1,
     ]);
   });
@@ -207,10 +207,10 @@ describe('user events', () => {
 
   test('above the limit are flushed early and none is lost', () => {
     const { coalescer, out } = setup();
-    for (let i = 0; i <= MAX_HELD_USER_EVENTS; i += 1) coalescer.accept(0, user('deploy', 1));
-    expect(out).toHaveLength(MAX_HELD_USER_EVENTS);
+    for (let i = 0; i <= MAX_BUFFERED_USER_EVENTS; i += 1) coalescer.accept(0, user('deploy', 1));
+    expect(out).toHaveLength(MAX_BUFFERED_USER_EVENTS);
     coalescer.flush(1);
-    expect(out).toHaveLength(MAX_HELD_USER_EVENTS + 1);
+    expect(out).toHaveLength(MAX_BUFFERED_USER_EVENTS + 1);
   });
 });
 

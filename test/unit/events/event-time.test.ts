@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import type { LamportTime } from '../../../src/base/lamport-time.ts';
-import { HeldUserEvents } from '../../../src/events/coalesce-users.ts';
+import { BufferedUserEvents } from '../../../src/events/coalesce-users.ts';
 import { eventTime, exactTimeOf, type UserEvent } from '../../../src/events/event.ts';
 import { encodeUserRecord } from '../../../src/servers/rpc/wire/codec.ts';
 import { streamedEvent } from '../../../src/servers/rpc/wire/records.ts';
@@ -18,8 +18,8 @@ describe('the Lamport time of an event', () => {
   });
 
   it('decides coalescing exactly when two times round to the same number', () => {
-    const held = new HeldUserEvents();
-    for (const time of [HUGE, HUGE + 2n, HUGE + 1n]) held.hold(deploy(time));
+    const held = new BufferedUserEvents();
+    for (const time of [HUGE, HUGE + 2n, HUGE + 1n]) held.add(deploy(time));
     expect(held.takeName('deploy').map(exactTimeOf)).toEqual([HUGE + 2n]);
   });
 

@@ -4,8 +4,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { onTestFinished } from 'vitest';
 import type { MemberInfo } from '../../../src/events/event.ts';
-import type { SupervisedSpec } from '../../../src/handlers/config/named-handler.ts';
-import { parseHandlerSpec } from '../../../src/handlers/config/serf-entry.ts';
+import type { NamedHandlerSpec } from '../../../src/handlers/config/named-handler.ts';
+import { parseSerfEntry } from '../../../src/handlers/config/serf-entry.ts';
 import type { HandlerContext, HandlerLimits } from '../../../src/handlers/context.ts';
 import { HandlerRunner, type HandlerRunnerOptions } from '../../../src/handlers/runner.ts';
 import { SYSTEM_CLOCK } from '../../../src/runtime/platform.ts';
@@ -56,9 +56,9 @@ export function realRunner(specs: readonly string[], limits: Partial<HandlerLimi
   const folder = mkdtempSync(join(tmpdir(), 'handlers-'));
   const context = new FakeContext();
   const expand = (list: readonly string[]) =>
-    list.map((text) => parseHandlerSpec(text.replaceAll('DIR', folder)));
+    list.map((text) => parseSerfEntry(text.replaceAll('DIR', folder)));
   const runner = new HandlerRunner({
-    handlers: expand(specs),
+    serfEntries: expand(specs),
     context,
     limits: { termGraceMs: 300, stopWaitMs: 10_000, ...limits },
   });
@@ -75,11 +75,11 @@ export function realRunner(specs: readonly string[], limits: Partial<HandlerLimi
   };
 }
 
-/** Returns the spec of a supervised handler, with defaults for everything except `fields`. */
-export function supervised(
+/** Returns the spec of a named handler, with defaults for everything except `fields`. */
+export function namedHandler(
   name: string,
-  fields: Partial<SupervisedSpec> & { readonly run: string },
-): SupervisedSpec {
+  fields: Partial<NamedHandlerSpec> & { readonly run: string },
+): NamedHandlerSpec {
   const { run, ...rest } = fields;
   return {
     name,
@@ -106,20 +106,17 @@ export function supervised(
   };
 }
 
-/** Creates a runner for supervised handlers. `DIR` in their commands expands to a temporary folder. */
-export function supervisedRunner(
-  specs: readonly SupervisedSpec[],
-  options: Partial<HandlerRunnerOptions> = {},
-) {
+/** Creates a runner for named handlers. `DIR` in their commands expands to a temporary folder. */
+export function namedRunner(specs: readonly NamedHandlerSpec[], options: Partial<HandlerRunnerOptions> = {}) {
   const folder = mkdtempSync(join(tmpdir(), 'handlers-'));
   const context = new FakeContext();
-  const expand = (spec: SupervisedSpec): SupervisedSpec => ({
+  const expand = (spec: NamedHandlerSpec): NamedHandlerSpec => ({
     ...spec,
     command: spec.command.map((word) => word.replaceAll('DIR', folder)),
   });
   const runner = new HandlerRunner({
-    handlers: [],
-    supervised: specs.map(expand),
+    serfEntries: [],
+    namedHandlers: specs.map(expand),
     context,
     ...options,
     limits: { termGraceMs: 300, stopWaitMs: 10_000, ...options.limits },

@@ -1,6 +1,6 @@
 import { describe, expect, it, vi } from 'vitest';
 import type { UserEvent } from '../../../src/events/event.ts';
-import type { SupervisedSpec } from '../../../src/handlers/config/named-handler.ts';
+import type { NamedHandlerSpec } from '../../../src/handlers/config/named-handler.ts';
 import type { Handler, Job } from '../../../src/handlers/handler.ts';
 import { Feed, lineSplitter } from '../../../src/handlers/kinds/persistent/feed.ts';
 import { countOf, LostEvents } from '../../../src/handlers/user-events/lost.ts';
@@ -16,7 +16,7 @@ const user = (name: string, ltime = 1): UserEvent => ({
 
 describe('a persistent handler', () => {
   it('can answer only the newest 1024 queries', () => {
-    const spec = { acknowledge: false, queue: { limit: 10, overflow: 'drop-oldest' } } as SupervisedSpec;
+    const spec = { acknowledge: false, queue: { limit: 10, overflow: 'drop-oldest' } } as NamedHandlerSpec;
     const feed = new Feed({ spec });
     for (let id = 1; id <= 1_025; id += 1) {
       feed.offer({

@@ -149,7 +149,7 @@ it('flapping is detected for 1024 members at a time, and further members are rep
     report('member-join', name);
     report('member-failed', name);
   }
-  expect([...flapping.held]).toEqual(['m1023']);
+  expect([...flapping.suppressed]).toEqual(['m1023']);
 });
 
 it.each([0, 1])('an absence of ten years and %i ms counts as ten years', (more) => {
@@ -181,7 +181,7 @@ it.each([128, 129])('a new address is announced to 128 of %i members in one roun
   for (const { name } of nodes(count)) table.add(facts(name), 'alive');
   const parts = {
     table,
-    wanted: new ReconnectTargets(seededRandom(1)),
+    reconnectTargets: new ReconnectTargets(seededRandom(1)),
     remembered: { isDormant: () => false },
   };
   new MoveAnnouncer(bench({ port: { mover } }).context, parts as MoveAnnouncerParts).start(0);
@@ -357,7 +357,7 @@ it('a new address is announced for ten minutes', () => {
   table.add(facts('silent'), 'alive');
   const parts = {
     table,
-    wanted: new ReconnectTargets(seededRandom(1)),
+    reconnectTargets: new ReconnectTargets(seededRandom(1)),
     remembered: { isDormant: () => false },
   };
   new MoveAnnouncer(context, parts as MoveAnnouncerParts).start(0);

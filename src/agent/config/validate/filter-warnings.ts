@@ -4,9 +4,9 @@ import type { ViewFilter } from '../../../view-policy/view.ts';
 import type { AgentConfig } from '../config.ts';
 
 /** Returns warnings about handlers whose filters are valid but match nothing or have no effect, and about repeated entries. */
-export function filterWarnings({ handlers, supervised }: AgentConfig): readonly string[] {
+export function filterWarnings({ serfEntries, namedHandlers }: AgentConfig): readonly string[] {
   const counts = new Map<string, number>();
-  for (const { text } of handlers) counts.set(text, (counts.get(text) ?? 0) + 1);
+  for (const { text } of serfEntries) counts.set(text, (counts.get(text) ?? 0) + 1);
   return [
     ...[...counts]
       .filter(([, count]) => count > 1)
@@ -14,10 +14,10 @@ export function filterWarnings({ handlers, supervised }: AgentConfig): readonly 
         ([text, count]) =>
           `Warning: event handler '${text}' is listed ${count} times, so it runs ${count === 2 ? 'twice' : `${count} times`} for each event. The lists of all files and flags add up; remove the duplicate`,
       ),
-    ...handlers.flatMap(({ command, filters }) =>
+    ...serfEntries.flatMap(({ command, filters }) =>
       filters.flatMap(problemsOf).map((text) => `Warning: event handler '${command}': ${text}`),
     ),
-    ...supervised.flatMap(({ name, filters, members }) =>
+    ...namedHandlers.flatMap(({ name, filters, members }) =>
       [
         ...(filters.length === 0
           ? ["'events' is empty, so it never runs; list events, or remove the key"]
@@ -37,8 +37,8 @@ export function filterWarnings({ handlers, supervised }: AgentConfig): readonly 
 }
 
 /** For the start and for `config check`. A reload omits this note, because cron would mail it every time. */
-export function handlerOrderNotes({ handlers, merged }: AgentConfig): readonly string[] {
-  if (handlers.length < 2 || merged.origins.get('serial_event_handlers')?.[0]?.source !== 'default')
+export function handlerOrderNotes({ serfEntries, merged }: AgentConfig): readonly string[] {
+  if (serfEntries.length < 2 || merged.origins.get('serial_event_handlers')?.[0]?.source !== 'default')
     return [];
   return [
     "The 'event_handlers' entries run concurrently, whereas Serf runs them one at a time. Set 'serial_event_handlers' to true if one depends on another, or to false to end this message",

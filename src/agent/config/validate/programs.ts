@@ -12,14 +12,14 @@ export interface ConfiguredProgram extends Partial<ProgramSpec> {
 
 /** Lists every program that a configuration can start. */
 export function configuredPrograms(config: AgentConfig): readonly ConfiguredProgram[] {
-  const { handlers, supervised, checks, duties, jobs, renderers, values } = config;
+  const { serfEntries, namedHandlers, checks, duties, jobs, renderers, values } = config;
   return [
-    ...handlers.map(({ kind, command }) => ({
+    ...serfEntries.map(({ kind, command }) => ({
       what: `event handler '${command}'`,
       command: kind === 'module' ? [command.includes('/') ? command : `./${command}`] : ['sh', '-c', command],
       isModule: kind === 'module',
     })),
-    ...supervised.map((handler) => ({ ...handler, what: `handler '${handler.name}'` })),
+    ...namedHandlers.map((handler) => ({ ...handler, what: `handler '${handler.name}'` })),
     ...checks.flatMap(({ program }) => (program ? [{ ...program, what: `check '${program.name}'` }] : [])),
     ...duties.flatMap(({ rule, program, additionalProgram, verify, rank }) =>
       [program, additionalProgram, verify?.program, rank].flatMap((one) =>

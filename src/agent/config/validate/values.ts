@@ -205,15 +205,15 @@ const OPEN_TO: Readonly<Record<string, string>> = {
 export function openGossipNotes({
   values,
   encryptKey,
-  handlers,
-  supervised,
+  serfEntries,
+  namedHandlers,
   jobs,
-}: Pick<AgentConfig, 'values' | 'encryptKey' | 'handlers' | 'supervised' | 'jobs'>): string[] {
+}: Pick<AgentConfig, 'values' | 'encryptKey' | 'serfEntries' | 'namedHandlers' | 'jobs'>): string[] {
   const isStrict = values.rpc_others === 'none' || values.rpc_others === 'read';
   const hasKey = encryptKey !== undefined || values.keyring_file !== '';
   const unsigned = jobs.filter(({ signers }) => signers === undefined).map(({ name }) => name);
   const risks = [
-    ...(isStrict && handlers.length + supervised.length > 0 ? ["trigger this node's handlers"] : []),
+    ...(isStrict && serfEntries.length + namedHandlers.length > 0 ? ["trigger this node's handlers"] : []),
     ...(unsigned.length > 0 ? [`run this node's unsigned jobs (${unsigned.join(', ')})`] : []),
   ];
   const exposure = `any host that can reach this node, and any local user, can ${['join the cluster', ...risks].join(' and ')}`;

@@ -1,6 +1,6 @@
 import type { JobRequest } from '../../../api/jobs.ts';
 import { NO_BYTES } from '../../../base/bytes.ts';
-import type { ScriptResult } from '../../../system/programs/running-program.ts';
+import type { ProgramResult } from '../../../system/programs/running-program.ts';
 import { type RunOutcome, SUCCESS } from '../../../system/scripts/outcome.ts';
 import { failureText } from '../../../system/scripts/program.ts';
 import type { JobSpec } from '../config.ts';
@@ -21,7 +21,7 @@ interface ScriptFacts extends Pick<JobSpec, 'shown' | 'timeoutMs' | 'reboot'> {
   readonly ignoresArguments: boolean;
 }
 
-type Result = Pick<ScriptResult, 'why' | 'exit' | 'survivors'>;
+type Result = Pick<ProgramResult, 'why' | 'exit' | 'survivors'>;
 
 export function factsOf(
   { shown, timeoutMs, usesArguments, reboot }: JobSpec,

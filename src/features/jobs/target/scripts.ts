@@ -13,7 +13,7 @@ import { jobEnvironment } from '../../../system/scripts/environment.ts';
 import type { RunHistory } from '../../../system/scripts/history.ts';
 import { plainOutcome } from '../../../system/scripts/outcome.ts';
 import { withSandboxAdvice } from '../../../system/scripts/sandbox.ts';
-import { type SpawnSpec, supervisedLaunch } from '../../../system/scripts/spawn-spec.ts';
+import { namedProgramLaunch, type SpawnSpec } from '../../../system/scripts/spawn-spec.ts';
 import type { JobSpec } from '../config.ts';
 import type { RunningScript, ScriptEnd, StopCause } from '../core/target/parts.ts';
 import { identityOfProcess, readBootId } from './host-identity.ts';
@@ -209,7 +209,7 @@ export class JobScripts implements JobSystem {
       user: spec.user,
       about,
     });
-    const launch = supervisedLaunch(spec, environment);
+    const launch = namedProgramLaunch(spec, environment);
     return { ...launch, args: [...launch.args, ...args], apart: false };
   }
 

@@ -2,7 +2,7 @@ import { Ring } from '../../../base/ring.ts';
 import { jsonIn, jsonText } from '../../../base/text.ts';
 import { eventJson, type PersistentEventJson } from '../../../events/json.ts';
 import { plainOutcome } from '../../../system/scripts/outcome.ts';
-import type { SupervisedSpec } from '../../config/named-handler.ts';
+import type { NamedHandlerSpec } from '../../config/named-handler.ts';
 import { DROP_REASONS, hasQuery, type Job, UNCONFIRMED } from '../../handler.ts';
 import { pushWithin } from '../queue-limit.ts';
 
@@ -44,7 +44,7 @@ export class Feed {
     givenUp: 0,
   };
   lastDelivered: Job | undefined;
-  readonly #owner: { readonly spec: SupervisedSpec };
+  readonly #owner: { readonly spec: NamedHandlerSpec };
   /** `offer` enforces the limit, which a reload may change. */
   readonly #waiting = new Ring<Job>(Number.POSITIVE_INFINITY);
   readonly #again: Sent[] = [];
@@ -52,7 +52,7 @@ export class Feed {
   readonly #queries = new Map<number, number>();
   #lastId = 0;
 
-  constructor(owner: { readonly spec: SupervisedSpec }) {
+  constructor(owner: { readonly spec: NamedHandlerSpec }) {
     this.#owner = owner;
   }
 

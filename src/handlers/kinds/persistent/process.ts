@@ -8,11 +8,11 @@ import { eventJson } from '../../../events/json.ts';
 import { sleep } from '../../../system/platform/clock.ts';
 import { exitText } from '../../../system/programs/programs.ts';
 import { RunningProgram } from '../../../system/programs/running-program.ts';
-import { type ProgramRun, plainOutcome, type RunOutcome } from '../../../system/scripts/outcome.ts';
-import { lastLine, launchOf, outcomeOf, supervisedVariables } from '../../../system/scripts/program.ts';
+import { plainOutcome, type RunOutcome, type ScriptRun } from '../../../system/scripts/outcome.ts';
+import { lastLine, launchOf, outcomeOf, programVariables } from '../../../system/scripts/program.ts';
 import { backoffAfter } from '../../../system/scripts/retry.ts';
 import { recordedRun } from '../../../system/scripts/runner.ts';
-import type { SupervisedSpec } from '../../config/named-handler.ts';
+import type { NamedHandlerSpec } from '../../config/named-handler.ts';
 import {
   type DryRun,
   type HandlerParts,
@@ -41,7 +41,7 @@ const PROCESS_VARIABLES: ReadonlyMap<string, string> = new Map([['SERF_EVENT', '
  * whenever it exits.
  */
 export class PersistentHandler implements QueuedHandler {
-  #spec: SupervisedSpec;
+  #spec: NamedHandlerSpec;
   readonly #parts: HandlerParts;
   readonly #feed: Feed;
   readonly #backlog: BacklogNotice;
@@ -68,7 +68,7 @@ export class PersistentHandler implements QueuedHandler {
   /** The number of events that had been delivered when the watchdog timer was started. */
   #deliveredBefore = 0;
 
-  constructor(spec: SupervisedSpec, parts: HandlerParts) {
+  constructor(spec: NamedHandlerSpec, parts: HandlerParts) {
     this.#spec = spec;
     this.#parts = parts;
     this.#feed = new Feed(this);
@@ -76,7 +76,7 @@ export class PersistentHandler implements QueuedHandler {
     this.#ended = this.#keepRunning();
   }
 
-  get spec(): SupervisedSpec {
+  get spec(): NamedHandlerSpec {
     return this.#spec;
   }
 
@@ -115,7 +115,7 @@ export class PersistentHandler implements QueuedHandler {
   }
 
   /** Ends the process. Its successor gets the queued and unacknowledged events. */
-  reconfigure(spec: SupervisedSpec): void {
+  reconfigure(spec: NamedHandlerSpec): void {
     this.#spec = spec;
     this.#isOutdated = true;
     this.#end = 'requested';
@@ -156,7 +156,7 @@ export class PersistentHandler implements QueuedHandler {
         ? 'would receive the event on its standard input'
         : `would not receive the event: ${part === undefined ? notConcerned(event) : SKIPPED_AS_STALE}`,
       runs,
-      environment: supervisedVariables(this.spec, PROCESS_VARIABLES, this.#parts),
+      environment: programVariables(this.spec, PROCESS_VARIABLES, this.#parts),
       input: bytesOfText(runs ? `${jsonText({ id: 1, ...eventJson(part) })}\n` : ''),
     };
   }
@@ -271,7 +271,7 @@ export class PersistentHandler implements QueuedHandler {
     this.#cancelBackoff = undefined;
   }
 
-  #runOnce(): ProgramRun {
+  #runOnce(): ScriptRun {
     this.#starts += 1;
     this.#isOutdated = false;
     this.#end = 'exit';
@@ -285,7 +285,7 @@ export class PersistentHandler implements QueuedHandler {
     return recordedRun(this.#parts.history, start, () => this.#begin());
   }
 
-  async #begin(): Promise<ProgramRun> {
+  async #begin(): Promise<ScriptRun> {
     const launch = launchOf(this.spec, PROCESS_VARIABLES, this.#parts);
     const process = new RunningProgram({
       channels: await this.#parts.pool.acquire(undefined, launch),

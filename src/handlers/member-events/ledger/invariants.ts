@@ -11,10 +11,10 @@ export function assertInvariants(
   const saved = new Map(records.map((record) => [record.id, record]));
   const pending = new Set(notices.map(({ key, member }) => `${key} ${member.name}`));
   assert(new Set(rows.map(({ id }) => id)).size === rows.length, 'each row has its own id');
-  for (const { id, key, isHeld } of notices) {
+  for (const { id, key, isWaiting } of notices) {
     assert(id <= lastId, 'no notice has an id that is still to be assigned');
     assert(
-      !isHeld || subscribers.get(key)?.isSerial === false,
+      !isWaiting || subscribers.get(key)?.isSerial === false,
       'a held notice has a subscriber that is not serial',
     );
   }

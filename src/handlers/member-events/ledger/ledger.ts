@@ -5,7 +5,7 @@ import { type DepartureType, depart, missedRemoval, nextDeparture, realReapDeadl
 import { StartupGrace } from './grace.ts';
 import { assertInvariants } from './invariants.ts';
 import { forgetJoin, markOf, recordFailure, recordRun, select } from './marks.ts';
-import { MemberOrder } from './notice-order.ts';
+import { NoticeOrder } from './notice-order.ts';
 import { NOTHING_OUTSTANDING, outstandingOf } from './outstanding.ts';
 import { newRow } from './records.ts';
 import { Replacements } from './replacements.ts';
@@ -39,7 +39,7 @@ export interface LedgerOutput extends RowChanges {
 export class MemberLedger {
   readonly #view: ClusterView;
   readonly #roles = new HandlerRoles();
-  readonly #order = new MemberOrder(this.#roles.subscribers);
+  readonly #order = new NoticeOrder(this.#roles.subscribers);
   readonly #sender: Sender;
   readonly #grace: StartupGrace;
   readonly #rows: Rows;
@@ -165,7 +165,7 @@ export class MemberLedger {
   track(now: Millis, key: string, { type, members }: MemberEvent): number[] {
     return members.map((member) => {
       const id = this.#sender.nextId();
-      this.#order.add(now, { id, key, type, member, isCatchUp: false, at: now, isHeld: false });
+      this.#order.add(now, { id, key, type, member, isCatchUp: false, at: now, isWaiting: false });
       return id;
     });
   }

@@ -10,11 +10,11 @@ export const MAX_ORDERED_NOTICES = 64;
  * Tracks the unfinished notices, and keeps those about one member in order across the handlers that split the member
  * events between them. A notice waits here rather than in its handler's queue, so that it delays no other event.
  */
-export class MemberOrder {
+export class NoticeOrder {
   readonly #subscribers: ReadonlyMap<string, Subscriber>;
   readonly #byId = new Map<number, Notice>();
   readonly #byMember = new Map<string, Set<Notice>>();
-  /** When the first wait ends, for each member that has held notices. */
+  /** When the first wait ends, for each member that has waiting notices. */
   readonly #deadlines = new Map<string, Millis>();
   #released: Notice[] = [];
 
@@ -56,8 +56,8 @@ export class MemberOrder {
 
   /** Ends the waits of removed handlers, and for them. */
   retire(now: Millis): void {
-    const held = this.unfinished.filter(({ key, isHeld }) => isHeld && !this.#subscribers.has(key));
-    for (const { id } of held) this.finish(now, id);
+    const waiting = this.unfinished.filter(({ key, isWaiting }) => isWaiting && !this.#subscribers.has(key));
+    for (const { id } of waiting) this.finish(now, id);
     for (const name of [...this.#deadlines.keys()]) this.#release(now, name);
   }
 
@@ -109,7 +109,7 @@ export class MemberOrder {
     const waiting = new Set<string>();
     this.#deadlines.delete(name);
     for (const notice of notices) {
-      if (!notice.isHeld || notice.member.name !== name || waiting.has(notice.key)) continue;
+      if (!notice.isWaiting || notice.member.name !== name || waiting.has(notice.key)) continue;
       const earlier = notices.filter((other) => other.id < notice.id && this.#mustPrecede(other, notice));
       const waitMs = earlier.reduce((ms, other) => Math.max(ms, this.#timeoutMs(other)), 0);
       const until = notice.at + Math.min(waitMs, this.#timeoutMs(notice));
@@ -118,7 +118,7 @@ export class MemberOrder {
         this.#deadlines.set(name, Math.min(until, this.#deadlines.get(name) ?? until));
         continue;
       }
-      notice.isHeld = false;
+      notice.isWaiting = false;
       this.#released.push(notice);
     }
   }

@@ -1,7 +1,7 @@
 import type { Millis } from '../../../base/machine.ts';
 import { fingerprint } from '../../../view-policy/view.ts';
 import { deadlineOf, expire } from './marks.ts';
-import type { MemberOrder } from './notice-order.ts';
+import type { NoticeOrder } from './notice-order.ts';
 import { catchUpEvents, lastDeparture } from './reconcile.ts';
 import { recordOf } from './records.ts';
 import type { HandlerRoles } from './roles.ts';
@@ -26,13 +26,13 @@ export class Rows {
   isStopped = false;
   readonly #view: ClusterView;
   readonly #roles: HandlerRoles;
-  readonly #order: MemberOrder;
+  readonly #order: NoticeOrder;
   readonly #byName = new Map<string, Row>();
   readonly #edited = new Set<Row>();
   readonly #saved: Map<number, LedgerRecord>;
   #deadline: Millis = Number.POSITIVE_INFINITY;
 
-  constructor(view: ClusterView, roles: HandlerRoles, order: MemberOrder, saved: readonly LedgerRecord[]) {
+  constructor(view: ClusterView, roles: HandlerRoles, order: NoticeOrder, saved: readonly LedgerRecord[]) {
     this.#view = view;
     this.#roles = roles;
     this.#order = order;

@@ -2,7 +2,7 @@ import type { Millis } from '../../../base/machine.ts';
 import type { MemberEventType, MemberInfo } from '../../../events/event.ts';
 import { type DepartureType, depart, missedRemoval } from './absence.ts';
 import { markOf, recordRun, select } from './marks.ts';
-import type { MemberOrder } from './notice-order.ts';
+import type { NoticeOrder } from './notice-order.ts';
 import { catchUpEvents, isAlreadyTold, placeOf } from './reconcile.ts';
 import { withdraw } from './results.ts';
 import type { ClusterView, Mark, Notice, Row, Subscriber } from './types.ts';
@@ -14,13 +14,13 @@ const MAX_LEAVE_WAIT_MS: Millis = 60_000;
 export class Sender {
   readonly #view: ClusterView;
   readonly #subscribers: ReadonlyMap<string, Subscriber>;
-  readonly #order: MemberOrder;
+  readonly #order: NoticeOrder;
   #lastId: number;
 
   constructor(
     view: ClusterView,
     subscribers: ReadonlyMap<string, Subscriber>,
-    order: MemberOrder,
+    order: NoticeOrder,
     lastId: number,
   ) {
     this.#view = view;
@@ -128,7 +128,7 @@ export class Sender {
   }
 
   #send(now: Millis, row: Row, what: Pick<Notice, 'key' | 'type' | 'isCatchUp' | 'successors'>): void {
-    const notice = { ...what, id: this.nextId(), member: row.member, at: now, isHeld: true };
+    const notice = { ...what, id: this.nextId(), member: row.member, at: now, isWaiting: true };
     recordRun(markOf(row, what.key), notice, false);
     this.#order.add(now, notice);
   }

@@ -46,7 +46,7 @@ export interface Notice {
   readonly isCatchUp: boolean;
   readonly at: Millis;
   /** True while the notice waits for an earlier one. */
-  isHeld: boolean;
+  isWaiting: boolean;
   /** The members that have taken over this member's address. Their events wait for this notice too. */
   successors?: readonly string[] | undefined;
 }

@@ -5,7 +5,7 @@ import { eventJson } from '../../../events/json.ts';
 import type { FeatureHost } from '../../../feature-api/feature-host.ts';
 import { eventOfJson } from '../../input/event-json.ts';
 import { Audiences, SAVED_AUDIENCES } from './audiences.ts';
-import { Outcomes, type Progress } from './outcomes.ts';
+import { Outcomes, type TrackedEvent } from './outcomes.ts';
 
 /** The format in which `reeve restart` passes on the outcomes. Times are on the host's monotonic clock. */
 const CARRIED = s.object({
@@ -47,6 +47,6 @@ export function carriedOutcomes(
   return outcomes;
 }
 
-function shifted<T extends Pick<Progress, 'receivedAt' | 'changedAt'>>(one: T, ms: number): T {
+function shifted<T extends Pick<TrackedEvent, 'receivedAt' | 'changedAt'>>(one: T, ms: number): T {
   return { ...one, receivedAt: one.receivedAt + ms, changedAt: one.changedAt + ms };
 }

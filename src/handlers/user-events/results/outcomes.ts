@@ -40,7 +40,7 @@ export function idText({ ltime, digest, name }: EventId): string {
   return `${ltime}-${sha256Hex(bytesOfText(`${digest} ${name}`)).slice(0, ID_HASH_CHARS)}`;
 }
 
-export interface Progress {
+export interface TrackedEvent {
   readonly event: UserEvent;
   /** A version of `Audiences`. */
   readonly audience: number;
@@ -51,9 +51,9 @@ export interface Progress {
 
 /** The outcomes of one event name. */
 interface Named {
-  readonly running: Set<Progress>;
+  readonly running: Set<TrackedEvent>;
   /** Oldest first. */
-  readonly finished: Progress[];
+  readonly finished: TrackedEvent[];
   /** The newest Lamport time whose outcome may have been evicted. */
   evictedUntil: LamportTime;
 }
@@ -78,13 +78,13 @@ export class Outcomes {
   }
 
   /** @param handlers the first result of each handler that takes the event */
-  add(now: Millis, event: UserEvent, handlers: HandlerResult[]): Progress {
+  add(now: Millis, event: UserEvent, handlers: HandlerResult[]): TrackedEvent {
     const audience = this.audiences?.version() ?? 0;
     return this.keep({ event, audience, receivedAt: now, changedAt: now, handlers });
   }
 
-  keep(progress: Progress): Progress {
-    const { name } = progress.event;
+  keep(tracked: TrackedEvent): TrackedEvent {
+    const { name } = tracked.event;
     const named = this.#names.get(name) ?? {
       running: new Set(),
       finished: [],
@@ -92,31 +92,31 @@ export class Outcomes {
     };
     this.#names.delete(name);
     this.#names.set(name, named);
-    named.running.add(progress);
-    this.#settle(progress);
-    return progress;
+    named.running.add(tracked);
+    this.#settle(tracked);
+    return tracked;
   }
 
   /** Sets the last result of the handler at this index. */
   report(
     now: Millis,
-    progress: Progress,
+    tracked: TrackedEvent,
     at: number,
     { result, reason }: Pick<HandlerResult, 'result' | 'reason'>,
   ): void {
-    const { reason: _earlier, ...handler } = progress.handlers[at] as HandlerResult;
-    progress.handlers[at] = reason === undefined ? { ...handler, result } : { ...handler, result, reason };
-    progress.changedAt = now;
-    this.#settle(progress);
+    const { reason: _earlier, ...handler } = tracked.handlers[at] as HandlerResult;
+    tracked.handlers[at] = reason === undefined ? { ...handler, result } : { ...handler, result, reason };
+    tracked.changedAt = now;
+    this.#settle(tracked);
   }
 
   /** All outcomes, or those of one name. */
-  all(name?: string): Progress[] {
+  all(name?: string): TrackedEvent[] {
     const names = name === undefined ? [...this.#names.values()] : [this.#names.get(name)];
     return names.flatMap((named) => [...(named?.finished ?? []), ...(named?.running ?? [])]);
   }
 
-  get({ ltime, name, digest }: EventId): Progress | undefined {
+  get({ ltime, name, digest }: EventId): TrackedEvent | undefined {
     const time = Number(ltime);
     return this.all(name).find(
       ({ event }) =>
@@ -125,7 +125,7 @@ export class Outcomes {
   }
 
   /** The event with the highest Lamport time that matches all given fields. */
-  newest(wanted: WantedEvent): Progress | undefined {
+  newest(wanted: WantedEvent): TrackedEvent | undefined {
     return this.all(wanted.name)
       .filter(({ event }) => isWanted(event, wanted))
       .sort((a, b) => compareTimes(exactTimeOf(a.event), exactTimeOf(b.event)) || a.receivedAt - b.receivedAt)
@@ -141,13 +141,13 @@ export class Outcomes {
     );
   }
 
-  #settle(progress: Progress): void {
-    const own = this.#names.get(progress.event.name);
-    if (progress.handlers.some(isRunning) || !own?.running.delete(progress)) return;
-    own.finished.push(progress);
+  #settle(tracked: TrackedEvent): void {
+    const own = this.#names.get(tracked.event.name);
+    if (tracked.handlers.some(isRunning) || !own?.running.delete(tracked)) return;
+    own.finished.push(tracked);
     this.#finished += 1;
     if (own.finished.length > (this.#busiest?.finished.length ?? 0)) this.#busiest = own;
-    if (this.#finished > MAX_OUTCOMES) this.#evict(progress.changedAt);
+    if (this.#finished > MAX_OUTCOMES) this.#evict(tracked.changedAt);
   }
 
   /** Evicts from the name that has the most outcomes, so that a frequent event evicts only its own. */
@@ -187,9 +187,9 @@ export function isRunning({ result }: HandlerResult): boolean {
   return result === 'running';
 }
 
-export function outcomeOf(progress: Progress): EventOutcome {
+export function outcomeOf(tracked: TrackedEvent): EventOutcome {
   const rank = ({ result }: HandlerResult): number => WORST_FIRST.indexOf(result);
-  const handlers = [...progress.handlers].sort(
+  const handlers = [...tracked.handlers].sort(
     (a, b) => rank(a) - rank(b) || Number(a.unfiltered) - Number(b.unfiltered),
   );
   const [worst] = handlers;
@@ -201,7 +201,7 @@ export function outcomeOf(progress: Progress): EventOutcome {
     ...(worst.reason !== undefined && {
       reason: `handler '${worst.name}'${moduleText(worst)}: ${worst.reason}`,
     }),
-    ...(final && { duration_ms: Math.round(progress.changedAt - progress.receivedAt) }),
+    ...(final && { duration_ms: Math.round(tracked.changedAt - tracked.receivedAt) }),
     handlers: handlers.slice(0, MAX_NAMED_HANDLERS),
   };
 }

@@ -24,32 +24,32 @@ export function plainResult(result: EventResult, final: boolean, reason?: string
 
 export function serveOutcomes(
   { clock, cluster, topics }: Pick<FeatureHost, 'clock' | 'cluster' | 'topics'>,
-  users: Pick<UserDelivery, 'outcomes' | 'takers' | 'held'>,
+  userEvents: Pick<UserDelivery, 'outcomes' | 'takers' | 'buffered'>,
 ): void {
-  const { outcomes } = users;
+  const { outcomes } = userEvents;
   const undelivered = (id: EventId): EventOutcome => {
     const [ltime, { name }] = [lamportTime(BigInt(id.ltime)), id];
     const isPayload = (bytes: Uint8Array | null): boolean => eventId(ltime, name, bytes).digest === id.digest;
     const receipt = cluster.userEventLog.receiptOf(ltime, name, isPayload);
     if (receipt === 'missing') return plainResult('not received', false);
-    const isHeld = users.held().some((event) => isWanted(event, { name, id: idText(id) }));
-    if (!isHeld && ltime <= outcomes.evictedUntil(name))
+    const isBuffered = userEvents.buffered().some((event) => isWanted(event, { name, id: idText(id) }));
+    if (!isBuffered && ltime <= outcomes.evictedUntil(name))
       return plainResult('unknown', true, 'it no longer remembers the result');
-    if (users.takers(name).length === 0) return plainResult('no handler', true);
+    if (userEvents.takers(name).length === 0) return plainResult('no handler', true);
     if (receipt === 'ignored')
       return plainResult('not received', true, 'it ignores events from before its join');
-    if (receipt === 'expired' && !isHeld)
+    if (receipt === 'expired' && !isBuffered)
       return plainResult('not received', true, 'the event was coalesced, or is too old to reach it');
-    if (receipt === 'coalesced' && !isHeld)
+    if (receipt === 'coalesced' && !isBuffered)
       return plainResult('dropped', true, 'coalesced with a newer event of that name');
     return plainResult('unknown', false, 'it has received the event, but has no result');
   };
   topics.requests(TOPICS).serve('event.outcome', (_from, id) => {
-    const progress = outcomes.get(id);
+    const tracked = outcomes.get(id);
     return {
       uptimeMs: Math.ceil(clock.now() - outcomes.since),
-      ageMs: progress === undefined ? 0 : Math.floor(clock.now() - progress.receivedAt),
-      outcome: progress === undefined ? undelivered(id) : outcomeOf(progress),
+      ageMs: tracked === undefined ? 0 : Math.floor(clock.now() - tracked.receivedAt),
+      outcome: tracked === undefined ? undelivered(id) : outcomeOf(tracked),
     };
   });
 }

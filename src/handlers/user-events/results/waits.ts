@@ -30,13 +30,13 @@ export const MAX_IDLE_MS: Millis = 15_000;
 const REPORT_MS: Millis = 250;
 const MAX_TIMEOUT_MS: Millis = 7 * 24 * 3_600_000;
 /** Longer than a coalescing window, and than a restart's wait for the handlers. */
-const MAX_HELD_MS: Millis = 60_000;
+const MAX_BUFFERED_MS: Millis = 60_000;
 /** How long a rollback waits for this agent's own commands. */
 const MAX_LINGER_MS: Millis = 30_000;
-const HELD_POLL_MS: Millis = 50;
+const BUFFER_POLL_MS: Millis = 50;
 
 type Obstacle = readonly [problem: string, fix: string];
-type Users = Pick<UserDelivery, 'outcomes' | 'takers' | 'held'>;
+type UserEvents = Pick<UserDelivery, 'outcomes' | 'takers' | 'buffered'>;
 
 interface Wait extends SentEvent {
   readonly over: AbortController;
@@ -51,12 +51,12 @@ type Host = PollHost &
 export class EventWaits {
   readonly #host: Host;
   readonly #poller: OutcomePoller;
-  readonly #users: Users;
+  readonly #userEvents: UserEvents;
   readonly #waits = new Map<string, Wait>();
   #isStopped = false;
 
-  constructor(host: Host, users: Users) {
-    this.#users = users;
+  constructor(host: Host, userEvents: UserEvents) {
+    this.#userEvents = userEvents;
     this.#host = host;
     this.#poller = new OutcomePoller(host);
   }
@@ -84,19 +84,22 @@ export class EventWaits {
     isUnprivileged = false,
   ): Promise<FoundEvent> {
     const { clock } = this.#host;
-    const { outcomes } = this.#users;
+    const { outcomes } = this.#userEvents;
     const wanted = {
       name: name || (id ? undefined : ''),
       id: id || undefined,
       payload: payload === '' && !hasPayload ? undefined : decodeBase64(payload),
     };
-    // An event that was just sent has no outcome while it is held, and an older one must not stand in for it.
-    const held = this.#users.held().findLast((event) => isWanted(event, wanted));
-    const heldUntil = clock.now() + Math.min(timeoutMs, MAX_HELD_MS);
-    while (held !== undefined && (outcomes.newest({ name: held.name })?.event.ltime ?? -1) < held.ltime) {
-      if (clock.now() > heldUntil || this.#isStopped)
+    // An event that was just sent has no outcome while it is buffered, and an older one must not stand in for it.
+    const buffered = this.#userEvents.buffered().findLast((event) => isWanted(event, wanted));
+    const giveUpAt = clock.now() + Math.min(timeoutMs, MAX_BUFFERED_MS);
+    while (
+      buffered !== undefined &&
+      (outcomes.newest({ name: buffered.name })?.event.ltime ?? -1) < buffered.ltime
+    ) {
+      if (clock.now() > giveUpAt || this.#isStopped)
         throw refused('the event has not reached the handlers of this agent yet; try again');
-      await sleep(clock, HELD_POLL_MS);
+      await sleep(clock, BUFFER_POLL_MS);
     }
     const found = outcomes.newest(wanted);
     const audience = found && outcomes.audiences?.at(found.audience);
@@ -171,7 +174,7 @@ export class EventWaits {
     if (audience.size === 1 && !host.cluster.roster.isSynced && !hasNoJoinTargets(host))
       return ['this agent has not reached its cluster yet', alone];
     const live = [...audience.values()].filter((presence) => presence === 'live');
-    if (audience.size === live.length || live.length > 1 || this.#users.takers(name).length > 0)
+    if (audience.size === live.length || live.length > 1 || this.#userEvents.takers(name).length > 0)
       return undefined;
     return [
       'all other members are absent, and this host has no handler for the event',

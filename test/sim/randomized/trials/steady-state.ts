@@ -228,7 +228,7 @@ export function loneAccuser(parts: TrialParts): void {
  * A packet with an out-of-range Lamport time must not advance any clock to that time. A clock at its maximum
  * could not order new messages (serf.md 5).
  */
-export function farTimes({ stage, complain }: TrialParts): void {
+export function jumpGuard({ stage, complain }: TrialParts): void {
   const [liar, victim] = stage.wanted;
   if (liar === undefined || victim === undefined) return;
   const about = { ltime: Number.MAX_SAFE_INTEGER, node: liar.name };

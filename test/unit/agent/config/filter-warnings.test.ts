@@ -18,7 +18,7 @@ it.each([
   ['*', { tags }, 0],
 ] as const)('a handler for %s with the selection %o gets %i warnings', (events, members, count) => {
   const handler = { name: 'migrate', filters: parseEventFilter(events), members: viewFilter(members) };
-  const warnings = filterWarnings({ handlers: [], supervised: [handler] } as unknown as AgentConfig);
+  const warnings = filterWarnings({ serfEntries: [], namedHandlers: [handler] } as unknown as AgentConfig);
   expect(warnings).toEqual(Array(count).fill(expect.stringContaining("remove 'members'")));
 });
 

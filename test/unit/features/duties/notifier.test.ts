@@ -2,9 +2,9 @@ import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { Duty } from '../../../../src/features/duties/core/duty.ts';
 import { DutyNotifier } from '../../../../src/features/duties/notifier.ts';
 import { dutyWork } from '../../../../src/features/duties/program-input.ts';
-import type { SupervisedSpec } from '../../../../src/handlers/config/named-handler.ts';
+import type { NamedHandlerSpec } from '../../../../src/handlers/config/named-handler.ts';
 import { plainOutcome, type RunOutcome } from '../../../../src/system/scripts/outcome.ts';
-import type { SupervisedWork } from '../../../../src/system/scripts/program.ts';
+import type { ProgramWork } from '../../../../src/system/scripts/program.ts';
 import { deferred } from '../../agent/fakes.ts';
 import { FAKE_CLOCK, host, rule, Subject } from './samples.ts';
 
@@ -14,7 +14,7 @@ afterEach(() => void vi.useRealTimers());
 /** A duty with a program whose runs end when the test says so. */
 function rig(duty = new Duty(rule(), 0)) {
   const runs: {
-    work: SupervisedWork;
+    work: ProgramWork;
     end: (ok: boolean, stderr?: string) => Promise<void>;
     stopped: number[];
   }[] = [];
@@ -42,7 +42,7 @@ function rig(duty = new Duty(rule(), 0)) {
         return { done: promise, stop: (graceMs) => void stopped.push(graceMs) };
       },
     },
-    programs: () => [{ ...program } as SupervisedSpec],
+    programs: () => [{ ...program } as NamedHandlerSpec],
     evaluate: () => teller.wake(),
   });
   const said = () => runs.map(({ work }) => work.subject);

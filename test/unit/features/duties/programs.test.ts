@@ -4,7 +4,7 @@ import type { DutySpec } from '../../../../src/features/duties/config.ts';
 import { Duties } from '../../../../src/features/duties/core/duties.ts';
 import type { Duty } from '../../../../src/features/duties/core/duty.ts';
 import { DutyPrograms, type DutyRunner } from '../../../../src/features/duties/programs.ts';
-import type { ScriptResult } from '../../../../src/system/programs/running-program.ts';
+import type { ProgramResult } from '../../../../src/system/programs/running-program.ts';
 import { plainOutcome } from '../../../../src/system/scripts/outcome.ts';
 import type { NamedProgram } from '../../../../src/system/scripts/spec.ts';
 import { sleep } from '../../../../src/system/timers.ts';
@@ -39,7 +39,7 @@ function rig(spec: Omit<DutySpec, 'rule'>) {
       const exit = { type: 'code', code: begin(one, about) ? 0 : 1 };
       if (state.probeMs > 0) await sleep(state.probeMs, { signal });
       if (signal.aborted) runs.push('interrupted');
-      return { exit, why: 'finished', output: bytesOfText(state.output), errors: NO_BYTES } as ScriptResult;
+      return { exit, why: 'finished', output: bytesOfText(state.output), errors: NO_BYTES } as ProgramResult;
     },
     history: { note: ({ about }) => void recorded.push(about) },
   };

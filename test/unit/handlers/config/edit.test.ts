@@ -4,18 +4,18 @@ import { expect, it } from 'vitest';
 import { holdTimers } from '../../../support/held-timers.ts';
 import { until } from '../../../support/until.ts';
 import { member, user } from '../../events/samples.ts';
-import { realRunner, supervised, supervisedRunner } from '../harness.ts';
+import { namedHandler, namedRunner, realRunner } from '../harness.ts';
 
 const record = (version: string) => `echo ${version} $SERF_USER_EVENT >> DIR/out`;
 
 it('keeps the queue of an edited handler behind its active run, without the events that it no longer takes', async () => {
   const run = `echo > DIR/out; until [ -e DIR/go ]; do sleep 0.01; done; ${record('old')}`;
-  const { runner, expand, file, folder } = supervisedRunner([supervised('h', { run })]);
+  const { runner, expand, file, folder } = namedRunner([namedHandler('h', { run })]);
   for (const name of ['a', 'b', 'c']) runner.dispatch(user(name, 1));
   await until(() => file('out') !== '');
   runner.replace(
     [],
-    [expand(supervised('h', { run: record('new'), filters: [{ type: 'user', name: 'c' }] }))],
+    [expand(namedHandler('h', { run: record('new'), filters: [{ type: 'user', name: 'c' }] }))],
   );
   expect(runner.handlers[0].status).toMatchObject({ running: 1, queued: 2 });
   writeFileSync(join(folder, 'go'), '');
@@ -26,19 +26,19 @@ it('keeps the queue of an edited handler behind its active run, without the even
 it.each(['persistent', 'classic'] as const)(
   'passes the unacknowledged and queued events to an edited %s handler',
   async (kind) => {
-    const old = supervised('h', {
+    const old = namedHandler('h', {
       run: 'cat > DIR/old',
       kind: 'persistent',
       acknowledge: true,
       inFlight: 1,
       retry: { attempts: 0, backoffMs: 600_000, maxBackoffMs: 600_000, jitter: 0 },
     });
-    const { runner, expand, file } = supervisedRunner([old]);
+    const { runner, expand, file } = namedRunner([old]);
     for (const name of ['first', 'second']) runner.dispatch(user(name, 1));
     await until(() => file('old') !== '');
     runner.replace(
       [],
-      [expand(supervised('h', { kind, retry: old.retry, run: `${record('new')}; cat >> DIR/out` }))],
+      [expand(namedHandler('h', { kind, retry: old.retry, run: `${record('new')}; cat >> DIR/out` }))],
     );
     await expect.poll(() => file('out')).toMatch(/first.*second/s);
   },
@@ -46,7 +46,7 @@ it.each(['persistent', 'classic'] as const)(
 
 it('lists a handler as retrying while its only event waits for the next attempt', async () => {
   const retry = { attempts: 2, backoffMs: 600_000, maxBackoffMs: 600_000, jitter: 0 };
-  const { runner } = supervisedRunner([supervised('h', { run: 'exit 1', retry })]);
+  const { runner } = namedRunner([namedHandler('h', { run: 'exit 1', retry })]);
   runner.dispatch(user('a', 1));
   await until(() => runner.handlers[0].status.failures === 1);
   expect(runner.handlers[0].status.state).toBe('retrying');
@@ -65,10 +65,10 @@ it.each(['persistent', 'state'] as const)(
   'starts a handler that has become %s after its active run',
   async (kind) => {
     const run = 'echo > DIR/out; until [ -e DIR/go ]; do sleep 0.01; done; sleep 0.2; echo old >> DIR/out';
-    const { runner, expand, file, folder } = supervisedRunner([supervised('h', { run })]);
+    const { runner, expand, file, folder } = namedRunner([namedHandler('h', { run })]);
     runner.dispatch(user('a', 1));
     await until(() => file('out') !== '');
-    runner.replace([], [expand(supervised('h', { kind, run: 'echo new >> DIR/out; cat' }))]);
+    runner.replace([], [expand(namedHandler('h', { kind, run: 'echo new >> DIR/out; cat' }))]);
     await until(() => runner.history.of('h').length === 2);
     if (kind === 'persistent') expect(runner.handlers[0].status.state).toBe('waiting');
     writeFileSync(join(folder, 'go'), '');
@@ -89,12 +89,12 @@ it.each(['failed', 'unfinished'])(
 
 it('stops tracking the unacknowledged events of a removed persistent handler', async () => {
   const retry = { attempts: 0, backoffMs: 600_000, maxBackoffMs: 600_000, jitter: 0 };
-  const spec = supervised('h', { run: 'cat > DIR/out', kind: 'persistent', acknowledge: true, retry });
-  const { runner, file } = supervisedRunner([spec], { limits: { stopWaitMs: 10 } });
+  const spec = namedHandler('h', { run: 'cat > DIR/out', kind: 'persistent', acknowledge: true, retry });
+  const { runner, file } = namedRunner([spec], { limits: { stopWaitMs: 10 } });
   runner.dispatch({ type: 'member-join', members: [member('web1')] });
   await until(() => file('out') !== '');
   runner.replace([]);
-  await expect.poll(() => runner.members.handOver().ledger.notices).toEqual([]);
+  await expect.poll(() => runner.memberEvents.handOver().ledger.notices).toEqual([]);
 });
 
 it.each([
@@ -110,10 +110,15 @@ it.each([
 it('does not delay a join behind a turn that a removal gave up because its concurrency was lowered', async () => {
   const gated = (type: 'member-join' | 'member-leave', concurrency: number) => {
     const run = `until [ -e DIR/${type} ]; do sleep 0.01; done`;
-    return supervised(type, { run, filters: [{ type }], concurrency, fingerprint: `${type} ${concurrency}` });
+    return namedHandler(type, {
+      run,
+      filters: [{ type }],
+      concurrency,
+      fingerprint: `${type} ${concurrency}`,
+    });
   };
   const pair = (concurrency: number) => [gated('member-join', 1), gated('member-leave', concurrency)];
-  const { runner, expand, folder } = supervisedRunner(pair(1));
+  const { runner, expand, folder } = namedRunner(pair(1));
   const [add, remove] = runner.handlers;
   runner.dispatch({ type: 'member-join', members: [member('a')] });
   for (const name of ['b', 'c'])
@@ -132,9 +137,9 @@ it('keeps retries within a concurrency that was lowered during their backoff', a
   const run = 'if [ -e DIR/retry ]; then exec sleep 60; fi; exit 1';
   const retry = { attempts: 2, backoffMs: 60_000, maxBackoffMs: 60_000, jitter: 0 };
   const spec = (concurrency: number) =>
-    supervised('h', { run, retry, concurrency, fingerprint: `${concurrency}` });
+    namedHandler('h', { run, retry, concurrency, fingerprint: `${concurrency}` });
   const backoff = holdTimers(60_000);
-  const { runner, expand, folder } = supervisedRunner([spec(2)]);
+  const { runner, expand, folder } = namedRunner([spec(2)]);
   for (const ltime of [1, 2]) runner.dispatch(user('u', ltime));
   await until(
     'both failures',
@@ -150,8 +155,9 @@ it('keeps retries within a concurrency that was lowered during their backoff', a
 
 it('leaves events in the queue while a lowered concurrency is used up', async () => {
   const run = 'read n; until [ -e DIR/$n ]; do sleep 0.01; done';
-  const spec = (concurrency: number) => supervised('h', { run, concurrency, fingerprint: `${concurrency}` });
-  const { runner, expand, folder } = supervisedRunner([spec(2)]);
+  const spec = (concurrency: number) =>
+    namedHandler('h', { run, concurrency, fingerprint: `${concurrency}` });
+  const { runner, expand, folder } = namedRunner([spec(2)]);
   for (const n of [1, 2, 3]) runner.dispatch(user('u', n, { payload: Buffer.from(`${n}`) }));
   runner.replace([], [expand(spec(1))]);
   writeFileSync(join(folder, '1'), '');

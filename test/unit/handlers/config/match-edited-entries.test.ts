@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { matchEntries } from '../../../../src/handlers/config/match-edited-entries.ts';
-import { parseHandlerSpec } from '../../../../src/handlers/config/serf-entry.ts';
+import { parseSerfEntry } from '../../../../src/handlers/config/serf-entry.ts';
 
 it.each([
   [
@@ -31,6 +31,6 @@ it.each([
   [[...'aaaaa'], [...'aaaaa'], [0, 1, 2, 3, 4]],
   [['module=a.mjs'], ['a.mjs'], [undefined]],
 ])('continues the closest of %j for each of %j', (before, after, expected) => {
-  const handlers = before.map((text, at) => ({ at, entry: parseHandlerSpec(text) }));
-  expect(matchEntries(handlers, after.map(parseHandlerSpec)).map((one) => one?.at)).toEqual(expected);
+  const handlers = before.map((text, at) => ({ at, entry: parseSerfEntry(text) }));
+  expect(matchEntries(handlers, after.map(parseSerfEntry)).map((one) => one?.at)).toEqual(expected);
 });

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import type { Block } from '../../../../src/base/config-spec.ts';
 import { HANDLER_FIELDS } from '../../../../src/handlers/config/keys.ts';
-import { supervisedSpecs } from '../../../../src/handlers/config/read-named-handlers.ts';
+import { namedHandlerSpecs } from '../../../../src/handlers/config/read-named-handlers.ts';
 import { decodeConfig } from '../../../support/decode-config.ts';
 
 const MINUTE = 60_000;
@@ -9,7 +9,7 @@ const MINUTE = 60_000;
 /** The checked handlers that a file with this `handlers` object states. */
 function specs(handlers: object) {
   const [entry] = decodeConfig('c.json', JSON.stringify({ handlers }));
-  return supervisedSpecs(entry?.value as ReadonlyMap<string, Block>, {
+  return namedHandlerSpecs(entry?.value as ReadonlyMap<string, Block>, {
     host: {
       user: (name) => (name === 'www' ? { name, uid: 33, gid: 33, home: '/var/www' } : undefined),
     },

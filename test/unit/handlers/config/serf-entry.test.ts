@@ -1,8 +1,8 @@
 import { describe, expect, test } from 'vitest';
 import { CodedError } from '../../../../src/base/errors.ts';
-import { parseHandlerSpec } from '../../../../src/handlers/config/serf-entry.ts';
+import { parseSerfEntry } from '../../../../src/handlers/config/serf-entry.ts';
 
-describe('parseHandlerSpec', () => {
+describe('parseSerfEntry', () => {
   test.each([
     ['script.sh', 'script', [{ type: '*' }], 'script.sh'],
     ['=script.sh', 'script', [{ type: '*' }], 'script.sh'],
@@ -12,7 +12,7 @@ describe('parseHandlerSpec', () => {
     ['module=./x.js', 'module', [{ type: '*' }], './x.js'],
     ['user:n,module=./x.js', 'module', [{ type: 'user', name: 'n' }], './x.js'],
   ])('reads %j', (text, kind, filters, command) => {
-    expect(parseHandlerSpec(text)).toEqual({ text, kind, filters, command });
+    expect(parseSerfEntry(text)).toEqual({ text, kind, filters, command });
   });
 
   test.each([
@@ -28,6 +28,6 @@ describe('parseHandlerSpec', () => {
     ['member-join,=x', "Invalid event script: Event '' invoking 'x'"],
     ['ENV=1 cmd', "Invalid event script: Event 'ENV' invoking '1 cmd'"],
   ])("rejects %j with Serf's error message", (text, message) => {
-    expect(() => parseHandlerSpec(text)).toThrow(new CodedError('ERR_HANDLER_SPEC', message));
+    expect(() => parseSerfEntry(text)).toThrow(new CodedError('ERR_HANDLER_SPEC', message));
   });
 });

@@ -5,21 +5,21 @@ import { holdTimers } from '../../../support/held-timers.ts';
 import { needs } from '../../../support/machine.ts';
 import { until } from '../../../support/until.ts';
 import { member, query, user } from '../../events/samples.ts';
-import { alive, supervised, supervisedRunner } from '../harness.ts';
+import { alive, namedHandler, namedRunner } from '../harness.ts';
 
 const payload = (text: string): { payload: Uint8Array } => ({ payload: Buffer.from(text) });
 
-describe('a supervised handler', () => {
+describe('a named handler', () => {
   test("receives the event in Serf's format, and its own name in REEVE_HANDLER", async () => {
     const run = '{ echo "$SERF_EVENT $SERF_USER_EVENT $SERF_SELF_NAME $REEVE_HANDLER"; cat; } > DIR/out';
-    const { runner, file } = supervisedRunner([supervised('h', { run })]);
+    const { runner, file } = namedRunner([namedHandler('h', { run })]);
     runner.dispatch(user('deploy', 2, payload('rev 7')));
     await runner.stop();
     expect(file('out')).toBe('user deploy node-a h\nrev 7\n');
   });
 
   test('responds to a query with only its stdout, and records stderr separately', async () => {
-    const { runner, context } = supervisedRunner([supervised('h', { run: 'echo oops >&2; echo fine' })]);
+    const { runner, context } = namedRunner([namedHandler('h', { run: 'echo oops >&2; echo fine' })]);
     runner.dispatch(query('q', { id: 5 }));
     await runner.stop();
     expect(context.answers).toEqual([{ id: 5, text: 'fine\n' }]);
@@ -27,8 +27,8 @@ describe('a supervised handler', () => {
   });
 
   test('that is interrupted reports the reason for the interruption', async () => {
-    const { runner, expand, file } = supervisedRunner([]);
-    const spec = expand(supervised('h', { run: 'echo > DIR/started; sleep 60' }));
+    const { runner, expand, file } = namedRunner([]);
+    const spec = expand(namedHandler('h', { run: 'echo > DIR/started; sleep 60' }));
     const run = runner.begin(spec, { input: new Uint8Array(), about: new Map(), subject: 'x' }, 'event', 1);
     await until('the start', () => file('started') !== '');
     run.stop(100, 'this node is giving up the duty');
@@ -37,7 +37,7 @@ describe('a supervised handler', () => {
 
   test('can open its standard streams by name', needs('/proc'), async () => {
     const run = 'cat /dev/stdin; echo out > /dev/stdout; echo err > /dev/stderr';
-    const { runner } = supervisedRunner([supervised('h', { run })]);
+    const { runner } = namedRunner([namedHandler('h', { run })]);
     runner.dispatch(user('u', 1, payload('in')));
     await runner.stop();
     expect(runner.history.last('h')).toMatchObject({ stdout: 'in\nout\n', stderr: 'err\n' });
@@ -46,7 +46,7 @@ describe('a supervised handler', () => {
   test('that fails is retried after a backoff, up to its retry limit', async () => {
     const retry = { attempts: 3, backoffMs: 1, maxBackoffMs: 5, jitter: 0 };
     const run = 'echo x >> DIR/tries; echo "no such thing" >&2; exit 3';
-    const { runner, context, file } = supervisedRunner([supervised('h', { run, retry })]);
+    const { runner, context, file } = namedRunner([namedHandler('h', { run, retry })]);
     runner.dispatch(user('u', 1));
     await until('three tries', () => runner.handlers[0]?.status.runs === 3);
     await runner.stop();
@@ -60,7 +60,7 @@ describe('a supervised handler', () => {
   test('that succeeds on the second attempt is not retried again', async () => {
     const retry = { attempts: 0, backoffMs: 1, maxBackoffMs: 5, jitter: 0 };
     const run = 'if [ -e DIR/once ]; then echo done; else touch DIR/once; exit 1; fi';
-    const { runner } = supervisedRunner([supervised('h', { run, retry })]);
+    const { runner } = namedRunner([namedHandler('h', { run, retry })]);
     runner.dispatch(user('u', 1));
     await until('the second try', () => runner.history.last('h')?.state === 'ok');
     await runner.stop();
@@ -69,7 +69,7 @@ describe('a supervised handler', () => {
 
   test('that is waiting for a retry does not prevent the agent from stopping', async () => {
     const retry = { attempts: 0, backoffMs: 3_600_000, maxBackoffMs: 3_600_000, jitter: 0 };
-    const { runner } = supervisedRunner([supervised('h', { run: 'exit 1', retry })], {
+    const { runner } = namedRunner([namedHandler('h', { run: 'exit 1', retry })], {
       limits: { stopWaitMs: 20 },
     });
     runner.dispatch(user('u', 1));
@@ -81,7 +81,7 @@ describe('a supervised handler', () => {
   test('that a reload removed is not retried', async () => {
     const retry = { attempts: 0, backoffMs: 5, maxBackoffMs: 5, jitter: 0 };
     const run = 'while [ ! -e DIR/go ]; do sleep 0.01; done; echo x >> DIR/tries; exit 1';
-    const { runner, folder, file } = supervisedRunner([supervised('h', { run, retry })]);
+    const { runner, folder, file } = namedRunner([namedHandler('h', { run, retry })]);
     runner.dispatch(user('u', 1));
     const [handler] = runner.handlers;
     runner.replace([], []);
@@ -92,7 +92,7 @@ describe('a supervised handler', () => {
 
   test('runs concurrently up to its limit', async () => {
     const run = 'read n; touch DIR/started-$n; while [ ! -e DIR/go ]; do sleep 0.01; done';
-    const { runner, folder } = supervisedRunner([supervised('h', { run, concurrency: 2 })]);
+    const { runner, folder } = namedRunner([namedHandler('h', { run, concurrency: 2 })]);
     for (const n of [1, 2, 3]) runner.dispatch(user('u', n, payload(String(n))));
     await until('two at once', () => existsSync(`${folder}/started-1`) && existsSync(`${folder}/started-2`));
     expect(existsSync(`${folder}/started-3`)).toBe(false);
@@ -105,7 +105,7 @@ describe('a supervised handler', () => {
   test('drops the newest event if its overflow policy is drop-newest', async () => {
     const run = 'read n; echo $n >> DIR/out; while [ ! -e DIR/go ]; do sleep 0.01; done';
     const queue = { limit: 2, overflow: 'drop-newest' } as const;
-    const { runner, folder, file } = supervisedRunner([supervised('h', { run, queue })]);
+    const { runner, folder, file } = namedRunner([namedHandler('h', { run, queue })]);
     for (let n = 1; n <= 5; n += 1) runner.dispatch(user('u', n, payload(String(n))));
     expect(runner.handlers[0]?.status).toMatchObject({ queued: 2, dropped: 2 });
     writeFileSync(`${folder}/go`, '');
@@ -116,7 +116,7 @@ describe('a supervised handler', () => {
   test('is terminated with its process group after its own timeout', async () => {
     const run = 'sleep 30 & echo $! > DIR/pid; wait';
     const timeout = holdTimers(600);
-    const { runner, context, file } = supervisedRunner([supervised('h', { run, timeoutMs: 600 })]);
+    const { runner, context, file } = namedRunner([namedHandler('h', { run, timeoutMs: 600 })]);
     runner.dispatch(user('u', 1));
     await until('the start', () => file('pid') !== '');
     await timeout.expire();
@@ -129,7 +129,7 @@ describe('a supervised handler', () => {
 
   test('runs only for the members that it selects, and receives only those members', async () => {
     const members = viewFilter({ name: 'web-.*' });
-    const { runner, file } = supervisedRunner([supervised('h', { run: 'cut -f1 >> DIR/out', members })]);
+    const { runner, file } = namedRunner([namedHandler('h', { run: 'cut -f1 >> DIR/out', members })]);
     runner.dispatch({ type: 'member-join', members: [member('db-1'), member('web-1')] });
     runner.dispatch({ type: 'member-join', members: [member('db-2')] });
     await runner.stop();
@@ -138,9 +138,9 @@ describe('a supervised handler', () => {
   });
 
   test('runs in its configured directory, and logs the path if that directory is missing', async () => {
-    const here = supervised('here', { run: 'pwd', directory: '/usr/lib' });
-    const nowhere = supervised('nowhere', { run: 'pwd', directory: '/no/such' });
-    const { runner, context } = supervisedRunner([here, nowhere]);
+    const here = namedHandler('here', { run: 'pwd', directory: '/usr/lib' });
+    const nowhere = namedHandler('nowhere', { run: 'pwd', directory: '/no/such' });
+    const { runner, context } = namedRunner([here, nowhere]);
     runner.dispatch(user('u', 1));
     await runner.stop();
     expect(runner.history.last('here')?.stdout).toBe('/usr/lib\n');
@@ -154,12 +154,12 @@ describe('a supervised handler', () => {
     process.env['REEVE_ENCRYPT_KEY'] = 'hidden-1';
     process.env['SERF_RPC_AUTH'] = 'hidden-2';
     const inherit = ['PATH', 'HARMLESS'];
-    const listed = supervised('listed', {
+    const listed = namedHandler('listed', {
       run: 'env',
       environment: { inherit, set: new Map([['MODE', 'fast']]) },
     });
-    const all = supervised('all', { run: 'echo "$HARMLESS"; env | grep hidden' });
-    const { runner } = supervisedRunner([listed, all]);
+    const all = namedHandler('all', { run: 'echo "$HARMLESS"; env | grep hidden' });
+    const { runner } = namedRunner([listed, all]);
     runner.dispatch(user('u', 1));
     await runner.stop();
     for (const name of ['HARMLESS', 'REEVE_ENCRYPT_KEY', 'SERF_RPC_AUTH']) delete process.env[name];
@@ -184,7 +184,7 @@ describe('a supervised handler', () => {
     async () => {
       const mail = { name: 'games', uid: 5, gid: 60, home: '/usr/games' };
       const run = 'id -u; id -g; echo "$HOME $USER"; cat /dev/stdin; echo err > /dev/stderr';
-      const { runner } = supervisedRunner([supervised('h', { run, user: mail })]);
+      const { runner } = namedRunner([namedHandler('h', { run, user: mail })]);
       runner.dispatch(user('u', 1, payload('in')));
       await runner.stop();
       expect(runner.history.last('h')).toMatchObject({

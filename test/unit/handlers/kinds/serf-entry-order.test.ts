@@ -2,12 +2,12 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setImmediate } from 'node:timers/promises';
 import { expect, it } from 'vitest';
-import { parseHandlerSpec } from '../../../../src/handlers/config/serf-entry.ts';
+import { parseSerfEntry } from '../../../../src/handlers/config/serf-entry.ts';
 import { workJson, workOfJson } from '../../../../src/handlers/restart/carried-work.ts';
 import { processKey } from '../../../../src/system/programs/lineage.ts';
 import { plainOutcome } from '../../../../src/system/scripts/outcome.ts';
 import { member, query, user } from '../../events/samples.ts';
-import { realRunner, supervised, supervisedRunner } from '../harness.ts';
+import { namedHandler, namedRunner, realRunner } from '../harness.ts';
 
 /** Starts entries whose runs last until the test ends them. A run is formatted as `SCRIPT EVENT`. */
 function entries(texts: string[], options = {}, named = []) {
@@ -20,8 +20,8 @@ function entries(texts: string[], options = {}, named = []) {
     );
     return { done, pid: process.pid, stop: active.get(run) };
   };
-  const handlers = texts.map(parseHandlerSpec);
-  const { runner } = supervisedRunner(named, { handlers, isSerial: true, runProgram, ...options });
+  const handlers = texts.map(parseSerfEntry);
+  const { runner } = namedRunner(named, { serfEntries: handlers, isSerial: true, runProgram, ...options });
   const running = () => setImmediate().then(() => [...active.keys()].join(' & '));
   /** Ends the active runs until there are none, and returns those of each step. */
   const drain = async () => {
@@ -36,7 +36,7 @@ function entries(texts: string[], options = {}, named = []) {
     for (const name of names) runner.dispatch(user(name, 1));
   };
   const reload = (next: string[], isSerial: boolean) =>
-    runner.replace(next.map(parseHandlerSpec), [], isSerial);
+    runner.replace(next.map(parseSerfEntry), [], isSerial);
   return { runner, running, drain, send, reload, active };
 }
 
@@ -94,7 +94,9 @@ it('finishes the waiting entries at a stop, and reports their events as lost at 
   await stopped.drain();
   expect(await runs).toBe(1);
   await aborted.runner.abort();
-  expect(aborted.runner.users.lossesOf(aborted.runner.handlers[1])).toMatchObject([{ cause: 'dropped' }]);
+  expect(aborted.runner.userEvents.lossesOf(aborted.runner.handlers[1])).toMatchObject([
+    { cause: 'dropped' },
+  ]);
 });
 
 it('answers a query behind parked jobs, and passes their order to the next process', async () => {
@@ -105,7 +107,7 @@ it('answers a query behind parked jobs, and passes their order to the next proce
   runner.dispatch(query('q'));
   expect(await drain()).toEqual(['a x', 'b query']);
   await runner.stop();
-  const carried = workOfJson(JSON.parse(JSON.stringify(workJson(runner.members.handOver()))));
+  const carried = workOfJson(JSON.parse(JSON.stringify(workJson(runner.memberEvents.handOver()))));
   expect(await entries(['user=a', 'b'], { carried }).drain()).toEqual(['b x', 'a y', 'b y']);
 });
 
@@ -128,7 +130,7 @@ it.each([
   ],
   ['an entry for a named handler', 'failed', 'join', '', 'named member-join & entry member-failed'],
 ])('does not hold %s', async (_, own, other, events, expected) => {
-  const named = supervised('named', { run: 'named', filters: [{ type: `member-${other}` }] });
+  const named = namedHandler('named', { run: 'named', filters: [{ type: `member-${other}` }] });
   const { runner, send, running } = entries(['user=slow', `member-${own}=entry`], {}, [named]);
   send(events);
   await running();
@@ -137,7 +139,7 @@ it.each([
 });
 
 it('makes a named removal script wait for an active join entry', async () => {
-  const named = supervised('named', { run: 'named', filters: [{ type: 'member-failed' }] });
+  const named = namedHandler('named', { run: 'named', filters: [{ type: 'member-failed' }] });
   const { runner, running, drain } = entries(['member-join=entry'], {}, [named]);
   runner.dispatch(joined);
   await running();
@@ -162,7 +164,7 @@ it.each([
 
 it.each([true, false])('knows which handlers a calling entry blocks (serial: %s)', async (isSerial) => {
   const { runner, send, running } = entries(['a', 'b'], { isSerial }, [
-    supervised('named', { run: 'named' }),
+    namedHandler('named', { run: 'named' }),
   ]);
   send('x');
   await running();

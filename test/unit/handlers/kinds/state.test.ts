@@ -4,7 +4,7 @@ import { describe, expect, test } from 'vitest';
 import type { StateInput } from '../../../../src/api/state-input.ts';
 import { until } from '../../../support/until.ts';
 import { member } from '../../events/samples.ts';
-import { supervised, supervisedRunner } from '../harness.ts';
+import { namedHandler, namedRunner } from '../harness.ts';
 
 const kind = 'state' as const;
 const joined = { type: 'member-join', members: [member('x')] } as const;
@@ -19,7 +19,7 @@ const names = (members: StateInput['members']) => members.map(({ name }) => name
 
 describe('a state handler', () => {
   test('receives the full view at startup, and also the differences after each change', async () => {
-    const { runner, context, file } = supervisedRunner([supervised('h', { kind, run: 'cat >> DIR/out' })]);
+    const { runner, context, file } = namedRunner([namedHandler('h', { kind, run: 'cat >> DIR/out' })]);
     context.table = [member('b', { tags: new Map([['role', 'web']]) }), member('a')];
     await until('the start', () => inputs(file('out')).length === 1, { failFast: true });
     context.table = [member('c'), member('a', { port: 1 })];
@@ -47,8 +47,8 @@ describe('a state handler', () => {
   });
 
   test('is skipped if the view is unchanged since the last run, and runs again if its configuration changes', async () => {
-    const spec = supervised('h', { kind, run: 'cat >> DIR/out' });
-    const { runner, context, expand, file } = supervisedRunner([spec]);
+    const spec = namedHandler('h', { kind, run: 'cat >> DIR/out' });
+    const { runner, context, expand, file } = namedRunner([spec]);
     context.table = [member('a')];
     await until('the start', () => inputs(file('out')).length === 1, { failFast: true });
     await until('its end', () => runner.handlers[0]?.status.runs === 1);
@@ -56,14 +56,14 @@ describe('a state handler', () => {
     runner.replace([], [expand(spec)]);
     await until('the reload', () => (runner.handlers[0]?.status.figures['skipped'] ?? 0) > 0);
     expect(inputs(file('out'))).toHaveLength(1);
-    runner.replace([], [expand(supervised('h', { kind, run: 'cat >> DIR/out; true' }))]);
+    runner.replace([], [expand(namedHandler('h', { kind, run: 'cat >> DIR/out; true' }))]);
     await until('the new settings', () => inputs(file('out')).length === 2, { failFast: true });
     expect(inputs(file('out'))[1]?.reason).toBe('reload');
   });
 
   test('that fails is run again until it succeeds', async () => {
     const run = 'cat >> DIR/out; [ -e DIR/ok ] || { touch DIR/ok; exit 1; }';
-    const { runner, context, file } = supervisedRunner([supervised('h', { kind, run })]);
+    const { runner, context, file } = namedRunner([namedHandler('h', { kind, run })]);
     context.table = [member('a')];
     await until('the second try', () => runner.history.last('h')?.state === 'ok');
     expect(inputs(file('out')).map(({ reason }) => reason)).toEqual(['start', 'retry']);
@@ -71,7 +71,7 @@ describe('a state handler', () => {
   });
 
   test('holds and reports a view that has become empty until it is approved', async () => {
-    const { runner, context, file } = supervisedRunner([supervised('h', { kind, run: 'cat >> DIR/out' })]);
+    const { runner, context, file } = namedRunner([namedHandler('h', { kind, run: 'cat >> DIR/out' })]);
     context.table = [member('a')];
     await until('the start', () => runner.handlers[0]?.status.runs === 1);
     context.table = [];
@@ -88,7 +88,7 @@ describe('a state handler', () => {
   });
 
   test('runs on request even if nothing changed, and with the kept members during a hold', async () => {
-    const { runner, context, file } = supervisedRunner([supervised('h', { kind, run: 'cat >> DIR/out' })]);
+    const { runner, context, file } = namedRunner([namedHandler('h', { kind, run: 'cat >> DIR/out' })]);
     context.table = [member('a')];
     await until('the start', () => runner.handlers[0]?.status.runs === 1);
     expect(await runner.handlers[0]?.again(undefined, 'rerun')).toMatchObject({ ok: true });
@@ -102,7 +102,7 @@ describe('a state handler', () => {
 
   test('does not leave callers waiting if a hold starts during the previous run', async () => {
     const run = 'echo x >> DIR/out; until [ -e DIR/go ]; do sleep 0.01; done';
-    const { runner, context, folder, file } = supervisedRunner([supervised('h', { kind, run })]);
+    const { runner, context, folder, file } = namedRunner([namedHandler('h', { kind, run })]);
     context.table = [member('a')];
     await until('the start', () => file('out') === 'x\n');
     context.table = [];

@@ -7,7 +7,7 @@ import { MemberLedger } from '../../../../src/handlers/member-events/ledger/ledg
 import { workOfJson } from '../../../../src/handlers/restart/carried-work.ts';
 import { until } from '../../../support/until.ts';
 import { member } from '../../events/samples.ts';
-import { realRunner, supervised, supervisedRunner } from '../harness.ts';
+import { namedHandler, namedRunner, realRunner } from '../harness.ts';
 import { handler, Scene } from './ledger/scene.ts';
 
 const joinOf = (name: string) => ({ type: 'member-join', members: [member(name)] }) as const;
@@ -77,8 +77,8 @@ describe('a new process of an acknowledging handler', () => {
   async function restarted(body: string) {
     const run = `while read -r line; do echo "$line" >>DIR/log; ${body}; done`;
     const retry = { attempts: 0, backoffMs: 10, maxBackoffMs: 20, jitter: 0 };
-    const { runner, file } = supervisedRunner([
-      supervised('keep', { kind: 'persistent', acknowledge: true, retry, run }),
+    const { runner, file } = namedRunner([
+      namedHandler('keep', { kind: 'persistent', acknowledge: true, retry, run }),
     ]);
     const [keep] = runner.handlers;
     runner.dispatch(joinOf('a'));
@@ -102,7 +102,7 @@ describe('a new process of an acknowledging handler', () => {
     ['after', `${ACK}; ${EXIT}`],
   ])('is reported and gets real events if it always exits %s it acknowledges them', async (_, body) => {
     const { runner, keep, file } = await restarted(body);
-    await until(() => runner.members.outstanding(keep).failed.includes('a'));
+    await until(() => runner.memberEvents.outstanding(keep).failed.includes('a'));
     runner.dispatch(joinOf('b'));
     await until(() => file('log').includes('"b"'));
     expect(file('log').match(/catch_up/g)).toHaveLength(MAX_CATCH_UP_EXITS);

@@ -1,5 +1,8 @@
 import { expect, it } from 'vitest';
-import { MAX_TURN_WAIT_MS, Turns } from '../../../../src/handlers/member-events/join-removal-order.ts';
+import {
+  JoinRemovalOrder,
+  MAX_TURN_WAIT_MS,
+} from '../../../../src/handlers/member-events/join-removal-order.ts';
 import { handler } from './ledger/scene.ts';
 
 function line() {
@@ -9,7 +12,7 @@ function line() {
     timers.set(action, ms);
     return () => timers.delete(action);
   };
-  const turns = new Turns({ clock: { after }, log: (_, text) => warnings.push(text) });
+  const turns = new JoinRemovalOrder({ clock: { after }, log: (_, text) => warnings.push(text) });
   const take = (types: string) => {
     const turn = turns.take(types, handler('', types).types);
     if (turn.ready === undefined) started.push(types);

@@ -1,8 +1,8 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import type { SupervisedSpec } from '../../../../src/handlers/config/named-handler.ts';
-import { HandlerRestart, MAX_HELD_EVENTS } from '../../../../src/handlers/dispatch.ts';
+import type { NamedHandlerSpec } from '../../../../src/handlers/config/named-handler.ts';
+import { HandlerRestart, MAX_BUFFERED_EVENTS } from '../../../../src/handlers/dispatch.ts';
 import { workJson, workOfJson } from '../../../../src/handlers/restart/carried-work.ts';
 import { SYSTEM_CLOCK } from '../../../../src/runtime/platform.ts';
 import { RunHistory } from '../../../../src/system/scripts/history.ts';
@@ -10,13 +10,13 @@ import { plainOutcome } from '../../../../src/system/scripts/outcome.ts';
 import { virtualHost } from '../../../support/platform.ts';
 import { until } from '../../../support/until.ts';
 import { member, query, user } from '../../events/samples.ts';
-import { supervised, supervisedRunner } from '../harness.ts';
+import { namedHandler, namedRunner } from '../harness.ts';
 
 const RECORD = 'echo $SERF_USER_EVENT >> DIR/out';
 
 /** Simulates an agent process with one real handler. The restart's timeout runs in virtual time. */
-function startProcess(run: string, more: Partial<SupervisedSpec> = {}, options = {}) {
-  const parts = supervisedRunner([supervised('h', { run, timeoutMs: 0, ...more })], options);
+function startProcess(run: string, more: Partial<NamedHandlerSpec> = {}, options = {}) {
+  const parts = namedRunner([namedHandler('h', { run, timeoutMs: 0, ...more })], options);
   const { spawn, pass, warnings } = virtualHost();
   const warn = (text: string): void => void warnings.push(text);
   const restart = new HandlerRestart({ runner: parts.runner, clock: spawn().clock, self: 'node-a', warn });
@@ -76,7 +76,7 @@ it('answers a query that arrives during the restart in the old process', async (
 it('drops the oldest events and warns if too many arrive during the restart', async () => {
   const { restart, warnings } = startProcess(RECORD);
   await restart.drain();
-  for (let ltime = 1; ltime <= MAX_HELD_EVENTS + 2; ltime += 1) restart.dispatch(user('deploy', ltime));
+  for (let ltime = 1; ltime <= MAX_BUFFERED_EVENTS + 2; ltime += 1) restart.dispatch(user('deploy', ltime));
   expect(restart.save()[0]).toMatchObject({ ltime: 3 });
   expect(warnings).toEqual(['Dropped 2 events, because too many arrived during the restart']);
 });
@@ -108,7 +108,7 @@ it("does not save this node's own join for the next process if a second restart 
   restart.resume([], []);
   await restart.drain();
   restart.dispatch({ type: 'member-join', members: [member('node-a')] });
-  expect([restart.save(), runner.members.handOver().jobs]).toEqual([[], []]);
+  expect([restart.save(), runner.memberEvents.handOver().jobs]).toEqual([[], []]);
 });
 
 it('passes a pending retry and the events behind it to the next process', async () => {
@@ -117,7 +117,7 @@ it('passes a pending retry and the events behind it to the next process', async 
   old.restart.dispatch(user('deploy', 1));
   await old.restart.drain();
   await old.runner.abort();
-  const carried = workOfJson(JSON.parse(JSON.stringify(workJson(old.runner.members.handOver()))));
+  const carried = workOfJson(JSON.parse(JSON.stringify(workJson(old.runner.memberEvents.handOver()))));
   const next = startProcess('echo $SERF_EVENT >> DIR/out', {}, { carried });
   next.restart.resume([], [member('a')]);
   await next.runner.stop();
@@ -132,15 +132,15 @@ it('passes the configured retry of a terminated member event to the next process
   restart.dispatch({ type: 'member-join', members: [member('a')] });
   runner.setRestarting(true);
   await runner.abort();
-  expect(runner.members.handOver().jobs).toMatchObject([{ attempt: 2 }]);
+  expect(runner.memberEvents.handOver().jobs).toMatchObject([{ attempt: 2 }]);
 });
 
 it('sends the members only to a handler that is new in an upgrade from a release without a ledger', async () => {
   const history = new RunHistory({ clock: SYSTEM_CLOCK });
   history.note({ handler: 'old', about: 'member-join' }, plainOutcome(true, 'exit status 0'));
   const memberStore = { load: () => [], async save() {}, async close() {} };
-  const specs = ['old', 'new'].map((name) => supervised(name, { run: 'echo $REEVE_HANDLER >> DIR/out' }));
-  const { runner, file } = supervisedRunner(specs, { history, memberStore, adopted: [member('a')] });
+  const specs = ['old', 'new'].map((name) => namedHandler(name, { run: 'echo $REEVE_HANDLER >> DIR/out' }));
+  const { runner, file } = namedRunner(specs, { history, memberStore, adopted: [member('a')] });
   await runner.stop();
   expect(file('out')).toBe('new\n');
 });
@@ -150,11 +150,11 @@ it('keeps reporting a member event that failed before an upgrade from a release 
   const about = { type: 'member-failed', members: [member('b')] } as const;
   const { id } = history.begin({ handler: 'h', cause: 'event', attempt: 1, about });
   history.end('h', id, plainOutcome(false, 'exit status 1'));
-  const { runner } = supervisedRunner([supervised('h', { run: 'true' })], {
+  const { runner } = namedRunner([namedHandler('h', { run: 'true' })], {
     history,
     adopted: [member('a')],
   });
-  expect(runner.members.outstanding(runner.handlers[0]).failed).toEqual(['b']);
+  expect(runner.memberEvents.outstanding(runner.handlers[0]).failed).toEqual(['b']);
 });
 
 it('lets a run that requests the restart during the drain outlast the time limit, and resumes the events', async () => {
@@ -210,5 +210,5 @@ it('keeps holding events, with their marks, if a run requests a restart after th
   old.restart.dispatch(user('held', 1, { replayed: true, stale: true }));
   old.restart.spare({ done: new Promise(() => undefined) });
   next.restart.resume(old.restart.save(), []);
-  expect(next.runner.users.outcomes.all()).toMatchObject([{ event: { replayed: true, stale: true } }]);
+  expect(next.runner.userEvents.outcomes.all()).toMatchObject([{ event: { replayed: true, stale: true } }]);
 });

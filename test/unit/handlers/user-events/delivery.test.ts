@@ -252,9 +252,9 @@ describe('a lost event', () => {
     expect(afterCrash().losses()).toBe('failed 1');
   });
 
-  it('includes a held event after a crash, unless the handler would skip it', async () => {
+  it('includes a buffered event after a crash, unless the handler would skip it', async () => {
     const { users, pass, afterCrash } = start([handler('h', { skipStale: true })]);
-    users.watchHeld(() => [
+    users.watchBuffer(() => [
       { type: 'member-join', members: [] },
       deploy(1),
       user('old', 2, { stale: true }),

@@ -2,7 +2,7 @@ import { afterEach, expect, test, vi } from 'vitest';
 import { eventJson } from '../../../../src/events/json.ts';
 import { eventOfJson } from '../../../../src/handlers/input/event-json.ts';
 import { user } from '../../events/samples.ts';
-import { realRunner, supervised, supervisedRunner } from '../harness.ts';
+import { namedHandler, namedRunner, realRunner } from '../harness.ts';
 
 const FRESH = user('deploy', 42);
 const STALE = user('deploy', 41, { stale: true });
@@ -12,7 +12,7 @@ afterEach(() => void vi.unstubAllEnvs());
 
 test.each([
   ['a Serf handler', () => realRunner([`user=${RECORD}`])],
-  ['a named handler', () => supervisedRunner([supervised('h', { run: RECORD })])],
+  ['a named handler', () => namedRunner([namedHandler('h', { run: RECORD })])],
 ])(
   '%s gets REEVE_EVENT_STALE only for a stale event, even if the agent has the variable',
   async (_, start) => {
@@ -26,7 +26,7 @@ test.each([
 );
 
 test('a persistent handler receives the stale flag in the JSON line of a stale event', async () => {
-  const { runner, file } = supervisedRunner([supervised('h', { kind: 'persistent', run: 'cat > DIR/out' })]);
+  const { runner, file } = namedRunner([namedHandler('h', { kind: 'persistent', run: 'cat > DIR/out' })]);
   runner.dispatch(FRESH);
   runner.dispatch(STALE);
   await runner.stop();
@@ -41,8 +41,8 @@ test.each([
   'a %s handler with skip_stale skips and logs the stale events that it selects',
   async (kind, run) => {
     const filters = [{ type: 'user', name: 'deploy' }] as const;
-    const { runner, context, file } = supervisedRunner([
-      supervised('h', { kind, run, filters, skipStale: true }),
+    const { runner, context, file } = namedRunner([
+      namedHandler('h', { kind, run, filters, skipStale: true }),
     ]);
     for (const event of [FRESH, STALE, user('other', 1, { stale: true })]) runner.dispatch(event);
     expect(runner.handlers[0]?.dryRun(STALE)).toMatchObject({

@@ -20,7 +20,7 @@ function merged(state: Partial<PushPullState>, ignoreOld = false) {
     { address: WEB.address, isAsked: true },
     {
       clocks: context.clocks,
-      farTimes: new ClockJumpGuard(context, () => {}),
+      jumpGuard: new ClockJumpGuard(context, () => {}),
       statuses,
       userEvents: userEventsOn(node),
       ignoreOld,

@@ -17,7 +17,7 @@ function started(fields: Partial<RememberedFailure> = {}, options: BenchOptions 
   const [add, failedState] = [vi.fn(), vi.fn()];
   const remembered = new RememberedFailures(node.context, {
     table: node.table,
-    wanted: { add },
+    reconnectTargets: { add },
     recorder: { failedState },
     leaveIntent: (...args) => node.statuses.leaveIntent(...args),
   });

@@ -53,7 +53,7 @@ function vote(isThere = true) {
         return { ltime: 1, timeoutMs: 1 };
       },
     },
-    wanted: { add: () => {} },
+    reconnectTargets: { add: () => {} },
     evict: (_now, reason) => void evictions.push(reason),
   });
   const noticed = () => conflict.noticed(0, SELF, facts('me', 7));
@@ -137,7 +137,7 @@ describe('the name conflict vote', () => {
     };
     const conflict = new NameConflict(on.context, {
       queries: { ask },
-      wanted: { add: () => {} },
+      reconnectTargets: { add: () => {} },
       evict: () => expect.fail('nobody voted'),
     });
     conflict.noticed(0, SELF, facts('me', 7));

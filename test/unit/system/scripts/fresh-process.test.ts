@@ -8,7 +8,7 @@ import { holdTimers } from '../../../support/held-timers.ts';
 import { needs } from '../../../support/machine.ts';
 import { until } from '../../../support/until.ts';
 import { query, user } from '../../events/samples.ts';
-import { alive, realRunner, supervised, supervisedRunner } from '../../handlers/harness.ts';
+import { alive, namedHandler, namedRunner, realRunner } from '../../handlers/harness.ts';
 
 /** Sends a query and waits until the first handler has run. */
 async function runOnce(runner: HandlerRunner): Promise<void> {
@@ -98,7 +98,7 @@ describe('after a deployment', () => {
   };
   const handlers = {
     'a handler with a directory': (directory: string) =>
-      supervisedRunner([supervised('hook', { run: './hook.sh', directory })]),
+      namedRunner([namedHandler('hook', { run: './hook.sh', directory })]),
     'a script': (directory: string) => realRunner([`query=${directory}/hook.sh`]),
     'a module': (directory: string) => realRunner([`query,module=${directory}/hook.mjs`]),
   };

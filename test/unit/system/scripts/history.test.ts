@@ -13,7 +13,7 @@ import { needs } from '../../../support/machine.ts';
 import { realStores } from '../../../support/real-stores.ts';
 import { until } from '../../../support/until.ts';
 import { member, user } from '../../events/samples.ts';
-import { supervised, supervisedRunner } from '../../handlers/harness.ts';
+import { namedHandler, namedRunner } from '../../handlers/harness.ts';
 
 let folder = '';
 let warnings: string[] = [];
@@ -191,8 +191,8 @@ describe('an interrupted run', () => {
       about: user('u', 1, { payload: Buffer.from('1') }),
     }).saved;
     await dead.close();
-    const spec = supervised('h', { run: 'cat >> DIR/out', rerunInterrupted });
-    const { runner, context, file } = supervisedRunner([spec], { history: open() });
+    const spec = namedHandler('h', { run: 'cat >> DIR/out', rerunInterrupted });
+    const { runner, context, file } = namedRunner([spec], { history: open() });
     await until(
       'the repetition',
       () => runner.handlers[0]?.status.queued === 0 && runner.handlers[0].status.running === 0,
@@ -214,7 +214,7 @@ describe('an interrupted run', () => {
     const dead = open();
     await dead.begin({ handler: 'h', cause: 'interrupted', attempt: 1, about: user('u', 1) }).saved;
     await dead.close();
-    const { runner } = supervisedRunner([supervised('h', { run: 'true', rerunInterrupted: true })], {
+    const { runner } = namedRunner([namedHandler('h', { run: 'true', rerunInterrupted: true })], {
       history: open(),
     });
     await runner.stop();

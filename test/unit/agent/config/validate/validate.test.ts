@@ -50,7 +50,7 @@ describe('settings', () => {
       profile: 'lan',
       logLevel: 'INFO',
       logFormat: 'text',
-      handlers: [],
+      serfEntries: [],
       rpcAuth: '',
       label: '',
     });

@@ -5,7 +5,7 @@ import { handlerProblems } from '../../../../../src/handlers/operator/health-war
 import { holdTimers } from '../../../../support/held-timers.ts';
 import { until } from '../../../../support/until.ts';
 import { query, user } from '../../../events/samples.ts';
-import { supervised, supervisedRunner } from '../../harness.ts';
+import { namedHandler, namedRunner } from '../../harness.ts';
 
 const TIMEOUT_MS = 60_123;
 const retry = { attempts: 0, backoffMs: 1, maxBackoffMs: 5, jitter: 0 };
@@ -14,7 +14,7 @@ const ACK_WHEN_FIXED = `until [ -e DIR/fixed ]; do sleep 0.02; done; echo '{"ack
 /** A persistent handler that records each line in `got`, and then runs `step`. */
 function persistent(step: string, fields = {}) {
   const run = `while read -r line; do echo >> DIR/got; ${step}; done`;
-  const spec = supervised('h', {
+  const spec = namedHandler('h', {
     kind: 'persistent',
     run,
     acknowledge: true,
@@ -22,7 +22,7 @@ function persistent(step: string, fields = {}) {
     timeoutMs: TIMEOUT_MS,
     ...fields,
   });
-  const { runner, context, folder, file } = supervisedRunner([spec]);
+  const { runner, context, folder, file } = namedRunner([spec]);
   const [handler] = runner.handlers;
   return {
     runner,

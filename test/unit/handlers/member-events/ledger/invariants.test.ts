@@ -6,7 +6,7 @@ it.each([
   ['a notice has a future id', ({ notice }) => Object.assign(notice, { id: 1_000 })],
   [
     'a notice is held for no subscriber',
-    ({ notice }) => Object.assign(notice, { key: 'gone', isHeld: true }),
+    ({ notice }) => Object.assign(notice, { key: 'gone', isWaiting: true }),
   ],
   ['a live member is reaped', ({ a }) => Object.assign(a, { isReaped: true })],
   ['a failure is forgotten', ({ b }) => Object.assign(b, { hasFailed: false })],

@@ -66,7 +66,10 @@ describe('outcomes', () => {
     const serve = vi.fn();
     const topics = { requests: () => ({ serve }) };
     const cluster = { userEventLog: { receiptOf: () => 'received' } };
-    serveOutcomes({ clock: SYSTEM_CLOCK, cluster, topics }, { outcomes, takers: () => [{}], held: () => [] });
+    serveOutcomes(
+      { clock: SYSTEM_CLOCK, cluster, topics },
+      { outcomes, takers: () => [{}], buffered: () => [] },
+    );
     expect(
       [user('e1', 1), user('e1', 9_000)].map((event) => serve.mock.calls[0][1]('a', idOf(event)).outcome),
     ).toMatchObject([
@@ -161,7 +164,7 @@ it('counts the members of the time of an earlier event', async () => {
     catchesUp: 'alive',
     misses: 'alive',
   });
-  const waits = new EventWaits(host, { outcomes, held: () => [] });
+  const waits = new EventWaits(host, { outcomes, buffered: () => [] });
   let report = await waits.find({ name: 'deploy', timeoutMs: 60_000 });
   while (!report.finished) report = await waits.results(report.id);
   expect(Object.fromEntries(report.members.map(({ name, result }) => [name, result]))).toEqual({
@@ -178,7 +181,7 @@ it('does not take an empty name, as from an unset variable, for any event', asyn
   const host = hostWith({});
   const outcomes = new Outcomes(0, new Audiences(host));
   const id = idText(idOf(outcomes.add(0, user('deploy', 5), []).event));
-  const waits = new EventWaits(host, { outcomes, held: () => [] });
+  const waits = new EventWaits(host, { outcomes, buffered: () => [] });
   await expect(waits.find({ name: '', timeoutMs: 1 })).rejects.toThrow('no such event');
   expect(await waits.find({ name: '', id, timeoutMs: 1 })).toMatchObject({ name: 'deploy' });
   waits.stop();
@@ -204,7 +207,7 @@ it("limits the waits of unprivileged clients separately from root's, until one e
   const host = hostWith({ a: 'alive', b: 'alive' });
   const outcomes = new Outcomes(0, new Audiences(host));
   outcomes.add(0, user('deploy', 5), []);
-  const waits = new EventWaits(host, { outcomes, held: () => [] });
+  const waits = new EventWaits(host, { outcomes, buffered: () => [] });
   const request = { name: 'deploy', coalesce: false, timeoutMs: 1 };
   const send = () => waits.send(request, undefined, true);
   let report = send();

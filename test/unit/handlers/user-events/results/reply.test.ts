@@ -11,12 +11,12 @@ function reply(receipt: string, users = {}) {
   const cluster = { userEventLog: { receiptOf: () => receipt } };
   serveOutcomes(
     { clock: { now: () => 1_000 }, cluster, topics: { requests: () => ({ serve }) } },
-    { outcomes: new Outcomes(), takers: () => [{}], held: () => [user('deploy', 6)], ...users },
+    { outcomes: new Outcomes(), takers: () => [{}], buffered: () => [user('deploy', 6)], ...users },
   );
   return serve.mock.calls[0][1]('a', idOf(EVENT));
 }
 
-const held = () => [user('other', 4), EVENT];
+const buffered = () => [user('other', 4), EVENT];
 
 it.each([
   ['missing', '', {}, 'not received', false],
@@ -24,16 +24,16 @@ it.each([
   ['received', ' without a handler', { takers: () => [] }, 'no handler', true],
   [
     'received',
-    ' and held after an eviction',
-    { held, outcomes: new Outcomes(0, undefined, 9) },
+    ' and buffered after an eviction',
+    { buffered, outcomes: new Outcomes(0, undefined, 9) },
     'unknown',
     false,
   ],
   ['ignored', '', {}, 'not received', true],
   ['expired', '', {}, 'not received', true],
-  ['expired', ' but held', { held }, 'unknown', false],
+  ['expired', ' but buffered', { buffered }, 'unknown', false],
   ['coalesced', '', {}, 'dropped', true],
-  ['coalesced', ' but held', { held }, 'unknown', false],
+  ['coalesced', ' but buffered', { buffered }, 'unknown', false],
 ])('reports an undelivered event that is %s%s', (receipt, _, users, result, final) => {
   expect(reply(receipt, users)).toMatchObject({ ageMs: 0, outcome: { result, final, handlers: [] } });
 });

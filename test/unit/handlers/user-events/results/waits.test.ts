@@ -54,12 +54,12 @@ async function agent(fields: Record<string, object>, ...replies) {
     config: () => ({ values }),
     topics: { requests: () => ({ ask }) },
   };
-  const [outcomes, held] = [new Outcomes(0, new Audiences(host)), []];
-  const waits = new EventWaits(host, { outcomes, held: () => held, takers: () => [] });
+  const [outcomes, buffered] = [new Outcomes(0, new Audiences(host)), []];
+  const waits = new EventWaits(host, { outcomes, buffered: () => buffered, takers: () => [] });
   const request = { name: 'deploy', coalesce: false, timeoutMs: 10_000 };
   const follow = async (report) => (report.finished ? report : follow(await waits.results(report.id)));
   return {
-    ...{ waits, clock, cluster, values, members, asked, held, pass, finish, follow },
+    ...{ waits, clock, cluster, values, members, asked, buffered, pass, finish, follow },
     receive: (event) => outcomes.add(clock.now(), event, []),
     send: (more = {}, ...rest) => waits.send({ ...request, ...more }, ...rest),
     find: (more = {}) => waits.find({ ...request, ...more }),
@@ -255,29 +255,29 @@ describe('an earlier event', () => {
     [{ hasPayload: true }, 2, ''],
     [{ name: undefined, id: idText(idOf(deploy(1, 'v1'))) }, 1, 'v1'],
   ])('is found by %j', async (wanted, ltime, text) => {
-    const { receive, find, pass, held } = await agent({ a: {} });
+    const { receive, find, pass, buffered } = await agent({ a: {} });
     [deploy(1, 'v1'), deploy(1, 'v0'), deploy(4, 'v2'), deploy(2), deploy(3, 'v1'), user('other', 5)].forEach(
       receive,
     );
-    held.push(user('other', 6));
+    buffered.push(user('other', 6));
     await pass(2_000);
     expect(await find(wanted)).toMatchObject({ name: 'deploy', ltime, payload: btoa(text), age_ms: 2_000 });
   });
 
-  it('is awaited while it is held', async () => {
-    const { receive, find, finish, held, clock } = await agent({ a: {} });
+  it('is awaited while it is buffered', async () => {
+    const { receive, find, finish, buffered, clock } = await agent({ a: {} });
     [deploy(1), user('other', 9)].forEach(receive);
-    held.push(deploy(2), deploy(3));
-    for (const event of held) clock.after(event.ltime * 1_000, () => receive(event));
+    buffered.push(deploy(2), deploy(3));
+    for (const event of buffered) clock.after(event.ltime * 1_000, () => receive(event));
     expect(await finish(find())).toMatchObject({ ltime: 3 });
   });
 
   it.each([
     ['the timeout', 10],
     ['a stop', 0],
-  ])('that stays held is refused at %s', async (end, seconds) => {
-    const { find, timeOf, held, waits } = await agent({ a: {} });
-    held.push(deploy(1));
+  ])('that stays buffered is refused at %s', async (end, seconds) => {
+    const { find, timeOf, buffered, waits } = await agent({ a: {} });
+    buffered.push(deploy(1));
     const refusal = find().catch((error) => error);
     if (end === 'a stop') waits.stop();
     expect((await timeOf(refusal)) / 1_000).toBeCloseTo(seconds, 0);
@@ -336,9 +336,9 @@ describe('an earlier event', () => {
 });
 
 describe('a timeout that a client gives', () => {
-  it.each([60_000, 120_000])('of %i ms lets it wait a minute for a held event', async (timeoutMs) => {
-    const { find, pass, held } = await agent({ a: {} });
-    held.push(user('deploy', 1));
+  it.each([60_000, 120_000])('of %i ms lets it wait a minute for a buffered event', async (timeoutMs) => {
+    const { find, pass, buffered } = await agent({ a: {} });
+    buffered.push(user('deploy', 1));
     const refused = vi.fn();
     void find({ timeoutMs }).catch(refused);
     await pass(59_000);
