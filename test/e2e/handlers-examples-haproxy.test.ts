@@ -8,6 +8,7 @@ import { beforeEach, expect, test } from 'vitest';
 import { ipBytes } from '../../src/base/address.ts';
 import type { MemberEventType } from '../../src/events/event.ts';
 import { parseSerfEntry } from '../../src/handlers/config/serf-entry.ts';
+import { deliver } from '../../src/handlers/dispatch.ts';
 import { HandlerRunner } from '../../src/handlers/runner.ts';
 import { SYSTEM_CLOCK } from '../../src/runtime/platform.ts';
 import { systemRandom } from '../../src/runtime/system.ts';
@@ -244,7 +245,7 @@ backend web
         ['role', 'web'],
         ['port', String(BACKEND_PORT)],
       ]);
-      runner.dispatch({ type, members: [member(name, { addr: ipBytes(ADDRESSES[name])!, tags })] });
+      deliver(runner, { type, members: [member(name, { addr: ipBytes(ADDRESSES[name])!, tags })] });
     },
     kill: (name: string) => closeServer(backends.get(name)!),
     async [Symbol.asyncDispose]() {

@@ -65,6 +65,12 @@ describe('the rule of the import graph', () => {
       'jobs may not import handlers',
     ],
     [
+      'a handler that imports a feature',
+      'src/handlers/a.ts',
+      "import '../features/render/feature.ts';",
+      'handlers may not import render',
+    ],
+    [
       'a feature that imports the agent',
       'src/features/checks/feature.ts',
       "import '../../agent/a.ts';",

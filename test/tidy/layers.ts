@@ -27,7 +27,7 @@ const FEATURES = {
   duties: [...BELOW_FEATURES, 'duties/core'],
   jobs: [...BELOW_FEATURES, 'jobs/core'],
   render: [...BELOW_FEATURES, 'render/core'],
-  handlers: [...BELOW_FEATURES, 'handlers/ledger', 'render'],
+  handlers: [...BELOW_FEATURES, 'handlers/ledger'],
   dns: [...BELOW_FEATURES, 'dns/core'],
   consul: [...BELOW_FEATURES, 'dns', 'dns/core', 'http'],
   discovery: [...BELOW_FEATURES, 'dns/core'],

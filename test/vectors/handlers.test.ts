@@ -3,8 +3,8 @@ import { describe, expect, test } from 'vitest';
 import { ipBytes } from '../../src/base/address.ts';
 import { textOfBytes } from '../../src/base/bytes.ts';
 import { type ClusterEvent, MEMBER_EVENT_TYPES, type MemberInfo } from '../../src/events/event.ts';
+import { handlerEnvironment } from '../../src/handlers/input/environment.ts';
 import { handlerInput } from '../../src/handlers/input/stdin.ts';
-import { handlerEnvironment } from '../../src/system/scripts/environment.ts';
 import { member, query, user } from '../unit/events/samples.ts';
 
 interface HandlerVector {

@@ -1,6 +1,7 @@
 import { ipText } from '../../base/address.ts';
+import { bytesOfText } from '../../base/bytes.ts';
 import type { MemberInfo } from '../../events/event.ts';
-import { handlerInput } from '../../handlers/input/stdin.ts';
+import { memberLine } from '../../system/scripts/member-line.ts';
 
 /** One run of a duty's program, or of its `verify` or `rank` command. */
 export interface DutyCall {
@@ -24,7 +25,7 @@ export interface DutyCall {
 export function dutyWork(call: DutyCall) {
   const { name, transition, epoch, self, leaseMs = 0, voters = [], candidates = [], successor = '' } = call;
   return {
-    input: handlerInput({ type: 'member-update', members: [self] }),
+    input: bytesOfText(memberLine(self)),
     about: new Map([
       ['SERF_EVENT', `duty-${transition}`],
       ['REEVE_DUTY', name],

@@ -1,22 +1,16 @@
 import type { RunRecord } from '../../api/handlers.ts';
 import * as s from '../../api/schema.ts';
-import type { StateInput } from '../../api/state-input.ts';
 import { ipBytes } from '../../base/address.ts';
 import { NO_BYTES } from '../../base/bytes.ts';
-import { byName, jsonIn } from '../../base/text.ts';
+import { jsonIn } from '../../base/text.ts';
 import {
   type ClusterEvent,
   MEMBER_EVENT_TYPES,
   MEMBER_STATUSES,
   type MemberInfo,
 } from '../../events/event.ts';
-import { memberJson } from '../../events/json.ts';
-import type { ProgramSelf } from '../../system/scripts/environment.ts';
-import { byService, countText, instancesIn, membersIn, type ViewEntry } from '../../view-policy/entries.ts';
-import type { Action } from '../../view-policy/governor-types.ts';
-import { changeBetween, inputEntries } from '../../view-policy/view.ts';
 
-/** The JSON form of events and members, used by persistent handlers, state handlers and the run history. */
+/** Reads the JSON form of events and members, as the run history, a restart and `handlers test` provide it. */
 
 const COUNT = s.or(s.where(s.count, Number.isSafeInteger), 0);
 const MESSAGE = s.object({
@@ -108,41 +102,4 @@ export function memberOfJson({ addr, tags, ...member }: s.Infer<typeof MEMBER>):
     delegateMax: 5,
     delegateCur: 5,
   };
-}
-
-/** @param before - The entries of the last successful run. Given only if the handler selects service instances */
-export function stateInput(
-  { reason, view, change }: Pick<Action, 'reason' | 'view' | 'change'>,
-  self: ProgramSelf,
-  before?: readonly ViewEntry[],
-): StateInput {
-  const members = [...membersIn(view.members)].sort(byName);
-  const { added, removed, changed } =
-    before === undefined ? change : changeBetween(membersIn(before), members);
-  return {
-    reason,
-    self: { name: self.name, tags: Object.fromEntries(self.tags) },
-    members: members.map(memberJson),
-    added: added.map(memberJson),
-    removed: membersIn(removed).map(memberJson),
-    changed: changed.map(memberJson),
-    settings: Object.fromEntries(view.settings ?? []),
-    generation: view.generation,
-    ...(before !== undefined && {
-      instances: instancesIn(view.members),
-      services: [...byService(inputEntries(view))].map(([name, entries]) => ({
-        name,
-        instances: instancesIn(entries),
-      })),
-      added_instances: instancesIn(change.added),
-      removed_instances: instancesIn(change.removed),
-      changed_instances: instancesIn(change.changed),
-    }),
-  };
-}
-
-/** Summarizes a view: `12 members, generation 7`. */
-export function viewText({ view }: Pick<Action, 'view'>): string {
-  const { members, generation } = view;
-  return `${countText(members)}, generation ${generation}`;
 }

@@ -13,7 +13,7 @@ import { isSameSettings, NO_SETTINGS } from '../../view-policy/settings-input.ts
 import { changeBetween, isUnchanged, select } from '../../view-policy/view.ts';
 import type { NamedHandlerSpec } from '../config/named-handler.ts';
 import type { DryRun, Handler, HandlerParts } from '../handler.ts';
-import { stateInput, viewText } from '../input/event-json.ts';
+import { stateInput, viewText } from '../input/state-input.ts';
 
 type StartRun = (action: Action, spec: NamedHandlerSpec) => ScriptRun | Promise<ScriptRun>;
 

@@ -14,7 +14,6 @@ import { listed } from '../../base/format.ts';
 import { jsonIn } from '../../base/text.ts';
 import { type ClusterEvent, MEMBER_EVENT_TYPES } from '../../events/event.ts';
 import type { FeatureHost } from '../../feature-api/feature-host.ts';
-import type { Renderers } from '../../features/render/feature.ts';
 import { oneLine } from '../../system/log/log-rate-limit.ts';
 import { within } from '../../system/platform/clock.ts';
 import type { RunOutcome } from '../../system/scripts/outcome.ts';
@@ -34,14 +33,19 @@ export interface JobNames {
   readonly jobs: readonly { readonly name: string }[];
 }
 
+/** What handlers need from the renderers, which share their run history, their guards and some of their commands. */
+export interface Renderers {
+  has(name: string): boolean;
+  /** Ends a hold. Returns false if there is none, and undefined for an unknown name. */
+  approve(name: string): boolean | undefined;
+  wakeEarly(): void;
+}
+
 type Callers = readonly string[] | undefined;
 
 interface Parts extends FeatureHost<JobNames> {
   readonly runner: HandlerRunner;
-  /**
-   * The handler operations also apply to renderers, because renderers use the same run history and guards as handlers.
-   */
-  readonly renderers: Pick<Renderers, 'approve' | 'has'>;
+  readonly renderers: Renderers;
 }
 
 export class HandlerOperations {

@@ -1,9 +1,57 @@
 import { messageOf } from '../../base/errors.ts';
-import { describeEvent, type QueryEvent } from '../../events/event.ts';
+import { type ClusterEvent, describeEvent, type QueryEvent } from '../../events/event.ts';
 import { codeOf } from '../../system/errors.ts';
-import type { RunOutcome } from '../../system/scripts/outcome.ts';
+import { within } from '../../system/platform/clock.ts';
+import type { RunOutcome, ScriptRun } from '../../system/scripts/outcome.ts';
+import type { HandlerParts, Job } from '../handler.ts';
 
-/** Describes a response that the agent has refused to send, for the log and for the record of the run. */
+/** Sends the output of a successful run as the response to a query. The run fails if the response is too large. */
+export function answering(
+  run: ScriptRun,
+  { event, cause }: Job,
+  { context }: HandlerParts,
+  earlier?: Promise<unknown>,
+): ScriptRun {
+  if (event.type !== 'query' || cause !== 'event') return run;
+  const answer = async (outcome: RunOutcome): Promise<RunOutcome> => {
+    if (!outcome.ok || outcome.output.length === 0) return outcome;
+    if (earlier !== undefined) await within(context.clock, EARLIER_WAIT_MS, earlier);
+    try {
+      context.respond(event.id, outcome.output);
+    } catch (error) {
+      context.log('WARN', unsentText(event, error));
+      return unsentOutcome(outcome, error);
+    }
+    return outcome;
+  };
+  return { ...run, done: run.done.then(answer) };
+}
+
+/**
+ * Maps each query to the handler runs that have started for it. The event object can serve as the key, because all
+ * handlers receive the same object.
+ */
+const runsOn = new WeakMap<ClusterEvent, Promise<unknown>>();
+
+/**
+ * A handler's response to a query is delayed for at most this long, so that handlers listed earlier can respond first.
+ * A query accepts only one response, and in Serf the first handler wins.
+ */
+const EARLIER_WAIT_MS = 250;
+
+/**
+ * Starts a handler run. The run receives a promise that resolves when the earlier runs for the same query have
+ * finished.
+ */
+export function startInOrder(
+  event: ClusterEvent,
+  begin: (earlier: Promise<unknown> | undefined) => Promise<ScriptRun>,
+): Promise<ScriptRun> {
+  const earlier = runsOn.get(event);
+  const run = begin(earlier);
+  if (event.type === 'query') runsOn.set(event, Promise.all([earlier, run.then(({ done }) => done)]));
+  return run;
+}
 
 export function unsentText(query: QueryEvent, error: unknown): string {
   return `Failed to respond to query '${describeEvent(query)}': ${messageOf(error)}`;

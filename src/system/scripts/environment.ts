@@ -1,8 +1,6 @@
 import { accessSync, constants } from 'node:fs';
 import { userInfo } from 'node:os';
 import { tryOr } from '../../base/try-or.ts';
-import type { ClusterEvent } from '../../events/event.ts';
-import { exactTimeOf } from '../../events/event.ts';
 import type { Environment } from '../programs/programs.ts';
 import type { EnvironmentRule, ProgramUser } from './spec.ts';
 
@@ -18,9 +16,9 @@ export const SECRET_VARIABLES: readonly string[] = [
   'REEVE_JOIN_TOKEN_FILE',
 ];
 
-const STALE_VARIABLE = 'REEVE_EVENT_STALE';
-const CATCH_UP_VARIABLE = 'REEVE_EVENT_CATCH_UP';
-const REPLAYED_VARIABLE = 'REEVE_EVENT_REPLAYED';
+export const STALE_VARIABLE = 'REEVE_EVENT_STALE';
+export const CATCH_UP_VARIABLE = 'REEVE_EVENT_CATCH_UP';
+export const REPLAYED_VARIABLE = 'REEVE_EVENT_REPLAYED';
 /** These variables are never inherited, because an inherited value would mark every event. */
 const EVENT_FLAGS = [STALE_VARIABLE, CATCH_UP_VARIABLE, REPLAYED_VARIABLE];
 
@@ -37,13 +35,6 @@ export interface EnvironmentSource {
 }
 
 export type ProgramEnvironment = Readonly<Record<string, string>>;
-
-const SCRIPT_RULE: EnvironmentRule = { inherit: undefined, set: new Map() };
-
-/** Builds the environment of a Serf handler script (agent.md 14.3). */
-export function handlerEnvironment(event: ClusterEvent, source: EnvironmentSource): ProgramEnvironment {
-  return programEnvironment(source, { rule: SCRIPT_RULE, user: undefined, about: eventVariables(event) });
-}
 
 export interface ProgramVariables {
   readonly rule: EnvironmentRule;
@@ -112,25 +103,6 @@ export function* selfVariables(self: ProgramSelf): Generator<readonly [string, s
   yield ['SERF_SELF_NAME', self.name];
   yield ['SERF_SELF_ROLE', self.tags.get('role') ?? ''];
   for (const [tag, value] of self.tags) yield [`SERF_TAG_${tagVariable(tag)}`, value];
-}
-
-/** The variables that describe an event. Those that start with `SERF_` are the same as in Serf. */
-export function* eventVariables(event: ClusterEvent): Generator<readonly [string, string]> {
-  yield ['SERF_EVENT', event.type];
-  switch (event.type) {
-    case 'user':
-      yield ['SERF_USER_EVENT', event.name];
-      yield ['SERF_USER_LTIME', String(exactTimeOf(event))];
-      if (event.stale) yield [STALE_VARIABLE, '1'];
-      if (event.replayed) yield [REPLAYED_VARIABLE, '1'];
-      return;
-    case 'query':
-      yield ['SERF_QUERY_NAME', event.name];
-      yield ['SERF_QUERY_LTIME', String(exactTimeOf(event))];
-      return;
-    default:
-      if (event.catchUp) yield [CATCH_UP_VARIABLE, '1'];
-  }
 }
 
 /**

@@ -2,7 +2,8 @@ import { describe, expect, it, vi } from 'vitest';
 import type { UserEvent } from '../../../src/events/event.ts';
 import type { NamedHandlerSpec } from '../../../src/handlers/config/named-handler.ts';
 import type { Handler, Job } from '../../../src/handlers/handler.ts';
-import { Feed, lineSplitter } from '../../../src/handlers/kinds/persistent/feed.ts';
+import { lineSplitter } from '../../../src/handlers/kinds/persistent/acknowledgements.ts';
+import { Feed } from '../../../src/handlers/kinds/persistent/feed.ts';
 import { countOf, LostEvents } from '../../../src/handlers/user-events/lost.ts';
 import { PendingEvents } from '../../../src/handlers/user-events/pending.ts';
 

@@ -7,7 +7,7 @@ import { exclusionReason, fieldRules } from '../../../src/features/render/templa
 import { listedInstances } from '../../../src/features/render/template/listed-instances.ts';
 import { compileTemplate } from '../../../src/features/render/template/template.ts';
 import { templateValues } from '../../../src/features/render/template/values.ts';
-import { stateInput } from '../../../src/handlers/input/event-json.ts';
+import { stateInput } from '../../../src/handlers/input/state-input.ts';
 import { DEFAULT_RETRY } from '../../../src/view-policy/config.ts';
 import { Governor } from '../../../src/view-policy/governor.ts';
 import type { ClusterFacts } from '../../../src/view-policy/governor-types.ts';

@@ -26,8 +26,9 @@ import { selectEvent } from '../../input/filters.ts';
 import { addsAndRemoves } from '../../member-events/ledger/roles.ts';
 import { isSkipped, SKIPPED_AS_STALE } from '../../user-events/skip-stale.ts';
 import { BacklogNotice } from '../queue-limit.ts';
+import { acknowledgementIn, lineSplitter } from './acknowledgements.ts';
 import { CatchUpBreaker, isCatchUpJoin, MAX_CATCH_UP_EXITS } from './crash-loop.ts';
-import { acknowledgementIn, Feed, lineSplitter, type ProcessEnd } from './feed.ts';
+import { Feed, type ProcessEnd } from './feed.ts';
 
 /** Lines are combined into one write of up to this many characters, to reduce the number of system calls. */
 const BATCH_CHARACTERS = 65_536;

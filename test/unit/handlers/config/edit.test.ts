@@ -1,6 +1,7 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
+import { deliver } from '../../../../src/handlers/dispatch.ts';
 import { holdTimers } from '../../../support/held-timers.ts';
 import { until } from '../../../support/until.ts';
 import { member, user } from '../../events/samples.ts';
@@ -11,7 +12,7 @@ const record = (version: string) => `echo ${version} $SERF_USER_EVENT >> DIR/out
 it('keeps the queue of an edited handler behind its active run, without the events that it no longer takes', async () => {
   const run = `echo > DIR/out; until [ -e DIR/go ]; do sleep 0.01; done; ${record('old')}`;
   const { runner, expand, file, folder } = namedRunner([namedHandler('h', { run })]);
-  for (const name of ['a', 'b', 'c']) runner.dispatch(user(name, 1));
+  for (const name of ['a', 'b', 'c']) deliver(runner, user(name, 1));
   await until(() => file('out') !== '');
   runner.replace(
     [],
@@ -34,7 +35,7 @@ it.each(['persistent', 'classic'] as const)(
       retry: { attempts: 0, backoffMs: 600_000, maxBackoffMs: 600_000, jitter: 0 },
     });
     const { runner, expand, file } = namedRunner([old]);
-    for (const name of ['first', 'second']) runner.dispatch(user(name, 1));
+    for (const name of ['first', 'second']) deliver(runner, user(name, 1));
     await until(() => file('old') !== '');
     runner.replace(
       [],
@@ -47,14 +48,14 @@ it.each(['persistent', 'classic'] as const)(
 it('lists a handler as retrying while its only event waits for the next attempt', async () => {
   const retry = { attempts: 2, backoffMs: 600_000, maxBackoffMs: 600_000, jitter: 0 };
   const { runner } = namedRunner([namedHandler('h', { run: 'exit 1', retry })]);
-  runner.dispatch(user('a', 1));
+  deliver(runner, user('a', 1));
   await until(() => runner.handlers[0].status.failures === 1);
   expect(runner.handlers[0].status.state).toBe('retrying');
 });
 
 it('repeats a failed removal if its entry of event_handlers is corrected', async () => {
   const { runner, expand, file } = realRunner(['member-leave=false']);
-  runner.dispatch({ type: 'member-leave', members: [member('web1', { status: 'left' })] });
+  deliver(runner, { type: 'member-leave', members: [member('web1', { status: 'left' })] });
   await runner.handlers[0].finish();
   runner.replace(expand(['member-leave=cut -f1 > DIR/out']));
   await runner.stop();
@@ -66,7 +67,7 @@ it.each(['persistent', 'state'] as const)(
   async (kind) => {
     const run = 'echo > DIR/out; until [ -e DIR/go ]; do sleep 0.01; done; sleep 0.2; echo old >> DIR/out';
     const { runner, expand, file, folder } = namedRunner([namedHandler('h', { run })]);
-    runner.dispatch(user('a', 1));
+    deliver(runner, user('a', 1));
     await until(() => file('out') !== '');
     runner.replace([], [expand(namedHandler('h', { kind, run: 'echo new >> DIR/out; cat' }))]);
     await until(() => runner.history.of('h').length === 2);
@@ -80,7 +81,7 @@ it.each(['failed', 'unfinished'])(
   'logs the %s removals of a handler that has no successor',
   async (state) => {
     const { runner, expand, context } = realRunner(['member-leave=false']);
-    runner.dispatch({ type: 'member-leave', members: [member('web1')] });
+    deliver(runner, { type: 'member-leave', members: [member('web1')] });
     if (state === 'failed') await runner.handlers[0].finish();
     runner.replace(expand(['member-join=true']));
     expect(context.lines.at(-1)).toMatch(/WARN.*outstanding events for web1/);
@@ -91,7 +92,7 @@ it('stops tracking the unacknowledged events of a removed persistent handler', a
   const retry = { attempts: 0, backoffMs: 600_000, maxBackoffMs: 600_000, jitter: 0 };
   const spec = namedHandler('h', { run: 'cat > DIR/out', kind: 'persistent', acknowledge: true, retry });
   const { runner, file } = namedRunner([spec], { limits: { stopWaitMs: 10 } });
-  runner.dispatch({ type: 'member-join', members: [member('web1')] });
+  deliver(runner, { type: 'member-join', members: [member('web1')] });
   await until(() => file('out') !== '');
   runner.replace([]);
   await expect.poll(() => runner.memberEvents.handOver().ledger.notices).toEqual([]);
@@ -120,16 +121,16 @@ it('does not delay a join behind a turn that a removal gave up because its concu
   const pair = (concurrency: number) => [gated('member-join', 1), gated('member-leave', concurrency)];
   const { runner, expand, folder } = namedRunner(pair(1));
   const [add, remove] = runner.handlers;
-  runner.dispatch({ type: 'member-join', members: [member('a')] });
+  deliver(runner, { type: 'member-join', members: [member('a')] });
   for (const name of ['b', 'c'])
-    runner.dispatch({ type: 'member-leave', members: [member(name, { status: 'left' })] });
+    deliver(runner, { type: 'member-leave', members: [member(name, { status: 'left' })] });
   for (const concurrency of [2, 1]) runner.replace([], pair(concurrency).map(expand));
   expect(remove.status).toMatchObject({ running: 1, queued: 1 });
   for (const handler of [add, remove]) {
     writeFileSync(join(folder, handler.spec.name), '');
     await handler.finish();
   }
-  runner.dispatch({ type: 'member-join', members: [member('d')] });
+  deliver(runner, { type: 'member-join', members: [member('d')] });
   expect(add.status).toMatchObject({ running: 1, queued: 0 });
 });
 
@@ -140,7 +141,7 @@ it('keeps retries within a concurrency that was lowered during their backoff', a
     namedHandler('h', { run, retry, concurrency, fingerprint: `${concurrency}` });
   const backoff = holdTimers(60_000);
   const { runner, expand, folder } = namedRunner([spec(2)]);
-  for (const ltime of [1, 2]) runner.dispatch(user('u', ltime));
+  for (const ltime of [1, 2]) deliver(runner, user('u', ltime));
   await until(
     'both failures',
     () => runner.history.of('h').filter(({ state }) => state === 'failed').length === 2,
@@ -158,7 +159,7 @@ it('leaves events in the queue while a lowered concurrency is used up', async ()
   const spec = (concurrency: number) =>
     namedHandler('h', { run, concurrency, fingerprint: `${concurrency}` });
   const { runner, expand, folder } = namedRunner([spec(2)]);
-  for (const n of [1, 2, 3]) runner.dispatch(user('u', n, { payload: Buffer.from(`${n}`) }));
+  for (const n of [1, 2, 3]) deliver(runner, user('u', n, { payload: Buffer.from(`${n}`) }));
   runner.replace([], [expand(spec(1))]);
   writeFileSync(join(folder, '1'), '');
   await until('the first run', () => runner.history.of('h').some(({ state }) => state === 'ok'));

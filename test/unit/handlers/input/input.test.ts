@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { textOfBytes } from '../../../../src/base/bytes.ts';
+import { handlerEnvironment } from '../../../../src/handlers/input/environment.ts';
 import { handlerInput } from '../../../../src/handlers/input/stdin.ts';
-import { handlerEnvironment } from '../../../../src/system/scripts/environment.ts';
 import { member, query, user } from '../../events/samples.ts';
 
 describe('handlerEnvironment', () => {

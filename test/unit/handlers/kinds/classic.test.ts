@@ -1,5 +1,6 @@
 import { existsSync, writeFileSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
+import { deliver } from '../../../../src/handlers/dispatch.ts';
 import { viewFilter } from '../../../../src/view-policy/view.ts';
 import { holdTimers } from '../../../support/held-timers.ts';
 import { needs } from '../../../support/machine.ts';
@@ -13,14 +14,14 @@ describe('a named handler', () => {
   test("receives the event in Serf's format, and its own name in REEVE_HANDLER", async () => {
     const run = '{ echo "$SERF_EVENT $SERF_USER_EVENT $SERF_SELF_NAME $REEVE_HANDLER"; cat; } > DIR/out';
     const { runner, file } = namedRunner([namedHandler('h', { run })]);
-    runner.dispatch(user('deploy', 2, payload('rev 7')));
+    deliver(runner, user('deploy', 2, payload('rev 7')));
     await runner.stop();
     expect(file('out')).toBe('user deploy node-a h\nrev 7\n');
   });
 
   test('responds to a query with only its stdout, and records stderr separately', async () => {
     const { runner, context } = namedRunner([namedHandler('h', { run: 'echo oops >&2; echo fine' })]);
-    runner.dispatch(query('q', { id: 5 }));
+    deliver(runner, query('q', { id: 5 }));
     await runner.stop();
     expect(context.answers).toEqual([{ id: 5, text: 'fine\n' }]);
     expect(runner.history.last('h')).toMatchObject({ state: 'ok', stdout: 'fine\n', stderr: 'oops\n' });
@@ -38,7 +39,7 @@ describe('a named handler', () => {
   test('can open its standard streams by name', needs('/proc'), async () => {
     const run = 'cat /dev/stdin; echo out > /dev/stdout; echo err > /dev/stderr';
     const { runner } = namedRunner([namedHandler('h', { run })]);
-    runner.dispatch(user('u', 1, payload('in')));
+    deliver(runner, user('u', 1, payload('in')));
     await runner.stop();
     expect(runner.history.last('h')).toMatchObject({ stdout: 'in\nout\n', stderr: 'err\n' });
   });
@@ -47,7 +48,7 @@ describe('a named handler', () => {
     const retry = { attempts: 3, backoffMs: 1, maxBackoffMs: 5, jitter: 0 };
     const run = 'echo x >> DIR/tries; echo "no such thing" >&2; exit 3';
     const { runner, context, file } = namedRunner([namedHandler('h', { run, retry })]);
-    runner.dispatch(user('u', 1));
+    deliver(runner, user('u', 1));
     await until('three tries', () => runner.handlers[0]?.status.runs === 3);
     await runner.stop();
     expect(file('tries')).toBe('x\nx\nx\n');
@@ -61,7 +62,7 @@ describe('a named handler', () => {
     const retry = { attempts: 0, backoffMs: 1, maxBackoffMs: 5, jitter: 0 };
     const run = 'if [ -e DIR/once ]; then echo done; else touch DIR/once; exit 1; fi';
     const { runner } = namedRunner([namedHandler('h', { run, retry })]);
-    runner.dispatch(user('u', 1));
+    deliver(runner, user('u', 1));
     await until('the second try', () => runner.history.last('h')?.state === 'ok');
     await runner.stop();
     expect(runner.handlers[0]?.status).toMatchObject({ runs: 2, failures: 1 });
@@ -72,7 +73,7 @@ describe('a named handler', () => {
     const { runner } = namedRunner([namedHandler('h', { run: 'exit 1', retry })], {
       limits: { stopWaitMs: 20 },
     });
-    runner.dispatch(user('u', 1));
+    deliver(runner, user('u', 1));
     await until('the first try', () => runner.handlers[0]?.status.runs === 1);
     await runner.stop();
     expect(runner.handlers[0]?.status).toMatchObject({ runs: 1, failures: 1 });
@@ -82,7 +83,7 @@ describe('a named handler', () => {
     const retry = { attempts: 0, backoffMs: 5, maxBackoffMs: 5, jitter: 0 };
     const run = 'while [ ! -e DIR/go ]; do sleep 0.01; done; echo x >> DIR/tries; exit 1';
     const { runner, folder, file } = namedRunner([namedHandler('h', { run, retry })]);
-    runner.dispatch(user('u', 1));
+    deliver(runner, user('u', 1));
     const [handler] = runner.handlers;
     runner.replace([], []);
     writeFileSync(`${folder}/go`, '');
@@ -93,7 +94,7 @@ describe('a named handler', () => {
   test('runs concurrently up to its limit', async () => {
     const run = 'read n; touch DIR/started-$n; while [ ! -e DIR/go ]; do sleep 0.01; done';
     const { runner, folder } = namedRunner([namedHandler('h', { run, concurrency: 2 })]);
-    for (const n of [1, 2, 3]) runner.dispatch(user('u', n, payload(String(n))));
+    for (const n of [1, 2, 3]) deliver(runner, user('u', n, payload(String(n))));
     await until('two at once', () => existsSync(`${folder}/started-1`) && existsSync(`${folder}/started-2`));
     expect(existsSync(`${folder}/started-3`)).toBe(false);
     expect(runner.handlers[0]?.status).toMatchObject({ running: 2, queued: 1 });
@@ -106,7 +107,7 @@ describe('a named handler', () => {
     const run = 'read n; echo $n >> DIR/out; while [ ! -e DIR/go ]; do sleep 0.01; done';
     const queue = { limit: 2, overflow: 'drop-newest' } as const;
     const { runner, folder, file } = namedRunner([namedHandler('h', { run, queue })]);
-    for (let n = 1; n <= 5; n += 1) runner.dispatch(user('u', n, payload(String(n))));
+    for (let n = 1; n <= 5; n += 1) deliver(runner, user('u', n, payload(String(n))));
     expect(runner.handlers[0]?.status).toMatchObject({ queued: 2, dropped: 2 });
     writeFileSync(`${folder}/go`, '');
     await runner.stop();
@@ -117,7 +118,7 @@ describe('a named handler', () => {
     const run = 'sleep 30 & echo $! > DIR/pid; wait';
     const timeout = holdTimers(600);
     const { runner, context, file } = namedRunner([namedHandler('h', { run, timeoutMs: 600 })]);
-    runner.dispatch(user('u', 1));
+    deliver(runner, user('u', 1));
     await until('the start', () => file('pid') !== '');
     await timeout.expire();
     await runner.stop();
@@ -130,8 +131,8 @@ describe('a named handler', () => {
   test('runs only for the members that it selects, and receives only those members', async () => {
     const members = viewFilter({ name: 'web-.*' });
     const { runner, file } = namedRunner([namedHandler('h', { run: 'cut -f1 >> DIR/out', members })]);
-    runner.dispatch({ type: 'member-join', members: [member('db-1'), member('web-1')] });
-    runner.dispatch({ type: 'member-join', members: [member('db-2')] });
+    deliver(runner, { type: 'member-join', members: [member('db-1'), member('web-1')] });
+    deliver(runner, { type: 'member-join', members: [member('db-2')] });
     await runner.stop();
     expect(file('out')).toBe('web-1\n');
     expect(runner.handlers[0]?.status.runs).toBe(1);
@@ -141,7 +142,7 @@ describe('a named handler', () => {
     const here = namedHandler('here', { run: 'pwd', directory: '/usr/lib' });
     const nowhere = namedHandler('nowhere', { run: 'pwd', directory: '/no/such' });
     const { runner, context } = namedRunner([here, nowhere]);
-    runner.dispatch(user('u', 1));
+    deliver(runner, user('u', 1));
     await runner.stop();
     expect(runner.history.last('here')?.stdout).toBe('/usr/lib\n');
     expect(context.lines).toContain(
@@ -160,7 +161,7 @@ describe('a named handler', () => {
     });
     const all = namedHandler('all', { run: 'echo "$HARMLESS"; env | grep hidden' });
     const { runner } = namedRunner([listed, all]);
-    runner.dispatch(user('u', 1));
+    deliver(runner, user('u', 1));
     await runner.stop();
     for (const name of ['HARMLESS', 'REEVE_ENCRYPT_KEY', 'SERF_RPC_AUTH']) delete process.env[name];
     const seen = runner.history.last('listed')?.stdout ?? '';
@@ -185,7 +186,7 @@ describe('a named handler', () => {
       const mail = { name: 'games', uid: 5, gid: 60, home: '/usr/games' };
       const run = 'id -u; id -g; echo "$HOME $USER"; cat /dev/stdin; echo err > /dev/stderr';
       const { runner } = namedRunner([namedHandler('h', { run, user: mail })]);
-      runner.dispatch(user('u', 1, payload('in')));
+      deliver(runner, user('u', 1, payload('in')));
       await runner.stop();
       expect(runner.history.last('h')).toMatchObject({
         stdout: '5\n60\n/usr/games games\nin\n',

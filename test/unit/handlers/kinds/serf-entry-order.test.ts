@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { setImmediate } from 'node:timers/promises';
 import { expect, it } from 'vitest';
 import { parseSerfEntry } from '../../../../src/handlers/config/serf-entry.ts';
+import { deliver } from '../../../../src/handlers/dispatch.ts';
 import { workJson, workOfJson } from '../../../../src/handlers/restart/carried-work.ts';
 import { processKey } from '../../../../src/system/programs/lineage.ts';
 import { plainOutcome } from '../../../../src/system/scripts/outcome.ts';
@@ -33,7 +34,7 @@ function entries(texts: string[], options = {}, named = []) {
     return steps;
   };
   const send = (names: string) => {
-    for (const name of names) runner.dispatch(user(name, 1));
+    for (const name of names) deliver(runner, user(name, 1));
   };
   const reload = (next: string[], isSerial: boolean) =>
     runner.replace(next.map(parseSerfEntry), [], isSerial);
@@ -45,7 +46,7 @@ const failed = { type: 'member-failed', members: [member('web1', { status: 'fail
 
 it('runs all kinds of event in order of arrival, and then of configuration', async () => {
   const { runner, drain } = entries(['member-failed,user,user:x=a', 'member-join,query=b', 'c']);
-  for (const event of [joined, failed, query('q'), user('x', 1)]) runner.dispatch(event);
+  for (const event of [joined, failed, query('q'), user('x', 1)]) deliver(runner, event);
   expect((await drain()).join()).toBe(
     'b member-join,c member-join,a member-failed,c member-failed,b query,c query,a x,a x,c x',
   );
@@ -104,7 +105,7 @@ it('answers a query behind parked jobs, and passes their order to the next proce
   send('xy');
   await running();
   runner.setRestarting(true);
-  runner.dispatch(query('q'));
+  deliver(runner, query('q'));
   expect(await drain()).toEqual(['a x', 'b query']);
   await runner.stop();
   const carried = workOfJson(JSON.parse(JSON.stringify(workJson(runner.memberEvents.handOver()))));
@@ -113,7 +114,7 @@ it('answers a query behind parked jobs, and passes their order to the next proce
 
 it('keeps the order if a restart is cancelled', async () => {
   const { runner, send, drain } = entries(['user:y=a', 'b']);
-  runner.dispatch(query('q'));
+  deliver(runner, query('q'));
   send('xy');
   runner.setRestarting(true);
   runner.setRestarting(false);
@@ -134,16 +135,16 @@ it.each([
   const { runner, send, running } = entries(['user=slow', `member-${own}=entry`], {}, [named]);
   send(events);
   await running();
-  for (const event of [joined, failed]) runner.dispatch(event);
+  for (const event of [joined, failed]) deliver(runner, event);
   expect(await running()).toBe(expected);
 });
 
 it('makes a named removal script wait for an active join entry', async () => {
   const named = namedHandler('named', { run: 'named', filters: [{ type: 'member-failed' }] });
   const { runner, running, drain } = entries(['member-join=entry'], {}, [named]);
-  runner.dispatch(joined);
+  deliver(runner, joined);
   await running();
-  runner.dispatch(failed);
+  deliver(runner, failed);
   expect(await drain()).toEqual(['entry member-join', 'named member-failed']);
 });
 
@@ -153,8 +154,8 @@ it.each([
 ])('ends the wait for a turn at %s, without starting the run', async (_, interrupt, queued) => {
   const { runner, running } = entries(['member-join=add', 'member-failed=remove'], { isSerial: false });
   const [, remove] = runner.handlers;
-  runner.dispatch(joined);
-  runner.dispatch({ ...failed, members: [member('web2', { status: 'failed' })] });
+  deliver(runner, joined);
+  deliver(runner, { ...failed, members: [member('web2', { status: 'failed' })] });
   await running();
   expect(remove.status).toMatchObject({ state: 'waiting', queued: 1 });
   interrupt(remove);
@@ -185,10 +186,10 @@ it('keeps the position of a module that must first catch up', async () => {
     );
   write('old');
   runner.replace(expand(['module=DIR/m.mjs', 'user=printf script >>DIR/out']), [], true);
-  runner.dispatch(joined);
+  deliver(runner, joined);
   await runner.handlers[0].finish();
   write('edited');
-  runner.dispatch(user('x', 1));
+  deliver(runner, user('x', 1));
   await runner.stop();
   expect(file('out')).toBe('old member-join,edited member-join,edited user,script');
 });

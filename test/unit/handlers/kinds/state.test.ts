@@ -2,6 +2,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import type { StateInput } from '../../../../src/api/state-input.ts';
+import { deliver } from '../../../../src/handlers/dispatch.ts';
 import { until } from '../../../support/until.ts';
 import { member } from '../../events/samples.ts';
 import { namedHandler, namedRunner } from '../harness.ts';
@@ -23,7 +24,7 @@ describe('a state handler', () => {
     context.table = [member('b', { tags: new Map([['role', 'web']]) }), member('a')];
     await until('the start', () => inputs(file('out')).length === 1, { failFast: true });
     context.table = [member('c'), member('a', { port: 1 })];
-    runner.dispatch(joined);
+    deliver(runner, joined);
     await until('the change', () => inputs(file('out')).length === 2, { failFast: true });
     const [first, second] = inputs(file('out'));
     expect(first).toEqual({
@@ -52,7 +53,7 @@ describe('a state handler', () => {
     context.table = [member('a')];
     await until('the start', () => inputs(file('out')).length === 1, { failFast: true });
     await until('its end', () => runner.handlers[0]?.status.runs === 1);
-    runner.dispatch(joined);
+    deliver(runner, joined);
     runner.replace([], [expand(spec)]);
     await until('the reload', () => (runner.handlers[0]?.status.figures['skipped'] ?? 0) > 0);
     expect(inputs(file('out'))).toHaveLength(1);
@@ -75,7 +76,7 @@ describe('a state handler', () => {
     context.table = [member('a')];
     await until('the start', () => runner.handlers[0]?.status.runs === 1);
     context.table = [];
-    runner.dispatch(joined);
+    deliver(runner, joined);
     await until('the hold', () => runner.handlers[0]?.status.state === 'held');
     expect(inputs(file('out'))).toHaveLength(1);
     expect(context.lines).toContain(
@@ -94,7 +95,7 @@ describe('a state handler', () => {
     expect(await runner.handlers[0]?.again(undefined, 'rerun')).toMatchObject({ ok: true });
     expect(inputs(file('out'))).toHaveLength(2);
     context.table = [];
-    runner.dispatch(joined);
+    deliver(runner, joined);
     await until('the hold', () => runner.handlers[0]?.status.state === 'held');
     expect(await runner.handlers[0]?.again(undefined, 'rerun')).toMatchObject({ ok: true });
     expect(inputs(file('out'))[2]).toMatchObject({ members: [{ name: 'a' }], removed: [] });

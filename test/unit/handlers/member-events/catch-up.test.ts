@@ -2,6 +2,7 @@ import { renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { withoutRedirections } from '../../../../src/handlers/config/serf-entry.ts';
+import { deliver } from '../../../../src/handlers/dispatch.ts';
 import { CatchUpBreaker, MAX_CATCH_UP_EXITS } from '../../../../src/handlers/kinds/persistent/crash-loop.ts';
 import { MemberLedger } from '../../../../src/handlers/member-events/ledger/ledger.ts';
 import { workOfJson } from '../../../../src/handlers/restart/carried-work.ts';
@@ -33,10 +34,10 @@ describe('an edited event_handlers entry', () => {
       'query=cut -f1 >>DIR/list',
       'member-join=cut -f1 >>DIR/list',
     ]);
-    runner.dispatch(joinOf('a'));
+    deliver(runner, joinOf('a'));
     await until(() => file('list') !== '');
     expect(runner.replace(expand([edited]))).toHaveLength(count);
-    runner.dispatch(joinOf('b'));
+    deliver(runner, joinOf('b'));
     await runner.stop();
     expect(file('list')).toBe(list);
   });
@@ -47,8 +48,8 @@ it('runs separate join and leave scripts one at a time', async () => {
     'member-join=until [ -e DIR/go ]; do sleep 0.02; done; echo join >>DIR/log',
     'member-leave=echo leave >>DIR/log',
   ]);
-  runner.dispatch(joinOf('a'));
-  runner.dispatch({ type: 'member-leave', members: [member('b', { status: 'left' })] });
+  deliver(runner, joinOf('a'));
+  deliver(runner, { type: 'member-leave', members: [member('b', { status: 'left' })] });
   expect(runner.handlers[1].status).toMatchObject({ state: 'waiting', queued: 1 });
   writeFileSync(join(folder, 'go'), '');
   await runner.stop();
@@ -65,7 +66,7 @@ it.each([
   for (const name of ['a', 'b']) {
     writeFileSync(join(folder, 'new.mjs'), source);
     renameSync(join(folder, 'new.mjs'), join(folder, 'list.mjs'));
-    runner.dispatch(joinOf(name));
+    deliver(runner, joinOf(name));
     await runner.handlers[0].finish();
   }
   expect(context.lines.at(-1)).toBe(`[INFO] ${names}`);
@@ -81,7 +82,7 @@ describe('a new process of an acknowledging handler', () => {
       namedHandler('keep', { kind: 'persistent', acknowledge: true, retry, run }),
     ]);
     const [keep] = runner.handlers;
-    runner.dispatch(joinOf('a'));
+    deliver(runner, joinOf('a'));
     await until(() => keep.status.figures['delivered'] === 1);
     await keep.again(undefined, 'rerun');
     return { runner, keep, file };
@@ -103,7 +104,7 @@ describe('a new process of an acknowledging handler', () => {
   ])('is reported and gets real events if it always exits %s it acknowledges them', async (_, body) => {
     const { runner, keep, file } = await restarted(body);
     await until(() => runner.memberEvents.outstanding(keep).failed.includes('a'));
-    runner.dispatch(joinOf('b'));
+    deliver(runner, joinOf('b'));
     await until(() => file('log').includes('"b"'));
     expect(file('log').match(/catch_up/g)).toHaveLength(MAX_CATCH_UP_EXITS);
   });

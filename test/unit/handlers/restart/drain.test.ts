@@ -2,8 +2,9 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import type { NamedHandlerSpec } from '../../../../src/handlers/config/named-handler.ts';
-import { HandlerRestart, MAX_BUFFERED_EVENTS } from '../../../../src/handlers/dispatch.ts';
+import { Dispatcher, MAX_BUFFERED_EVENTS } from '../../../../src/handlers/dispatch.ts';
 import { workJson, workOfJson } from '../../../../src/handlers/restart/carried-work.ts';
+import { RestartDrain } from '../../../../src/handlers/restart/drain.ts';
 import { SYSTEM_CLOCK } from '../../../../src/runtime/platform.ts';
 import { RunHistory } from '../../../../src/system/scripts/history.ts';
 import { plainOutcome } from '../../../../src/system/scripts/outcome.ts';
@@ -19,31 +20,32 @@ function startProcess(run: string, more: Partial<NamedHandlerSpec> = {}, options
   const parts = namedRunner([namedHandler('h', { run, timeoutMs: 0, ...more })], options);
   const { spawn, pass, warnings } = virtualHost();
   const warn = (text: string): void => void warnings.push(text);
-  const restart = new HandlerRestart({ runner: parts.runner, clock: spawn().clock, self: 'node-a', warn });
-  return { ...parts, restart, pass, warnings };
+  const dispatcher = new Dispatcher({ runner: parts.runner, self: 'node-a', warn });
+  const restart = new RestartDrain({ runner: parts.runner, dispatcher, clock: spawn().clock, warn });
+  return { ...parts, dispatcher, restart, pass, warnings };
 }
 
 it('finishes earlier events in the old process, and handles later events in the new process', async () => {
   const [old, next] = [startProcess(RECORD), startProcess(RECORD)];
-  old.restart.dispatch(user('before', 1));
+  old.dispatcher.dispatch(user('before', 1));
   const drained = old.restart.drain();
-  old.restart.dispatch(user('during', 2));
+  old.dispatcher.dispatch(user('during', 2));
   await drained;
   expect(old.file('out')).toBe('before\n');
-  next.restart.resume(JSON.parse(JSON.stringify(old.restart.save())), []);
-  next.restart.dispatch({ type: 'member-join', members: [member('node-a')] });
-  next.restart.dispatch(user('after', 3));
+  next.dispatcher.restore(JSON.parse(JSON.stringify(old.dispatcher.save())), []);
+  next.dispatcher.dispatch({ type: 'member-join', members: [member('node-a')] });
+  next.dispatcher.dispatch(user('after', 3));
   await next.runner.stop();
   expect(next.file('out')).toBe('during\nafter\n');
 });
 
 it('handles the buffered events in order if the restart is cancelled', async () => {
-  const { restart, runner, file } = startProcess(RECORD);
-  for (const name of ['running', 'queued']) restart.dispatch(user(name, 1));
+  const { dispatcher, restart, runner, file } = startProcess(RECORD);
+  for (const name of ['running', 'queued']) dispatcher.dispatch(user(name, 1));
   await restart.drain();
-  restart.dispatch(user('during', 1));
+  dispatcher.dispatch(user('during', 1));
   restart.cancel();
-  restart.dispatch(user('after', 2));
+  dispatcher.dispatch(user('after', 2));
   await runner.stop();
   expect(file('out')).toBe('running\nqueued\nduring\nafter\n');
 });
@@ -51,42 +53,43 @@ it('handles the buffered events in order if the restart is cancelled', async () 
 it('saves a buffered user event, so that a crash during the restart cannot lose it silently', async () => {
   const files: unknown[] = [];
   const open = ({ current }) => ({ save: async () => files.push(current(false)) });
-  const { restart, runner } = startProcess(RECORD, {}, { stores: { hasDirectory: true, open } });
+  const { dispatcher, restart, runner } = startProcess(RECORD, {}, { stores: { hasDirectory: true, open } });
   await restart.drain();
-  restart.dispatch(user('during', 1));
+  dispatcher.dispatch(user('during', 1));
   await expect
     .poll(() => files.at(-1))
     .toMatchObject({ events: [{ cause: 'interrupted', event: { name: 'during' } }] });
   // The process may exit before a timer fires.
   await runner.stop();
-  restart.dispatch(user('last', 2));
+  dispatcher.dispatch(user('last', 2));
   expect(files.at(-1)).toMatchObject({
     events: [{ event: { name: 'during' } }, { event: { name: 'last' } }],
   });
 });
 
 it('answers a query that arrives during the restart in the old process', async () => {
-  const { restart, runner, context } = startProcess('echo fine');
+  const { dispatcher, restart, runner, context } = startProcess('echo fine');
   await restart.drain();
-  restart.dispatch(query('load'));
+  dispatcher.dispatch(query('load'));
   await runner.stop();
-  expect([context.answers, restart.save()]).toEqual([[{ id: 1, text: 'fine\n' }], []]);
+  expect([context.answers, dispatcher.save()]).toEqual([[{ id: 1, text: 'fine\n' }], []]);
 });
 
 it('drops the oldest events and warns if too many arrive during the restart', async () => {
-  const { restart, warnings } = startProcess(RECORD);
+  const { dispatcher, restart, warnings } = startProcess(RECORD);
   await restart.drain();
-  for (let ltime = 1; ltime <= MAX_BUFFERED_EVENTS + 2; ltime += 1) restart.dispatch(user('deploy', ltime));
-  expect(restart.save()[0]).toMatchObject({ ltime: 3 });
+  for (let ltime = 1; ltime <= MAX_BUFFERED_EVENTS + 2; ltime += 1)
+    dispatcher.dispatch(user('deploy', ltime));
+  expect(dispatcher.save()[0]).toMatchObject({ ltime: 3 });
   expect(warnings).toEqual(['Dropped 2 events, because too many arrived during the restart']);
 });
 
 it('stops waiting after 30 seconds if a persistent handler acknowledges nothing', async () => {
-  const { restart, runner, pass, warnings } = startProcess('cat > DIR/out', {
+  const { dispatcher, restart, runner, pass, warnings } = startProcess('cat > DIR/out', {
     kind: 'persistent',
     acknowledge: true,
   });
-  restart.dispatch(user('deploy', 1));
+  dispatcher.dispatch(user('deploy', 1));
   await until(() => runner.handlers[0].status.figures['in_flight'] === 1);
   const drained = restart.drain();
   await pass(29_000);
@@ -97,39 +100,39 @@ it('stops waiting after 30 seconds if a persistent handler acknowledges nothing'
 });
 
 it('sends the live members to a persistent handler after the restart', async () => {
-  const { restart, runner, file } = startProcess('cat > DIR/out', { kind: 'persistent' });
-  restart.resume([], [member('a')]);
+  const { dispatcher, runner, file } = startProcess('cat > DIR/out', { kind: 'persistent' });
+  dispatcher.restore([], [member('a')]);
   await runner.stop();
   expect(JSON.parse(file('out'))).toMatchObject({ event: 'member-join', members: [{ name: 'a' }] });
 });
 
 it("does not save this node's own join for the next process if a second restart starts before that event", async () => {
-  const { restart, runner } = startProcess(RECORD);
-  restart.resume([], []);
+  const { dispatcher, restart, runner } = startProcess(RECORD);
+  dispatcher.restore([], []);
   await restart.drain();
-  restart.dispatch({ type: 'member-join', members: [member('node-a')] });
-  expect([restart.save(), runner.memberEvents.handOver().jobs]).toEqual([[], []]);
+  dispatcher.dispatch({ type: 'member-join', members: [member('node-a')] });
+  expect([dispatcher.save(), runner.memberEvents.handOver().jobs]).toEqual([[], []]);
 });
 
 it('passes a pending retry and the events behind it to the next process', async () => {
   const old = startProcess('exit 1', { retry: { attempts: 2, backoffMs: 50, maxBackoffMs: 50, jitter: 0 } });
-  old.restart.dispatch({ type: 'member-join', members: [member('a')] });
-  old.restart.dispatch(user('deploy', 1));
+  old.dispatcher.dispatch({ type: 'member-join', members: [member('a')] });
+  old.dispatcher.dispatch(user('deploy', 1));
   await old.restart.drain();
   await old.runner.abort();
   const carried = workOfJson(JSON.parse(JSON.stringify(workJson(old.runner.memberEvents.handOver()))));
   const next = startProcess('echo $SERF_EVENT >> DIR/out', {}, { carried });
-  next.restart.resume([], [member('a')]);
+  next.dispatcher.restore([], [member('a')]);
   await next.runner.stop();
   expect(next.file('out')).toBe('member-join\nuser\n');
   expect(next.runner.history.of('h').map(({ attempt }) => attempt)).toEqual([1, 2]);
 });
 
 it('passes the configured retry of a terminated member event to the next process', async () => {
-  const { restart, runner } = startProcess('sleep 600', {
+  const { dispatcher, runner } = startProcess('sleep 600', {
     retry: { attempts: 2, backoffMs: 50, maxBackoffMs: 50, jitter: 0 },
   });
-  restart.dispatch({ type: 'member-join', members: [member('a')] });
+  dispatcher.dispatch({ type: 'member-join', members: [member('a')] });
   runner.setRestarting(true);
   await runner.abort();
   expect(runner.memberEvents.handOver().jobs).toMatchObject([{ attempt: 2 }]);
@@ -159,14 +162,16 @@ it('keeps reporting a member event that failed before an upgrade from a release 
 
 it('lets a run that requests the restart during the drain outlast the time limit, and resumes the events', async () => {
   const gated = `${RECORD}; until [ -e DIR/go ]; do sleep 0.02; done`;
-  const { restart, runner, file, pass, warnings, folder } = startProcess(gated, { concurrency: 2 });
-  restart.dispatch(user('upgrade', 1));
+  const { dispatcher, restart, runner, file, pass, warnings, folder } = startProcess(gated, {
+    concurrency: 2,
+  });
+  dispatcher.dispatch(user('upgrade', 1));
   await until('the run', () => file('out') !== '');
   let isDrained = false;
   const drained = restart.drain().then(() => {
     isDrained = true;
   });
-  restart.dispatch(user('during', 2));
+  dispatcher.dispatch(user('during', 2));
   for (const run of runner.handlers[0]?.activeRuns ?? []) restart.spare(run);
   await pass(60_000);
   await until('the held event', () => file('out').includes('during'));
@@ -177,11 +182,11 @@ it('lets a run that requests the restart during the drain outlast the time limit
 });
 
 it('resumes the events if a scheduled restart does not begin after its run', async () => {
-  const { restart, file, pass } = startProcess(RECORD);
+  const { dispatcher, restart, file, pass } = startProcess(RECORD);
   const done = Promise.resolve(plainOutcome(true, ''));
   restart.spare({ done, stop: () => undefined });
   await done;
-  restart.dispatch(user('held', 1));
+  dispatcher.dispatch(user('held', 1));
   await pass(10_001);
   await until('the held event', () => file('out') === 'held\n');
 });
@@ -192,12 +197,12 @@ it.each([
   ['was cancelled', (restart) => [restart.drain(), restart.cancel()], [false, false]],
   ['awaits another run', (restart) => restart.spare({ done: new Promise(() => undefined) }), [false, false]],
 ])('decides how long it holds events after the requesting run if the restart %s', async (_, step, holds) => {
-  const { restart, pass } = startProcess(RECORD);
+  const { dispatcher, restart, pass } = startProcess(RECORD);
   restart.cancel();
   expect(restart.wasRequested).toBe(false);
   restart.spare({ done: Promise.resolve() });
   step(restart);
-  const isHoldingAfter = (ms: number) => pass(ms).then(() => restart.isHolding);
+  const isHoldingAfter = (ms: number) => pass(ms).then(() => dispatcher.isPaused);
   expect([restart.wasRequested, await isHoldingAfter(1_000), await isHoldingAfter(60_000)]).toEqual([
     true,
     ...holds,
@@ -207,8 +212,8 @@ it.each([
 it('keeps holding events, with their marks, if a run requests a restart after the drain', async () => {
   const [old, next] = [startProcess(RECORD), startProcess(RECORD)];
   await old.restart.drain();
-  old.restart.dispatch(user('held', 1, { replayed: true, stale: true }));
+  old.dispatcher.dispatch(user('held', 1, { replayed: true, stale: true }));
   old.restart.spare({ done: new Promise(() => undefined) });
-  next.restart.resume(old.restart.save(), []);
+  next.dispatcher.restore(old.dispatcher.save(), []);
   expect(next.runner.userEvents.outcomes.all()).toMatchObject([{ event: { replayed: true, stale: true } }]);
 });

@@ -1,12 +1,12 @@
 import { existsSync, readFileSync, watch, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
+import { handlerEnvironment } from '../../../../src/handlers/input/environment.ts';
 import { MAX_FAILURE_AGE_MS } from '../../../../src/handlers/member-events/ledger/marks.ts';
 import { LostEvents, MAX_LOST_NAMES } from '../../../../src/handlers/user-events/lost.ts';
 import { PendingEvents } from '../../../../src/handlers/user-events/pending.ts';
 import { OutcomePoller, SILENT } from '../../../../src/handlers/user-events/results/poll.ts';
 import { SYSTEM_CLOCK } from '../../../../src/runtime/platform.ts';
-import { handlerEnvironment } from '../../../../src/system/scripts/environment.ts';
 import { folderOfTest } from '../../../support/folder.ts';
 import { until } from '../../../support/until.ts';
 import { member, user } from '../../events/samples.ts';

@@ -1,5 +1,6 @@
 import { afterEach, expect, test, vi } from 'vitest';
 import { eventJson } from '../../../../src/events/json.ts';
+import { deliver } from '../../../../src/handlers/dispatch.ts';
 import { eventOfJson } from '../../../../src/handlers/input/event-json.ts';
 import { user } from '../../events/samples.ts';
 import { namedHandler, namedRunner, realRunner } from '../harness.ts';
@@ -18,8 +19,8 @@ test.each([
   async (_, start) => {
     vi.stubEnv('REEVE_EVENT_STALE', 'inherited');
     const { runner, file } = start();
-    runner.dispatch(FRESH);
-    runner.dispatch(STALE);
+    deliver(runner, FRESH);
+    deliver(runner, STALE);
     await runner.stop();
     expect(file('out')).toBe('42:\n41:1\n');
   },
@@ -27,8 +28,8 @@ test.each([
 
 test('a persistent handler receives the stale flag in the JSON line of a stale event', async () => {
   const { runner, file } = namedRunner([namedHandler('h', { kind: 'persistent', run: 'cat > DIR/out' })]);
-  runner.dispatch(FRESH);
-  runner.dispatch(STALE);
+  deliver(runner, FRESH);
+  deliver(runner, STALE);
   await runner.stop();
   const lines = file('out').trim().split('\n');
   expect(lines.map((line) => JSON.parse(line).stale)).toEqual([undefined, true]);
@@ -44,7 +45,7 @@ test.each([
     const { runner, context, file } = namedRunner([
       namedHandler('h', { kind, run, filters, skipStale: true }),
     ]);
-    for (const event of [FRESH, STALE, user('other', 1, { stale: true })]) runner.dispatch(event);
+    for (const event of [FRESH, STALE, user('other', 1, { stale: true })]) deliver(runner, event);
     expect(runner.handlers[0]?.dryRun(STALE)).toMatchObject({
       runs: false,
       verdict: expect.stringContaining('skip_stale'),

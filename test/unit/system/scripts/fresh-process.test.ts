@@ -2,6 +2,7 @@ import { mkdirSync, readFileSync, rmSync, symlinkSync, utimesSync, writeFileSync
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { textOfBytes } from '../../../../src/base/bytes.ts';
+import { deliver } from '../../../../src/handlers/dispatch.ts';
 import type { HandlerRunner } from '../../../../src/handlers/runner.ts';
 import { folderOfTest } from '../../../support/folder.ts';
 import { holdTimers } from '../../../support/held-timers.ts';
@@ -13,7 +14,7 @@ import { alive, namedHandler, namedRunner, realRunner } from '../../handlers/har
 /** Sends a query and waits until the first handler has run. */
 async function runOnce(runner: HandlerRunner): Promise<void> {
   const id = (runner.handlers[0]?.status.runs ?? 0) + 1;
-  runner.dispatch(query('q', { id }));
+  deliver(runner, query('q', { id }));
   await until(`run ${id}`, () => runner.handlers[0]?.status.runs === id);
 }
 
@@ -41,7 +42,7 @@ describe('a handler line', () => {
     const { runner, folder } = realRunner(['user=cat /dev/stdin >> DIR/got']);
     const lines = Array.from({ length: 256 }, (_, first) => Buffer.of(first, 0xc3, 0xa9, 0x0a));
     const payloads = [Buffer.from('é€😀\n'), Buffer.from('ēĂ\n'), Buffer.concat(lines)];
-    for (const [n, payload] of payloads.entries()) runner.dispatch(user('u', n, { payload }));
+    for (const [n, payload] of payloads.entries()) deliver(runner, user('u', n, { payload }));
     await runner.stop();
     expect(readFileSync(join(folder, 'got'))).toEqual(Buffer.concat(payloads));
   });
@@ -65,7 +66,7 @@ describe('a handler line', () => {
     const timeout = holdTimers(600);
     const { runner, file } = realRunner([daemon, 'user=exec sleep 30'], { timeoutMs: 600 });
     await runOnce(runner);
-    runner.dispatch(user('u', 1));
+    deliver(runner, user('u', 1));
     await timeout.expire();
     await runner.stop();
     expect(runner.handlers[1]?.status.failures).toBe(1);

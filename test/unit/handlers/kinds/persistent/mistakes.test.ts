@@ -1,6 +1,7 @@
 import { writeFileSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
 import { CodedError } from '../../../../../src/base/errors.ts';
+import { deliver } from '../../../../../src/handlers/dispatch.ts';
 import { handlerProblems } from '../../../../../src/handlers/operator/health-warnings.ts';
 import { holdTimers } from '../../../../support/held-timers.ts';
 import { until } from '../../../../support/until.ts';
@@ -39,7 +40,7 @@ describe('an event that is not acknowledged', () => {
   test('causes a warning from the first timeout until its acknowledgement', async () => {
     const timeout = holdTimers(TIMEOUT_MS);
     const { runner, received, fix, warnings } = persistent(ACK_WHEN_FIXED);
-    runner.dispatch(user('deploy', 1));
+    deliver(runner, user('deploy', 1));
     await received(1);
     expect(warnings()).toEqual([]);
     await timeout.expire();
@@ -57,14 +58,14 @@ describe('an event that is not acknowledged', () => {
     [2, 1],
   ])('after %i exits of the process causes %i warnings', async (exits, count) => {
     const { runner, received, warnings } = persistent(`[ $(wc -l < DIR/got) -gt ${exits} ] || exit 1`);
-    runner.dispatch(user('deploy', 1));
+    deliver(runner, user('deploy', 1));
     await received(exits + 1);
     expect(warnings()).toHaveLength(count);
   });
 
   test('causes no warning if reruns and edits restart the process', async () => {
     const { runner, handler, received, warnings } = persistent('true');
-    runner.dispatch(user('deploy', 1));
+    deliver(runner, user('deploy', 1));
     for (let count = 1; count <= 4; count += 1) {
       await received(count);
       if (count <= 2) await runner.again(handler, undefined, 'rerun');
@@ -79,7 +80,7 @@ describe('an answer', () => {
   async function answering(answer: string, refusal?: Error) {
     const setup = persistent(`echo '{"ack": 1, "answer": ${answer}}'`);
     setup.context.refusal = refusal;
-    setup.runner.dispatch(query('load'));
+    deliver(setup.runner, query('load'));
     await until('the acknowledgement', () => setup.handler.status.figures.delivered === 1);
     return { answers: setup.context.answers, lines: setup.context.lines, remark: setup.active().remark };
   }
@@ -114,7 +115,7 @@ test.each([
   ['exits in time', 0, 'true', false],
 ])("a process that %s in the agent's restart causes %i warnings", async (_how, count, step, acknowledge) => {
   const { runner, context, received } = persistent(step, { acknowledge });
-  runner.dispatch(user('deploy', 1));
+  deliver(runner, user('deploy', 1));
   await received(1);
   runner.setRestarting(true);
   if (step === 'true') await runner.stop();

@@ -1,5 +1,6 @@
 import { existsSync, writeFileSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
+import { deliver } from '../../../../../src/handlers/dispatch.ts';
 import { holdTimers } from '../../../../support/held-timers.ts';
 import { until } from '../../../../support/until.ts';
 import { query, user } from '../../../events/samples.ts';
@@ -25,7 +26,7 @@ describe('a persistent handler', () => {
     const { runner, file } = namedRunner([
       namedHandler('h', { kind, run: 'echo $$ >> DIR/pid; cat > DIR/out' }),
     ]);
-    for (let n = 1; n <= 500; n += 1) runner.dispatch(user('u', n, payload(`p${n}`)));
+    for (let n = 1; n <= 500; n += 1) deliver(runner, user('u', n, payload(`p${n}`)));
     await runner.stop();
     const read = lines(file('out'));
     // The queue holds 100 events. The excess is dropped, because it arrives before the process can read.
@@ -53,7 +54,7 @@ describe('a persistent handler', () => {
     const run = 'head -n 3 > DIR/first; while [ ! -e DIR/go ]; do sleep 0.01; done; cat > DIR/rest';
     const spec = namedHandler('h', { kind, run, acknowledge: true, inFlight: 3 });
     const { runner, file } = namedRunner([spec], { limits: { stopWaitMs: 50 } });
-    for (let n = 1; n <= 10; n += 1) runner.dispatch(user('u', n));
+    for (let n = 1; n <= 10; n += 1) deliver(runner, user('u', n));
     await until('the window', () => lines(file('first')).length === 3, { failFast: true });
     expect(runner.handlers[0]?.status).toMatchObject({ queued: 7, figures: { in_flight: 3, delivered: 0 } });
   });
@@ -63,7 +64,7 @@ describe('a persistent handler', () => {
     const retry = { attempts: 0, backoffMs: 1, maxBackoffMs: 5, jitter: 0 };
     const spec = namedHandler('h', { kind, run, acknowledge: true, inFlight: 4, retry });
     const { runner, file } = namedRunner([spec]);
-    for (let n = 1; n <= 8; n += 1) runner.dispatch(user('u', n, payload(String(n))));
+    for (let n = 1; n <= 8; n += 1) deliver(runner, user('u', n, payload(String(n))));
     await until('all eight', () => runner.handlers[0]?.status.figures['delivered'] === 8);
     await runner.stop();
     expect(lines(file('lost')).map(({ id }) => id)).toEqual([1, 2, 3, 4]);
@@ -86,8 +87,8 @@ describe('a persistent handler', () => {
     const retry = { attempts: 3, backoffMs: 1, maxBackoffMs: 5, jitter: 0 };
     const spec = namedHandler('h', { kind, run, acknowledge: true, inFlight: 1, retry });
     const { runner, file } = namedRunner([spec]);
-    runner.dispatch(user('u', 1, payload('poison')));
-    runner.dispatch(user('u', 2, payload('fine')));
+    deliver(runner, user('u', 1, payload('poison')));
+    deliver(runner, user('u', 2, payload('fine')));
     await until('the second', () => lines(file('out')).length === 1, { failFast: true });
     expect(runner.handlers[0]?.status.dropped).toBe(1);
   });
@@ -95,7 +96,7 @@ describe('a persistent handler', () => {
   test('answers a query with its acknowledgement', async () => {
     const run = `read -r line; echo '{"ack": 1, "answer": "fine"}'; cat > /dev/null`;
     const { runner, context } = namedRunner([namedHandler('h', { kind, run })]);
-    runner.dispatch(query('load', { id: 77 }));
+    deliver(runner, query('load', { id: 77 }));
     await until('the answer', () => context.answers.length === 1);
     expect(context.answers).toEqual([{ id: 77, text: 'fine' }]);
   });
@@ -105,7 +106,7 @@ describe('a persistent handler', () => {
     const timeout = holdTimers(200);
     const spec = namedHandler('h', { kind, run, acknowledge: true, timeoutMs: 200 });
     const { runner, context, file } = namedRunner([spec]);
-    runner.dispatch(user('u', 1));
+    deliver(runner, user('u', 1));
     await until('the first life', () => file('lives') === 'x\n');
     await timeout.expire();
     await until('the second life', () => file('lives') === 'x\nx\n');
@@ -119,7 +120,7 @@ describe('a persistent handler', () => {
     await until('the process', () => runner.handlers[0]?.status.running === 1);
     const big = payload('x'.repeat(1_000));
     for (let n = 1; n <= 20_000; n += 1) {
-      runner.dispatch(user('u', n, big));
+      deliver(runner, user('u', n, big));
       if (n % 50 === 0) await new Promise((resolve) => setImmediate(resolve));
     }
     const { queued, dropped, figures } = runner.handlers[0]?.status ?? { queued: 0, dropped: 0, figures: {} };
@@ -132,7 +133,7 @@ describe('a persistent handler', () => {
     const { runner, file, folder } = namedRunner([
       namedHandler('h', { kind, run: 'cat > DIR/out; touch DIR/done' }),
     ]);
-    for (let n = 1; n <= 50; n += 1) runner.dispatch(user('u', n));
+    for (let n = 1; n <= 50; n += 1) deliver(runner, user('u', n));
     await runner.stop();
     expect(lines(file('out'))).toHaveLength(50);
     expect(existsSync(`${folder}/done`)).toBe(true);
@@ -145,7 +146,7 @@ describe('a persistent handler', () => {
     runner.replace([], [expand(spec)]);
     const changed = namedHandler('h', { kind, run: 'cat > DIR/new' });
     runner.replace([], [expand(changed)]);
-    runner.dispatch(user('u', 1));
+    deliver(runner, user('u', 1));
     await until('the new process', () => file('new') !== '');
     expect(file('pids').trim().split('\n')).toHaveLength(1);
     writeFileSync(`${folder}/done`, '');
@@ -156,7 +157,7 @@ describe('a persistent handler', () => {
     const retry = { attempts: 0, backoffMs: 1, maxBackoffMs: 1, jitter: 0 };
     const spec = namedHandler('h', { kind, run, acknowledge: true, retry });
     const { runner, file } = namedRunner([spec], { limits: { stopWaitMs: 50 } });
-    runner.dispatch(user('u', 1));
+    deliver(runner, user('u', 1));
     await until('the process', () => file('pids') !== '');
     runner.replace([], []);
     await until('its end', () => !alive(Number(file('pids'))));
@@ -176,7 +177,7 @@ test.each([200, 201])('a warning quotes 200 characters of a stray line of %i', a
 test('a burst of events stays in the queue of a handler that does not read', async () => {
   const queue = { limit: 100, overflow: 'drop-oldest' } as const;
   const { runner } = namedRunner([namedHandler('h', { kind, run: 'exec sleep 60', queue })]);
-  for (let n = 1; n <= 100; n += 1) runner.dispatch(user('u', n, payload('x'.repeat(65_536))));
+  for (let n = 1; n <= 100; n += 1) deliver(runner, user('u', n, payload('x'.repeat(65_536))));
   await until('the first write', () => (runner.handlers[0]?.status.figures['delivered'] ?? 0) > 0);
   expect(runner.handlers[0]?.status.queued).toBeGreaterThan(0);
   await runner.abort();
