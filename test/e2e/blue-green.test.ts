@@ -5,7 +5,7 @@ import { describe, expect, it } from 'vitest';
 import { AGENT } from '../support/agents.ts';
 import { folderOfTest } from '../support/folder.ts';
 
-/** Runs the commands of docs/blue-green.md on this test's own addresses. */
+/** Runs the commands of docs/load-balancers.md on this test's own addresses. */
 
 const ROOT = join(import.meta.dirname, '../..');
 const NET = '127.157';
@@ -23,7 +23,7 @@ describe.runIf(canRun)('the blue/green guide (skipped without haproxy, curl or p
     const folder = folderOfTest();
     mkdirSync(join(folder, 'bin'));
     symlinkSync(AGENT, join(folder, 'bin/reeve'));
-    const page = readFileSync(join(ROOT, 'docs/blue-green.md'), 'utf8').replaceAll('127.0.', `${NET}.`);
+    const page = readFileSync(join(ROOT, 'docs/load-balancers.md'), 'utf8').replaceAll('127.0.', `${NET}.`);
     const [balancer = '', servers, setBlue, request = '', setGreen, ...more] = [
       ...page.matchAll(/^```sh\n([\s\S]*?)^```$/gm),
     ].map(([, block]) => block);

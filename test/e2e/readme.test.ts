@@ -17,7 +17,7 @@ const canRun = ['haproxy', 'curl', 'python3', 'pgrep'].every(has);
 
 /** The tutorial's shell blocks, moved to this test's addresses. */
 function tutorialCommands(): readonly string[] {
-  const page = readFileSync(join(ROOT, 'docs/tutorial-haproxy.md'), 'utf8');
+  const page = readFileSync(join(ROOT, 'docs/load-balancers.md'), 'utf8');
   return [...page.matchAll(/^```sh\n([\s\S]*?)^```$/gm)]
     .map(([, block = '']) => block)
     .map((block) =>

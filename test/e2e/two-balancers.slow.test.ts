@@ -11,7 +11,7 @@ import { Load } from '../support/lab/load.ts';
 
 /** Follows the guide for two load balancers, while a client sends 100 requests per second to the virtual IP. */
 
-const GUIDE = 'docs/virtual-ip.md';
+const GUIDE = 'docs/duties.md';
 const [SETUP] = blocksUnder(GUIDE, '## Two load balancers', 'sh');
 const [DECLARE_JOB, REBOOT = ''] = blocksUnder(GUIDE, '### Patching', 'sh');
 const [REPLACE] = blocksUnder(GUIDE, '### Replacing a balancer', 'sh');

@@ -21,6 +21,7 @@ has_roster() { grep -q '"roster"' state/peers.json 2>/dev/null; }
 has_member_record() { node "$program" handlers -help 2>&1 | grep -w sync >/dev/null; }
 has_lost_events() { node "$program" handlers -help 2>&1 | grep -e -lost >/dev/null; }
 has_dismiss() { node "$program" handlers -help 2>&1 | grep -w dismiss >/dev/null; }
+has_adoption() { node "$program" recipe add -help 2>&1 | grep 'existing backend' >/dev/null; }
 await() {
   for _ in $(seq 300); do "$@" >/dev/null 2>&1 && return; sleep 0.2; done
   echo "Timed out waiting for: $*" >&2
@@ -163,7 +164,7 @@ if has_roster; then
 fi
 
 # Records an adopted backend. The member app2 has a backup line, which stays outside the markers.
-if [ -e "$1/docs/adoption.md" ]; then
+if has_adoption; then
   mkdir -p adopted/conf
   cat >adopted/haproxy.cfg <<'CFG'
 backend app

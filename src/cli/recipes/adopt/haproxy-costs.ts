@@ -39,7 +39,7 @@ function emptiedTables(sections: readonly Section[], directives: readonly Statem
     ({ words }) => words[0] === 'stick-table' && !words.includes('peers'),
   );
   const advice = directives.some(({ words }) => words[0] === 'stick')
-    ? "If this backend does not use the socket script yet, start with that (docs/haproxy-socket.md): it spreads a removed server's clients, whereas a reload with peers sends them all to one server. To keep the table across reloads, append"
+    ? "If this backend does not use the socket script yet, start with that (docs/load-balancers.md): it spreads a removed server's clients, whereas a reload with peers sends them all to one server. To keep the table across reloads, append"
     : 'Append';
   return [...new Set(tables.map(quoted))].map(
     (table) =>

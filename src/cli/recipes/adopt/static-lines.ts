@@ -52,7 +52,7 @@ export function backupWarnings({ kept }: SortedLines, program: string): readonly
   if (names.size === 0) return [];
   const retries =
     program === 'haproxy'
-      ? ' If a reload removes a lost active server, the connections that HAProxy is retrying fail instead of reaching a backup; the socket script avoids that (docs/haproxy-socket.md).'
+      ? ' If a reload removes a lost active server, the connections that HAProxy is retrying fail instead of reaching a backup; the socket script avoids that (docs/load-balancers.md).'
       : '';
   return [
     `Warning: the selected members include backup servers (${listed([...names])}), but a member that joins later becomes an active server. In a database backend, it would be a second writer. Select only the active servers with a narrower -tag, such as -tag db=primary.${retries}`,
