@@ -14,11 +14,11 @@ export interface HandlerContext extends LoopContext {
   respond(queryId: number, payload: Uint8Array): void;
 }
 
-/** Limits that apply to every handler. All times are in milliseconds. */
+/** The limits that handlers share, but a named handler has its own queue limit and timeout. All times are in milliseconds. */
 export interface HandlerLimits {
   /**
-   * The maximum number of events queued for one handler. If the queue is full, the oldest event is dropped. Serf
-   * applies backpressure and never drops events, so this limit is set higher than any realistic burst.
+   * The maximum number of events queued for one Serf entry. If the queue is full, the oldest event is dropped.
+   * Serf applies backpressure and never drops events, so this limit is set higher than any realistic burst.
    */
   readonly queueLength: number;
   /** Maximum duration of a handler run before it is terminated; 0 means no timeout. */
@@ -29,7 +29,6 @@ export interface HandlerLimits {
   readonly stopWaitMs: number;
   /** Delay between TERM and KILL when the agent must stop immediately. */
   readonly abortGraceMs: number;
-  /** The size limit of a query response. */
   readonly responseBytes: number;
 }
 

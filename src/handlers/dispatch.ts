@@ -38,7 +38,7 @@ export class Dispatcher {
   /** Undefined unless the dispatcher is paused. */
   #buffer: Ring<ClusterEvent> | undefined;
   #dropped = 0;
-  /** True from a restart until this node's own join event, which the handlers received before the restart. */
+  /** True from a restart until this node's own join event, which is skipped because the handlers received it before the restart. */
   #skipsOwnJoin = false;
 
   constructor(parts: DispatcherParts) {
@@ -47,7 +47,7 @@ export class Dispatcher {
   }
 
   dispatch(received: ClusterEvent): void {
-    // Remove this node's own join event first. If that event were buffered, it would be handled after the next restart.
+    // This node's own join is removed before buffering. Otherwise it would be saved, and delivered after the next restart.
     const event = this.#withoutOwnJoin(received);
     const { runner } = this.#parts;
     if ('members' in event && event.members.length === 0) {

@@ -5,7 +5,7 @@ import { HANDLER_KINDS, type HandlerKind, OVERFLOW_RULES } from './named-handler
 
 /** The fields of one entry of `handlers`; docs/handlers.md explains them with examples. */
 
-/** A field is rejected for the other kinds of handler, because it would have no effect. */
+/** Adds to each field the kinds of handler that accept it. The other kinds reject the field, because it would have no effect. */
 type WithKinds<F> = { readonly [K in keyof F]: F[K] & { readonly kinds: readonly HandlerKind[] } };
 export type HandlerFields = WithKinds<BlockFields>;
 

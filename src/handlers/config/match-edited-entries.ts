@@ -3,7 +3,7 @@ import { type SerfEntry, withoutRedirections } from './serf-entry.ts';
 
 const scriptOf = ({ kind, command }: SerfEntry): string => `${kind} ${withoutRedirections(command)}`;
 
-/** Several entries may run one script, so the closest matches are made first. */
+/** The keys by which old and new entries are compared, strictest first, because several entries may run the same script. */
 const LIKENESSES: readonly ((entry: SerfEntry) => string)[] = [
   ({ text }) => text,
   (entry) => `${JSON.stringify(entry.filters)} ${scriptOf(entry)}`,
@@ -12,8 +12,8 @@ const LIKENESSES: readonly ((entry: SerfEntry) => string)[] = [
 ];
 
 /**
- * Finds the handler that each `event_handlers` entry continues after a reload, in linear time. The two may differ in their
- * filter and their trailing output redirections.
+ * Returns, for each entry of a reloaded `event_handlers`, the existing handler that it keeps, if any. Takes linear time.
+ * An entry keeps its handler even if its filter or its trailing output redirections were edited.
  */
 export function matchEntries<H extends { readonly entry: SerfEntry }>(
   handlers: readonly H[],

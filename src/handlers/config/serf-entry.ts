@@ -14,10 +14,9 @@ export interface SerfEntry {
 const MODULE_ENTRY = 'module';
 
 /**
- * Parses `[FILTER=]SCRIPT`, splitting at the first `=` (agent.md 14.1). If the filter contains the entry `module`, the
- * text after `=` is the path of an ES module. Examples are `module=./notify.js` and `member-join,module=./notify.js`.
- * Serf has no `module` entry, so every handler that Serf accepts keeps its meaning. Throws ERR_HANDLER_SPEC with Serf's
- * message (agent.md 9.3) if an entry is not a valid filter.
+ * Parses `[FILTER=]SCRIPT`, splitting at the first `=` (agent.md 14.1). If the filter contains the word `module`, as in
+ * `member-join,module=./notify.js`, the text after `=` is the path of an ES module. Serf rejects that word, so its entries
+ * keep their meaning. Throws ERR_HANDLER_SPEC with Serf's message (agent.md 9.3) if the filter is not valid.
  */
 export function parseSerfEntry(text: string): SerfEntry {
   const equals = text.indexOf('=');

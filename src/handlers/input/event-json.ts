@@ -28,7 +28,7 @@ export const MEMBER = s.object({
   addr: s.or(s.text, ''),
   port: COUNT,
   status: s.or(s.oneOf(MEMBER_STATUSES), 'alive'),
-  // `s.map` would drop tags with names such as `constructor`.
+  // The tags are not parsed with `s.map`, because it would drop names such as `constructor`.
   tags: s.or(
     s.where(s.unknown, (tags) => typeof tags === 'object' && !Array.isArray(tags)),
     {},

@@ -6,7 +6,7 @@ import { byService, countText, instancesIn, membersIn, type ViewEntry } from '..
 import type { Action } from '../../view-policy/governor-types.ts';
 import { changeBetween, inputEntries } from '../../view-policy/view.ts';
 
-/** @param before - The entries of the last successful run. Given only if the handler selects service instances */
+/** Builds a state handler's input. `before` is the view of its last successful run, given only if it selects service instances. */
 export function stateInput(
   { reason, view, change }: Pick<Action, 'reason' | 'view' | 'change'>,
   self: ProgramSelf,

@@ -7,10 +7,7 @@ import { handlerInput } from '../input/stdin.ts';
 import { answering } from '../queries/response.ts';
 import type { EventWork } from './per-event-queue.ts';
 
-/**
- * Describes a named `classic` handler. The handler gets Serf's environment and input. If the event is a query, the
- * handler's stdout is sent as the response.
- */
+/** Defines the runs of a named `classic` handler: they get Serf's environment and input, and their stdout answers a query. */
 export function classicWork(spec: NamedHandlerSpec, parts: HandlerParts): EventWork {
   return {
     spec,
@@ -35,7 +32,7 @@ export function workOf(event: ClusterEvent, parts: HandlerParts): ProgramWork {
   };
 }
 
-/** Output that is cut to the size limit is still too large as a response, so it is sent whole or not at all. */
+/** How much output to keep for a query. Output that is cut to this size is still too large, so no partial response is sent. */
 export function keptBytes({ type }: ClusterEvent, { limits }: HandlerParts): number | undefined {
   return type === 'query' ? limits.responseBytes : undefined;
 }

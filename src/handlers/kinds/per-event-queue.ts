@@ -30,21 +30,20 @@ import type { SerfEntryOrder, SerfEntryQueue } from './serf-entry-order.ts';
 export interface EventWork {
   readonly spec: QueuedHandler['spec'] & Pick<NamedHandlerSpec, 'queue' | 'retry'>;
   readonly run: (job: Job) => ScriptRun | Promise<ScriptRun>;
-  /** Resolves to true if the next run will not know what the earlier runs were told. */
+  /** Resolves to true if the handler has lost the member list that it kept in memory, as a module does when its file changes. */
   readonly losesMemory?: () => Promise<boolean>;
   /** Returns the environment variables that a run gets in addition to those inherited from the agent. */
   readonly environment: (event: ClusterEvent) => Readonly<Record<string, string>>;
 }
 
 /**
- * A handler that runs once per event. Runs start in event order, and the concurrency limit caps how many run at once.
- * Failed runs are retried with backoff. The queue is bounded. Dropped events are counted, and the start and end of an
- * overflow are logged.
+ * A handler that runs once per event. Runs start in event order, up to the concurrency limit, and are retried with backoff.
+ * The queue is bounded. Dropped events are counted, and the start and end of an overflow are logged.
  */
 export class PerEventHandler implements QueuedHandler, SerfEntryQueue {
   #work: EventWork;
   readonly #parts: HandlerParts;
-  /** Undefined for a named handler. */
+  /** The order that all Serf entries share for `serial_event_handlers`. Undefined for a named handler. */
   readonly #serfEntryOrder: SerfEntryOrder | undefined;
   readonly #backlog: BacklogNotice;
   /** `#push` enforces the limit, which a reload may change. */
@@ -133,9 +132,9 @@ export class PerEventHandler implements QueuedHandler, SerfEntryQueue {
     this.#push({ event, cause, notices, attempt: attempt ?? 1, retryAt, settled: last });
   }
 
-  /** Queues the extra runs of an event, and returns the function that settles its last run. */
+  /** Queues `count` extra runs of an event. Returns the callback for its last run, which reports the result of all runs. */
   #pushCopies({ event, cause, settled }: Job, count: number): Settled {
-    // Every run of a user event must succeed. For a list, only the last run matters.
+    // A user event fails if any of its runs fails. For other events, the last run decides, because it leaves the final list.
     let failure: Parameters<Settled> | undefined;
     const noteFailure: Settled = (...result) => {
       if (event.type === 'user' && !result[0]?.ok) failure ??= result;
@@ -219,7 +218,7 @@ export class PerEventHandler implements QueuedHandler, SerfEntryQueue {
   }
 
   #push({ event, cause, notices, attempt, retryAt, settled }: Job): void {
-    // A hung handler keeps thousands of jobs, and a spread would make each of them several times larger.
+    // The fields are listed, because a spread makes each job several times larger, and a hung handler keeps thousands of jobs.
     const job = {
       event,
       cause,
@@ -275,7 +274,7 @@ export class PerEventHandler implements QueuedHandler, SerfEntryQueue {
     this.#advance();
   }
 
-  /** Otherwise the next event would make the handler write an incomplete list. */
+  /** Puts a join for every live member at the front of the queue. Otherwise the next event would produce an incomplete list. */
   #catchUpFirst(): void {
     const jobs = this.#waiting.takeAll();
     this.#parts.lostMemory(this);
@@ -287,7 +286,7 @@ export class PerEventHandler implements QueuedHandler, SerfEntryQueue {
     const { clock, random } = this.#parts.context;
     let { attempt = 1, retryAt } = job;
     let outcome: RunOutcome | undefined;
-    // A user event that a restart has terminated is not retried, because its script may have requested the restart.
+    // A user event whose run a restart has terminated is not retried, because its script may have requested the restart.
     while (!this.#isCleared || ('members' in job.event && this.#queueOf(job) === this.#parked)) {
       if (this.#queueOf(job) === this.#parked) {
         this.#parked.unshift({ ...job, attempt, retryAt });
@@ -326,7 +325,7 @@ export class PerEventHandler implements QueuedHandler, SerfEntryQueue {
       : undefined;
   }
 
-  /** Returns false, and gives up the turn, if a stop, a restart or an edit has intervened. */
+  /** Waits for the turn among join and removal scripts. After a stop, a restart or an edit, gives it up and returns false. */
   async #awaitTurn(turn: Turn): Promise<boolean> {
     const { signal } = this.#backoffs;
     this.#awaitedTurn = turn;

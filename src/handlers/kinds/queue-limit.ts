@@ -18,10 +18,7 @@ export function pushWithin(
   return isFull ? jobs.shift() : undefined;
 }
 
-/**
- * Logs a message when a full queue starts to drop events. Once the handler has caught up, logs how many events were
- * dropped.
- */
+/** Logs when a full queue starts to drop events, and logs how many were dropped once the handler has caught up. */
 export class BacklogNotice {
   readonly #owner: Owner;
   readonly #warn: (text: string) => void;

@@ -1,6 +1,5 @@
-/** The queue of an `event_handlers` entry. */
 export interface SerfEntryQueue {
-  /** The `arrival` of the first job. Undefined if there is none, or if all jobs are parked for a restart. */
+  /** The `arrival` of the first queued job. Undefined if there is none, or if all jobs are set aside for a restart. */
   readonly nextArrival: number | undefined;
   /** True while a job runs. */
   readonly isActive: boolean;

@@ -15,14 +15,14 @@ import { runModuleHandler, versionedUrl } from './module.ts';
 import { type EventWork, PerEventHandler } from './per-event-queue.ts';
 
 /**
- * A script or module from `event_handlers`, with its handler. The text of the configuration entry is the handler's name.
- * The handler uses Serf's queue and messages, and never retries a failed run.
+ * A Serf entry (a script or module in `event_handlers`) with its handler, whose name is the entry's text.
+ * The handler logs Serf's messages, and never retries a failed run.
  */
 export class SerfEntryHandler {
   entry: SerfEntry;
   readonly handler: PerEventHandler;
   readonly #parts: HandlerParts;
-  /** The version of the module at its last event. Empty if the file was missing. */
+  /** The module file's `versionedUrl` at the last event, to detect a change. Empty if the file was missing. */
   #version: string | undefined;
 
   constructor(entry: SerfEntry, parts: HandlerParts) {

@@ -18,9 +18,8 @@ import { stateInput, viewText } from '../input/state-input.ts';
 type StartRun = (action: Action, spec: NamedHandlerSpec) => ScriptRun | Promise<ScriptRun>;
 
 /**
- * A handler that receives the whole member list. A governor (src/view-policy) schedules the handler's runs. Events only wake
- * the governor and are not passed to the handler. Each run receives the member list that is current when the run
- * starts.
+ * A handler that receives the whole member list, as it is when the run starts. A governor (src/view-policy) schedules the runs.
+ * Events only wake the governor and are not passed to the handler.
  */
 export class StateHandler implements Handler, Governed {
   readonly kind = 'handler';
@@ -81,12 +80,11 @@ export class StateHandler implements Handler, Governed {
     if (event.type !== 'user' && event.type !== 'query') this.#loop.wake();
   }
 
-  /** See `GovernorLoop.wakeEarly`. */
   wakeEarly(): void {
     this.#loop.wakeEarly();
   }
 
-  /** A state handler always counts as a balancer, because the agent cannot know how the script uses the maintenance tag. */
+  /** Lets a drain wait for this handler. It always waits, because the agent cannot know how a script uses the maintenance tag. */
   asBalancer(): Balancer {
     return this.#loop.asBalancer();
   }
@@ -117,7 +115,7 @@ export class StateHandler implements Handler, Governed {
     const { status } = this.#loop.governor;
     const { members: all, services } = context.facts();
     const selected = select(all, this.#spec.members, self.name, services);
-    // A guard that keeps entries changes the view, but does not block the run.
+    // A partial hold keeps some entries in the view, but does not block the run.
     const isPartial = status.holds.some(({ partial }) => partial === true);
     const view = isPartial ? status.view : { ...status.view, ...selected };
     const change = changeBetween(this.#applied, view.members);
@@ -207,8 +205,7 @@ export class StateHandler implements Handler, Governed {
         this.#appliedSettings = action.view.settings ?? NO_SETTINGS;
       } else this.#failures += 1;
       done(ok);
-      // A caller may have requested another run during this run, and a guard may block that next run. The caller must
-      // not wait indefinitely in that case.
+      // A guard may hold a run that was requested during this one, and its caller must not wait indefinitely.
       if (this.#run === undefined) this.#settleWaiting();
     });
     for (const resolve of this.#waiting.splice(0)) resolve(run.done);
@@ -237,10 +234,7 @@ function programRun(
 
 const STATE_VARIABLES: ReadonlyMap<string, string> = new Map([['SERF_EVENT', 'state']]);
 
-/**
- * True if the last successful run received at least one member. A run with an empty member list would then erase the
- * handler's output.
- */
+/** True if the last successful run received at least one member, so that a run with an empty list would erase its output. */
 function leftContent(parts: HandlerParts, handler: string): boolean {
   const last = parts.history.of(handler).find(({ state }) => state === 'ok');
   // Releases up to 0.5.0 recorded the number only at the start of the text.

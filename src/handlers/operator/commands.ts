@@ -33,7 +33,7 @@ export interface JobNames {
   readonly jobs: readonly { readonly name: string }[];
 }
 
-/** What handlers need from the renderers, which share their run history, their guards and some of their commands. */
+/** The renderer methods that handlers call. Renderers share the run history, the guards and some commands with handlers. */
 export interface Renderers {
   has(name: string): boolean;
   /** Ends a hold. Returns false if there is none, and undefined for an unknown name. */
@@ -120,7 +120,7 @@ export class HandlerOperations {
     const writes: Promise<void>[] = [];
     const short = this.#shortNames();
     const handlers = runner.handlers.flatMap((handler, at) => {
-      // The last run has its own warning, and the next start would adopt it as a loss.
+      // A failed last run is dismissed too, because it has its own warning, and the next start would record it as a lost event.
       const last = runner.history.last(handler.spec.name);
       const hasFailed = (last?.state === 'failed' || last?.state === 'interrupted') && !last.dismissed;
       const isLast = hasFailed && namesEvent(name, eventNameOf(last));
@@ -216,7 +216,7 @@ export class HandlerOperations {
     );
   }
 
-  /** A false event causes only a warning, because it is also the way to test a notification script. */
+  /** Builds the reply to a rerun or a test. An untrue member event only warns, because it may test a notification script. */
   #outcomeRecord(
     { ok, exit, output, errors }: RunOutcome,
     event: ClusterEvent | undefined,
@@ -292,10 +292,7 @@ export class HandlerOperations {
     );
   }
 
-  /**
-   * Returns the event of a recorded run, so that the run can be repeated. Returns undefined for a handler that runs
-   * without an event.
-   */
+  /** Returns the event of a recorded run (0 means the latest), or undefined for a handler that is rerun without an event. */
   #eventToRepeat(handler: Handler, run: number): ClusterEvent | undefined {
     if (handler.spec.kind === 'state' || (handler.spec.kind === 'persistent' && run === 0)) return undefined;
     if (run !== 0) return this.#recorded(handler, run);
@@ -369,7 +366,7 @@ function refused(text: string): CodedError {
   return new CodedError('ERR_HANDLER_REFUSED', text);
 }
 
-/** A script that skips replayed events must not skip a rerun. */
+/** Removes the `replayed` flag from a user event, so that a script that skips replayed events does not skip a rerun. */
 function withoutReplayMark(event: ClusterEvent | undefined): ClusterEvent | undefined {
   if (event?.type !== 'user') return event;
   const { replayed: _replayed, ...plain } = event;

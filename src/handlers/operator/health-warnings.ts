@@ -17,7 +17,7 @@ import type { Loss } from '../user-events/lost.ts';
 
 type Finding = Pick<HealthProblem, 'text' | 'next'>;
 
-/** Reports the handlers that are held, that have failed, or whose list may be wrong. All lists have the same order. */
+/** Reports the handlers that are held, that have failed, or whose list may be wrong. The three arguments share one order. */
 export function handlerProblems(
   handlers: readonly HandlerRecord[],
   outstanding: readonly MemberReport[] = [],
@@ -63,7 +63,7 @@ function runProblems(
   }
   if (last?.state !== 'failed' || last.dismissed)
     return warnings.map((text) => ({ text: `${who}: ${text}`, next: ALL_FAILING_STEP }));
-  // After its last attempt, an event is reported with its members or its name, for as long as it matters.
+  // Once the retries have ended, `memberProblems` or `lossProblems` reports the failure, so it is not repeated here.
   const isMemberEvent = members !== undefined && last.cause === 'event' && last.event.startsWith('member-');
   const userEvent = userEventOf(last);
   const isLoss =
@@ -95,7 +95,7 @@ const LOSS_TEXTS = {
 
 function lossProblems(name: string, { kind }: HandlerRecord, losses: readonly Loss[]): Finding[] {
   return losses.map(({ event, cause, earlier }) => {
-    // Without a flag, a rerun takes the newest lost event, or restarts a persistent process.
+    // `-lost` is needed in these cases, because a plain rerun takes the newest lost event, or restarts a persistent process.
     const flag = losses.length > 1 || kind === 'persistent' ? ` -lost=${shellWord(event.name)}` : '';
     const rerun = flag.includes("'")
       ? `this command: reeve handlers rerun ${shellWord(name)}${flag}`
@@ -107,7 +107,7 @@ function lossProblems(name: string, { kind }: HandlerRecord, losses: readonly Lo
   });
 }
 
-/** Gives no advice to repeat these events, because an old deploy would undo a new one. */
+/** Reports how many earlier events were also lost. It does not advise a rerun, because an old deploy would undo a new one. */
 export function earlierText(count: number): string {
   return `${plural(count, 'earlier event')} of that name ${count === 1 ? 'was' : 'were'} also lost`;
 }
@@ -121,7 +121,7 @@ function repairStep(name: string, { kind }: HandlerRecord, { keepsList }: Member
   return `see ${handlerCommand('log', name)}, fix the cause, and run ${repair}`;
 }
 
-/** @param afterFailure the next step if an event has failed */
+/** Returns the warnings about a handler's member events. `afterFailure` is the advice to give if an event has failed. */
 export function memberProblems(
   name: string,
   { failed, late, unconfirmed, stranded, keepsList }: MemberReport,

@@ -40,7 +40,7 @@ export class QueryDelivery {
     const all = [...results].map(
       ([handler, result]) => result ?? (handler.isQueued(queryId) ? QUEUED : RUNNING),
     );
-    // A handler that only logs every event is not the cause if another handler has a problem.
+    // Silent successes are omitted if another handler has a problem, because they may come from a handler that only logs events.
     const problems = all.filter((reason) => reason !== NO_OUTPUT && reason !== NO_RESPONSE);
     return [...new Set(problems.length > 0 ? problems : all)];
   }

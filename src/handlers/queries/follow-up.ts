@@ -23,7 +23,7 @@ const QUESTION = s.object({
 type Question = s.Infer<typeof QUESTION>;
 const TOPICS = { 'query.result': { request: QUESTION, reply: TEXT } };
 
-/** A reply starts with one of these characters. In a datagram, the query's ID and a space precede it. */
+/** A reply's first character marks it as a response or as reasons. In a datagram, the query's ID and a space precede it. */
 const RESPONSE = '+';
 const REASONS = '-';
 
@@ -51,7 +51,7 @@ const REFUSALS: Readonly<Record<string, string>> = { ERR_RESPONSE_SIZE: TOO_LARG
 
 type FollowUpHost = Pick<FeatureHost, 'clock' | 'cluster' | 'topics'>;
 
-/** Replies to the questions of other members, and of this one. */
+/** Answers follow-up questions, including this agent's own, with the query's response or the reasons why there is none. */
 export function serveFollowUps({ clock, cluster, topics }: FollowUpHost, queries: QueryDelivery): void {
   const startedAt = clock.now();
   const replyTo = (from: string, { ltime, id, ageMs }: Question): string => {
@@ -87,7 +87,7 @@ export class QueryFollowUp {
     });
   }
 
-  /** Adds the recovered responses to a query's replies, and the reasons to its tally. */
+  /** Yields a query's replies, and then the responses that the follow-up recovers. The other members' reasons go into the tally. */
   follow(replies: QueryReplies, awaitsJoin: boolean): QueryRun {
     const sentAt = this.#host.clock.now();
     const tally = { silent: [] as string[], reasons: new Map<string, string>(), awaitsJoin };
@@ -107,7 +107,7 @@ export class QueryFollowUp {
     return { tally, [Symbol.asyncIterator]: records };
   }
 
-  /** Starts the questions, and returns each member's future reply. Serf agents are not asked. */
+  /** Asks each live member that has not responded, except Serf agents. Returns the replies, mostly pending, by member name. */
   async #askMissing(
     { tally, sent }: QueryReplies,
     sentAt: Millis,

@@ -27,10 +27,7 @@ export function answering(
   return { ...run, done: run.done.then(answer) };
 }
 
-/**
- * Maps each query to the handler runs that have started for it. The event object can serve as the key, because all
- * handlers receive the same object.
- */
+/** For each query, resolves when its started runs have ended. All handlers get the same event object, so it can be the key. */
 const runsOn = new WeakMap<ClusterEvent, Promise<unknown>>();
 
 /**
@@ -39,10 +36,7 @@ const runsOn = new WeakMap<ClusterEvent, Promise<unknown>>();
  */
 const EARLIER_WAIT_MS = 250;
 
-/**
- * Starts a handler run. The run receives a promise that resolves when the earlier runs for the same query have
- * finished.
- */
+/** Starts a run by calling `begin` with a promise that resolves when the earlier runs for the same query have finished. */
 export function startInOrder(
   event: ClusterEvent,
   begin: (earlier: Promise<unknown> | undefined) => Promise<ScriptRun>,

@@ -23,7 +23,10 @@ import { PendingEvents } from './pending.ts';
 import { idOf, idText, isRunning, Outcomes, type TrackedEvent } from './results/outcomes.ts';
 import { isSkipped, SKIPPED_AS_STALE, skippedText } from './skip-stale.ts';
 
-/** Most runs end sooner, and cause no write. The snapshot records an event later, so a crash in this time repeats it. */
+/**
+ * Delays the save of unfinished events, so that short runs cause no write. The snapshot syncs an event to disk even later,
+ * so the event is normally delivered again after a power failure during this delay.
+ */
 const SAVE_DELAY_MS: Millis = 250;
 
 /** The part of a run's result that may leave the host. The rest can quote the command line or a module's error. */
@@ -34,7 +37,7 @@ const CHANGED_BY_RESTART = { result: 'unknown', reason: 'a restart has changed t
 
 interface Taker {
   readonly handler: QueuedHandler;
-  /** The handler's first result, if a filter names the event and if none does. All queued events share these objects. */
+  /** The `running` result for an event that a filter names; `unfiltered` is for other events. All queued events share both. */
   readonly named: HandlerResult;
   readonly unfiltered: HandlerResult;
 }
@@ -42,9 +45,9 @@ interface Taker {
 /** Queues user events for the handlers, and records each result for the sender and for `health`. */
 export class UserDelivery {
   readonly outcomes: Outcomes;
-  /** The unfinished results of the previous process, until their events are queued again. */
+  /** The results that were still `running` in the previous process. Each is removed when its event is queued again. */
   readonly #orphans: Set<HandlerResult>;
-  /** The outcomes that have such results, by ID. */
+  /** The events that have a result in `#orphans`, by event ID. */
   readonly #carried = new Map<string, TrackedEvent>();
   readonly #context: HandlerContext;
   readonly #lost = new LostEvents();
@@ -76,7 +79,7 @@ export class UserDelivery {
       consequence: 'they would not be reported after a stop',
       ifUnreadable: "Check 'reeve handlers log' for events that did not succeed.",
       parse: lossesOfJson,
-      // A restart passes the queues on, so their events are not lost.
+      // A restart saves only the real losses. It passes the queues on, so the unfinished events are not lost.
       current: (isRestart) => {
         const losses = isRestart ? this.#lost.all(context.clock.wall()) : this.#saved;
         return isRestart || losses.length > 0 ? lossesJson(losses) : undefined;
@@ -86,7 +89,7 @@ export class UserDelivery {
     for (const loss of this.#saved) this.#lost.add(loss);
   }
 
-  /** Replaces the handlers. A new handler may be the edited form of a removed one, so it inherits the events that it takes. */
+  /** Replaces the handlers. A new handler may be a removed one after an edit, so it inherits the matching lost events. */
   configure(handlers: readonly Handler[], isNew: (name: string) => boolean): void {
     const short = shortNames(handlers.map(({ spec }) => spec));
     this.#takers = handlers.flatMap((handler, at) => {
@@ -107,8 +110,8 @@ export class UserDelivery {
   }
 
   /**
-   * A crash also loses the events that are buffered for coalescing or for a restart, because the snapshot counts them as received.
-   * Returns the function to call when `buffer` gets a user event.
+   * Registers a buffer of events (for coalescing or a restart), and returns the function to call when it gets a user event.
+   * A crash loses these events too, because the snapshot counts them as received.
    */
   watchBuffer(buffer: () => Iterable<ClusterEvent>): () => void {
     this.#buffers.push(buffer);
@@ -155,7 +158,7 @@ export class UserDelivery {
     return this.#track(handler, event, at < 0 ? undefined : tracked, at);
   }
 
-  /** Ends the results that no resumed event will report, because the restart has removed or renamed their handler. */
+  /** Marks as `unknown` the results whose events were not queued again, because the restart removed or renamed their handler. */
   resumed(): void {
     this.#carried.clear();
     for (const tracked of this.outcomes.all())
@@ -164,7 +167,7 @@ export class UserDelivery {
           this.outcomes.report(this.#context.clock.now(), tracked, at, CHANGED_BY_RESTART);
   }
 
-  /** Counts the event as lost until the returned function reports its success. `at` is the handler's index in `progress`. */
+  /** Counts the event as unfinished, and returns the callback that records its result. `at` is an index in `tracked.handlers`. */
   #track(handler: Handler, event: UserEvent, tracked: TrackedEvent | undefined, at: number): Settled {
     this.#pending.add(handler, event);
     this.#saveSoon();
@@ -189,14 +192,14 @@ export class UserDelivery {
   }
 
   /**
-   * Adds a handler's last run before the start if it did not succeed. An earlier release, or a crash, may not have saved it.
-   * The runs are ordered newest first.
+   * Records the user event of a handler's last run as lost if that run failed or was interrupted, because an earlier release
+   * or a crash may have left the loss unsaved. Takes the runs from before this start, newest first.
    */
   adopt([run, ...earlier]: readonly RunRecord[]): void {
     if (run?.cause !== 'event' || (run.state !== 'failed' && run.state !== 'interrupted')) return;
     const event = eventOfRecord(run);
     if (event?.type !== 'user' || event.stale || run.dismissed) return;
-    // The saved loss of a later event has counted this run.
+    // If the loss of a later event is saved, its count already includes this run.
     const known = this.#lost.get(run.handler, event.name);
     if (known !== undefined && known.event.ltime >= event.ltime && !isLossOf(known, event)) return;
     // A retry can fail after a newer event has succeeded.

@@ -17,10 +17,7 @@ export function acknowledgementIn(line: string): Acknowledgement | undefined {
 /** Longer lines are truncated; no valid reply is this long. */
 const MAX_LINE_CHARS = 65_536;
 
-/**
- * Splits a byte stream into lines and passes the lines to `onLine` without line endings. Invalid UTF-8
- * becomes U+FFFD.
- */
+/** Splits a byte stream into lines, and passes them to `onLine` without their endings. Invalid UTF-8 becomes U+FFFD. */
 export function lineSplitter(onLine: (line: string) => void): (bytes: Uint8Array) => void {
   const decoder = new TextDecoder('utf-8', { ignoreBOM: true });
   let rest = '';

@@ -7,16 +7,12 @@ export function isCatchUpJoin({ event }: Job): boolean {
   return event.type === 'member-join' && event.catchUp === true;
 }
 
-/** Keeps the catch-up for each new process of a persistent handler from ending that process indefinitely. */
+/** Breaks the crash loop in which each new process of a persistent handler exits on the catch-up joins that it receives. */
 export class CatchUpBreaker {
   #exits = 0;
   #isRetryDue = false;
 
-  /**
-   * Returns true if the catch-up must be dropped.
-   *
-   * @param suspect the event on which the process has exited, if any
-   */
+  /** Records an exit, and returns true if the catch-up must be dropped. `suspect` is the event that may have caused the exit. */
   exited(suspect: Job | undefined): boolean {
     if (suspect === undefined) return false;
     this.#exits = isCatchUpJoin(suspect) ? this.#exits + 1 : 0;
@@ -24,7 +20,7 @@ export class CatchUpBreaker {
     return this.#exits > 0 && this.#exits % MAX_CATCH_UP_EXITS === 0;
   }
 
-  /** The exits may have had another cause, so the first stable process gets one more catch-up. Returns true if it is due. */
+  /** Records a stable process. Returns true if a dropped catch-up gets its one retry, as the exits may have had another cause. */
   stabilized(): boolean {
     const isDue = this.#isRetryDue;
     this.#isRetryDue = false;

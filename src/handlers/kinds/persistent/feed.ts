@@ -6,10 +6,7 @@ import type { NamedHandlerSpec } from '../../config/named-handler.ts';
 import { DROP_REASONS, hasQuery, type Job, UNCONFIRMED } from '../../handler.ts';
 import { pushWithin } from '../queue-limit.ts';
 
-/**
- * The maximum number of queries that are remembered so that the handler process can answer those queries.
- * Beyond this limit, the oldest queries are forgotten. Those queries have usually expired already.
- */
+/** The limit on queries that the process can still answer. Beyond it, the oldest are forgotten; they have usually expired. */
 const MAX_OPEN_QUERIES = 1_024;
 
 const DELIVERED = plainOutcome(true, 'delivered');
@@ -19,7 +16,7 @@ interface Sent extends Job {
   readonly attempt: number;
   /** True if a process has exited on its own while this was its oldest unacknowledged event. */
   readonly isSuspect?: boolean;
-  /** True after a timeout on this event, or a second such exit. */
+  /** True if a process has timed out on this event, or if a second process has exited on it. */
   readonly isStuck?: boolean;
 }
 
@@ -27,16 +24,13 @@ interface Sent extends Job {
 export type ProcessEnd = 'requested' | 'exit' | 'timeout';
 
 /**
- * Delivers events to the process of a persistent handler. Events wait in a bounded queue and are sent as JSON lines. If
- * acknowledgements are enabled, an event is kept until it is acknowledged. Event ids start at 1 and are never reused.
- * After the process restarts, unacknowledged events are resent first, in order and with their original ids.
+ * Delivers events to the process of a persistent handler, as JSON lines from a bounded queue. IDs start at 1 and are never
+ * reused. If acknowledgements are enabled, an event is kept until it is acknowledged. After the process restarts,
+ * unacknowledged events are resent first, in order and with their original IDs.
  */
 export class Feed {
   readonly counts = {
-    /**
-     * The number of events that were acknowledged. If acknowledgements are disabled, the number of events that were
-     * written.
-     */
+    /** The number of events that were acknowledged, or that were written if acknowledgements are disabled. */
     delivered: 0,
     /** Events dropped because the queue was full. */
     dropped: 0,
@@ -77,9 +71,7 @@ export class Feed {
     return false;
   }
 
-  /**
-   * The next line to write, with its newline. Undefined if the queue is empty or too many events are unacknowledged.
-   */
+  /** The next line to write, with its newline. Undefined if the queue is empty or too many events are unacknowledged. */
   next(): string | undefined {
     const { acknowledge, inFlight } = this.#owner.spec;
     if (acknowledge && this.#inFlight.size >= inFlight) return undefined;
@@ -109,17 +101,15 @@ export class Feed {
     return handle;
   }
 
-  /** The oldest event that the process has not acknowledged. */
   get oldestInFlight(): Job | undefined {
     return this.#inFlight.values().next().value;
   }
 
-  /** The current attempt of the event that the processes keep failing to acknowledge, if there is one. */
+  /** The attempt number of the first event that is stuck (see `isStuck`), for `reeve health`. Undefined if there is none. */
   get stuckAttempt(): number | undefined {
     return [...this.#inFlight.values(), ...this.#again].find(({ isStuck }) => isStuck)?.attempt;
   }
 
-  /** Drops the queued events that match. */
   drop(matches: (job: Job) => boolean): number {
     const [again, waiting] = [this.#again.splice(0), this.#waiting.takeAll()];
     for (const job of again) if (!matches(job)) this.#again.push(job);
@@ -136,7 +126,7 @@ export class Feed {
     const unacknowledged = [...this.#inFlight.values()];
     this.#inFlight.clear();
     const [oldest] = unacknowledged;
-    // The later events may only have waited behind the oldest.
+    // Only the oldest event is blamed for the exit or the timeout, because the later ones may just have waited behind it.
     if (oldest !== undefined && end !== 'requested')
       unacknowledged[0] = {
         ...oldest,

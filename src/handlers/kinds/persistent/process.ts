@@ -37,10 +37,7 @@ const STABLE_MS = 60_000;
 
 const PROCESS_VARIABLES: ReadonlyMap<string, string> = new Map([['SERF_EVENT', 'stream']]);
 
-/**
- * A handler that consists of one long-running process. The process reads events as JSON lines, and is restarted
- * whenever it exits.
- */
+/** A handler with one long-running process, which reads events as JSON lines and is restarted whenever it exits. */
 export class PersistentHandler implements QueuedHandler {
   #spec: NamedHandlerSpec;
   readonly #parts: HandlerParts;
@@ -62,7 +59,7 @@ export class PersistentHandler implements QueuedHandler {
   #hasLoggedStray = false;
   /** Why the current process ends, as far as is known. */
   #end: ProcessEnd = 'exit';
-  /** The latest mistake of the current process, for its record. */
+  /** The latest problem with the current process, such as invalid output. `handlers log` shows it with the run. */
   #remark: string | undefined;
   /** Cancels a timeout that is active while the process has input to read or events to acknowledge. */
   #cancelWatchdog: (() => void) | undefined;
@@ -81,7 +78,7 @@ export class PersistentHandler implements QueuedHandler {
     return this.#spec;
   }
 
-  /** True if each new process gets the live members. */
+  /** True if the process may keep a member list in memory. Each new process then gets a join for every live member. */
   get mayKeepList(): boolean {
     return this.spec.acknowledge && addsAndRemoves(memberTypesOf(this.spec.filters));
   }
@@ -234,7 +231,7 @@ export class PersistentHandler implements QueuedHandler {
     }
   }
 
-  /** Queues the live members for the next process, unless they keep ending the process. */
+  /** Queues a join for every live member for the next process, and drops these joins if they keep making the process exit. */
   #catchUp(hadMemory: boolean, suspect: Job | undefined): void {
     if (hadMemory) this.#parts.lostMemory(this, true);
     if (!this.#breaker.exited(suspect)) return;
@@ -343,10 +340,7 @@ export class PersistentHandler implements QueuedHandler {
     this.#watch();
   }
 
-  /**
-   * True if the process has consumed all earlier writes. Further writes wait until the process has done so,
-   * so the amount of buffered input stays limited.
-   */
+  /** True if the process has consumed all earlier writes. Further writes wait for that, which limits the buffered input. */
   get #takesInput(): boolean {
     const input = this.#process?.input;
     return input?.writable === true && !input.writableNeedDrain;
@@ -375,10 +369,7 @@ export class PersistentHandler implements QueuedHandler {
     this.#process?.stop(stopGraceMs);
   }
 
-  /**
-   * Handles a line of output. The line `{"ack": ID}` acknowledges an event. The line's `answer` field is the response
-   * to a query.
-   */
+  /** Handles a line of output. `{"ack": ID}` acknowledges an event, and its `answer` field is the response to a query. */
   #receiveLine(line: string): void {
     const ack = acknowledgementIn(line);
     if (ack === undefined) {
@@ -392,7 +383,7 @@ export class PersistentHandler implements QueuedHandler {
 
   #answer(query: number, answer: unknown): void {
     try {
-      // Another value is not converted, because it could displace the response of another handler.
+      // Only a string is sent. Converting other values could displace the response of another handler.
       if (typeof answer === 'string') this.#parts.context.respond(query, bytesOfText(answer));
       else this.#warn('gave an "answer" that is not a string, so no response was sent; send a string');
     } catch (error) {

@@ -7,7 +7,7 @@ import type { FeatureHost } from '../../../feature-api/feature-host.ts';
 
 /** After this many changes of membership, the audience of an earlier event is forgotten. */
 export const MAX_AUDIENCE_CHANGES = 16_384;
-/** Peers report which stopped members are expected back, and that is not a change of any member's status. */
+/** How long the audience is cached. It can change without any status change, when peers report who is expected back. */
 const MAX_AGE_MS: Millis = 1_000;
 
 const PRESENCE = s.oneOf(['live', 'absent', 'absent ephemeral']);
@@ -49,7 +49,6 @@ export class Audiences {
     for (const change of saved?.changes ?? []) this.#changes.push(change);
   }
 
-  /** Returns the version of the current audience. */
   version(): number {
     const [at, { statusChanges }] = [this.#host.clock.now(), this.#host.history];
     if (statusChanges === this.#read?.statusChanges && at - this.#read.at < MAX_AGE_MS) return this.#version;

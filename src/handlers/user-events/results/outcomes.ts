@@ -11,7 +11,7 @@ import type { Audiences } from './audiences.ts';
 export const MAX_OUTCOMES = 2_048;
 /** A result names only this many handlers, the worst first. */
 export const MAX_NAMED_HANDLERS = 16;
-/** A sender may still be about to ask for an outcome of this age, so a name with only a few such outcomes is evicted last. */
+/** A name is evicted last if it has only a few outcomes, all younger than this, because their senders may be about to ask. */
 const MAX_FRESH_MS: Millis = 15_000;
 const MAX_FRESH_OUTCOMES = 16;
 /** An eviction compares this many of the least recently used names with the busiest name. */
@@ -42,7 +42,7 @@ export function idText({ ltime, digest, name }: EventId): string {
 
 export interface TrackedEvent {
   readonly event: UserEvent;
-  /** A version of `Audiences`. */
+  /** The members whose results count for the event, as a version number for `Audiences.at`. */
   readonly audience: number;
   readonly receivedAt: Millis;
   changedAt: Millis;
@@ -66,9 +66,9 @@ export class Outcomes {
   /** Ordered by the time of each name's newest event. */
   readonly #names = new Map<string, Named>();
   #finished = 0;
-  /** The name that had the most outcomes when it last grew. It spares an eviction the scan of all names. */
+  /** The name that had the most outcomes when one was last added. It is cached so that an eviction need not scan all names. */
   #busiest: Named | undefined;
-  /** `Named.evictedUntil` for the names that have no outcome left. */
+  /** The newest Lamport time whose outcome may have been evicted, for the names that are no longer in `#names`. */
   #evictedUntil: LamportTime;
 
   constructor(since: Millis = 0, audiences?: Audiences, evictedUntil: LamportTime = -1) {
@@ -77,7 +77,7 @@ export class Outcomes {
     this.#evictedUntil = evictedUntil;
   }
 
-  /** @param handlers the first result of each handler that takes the event */
+  /** Starts to track an event. `handlers` has the initial result of each handler that matches the event. */
   add(now: Millis, event: UserEvent, handlers: HandlerResult[]): TrackedEvent {
     const audience = this.audiences?.version() ?? 0;
     return this.keep({ event, audience, receivedAt: now, changedAt: now, handlers });
@@ -110,7 +110,6 @@ export class Outcomes {
     this.#settle(tracked);
   }
 
-  /** All outcomes, or those of one name. */
   all(name?: string): TrackedEvent[] {
     const names = name === undefined ? [...this.#names.values()] : [this.#names.get(name)];
     return names.flatMap((named) => [...(named?.finished ?? []), ...(named?.running ?? [])]);

@@ -9,7 +9,7 @@ import { type EventId, MAX_NAMED_HANDLERS } from './outcomes.ts';
 import { plainResult, TOPICS } from './reply.ts';
 
 const FIRST_POLL_MS: Millis = 40;
-/** The backoff ends at this interval, or in a large cluster at the interval that gives 100 requests per second. */
+/** The longest interval between polls of one member. A large cluster raises it, to stay at 100 requests per second. */
 const SLOW_POLL_MS: Millis = 1_000;
 const POLL_MS_PER_MEMBER: Millis = 10;
 const MAX_REQUEST_MS: Millis = 4_000;
@@ -37,11 +37,11 @@ export interface SentEvent {
   readonly id: EventId;
   /** When this agent sent or received the event. */
   readonly sentAt: Millis;
-  /** True for an event that was looked up, which other members may have received earlier. */
+  /** True if the event was looked up, not sent by this wait. Other members may then have received it before `sentAt`. */
   readonly isEarlier?: boolean;
-  /** The result of each member that was absent then, unless it reports what its handlers did. */
+  /** The default result of each member that was absent at the time of the event. A report from its handlers replaces it. */
   readonly absent?: ReadonlyMap<string, EventOutcome>;
-  /** True if this member's outcome cannot change until the run that waits for it has ended. */
+  /** Detects a deadlock: true if the local outcome cannot change until the handler run that called the command has ended. */
   readonly awaitsCaller?: ((outcome: EventOutcome) => boolean) | undefined;
   /** True if an unprivileged client waits. Its polls get a connection last. */
   readonly isUnprivileged?: boolean;
@@ -53,7 +53,6 @@ export function slowPollMs(members: number): Millis {
   return Math.max(SLOW_POLL_MS, members * POLL_MS_PER_MEMBER);
 }
 
-/** Asks members for the outcome of an event. */
 export class OutcomePoller {
   readonly #host: PollHost;
   readonly #requests: Requests<typeof TOPICS>;
@@ -104,7 +103,7 @@ export class OutcomePoller {
       });
       if (!wasAbsent && uptimeMs < askedAfterMs && outcome.handlers.length === 0)
         return plainResult('unknown', true, 'it restarted before it reported a result');
-      // If this agent has missed an identical event, both have the same Lamport time.
+      // The member's event is older than this one: it is an identical event, with the same Lamport time, that this agent missed.
       if (!isEarlier && ageMs > (clock.now() - sentAt) * MAX_CLOCK_RATIO)
         return plainResult('unknown', true, 'it took the event for an identical earlier one; send it again');
       return bounded(outcome);
@@ -114,7 +113,7 @@ export class OutcomePoller {
   }
 }
 
-/** The result of a member that was absent at the time of the event, and has been asked since. */
+/** Chooses the result of a member that was absent at the time of the event: its handlers' result if any, or else the absence. */
 function afterAbsence(absence: EventOutcome, outcome: EventOutcome): EventOutcome {
   if (outcome.handlers.length > 0 || outcome.result === 'no handler') return outcome;
   return outcome.result === 'unknown' ? absence : { ...absence, reason: BACK_WITHOUT_RUN };

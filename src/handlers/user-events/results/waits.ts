@@ -26,12 +26,12 @@ import { plainResult } from './reply.ts';
 export const MAX_WAITS = 64;
 /** A wait ends if its client has not asked for this long, as after Ctrl-C. */
 export const MAX_IDLE_MS: Millis = 15_000;
-/** How long a request for the results waits for the last of them. */
+/** How long one request for the results waits for them to become final, before it returns those known so far. */
 const REPORT_MS: Millis = 250;
 const MAX_TIMEOUT_MS: Millis = 7 * 24 * 3_600_000;
-/** Longer than a coalescing window, and than a restart's wait for the handlers. */
+/** How long `find` waits for a buffered event. It exceeds a coalescing window, and a restart's wait for the handlers. */
 const MAX_BUFFERED_MS: Millis = 60_000;
-/** How long a rollback waits for this agent's own commands. */
+/** How long a rollback is delayed so that the `reeve event` commands that wait on this agent can get their results. */
 const MAX_LINGER_MS: Millis = 30_000;
 const BUFFER_POLL_MS: Millis = 50;
 
@@ -166,7 +166,7 @@ export class EventWaits {
     return [`${MAX_WAITS} commands are already waiting for events`, 'try again later'];
   }
 
-  /** An event that reaches nobody now is delivered when the members return, and could then undo a later one. */
+  /** Returns why an isolated agent must not send the event: it would arrive when the members return, and could undo a later one. */
   #isolation(name: string, audience: Audience): Obstacle | undefined {
     const host = this.#host;
     const alone = "see 'reeve health', or omit -wait to send the event to this host alone";
