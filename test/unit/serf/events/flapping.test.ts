@@ -181,7 +181,7 @@ describe('damping', () => {
   ])('if %i of %i members flap, holds the events of %i', (count, size, held) => {
     const { flapping, report, storyOf } = damping(size);
     for (let i = 0; i < count; i += 1) report(`web-${i}`, [...HELD, 'join']);
-    expect(flapping.held.size).toBe(held);
+    expect(flapping.suppressed.size).toBe(held);
     expect(storyOf('web-0')).toEqual(held > 0 ? HELD : [...HELD, 'join']);
   });
 });
