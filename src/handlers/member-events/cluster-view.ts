@@ -4,7 +4,7 @@ import { type ClusterFactsConfig, hasNoJoinTargets } from '../../feature-api/clu
 import type { FeatureHost } from '../../feature-api/feature-host.ts';
 import type { ClusterView } from './ledger/types.ts';
 
-/** Handlers list a leaving member until its leave event, which never comes if the member refutes the leave. */
+/** True if the member is alive or leaving. Handlers list a leaving member, because it may still refute the leave. */
 export function isLive({ status }: MemberInfo): boolean {
   return status === 'alive' || status === 'leaving';
 }

@@ -26,7 +26,7 @@ const REPAIR_ADVICE =
 
 export interface MemberDeliveryOptions {
   readonly context: HandlerContext;
-  /** Undefined without a state directory. */
+  /** Saves the ledger's records. Undefined without a state directory. */
   readonly memberStore?: RecordStore<SavedMember> | undefined;
   readonly carried?: CarriedWork | undefined;
   readonly bootId?: string | undefined;
@@ -36,7 +36,7 @@ export interface MemberDeliveryOptions {
 export class MemberDelivery {
   readonly #context: HandlerContext;
   readonly #store: RecordStore<SavedMember> | undefined;
-  /** Records the results of the user events in the queues that a restart has passed on. */
+  /** Records the results of the queued user events that the previous process passed on at a restart. */
   readonly #userEvents: Pick<UserDelivery, 'resume'>;
   readonly #boot: Boot;
   readonly #ledger: MemberLedger;
@@ -44,9 +44,8 @@ export class MemberDelivery {
   readonly #keys = new Map<Handler, string>();
   /** The jobs that are about to be queued. A full queue settles a job at once, which may release further jobs. */
   readonly #outbox: (Job & { readonly key: string })[];
-  /** The syncs in progress, with their handlers. */
+  /** For each `handlers sync` in progress, the callback that checks whether it has finished, and its handler. */
   readonly #watchers = new Map<() => void, Handler>();
-  /** The keys of the handlers that take joins. */
   #joinTakers: ReadonlySet<string> = new Set();
   #isQueuing = false;
   #cancelTimer: Cancel | undefined;
@@ -67,13 +66,11 @@ export class MemberDelivery {
     this.#outbox = [...(carried?.jobs ?? [])];
   }
 
-  /**
-   * Replaces the handlers, and returns those that begin to take joins. `adopted` lists the members that some have received
-   * from a release without a ledger.
-   */
+  /** Replaces the handlers, and returns those that take joins now but did not before. */
   configure(
     handlers: readonly QueuedHandler[],
     isNewProcess: boolean,
+    /** The `members` that the handlers in `by` have already received under a release that kept no ledger. */
     adopted?: { readonly members: readonly MemberInfo[]; readonly by: readonly Handler[] },
   ): readonly QueuedHandler[] {
     const before = new Map(this.#byKey);
@@ -108,7 +105,7 @@ export class MemberDelivery {
     return [...this.#joinTakers].flatMap((key) => (hadJoins.has(key) ? [] : (this.#byKey.get(key) ?? [])));
   }
 
-  /** Returns the new key of each handler whose entry was edited, by its old key. */
+  /** Gives each handler its key in the ledger. Returns the new key of each edited handler, by its old key. */
   #assignKeys(handlers: readonly QueuedHandler[]): ReadonlyMap<string, string> {
     const before = new Map(this.#keys);
     const edited = new Map<string, string>();
@@ -120,7 +117,7 @@ export class MemberDelivery {
       const identity = kind === 'script' || kind === 'module' ? fingerprint : name;
       const copy = (copies.get(identity) ?? 0) + 1;
       copies.set(identity, copy);
-      // An entry of `event_handlers` may be long, and the key is stored with every member.
+      // The key is a digest, because an entry of `event_handlers` may be long, and the key is stored with every member.
       const key = digestOf(bytesOfText(`${copy} ${identity}`));
       this.#byKey.set(key, handler);
       this.#keys.set(handler, key);
@@ -146,7 +143,7 @@ export class MemberDelivery {
     this.#run(() => this.#ledger.resume(members));
   }
 
-  /** Sends the live members to a handler that may have kept its list in memory. */
+  /** Sends the joins of the live members again, because the handler may have lost a list that it kept in memory. */
   lostMemory(handler: QueuedHandler, skipsFailed = false): void {
     if (addsAndRemoves(memberTypesOf(handler.spec.filters)))
       this.#run(() => this.#ledger.lostMemory(this.#keyOf(handler), skipsFailed));
@@ -157,11 +154,11 @@ export class MemberDelivery {
     return this.#store === undefined && takesRemovals(memberTypesOf(spec.filters));
   }
 
-  /** Runs a handler on an event that does not come from the cluster. */
+  /** Runs a handler on a repeated or a test event, and records the run in the ledger, because it may change a list. */
   async again(handler: Handler, event: MemberEvent, cause: RunCause): Promise<RunOutcome | undefined> {
     const notices = this.#run((now) => this.#ledger.track(now, this.#keyOf(handler), event));
     const outcome = await handler.again(event, cause);
-    // A persistent handler reports only that it has queued the event.
+    // The outcome of a persistent handler does not count as a success, because it only means that the event was queued.
     const isOk = outcome?.ok === true && handler.spec.kind !== 'persistent';
     const origin = cause === 'test' || outcome === undefined ? 'test' : 'rerun';
     this.#run((now) => this.#ledger.settle(now, notices, isOk, origin));
@@ -192,7 +189,7 @@ export class MemberDelivery {
     return this.#ledger.owesRemoval(this.#keyOf(handler), name);
   }
 
-  /** Records a successful run. During a sync, that must not hide the failure of the sync's other runs. */
+  /** Reports a successful run to the ledger, except during a sync, where it would hide the failures of the sync's other runs. */
   succeeded(handler: Handler): void {
     if (![...this.#watchers.values()].includes(handler)) this.#ledger.succeeded(this.#keyOf(handler));
   }
@@ -242,7 +239,7 @@ export class MemberDelivery {
     return this.#keys.get(handler) ?? '';
   }
 
-  /** Passes an input to the ledger, and performs its effects. The host's clock is the same after a restart. */
+  /** Passes an input to the ledger, then saves, logs and queues its output. It uses the host's clock, which survives a restart. */
   #run<T>(input: (now: Millis) => T): T {
     const { clock } = this.#context;
     const result = input(clock.hostNow());
@@ -274,7 +271,7 @@ export class MemberDelivery {
     for (const { key, ...job } of this.#outbox) {
       const handler = this.#byKey.get(key);
       const settled = (outcome: RunOutcome | undefined): void => {
-        // A persistent handler has no run for each event.
+        // Report the success here, because a persistent handler has no run per event that would report it.
         if (outcome?.ok && handler?.spec.kind === 'persistent') this.succeeded(handler);
         this.#run((now) => this.#ledger.settle(now, job.notices ?? [], outcome?.ok === true));
       };

@@ -4,7 +4,7 @@ import type { Cancel } from '../../system/platform/clock.ts';
 import type { HandlerContext } from '../context.ts';
 import { mayShareFile } from './ledger/roles.ts';
 
-/** Limits how long a slow script can hold up a removal. */
+/** The longest that a run waits for its turn, so that a slow script cannot delay a removal indefinitely. */
 export const MAX_TURN_WAIT_MS: Millis = 10_000;
 
 export interface Turn {
@@ -16,7 +16,7 @@ export interface Turn {
 interface Place {
   readonly name: string;
   readonly types: ReadonlySet<MemberEventType>;
-  /** Set while the run waits. */
+  /** Lets the waiting run start. Undefined if the run is not waiting. */
   admit?: (() => void) | undefined;
 }
 
@@ -30,7 +30,7 @@ export class JoinRemovalOrder {
     this.#context = context;
   }
 
-  /** @param isAdmitted true if the run starts now in any case, and only makes later runs wait */
+  /** Adds a run to the line. With `isAdmitted`, the run starts at once, and only makes later runs wait. */
   take(name: string, types: ReadonlySet<MemberEventType>, isAdmitted = false): Turn {
     const place: Place = { name, types };
     const end = (): void => {
@@ -50,7 +50,7 @@ export class JoinRemovalOrder {
     return { ready, end };
   }
 
-  /** An overtaken run delays no further run. */
+  /** Starts a run that has waited too long. The active runs that blocked it leave the line, so that they delay no other run. */
   #overtake(place: Place): void {
     const slow = this.#ahead(place).filter(({ admit }) => admit === undefined);
     for (const { name } of slow)

@@ -8,7 +8,7 @@ import { MEMBER, memberOfJson } from '../input/event-json.ts';
 import { afterReboot } from './ledger/records.ts';
 import type { LedgerRecord } from './ledger/types.ts';
 
-/** The format of the handlers' record in the state directory. Other releases read it. */
+/** The format of the ledger's records in the state directory. It must stay compatible, because other releases read it. */
 
 const SAVED_MEMBER = s.object({
   id: s.count,
@@ -16,10 +16,10 @@ const SAVED_MEMBER = s.object({
   handlers: s.texts,
   told: s.optional(s.map(s.oneOf(MEMBER_EVENT_TYPES))),
   unsynced: s.optional(s.texts),
-  /** The boot to which `unsynced` applies. */
+  /** The ID of the boot in which `unsynced` was written. Another ID at the next start may indicate a power cut. */
   bootId: s.optional(s.text),
   isStopped: s.optional(s.flag),
-  /** In Unix milliseconds. */
+  /** When each handler's removal of the member first failed, in Unix milliseconds. */
   failingSince: s.optional(s.map(s.number)),
   hasFailed: s.optional(s.flag),
 });
@@ -36,7 +36,7 @@ export function memberFile(
 
 export interface Boot {
   readonly clock: Pick<Clock, 'wall' | 'hostNow'>;
-  /** Undefined if the system has none. */
+  /** Identifies the current boot of the host. Undefined if the system provides no boot ID. */
   readonly bootId?: string | undefined;
 }
 

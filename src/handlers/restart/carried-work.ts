@@ -33,10 +33,10 @@ const MARK = s.object({
     s.object({
       isSelected: s.flag,
       since: s.count,
-      /** A run has its own member only if that differs from the row's. */
+      /** The latest runs. To save space, a run includes `member` only if that differs from the row's member. */
       runs: s.list(s.object({ ...EVENT_FIELDS, key: s.text, isOk: s.flag, member: s.optional(MEMBER) })),
       failingSince: s.optional(s.number),
-      /** In a mark without a departure, this is `keptUntil`. */
+      /** Stores the mark's `unsyncedUntil`, or its `keptUntil` if none of its runs is a departure. */
       unsyncedUntil: s.optional(s.number),
     }),
   ),
@@ -123,7 +123,7 @@ function markJson(mark: Mark, key: string, current: MemberInfo): object {
   return { state, settledId: 0, failure, record: { isSelected, since, runs, failingSince, unsyncedUntil } };
 }
 
-/** Returns undefined unless a restart has passed the work on. Releases up to 0.5.0 never do. */
+/** Parses the work that a restart has passed on. Returns undefined if there is none, as after a release up to 0.5.0. */
 export function workOfJson(json: unknown): CarriedWork | undefined {
   const work = s.parse(CARRIED_WORK, json);
   if (work === undefined) return undefined;

@@ -23,7 +23,7 @@ export class RestartDrain implements HandlerRuns {
   readonly #spared = new Set<ScriptRun>();
   #requests = 0;
   #isCancelled = false;
-  /** Set from the start of `drain` until the restart is cancelled. */
+  /** The current call of `drain`. Undefined before that call, and after the restart is cancelled. */
   #drain: { isOver: boolean } | undefined;
 
   constructor(parts: Parts) {
@@ -40,7 +40,7 @@ export class RestartDrain implements HandlerRuns {
     return found && { handler: found.handler.spec.name, spare: () => this.spare(found.run) };
   }
 
-  /** Makes any restart wait until the run has ended, which only its timeout limits. Events flow until then. */
+  /** Makes any restart wait until the run has ended or timed out. Events are still dispatched in the meantime. */
   spare(run: ScriptRun): void {
     if (this.#spared.has(run) || this.#drain?.isOver) return;
     const { dispatcher, clock } = this.#parts;
@@ -51,7 +51,7 @@ export class RestartDrain implements HandlerRuns {
     void run.done.then(() => {
       this.#spared.delete(run);
       if (this.#spared.size > 0 || this.#isCancelled) return;
-      // Otherwise the handler's next run would start now, only for the restart to terminate it.
+      // Pause now, or the handler's next run would start, only for the restart to terminate it.
       dispatcher.pause();
       clock.after(MAX_EARLY_PAUSE_MS, () => this.#drain ?? dispatcher.unpause());
     });

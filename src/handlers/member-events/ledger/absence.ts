@@ -1,20 +1,21 @@
 import type { Millis } from '../../../base/machine.ts';
 import type { ClusterView, Row } from './types.ts';
 
-/** Infers from the roster which departure events a host that kept running would have had about an unseen member. */
+/** Infers the departure events that this host missed while it was down, for the members that it has not seen since its start. */
 
 export type DepartureType = 'member-failed' | 'member-leave' | 'member-reap';
 
-/** Longer than the coalescing period of member events. */
+/** How long to wait for a real reap once a member has left the member table. It exceeds the coalescing period of member events. */
 export const REAL_REAP_WAIT_MS: Millis = 5_000;
 
-/** A member that the snapshot has restored leaves the member table either with a real reap, or without any event. */
+/** Returns until when a real reap of the member may still arrive, or undefined if the wait for it is over. */
 export function realReapDeadline(
   now: Millis,
   { member, realReapUntil = now }: Row,
   view: ClusterView,
 ): Millis | undefined {
   if (view.isInTable(member.name)) return Number.POSITIVE_INFINITY;
+  // The wait is limited, because a member that the snapshot has restored may leave the member table without any event.
   return now < realReapUntil ? Math.min(realReapUntil, now + REAL_REAP_WAIT_MS) : undefined;
 }
 
@@ -31,9 +32,9 @@ export function depart(row: Row, type: DepartureType): void {
 
 export function missedRemoval({ member, state, realReapUntil }: Row, view: ClusterView): DepartureType {
   const { hasLeft, isExpected } = view.evidenceOf(member.name);
-  // The roster has no record of a Serf agent's leave from before the start.
+  // Use the saved status too, because the roster has no record of a Serf agent's leave from before the start.
   const hadLeft = member.status === 'left' && !isExpected;
-  // The roster also counts the reap of a failed member as a leave.
+  // `hasLeft` alone does not prove a leave, because the roster also sets it when a failed member is reaped.
   const isOnlyReaped =
     realReapUntil !== undefined && !view.isInTable(member.name) && !view.hasTombstone(member.name);
   return (hasLeft && !isOnlyReaped) || hadLeft || state === 'left' ? 'member-leave' : 'member-failed';

@@ -1,9 +1,9 @@
 import type { Millis } from '../../../base/machine.ts';
 import type { ClusterView } from './types.ts';
 
-/** After a blackout, slow and dead hosts look alike. The slow hosts get this long after the first state sync. */
+/** How long absent members get to return after the first state sync, because slow and dead hosts look alike after a power cut. */
 export const GRACE_MS: Millis = 60_000;
-/** A peer that still suspects a member confirms nothing, so state syncs are repeated at this interval during the grace period. */
+/** The interval of state syncs in the grace period. They repeat, because a peer that still suspects a member confirms nothing. */
 const RESYNC_MS: Millis = 10_000;
 
 /** Decides when the members that have not been seen since the start count as gone, although nothing confirms it. */
@@ -20,7 +20,7 @@ export class StartupGrace {
     return this.#checkAt;
   }
 
-  /** Call this method at the deadline, and whenever the members change. Returns true if the wait is over. */
+  /** Returns true if the grace period is over and half of the members are up. Call it at the deadline and when members change. */
   check(now: Millis): boolean {
     if (this.#endsAt === undefined) {
       if (!this.#view.isSynced()) return false;

@@ -15,46 +15,46 @@ export function assertInvariants(
     assert(id <= lastId, 'no notice has an id that is still to be assigned');
     assert(
       !isWaiting || subscribers.get(key)?.isSerial === false,
-      'a held notice has a subscriber that is not serial',
+      'a waiting notice has a subscriber that is not serial',
     );
   }
   for (const row of rows) {
     const { member, state, marks } = row;
-    const holds = (condition: boolean, rule: string): void => assert(condition, `${rule} (${member.name})`);
+    const check = (condition: boolean, rule: string): void => assert(condition, `${rule} (${member.name})`);
     const isLive = state === 'live';
-    holds(
+    check(
       !isLive || !(row.isReaped || row.hasFailed || row.isUnseen),
       'a live member has no trace of a departure',
     );
-    holds(state !== 'failed' || row.hasFailed, 'a failure is remembered');
-    holds(row.isUnseen || row.realReapUntil === undefined, 'only an unseen member awaits a real reap');
-    holds(isLive || marks.size > 0, 'an absent member without marks has no row');
-    holds(
+    check(state !== 'failed' || row.hasFailed, 'a failure is remembered');
+    check(row.isUnseen || row.realReapUntil === undefined, 'only an unseen member awaits a real reap');
+    check(isLive || marks.size > 0, 'an absent member without marks has no row');
+    check(
       [...marks.keys()].every((key) => subscribers.has(key)),
       'each mark has a subscriber',
     );
     for (const [key, subscriber] of subscribers) {
       const mark = marks.get(key);
-      holds(
+      check(
         (mark?.isSelected ?? false) === (isLive && subscriber.selects(member)),
         'exactly the live members that match are selected',
       );
       if (mark === undefined) continue;
       const { runs, isSelected } = mark;
       const { handlers, told } = saved.get(row.id) ?? {};
-      // A member's return causes no input until its join is released, so either answer may be the last one.
+      // Require both values of `hasReturned`, because the ledger may not learn of a return until the join is released.
       const isDue = [true, false].every(
         (hasReturned) => catchUpEvents(row, mark, subscriber, hasReturned).length > 0,
       );
-      holds(
+      check(
         !isDue || pending.has(`${key} ${member.name}`),
         'a catch-up event is due only behind an unfinished notice',
       );
-      holds(
+      check(
         new Set(runs.map((run) => `${run.key} ${run.type}`)).size === runs.length,
         'a mark has one run per subscriber and type',
       );
-      holds(
+      check(
         handlers?.includes(key) || (!isSelected && told?.[key] !== undefined),
         'each mark is saved, and a selected one as listed',
       );

@@ -44,9 +44,9 @@ export class MemberLedger {
   readonly #grace: StartupGrace;
   readonly #rows: Rows;
   readonly #replacements: Replacements;
-  /** The notices from before a restart. Their order depends on the subscribers, so `configure` adds them. */
+  /** The unfinished notices from before a restart. `configure` adds them, because their order depends on the subscribers. */
   readonly #inherited: Notice[];
-  /** The handlers for which `succeeded` need not search the rows again. */
+  /** The keys of the handlers whose failures have all expired, so that `succeeded` need not search the rows again. */
   readonly #withoutFailures = new Set<string>();
 
   /** @param saved the records that are on disk */
@@ -76,7 +76,6 @@ export class MemberLedger {
     return this.#rows.records();
   }
 
-  /** Replaces the handlers. */
   configure(now: Millis, subscribers: readonly Subscriber[]): void {
     this.#withoutFailures.clear();
     const current = this.#roles.subscribers;
@@ -90,7 +89,7 @@ export class MemberLedger {
       if (this.#view.liveMember(row.member.name) === undefined) inherit(row, current, added);
   }
 
-  /** Records that the handlers have these members already, from a release that kept no ledger. */
+  /** Records that the handlers have already received the joins of these members, under a release that kept no ledger. */
   adopt(subscribers: readonly Subscriber[], members: readonly MemberInfo[]): void {
     for (const row of members.map((member) => this.#liveRow(member)))
       for (const subscriber of subscribers)
@@ -98,7 +97,7 @@ export class MemberLedger {
           recordRun(markOf(row, subscriber.key), { ...row, key: subscriber.key, type: 'member-join' }, true);
   }
 
-  /** Records a run that failed under such a release. Call this method after `adopt`. */
+  /** Records a run that failed under a release that kept no ledger, so that it is reported. Call this method after `adopt`. */
   adoptFailure(now: Millis, key: string, event: MemberEvent): void {
     for (const member of event.members) {
       const row = this.#rowOf(member);
@@ -108,15 +107,16 @@ export class MemberLedger {
     }
   }
 
-  /** Records that a handler has lost its list. A member whose event has failed may be the cause, and can be left out. */
+  /** Forgets a handler's joins, so that they are sent again after it has lost its list. */
   lostMemory(key: string, skipsFailed = false): void {
     for (const { marks } of this.#editAll()) {
       const mark = marks.get(key);
+      // `skipsFailed` leaves out a member whose event has failed, because that event may have crashed the handler.
       if (mark !== undefined && !(skipsFailed && mark.failure && !mark.failure.isExpired)) forgetJoin(mark);
     }
   }
 
-  /** Applies the live members after a restart, which causes no events, and may have dropped the other members. */
+  /** Sets the live members after a restart, which emits no events. The rest become unseen, because a restart may drop them. */
   resume(members: readonly MemberInfo[]): void {
     for (const row of this.#editAll()) {
       row.isUnseen ||= !row.isReaped;
@@ -135,7 +135,7 @@ export class MemberLedger {
     for (const member of members) this.#sender.presence(now, this.#liveRow(member), type);
   }
 
-  /** Applies the evidence about the unseen members. Call this method whenever the members change. */
+  /** Sends each departure of an unseen member for which there is now evidence. Call this method whenever the members change. */
   review(now: Millis): void {
     if (this.#rows.unseen.size === 0) return;
     const isGraceOver = this.#grace.check(now);
@@ -161,7 +161,7 @@ export class MemberLedger {
     }
   }
 
-  /** Registers a run that the ledger did not order, so that later events wait for it. Returns its notices. */
+  /** Registers a rerun or a test run, so that later events about its members wait for it. Returns the ids of its notices. */
   track(now: Millis, key: string, { type, members }: MemberEvent): number[] {
     return members.map((member) => {
       const id = this.#sender.nextId();
@@ -182,7 +182,7 @@ export class MemberLedger {
     }
   }
 
-  /** True if a failed run may leave a list wrong. A lone leave script may prune a list that something else fills. */
+  /** True if the handler may maintain a member list. Any leave script counts, as it may prune a list that another program fills. */
   keepsList(key: string): boolean {
     const subscriber = this.#roles.subscribers.get(key);
     if (subscriber === undefined) return false;
@@ -193,11 +193,9 @@ export class MemberLedger {
     );
   }
 
-  /**
-   * After a success, stops reporting the failures of an alert handler. A sync still repeats them. Needs no `take`.
-   * A lone join script is not an alert, because its success for one member does not make up for another.
-   */
+  /** After a success, stops reporting the failures of an alert handler. `handlers sync` still repeats them. Needs no `take`. */
   succeeded(key: string): void {
+    // A lone join script is not an alert, because its success for one member does not make up for a failure for another.
     const takesFailures = this.#roles.subscribers.get(key)?.types.has('member-failed');
     if (this.#withoutFailures.has(key) || !takesFailures || this.keepsList(key)) return;
     this.#withoutFailures.add(key);
@@ -213,7 +211,7 @@ export class MemberLedger {
     this.#editAll();
   }
 
-  /** True if the member is from before the start, and the handler gets its removal unless the member has returned. */
+  /** True if the handler may list an unseen member, so that the ledger itself sends the removal unless the member returns. */
   owesRemoval(key: string, name: string): boolean {
     const row = this.#rows.get(name);
     return row?.isUnseen === true && row.marks.has(key);
@@ -260,8 +258,9 @@ export class MemberLedger {
     return this.#rows.edit(this.#rows.get(member.name) ?? newRow({ id: this.#sender.nextId(), member }));
   }
 
-  /** A member may join as `leaving` because of an outdated leave intent, and no event reports that it has refuted the intent. */
+  /** Returns the member's row, reset to the state `live` and the status `alive`. */
   #liveRow(seen: MemberInfo): Row {
+    // A member may join as `leaving` because of an outdated leave intent, and no event reports that it has refuted the intent.
     const member = seen.status === 'alive' ? seen : ({ ...seen, status: 'alive' } as const);
     const live = { member, state: 'live', isReaped: false, hasFailed: false, isUnseen: false } as const;
     return Object.assign(this.#rowOf(member), live);

@@ -10,10 +10,10 @@ import {
   type Subscriber,
 } from './types.ts';
 
-/** Writes what a handler has been told, and with which result. Nothing here sends an event. */
+/** Updates the marks, which record the events that a handler was sent and their results. Nothing here sends an event. */
 
 export const MAX_FAILURE_AGE_MS: Millis = 24 * 3_600_000;
-/** Linux writes dirty pages back after about 30 s. */
+/** How long a script's edit may be lost in a power cut. Linux writes dirty pages back after about 30 s. */
 export const UNSYNCED_MS: Millis = 60_000;
 
 export function markOf({ marks }: Row, key: string): Mark {
@@ -34,7 +34,7 @@ export function select(row: Row, { key, selects }: Subscriber, lastId: number): 
 
 export function recordRun(mark: Mark, { id, key, type, member }: Omit<Run, 'isOk'>, isOk: boolean): void {
   const before = mark.runs.find((run) => run.key === key && run.type === type);
-  // A late run of the same type does not make the newer event untold.
+  // Keep the higher id, so that an older run that finishes late does not cause the newer event to be sent again.
   const run = { id: Math.max(id, before?.id ?? 0), key, type, member, isOk };
   mark.runs = [...mark.runs.filter((other) => other !== before), run];
 }
@@ -43,21 +43,21 @@ export function forgetJoin(mark: Mark): void {
   if (mark.isSelected) mark.runs = mark.runs.filter(({ type }) => type !== 'member-join');
 }
 
-/** Call this function before `recordRun`. */
+/** Records a failed run as the mark's failure, unless another result takes precedence. Call this function before `recordRun`. */
 export function recordFailure(
   now: Millis,
   mark: Mark,
   { id, key, type }: Pick<Notice, 'id' | 'key' | 'type'>,
 ): void {
   const { failure, runs, failingSince = now } = mark;
-  // A persistent handler may finish an event after a later one.
+  // Ignore the failure if a later event has succeeded, because a persistent handler may finish its events out of order.
   if (runs.some((run) => run.key === key && run.isOk && run.id > id && supersedes(run.type, type))) return;
   if (failure !== undefined && !failure.isExpired && (failure.id > id || !supersedes(type, failure.type)))
     return;
   mark.failure = { id, type, at: isPresence(type) ? now : failingSince };
 }
 
-/** A success supersedes the handler's own failure. A partner's join or removal supersedes the failure of its opposite. */
+/** Clears an earlier failure that this success repairs: the handler's own, or the opposite of a partner's join or removal. */
 export function recordSuccess(mark: Mark, { id, type }: Notice, isOwn: boolean): void {
   const { failure } = mark;
   if (failure !== undefined && failure.id < id) {
@@ -66,13 +66,14 @@ export function recordSuccess(mark: Mark, { id, type }: Notice, isOwn: boolean):
   }
 }
 
-/** Scripts often ignore reaps and updates, so the result of such an event says nothing about a removal or a join. */
+/** True if the result of the later event replaces that of the earlier one. */
 function supersedes(later: MemberEventType, earlier: MemberEventType): boolean {
+  // Scripts often ignore reaps and updates, so a reap replaces only a reap, and an update does not replace a join.
   if (later === 'member-reap') return earlier === later;
   return later !== 'member-update' || earlier !== 'member-join';
 }
 
-/** When time alone next changes the mark. */
+/** Returns the mark's next deadline: when its failure expires, or when `unsyncedUntil` or `keptUntil` passes. */
 export function deadlineOf({ failure, unsyncedUntil, keptUntil }: Mark): Millis {
   const expiry =
     failure === undefined || failure.isExpired ? Number.POSITIVE_INFINITY : failure.at + MAX_FAILURE_AGE_MS;

@@ -54,7 +54,7 @@ export class NoticeOrder {
     return notice;
   }
 
-  /** Ends the waits of removed handlers, and for them. */
+  /** Drops the waiting notices of removed handlers, and releases the notices that waited for those handlers. */
   retire(now: Millis): void {
     const waiting = this.unfinished.filter(({ key, isWaiting }) => isWaiting && !this.#subscribers.has(key));
     for (const { id } of waiting) this.finish(now, id);
@@ -123,7 +123,7 @@ export class NoticeOrder {
     }
   }
 
-  /** Two handlers split two events if neither handler takes the other's event. */
+  /** True if `later` must wait: the notices belong to one concurrent handler, or to two that do not take each other's event. */
   #mustPrecede(earlier: Notice, later: Notice): boolean {
     const [first, second] = [this.#subscribers.get(earlier.key), this.#subscribers.get(later.key)];
     if (first === undefined || second === undefined || first.isSerial || second.isSerial) return false;

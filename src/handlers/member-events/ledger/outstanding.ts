@@ -25,10 +25,10 @@ export function outstandingOf(
   keepsList: boolean,
 ): Outstanding {
   const { key, types } = subscriber;
-  const names = (holds: (mark: Mark, row: Row) => boolean): string[] =>
+  const names = (matches: (mark: Mark, row: Row) => boolean): string[] =>
     rows.flatMap((row) => {
       const mark = row.marks.get(key);
-      return mark !== undefined && holds(mark, row) ? row.member.name : [];
+      return mark !== undefined && matches(mark, row) ? row.member.name : [];
     });
   const awaitsRemoval = (mark: Mark, row: Row): boolean => {
     if (row.state !== 'unconfirmed' || view.liveMember(row.member.name) !== undefined) return false;
@@ -43,7 +43,7 @@ export function outstandingOf(
   const late = notices.filter((notice) => notice.key === key && now - notice.at >= LATE_MS);
   return {
     failed: names(({ failure }) => failure !== undefined && !failure.isExpired),
-    // A lone leave script may prune a list that something else fills. Without a cluster, its wait would not end.
+    // Any leave script may prune a list, so it counts too, except on a standalone host, where no evidence would ever arrive.
     unconfirmed: keepsList || (types.has('member-leave') && !view.isStandalone()) ? names(awaitsRemoval) : [],
     stranded: canStrand ? names(isStranded) : [],
     late: [...new Set(late.map(({ member }) => member.name))],

@@ -6,15 +6,12 @@ import { isPresence, isRemoval, type Mark, type Row, type Run, type Subscriber }
 
 type Target = Pick<Row, 'member' | 'state' | 'isReaped'>;
 
-/**
- * Returns the events that a handler lacks about a member, in the order of delivery.
- *
- * @param hasReturned true if the member is alive, although its join may still be held back
- */
+/** Returns the events that a handler lacks about a member, in the order of delivery. */
 export function catchUpEvents(
   row: Target,
   mark: Mark,
   subscriber: Subscriber,
+  /** True if a departed member is alive again, although flap damping may still delay its join. */
   hasReturned = false,
 ): MemberEventType[] {
   const takes = (type: MemberEventType): boolean => subscriber.types.has(type);
@@ -62,7 +59,7 @@ function lacksFailure(mark: Mark, { key, types }: Subscriber): boolean {
   return types.has('member-failed') && !toldAfter(mark, key, isAddition).some(isRemoval);
 }
 
-/** True if a real departure of an unseen member would tell the handler nothing new. */
+/** True if the handler already has this departure of an unseen member, or any departure once the member is reaped. */
 export function isAlreadyTold(
   { isUnseen, isReaped }: Row,
   mark: Mark,
@@ -77,7 +74,7 @@ export function isAlreadyTold(
 export function lastDeparture({ runs, since }: Mark, key: string): MemberEventType | undefined {
   const later = runs.slice(runs.findLastIndex(isAddition) + 1).filter(({ id }) => id > since);
   const own = later.filter((run) => run.key === key);
-  // Filters cannot tell a removal script from an alert, so all partners must have succeeded.
+  // Without a run of its own, the handler needs all partners' removals to have succeeded, as any of them may be only an alert.
   const judged =
     own.length > 0
       ? own.filter(({ type }) => isRemoval(type)).slice(-1)
@@ -99,15 +96,13 @@ export function placeOf({ addr, port }: MemberInfo): string {
   return hostPort({ ip: ipText(addr) ?? '', port });
 }
 
-/**
- * The handler's own events that no run has undone. A run does not count against a later event that has failed, because a
- * failure is reported instead of repeated.
- */
+/** Returns the types of the handler's own events about the member's current state that no later run `undoes`. */
 function toldAfter(
   { runs, since, failure }: Mark,
   key: string,
   undoes: (run: Run) => boolean,
 ): MemberEventType[] {
+  // A run does not undo a later event that has failed, because a failed event is reported instead of repeated.
   const undoneAt = runs.findLastIndex((run) => run.id >= (failure?.id ?? 0) && undoes(run));
   return runs.filter((run, at) => at > undoneAt && run.key === key && run.id > since).map(({ type }) => type);
 }

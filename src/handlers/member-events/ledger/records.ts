@@ -47,7 +47,7 @@ export function afterReboot({ told = {}, unsynced = [], ...record }: LedgerRecor
   return { ...record, handlers: [...record.handlers, ...unsynced], told: Object.fromEntries(kept) };
 }
 
-/** The state at an ordinary start, at which no saved member has been seen. */
+/** Builds the ledger's state from the saved records. Every saved member starts as unconfirmed and unseen. */
 export function stateAtStart(now: Millis, records: readonly LedgerRecord[]): LedgerState {
   return {
     lastId: records.reduce((last, { id }) => Math.max(last, id), 0),
@@ -72,7 +72,7 @@ function rowOf(now: Millis, record: LedgerRecord): Row {
   const { id, member, handlers, told = {}, unsynced = [], failingSince = {}, hasFailed = false } = record;
   const row = { ...newRow(record), hasFailed, isUnseen: true };
   for (const key of handlers) markOf(row, key).failingSince = failingSince[key];
-  // No leave may follow a reap.
+  // Record a leave before a saved reap, so that the handler is never sent a leave after the reap.
   for (const [key, last] of Object.entries(told))
     for (const type of last === 'member-reap' ? (['member-leave', last] as const) : [last])
       recordRun(markOf(row, key), { id, key, type, member }, true);

@@ -6,9 +6,9 @@ import type { Rows } from './rows.ts';
 import type { Sender } from './sender.ts';
 import type { ClusterView, MissedLeave, Row, Subscriber } from './types.ts';
 
-/** Ends the absent members whose address has passed to another name. The join and the reap may come in either order. */
+/** Sends the departures of absent members whose address has passed to a new name, whether its join or their reap comes first. */
 export class Replacements {
-  /** The caller logs and removes these. */
+  /** The leaves that a removal script will never get. The caller removes them from this list and logs them. */
   readonly missed: MissedLeave[] = [];
   readonly #view: ClusterView;
   readonly #roles: HandlerRoles;
@@ -22,7 +22,7 @@ export class Replacements {
     this.#sender = sender;
   }
 
-  /** A script that keys by address would delete the new host if the old name's removal came after its join. */
+  /** Sends the departures of the members that `members` replace. After the join, a removal by address would hit the new host. */
   beforePresence(now: Millis, members: readonly MemberInfo[]): void {
     const absent = this.#awaitingLeaves().length > 0 ? this.#rows.departed : this.#rows.unseen;
     if (absent.size === 0) return;
@@ -55,7 +55,7 @@ export class Replacements {
     }
   }
 
-  /** The removal script of a pair may be an alert, so it gets no leave that has not happened. */
+  /** Sends a replaced member's leave to each handler that takes joins and awaits that leave. */
   #sendLeaves(now: Millis, row: Row, successor: string, logsMissed: boolean): void {
     for (const subscriber of row.state === 'failed' ? this.#awaitingLeaves() : []) {
       const { key, types } = subscriber;
@@ -65,6 +65,7 @@ export class Replacements {
         mark.runs.some((run) => run.key === key && run.type === 'member-leave' && run.id > mark.since)
       )
         continue;
+      // A separate removal script may be an alert, which must not report a leave that never happened, so it gets none.
       if (types.has('member-join'))
         this.#sender.finalLeave(now, this.#rows.edit(row), subscriber, successor, this.#rows.get(successor));
       else if (logsMissed) this.missed.push({ key, name: row.member.name, successor });

@@ -5,7 +5,7 @@ import { isTrueOf } from './reconcile.ts';
 import type { HandlerRoles } from './roles.ts';
 import { isPresence, type Mark, type Notice, type Row, type Subscriber } from './types.ts';
 
-/** Who has ordered a run: the ledger, or an operator who repeats an earlier event or makes one up. */
+/** What started a run: the ledger, a rerun of an earlier event, or an operator's test with an invented event. */
 export type Origin = 'ledger' | 'rerun' | 'test';
 
 export interface Result {
@@ -23,7 +23,8 @@ export function recordResult(
 ): void {
   const runner = roles.subscribers.get(notice.key);
   const counts = origin === 'ledger' || (runner !== undefined && isTrueOf(row, notice, runner));
-  // A manual run can repair a failure, but causes none. Of the false events, only a rerun is corrected.
+  // A rerun or a test can clear a failure, but never causes one. If its event is not true of the member, a test is ignored, but a
+  // rerun is recorded, so that a catch-up event corrects it.
   if (origin !== 'ledger' && (counts ? !isOk : origin === 'test')) return;
   for (const subscriber of roles.subscribers.values()) {
     const { key, selects } = subscriber;
@@ -38,7 +39,7 @@ export function recordResult(
   }
 }
 
-/** Withdraws a handler's join and its failure for `handlers sync`. Returns the failed events that are still true. */
+/** Forgets a handler's join and its failure, so that `handlers sync` repeats them. Returns the failed event if it still applies. */
 export function withdraw(
   row: Row,
   mark: Mark,
@@ -49,7 +50,7 @@ export function withdraw(
   if (mark.failure === undefined) return [];
   const { type } = mark.failure;
   const isLive = row.state === 'live';
-  // A member that has returned gets no leave. Its failure stays, because flap damping may never release its join.
+  // Do not repeat the leave or reap of a member that has returned. Keep the failure, as flap damping may never release the join.
   if (!isLive && hasReturned && (type === 'member-leave' || type === 'member-reap')) return [];
   mark.failure = undefined;
   mark.failingSince = undefined;

@@ -25,12 +25,12 @@ function isPair(a: Types, b: Types): boolean {
   return (onlyAdds(a) && onlyRemoves(b)) || (onlyRemoves(a) && onlyAdds(b));
 }
 
-/** True for a pair, and for separate leave and failure scripts. */
+/** True if two scripts may edit one file: a join script and a removal script, or separate leave and failure scripts. */
 export function mayShareFile(a: Types, b: Types): boolean {
   return isPair(a, b) || (onlyRemoves(a) && onlyRemoves(b) && ![...a].some((type) => b.has(type)));
 }
 
-/** True if the second handler depends on the first for this event, and the first on the second for its opposite. */
+/** True if a run of `first` on this event may change the list of `second`: one adds members, and only the other removes them. */
 function isPartner(first: Types, second: Types, type: MemberEventType): boolean {
   if (second.has(effectOf(first, type))) return false;
   if (!isPresence(type)) return second.has('member-join') && !first.has('member-join');
@@ -40,7 +40,7 @@ function isPartner(first: Types, second: Types, type: MemberEventType): boolean 
   return opposites.length > 0 && !opposites.some((other) => first.has(other));
 }
 
-/** A handler that adds on a join may also add on an update. */
+/** Returns the type that an event counts as. An update counts as a join if the handler takes joins, as both may add a member. */
 export function effectOf(types: Types, type: MemberEventType): MemberEventType {
   return type === 'member-update' && types.has('member-join') ? 'member-join' : type;
 }
@@ -50,7 +50,7 @@ export class HandlerRoles {
   /** For each removed handler with unfinished runs, the handlers whose list those runs may still change. */
   #heirs = new Map<string, readonly string[]>();
 
-  /** @param added the new handlers, each of which may be the edited or renamed form of a removed one */
+  /** Replaces the subscribers. Each one in `added` may be a removed handler after an edit, so its `pending` runs affect them. */
   replace(
     subscribers: readonly Subscriber[],
     added: readonly Subscriber[],

@@ -12,17 +12,16 @@ export const MAX_DEPARTED = 32_768;
 
 export interface RowChanges {
   readonly changes: readonly LedgerRecord[];
-  /** The members that are no longer reported although their event never succeeded, by handler. */
+  /** The names of the members whose failed event is no longer reported although it never succeeded, by the handler's key. */
   readonly expired: ReadonlyMap<string, readonly string[]>;
 }
 
-/** Keeps each row for as long as it matters, and finds the records that must be written again. */
+/** Stores the row of each member until no handler needs it, and finds the records that must be saved again. */
 export class Rows {
   /** The rows with `isUnseen`, as of the last `take`. */
   readonly unseen = new Set<Row>();
   /** The rows of the members that are not live, oldest first, as of the last `take`. */
   readonly departed = new Set<Row>();
-  /** True after a clean stop. */
   isStopped = false;
   readonly #view: ClusterView;
   readonly #roles: HandlerRoles;
@@ -52,7 +51,7 @@ export class Rows {
     return this.#edited;
   }
 
-  /** Call this method for every row that changes. A new row is added. */
+  /** Notes a row for the next `take`, and adds it if it is new. Call this method for every row that changes. */
   edit(row: Row): Row {
     this.#byName.set(row.member.name, row);
     this.#edited.add(row);
@@ -111,7 +110,7 @@ export class Rows {
     const isDeparted = row.state !== 'live' && row.marks.size > 0;
     if (row.state !== 'live' && !isDeparted) this.#byName.delete(name);
     this.departed[isDeparted ? 'add' : 'delete'](row);
-    // A member that is unseen for the first time needs a review, which a tick starts.
+    // Request a tick at once, because a newly unseen member needs a review.
     if (isDeparted && row.isUnseen && !this.unseen.has(row)) this.#deadline = Number.NEGATIVE_INFINITY;
     this.unseen[isDeparted && row.isUnseen ? 'add' : 'delete'](row);
   }
@@ -125,7 +124,7 @@ export class Rows {
     if ([...pending, ...failed].some((run) => this.#roles.affects(run, subscriber))) return true;
     if (state === 'live') return lastDeparture(mark, key) === undefined;
     if (catchUpEvents(row, mark, subscriber).length > 0) return true;
-    // The real events that are still to come must not repeat the inferred ones.
+    // Keep the mark while real events may still arrive, so that they do not repeat the inferred events.
     if (row.realReapUntil !== undefined) return true;
     if (row.isReaped) return false;
     return row.hasFailed && (types.has('member-reap') || (state === 'failed' && types.has('member-leave')));

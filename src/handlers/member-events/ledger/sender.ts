@@ -7,7 +7,7 @@ import { catchUpEvents, isAlreadyTold, placeOf } from './reconcile.ts';
 import { withdraw } from './results.ts';
 import type { ClusterView, Mark, Notice, Row, Subscriber } from './types.ts';
 
-/** How long a subscriber that got no departure of a replaced member can still get its leave. */
+/** How long a handler that got no departure of a replaced member keeps its mark, in case the member's leave becomes known. */
 const MAX_LEAVE_WAIT_MS: Millis = 60_000;
 
 /** Sends the real and the catch-up events about one member. Each event is recorded when it is sent. */
@@ -45,7 +45,7 @@ export class Sender {
       const hasEntered = select(row, subscriber, this.#lastId);
       const mark = row.marks.get(key);
       if (!mark?.isSelected || !types.has(type)) continue;
-      // A script that takes updates adds a member on the update with which it enters the selection.
+      // Count this update as the join, because a script adds the member on the update that brings it into the selection.
       if (hasEntered && type === 'member-update' && types.has('member-join'))
         recordRun(mark, { id: this.nextId(), key, type: 'member-join', member: row.member }, true);
       this.#send(now, row, { key, type, isCatchUp: false });
@@ -55,7 +55,7 @@ export class Sender {
   /** Passes on a real departure. */
   departure(now: Millis, row: Row, member: MemberInfo, type: DepartureType): void {
     row.member = member;
-    // A member that is pruned before its failure is detected has no other event.
+    // Infer the removal first, because a member that is pruned before its failure is detected gets only a reap.
     if (type === 'member-reap' && (row.state === 'live' || row.state === 'unconfirmed'))
       this.inferred(now, row, member.status === 'failed' ? 'member-failed' : 'member-leave');
     const receivers = [...this.#subscribers.values()].filter(({ key, types, selects }) => {
@@ -74,7 +74,7 @@ export class Sender {
     for (const subscriber of this.#subscribers.values()) this.#catchUp(now, row, subscriber);
   }
 
-  /** Ends an unseen member whose address has passed to `successor`. */
+  /** Infers the removal and the reap of an unseen member whose address has passed to `successor`. */
   replaced(now: Millis, row: Row, successor: string): void {
     // On a host without a cluster, the member is the host's own former name, which has not failed.
     const removal = this.#view.isStandalone() ? 'member-leave' : missedRemoval(row, this.#view);
@@ -84,10 +84,7 @@ export class Sender {
       if (mark.runs.length === 0) mark.keptUntil = now + MAX_LEAVE_WAIT_MS;
   }
 
-  /**
-   * Sends the leave of a replaced member to a handler that takes no other departure. A script that removes by address would
-   * lose a successor that has joined already, so that join is repeated.
-   */
+  /** Sends the leave of a replaced member to a handler that takes no other departure. */
   finalLeave(now: Millis, row: Row, { key }: Subscriber, successor: string, joined?: Row): void {
     const member = { ...row.member, status: 'left' } as const;
     this.#send(
@@ -95,6 +92,7 @@ export class Sender {
       { ...row, member },
       { key, type: 'member-leave', isCatchUp: true, successors: [successor] },
     );
+    // Repeat the join of a successor that has already joined, because a script that removes by address has just removed it.
     if (joined?.marks.get(key)?.isSelected && placeOf(joined.member) === placeOf(member))
       this.#send(now, joined, { key, type: 'member-join', isCatchUp: true });
   }
@@ -107,7 +105,7 @@ export class Sender {
       else this.#catchUp(now, row, subscriber);
   }
 
-  /** Repeats a handler's failed event, or the join of a live member. */
+  /** Repeats a handler's failed event, or the join of a live member, for `handlers sync`. */
   repair(now: Millis, row: Row, mark: Mark, subscriber: Subscriber): void {
     for (const type of withdraw(row, mark, subscriber, this.#hasReturned(row)))
       this.#send(now, row, { key: subscriber.key, type, isCatchUp: true });

@@ -16,7 +16,7 @@ export function rekey({ rows, notices }: LedgerState, keys: ReadonlyMap<string, 
   }
 }
 
-/** A handler that is added while another is removed may be its edited or renamed form, so it gets the missing departures. */
+/** Passes the departures that removed handlers still lacked to the added handlers, which may be their edited or renamed forms. */
 export function inherit(
   row: Row,
   current: ReadonlyMap<string, Subscriber>,

@@ -12,7 +12,7 @@ export interface Subscriber {
   readonly timeoutMs: Millis;
   /** True if the handler's own queue does not keep its runs in order. */
   readonly isConcurrent: boolean;
-  /** True if the handler shares one order of runs with all others that have this flag. */
+  /** True if `serial_event_handlers` applies, so that the handler runs one at a time with all other serial handlers. */
   readonly isSerial: boolean;
 }
 
@@ -20,7 +20,7 @@ export interface Subscriber {
 export interface ClusterView {
   /** Returns the member unless it has failed, has left or is unknown. */
   liveMember(name: string): MemberInfo | undefined;
-  /** Copies and sorts the member table, so do not call it for each member. */
+  /** Returns all live members. It copies and sorts the member table, so do not call it for each member. */
   liveMembers(): readonly MemberInfo[];
   /** True if the member is in the member table, whatever its status. Its next change then causes a real event. */
   isInTable(name: string): boolean;
@@ -29,7 +29,7 @@ export interface ClusterView {
   /** True if the member has left, and its reap is not due yet. */
   hasTombstone(name: string): boolean;
   evidenceOf(name: string): AbsenceEvidence;
-  /** True after the first state sync, or if no member is expected with which to sync. */
+  /** True after the first state sync, or if the node expects no other member with which it could sync. */
   isSynced(): boolean;
   seesHalfOfRoster(): boolean;
   requestSync(): void;
@@ -39,7 +39,7 @@ export interface ClusterView {
 export interface Notice {
   /** Increases in the order of the events. */
   readonly id: number;
-  /** Changes if a reload edits the handler's `event_handlers` entry. */
+  /** The key of the receiving handler. It changes if a reload edits the handler's `event_handlers` entry. */
   key: string;
   readonly type: MemberEventType;
   readonly member: MemberInfo;
@@ -71,25 +71,25 @@ export interface Run extends Pick<Notice, 'id' | 'key' | 'type' | 'member'> {
   readonly isOk: boolean;
 }
 
-/** What one handler's list has been told about one member. A mark without runs means "may be listed". */
+/** What one handler has been sent about one member. A mark without runs means that the handler may list the member. */
 export interface Mark {
   /** True while the member is live and the handler selects it. */
   isSelected: boolean;
-  /** The last id before `isSelected` changed. Only later events describe the member as it is now. */
+  /** The last notice id before `isSelected` changed. Only runs with a higher id describe the member as it is now. */
   since: number;
-  /** The latest run of each type, of the handler and of its partners, in finishing order. */
+  /** The latest run of each event type, in finishing order. Includes the runs of partners: handlers that edit the same list. */
   runs: readonly Run[];
-  /** An expired failure is no longer reported, but a sync still repairs it. */
+  /** The handler's latest failed event. Once it has expired, it is no longer reported, but `handlers sync` still repairs it. */
   failure?: (Pick<Notice, 'id' | 'type' | 'at'> & { readonly isExpired?: boolean }) | undefined;
-  /** When the removal first failed, if that was before the start. */
+  /** When the handler's removal of the member first failed, if that was before the agent started. */
   failingSince?: Millis | undefined;
   /** Until when a power cut may undo the script's removal. */
   unsyncedUntil?: Millis | undefined;
-  /** Until when the mark of a replaced member is kept without any run, in case a leave becomes known. */
+  /** Until when a mark without runs is kept after another member took the address, in case the member's leave becomes known. */
   keptUntil?: Millis | undefined;
 }
 
-/** A member's state according to the events so far. It is `unconfirmed` from the start until there is evidence. */
+/** A member's state according to the events so far. After a start, a saved member is `unconfirmed` until there is evidence. */
 export const MEMBER_STATES = ['live', 'unconfirmed', 'failed', 'left'] as const;
 
 /** All that the ledger knows about one member. */
@@ -103,13 +103,13 @@ export interface Row {
   hasFailed: boolean;
   /** True if the member has had no real join or reap since the start, so that no real event about it may ever arrive. */
   isUnseen: boolean;
-  /** Until when an unseen member may get a real reap. Infinite while the member is in the member table. */
+  /** Until when the cluster may still report the reap of an unseen member. Infinite while it is in the member table. */
   realReapUntil?: Millis | undefined;
   /** By the key of the handler. */
   readonly marks: Map<string, Mark>;
 }
 
-/** What a start needs to know about a member. A record without `handlers` and `told` deletes the member. */
+/** The part of a row that is saved for the next start. A record with no handler in `handlers` or `told` deletes the member. */
 export interface LedgerRecord {
   readonly id: number;
   readonly member: MemberInfo;
