@@ -37,7 +37,8 @@ export function missedRemoval({ member, state, realReapUntil }: Row, view: Clust
   // `hasLeft` alone does not prove a leave, because the roster also sets it when a failed member is reaped.
   const isOnlyReaped =
     realReapUntil !== undefined && !view.isInTable(member.name) && !view.hasTombstone(member.name);
-  return (hasLeft && !isOnlyReaped) || hadLeft || state === 'left' ? 'member-leave' : 'member-failed';
+  const isLeaveKnown = (hasLeft && !isOnlyReaped) || hadLeft || state === 'left';
+  return isLeaveKnown ? 'member-leave' : 'member-failed';
 }
 
 /** Returns the next departure for which there is evidence. */
@@ -47,14 +48,14 @@ export function nextDeparture(row: Row, view: ClusterView, isGraceOver: boolean)
   const { isConfirmed, isExpected } = view.evidenceOf(name);
   const removal = missedRemoval(row, view);
   if (row.state === 'unconfirmed') {
+    const isFailureInferred = removal === 'member-failed' && status !== 'failed';
     // A host without a cluster cannot observe a failure.
-    if (removal === 'member-failed' && status !== 'failed' && view.isStandalone()) return undefined;
+    if (isFailureInferred && view.isStandalone()) return undefined;
     return isConfirmed || isGraceOver ? removal : undefined;
   }
   if (view.isInTable(name)) return undefined;
   if (row.state === 'failed' && removal === 'member-leave') return removal;
   if (row.realReapUntil !== undefined) return undefined;
-  return row.hasFailed && !row.isReaped && !isExpected && !view.hasTombstone(name)
-    ? 'member-reap'
-    : undefined;
+  const isReapDue = row.hasFailed && !row.isReaped && !isExpected && !view.hasTombstone(name);
+  return isReapDue ? 'member-reap' : undefined;
 }

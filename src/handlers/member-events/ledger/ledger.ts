@@ -4,7 +4,7 @@ import type { MemberEvent, MemberInfo } from '../../../events/event.ts';
 import { type DepartureType, depart, missedRemoval, nextDeparture, realReapDeadline } from './absence.ts';
 import { StartupGrace } from './grace.ts';
 import { assertInvariants } from './invariants.ts';
-import { forgetJoin, markOf, recordFailure, recordRun, select } from './marks.ts';
+import { forgetJoin, isReported, markOf, recordFailure, recordRun, select } from './marks.ts';
 import { NoticeOrder } from './notice-order.ts';
 import { NOTHING_OUTSTANDING, outstandingOf } from './outstanding.ts';
 import { newRow } from './records.ts';
@@ -112,7 +112,7 @@ export class MemberLedger {
     for (const { marks } of this.#editAll()) {
       const mark = marks.get(key);
       // `skipsFailed` leaves out a member whose event has failed, because that event may have crashed the handler.
-      if (mark !== undefined && !(skipsFailed && mark.failure && !mark.failure.isExpired)) forgetJoin(mark);
+      if (mark !== undefined && !(skipsFailed && isReported(mark.failure))) forgetJoin(mark);
     }
   }
 

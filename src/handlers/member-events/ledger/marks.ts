@@ -43,6 +43,12 @@ export function forgetJoin(mark: Mark): void {
   if (mark.isSelected) mark.runs = mark.runs.filter(({ type }) => type !== 'member-join');
 }
 
+type UnexpiredFailure = NonNullable<Mark['failure']> & { readonly isExpired?: false };
+
+export function isReported(failure: Mark['failure']): failure is UnexpiredFailure {
+  return failure !== undefined && !failure.isExpired;
+}
+
 /** Records a failed run as the mark's failure, unless another result takes precedence. Call this function before `recordRun`. */
 export function recordFailure(
   now: Millis,
@@ -51,9 +57,10 @@ export function recordFailure(
 ): void {
   const { failure, runs, failingSince = now } = mark;
   // Ignore the failure if a later event has succeeded, because a persistent handler may finish its events out of order.
-  if (runs.some((run) => run.key === key && run.isOk && run.id > id && supersedes(run.type, type))) return;
-  if (failure !== undefined && !failure.isExpired && (failure.id > id || !supersedes(type, failure.type)))
-    return;
+  const isLaterSuccess = (run: Run): boolean => run.key === key && run.isOk && run.id > id;
+  if (runs.some((run) => isLaterSuccess(run) && supersedes(run.type, type))) return;
+  const keepsOldFailure = isReported(failure) && (failure.id > id || !supersedes(type, failure.type));
+  if (keepsOldFailure) return;
   mark.failure = { id, type, at: isPresence(type) ? now : failingSince };
 }
 
@@ -75,8 +82,7 @@ function supersedes(later: MemberEventType, earlier: MemberEventType): boolean {
 
 /** Returns the mark's next deadline: when its failure expires, or when `unsyncedUntil` or `keptUntil` passes. */
 export function deadlineOf({ failure, unsyncedUntil, keptUntil }: Mark): Millis {
-  const expiry =
-    failure === undefined || failure.isExpired ? Number.POSITIVE_INFINITY : failure.at + MAX_FAILURE_AGE_MS;
+  const expiry = isReported(failure) ? failure.at + MAX_FAILURE_AGE_MS : Number.POSITIVE_INFINITY;
   return Math.min(expiry, unsyncedUntil ?? expiry, keptUntil ?? expiry);
 }
 
@@ -84,7 +90,7 @@ export function deadlineOf({ failure, unsyncedUntil, keptUntil }: Mark): Millis 
 export function expire(now: Millis, mark: Mark): boolean {
   if (now >= (mark.unsyncedUntil ?? now)) mark.unsyncedUntil = undefined;
   if (now >= (mark.keptUntil ?? now)) mark.keptUntil = undefined;
-  if (mark.failure === undefined || mark.failure.isExpired || now < deadlineOf(mark)) return false;
+  if (!isReported(mark.failure) || now < deadlineOf(mark)) return false;
   mark.failure = { ...mark.failure, isExpired: true };
   return true;
 }

@@ -109,7 +109,8 @@ export class NoticeOrder {
     const waiting = new Set<string>();
     this.#deadlines.delete(name);
     for (const notice of notices) {
-      if (!notice.isWaiting || notice.member.name !== name || waiting.has(notice.key)) continue;
+      const isCandidate = notice.isWaiting && notice.member.name === name;
+      if (!isCandidate || waiting.has(notice.key)) continue;
       const earlier = notices.filter((other) => other.id < notice.id && this.#mustPrecede(other, notice));
       const waitMs = earlier.reduce((ms, other) => Math.max(ms, this.#timeoutMs(other)), 0);
       const until = notice.at + Math.min(waitMs, this.#timeoutMs(notice));

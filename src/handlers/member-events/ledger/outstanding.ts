@@ -1,6 +1,6 @@
 import type { Millis } from '../../../base/machine.ts';
 import { missedRemoval } from './absence.ts';
-import { MAX_FAILURE_AGE_MS } from './marks.ts';
+import { isReported, MAX_FAILURE_AGE_MS } from './marks.ts';
 import { catchUpEvents, lacksExit } from './reconcile.ts';
 import {
   type ClusterView,
@@ -41,10 +41,11 @@ export function outstandingOf(
   const isStranded = (mark: Mark, { state, member }: Row): boolean =>
     state === 'live' && !mark.isSelected && !pending.has(member.name) && lacksExit(mark, subscriber);
   const late = notices.filter((notice) => notice.key === key && now - notice.at >= LATE_MS);
+  // Any leave script may prune a list, so it counts too, except on a standalone host, where the wait would never end.
+  const reportsUnconfirmed = keepsList || (types.has('member-leave') && !view.isStandalone());
   return {
-    failed: names(({ failure }) => failure !== undefined && !failure.isExpired),
-    // Any leave script may prune a list, so it counts too, except on a standalone host, where no evidence would ever arrive.
-    unconfirmed: keepsList || (types.has('member-leave') && !view.isStandalone()) ? names(awaitsRemoval) : [],
+    failed: names(({ failure }) => isReported(failure)),
+    unconfirmed: reportsUnconfirmed ? names(awaitsRemoval) : [],
     stranded: canStrand ? names(isStranded) : [],
     late: [...new Set(late.map(({ member }) => member.name))],
   };

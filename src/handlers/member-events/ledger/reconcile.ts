@@ -32,9 +32,8 @@ function forSelected({ member }: Target, mark: Mark, subscriber: Subscriber): Me
   const isCurrent = toldAfter(mark, key, isStale).some(isPresence);
   if (isCurrent) return hasJoin ? [] : ['member-join'];
   // A separate update script gets no join, so only an update can correct its own outdated run.
-  return mark.runs.some((run) => run.key === key && isStale(run))
-    ? ['member-join', 'member-update']
-    : ['member-join'];
+  const hasOwnStaleRun = mark.runs.some((run) => run.key === key && isStale(run));
+  return hasOwnStaleRun ? ['member-join', 'member-update'] : ['member-join'];
 }
 
 /** True if the handler may list a live member that it no longer selects. */
@@ -48,9 +47,11 @@ function forDeparted({ state, isReaped }: Target, mark: Mark, { key }: Subscribe
   const told = toldAfter(mark, key, isAddition);
   const removal = state === 'left' ? 'member-leave' : 'member-failed';
   // Many scripts ignore a reap, so it replaces the removal only if nothing has added the member.
-  const isEnded = isReaped && (told.some(isRemoval) || (told.length > 0 && !mark.runs.some(isAddition)));
+  const isReapEnough = told.length > 0 && !mark.runs.some(isAddition);
+  const isEnded = isReaped && (told.some(isRemoval) || isReapEnough);
+  const hasRemoval = told.includes(removal) || told.includes('member-leave');
   const due: MemberEventType[] = [];
-  if (!isEnded && !told.includes(removal) && !told.includes('member-leave')) due.push(removal);
+  if (!isEnded && !hasRemoval) due.push(removal);
   if (isReaped && !told.includes('member-reap')) due.push('member-reap');
   return due;
 }

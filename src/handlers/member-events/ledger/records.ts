@@ -20,7 +20,8 @@ export function recordOf(
     const { isSelected, failure } = mark;
     const subscriber = roles.subscribers.get(key);
     const type = isSelected || failure !== undefined ? undefined : lastDeparture(mark, key);
-    if (type && subscriber && !pending.some((notice) => roles.affects(notice, subscriber))) {
+    const isFinished = type && subscriber && !pending.some((notice) => roles.affects(notice, subscriber));
+    if (isFinished) {
       told[key] = type;
       if (mark.unsyncedUntil !== undefined && roles.keepsList(subscriber)) unsynced.push(key);
       continue;

@@ -4,7 +4,7 @@ import { placeOf } from './reconcile.ts';
 import { awaitsLeave, type HandlerRoles } from './roles.ts';
 import type { Rows } from './rows.ts';
 import type { Sender } from './sender.ts';
-import type { ClusterView, MissedLeave, Row, Subscriber } from './types.ts';
+import type { ClusterView, MissedLeave, Row, Run, Subscriber } from './types.ts';
 
 /** Sends the departures of absent members whose address has passed to a new name, whether its join or their reap comes first. */
 export class Replacements {
@@ -29,8 +29,8 @@ export class Replacements {
     const owners = new Map<string, string[]>();
     for (const member of members) {
       const [place, known] = [placeOf(member), this.#rows.get(member.name)];
-      if (known?.state !== 'live' || placeOf(known.member) !== place)
-        owners.set(place, [...(owners.get(place) ?? []), member.name]);
+      const isNewAtAddress = known?.state !== 'live' || placeOf(known.member) !== place;
+      if (isNewAtAddress) owners.set(place, [...(owners.get(place) ?? []), member.name]);
     }
     const names = new Set(members.map(({ name }) => name));
     for (const row of absent) {
@@ -60,11 +60,8 @@ export class Replacements {
     for (const subscriber of row.state === 'failed' ? this.#awaitingLeaves() : []) {
       const { key, types } = subscriber;
       const mark = row.marks.get(key);
-      if (
-        !mark ||
-        mark.runs.some((run) => run.key === key && run.type === 'member-leave' && run.id > mark.since)
-      )
-        continue;
+      const isOwnLeave = (run: Run): boolean => run.key === key && run.type === 'member-leave';
+      if (!mark || mark.runs.some((run) => isOwnLeave(run) && run.id > mark.since)) continue;
       // A separate removal script may be an alert, which must not report a leave that never happened, so it gets none.
       if (types.has('member-join'))
         this.#sender.finalLeave(now, this.#rows.edit(row), subscriber, successor, this.#rows.get(successor));

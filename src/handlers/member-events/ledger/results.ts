@@ -22,18 +22,19 @@ export function recordResult(
   { isOk, origin }: Result,
 ): void {
   const runner = roles.subscribers.get(notice.key);
-  const counts = origin === 'ledger' || (runner !== undefined && isTrueOf(row, notice, runner));
+  const isValid = origin === 'ledger' || (runner !== undefined && isTrueOf(row, notice, runner));
   // A rerun or a test can clear a failure, but never causes one. If its event is not true of the member, a test is ignored, but a
   // rerun is recorded, so that a catch-up event corrects it.
-  if (origin !== 'ledger' && (counts ? !isOk : origin === 'test')) return;
+  const isIgnoredIfManual = isValid ? !isOk : origin === 'test';
+  if (origin !== 'ledger' && isIgnoredIfManual) return;
   for (const subscriber of roles.subscribers.values()) {
     const { key, selects } = subscriber;
     if (!roles.affects(notice, subscriber)) continue;
     const adds = isPresence(notice.type) && selects(notice.member);
     const mark = adds ? markOf(row, key) : row.marks.get(key);
     if (mark === undefined) continue;
-    if (counts && isOk) recordSuccess(mark, notice, subscriber === runner);
-    else if (counts && subscriber === runner) recordFailure(now, mark, notice);
+    if (isValid && isOk) recordSuccess(mark, notice, subscriber === runner);
+    else if (isValid && subscriber === runner) recordFailure(now, mark, notice);
     recordRun(mark, notice, isOk);
     if (!isPresence(notice.type)) mark.unsyncedUntil = now + UNSYNCED_MS;
   }
@@ -50,8 +51,9 @@ export function withdraw(
   if (mark.failure === undefined) return [];
   const { type } = mark.failure;
   const isLive = row.state === 'live';
+  const isFinal = type === 'member-leave' || type === 'member-reap';
   // Do not repeat the leave or reap of a member that has returned. Keep the failure, as flap damping may never release the join.
-  if (!isLive && hasReturned && (type === 'member-leave' || type === 'member-reap')) return [];
+  if (!isLive && hasReturned && isFinal) return [];
   mark.failure = undefined;
   mark.failingSince = undefined;
   mark.runs = mark.runs.filter((run) => run.isOk || run.key !== key);

@@ -27,7 +27,8 @@ function isPair(a: Types, b: Types): boolean {
 
 /** True if two scripts may edit one file: a join script and a removal script, or separate leave and failure scripts. */
 export function mayShareFile(a: Types, b: Types): boolean {
-  return isPair(a, b) || (onlyRemoves(a) && onlyRemoves(b) && ![...a].some((type) => b.has(type)));
+  const splitRemovals = onlyRemoves(a) && onlyRemoves(b) && ![...a].some((type) => b.has(type));
+  return isPair(a, b) || splitRemovals;
 }
 
 /** True if a run of `first` on this event may change the list of `second`: one adds members, and only the other removes them. */

@@ -110,16 +110,17 @@ export class Rows {
     const isDeparted = row.state !== 'live' && row.marks.size > 0;
     if (row.state !== 'live' && !isDeparted) this.#byName.delete(name);
     this.departed[isDeparted ? 'add' : 'delete'](row);
+    const isUnseen = isDeparted && row.isUnseen;
     // Request a tick at once, because a newly unseen member needs a review.
-    if (isDeparted && row.isUnseen && !this.unseen.has(row)) this.#deadline = Number.NEGATIVE_INFINITY;
-    this.unseen[isDeparted && row.isUnseen ? 'add' : 'delete'](row);
+    if (isUnseen && !this.unseen.has(row)) this.#deadline = Number.NEGATIVE_INFINITY;
+    this.unseen[isUnseen ? 'add' : 'delete'](row);
   }
 
   #matters(row: Row, mark: Mark, subscriber: Subscriber, pending: readonly Notice[]): boolean {
     const { state, marks } = row;
     const { key, types } = subscriber;
-    if (mark.isSelected || (mark.unsyncedUntil ?? mark.keptUntil) !== undefined || state === 'unconfirmed')
-      return true;
+    const awaitsDeadline = (mark.unsyncedUntil ?? mark.keptUntil) !== undefined;
+    if (mark.isSelected || awaitsDeadline || state === 'unconfirmed') return true;
     const failed = [...marks].flatMap(([owner, { failure }]) => (failure ? { ...failure, key: owner } : []));
     if ([...pending, ...failed].some((run) => this.#roles.affects(run, subscriber))) return true;
     if (state === 'live') return lastDeparture(mark, key) === undefined;
@@ -127,7 +128,8 @@ export class Rows {
     // Keep the mark while real events may still arrive, so that they do not repeat the inferred events.
     if (row.realReapUntil !== undefined) return true;
     if (row.isReaped) return false;
-    return row.hasFailed && (types.has('member-reap') || (state === 'failed' && types.has('member-leave')));
+    const mayGetLeave = state === 'failed' && types.has('member-leave');
+    return row.hasFailed && (types.has('member-reap') || mayGetLeave);
   }
 
   /** Returns the row's record if it differs from the saved one. */

@@ -46,7 +46,8 @@ export class Sender {
       const mark = row.marks.get(key);
       if (!mark?.isSelected || !types.has(type)) continue;
       // Count this update as the join, because a script adds the member on the update that brings it into the selection.
-      if (hasEntered && type === 'member-update' && types.has('member-join'))
+      const countsAsJoin = hasEntered && type === 'member-update' && types.has('member-join');
+      if (countsAsJoin)
         recordRun(mark, { id: this.nextId(), key, type: 'member-join', member: row.member }, true);
       this.#send(now, row, { key, type, isCatchUp: false });
     }
@@ -56,8 +57,8 @@ export class Sender {
   departure(now: Millis, row: Row, member: MemberInfo, type: DepartureType): void {
     row.member = member;
     // Infer the removal first, because a member that is pruned before its failure is detected gets only a reap.
-    if (type === 'member-reap' && (row.state === 'live' || row.state === 'unconfirmed'))
-      this.inferred(now, row, member.status === 'failed' ? 'member-failed' : 'member-leave');
+    const skipsRemoval = type === 'member-reap' && (row.state === 'live' || row.state === 'unconfirmed');
+    if (skipsRemoval) this.inferred(now, row, member.status === 'failed' ? 'member-failed' : 'member-leave');
     const receivers = [...this.#subscribers.values()].filter(({ key, types, selects }) => {
       const mark = row.marks.get(key);
       return types.has(type) && (mark === undefined ? selects(member) : !isAlreadyTold(row, mark, key, type));

@@ -28,14 +28,11 @@ export function inherit(
     mark.failure === undefined ? lastDeparture(mark, key) : undefined,
   );
   const isOwed = told.includes(undefined);
-  if (!isOwed && (row.isReaped || !told.includes('member-failed'))) return;
+  const mayGetMoreDepartures = !row.isReaped && told.includes('member-failed');
+  if (!isOwed && !mayGetMoreDepartures) return;
   for (const { key } of added.filter(({ selects }) => selects(member))) {
     const mark = markOf(row, key);
-    if (!isOwed)
-      recordRun(
-        mark,
-        { id, key, type: row.state === 'left' ? 'member-leave' : 'member-failed', member },
-        true,
-      );
+    const type = row.state === 'left' ? 'member-leave' : 'member-failed';
+    if (!isOwed) recordRun(mark, { id, key, type, member }, true);
   }
 }
