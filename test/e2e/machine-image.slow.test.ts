@@ -3,7 +3,7 @@ import { blocksUnder } from '../support/guides.ts';
 import { installBuild } from '../support/lab/install.ts';
 import { canRunLab, MAX_LAB_START_MS, startLab } from '../support/lab/lab.ts';
 
-const [REJOINS] = blocksUnder('docs/hosts.md', '## An image that rejoins automatically', 'sh');
+const [REJOINS] = blocksUnder('docs/hosts.md', '### An image that rejoins automatically', 'sh');
 const [RUNS_JOIN] = blocksUnder('docs/hosts.md', '### Machine images and clones', 'sh');
 
 it.runIf(canRunLab('machine images')).each(['address', 'token'])(
