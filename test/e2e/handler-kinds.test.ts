@@ -67,6 +67,9 @@ describe('a module that responds from a callback', () => {
     await expect
       .poll(() => ['exceeds limit', 'already sent', 'past the deadline', 'is not a query'].map(count))
       .toEqual([2, 1, 1, 1]);
+    const { stdout: runs } = await agent.cli(['handlers', 'log', 'script', '-limit=0']);
+    expect(runs).toMatch(/query: late\n.*ok .*from a callback; response is past the deadline/);
+    expect(runs).toMatch(/query: timer\n.*failed .*exceeds limit/);
 
     await agent.cli(['event', 'bug']);
     expect(await agent.gone).toBe(1);

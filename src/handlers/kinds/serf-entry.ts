@@ -1,6 +1,7 @@
 import { asBuffer } from '../../base/bytes.ts';
+import { describeEvent } from '../../events/event.ts';
 import { memberTypesOf } from '../../events/filter.ts';
-import type { ScriptRun } from '../../system/scripts/outcome.ts';
+import type { RunOutcome, ScriptRun } from '../../system/scripts/outcome.ts';
 import { runHandlerProgram } from '../../system/scripts/program.ts';
 import { scriptLaunch } from '../../system/scripts/spawn-spec.ts';
 import { viewFilter } from '../../view-policy/view.ts';
@@ -76,7 +77,7 @@ function entryWork(spec: SerfEntry, parts: HandlerParts): EventWork {
 }
 
 async function start(
-  { kind, command }: SerfEntry,
+  { kind, command, text }: SerfEntry,
   { event, cause }: Job,
   parts: HandlerParts,
   earlier: Promise<unknown> | undefined,
@@ -84,7 +85,9 @@ async function start(
   const { context, limits, inherited } = parts;
   // If a query is replayed from the run history, no client is waiting for the response.
   const isAsked = event.type === 'query' && cause === 'event';
-  if (kind === 'module') return runModuleHandler({ path: command, event, context, limits, isAsked });
+  const record = (outcome: RunOutcome): void =>
+    parts.history.note({ handler: text, about: describeEvent(event) }, outcome);
+  if (kind === 'module') return runModuleHandler({ path: command, event, context, limits, isAsked, record });
   if (parts.runProgram !== undefined)
     return parts.runProgram(
       { command: command.split(' '), timeoutMs: limits.timeoutMs },

@@ -58,7 +58,7 @@ function runProblems(
   }
   if (figures['stuck_attempt'] !== undefined) {
     const text = `${who} gets the same event repeatedly (attempt ${figures['stuck_attempt']}), because it does not acknowledge it`;
-    const next = `the usual cause is buffered output, so flush stdout after each {"ack": ID}; for a wrong ID or a crash, see ${handlerCommand('log', name)}`;
+    const next = `see ${handlerCommand('log', name)} for a crash or a wrong ID; otherwise, the usual cause is a missing flush of stdout after {"ack": ID}. 'retry.attempts' limits the repeats`;
     return [{ text, next }];
   }
   if (last?.state !== 'failed' || last.dismissed)

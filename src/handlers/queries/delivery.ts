@@ -6,13 +6,14 @@ import type { RunOutcome } from '../../system/scripts/outcome.ts';
 import type { QueuedHandler } from '../handler.ts';
 import { resultOf } from '../user-events/delivery.ts';
 
-const SEE_LOG = "see 'reeve handlers log NAME' there";
+const SEE_LOG = "see 'reeve handlers' and 'reeve handlers log HANDLER' there";
 const NO_HANDLER =
   "no handler matches the query, and no RPC client has responded; check the name, and see 'reeve handlers' there";
 const QUEUED = "the query is still queued for a busy handler; raise -timeout, or see 'reeve handlers' there";
-const RUNNING = 'its handler is still running; raise -timeout';
-const NO_OUTPUT = `its handler succeeded without output on stdout; ${SEE_LOG}`;
-const NO_RESPONSE = `its handler got the query, but has not responded; ${SEE_LOG}`;
+const RUNNING = 'the handler is still running; raise -timeout';
+const RETRYING = `the handler has failed, and is being retried; ${SEE_LOG}`;
+const NO_OUTPUT = `the handler succeeded without output on stdout; ${SEE_LOG}`;
+const NO_RESPONSE = `the handler got the query, but has not responded; ${SEE_LOG}`;
 
 /** Queues each query for the handlers that match it, and remembers how their runs ended. */
 export class QueryDelivery {
@@ -37,13 +38,17 @@ export class QueryDelivery {
     const results = this.#results.get(queryId);
     if (results === undefined) return undefined;
     if (results.size === 0) return [NO_HANDLER];
-    const all = [...results].map(
-      ([handler, result]) => result ?? (handler.isQueued(queryId) ? QUEUED : RUNNING),
-    );
+    const all = [...results].map(([handler, result]) => result ?? progressText(handler, queryId));
     // Silent successes are omitted if another handler has a problem, because they may come from a handler that only logs events.
     const problems = all.filter((reason) => reason !== NO_OUTPUT && reason !== NO_RESPONSE);
     return [...new Set(problems.length > 0 ? problems : all)];
   }
+}
+
+function progressText(handler: QueuedHandler, queryId: number): string {
+  const { state, figures } = handler.status;
+  if (state === 'retrying' || figures['stuck_attempt'] !== undefined) return RETRYING;
+  return handler.isQueued(queryId) ? QUEUED : RUNNING;
 }
 
 function resultText(
@@ -52,5 +57,5 @@ function resultText(
   why: string | undefined,
 ): string {
   if (outcome?.ok) return spec.kind === 'script' || spec.kind === 'classic' ? NO_OUTPUT : NO_RESPONSE;
-  return `its handler ${outcome ? 'failed' : 'dropped the query'} (${resultOf(outcome, why).reason}); ${SEE_LOG}`;
+  return `the handler ${outcome ? 'failed' : 'dropped the query'} (${resultOf(outcome, why).reason}); ${SEE_LOG}`;
 }

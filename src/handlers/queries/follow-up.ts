@@ -42,7 +42,7 @@ const MAX_REASONS_LENGTH = 600;
 const NOT_ASKED =
   'not asked for a reason, because too many members are silent; select fewer with -node or -tag';
 const NO_REPLY = "it did not reply to a second request either; run 'reeve reachability'";
-const NOT_RECEIVED = 'it has not received the query; send it again';
+const NOT_RECEIVED = 'it has not received the query so far; if the query is safe to repeat, send it again';
 const NO_RECORD =
   "it has no record of the query, after a restart, a change of its tags or many queries; see 'reeve handlers' there";
 const TOO_LARGE = "its response was too large; print less, or raise 'query_response_size_limit' there";

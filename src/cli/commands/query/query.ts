@@ -44,7 +44,7 @@ export const command = defineCommand({
     ['--json uptime', 'Print responses as JSON when the query ends'],
   ],
   describe: [
-    'Sends a query to the cluster. Each node runs its handlers for that query name and returns their standard output. The query ends when every targeted live member has responded or the timeout expires. On a terminal or with --strict, the agent then asks the missing members for up to 2 s more. Each repeats its response or gives a reason, which is listed on standard error.',
+    'Sends a query to the cluster. Each node runs its handlers for that query name and returns their standard output. The query ends when every targeted live member has responded or the timeout expires. With --strict, or with text output on a terminal, the agent then asks the missing members for up to 2 s more. Each repeats its response or gives a reason, which is listed on standard error.',
     'Scripts should use --strict. The exit code is then 0 if all targets responded, 3 if a response reports failure, or 4 if a response is missing. Without -node, it is also 4 if the agent has not reached its cluster yet. A node named with -node counts as a target even if the node is not a live member. Standard error also lists the failed and stopped members that match the filters. Such a member affects the exit code only if you name that member with -node.',
     'A response counts as a failure if its first line starts with ERROR, FAIL, FAILED, FAILURE or CRITICAL, followed by a colon, " - " or the end of the line. A response also counts as a failure if it is a JSON object that has "ok": false, or an "error" other than null, false, 0, "" and []. An "error" of {} counts, because that is how JavaScript serializes an Error.',
   ].join('\n\n'),

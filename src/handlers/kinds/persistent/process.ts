@@ -50,7 +50,7 @@ export class PersistentHandler implements QueuedHandler {
   #pumping = false;
   #finishing = false;
   #isRestarting = false;
-  /** True if the process was started before the latest edit. */
+  /** True if an edit or a rerun has asked for a new process, which then starts without a backoff. */
   #isOutdated = false;
   /** The time that the process gets between TERM and KILL. Undefined until the process must stop. */
   #graceMs: number | undefined;
@@ -137,6 +137,7 @@ export class PersistentHandler implements QueuedHandler {
     settled?: Settled,
   ): Promise<RunOutcome | undefined> {
     if (event === undefined) {
+      this.#isOutdated = true;
       this.#stopProcess(this.spec.stopGraceMs);
       return Promise.resolve(plainOutcome(true, 'the process is started again'));
     }
@@ -274,6 +275,7 @@ export class PersistentHandler implements QueuedHandler {
     this.#isOutdated = false;
     this.#end = 'exit';
     this.#remark = undefined;
+    this.#hasLoggedStray = false;
     const start = {
       handler: this.spec.name,
       cause: 'process',
@@ -379,6 +381,7 @@ export class PersistentHandler implements QueuedHandler {
     const query = this.#feed.takeQuery(ack.ack);
     if (query !== undefined && ack.answer !== undefined) this.#answer(query, ack.answer);
     if (this.#feed.acknowledge(ack.ack)) this.#schedulePump();
+    else this.#stray(line, 'acknowledged an ID that no pending event has');
   }
 
   #answer(query: number, answer: unknown): void {
@@ -392,13 +395,14 @@ export class PersistentHandler implements QueuedHandler {
     }
   }
 
-  #stray(line: string): void {
+  #stray(
+    line: string,
+    problem = 'printed a line that is not an acknowledgement of the form {"ack": ID}',
+  ): void {
     this.#parts.context.log('DEBUG', `Handler '${this.spec.name}' stdout: ${line}`);
     if (!this.spec.acknowledge || this.#hasLoggedStray || line.trim() === '') return;
     this.#hasLoggedStray = true;
-    this.#warn(
-      `printed a line that is not an acknowledgement of the form {"ack": ID}: ${line.slice(0, 200)}`,
-    );
+    this.#warn(`${problem}: ${line.slice(0, 200)}`);
   }
 
   /** Reports a mistake of the process in the log, and in the record that `handlers log` shows. */

@@ -8,7 +8,7 @@ import { runToEnd } from '../../../sim/platform/run.ts';
 const TIMEOUT_MS = 300;
 
 /** Simulated agents. n1 sends the queries, and `plan` describes the run of the other agents' handler for `q`. */
-async function cluster(plan, hosts = 2) {
+async function cluster(plan, hosts = 2, fields = {}) {
   const stage = new Stage(1, { hosts });
   const { world } = stage;
   const runs = [];
@@ -20,7 +20,7 @@ async function cluster(plan, hosts = 2) {
   for (const host of stage.hosts) {
     host.anchors = stage.hosts.slice(0, 1);
     host.config.handlers = {
-      reply: { command: ['script', 'SECRET'], events: ['query:q'] },
+      reply: { command: ['script', 'SECRET'], events: ['query:q'], ...fields },
       audit: { command: ['quiet'], events: ['query:q'] },
     };
   }
@@ -91,20 +91,25 @@ it('asks nothing after a complete query', async () => {
 describe('a member without a response', () => {
   it.each([
     ['has no handler', {}, 'other', /^no handler matches/],
-    ['is slow', { tookMs: 5_000, output: 'SECRET' }, 'q', /^its handler is still running; raise -timeout$/],
+    ['is slow', { tookMs: 5_000, output: 'SECRET' }, 'q', /^the handler is still running; raise -timeout$/],
     [
       'has failed',
       { code: 3, output: 'SECRET' },
       'q',
-      /^its handler failed \(exit status 3\); see 'reeve handlers log NAME' there$/,
+      /^the handler failed \(exit status 3\); see .*'reeve handlers log HANDLER' there$/,
     ],
-    ['has printed nothing', {}, 'q', /^its handler succeeded without output on stdout; [^\n]*$/],
+    ['has printed nothing', {}, 'q', /^the handler succeeded without output on stdout; [^\n]*$/],
     ['has printed too much', { output: 'SECRET'.repeat(200) }, 'q', /^its response was too large/],
   ])('says that it %s', async (_cause, plan, name, reason) => {
     const result = await (await cluster(plan)).query(name);
     expect(result.reason).toMatch(reason);
     expect(result.reason).not.toContain('SECRET');
     expect(result.tookMs).toBeLessThan(TIMEOUT_MS + 100);
+  });
+
+  it('says that a failed run waits for its retry', async () => {
+    const { query } = await cluster({ code: 1 }, 2, { retry: { attempts: 2, backoff: '5s' } });
+    expect((await query()).reason).toMatch(/^the handler has failed, and is being retried/);
   });
 
   it('says that the query is queued behind a slow run', async () => {

@@ -76,6 +76,27 @@ describe('an event that is not acknowledged', () => {
   });
 });
 
+test('a rerun starts the next process without a backoff or a warning', async () => {
+  const { runner, handler, context, received } = persistent('true', {
+    retry: { ...retry, backoffMs: 600_000, maxBackoffMs: 600_000 },
+  });
+  deliver(runner, user('deploy', 1));
+  await received(1);
+  await runner.again(handler, undefined, 'rerun');
+  await received(2);
+  expect([context.lines, handler.status.failures]).toEqual([[], 0]);
+});
+
+test("a wrong ID is logged once, and appears in the process's record", async () => {
+  const { runner, context, handler, active } = persistent(
+    `echo '{"ack": 0}'; echo '{"ack": 0}'; echo '{"ack": 1}'`,
+  );
+  deliver(runner, user('deploy', 1));
+  await until('the acknowledgement', () => handler.status.figures.delivered === 1);
+  expect(context.lines.filter((line) => line.startsWith('[WARN]'))).toHaveLength(1);
+  expect(active().remark).toBe('it acknowledged an ID that no pending event has: {"ack": 0}');
+});
+
 describe('an answer', () => {
   async function answering(answer: string, refusal?: Error) {
     const setup = persistent(`echo '{"ack": 1, "answer": ${answer}}'`);
