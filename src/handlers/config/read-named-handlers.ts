@@ -109,7 +109,7 @@ function checkHandler(block: Block): string | undefined {
 export const HANDLER_KEYS = {
   handlers: {
     ...BLOCKS,
-    doc: 'Supervised handlers, by name; see [handlers.md](handlers.md).',
+    doc: 'Named handlers; see [handlers.md](handlers.md).',
     blocks: { noun: 'handler', fields: HANDLER_FIELDS, check: checkHandler },
   },
 } as const satisfies Readonly<Record<string, KeySpec>>;

@@ -5,7 +5,7 @@ it.each([
   ['two rows share an id', ({ a, b }) => Object.assign(a, { id: b.id })],
   ['a notice has a future id', ({ notice }) => Object.assign(notice, { id: 1_000 })],
   [
-    'a notice is held for no subscriber',
+    'a notice waits for no subscriber',
     ({ notice }) => Object.assign(notice, { key: 'gone', isWaiting: true }),
   ],
   ['a live member is reaped', ({ a }) => Object.assign(a, { isReaped: true })],

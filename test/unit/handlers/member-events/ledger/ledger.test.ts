@@ -31,7 +31,7 @@ describe('a reload', () => {
     expect(settled(handler('list', 'leave')).reload(LIST).drain()).toEqual(['list join* a,b']);
   });
 
-  it('omits a member whose join is held back by flap damping', () => {
+  it('omits a member whose join is delayed by flap damping', () => {
     const scene = settled().event('failed', 'b');
     scene.view.table.set('b', member('b'));
     expect(scene.reload(LIST).drain()).toEqual(['list join* a']);
