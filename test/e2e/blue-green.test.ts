@@ -1,13 +1,13 @@
 import { spawnSync } from 'node:child_process';
-import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
+import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { AGENT } from '../support/agents.ts';
 import { folderOfTest } from '../support/folder.ts';
+import { blocksUnder } from '../support/guides.ts';
 
-/** Runs the commands of docs/load-balancers.md on this test's own addresses. */
+/** Runs the commands of the blue/green guide in docs/load-balancers.md on this test's own addresses. */
 
-const ROOT = join(import.meta.dirname, '../..');
 const NET = '127.157';
 const PATH = `${process.env['PATH']}:/usr/sbin`;
 const canRun = ['haproxy', 'curl', 'python3', 'pgrep'].every(
@@ -23,10 +23,10 @@ describe.runIf(canRun)('the blue/green guide (skipped without haproxy, curl or p
     const folder = folderOfTest();
     mkdirSync(join(folder, 'bin'));
     symlinkSync(AGENT, join(folder, 'bin/reeve'));
-    const page = readFileSync(join(ROOT, 'docs/load-balancers.md'), 'utf8').replaceAll('127.0.', `${NET}.`);
-    const [balancer = '', servers, setBlue, request = '', setGreen, ...more] = [
-      ...page.matchAll(/^```sh\n([\s\S]*?)^```$/gm),
-    ].map(([, block]) => block);
+    const blocks = blocksUnder('docs/load-balancers.md', '## Blue/green switch', 'sh');
+    const [balancer = '', servers, setBlue, request = '', setGreen, ...more] = blocks.map((block) =>
+      block.replaceAll('127.0.', `${NET}.`),
+    );
     expect(more).toEqual([]);
     const answers = (color: string): string => wait(`[ "$(${request})" = "I am ${color}" ]`);
     const listServers = "grep -o 'server [bg][a-z]*' haproxy.cfg";

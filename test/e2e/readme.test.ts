@@ -1,9 +1,10 @@
 import { spawnSync } from 'node:child_process';
-import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
+import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { AGENT } from '../support/agents.ts';
 import { folderOfTest } from '../support/folder.ts';
+import { blocksUnder } from '../support/guides.ts';
 
 /** Runs the commands of the HAProxy tutorial on this test's own addresses, and checks the Ansible playbook. */
 
@@ -17,12 +18,13 @@ const canRun = ['haproxy', 'curl', 'python3', 'pgrep'].every(has);
 
 /** The tutorial's shell blocks, moved to this test's addresses. */
 function tutorialCommands(): readonly string[] {
-  const page = readFileSync(join(ROOT, 'docs/load-balancers.md'), 'utf8');
-  return [...page.matchAll(/^```sh\n([\s\S]*?)^```$/gm)]
-    .map(([, block = '']) => block)
-    .map((block) =>
-      block.replaceAll('127.0.', `${NET}.`).replace('-node=lb', `-node=lb -rpc-addr=${NET}.0.1:7373`),
-    );
+  return blocksUnder(
+    'docs/load-balancers.md',
+    '## Tutorial: an HAProxy backend that updates itself',
+    'sh',
+  ).map((block) =>
+    block.replaceAll('127.0.', `${NET}.`).replace('-node=lb', `-node=lb -rpc-addr=${NET}.0.1:7373`),
+  );
 }
 
 /** Repeats commands until their output holds all of `words`, and prints it. */
