@@ -85,3 +85,32 @@ it('ages its own event at once if a restart has restored its peers', () => {
   events.metPeer(15_000);
   expect(events.slots(20_000)[0].events).toMatchObject([{ ageSeconds: 10 }]);
 });
+
+it('delivers an old event after a join with replay', () => {
+  const { events, receive } = node();
+  events.cutoff.lift();
+  expect(receive(60)).toBe(true);
+});
+
+it('skips an old event whatever time the wall clock showed at the start', () => {
+  const { state, events, receive } = node();
+  state.wall = Date.UTC(2020, 0);
+  events.cutoff.start(0);
+  state.wall += 10_000;
+  expect(receive(11)).toBe(false);
+});
+
+it('logs a single skipped event after a delay in which others can join its line', () => {
+  const { on, receive } = node();
+  receive(60);
+  on.wake(10_000);
+  expect(on.log).toEqual([]);
+  on.wake(60_000);
+  expect(on.log).toMatchObject([{ fields: { count: 1 } }]);
+});
+
+it('gives the own event of a lone node no age', () => {
+  const { events } = node({ port: { members: { size: 1 } } });
+  events.send(10_000, 'boot', null, false);
+  expect(events.slots(20_000)[0].events).toMatchObject([{ ageSeconds: 0 }]);
+});

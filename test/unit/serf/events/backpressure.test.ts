@@ -1,7 +1,9 @@
 import { describe, expect, it } from 'vitest';
+import { EventBackpressure } from '../../../../src/serf/events/backpressure.ts';
 import { SimCluster } from '../../../../src/sim/cluster/cluster.ts';
 import type { SimNode } from '../../../../src/sim/cluster/node.ts';
 import { formConverged } from '../../../sim/converged.ts';
+import { bench, facts } from '../../../support/machines/serf-parts.ts';
 
 /** A cluster whose first member sends. */
 function scene(members: number) {
@@ -87,4 +89,16 @@ it('after a burst, events that are too old for the other members are not retrans
   world.run(20_000);
   expect(counts('serf.events')).toEqual(Array(7).fill(4_000));
   expect(counts('drop:event-too-old')).toEqual(Array(7).fill(0));
+});
+
+it('accepts events again after a while if the only peer stays alive but never acknowledges them', () => {
+  const peer = { status: 'alive', facts: facts('peer') };
+  const members = { get: () => peer, pick: (_count, isWanted) => [peer].filter(isWanted) };
+  const backpressure = new EventBackpressure(
+    bench({ port: { members, detours: new Map(), contact() {} } }).context,
+  );
+  expect(() => {
+    for (let i = 0; i < 10_000; i += 1) backpressure.admit(0, 100);
+  }).toThrow(expect.objectContaining({ code: 'ERR_EVENT_BACKLOG' }));
+  expect([1_000, 60_000].map((now) => backpressure.hasCapacity(now))).toEqual([false, true]);
 });

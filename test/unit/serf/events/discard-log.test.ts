@@ -60,3 +60,13 @@ it('limits the names in one report, and counts the other events', () => {
   expect(countsAt(3_000)).toHaveLength(MAX_REPORTED_NAMES);
   expect(on.counters.values.get('coalescing-unreported')).toBe(1);
 });
+
+it('reports a burst in one line, and keeps the interval after that line', () => {
+  const { receive, countsAt } = node();
+  for (const ltime of [1, 2]) receive(0, ltime, `host${ltime}`);
+  expect(countsAt(500)).toEqual([]);
+  receive(500, 1, 'late');
+  expect(countsAt(3_000)).toEqual([2]);
+  for (const ltime of [3, 4]) receive(3_200, ltime, `host${ltime}`);
+  expect([10_000, 63_000].map(countsAt)).toEqual([[], [1]]);
+});

@@ -184,4 +184,16 @@ describe('damping', () => {
     expect(flapping.suppressed.size).toBe(held);
     expect(storyOf('web-0')).toEqual(held > 0 ? HELD : [...HELD, 'join']);
   });
+
+  it.each(['leave', 'reap'])('ends with a %s event, and the name starts without a history', (type) => {
+    const { report, storyOf } = damping();
+    report('web', [...HELD, type, 'join', 'failed', 'join']);
+    expect(storyOf('web')).toEqual([...HELD, type, 'join', 'failed', 'join']);
+  });
+
+  it('does not count a change of tags as another return', () => {
+    const { report, log } = damping();
+    report('web', [...HELD, 'join', 'update']);
+    expect(log).toHaveLength(1);
+  });
 });

@@ -58,3 +58,22 @@ describe('broadcast queues', () => {
     expect(queues.waiting).toBe(false);
   });
 });
+
+it.each([
+  ['intents', true],
+  ['queries', true],
+  ['events', false],
+])('a message among the %s asks for gossip, and is urgent: %s', (queue, isUrgent) => {
+  const queues = new SerfQueues(bench().context, { size: 3 });
+  queues.add(queue, Uint8Array.of(1));
+  expect([queues.waiting, queues.urgent]).toEqual([true, isUrgent]);
+});
+
+it('checks the queues periodically, and does not warn about a queue that is exactly at its limit', () => {
+  const on = bench({ maxQueueDepth: 5, queueCheckIntervalMs: 100 });
+  const queues = new SerfQueues(on.context, { size: 3 });
+  queues.start(0);
+  for (let i = 0; i < 7; i += 1) queues.add('events', Uint8Array.of(i));
+  for (const now of [100, 200]) on.wake(now);
+  expect([queues.events.size, on.log.length]).toEqual([5, 1]);
+});

@@ -113,6 +113,12 @@ describe('receiving a query', () => {
     ['an empty filter', { filters: [Uint8Array.of(0, 0x90), new Uint8Array(0)] }, false],
     ['names announced and missing', { filters: [Uint8Array.of(0, 0xdd, 255, 255, 255, 255)] }, false],
     ['names announced, each there', { filters: [Uint8Array.of(0, 0xdd, 0, 0, 0, 1, 0xa1, 97)] }, true],
+    [
+      'a map of names announced and missing',
+      { filters: [Uint8Array.of(0, 0xdf, 255, 255, 255, 255)] },
+      false,
+    ],
+    ['one name announced and missing', { filters: [Uint8Array.of(0, 0xdd, 0, 0, 0, 1)] }, false],
     ['a filter that cannot be read', { filters: [Uint8Array.of(0, 0xc1)] }, true],
     ['a kind and nothing else', { filters: [Uint8Array.of(0)] }, true],
     ['a filter of a kind unknown here', { filters: [Uint8Array.of(9, 0xdd, 255, 255, 255, 255)] }, true],
@@ -162,6 +168,26 @@ describe('receiving a query', () => {
     expect(on.deadlines.size).toBe(MAX_OPEN_QUERIES);
     expect(() => queries.respond(0, first, new Uint8Array(1))).toThrow('response is past the deadline');
   });
+
+  it('accepts the first query after a restart, whose time is the minimum', () => {
+    const { queries } = answering(0, { queryMinTime: 10 } as never);
+    expect(queries.receive(0, question({ ltime: 10 }))).toBe(true);
+  });
+
+  it('accepts a query near the former time after the clock has jumped', () => {
+    const { on, queries } = answering();
+    queries.beforeJump();
+    on.context.clocks.query.witness(2 ** 50);
+    expect(queries.receive(0, question())).toBe(true);
+  });
+
+  it('closes a query after its deadline, so that it no longer counts against the limit', () => {
+    const { on, queries, idOfLast } = answering();
+    queries.receive(0, question());
+    expect(queries.load.size).toBe(1);
+    on.wake(60_000);
+    expect([queries.load.size, queries.fits(idOfLast(), new Uint8Array(1))]).toEqual([0, false]);
+  });
 });
 
 describe('answering a query', () => {
@@ -204,6 +230,33 @@ describe('answering a query', () => {
     expect(queries.fits(idOfLast(), new Uint8Array(largest + 1))).toBe(false);
     queries.respond(0, idOfLast(), new Uint8Array(largest));
     expect(sent[0]!.payload).toHaveLength(1024);
+  });
+});
+
+describe('the receipt of a query', () => {
+  it.each([
+    ['was delivered', 5, 77, { id: 1 }],
+    ['has another ID', 5, 1, 'missing'],
+    ['has another time', 3, 77, 'missing'],
+    ['did not match the filters', 5, 78, 'unknown'],
+    ['is from before the start', 2, 77, 'unknown'],
+  ])('tells whether a query has arrived that %s', (_what, ltime, id, receipt) => {
+    const { queries } = answering(0, { queryMinTime: 3 } as never);
+    queries.receive(0, question());
+    queries.receive(0, question({ id: 78, filters: encodeFilters(['other'], new Map()) }));
+    expect([queries.receiptOf(ltime, id)]).toMatchObject([receipt]);
+  });
+
+  it.each([
+    ['ERR_RESPONSE_SIZE', {}, 2_000],
+    ['ERR_QUERY_ADDRESS', { port: 0 }, 1],
+  ])('records that the response was refused with %s', (code, over, size) => {
+    const { queries, idOfLast } = answering();
+    queries.receive(0, question(over));
+    expect(() => queries.respond(0, idOfLast(), new Uint8Array(size))).toThrow(
+      expect.objectContaining({ code }),
+    );
+    expect(queries.receiptOf(5, 77)).toMatchObject({ refusal: code });
   });
 });
 
@@ -374,5 +427,60 @@ describe('asking a query', () => {
     const { part } = asking();
     const params = { ...plainQuery('q', null), relayFactor: 256 };
     expect(() => part.ask(0, params, () => {})).toThrow('relay factor 256 is not between 0 and 255');
+  });
+
+  it.each([-1, 1.5])('the relay factor %d is rejected', (relayFactor) => {
+    const params = { ...plainQuery('q', null), relayFactor };
+    expect(() => asking().part.ask(0, params, () => {})).toThrow(
+      expect.objectContaining({ code: 'ERR_RELAY_FACTOR' }),
+    );
+  });
+
+  it('counts acks and responses in separate metrics', () => {
+    const { on, ask, reply } = asking();
+    ask(true);
+    for (const from of ['a', 'b']) reply({ from, flags: QueryFlag.ack });
+    reply();
+    expect([on.counters.get('serf.query_acks'), on.counters.get('serf.query_responses')]).toEqual([2, 1]);
+  });
+
+  it('drops a response that is read after the deadline but before the timer has run', () => {
+    const { answers, part, ask } = asking();
+    const { ltime, id, timeoutMs } = ask();
+    part.response(timeoutMs + 1, { ltime, id, from: 'a', flags: 0, payload: null });
+    expect(answers).toEqual([undefined]);
+  });
+
+  it('keeps running until its deadline if a member fails', () => {
+    const { answers, part, ask } = asking();
+    ask();
+    part.memberDown(1, 'a');
+    expect(answers).toEqual([]);
+  });
+
+  it('keeps running until its deadline if its targets are unknown', () => {
+    const { on, part } = asking();
+    const params = {
+      ...plainQuery('q', null),
+      until: 'responses',
+      filterTags: new Map([['role', 'a{1000}']]),
+    };
+    const tallies = [];
+    const { timeoutMs } = part.ask(0, params, (_now, _answer, tally) => tallies.push(tally));
+    on.wake(timeoutMs - 1);
+    expect(tallies).toEqual([]);
+    on.wake(timeoutMs);
+    expect(tallies).toEqual([{ answered: [], acknowledged: [], silent: [] }]);
+  });
+
+  it('sorts the names in the tally', () => {
+    const { part, reply } = asking();
+    const params = { ...plainQuery('q', null), requestAck: true, filterNodes: ['f', 'e'] };
+    const tallies = [];
+    part.ask(0, params, (_now, _answer, tally) => tallies.push(tally));
+    for (const from of ['b', 'a']) reply({ from });
+    for (const from of ['d', 'c']) reply({ from, flags: QueryFlag.ack });
+    part.endAll(2);
+    expect(tallies.at(-1)).toEqual({ answered: ['a', 'b'], acknowledged: ['c', 'd'], silent: ['e', 'f'] });
   });
 });

@@ -79,3 +79,9 @@ describe('a query near the size of a datagram', () => {
     expect(nodes[0].serf.stats().get('query_queue')).toBe('0');
   });
 });
+
+it('sends a query with protocol version 4, the first that has queries', () => {
+  const { nodes } = cluster(1, { protocolVersion: 4 });
+  nodes[0].ask({ name: 'q' });
+  expect(nodes[0].queries()).toHaveLength(1);
+});

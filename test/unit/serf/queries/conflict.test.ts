@@ -35,13 +35,13 @@ const FOR = ballot();
 const AGAINST = ballot({ port: 1 });
 const UNKNOWN = conflictCodec.encode(null);
 
-function vote(isThere = true) {
+function vote(isThere = true, port = {}) {
   const pinged: string[] = [];
   const contact: SwimPort['contact'] = (_now, to, name, answered) => {
     pinged.push(`${name} ${hostPort(to)}`);
     if (isThere) answered(0);
   };
-  const on = bench({ port: { contact, members: { liveCount: 2 } } });
+  const on = bench({ port: { contact, members: { liveCount: 2 }, ...port } });
   const sinks: AnswerSink[] = [];
   const asked: QueryParams[] = [];
   const evictions: string[] = [];
@@ -59,7 +59,7 @@ function vote(isThere = true) {
   const noticed = () => conflict.noticed(0, SELF, facts('me', 7));
   const answer = (payload: Uint8Array) => sinks.at(-1)?.(0, { type: 'response', from: 'x', payload });
   const end = () => sinks.at(-1)?.(0, undefined);
-  return { on, asked, pinged, evictions, noticed, answer, end };
+  return { on, conflict, asked, pinged, evictions, noticed, answer, end };
 }
 
 describe('the name conflict vote', () => {
@@ -144,6 +144,63 @@ describe('the name conflict vote', () => {
     conflict.noticed(0, SELF, facts('me', 7));
     expect(tries).toBe(2);
     expect(on.texts()).toContain('Failed to start name resolution query: Feature not supported');
+  });
+
+  it('reports the rival until the vote is won', () => {
+    const { conflict, noticed, answer, end } = vote();
+    noticed();
+    expect(conflict.rival).toEqual({ address: facts('me', 7).address, votes: true });
+    answer(FOR);
+    end();
+    expect(conflict.rival).toBeUndefined();
+  });
+
+  it('does not start for a conflict between two other nodes', () => {
+    const { conflict, asked } = vote();
+    conflict.noticed(0, facts('web', 1), facts('web', 2));
+    expect([asked, conflict.rival]).toEqual([[], undefined]);
+  });
+
+  it('is decided by a vote that arrives, even if this node knows no live peer', () => {
+    const { evictions, noticed, answer, end } = vote(true, { members: { liveCount: 1 } });
+    noticed();
+    answer(AGAINST);
+    end();
+    expect(evictions).toHaveLength(1);
+  });
+
+  it.each([
+    ['counts for this node', 50, 0],
+    ['counts against this node if the rival has that address', 7, 1],
+  ])('a vote for a former address %s', (_title, host, evicted) => {
+    const { addr } = facts('me', host);
+    const { evictions, noticed, answer, end } = vote(true, { mover: { moved: { from: [addr] } } });
+    noticed();
+    answer(ballot({ addr }));
+    end();
+    expect(evictions).toHaveLength(evicted);
+  });
+
+  it.each([
+    ['is repeated if this node moves', 50, 'alive', 2],
+    ['is abandoned if this node moves to the address of the claim', 7, 'alive', 1],
+    ['is abandoned if this node moves and leaves', 50, 'leaving', 1],
+  ])('%s', (_title, host, state, votes) => {
+    const self = { facts: SELF };
+    const { on, asked, evictions, noticed, end } = vote(true, { self });
+    noticed();
+    self.facts = facts('me', host);
+    on.context.state = state;
+    end();
+    expect([asked.length, evictions]).toEqual([votes, []]);
+  });
+
+  it('starts again for a new claim after this node has won a tie', () => {
+    const { asked, noticed, end } = vote(true, { members: { liveCount: 1 } });
+    noticed();
+    end();
+    noticed();
+    expect(asked).toHaveLength(2);
   });
 });
 

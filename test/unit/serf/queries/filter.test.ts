@@ -114,4 +114,17 @@ describe('query filters', () => {
     // Backtracking would take 2^500 steps, so returning at all is the proof.
     expect(filter.matches(hostile, new Map([['a', `${'a'.repeat(500)}!`]]))).toBe(false);
   });
+
+  it('a valid expression from the cache is not counted as dropped', () => {
+    const on = bench();
+    const filter = new QueryFilter(on.context);
+    const web = encodeFilters([], new Map([['role', 'web']]));
+    expect([filter.matches(web, TAGS), filter.matches(web, TAGS)]).toEqual([true, true]);
+    expect(on.counters.values.has('drop:query-filter')).toBe(false);
+  });
+
+  it('braces that are not a repetition do not lift the limit on repetitions', () => {
+    expect(matches([], { role: '\\p{L}{1,100}' })).toBe(true);
+    expect(matches([], { role: '\\p{L}{1,1000}' })).toBe(false);
+  });
 });
