@@ -1,4 +1,4 @@
-/** `npm run bench -- NAME`: runs one benchmark. docs/performance.md has the results. */
+/** `npm run bench -- NAME`: runs one benchmark. docs/performance.md and docs/evaluation/measurements.md have the results. */
 import { dispatch } from './lib/dispatch.mjs';
 
 const BENCHMARKS = {

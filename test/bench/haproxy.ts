@@ -21,7 +21,7 @@ import { until } from '../support/until.ts';
 /**
  * Ten web servers behind haproxy with its recipe, and everything that can happen to them, before a client that counts:
  * once with haproxy's own health checks and once without, so that membership alone is seen. Prints tables for
- * docs/performance.md, and fails where a request is lost that must not be. Run: npm run bench -- haproxy
+ * docs/evaluation/measurements.md, and fails where a request is lost that must not be. Run: npm run bench -- haproxy
  */
 
 const RATE = 100;

@@ -36,7 +36,7 @@ const { values } = parseArgs({
     streams: { type: 'boolean', default: false },
     /** Events in virtual time. */
     virtual: { type: 'boolean', default: false },
-    /** Then the other benchmarks of the table in docs/performance.md too: about an hour. */
+    /** Also runs the benchmarks in `OTHERS`, which takes about an hour. */
     all: { type: 'boolean', default: false },
   },
 });
