@@ -11,14 +11,25 @@ import { formatDuration } from '../../src/base/duration.ts';
 
 /** The configuration reference page, generated from the configuration table. */
 
-const MERGE_LABELS: Readonly<Record<MergeRule, string>> = {
-  'non-empty': 'a later value wins unless it is empty',
-  'non-zero': 'a later value wins unless it is 0',
-  positive: 'the last value that is greater than 0 is used',
-  true: 'the value is true if any source sets it to true',
-  append: 'lists are concatenated',
-  merge: 'entries are merged by name, and a later value wins',
-  last: 'the last value given wins',
+/** A short label that follows a key's default, and its explanation in the legend. */
+interface Mark {
+  readonly label: string;
+  readonly meaning: string;
+}
+
+const MERGE_MARKS: Readonly<Record<MergeRule, Mark>> = {
+  last: { label: 'Last', meaning: 'The last value given wins.' },
+  'non-empty': { label: 'Last-non-empty', meaning: 'A later value wins unless it is empty.' },
+  'non-zero': { label: 'Last-non-zero', meaning: 'A later value wins unless it is 0.' },
+  positive: { label: 'Last-positive', meaning: 'The last value that is greater than 0 is used.' },
+  true: { label: 'Any-true', meaning: 'The value is true if any source sets it to true.' },
+  append: { label: 'Concatenated', meaning: 'Lists are concatenated.' },
+  merge: { label: 'Merged', meaning: 'Entries are merged by name, and a later value wins.' },
+};
+
+const OWN_MARK: Mark = {
+  label: 'reeve-only',
+  meaning: 'The key is specific to reeve, and is not available in Serf.',
 };
 
 const TYPE_LABELS: Readonly<Record<ValueType['type'], string>> = {
@@ -121,13 +132,25 @@ lists and recipes:
 
 /** The whole page, as Markdown. */
 export function configReference(): string {
-  return [INTRODUCTION, '## Keys', '', ...CONFIG_KEYS.flatMap(section)].join('\n');
+  return [INTRODUCTION, '## Keys', '', ...legend(), ...CONFIG_KEYS.flatMap(section)].join('\n');
+}
+
+function legend(): readonly string[] {
+  return [
+    "The mark after a key's default shows how values from multiple sources are combined. Keys that Serf lacks have a second mark.",
+    '',
+    '| Mark | Meaning |',
+    '| --- | --- |',
+    ...[...Object.values(MERGE_MARKS), OWN_MARK].map(({ label, meaning }) => `| *${label}* | ${meaning} |`),
+    '',
+  ];
 }
 
 function section(key: ConfigKey): readonly string[] {
   const spec = specOf(key);
+  const marks = [MERGE_MARKS[spec.merge], ...(spec.own ? [OWN_MARK] : [])].map(({ label }) => `*${label}*`);
   const facts = [
-    `- Type: ${TYPE_LABELS[spec.type]}. Default: ${defaultText(spec)}.`,
+    `- Type: ${TYPE_LABELS[spec.type]}. Default: ${defaultText(spec)}. [${marks.join(', ')}](#keys)`,
     ...(spec.choices === undefined
       ? []
       : [`- One of ${spec.choices.map((word) => `\`${word}\``).join(', ')}.`]),
@@ -135,10 +158,8 @@ function section(key: ConfigKey): readonly string[] {
       ? []
       : [`- Flag: \`-${spec.flag}\`${spec.inverted ? ' (sets this key to the opposite value)' : ''}.`]),
     ...(spec.env === undefined ? [] : [`- Environment: \`${spec.env}\`.`]),
-    `- With multiple sources: ${MERGE_LABELS[spec.merge]}.`,
     ...(spec.reloadable ? ['- *Reload*: applied by `reeve reload` or SIGHUP.'] : []),
     ...(spec.masked ? ['- Secret: never shown and never logged.'] : []),
-    ...(spec.own ? ['- Specific to reeve; not available in Serf.'] : []),
   ];
   const fields = spec.blocks === undefined ? [] : fieldTable(spec.blocks);
   return [`### \`${key}\``, '', spec.doc, '', ...facts, '', ...fields];

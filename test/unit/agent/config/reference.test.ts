@@ -15,6 +15,16 @@ it('the reference names every key', () => {
 });
 
 it.each([
+  ['node_name', '*Last-non-empty*'],
+  ['event_handlers', '*Concatenated*'],
+  ['handlers', '*Merged*, *reeve-only*'],
+])('the reference marks %s with %s, and its legend explains the marks', (key, marks) => {
+  const [legend, ...sections] = configReference().split('\n### ');
+  expect(sections.find((section) => section.startsWith(`\`${key}\`\n`))).toContain(`[${marks}](#keys)`);
+  for (const mark of marks.split(', ')) expect(legend).toContain(`| ${mark} |`);
+});
+
+it.each([
   ['guards.max_removed', { handlers: { h: { kind: 'state', run: 'true', guards: { max_removed: 3 } } } }],
   [
     'guards.require_quorum',
