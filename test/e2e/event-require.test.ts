@@ -78,7 +78,7 @@ describe('the job in docs/events.md', needs({ program: 'jq' }), () => {
     });
 
   beforeAll(() => {
-    writeScript('reeve-deploy', blocksUnder('docs/events.md', '## A deploy script', 'sh')[0]);
+    writeScript('reeve-deploy', blocksUnder('docs/events.md', '### A deploy script', 'sh')[0]);
     writeScript('reeve', `#!/bin/sh\nexec ${reeveCommand().map(shellWord).join(' ')} "$@"`);
     // The job would wait for 30 s before it asks again.
     writeScript('sleep', '#!/bin/sh\necho slept');
