@@ -91,14 +91,52 @@ it('after a burst, events that are too old for the other members are not retrans
   expect(counts('drop:event-too-old')).toEqual(Array(7).fill(0));
 });
 
-it('accepts events again after a while if the only peer stays alive but never acknowledges them', () => {
-  const peer = { status: 'alive', facts: facts('peer') };
-  const members = { get: () => peer, pick: (_count, isWanted) => [peer].filter(isWanted) };
-  const backpressure = new EventBackpressure(
-    bench({ port: { members, detours: new Map(), contact() {} } }).context,
+/** A sender that pings the first suitable member of `statuses`. A ping is answered only if the test calls its `ack`. */
+function sender(statuses: Readonly<Record<string, string>>, detours = new Map()) {
+  const all = new Map(
+    Object.entries(statuses).map(([name, status]) => [name, { status, facts: facts(name) }]),
   );
-  expect(() => {
-    for (let i = 0; i < 10_000; i += 1) backpressure.admit(0, 100);
-  }).toThrow(expect.objectContaining({ code: 'ERR_EVENT_BACKLOG' }));
-  expect([1_000, 60_000].map((now) => backpressure.hasCapacity(now))).toEqual([false, true]);
+  const pings: { name: string; ack: () => void }[] = [];
+  const members = {
+    get: (name) => all.get(name),
+    pick: (_count, isWanted) => [...all.values()].filter(isWanted),
+  };
+  const contact = (_now, _to, name, ack) => void pings.push({ name, ack });
+  const backpressure = new EventBackpressure(bench({ port: { members, detours, contact } }).context);
+  /** Sends events until the backlog is full, and returns the number of new batches. */
+  const fill = (): number => {
+    const before = pings.length;
+    for (let i = 0; i < 10_000 && backpressure.hasCapacity(0); i += 1) backpressure.admit(0, 100);
+    return pings.length - before;
+  };
+  return { all, pings, backpressure, fill };
+}
+
+describe('the receipt for a batch', () => {
+  it('is requested from other members that are alive and reachable directly, in equal shares', () => {
+    const statuses = { me: 'alive', slow: 'suspect', far: 'alive', a: 'alive', b: 'alive' };
+    const { pings, fill } = sender(statuses, new Map([['far', {}]]));
+    const half = fill() / 2;
+    expect(pings.map(({ name }) => name).join('')).toBe('a'.repeat(half) + 'b'.repeat(half));
+  });
+
+  it("covers the member's earlier batches, but neither its later ones nor those of another member", () => {
+    const { pings, fill } = sender({ a: 'alive', b: 'alive' });
+    fill();
+    pings.filter(({ name }) => name === 'b')[2]!.ack();
+    expect(fill()).toBe(3);
+  });
+
+  it('is given up after a while if the member stays alive but never answers', () => {
+    const { backpressure, fill } = sender({ a: 'alive' });
+    fill();
+    expect([1_000, 60_000].map((now) => backpressure.hasCapacity(now))).toEqual([false, true]);
+  });
+
+  it('is given up at once if the member has been removed', () => {
+    const { all, backpressure, fill } = sender({ a: 'alive' });
+    fill();
+    all.delete('a');
+    expect(backpressure.hasCapacity(0)).toBe(true);
+  });
 });

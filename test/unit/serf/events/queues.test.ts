@@ -77,3 +77,11 @@ it('checks the queues periodically, and does not warn about a queue that is exac
   for (const now of [100, 200]) on.wake(now);
   expect([queues.events.size, on.log.length]).toEqual([5, 1]);
 });
+
+it('does not withdraw a user event because many queries follow it', () => {
+  const queues = new SerfQueues(bench().context, { size: 3 });
+  queues.add('events', Uint8Array.of(1));
+  queues.contributeEager(new Packer(1000, 10), 1);
+  for (let i = 0; i < 1_000; i += 1) queues.add('queries', Buffer.from(`query ${i}`));
+  expect(queues.events.size).toBe(1);
+});

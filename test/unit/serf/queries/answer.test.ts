@@ -13,7 +13,12 @@ import {
   queryResponseCodec,
   SerfType,
 } from '../../../../src/serf/messages.ts';
-import { IDS_PER_SLOT, IncomingQueries, MAX_OPEN_QUERIES } from '../../../../src/serf/queries/answer.ts';
+import {
+  IDS_PER_SLOT,
+  IncomingQueries,
+  MAX_OPEN_QUERIES,
+  withoutRefusalPrefix,
+} from '../../../../src/serf/queries/answer.ts';
 import {
   defaultQueryTimeoutMs,
   MAX_RUNNING_QUERIES,
@@ -231,6 +236,19 @@ describe('answering a query', () => {
     queries.respond(0, idOfLast(), new Uint8Array(largest));
     expect(sent[0]!.payload).toHaveLength(1024);
   });
+
+  it('a refusal is logged without the misleading reference to a key query', () => {
+    const { queries } = answering();
+    expect(() => {
+      try {
+        queries.respond(0, 1, new Uint8Array(1));
+      } catch (error) {
+        throw withoutRefusalPrefix(error);
+      }
+    }).toThrow(
+      expect.objectContaining({ code: 'ERR_QUERY_OVER', message: expect.not.stringContaining('key') }),
+    );
+  });
 });
 
 describe('the receipt of a query', () => {
@@ -296,6 +314,13 @@ describe('relaying', () => {
     const payload = new Uint8Array(960);
     queries.respond(0, idOfLast(), payload);
     expect(sent).toHaveLength(1);
+  });
+
+  it('never goes through this node', () => {
+    const { sent, queries } = answering(1);
+    for (let id = 0; id < 20; id += 1)
+      queries.receive(0, question({ id, flags: QueryFlag.ack, relayFactor: 1 }));
+    expect(new Set(sent.map(({ peer }) => peer))).toEqual(new Set(['asker', 'm1']));
   });
 });
 
@@ -482,5 +507,25 @@ describe('asking a query', () => {
     for (const from of ['d', 'c']) reply({ from, flags: QueryFlag.ack });
     part.endAll(2);
     expect(tallies.at(-1)).toEqual({ answered: ['a', 'b'], acknowledged: ['c', 'd'], silent: ['e', 'f'] });
+  });
+
+  it('collects acks until its deadline if its targets are unknown', () => {
+    const { part, reply } = asking();
+    const filterTags = new Map([['role', 'a{1000}']]);
+    const types = [];
+    const params = { ...plainQuery('q', null), until: 'acks', requestAck: true, filterTags };
+    part.ask(0, params, (_now, answer) => types.push(answer?.type));
+    reply({ flags: QueryFlag.ack });
+    expect(types).toEqual(['ack']);
+  });
+
+  it('is accepted with exactly the largest size and the largest relay factor', () => {
+    const { on, part } = asking();
+    const limit = on.context.config.querySizeLimit;
+    expect(() => {
+      for (let size = limit - 200; size <= limit; size += 1)
+        part.ask(0, { ...plainQuery('q', new Uint8Array(size)), relayFactor: 255 }, () => {});
+    }).toThrow(expect.objectContaining({ code: 'ERR_QUERY_SIZE' }));
+    expect(on.sent.at(-1)).toHaveLength(limit);
   });
 });

@@ -202,6 +202,38 @@ describe('the name conflict vote', () => {
     noticed();
     expect(asked).toHaveLength(2);
   });
+
+  it.each([
+    ['repeated, and a lone node wins the tie', 50],
+    ['abandoned', 7],
+  ])('starts again for a new claim after a move, by which it was %s', (_how, host) => {
+    const self = { facts: SELF };
+    const { conflict, asked, evictions, noticed, end } = vote(true, { self, members: { liveCount: 1 } });
+    noticed();
+    self.facts = facts('me', host);
+    end();
+    if (asked.length > 1) end();
+    asked.length = 0;
+    conflict.noticed(0, self.facts, facts('me', 8));
+    expect([asked.length, evictions]).toEqual([1, []]);
+  });
+
+  it.each([
+    ['a majority', [FOR], true],
+    ['a minority', [AGAINST], false],
+    ['a tie between lone nodes', [], true],
+  ])('reports the conflict and %s as findings', (_what, ballots, isWon) => {
+    const { on, noticed, answer, end } = vote(true, { members: { liveCount: 1 } });
+    const findings = [];
+    Object.assign(on.context, { onFinding: (finding) => findings.push(finding) });
+    noticed();
+    for (const payload of ballots) answer(payload);
+    end();
+    expect(findings).toMatchObject([
+      { type: 'conflict', node: 'me' },
+      { type: 'vote', isWon },
+    ]);
+  });
 });
 
 describe('a node that listens on all addresses of its host', () => {

@@ -126,5 +126,6 @@ describe('query filters', () => {
   it('braces that are not a repetition do not lift the limit on repetitions', () => {
     expect(matches([], { role: '\\p{L}{1,100}' })).toBe(true);
     expect(matches([], { role: '\\p{L}{1,1000}' })).toBe(false);
+    expect(matches([], { role: '{|w{1,1000}' })).toBe(false);
   });
 });
