@@ -49,11 +49,6 @@ export interface QueryEnd {
   readonly awaitsJoin?: boolean;
 }
 
-/** A running query: its replies and, once it has ended, the nodes that did not respond. */
-export interface QueryRun extends AsyncIterable<QueryReply> {
-  readonly tally?: QueryEnd | undefined;
-}
-
 /** A query to all nodes, with default options. */
 export function plainQuery(name: string, payload: Uint8Array | null): QueryParams {
   return {

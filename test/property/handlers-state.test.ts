@@ -11,7 +11,7 @@ import { RunHistory } from '../../src/system/scripts/history.ts';
 import { plainOutcome, type RunOutcome } from '../../src/system/scripts/outcome.ts';
 import { clusterFacts } from '../support/member.ts';
 import { member } from '../unit/events/samples.ts';
-import { supervised } from '../unit/handlers/harness.ts';
+import { namedHandler } from '../unit/handlers/harness.ts';
 import { fakeView } from '../unit/handlers/member-events/ledger/fake-view.ts';
 
 /** One step of a scenario: a membership change whose event may be lost, a delay, a restart or a reload. */
@@ -105,7 +105,7 @@ class World {
   }
 
   #start(): StateHandler {
-    const spec = supervised('h', { kind: 'state', run: 'true' });
+    const spec = namedHandler('h', { kind: 'state', run: 'true' });
     const guards = { ...spec.policy.guards, allowEmpty: true };
     const policy = { guards, wait: { minMs: 1_000, maxMs: 5_000 }, splayMs: 500, resyncMs: RESYNC_MS };
     const clock = {

@@ -11,7 +11,7 @@ const MODULES: Readonly<Record<string, readonly string[]>> = {
   wire: ['node:crypto', 'node:zlib'],
   // Peers send regular expressions; this engine matches in linear time and touches nothing.
   serf: ['re2js'],
-  policy: ['re2js'],
+  'view-policy': ['re2js'],
   api: ['valibot'],
 };
 
@@ -50,7 +50,7 @@ export function purityViolations(sources: readonly Source[]): string[] {
     return [
       ...modules,
       ...impureNames(source, ![...ASYNC_EVENTS, ...PROMISE_TYPES].includes(source.path)),
-      ...(layer === 'policy' ? [] : inexactMath(source)),
+      ...(layer === 'view-policy' ? [] : inexactMath(source)),
     ];
   });
 }

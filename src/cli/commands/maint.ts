@@ -48,7 +48,7 @@ export const command = defineCommand({
     ['on -node=web3 kernel', 'Take web3 out of service (web3 must set remote_maint)'],
   ],
   describe: [
-    'JoinRemovalOrder maintenance on or off. A host in maintenance remains a member, but load balancers managed by reeve send no new traffic to the host. All members can see who started the maintenance and why. Maintenance persists across restarts of the agent or the host. With -for, maintenance ends automatically.',
+    'Turns maintenance on or off. A host in maintenance remains a member, but load balancers managed by reeve send no new traffic to the host. All members can see who started the maintenance and why. Maintenance persists across restarts of the agent or the host. With -for, maintenance ends automatically.',
     'With -service, maintenance applies to one service, and the other services of the host keep receiving traffic. Other hosts cannot see why a service is in maintenance.',
     "Before you stop a service, use -wait so that load balancers can drain the host. When the host powers off or reboots, reeve-drain.service runs 'reeve maint shutdown', which drains the host until its checks pass after the boot.",
   ].join('\n\n'),

@@ -14,7 +14,7 @@ function operatorState({ features }: Agent): ReadonlyMap<string, string> {
   return new Map(on && by !== 'reeve job' ? [[KEY, `on (${reason})`]] : []);
 }
 
-/** JoinRemovalOrder maintenance mode on and off. Checks the invariants of `Ledger`, and that no host stays drained without a reason. */
+/** Turns maintenance mode on and off. Checks the invariants of `Ledger`, and that no host stays drained without a reason. */
 export function maintenanceWorkload(stage: Stage): Workload {
   const ledgers = new Map(stage.hosts.map((host) => [host, new Ledger(host, operatorState)]));
   const ledgerOf = (host: Host) => ledgers.get(host) as Ledger;

@@ -39,7 +39,7 @@ const CLASS_ANY = 255;
 
 const COUNTER_NAMES = Object.fromEntries(Object.keys(Rcode).map((name) => [name, `dns-responses:${name}`]));
 
-/** JoinRemovalOrder queries into responses. Encoded answers are cached until the view or the configuration changes. */
+/** Turns queries into responses. Encoded answers are cached until the view or the configuration changes. */
 export class Responder {
   readonly #counters: Counters;
   readonly #writer: ResponseWriter;

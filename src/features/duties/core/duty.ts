@@ -303,7 +303,7 @@ export class Duty {
   }
 
   /**
-   * JoinRemovalOrder the claim into ownership when three conditions hold: the claim has had time to spread, the previous owner has
+   * Turns the claim into ownership when three conditions hold: the claim has had time to spread, the previous owner has
    * released the duty, and this node is fit.
    */
   #confirmClaim(cluster: ClusterState, ownership: Ownership, settledAt: Millis): void {

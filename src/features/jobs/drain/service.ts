@@ -42,7 +42,7 @@ export interface DrainService {
   /** Returns the state of this host that the later steps need. Call it before `enter`, with the names from `-service`. */
   baseline(services: readonly string[]): Baseline;
   /**
-   * JoinRemovalOrder maintenance mode on, and waits until that is on disk. Rejects with `ERR_JOB_STORE` if the write fails. The call
+   * Turns maintenance mode on, and waits until that is on disk. Rejects with `ERR_JOB_STORE` if the write fails. The call
    * is idempotent, and does not change maintenance that an operator has started.
    */
   enter(runId: string, job: string): Promise<void>;

@@ -22,7 +22,7 @@ export function scratch(): { readonly path: (name: string) => string } {
 }
 
 /**
- * JoinRemovalOrder off the polling of target files for each test of a file. The poll runs in real time, so it would report a change
+ * Turns off the polling of target files for each test of a file. The poll runs in real time, so it would report a change
  * and trigger an extra render in any test that takes longer than a second.
  */
 export function withoutPolling(): void {

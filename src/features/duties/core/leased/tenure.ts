@@ -64,7 +64,7 @@ export class Tenure {
     this.#claimEndsAt = now + terms.leaseMs + (saved?.claim === 0 ? MAX_LEASE_MS : terms.leaseMs / 2);
   }
 
-  /** JoinRemovalOrder a claim into ownership, or abandons the claim. Returns the time when this method must be called again. */
+  /** Turns a claim into ownership, or abandons the claim. Returns the time when this method must be called again. */
   claim(situation: Situation): Millis {
     const { now, cluster, candidates, holders, unleased, isInformed } = situation;
     const [duty, lease] = [this.#duty, this.#lease];

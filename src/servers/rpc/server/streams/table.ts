@@ -1,7 +1,7 @@
 import type { Millis } from '../../../../base/machine.ts';
-import type { QueryRun } from '../../../../base/requests.ts';
 import type { TraceLevel } from '../../../../base/trace.ts';
 import type { EventFilter } from '../../../../events/filter.ts';
+import type { QueryRun } from '../../backend.ts';
 import { wirePayload, wireText, wireTextMap } from '../../wire/codec.ts';
 import { pumpEvents, type StreamHost } from './event.ts';
 import { pumpLogs } from './monitor.ts';
