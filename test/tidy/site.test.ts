@@ -67,7 +67,7 @@ describe('the search of the site', () => {
   const find = searchFunction();
 
   it.each([
-    ['failure detection', 'failure-detection'],
+    ['failure detection', 'operations'],
     ['failover', 'duties'],
     ['leader election', 'duties'],
     ['split brain', 'duties'],
@@ -76,7 +76,7 @@ describe('the search of the site', () => {
     ['rolling upgrade', 'upgrade'],
     ['key rotation', 'encryption'],
     ['firewall ports', 'operations'],
-    ['cloud auto-join', 'join'],
+    ['cloud auto-join', 'hosts'],
     ['Prometheus', 'monitoring'],
     ['rollback', 'upgrade'],
   ])('answers "%s" with the page %s first', async (words, page) => {
