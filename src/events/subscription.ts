@@ -19,6 +19,8 @@ export interface BufferOptions<T> {
   onDrop?: DropListener<T>['onDrop'] | undefined;
   /** When this signal aborts, the subscription ends immediately and the buffered items are discarded. */
   readonly signal?: AbortSignal | undefined;
+  /** @internal Returns an item that reports the drops since the last call, if there were any. For `drop-oldest` only. */
+  readonly takeGap?: (() => T | undefined) | undefined;
 }
 
 interface Reader<T> {
@@ -39,6 +41,8 @@ export class Subscription<T> implements AsyncIterableIterator<T> {
   #ended = false;
   #failure: Error | undefined;
   #dropped = 0;
+  /** The item that follows a gap. It leaves the buffer with the gap, because a slow reader would otherwise get only gaps. */
+  #afterGap: T | undefined;
 
   /** @param onEnd called once when no more items are accepted; `byReader` is true if the reader unsubscribed */
   constructor(
@@ -91,7 +95,9 @@ export class Subscription<T> implements AsyncIterableIterator<T> {
   }
 
   next(): Promise<IteratorResult<T, undefined>> {
-    const item = this.#ring.shift();
+    const gap = this.#afterGap === undefined && this.#ring.size > 0 ? this.#options.takeGap?.() : undefined;
+    const item = gap ?? this.#afterGap ?? this.#ring.shift();
+    this.#afterGap = gap === undefined ? undefined : this.#ring.shift();
     if (item !== undefined) return Promise.resolve({ done: false, value: item });
     return new Promise((resolve, reject) => {
       this.#waiting.push({ resolve, reject });
@@ -114,7 +120,10 @@ export class Subscription<T> implements AsyncIterableIterator<T> {
   }
 
   #end(discard: boolean, byReader: boolean): void | Promise<void> {
-    if (discard) while (this.#ring.size > 0) this.#ring.shift();
+    if (discard) {
+      this.#ring.takeAll();
+      this.#afterGap = undefined;
+    }
     if (this.#ended) return;
     this.#ended = true;
     this.#options.signal?.removeEventListener('abort', this.#abort);

@@ -3,7 +3,7 @@ import { bytesOfText, textOfBytes } from '../../base/bytes.ts';
 import { isUnsupported, MAX_DIRECT_MESSAGE_BYTES } from '../../base/direct.ts';
 import { lamportTime } from '../../base/lamport-time.ts';
 import type { Millis } from '../../base/machine.ts';
-import type { QueryReply, QueryRun } from '../../base/requests.ts';
+import type { QueryEnd, QueryReply } from '../../base/requests.ts';
 import type { FeatureHost } from '../../feature-api/feature-host.ts';
 import type { QueryReplies } from '../../runtime/node.ts';
 import { sleep } from '../../system/platform/clock.ts';
@@ -88,7 +88,10 @@ export class QueryFollowUp {
   }
 
   /** Yields a query's replies, and then the responses that the follow-up recovers. The other members' reasons go into the tally. */
-  follow(replies: QueryReplies, awaitsJoin: boolean): QueryRun {
+  follow(
+    replies: QueryReplies,
+    awaitsJoin: boolean,
+  ): AsyncIterable<QueryReply> & { readonly tally: QueryEnd } {
     const sentAt = this.#host.clock.now();
     const tally = { silent: [] as string[], reasons: new Map<string, string>(), awaitsJoin };
     const askMissing = () => this.#askMissing(replies, sentAt);

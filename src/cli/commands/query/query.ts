@@ -122,7 +122,7 @@ export const command = defineCommand({
       relayFactor,
       timeoutMs: flags.timeout,
       until,
-      followsUp: listsMissing && givesAdvice(context) && !acksSuffice,
+      ...(listsMissing && givesAdvice(context) && !acksSuffice && { followsUp: true }),
     };
     const late = await flagAsPayload(line, flags, context, (members) => queryTargets(members, request));
     return withAgent(context, flags, async (client) => {

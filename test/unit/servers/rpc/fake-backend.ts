@@ -1,11 +1,11 @@
 import type { Explanation } from '../../../../src/api/history.ts';
 import type { OperationHandlers } from '../../../../src/api/operations.ts';
-import type { KeyReport, KeyRequest, QueryParams, QueryRun } from '../../../../src/base/requests.ts';
+import type { KeyReport, KeyRequest, QueryParams } from '../../../../src/base/requests.ts';
 import type { ClusterEvent, MemberInfo } from '../../../../src/events/event.ts';
 import { type BufferOptions, Subscription } from '../../../../src/events/subscription.ts';
 import { Journal } from '../../../../src/runtime/history/journal.ts';
 import type { Coordinate } from '../../../../src/serf/coordinates/vivaldi/coordinate.ts';
-import type { RpcBackend } from '../../../../src/servers/rpc/backend.ts';
+import type { QueryRun, RpcBackend } from '../../../../src/servers/rpc/backend.ts';
 import { Expressions } from '../../../../src/system/expressions.ts';
 import { stubOperations } from '../../api/stub-operations.ts';
 

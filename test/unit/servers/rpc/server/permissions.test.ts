@@ -192,7 +192,7 @@ it.each([
   await client.ask('query', 3, { Name: 'x' });
   expect(wait).toHaveBeenCalledWith(expect.anything(), isUnprivileged);
   expect(event).toHaveBeenCalledWith('x', null, false, isUnprivileged);
-  expect(query).toHaveBeenCalledWith(expect.objectContaining({ isUnprivileged }));
+  expect(query).toHaveBeenCalledWith(expect.objectContaining({ isUnprivileged }), false);
 });
 
 it("does not count root's first event-find against the unprivileged limits", async () => {
