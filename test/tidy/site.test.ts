@@ -67,7 +67,7 @@ describe('the search of the site', () => {
   const find = searchFunction();
 
   it.each([
-    ['failure detection', 'how-it-works'],
+    ['failure detection', 'operations'],
     ['failover', 'duties'],
     ['leader election', 'duties'],
     ['split brain', 'duties'],
