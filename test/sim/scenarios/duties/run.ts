@@ -10,8 +10,8 @@ import { ROWS, tableOf, tableRow } from './table.ts';
 const USAGE = `npm run sim -- duties --seeds 40  runs of each fault
                       --jobs 2    rows made at the same time
                       --row 3     only this one, counted from 1
-                      --write     puts the table into docs/duties.md`;
-const PAGE = new URL('../../../../docs/duties.md', import.meta.url);
+                      --write     puts the table into docs/evaluation/measurements.md`;
+const PAGE = new URL('../../../../docs/evaluation/measurements.md', import.meta.url);
 
 const { values } = readArguments(USAGE, {
   seeds: { type: 'string', default: '40' },

@@ -12,7 +12,7 @@ interface Situation {
 const SECOND = 1_000;
 const PARTITION_MS = 60 * SECOND;
 
-/** What happens to the owner in each row of the table in docs/duties.md. */
+/** What happens to the owner in each row of the table in docs/evaluation/measurements.md. */
 export const SITUATIONS = {
   leave: {
     what: 'the agent leaves or stops gracefully',
