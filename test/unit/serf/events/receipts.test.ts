@@ -38,7 +38,7 @@ it('counts an event as coalesced only if it allows that, and a newer event has r
   receive('other', 6, true);
   receive('deploy', 7, true);
   for (const held of [2, 0]) {
-    expect(serf.userEventLog.buffered()).toHaveLength(held);
+    expect(serf.userEventLog.held()).toHaveLength(held);
     expect(receipts(5, 6, 7)).toEqual(['received', 'coalesced', 'received']);
     world.run(5_000);
   }
