@@ -43,14 +43,18 @@ describe('a module that responds from a callback', () => {
     const steps = {
       timer: (respond) => setTimeout(() => respond(big)),
       promise: (respond) => void Promise.resolve().then(() => respond(big)),
+      pending: (respond) => new Promise((resolve) => setTimeout(() => resolve(respond(big)))),
       twice: (respond) => setTimeout(() => [respond('a'), respond('b')]),
       late: (respond) => setTimeout(() => respond('a'), 300),
       shorter: (respond) => setTimeout(() => { try { respond(big); } catch { respond('short'); } }),
       bug: () => setTimeout(() => { throw new Error('an unrelated bug'); }),
     };
-    export function handle({ name }, { respond }) { steps[name](respond); }`;
+    export function handle({ name }, { respond }) {
+      const result = steps[name](respond);
+      if (name === 'pending') return result;
+    }`;
 
-  it('does not end the agent with any response, but an unrelated error still does', async () => {
+  it('does not end the agent or block the module with any response, but an unrelated error still does', async () => {
     const file = join(folderOfTest(), 'module.mjs');
     writeFileSync(file, MODULE);
     const agent = await startReeve({
@@ -59,14 +63,14 @@ describe('a module that responds from a callback', () => {
       args: [`-event-handler=user,query,module=${file}`],
     });
     const count = (text: string): number => agent.logs().split(text).length - 1;
-    for (const name of ['timer', 'promise']) await agent.cli(['query', '-timeout=3s', name]);
+    for (const name of ['timer', 'promise', 'pending']) await agent.cli(['query', '-timeout=3s', name]);
     await agent.cli(['query', '-timeout=20s', 'twice']);
     await agent.cli(['query', '-timeout=50ms', 'late']);
     await agent.cli(['event', 'timer']);
     expect((await agent.cli(['query', '-timeout=20s', 'shorter'])).stdout).toContain("'one': short");
     await expect
       .poll(() => ['exceeds limit', 'already sent', 'past the deadline', 'is not a query'].map(count))
-      .toEqual([2, 1, 1, 1]);
+      .toEqual([3, 1, 1, 1]);
     const { stdout: runs } = await agent.cli(['handlers', 'log', 'script', '-limit=0']);
     expect(runs).toMatch(/query: late\n.*ok .*from a callback; response is past the deadline/);
     expect(runs).toMatch(/query: timer\n.*failed .*exceeds limit/);

@@ -45,3 +45,15 @@ it("shows in a successful run's record that its response was too late", async ()
     .poll(async () => (await agent.cli(['handlers', 'log', 'query:slow=sleep 1; echo 42'])).stdout)
     .toMatch(/ok after .*: exit status 0; response is past the deadline, so it was not sent/);
 });
+
+it('fails a strict ping until the agent has reached its cluster', async () => {
+  const args = ['-retry-join=127.28.5.5', '-retry-interval=1s'];
+  const agent = await startReeve({ name: 'one', ip: '127.28.5.4', args });
+  const ping = () => agent.cli(['query', '-strict', '-timeout=20s', '_serf_ping']);
+  expect(await ping()).toMatchObject({
+    code: 4,
+    stderr: expect.stringContaining('has not reached its cluster'),
+  });
+  await startReeve({ name: 'two', ip: '127.28.5.5' });
+  await expect.poll(ping).toMatchObject({ code: 0, stderr: '' });
+});

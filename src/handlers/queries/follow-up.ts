@@ -91,6 +91,7 @@ export class QueryFollowUp {
   follow(
     replies: QueryReplies,
     awaitsJoin: boolean,
+    expectsResponses = true,
   ): AsyncIterable<QueryReply> & { readonly tally: QueryEnd } {
     const sentAt = this.#host.clock.now();
     const tally = { silent: [] as string[], reasons: new Map<string, string>(), awaitsJoin };
@@ -98,7 +99,7 @@ export class QueryFollowUp {
     async function* records(): AsyncGenerator<QueryReply> {
       yield* replies;
       const silent = new Set(replies.tally?.silent);
-      for (const [from, asking] of await askMissing()) {
+      for (const [from, asking] of expectsResponses ? await askMissing() : []) {
         const reply = await asking;
         if (reply.startsWith(REASONS)) tally.reasons.set(from, reply.slice(1, MAX_REASONS_LENGTH));
         if (!reply.startsWith(RESPONSE)) continue;

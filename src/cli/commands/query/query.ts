@@ -122,7 +122,7 @@ export const command = defineCommand({
       relayFactor,
       timeoutMs: flags.timeout,
       until,
-      ...(listsMissing && givesAdvice(context) && !acksSuffice && { followsUp: true }),
+      ...(listsMissing && givesAdvice(context) && { followsUp: true }),
     };
     const late = await flagAsPayload(line, flags, context, (members) => queryTargets(members, request));
     return withAgent(context, flags, async (client) => {

@@ -248,7 +248,6 @@ describe('the follow-up of a query', () => {
     ['on a terminal', ['up'], { screen: { interactive: true, showsErrors: true } }, true],
     ['in a script without -strict', ['up'], {}, false],
     ['under the name serf', ['-strict', 'up'], { program: 'serf' }, false],
-    ['for a ping', ['-strict', '_serf_ping'], {}, false],
   ])('is requested %s: %j %j %s', async (_when, words, world, expected) => {
     const requests = [];
     const query = async (request) => requests.push(request) && streamOf([]);
