@@ -29,8 +29,11 @@ export function planAddress(
   agent: AgentState | undefined,
   answer?: Answer,
 ): AddressPlan {
-  if (!isAutomatic(addressOptions(config)))
-    return { route: undefined, ip: (config.advertise ?? config.bind).ip, note: undefined };
+  if (!isAutomatic(addressOptions(config))) {
+    // A fixed address overrides the route, which then only records that the host has joined a cluster.
+    const route = answer && config.route === undefined ? joinRoute(config, agent, answer) : undefined;
+    return { route, ip: (config.advertise ?? config.bind).ip, note: undefined };
+  }
   const found = answer === undefined ? publicRoute(config, agent) : joinRoute(config, agent, answer);
   const route = isDeepStrictEqual(found, config.route) ? undefined : found;
   const running = agent?.self && addressOf(agent.self).ip;

@@ -181,6 +181,13 @@ describe('join TOKEN', () => {
     });
   });
 
+  it('records the seed on a host with a fixed address too, so that health can report lost state', async () => {
+    const host = new FakeHost();
+    host.interfaces = { test0: '192.168.0.5', test1: SELF };
+    await host.succeed('join', `-advertise=${SELF}`, TOKEN);
+    expect(host.json('route')).toEqual({ interface: 'test1', peer: SEED });
+  });
+
   it('joins a running agent, and changes nothing if the whole command is pasted again', async () => {
     const host = new FakeHost();
     await host.startEncrypted(KEY);
