@@ -13,6 +13,7 @@ const INITIAL_BACKOFF_MS = 1_000;
 const MAX_BACKOFF_MS = 60_000;
 /** How often the name of a statsd server is resolved again. */
 const LOOKUP_EVERY_MS = 15_000;
+const SLOW_LOOKUP_MS = 5_000;
 /** Timeout for sending the remaining lines at shutdown. */
 const CLOSE_MS = 1_000;
 /** The size of a statsd packet. Serf uses the same size, which fits common MTUs. */
@@ -127,10 +128,12 @@ export class MetricsSender implements MetricsSink {
   /** UDP does not report that a server has moved. While the name does not resolve, the current address stays in use. */
   #followName(current: string, delayMs: number): void {
     const check = async (): Promise<void> => {
+      const startedAt = performance.now();
       const found = await this.#options.lookup(this.#options.target.host, current).catch(() => undefined);
       if (this.#isClosed) return;
-      if (found === undefined) return this.#followName(current, MAX_BACKOFF_MS);
-      if (found === current) return this.#followName(current, LOOKUP_EVERY_MS);
+      // A lookup that has timed out still occupies a thread, so the next one must wait.
+      const nextMs = performance.now() - startedAt > SLOW_LOOKUP_MS ? MAX_BACKOFF_MS : LOOKUP_EVERY_MS;
+      if (found === undefined || found === current) return this.#followName(current, nextMs);
       void this.#connection?.close();
       this.#connection = undefined;
       await this.#open(found);

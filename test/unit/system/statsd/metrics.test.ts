@@ -1,7 +1,7 @@
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { type AddressInfo, createServer, type Socket } from 'node:net';
-import { describe, expect, it, vi } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { MetricsHub, type MetricsSink, metricLine } from '../../../../src/system/statsd/hub.ts';
 import { MetricsSender } from '../../../../src/system/statsd/sender.ts';
 import { startMetrics } from '../../../../src/system/statsd/start.ts';
@@ -125,18 +125,23 @@ describe('statsd', () => {
   it('is followed to the new address of its name, also after a failed lookup', async () => {
     const server = createSocket('udp4').bind(0, '127.0.0.1');
     await once(server, 'listening');
-    const [usual, afterFailure] = [holdTimers(15_000), holdTimers(60_000)];
+    const [usual, afterTimeout] = [holdTimers(15_000), holdTimers(60_000)];
     const answers = vi
       .fn<(host: string, current?: string) => Promise<string>>()
       .mockResolvedValueOnce('127.0.0.2')
       .mockResolvedValueOnce('127.0.0.2')
-      .mockRejectedValueOnce(new Error('i/o timeout'))
+      .mockRejectedValueOnce(new Error('no such host'))
+      .mockImplementationOnce(async () => {
+        const later = vi.spyOn(performance, 'now').mockReturnValueOnce(performance.now() + 10_000);
+        onTestFinished(() => later.mockRestore());
+        throw new Error('i/o timeout');
+      })
       .mockResolvedValueOnce('127.0.0.1')
       .mockRejectedValue(new Error('i/o timeout'));
     const onError = vi.fn();
     const target = { host: 'stats', port: server.address().port };
     const sink = new MetricsSender('statsd', { target, lookup: answers, onError });
-    for (const timers of [usual, usual, afterFailure, usual]) await timers.expire();
+    for (const timers of [usual, usual, usual, afterTimeout, usual]) await timers.expire();
     expect(answers).toHaveBeenLastCalledWith('stats', '127.0.0.1');
     sink.line('moved:1.000000|c\n');
     expect(String((await once(server, 'message'))[0])).toBe('moved:1.000000|c\n');
