@@ -230,9 +230,13 @@ export function testStoredState(
 
   it.each(since('753285d3'))('the count of lost events of release %s continues', async (release) => {
     const state = withoutPeers(frozenState(release));
-    // The warnings expire, so the loss in the copy gets the current time.
-    const losses = join(state, 'lost-events.json');
+    // The warnings expire, so the loss and its run in the copy get the current time.
+    const [losses, runs] = ['lost-events.json', 'handler-runs.jsonl'].map((name) => join(state, name));
     writeFileSync(losses, readFileSync(losses, 'utf8').replace(/"at":\d+/, `"at":${Date.now()}`));
+    writeFileSync(
+      runs,
+      readFileSync(runs, 'utf8').replace(/(?<="started":")[^"]+/g, new Date().toISOString()),
+    );
     const file = join(dirname(state), 'agent.json');
     const handlers = { migrate: { run: 'exit 3', events: ['user:migrate'] } };
     writeFileSync(file, JSON.stringify({ handlers }), { mode: 0o600 });
