@@ -103,7 +103,7 @@ export function inMemory(list: List): Kind {
       const runner = list.host.agent?.features.runner;
       store(emptyContent());
       for (const handler of runner?.handlers.filter(hasQueue) ?? [])
-        if (list.handlers.has(handler.spec.name)) runner?.members.lostMemory(handler);
+        if (list.handlers.has(handler.spec.name)) runner?.memberEvents.lostMemory(handler);
     },
   };
 }
