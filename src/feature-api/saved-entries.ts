@@ -19,7 +19,7 @@ export const SAVED_HOST = s.object({
 type SavedHost = s.Infer<typeof SAVED_HOST>;
 type HostToSave = SavedHost & { instances: ServiceInstance[] };
 
-const NO_VERSIONS = {
+export const NO_VERSIONS = {
   protocolMin: 0,
   protocolMax: 0,
   protocolCur: 0,

@@ -32,18 +32,11 @@ export type SerfParts = ReturnType<typeof buildParts>;
  * @param evict called if this node loses a name conflict vote
  */
 export function buildParts(context: SerfContext, evict: (now: Millis, reason: string) => void) {
-  const {
-    table,
-    queues,
-    recorder,
-    reconnectTargets,
-    savedPeers,
-    roster,
-    coordinates,
-    remembered,
-    pipeline,
-    statuses,
-  } = buildMemberParts(context, (now, query): ReturnType<QueryHandler> => internal.handle(now, query));
+  const members = buildMemberParts(
+    context,
+    (now, query): ReturnType<QueryHandler> => internal.handle(now, query),
+  );
+  const { table, queues, recorder, reconnectTargets, remembered, pipeline, statuses } = members;
   const userEvents = new UserEvents(context, queues, pipeline, recorder);
   const incoming = new IncomingQueries(context, table, pipeline);
   const outgoing = new OutgoingQueries(context, { members: table, queues, incoming });
@@ -59,34 +52,12 @@ export function buildParts(context: SerfContext, evict: (now: Millis, reason: st
   });
   const mayDiscardOld = (): boolean => delegate.mayDiscardOld;
   const repair = new EventRepair(context, { userEvents, queues, mayDiscardOld });
-  const shared = {
-    roster,
-    statuses,
-    userEvents,
-    repair,
-    incoming,
-    outgoing,
-    coordinates,
-    queues,
-    joins,
-    remembered,
-  };
+  const shared = { ...members, userEvents, repair, incoming, outgoing, joins };
   const { flapping } = pipeline;
-  const delegate: SerfDelegate = new SerfDelegate(context, {
-    ...shared,
-    conflict,
-    jumpGuard,
-    flapping,
-    recorder,
-  });
+  const delegate: SerfDelegate = new SerfDelegate(context, { ...shared, conflict, jumpGuard, flapping });
   return {
     ...shared,
-    table,
     directory: new MemberDirectory(table, context.self),
-    recorder,
-    reconnectTargets,
-    savedPeers,
-    pipeline,
     keyManager,
     leaving,
     reconnector,

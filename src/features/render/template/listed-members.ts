@@ -2,6 +2,7 @@ import { SERVICES_TAG } from '../../../api/services.ts';
 import { ipBytes } from '../../../base/address.ts';
 import { CodedError, messageOf } from '../../../base/errors.ts';
 import { MEMBER_STATUSES, type MemberInfo } from '../../../events/event.ts';
+import { NO_VERSIONS } from '../../../feature-api/saved-entries.ts';
 import { readText } from '../../../system/files/read-text.ts';
 import type { InstanceSource } from '../../../view-policy/view.ts';
 import { listedInstances } from './listed-instances.ts';
@@ -94,11 +95,6 @@ export function placeholderMember(name: string): MemberInfo {
     port: 0,
     tags: new Map(),
     status: 'none',
-    protocolMin: 0,
-    protocolMax: 0,
-    protocolCur: 0,
-    delegateMin: 0,
-    delegateMax: 0,
-    delegateCur: 0,
+    ...NO_VERSIONS,
   };
 }
