@@ -4,9 +4,9 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { RpcClient } from '../../src/servers/rpc/client/client.ts';
-import { AGENT, spawnReeve } from '../support/agents.ts';
+import { AGENT, launch } from '../support/agents.ts';
 import { openCrowd } from './fake-members.ts';
-import { ENV, timeUntil, usage } from './fleet.ts';
+import { BINARY, ENV, timeUntil, usage } from './fleet.ts';
 
 const SIZES = [1_000, 5_000];
 const CALLS = 300;
@@ -17,7 +17,8 @@ const CROWD_PORT = 7_950;
 async function measure(command: string, ip: string, size: number): Promise<readonly number[]> {
   const crowd = await openCrowd(CROWD_PORT);
   const flags = ['run', '-node=memory', `-bind=${ip}`, `-rpc-addr=${ip}:7373`];
-  const agent = spawnReeve(flags, { program: command, stdio: 'ignore', env: ENV });
+  const node = command.endsWith('.js') ? [process.execPath] : [];
+  const agent = launch([...node, command, ...flags], { stdio: 'ignore', env: ENV });
   const connect = (): Promise<RpcClient> => RpcClient.connect({ address: { host: ip, port: 7373 } });
   const resident = (): number => usage(agent.pid ?? 0).residentMiB;
   try {
@@ -45,7 +46,7 @@ process.stdout.write(
 );
 let host = 0;
 for (const size of SIZES) {
-  for (const command of [AGENT, ...process.argv.slice(2)]) {
+  for (const command of [BINARY ?? AGENT, ...process.argv.slice(2)]) {
     host += 1;
     const figures = await measure(command, `127.19.70.${host}`, size);
     const cells = figures.map((each) => each.toFixed(1));
