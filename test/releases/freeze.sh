@@ -234,3 +234,15 @@ if [ -e "$1/src/features/render/template/switch.ts" ]; then
   await grep 'it is idle' switch/guards/renderer-f.json
   install -D -m 644 -t "$here/$2/switch/guards" switch/guards/renderer-f.json
 fi
+
+# The state that a restart hands over, with a user event that is three seconds old.
+if [ -e "$1/src/serf/events/age.ts" ]; then
+  node --input-type=module - "$1/dist/src/index.js" >"$here/$2/resume.json" <<'JS'
+const { Cluster } = await import(process.argv[2]);
+const cluster = await Cluster.start({ nodeName: 'web1', bind: { ip: '127.0.0.11', port: 7946 } });
+cluster.userEvent('deploy', Buffer.from('v42'));
+await new Promise((resolve) => setTimeout(resolve, 3_100));
+console.log(JSON.stringify(cluster.resumeState().node));
+process.exit();
+JS
+fi

@@ -17,6 +17,7 @@ export const RELEASES = [
   '9d4c87dc',
   '753285d3',
   '0862bf21',
+  'f8b4fb69',
 ] as const;
 
 export function releasesSince(first: (typeof RELEASES)[number]): readonly string[] {
