@@ -37,11 +37,11 @@ if from_conda ansible 'ansible-core>=2.19'; then
   PATH="$work/ansible/bin:$PATH" check_tests ansible npx vitest run test/e2e/ansible-options.slow.test.ts
 fi
 
-section 'Code caches on the Node.js of the released packages'
-# bin/launchers/start.ts sets V8 flags that are specific to this release.
+section 'Smoke tests on the Node.js of the released packages'
+# bin/launchers/start.ts sets V8 flags that are specific to this release, and its libuv starts the handlers.
 PACKAGED=24
 if from_conda packaged "nodejs=$PACKAGED"; then
-  check_tests packaged "$work/packaged/bin/node" scripts/test.mjs test/smoke/code-cache.test.ts
+  check_tests packaged "$work/packaged/bin/node" scripts/test.mjs test/smoke
 fi
 
 section 'npm test as an ordinary user, on the current LTS of Node.js'
