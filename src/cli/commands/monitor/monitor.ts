@@ -20,7 +20,7 @@ export const command = defineCommand({
     ['-events=member-failed,user:deploy', 'Stream these events and the log'],
   ],
   describe:
-    "Shows the agent's recent log, then streams new log lines and cluster events until interrupted. If the output is read too slowly, lines and events are dropped, and a warning reports how many were dropped.",
+    "Shows the agent's recent log, then streams new log lines and cluster events until interrupted. If the output is read too slowly, lines and events are dropped, and the output says how many.",
   stray: 'ignored',
   builder: {
     'log-level': {
@@ -80,15 +80,15 @@ async function follow(
   const unwanted = AbortSignal.any([context.interrupted(), out.broken]);
   const remoteEnd = new AbortController();
   const over = AbortSignal.any([unwanted, remoteEnd.signal]);
-  const show = async <T>(source: Subscription<T> | undefined, what: string, print: (item: T) => void) => {
+  const show = async <T>(source: Subscription<T> | undefined, print: (item: T) => void) => {
     if (source === undefined) return;
     let reported = 0;
     try {
       for await (const item of untilAborted(source, over)) {
         print(item);
-        // Report dropped records. This process drops records if the agent sends records faster than the
-        // reader of stdout can consume them.
-        if (source.dropped > reported) out.line(lossText(what, source.dropped - reported, format));
+        // This process drops records if stdout is read too slowly. The event stream has its own gap records.
+        if (source === logs && source.dropped > reported)
+          out.line(lossText(source.dropped - reported, format));
         reported = source.dropped;
         await out.ready();
       }
@@ -99,8 +99,8 @@ async function follow(
   };
   const json = format === 'json';
   await Promise.all([
-    show(logs, 'log', (line) => out.line(json ? compactJson({ type: 'log', line }) : line)),
-    show(events, 'events', (event) =>
+    show(logs, (line) => out.line(json ? compactJson({ type: 'log', line }) : line)),
+    show(events, (event) =>
       out.line(json ? compactJson(eventJson(event)) : eventText(event, context.screen.interactive)),
     ),
   ]);
@@ -111,7 +111,7 @@ async function follow(
   return EXIT.error;
 }
 
-function lossText(what: string, dropped: number, format: OutputFormat): string {
-  if (format === 'json') return compactJson({ type: 'gap', source: what, dropped });
-  return `[WARN] ${dropped} records (${what}) were dropped because this output is being read too slowly`;
+function lossText(dropped: number, format: OutputFormat): string {
+  if (format === 'json') return compactJson({ type: 'gap', source: 'log', dropped });
+  return `[WARN] ${dropped} records (log) were dropped because this output is being read too slowly`;
 }

@@ -239,6 +239,12 @@ describe('monitor --json', () => {
     const { stdout } = await run(['monitor', '--json', '-events=none'], { client });
     expect(stdout).toContain('{"type":"gap","source":"log","dropped":6}\n');
   });
+
+  it('counts dropped events once, from the gap record of their stream', async () => {
+    const stream = async () => streamOf([...Array(1_026).fill(events[0]), events[3]]);
+    const { stdout } = await run(['monitor', '--json', '-log-level=none'], { client: { stream } });
+    expect(stdout.match(/.*"gap".*/g)).toEqual(['{"type":"gap","source":"events","dropped":3}']);
+  });
 });
 
 describe('monitor', () => {
