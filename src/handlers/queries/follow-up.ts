@@ -49,6 +49,9 @@ const TOO_LARGE = "its response was too large; print less, or raise 'query_respo
 const TOO_LATE = 'its response was ready only after the deadline; raise -timeout';
 const REFUSALS: Readonly<Record<string, string>> = { ERR_RESPONSE_SIZE: TOO_LARGE, ERR_QUERY_OVER: TOO_LATE };
 
+/** False for Serf agents, which have no version, and for releases before 0.13.0. */
+const canAnswer = (agent?: string): boolean => agent !== undefined && !/ 0\.(\d|1[0-2])\./.test(agent);
+
 type FollowUpHost = Pick<FeatureHost, 'clock' | 'cluster' | 'topics'>;
 
 /** Answers follow-up questions, including this agent's own, with the query's response or the reasons why there is none. */
@@ -111,7 +114,7 @@ export class QueryFollowUp {
     return { tally, [Symbol.asyncIterator]: records };
   }
 
-  /** Asks each live member that has not responded, except Serf agents. Returns the replies, mostly pending, by member name. */
+  /** Asks each live member that has not responded, if it can answer. Returns the replies, mostly pending, by member name. */
   async #askMissing(
     { tally, sent }: QueryReplies,
     sentAt: Millis,
@@ -127,7 +130,7 @@ export class QueryFollowUp {
       id: sent.id,
       ageMs: clock.now() - sentAt,
     });
-    const live = cluster.members().filter(({ status, agent }) => status === 'alive' && agent !== undefined);
+    const live = cluster.members().filter(({ status, agent }) => status === 'alive' && canAnswer(agent));
     const askable = new Set(live.map(({ name }) => name));
     const isFull = (): boolean => this.#open.size >= MAX_OPEN_QUESTIONS;
     for (const name of missing.filter((one) => askable.has(one))) {
@@ -137,16 +140,15 @@ export class QueryFollowUp {
     return replies;
   }
 
-  /** Resolves to the member's reply, which is empty if the member runs an older release. */
+  /** Resolves to the member's reply, which is empty if the member lacks the topic, or this agent stops. */
   async #ask(name: string, question: () => Question, endsAt: Millis): Promise<string> {
-    const { clock, topics } = this.#host;
+    const { clock, cluster, topics } = this.#host;
     const key = `${question().id} ${name}`;
     const over = new AbortController();
-    const { signal } = over;
-    let result = REASONS + NO_REPLY;
+    const signal = AbortSignal.any([over.signal, cluster.signal]);
+    let result: string | undefined;
     const settle = (reply: string): void => {
       result = reply;
-      this.#open.delete(key);
       over.abort();
     };
     this.#open.set(key, settle);
@@ -159,7 +161,8 @@ export class QueryFollowUp {
           .then(settle, (error) => isUnsupported(error) && settle(''));
       await sleep(clock, Math.min(REPEAT_MS, endsAt - clock.now()), signal);
     }
-    settle(result);
-    return result;
+    this.#open.delete(key);
+    over.abort();
+    return result ?? (cluster.signal.aborted ? '' : REASONS + NO_REPLY);
   }
 }

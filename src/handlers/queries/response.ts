@@ -1,9 +1,12 @@
-import { messageOf } from '../../base/errors.ts';
+import { CodedError, messageOf } from '../../base/errors.ts';
 import { type ClusterEvent, describeEvent, type QueryEvent } from '../../events/event.ts';
 import { codeOf } from '../../system/errors.ts';
 import { within } from '../../system/platform/clock.ts';
 import type { RunOutcome, ScriptRun } from '../../system/scripts/outcome.ts';
 import type { HandlerParts, Job } from '../handler.ts';
+
+/** A response is one UDP datagram, whatever the configured limit is. This leaves room for its headers. */
+const MAX_OUTPUT_BYTES = 65_000;
 
 /** Sends the output of a successful run as the response to a query. The run fails if the response is too large. */
 export function answering(
@@ -17,6 +20,8 @@ export function answering(
     if (!outcome.ok || outcome.output.length === 0) return outcome;
     if (earlier !== undefined) await within(context.clock, EARLIER_WAIT_MS, earlier);
     try {
+      if (outcome.output.length > MAX_OUTPUT_BYTES)
+        throw new CodedError('ERR_RESPONSE_SIZE', `response exceeds limit of ${MAX_OUTPUT_BYTES} bytes`);
       context.respond(event.id, outcome.output);
     } catch (error) {
       context.log('WARN', unsentText(event, error));

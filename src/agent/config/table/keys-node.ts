@@ -119,7 +119,7 @@ export const NETWORK_KEYS = {
   query_response_size_limit: {
     ...NUMBER,
     default: 1024,
-    doc: 'Maximum size of a query response in bytes.',
+    doc: 'Maximum size of a query response in bytes. A script can respond with at most 65,000.',
   },
   disable_coordinates: {
     ...SWITCH,

@@ -259,7 +259,7 @@ function strictExit(
   const isAlone = awaitsJoin === true && !namesNodes;
   if (isAlone)
     out.error(
-      "This agent has not reached its cluster yet, so it queried only itself. See 'reeve health', and send the query again when the agent has joined.",
+      "This agent has not reached its cluster yet, so it queried only itself. Run 'reeve health' for the next step, and then send the query again.",
     );
   if (failed.length > 0) {
     out.error(`Failure reported by: ${failed.join(', ')}`);

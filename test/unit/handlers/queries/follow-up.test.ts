@@ -1,4 +1,4 @@
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { plainQuery } from '../../../../src/base/requests.ts';
 import { TEXT } from '../../../../src/system/platform/topics.ts';
 import { Stage } from '../../../sim/agents/stage.ts';
@@ -8,7 +8,7 @@ import { runToEnd } from '../../../sim/platform/run.ts';
 const TIMEOUT_MS = 300;
 
 /** Simulated agents. n1 sends the queries, and `plan` describes the run of the other agents' handler for `q`. */
-async function cluster(plan, hosts = 2, fields = {}) {
+async function cluster(plan, hosts = 2, fields = {}, config = {}) {
   const stage = new Stage(1, { hosts });
   const { world } = stage;
   const runs = [];
@@ -19,6 +19,7 @@ async function cluster(plan, hosts = 2, fields = {}) {
   stage.scripts.set('quiet', () => ({ tookMs: 1 }));
   for (const host of stage.hosts) {
     host.anchors = stage.hosts.slice(0, 1);
+    Object.assign(host.config, config);
     host.config.handlers = {
       reply: { command: ['script', 'SECRET'], events: ['query:q'], ...fields },
       audit: { command: ['quiet'], events: ['query:q'] },
@@ -86,6 +87,30 @@ it('asks nothing after a complete query', async () => {
   const before = asked();
   expect((await query()).responses).toEqual(['n2: 42']);
   expect(asked()).toBe(before);
+});
+
+it.each([10, TIMEOUT_MS + 150])('ends at once if its own agent stops after %i ms', async (ms) => {
+  const { stage, query, sender } = await cluster({ tookMs: 5_000 });
+  stage.world.partition((from, to) => from.ip !== to.ip);
+  stage.world.after(ms, () => void sender.agent.features.host.cluster.shutdown());
+  expect(await query()).toMatchObject({ silent: ['n2'], reason: undefined, tookMs: expect.closeTo(ms, -2) });
+});
+
+it('does not ask a member that runs an older release', async () => {
+  const { query, sender } = await cluster({});
+  const own = sender.agent.features.host.cluster;
+  vi.spyOn(own, 'members').mockReturnValue(own.members().map((one) => ({ ...one, agent: 'reeve 0.12.0' })));
+  expect((await query()).reasons).toEqual(new Map());
+});
+
+it('fails a run whose output is within a raised limit, but fits no datagram', async () => {
+  const limit = { query_response_size_limit: 100_000 };
+  const { query, others } = await cluster({ output: 'x'.repeat(80_000) }, 2, {}, limit);
+  expect((await query()).responses).toEqual([]);
+  expect(others[0].agent.features.runner.history.last('reply')).toMatchObject({
+    state: 'failed',
+    exit: expect.stringMatching(/65000 bytes, so it was not sent/),
+  });
 });
 
 describe('a member without a response', () => {
