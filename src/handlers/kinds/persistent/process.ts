@@ -138,6 +138,7 @@ export class PersistentHandler implements QueuedHandler {
   ): Promise<RunOutcome | undefined> {
     if (event === undefined) {
       this.#isOutdated = true;
+      this.#warnOfUnread('is terminated for a rerun');
       this.#stopProcess(this.spec.stopGraceMs);
       return Promise.resolve(plainOutcome(true, 'the process is started again'));
     }
@@ -177,15 +178,16 @@ export class PersistentHandler implements QueuedHandler {
   }
 
   stop(graceMs: number): void {
-    const mayHaveUnread =
-      !this.spec.acknowledge && this.#process !== undefined && this.#feed.counts.delivered > 0;
-    if (mayHaveUnread && this.#isRestarting && this.#graceMs === undefined)
-      this.#warn(
-        "did not exit in time for the agent's restart, and is terminated, so its unread events are lost; set 'acknowledge' to keep them",
-      );
+    if (this.#isRestarting && this.#graceMs === undefined)
+      this.#warnOfUnread("did not exit in time for the agent's restart, and is terminated");
     this.#finishing = true;
     this.#graceMs = graceMs;
     this.#stopProcess(graceMs);
+  }
+
+  #warnOfUnread(cause: string): void {
+    if (!this.spec.acknowledge && this.#process !== undefined && this.#feed.counts.delivered > 0)
+      this.#warn(`${cause}, so any unread events are lost; set 'acknowledge' to keep them`);
   }
 
   #stopProcess(graceMs: number): void {
