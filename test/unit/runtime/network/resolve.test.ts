@@ -11,6 +11,14 @@ import {
 } from '../../../../src/runtime/network/resolve.ts';
 import type { JoinTarget } from '../../../../src/swim/delegate.ts';
 
+const resolve4 = vi.hoisted(() => vi.fn(async () => []));
+vi.mock('node:dns/promises', async (original) => ({
+  ...(await original<object>()),
+  Resolver: class {
+    resolve4 = resolve4;
+  },
+}));
+
 const signal = new AbortController().signal;
 
 function failing(code: string): Lookup {
@@ -199,6 +207,7 @@ describe('resolveHost', () => {
       ['fe80::1', 'fe80::2%eth0', '169.254.0.7', '10.0.0.1'],
       '10.0.0.1',
     ],
+    ['an IPv4 link-local address instead of loopback', 'web1', ['169.254.3.3', '127.0.1.1'], '169.254.3.3'],
     ['a link-local address if the name has no other', 'web1', ['fe80::1', 'fe80::2'], 'fe80::1'],
   ])('takes %s', async (_title, host, ips, expected) => {
     expect(await resolveHost(host, { signal, lookup: async () => ips })).toBe(expected);
@@ -208,6 +217,15 @@ describe('resolveHost', () => {
     const lookup: Lookup = async () => ['10.0.0.2', '10.0.0.3'];
     expect(await resolveHost('stats', { signal, lookup }, '10.0.0.3')).toBe('10.0.0.3');
     expect(await resolveHost('stats', { signal, lookup }, '10.0.0.4')).toBe('10.0.0.2');
+  });
+
+  it('does not repeat a lookup that would delay the exit, until the name servers respond', async () => {
+    const again = () => resolveHost('stats', { signal, lookup: async () => ['10.0.0.2'] }, '10.0.0.4');
+    resolve4.mockRejectedValueOnce(Object.assign(new Error(), { code: 'ETIMEOUT' }));
+    expect(await again()).toBe('execve' in process ? '10.0.0.2' : '10.0.0.4');
+    // The name may be in /etc/hosts.
+    resolve4.mockRejectedValueOnce(Object.assign(new Error(), { code: 'ENOTFOUND' }));
+    expect(await again()).toBe('10.0.0.2');
   });
 });
 
