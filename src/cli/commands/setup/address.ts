@@ -19,6 +19,7 @@ export interface AddressPlan {
   readonly route: Route | undefined;
   /** The address that an agent with the new configuration advertises. Undefined if the host has none. */
   readonly ip: string | undefined;
+  readonly port: number;
   /** Explains the choice, unless it was obvious. */
   readonly note: string | undefined;
 }
@@ -29,10 +30,11 @@ export function planAddress(
   agent: AgentState | undefined,
   answer?: Answer,
 ): AddressPlan {
+  const { port = config.bind.port } = config.advertise ?? config.bind;
   if (!isAutomatic(addressOptions(config))) {
     // A fixed address overrides the route, which then only records that the host has joined a cluster.
     const route = answer && config.route === undefined ? joinRoute(config, agent, answer) : undefined;
-    return { route, ip: (config.advertise ?? config.bind).ip, note: undefined };
+    return { route, ip: (config.advertise ?? config.bind).ip, port, note: undefined };
   }
   const found = answer === undefined ? publicRoute(config, agent) : joinRoute(config, agent, answer);
   const route = isDeepStrictEqual(found, config.route) ? undefined : found;
@@ -40,7 +42,7 @@ export function planAddress(
   const ip = (found === undefined ? running : undefined) ?? addressWith(config, found ?? config.route);
   const all = routableAmong(hostAddresses());
   const chosen = all.find((one) => one.ip === ip);
-  if (chosen === undefined) return { route, ip, note: undefined };
+  if (chosen === undefined) return { route, ip, port, note: undefined };
   const others = all.filter((one) => one !== chosen).map((one) => `${one.ip} (${one.name})`);
   const isPublic = !isPrivate(chosen.ip);
   const sentences = [
@@ -49,7 +51,7 @@ export function planAddress(
     others.length > 0 &&
       `It also has ${others.join(', ')}; to choose another address, repeat this command with -iface NAME or -advertise ADDRESS.`,
   ].filter((one) => one !== false);
-  return { route, ip, note: sentences.length > 1 ? sentences.join(' ') : undefined };
+  return { route, ip, port, note: sentences.length > 1 ? sentences.join(' ') : undefined };
 }
 
 function addressWith(config: AgentConfig, route: Route | undefined): string | undefined {

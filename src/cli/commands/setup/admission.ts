@@ -6,6 +6,7 @@ import { sleep } from '../../../system/timers.ts';
 import { type AgentClient, type CommandContext, explained, failure } from '../../command.ts';
 import { ifSupported } from '../../if-supported.ts';
 import { warnOfSharedAddress } from '../join-checks.ts';
+import type { AddressPlan } from './address.ts';
 import { type AgentState, addressOf, type Host, POLL_MS } from './host.ts';
 import { type Answer, type Credentials, probe } from './probe.ts';
 
@@ -37,11 +38,10 @@ export class Admission {
   async checkName(
     { config, launch }: Host,
     agent: AgentState | undefined,
-    ip: string | undefined,
+    { ip, port }: AddressPlan,
   ): Promise<void> {
     const name = agent?.name ?? config.nodeName;
     const self = agent?.self && hostPort(addressOf(agent.self));
-    const { port = config.bind.port } = config.advertise ?? config.bind;
     const alive = [...this.#answer.members].flatMap(([name, one]) =>
       one.state === 'alive' ? { name, ...one } : [],
     );

@@ -38,8 +38,8 @@ const MAX_LOCK_WAIT_MS = 60_000;
 const MAX_SERVICE_STEP_MS = 360_000;
 
 export type Setup = Wish & {
-  /** A further check before any file is written. `ip` is the address that the host will advertise. */
-  readonly check?: (host: Host, agent: AgentState | undefined, ip: string | undefined) => Promise<void>;
+  /** A further check before any file is written. */
+  readonly check?: (host: Host, agent: AgentState | undefined, address: Plan['address']) => Promise<void>;
 };
 
 /**
@@ -64,7 +64,7 @@ export async function setUp(
     else if (wish.mode !== 'address') await refuseAbsentMember(host, agent);
     else if (agent === undefined) refuseAfterLeave(host);
     const plan = await planSetup(facts, wish);
-    await setup.check?.(host, agent, plan.address.ip);
+    await setup.check?.(host, agent, plan.address);
     const hasWritten = await applyToFiles(plan, host, wish, context);
     client = await applyToAgent(plan, host, wish, context);
     await finish(client);

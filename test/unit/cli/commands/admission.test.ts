@@ -66,8 +66,10 @@ it.each([
   vi.mocked(probe).mockResolvedValue([]);
   const { context, outcome } = fakeContext();
   const answer = { members: new Map([[name, { address: { ...addressOf(2), port }, state }]]) };
-  const host = { config: { nodeName: 'n3', bind: { ip: '0.0.0.0', port: 7946 } }, launch: {} };
-  await new Admission({} as never, answer as never, context).checkName(host as never, undefined, '10.0.0.2');
+  // The planned port counts, because `-advertise` may differ from the configuration.
+  const host = { config: { nodeName: 'n3', bind: { ip: '0.0.0.0', port: 7947 } }, launch: {} };
+  const planned = { ip: '10.0.0.2', port: 7946 };
+  await new Admission({} as never, answer as never, context).checkName(host as never, undefined, planned);
   expect(outcome().stderr).toMatch(isWarned ? /n2 is alive at 10.0.0.2:7946, .* address of n3/ : /^$/);
 });
 
