@@ -77,16 +77,16 @@ export class PeerFile implements PeerStore {
   #hasMet: boolean;
   #hasFailedJoin: boolean;
   #formerName: string | undefined;
-  #lostPeer: string | undefined;
+  #hasLostPeers = false;
   #willReturn = true;
   #isSaveDue = false;
 
-  /** @param joinedThrough the member through which the host has joined, if only this file can lead back to the cluster */
+  /** @param isOnlyWayBack true if the host has joined a cluster, and only this file can lead back to it */
   constructor(
     host: Host,
     rejoinAfterLeave: boolean,
     keys: readonly Uint8Array[] = [],
-    joinedThrough?: string,
+    isOnlyWayBack = false,
   ) {
     this.#keyDigests = keyDigests(keys);
     this.#host = host;
@@ -103,7 +103,7 @@ export class PeerFile implements PeerStore {
         ...(this.#roster && { roster: this.#roster, keyDigests: this.#keyDigests }),
         ...(this.#hasLeft && { left: true }),
         ...(this.#hasFailedJoin && { joinFailed: true }),
-        ...(this.#lostPeer !== undefined && { stateLost: true }),
+        ...(this.#hasLostPeers && { stateLost: true }),
         // A leaving agent keeps the name in memory, so that its renderers do not write before it stops.
         ...(this.#formerName !== undefined && this.#willReturn && { formerName: this.#formerName }),
         ...(isRestart && { met: this.#hasMet }),
@@ -119,7 +119,8 @@ export class PeerFile implements PeerStore {
     this.#formerName = this.#store.initial?.formerName;
     this.#hasFailedJoin = this.#store.initial?.joinFailed === true;
     // A host that has left, or has outlived its peers, still has the file.
-    if (this.#store.initial === undefined || this.#store.initial.stateLost) this.#lostPeer = joinedThrough;
+    if (this.#store.initial === undefined || this.#store.initial.stateLost)
+      this.#hasLostPeers = isOnlyWayBack;
     const before = this.#store.initial?.keyDigests ?? this.#keyDigests;
     const isRekeyed =
       before.length + keys.length > 0 && !before.some((one) => this.#keyDigests.includes(one));
@@ -157,8 +158,8 @@ export class PeerFile implements PeerStore {
     return this.#formerName;
   }
 
-  get lostPeer(): string | undefined {
-    return this.#lostPeer;
+  get hasLostPeers(): boolean {
+    return this.#hasLostPeers;
   }
 
   peersSetAside(formerName: string): void {
@@ -174,7 +175,7 @@ export class PeerFile implements PeerStore {
 
   /** Makes an agent that has left, has failed to join or has lost its peers the first member of a cluster. */
   acceptJoins(): void {
-    if (this.#hasLeft || this.#hasFailedJoin || (this.#formerName ?? this.#lostPeer) !== undefined)
+    if (this.#hasLeft || this.#hasFailedJoin || this.#hasLostPeers || this.#formerName !== undefined)
       this.save(this.#peers);
   }
 
@@ -188,7 +189,7 @@ export class PeerFile implements PeerStore {
     this.#hasLeft = false;
     this.#hasFailedJoin = false;
     this.#formerName = undefined;
-    this.#lostPeer = undefined;
+    this.#hasLostPeers = false;
     this.#saveSoon();
   }
 
@@ -216,7 +217,7 @@ export class PeerFile implements PeerStore {
     const hadPeers = this.#peers.length > 0;
     this.#willReturn = false;
     this.#hasLeft = true;
-    this.#lostPeer = undefined;
+    this.#hasLostPeers = false;
     this.#peers = [];
     this.#roster = undefined;
     void this.#store.save();

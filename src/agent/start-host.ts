@@ -115,8 +115,8 @@ function openPeerFile(
   isClone: boolean,
 ): PeerFile {
   const config = host.config();
-  const joinedThrough = isClone || hasJoinAddresses(config) ? undefined : config.route?.peer;
-  return new PeerFile(host, config.values.rejoin_after_leave, keys, joinedThrough);
+  const isOnlyWayBack = !isClone && !hasJoinAddresses(config) && config.route?.peer !== undefined;
+  return new PeerFile(host, config.values.rejoin_after_leave, keys, isOnlyWayBack);
 }
 
 /** Opens the state directory. The cleanup waits for the last writes, so it must run after the features have stopped. */

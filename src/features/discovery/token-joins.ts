@@ -22,11 +22,11 @@ const JOIN_FAILED: HealthProblem = {
   next: "repeat 'reeve join TOKEN'; to start a new cluster instead, run 'reeve init'",
 };
 
-function aloneProblems({ hasFailedJoin, formerName, lostPeer }: JoinState): HealthProblem[] {
+function aloneProblems({ hasFailedJoin, formerName, hasLostPeers }: JoinState): HealthProblem[] {
   if (hasFailedJoin) return [JOIN_FAILED];
-  if (formerName === undefined && lostPeer !== undefined) {
+  if (formerName === undefined && hasLostPeers) {
     const text = 'this node is alone: it has joined a cluster before, but its saved peers are missing';
-    const next = `run 'reeve join ${lostPeer}', or give another member's address; to stay alone, run 'reeve init'`;
+    const next = "run 'reeve join ADDRESS' with a member's address; to stay alone, run 'reeve init'";
     return [{ what: 'alone', severity: 'warning', text, next }];
   }
   if (formerName === undefined) return [];
@@ -39,8 +39,7 @@ function aloneProblems({ hasFailedJoin, formerName, lostPeer }: JoinState): Heal
 interface JoinState {
   readonly hasFailedJoin: boolean;
   readonly formerName: string | undefined;
-  /** The member through which the host had joined, if the saved peers are lost. */
-  readonly lostPeer: string | undefined;
+  readonly hasLostPeers: boolean;
   joinFailed(): void;
   acceptJoins(): void;
 }

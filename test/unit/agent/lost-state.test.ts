@@ -7,7 +7,7 @@ vi.mock('../../sim/agents/config.ts', async (original) => {
   return { parseConfig: async (text: string) => ({ ...(await parseConfig(text)), route }) };
 });
 
-const WARNED = [expect.stringContaining("run 'reeve join 10.0.0.2'")];
+const WARNED = [expect.stringContaining("run 'reeve join ADDRESS'")];
 
 /** n1 is in a cluster with n2, and has no join address. `peer` is what `join TOKEN` saves in the route file. */
 async function joined(peer: string | undefined) {
