@@ -11,7 +11,7 @@ afterEach(stopAll);
 const UNIT_ENV = { MALLOC_TRIM_THRESHOLD_: '131072' };
 
 /** Starts an agent with one handler per script, which takes the user event of its name. */
-async function start(ip: string, scripts: Readonly<Record<string, string>>, more: object = {}) {
+async function start(ip: string, scripts: Readonly<Record<string, string>>, more = {}, env = UNIT_ENV) {
   const folder = folderOfTest();
   // Like sudo, this resets the environment and starts a new session.
   const prelude = `cd ${folder}; exec >>out 2>&1
@@ -25,7 +25,7 @@ async function start(ip: string, scripts: Readonly<Record<string, string>>, more
   );
   const config = join(folder, 'web.json');
   writeFileSync(config, JSON.stringify({ handlers }));
-  const agent = await startReeve({ name: 'web', ip, args: [`-config-file=${config}`], env: UNIT_ENV });
+  const agent = await startReeve({ name: 'web', ip, args: [`-config-file=${config}`], env });
   const output = (): string =>
     existsSync(join(folder, 'out')) ? readFileSync(join(folder, 'out'), 'utf8') : '';
   return {
@@ -70,6 +70,13 @@ describe("a command in a handler's run", needs('/proc'), () => {
     });
     for (const command of ['event -wait a', 'restart', 'event -wait a']) await agent.cli(command.split(' '));
     expect(output()).toBe('script 0 agent 1\n'.repeat(2));
+  });
+
+  it("inherits the operator's own allocator setting", async () => {
+    const scripts = { a: 'echo $MALLOC_TRIM_THRESHOLD_' };
+    const { agent, output } = await start('127.138.207.17', scripts, {}, { MALLOC_TRIM_THRESHOLD_: '-1' });
+    await agent.cli(['event', '-wait', 'a']);
+    expect(output()).toBe('-1\n');
   });
 
   it('restarts the agent when the run has timed out', async () => {

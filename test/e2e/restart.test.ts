@@ -23,6 +23,14 @@ const isRunning = (pid: number): boolean => {
 };
 
 describe('reeve restart', () => {
+  it("gives a removed service's room to the configured tags", async () => {
+    const config = join(folderOfTest(), 'web.json');
+    writeFileSync(config, '{"services":{"web":{"port":80}}}');
+    const web = await startReeve({ name: 'web', ip: '127.138.31.40', args: [`-config-file=${config}`] });
+    writeFileSync(config, JSON.stringify({ tags: { long: 'x'.repeat(490) } }));
+    expect(await web.cli(['restart'])).toMatchObject({ code: 0 });
+  });
+
   it('keeps membership, run-time state and events without a state directory, and dies with the original PID', async () => {
     const folder = folderOfTest();
     const [config, peerLog, webLog] = [join(folder, 'web.json'), join(folder, 'peer'), join(folder, 'web')];

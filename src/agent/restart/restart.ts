@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from 'node:util';
 import { RELOAD_DURING_RESTART, STOP_AND_START } from '../../api/reload.ts';
 import { type RestartRecord, scheduledText } from '../../api/restart.ts';
 import { CodedError, messageOf } from '../../base/errors.ts';
@@ -250,8 +251,11 @@ export class Restart implements Feature {
       throw refusal(`the new process cannot start: ${messageOf(error)}`);
     });
     refuseNewIdentity(this.#started, identity);
+    const { tags, config } = this.#parts;
     try {
-      if (next.tags) this.#parts.tags.reconfigured(this.#parts.config().tags, new Map(next.tags));
+      // Without temporary tags, the new process has checked everything.
+      if (next.tags && !isDeepStrictEqual(tags.given, config().tags))
+        tags.reconfigured(config().tags, new Map(next.tags));
     } catch (error) {
       throw refusal(
         `the configured tags do not fit beside the current ones: ${messageOf(error)}. Shorten them, or delete a temporary tag with 'reeve tags -delete'.`,

@@ -64,7 +64,7 @@ export async function protectTarget(request: TargetRequest, context: CommandCont
     !('recipe_duties' in plan.recipe.additions)
   )
     context.out.error(
-      `Warning: no live member matches the filter of ${plan.name} yet, so it has no member to list. If you expected a match, compare ${spec.policy.filter.provides === undefined ? "-tag with 'reeve members'" : "-set provides with 'reeve services'"}.`,
+      `Warning: no live member matches the filter of ${plan.name} yet, so it has no member to list. If you expected a match, compare ${spec.policy.filter.provides === undefined ? "the filter with 'reeve members'" : "-set provides with 'reeve services'"}.`,
     );
   const { text, caveat } = predict(plan, spec, adopted ?? present, cluster);
   const diff = text === undefined ? '' : unifiedDiff(spec.target, present?.toString(), text);
