@@ -7,7 +7,7 @@ const addresses = (input: StateInput): string[] => input.members.map(({ name, ad
 assert.deepEqual(addresses(JSON.parse('{"members":[{"name":"web1","addr":"10.0.0.2"}]}')), ['10.0.0.2 web1']);
 
 /** One line of a persistent handler's input. */
-const nameOf = (event: PersistentEventJson): string => (event.type === 'user' ? event.name : event.type);
-assert.equal(nameOf(JSON.parse('{"type":"user","name":"deploy"}')), 'deploy');
+const nameOf = (line: PersistentEventJson): string => (line.event === 'user' ? line.name : line.event);
+assert.equal(nameOf(JSON.parse('{"event":"user","name":"deploy"}')), 'deploy');
 
 process.stdout.write('done\n');
