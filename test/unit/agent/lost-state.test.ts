@@ -67,6 +67,13 @@ it.each(['host', 'other'] as const)(
   },
 );
 
+it('a host whose join has failed is told to repeat it, instead of the warning about lost state', async () => {
+  const { host, lose, steps } = await joined('10.0.0.2');
+  await lose();
+  await host.call('join-failed', {});
+  expect(await steps()).toEqual([expect.stringContaining("repeat 'reeve join TOKEN'")]);
+});
+
 it('a first host without saved peers does not warn', async () => {
   expect(await (await joined(undefined)).lose()).toEqual([]);
 });

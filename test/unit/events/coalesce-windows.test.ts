@@ -115,6 +115,11 @@ describe('with a hold of 100 ms', () => {
     expect(deliveries(100, arrivals).at(-1)).toBe(last);
   });
 
+  test('an older event during the hold makes the held event wait for the end of the burst', () => {
+    const arrivals = [5, 3].map((time, i): Arrival => [50 * i, 'a', time]);
+    expect(deliveries(100, arrivals)).toEqual(['1050 a 5']);
+  });
+
   test('a dropped older event prolongs the burst', () => {
     const arrivals = [5, 3, 4].map((time, i): Arrival => [800 * i, 'a', time]);
     expect(deliveries(100, arrivals)).toEqual(['100 a 5']);
