@@ -29,7 +29,7 @@ export const systemHost: ConfigHost = {
   },
   user: findUser,
   group: findGroup,
-  lookup: (host, current) => resolveHost(host, { signal: new AbortController().signal }, current),
+  lookup: (host) => resolveHost(host, { signal: new AbortController().signal }),
 };
 
 /** The timeout for looking up a user or group. The lookup may query a directory server over the network. */

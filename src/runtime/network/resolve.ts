@@ -1,4 +1,4 @@
-import { Resolver, lookup as systemLookup } from 'node:dns/promises';
+import { lookup as systemLookup } from 'node:dns/promises';
 import { isIP } from 'node:net';
 import { hostPort, ipBytes, ipText, isLinkLocal } from '../../base/address.ts';
 import { CodedError, messageOf } from '../../base/errors.ts';
@@ -155,28 +155,17 @@ async function resolveEntry(text: string, options: ResolveOptions): Promise<Reso
   }
 }
 
-/**
- * Resolves an IP or host name to one address: `current` if the name still has it, and otherwise the first that is not
- * link-local, if there is one. Throws `lookup NAME: …` as Go does.
- */
+/** Resolves an IP or host name to its first address, preferably not a link-local one. Throws `lookup NAME: …` as Go does. */
 export async function resolveHost(
   host: string,
   options: Omit<ResolveOptions, 'defaultPort'>,
-  current?: string,
 ): Promise<string> {
   if (isIP(pinLocalhost(host)) !== 0) return canonical(pinLocalhost(host));
-  if (current !== undefined && (await wouldStallExit(host))) return current;
   const ips = (await lookUp(host, options)).map(canonical);
   const first = ips[0] as string;
   // Peers can reach 169.254.0.0/16, but not Debian's 127.0.1.1.
   const isBetter = (ip: string): boolean => !isLinkLocal(ip) && (isIP(first) === 6 || !ip.startsWith('127.'));
-  return ips.find((ip) => ip === current) ?? (isLinkLocal(first) ? ips.find(isBetter) : undefined) ?? first;
-}
-
-/** Without `execve`, an exit waits for the system's resolver, but not for this query. See `exitProcess`. */
-async function wouldStallExit(host: string): Promise<boolean> {
-  if ('execve' in process) return false;
-  return (await new Resolver({ timeout: 2_000, tries: 1 }).resolve4(host).catch(codeOf)) === 'ETIMEOUT';
+  return (isLinkLocal(first) ? ips.find(isBetter) : undefined) ?? first;
 }
 
 async function lookUp(

@@ -2,6 +2,7 @@ import { createSocket } from 'node:dgram';
 import { connect, isIPv6 } from 'node:net';
 import { backoffMs } from '../../base/backoff.ts';
 import { messageOf } from '../../base/errors.ts';
+import { codeOf } from '../errors.ts';
 import { startTimer, type Timer } from '../timers.ts';
 import type { MetricsSink } from './hub.ts';
 
@@ -11,9 +12,8 @@ const BACKLOG_BYTES = 256 * 1024;
 const FLUSH_MS = 100;
 const INITIAL_BACKOFF_MS = 1_000;
 const MAX_BACKOFF_MS = 60_000;
-/** How often the name of a statsd server is resolved again. */
-const LOOKUP_EVERY_MS = 15_000;
-const SLOW_LOOKUP_MS = 5_000;
+/** The delay between a lost statsd packet and the next lookup of the server's name. */
+const REOPEN_MS = 5_000;
 /** Timeout for sending the remaining lines at shutdown. */
 const CLOSE_MS = 1_000;
 /** The size of a statsd packet. Serf uses the same size, which fits common MTUs. */
@@ -27,8 +27,8 @@ export interface MetricsTarget {
 
 export interface SenderOptions {
   readonly target: MetricsTarget;
-  /** Resolves a host name to one IP address, preferably `current`. */
-  readonly lookup: (host: string, current?: string) => Promise<string>;
+  /** Resolves a host name to one IP address. */
+  readonly lookup: (host: string) => Promise<string>;
   /** Called when sending starts to fail, and when sending recovers. */
   readonly onError: (text: string) => void;
   /** The initial delay before reconnecting. The delay doubles, up to a maximum of one minute. */
@@ -47,8 +47,8 @@ interface Connection {
 interface ConnectionEvents {
   /** Called when the connection is ready or a send has succeeded. */
   works(): void;
-  /** Called with lines that could not be sent. */
-  lost(lines: string, why: string): void;
+  /** Called with lines that could not be sent. `why` is absent if the server has refused a packet. */
+  lost(lines: string, why?: string): void;
   /** Called when the connection has closed and must be replaced. */
   broken(why: string): void;
 }
@@ -107,6 +107,7 @@ export class MetricsSender implements MetricsSink {
 
   async #open(found?: string): Promise<void> {
     const { target, lookup } = this.#options;
+    this.#retry = undefined;
     try {
       const host = found ?? (await lookup(target.host));
       if (this.#isClosed) return;
@@ -114,31 +115,23 @@ export class MetricsSender implements MetricsSink {
         works: () => this.#works(),
         lost: (lines, why) => {
           this.#dropped += countLines(lines);
-          this.#reportError(why);
+          if (why !== undefined) this.#reportError(why);
+          if (!this.#isClosed) this.#retry ??= startTimer(() => void this.#reopen(host), REOPEN_MS).unref();
         },
         broken: (why) => this.#broken(why),
       });
-      if (this.#kind === 'statsd') this.#followName(host, LOOKUP_EVERY_MS);
     } catch (error) {
       this.#reportError(messageOf(error));
       this.#broken(messageOf(error));
     }
   }
 
-  /** UDP does not report that a server has moved. While the name does not resolve, the current address stays in use. */
-  #followName(current: string, delayMs: number): void {
-    const check = async (): Promise<void> => {
-      const startedAt = performance.now();
-      const found = await this.#options.lookup(this.#options.target.host, current).catch(() => undefined);
-      if (this.#isClosed) return;
-      // A lookup that has timed out still occupies a thread, so the next one must wait.
-      const nextMs = performance.now() - startedAt > SLOW_LOOKUP_MS ? MAX_BACKOFF_MS : LOOKUP_EVERY_MS;
-      if (found === undefined || found === current) return this.#followName(current, nextMs);
-      void this.#connection?.close();
-      this.#connection = undefined;
-      await this.#open(found);
-    };
-    this.#retry = startTimer(() => void check(), delayMs).unref();
+  /** Follows a server that may have moved. While its name does not resolve, the current address stays in use. */
+  async #reopen(current: string): Promise<void> {
+    const found = await this.#options.lookup(this.#options.target.host).catch(() => current);
+    if (this.#isClosed) return;
+    void this.#connection?.close();
+    await this.#open(found);
   }
 
   #works(): void {
@@ -171,21 +164,29 @@ function countLines(text: string): number {
   return text.split('\n').length - 1;
 }
 
-/** Sends over UDP, with several lines per packet. */
+/** Sends over UDP, with several lines per packet. The socket is connected, so that it reports refused packets. */
 function datagramsTo(host: string, port: number, events: ConnectionEvents): Connection {
   const socket = createSocket(isIPv6(host) ? 'udp6' : 'udp4').unref();
-  socket.on('error', (error) => events.lost('', error.message));
+  // Refusals are not logged, because they alternate with sends that seem to succeed.
+  socket.on('error', () => events.lost(''));
+  let isOpen = false;
+  socket.connect(port, host, (error?: Error) => {
+    if (error) events.lost('', error.message);
+    else isOpen = true;
+  });
   let waiting = 0;
   const sendPacket = (packet: string): void => {
     waiting += packet.length;
-    socket.send(packet, port, host, (error) => {
+    socket.send(packet, (error) => {
       waiting -= packet.length;
       if (error === null) events.works();
-      else events.lost(packet, error.message);
+      else events.lost(packet, codeOf(error) === 'ECONNREFUSED' ? undefined : error.message);
     });
   };
   return {
-    isOpen: true,
+    get isOpen() {
+      return isOpen;
+    },
     get waiting() {
       return waiting;
     },

@@ -9,8 +9,8 @@ export const DEFAULT_BIND_PORT = 7946;
 /** The value of `rpc_addr` that disables the RPC port. */
 export const NO_PORT = 'none';
 
-/** Resolves a host name to one IP address, preferably `current`. Rejects with Go's error message if it has none. */
-export type Lookup = (host: string, current?: string) => Promise<string>;
+/** Resolves a host name to one IP address. Rejects with Go's error message if no address is found. */
+export type Lookup = (host: string) => Promise<string>;
 
 /**
  * Parses a bind or advertise address: `host`, `host:port`, `[v6]` or `[v6]:port`. A host name is resolved to an IP

@@ -11,14 +11,6 @@ import {
 } from '../../../../src/runtime/network/resolve.ts';
 import type { JoinTarget } from '../../../../src/swim/delegate.ts';
 
-const resolve4 = vi.hoisted(() => vi.fn(async () => []));
-vi.mock('node:dns/promises', async (original) => ({
-  ...(await original<object>()),
-  Resolver: class {
-    resolve4 = resolve4;
-  },
-}));
-
 const signal = new AbortController().signal;
 
 function failing(code: string): Lookup {
@@ -211,21 +203,6 @@ describe('resolveHost', () => {
     ['a link-local address if the name has no other', 'web1', ['fe80::1', 'fe80::2'], 'fe80::1'],
   ])('takes %s', async (_title, host, ips, expected) => {
     expect(await resolveHost(host, { signal, lookup: async () => ips })).toBe(expected);
-  });
-
-  it('keeps the current address only while the name has it', async () => {
-    const lookup: Lookup = async () => ['10.0.0.2', '10.0.0.3'];
-    expect(await resolveHost('stats', { signal, lookup }, '10.0.0.3')).toBe('10.0.0.3');
-    expect(await resolveHost('stats', { signal, lookup }, '10.0.0.4')).toBe('10.0.0.2');
-  });
-
-  it('does not repeat a lookup that would delay the exit, until the name servers respond', async () => {
-    const again = () => resolveHost('stats', { signal, lookup: async () => ['10.0.0.2'] }, '10.0.0.4');
-    resolve4.mockRejectedValueOnce(Object.assign(new Error(), { code: 'ETIMEOUT' }));
-    expect(await again()).toBe('execve' in process ? '10.0.0.2' : '10.0.0.4');
-    // The name may be in /etc/hosts.
-    resolve4.mockRejectedValueOnce(Object.assign(new Error(), { code: 'ENOTFOUND' }));
-    expect(await again()).toBe('10.0.0.2');
   });
 });
 

@@ -122,31 +122,27 @@ describe('statsd', () => {
     expect(sink.dropped).toBe(0);
   });
 
-  it('is followed to the new address of its name, also after a failed lookup', async () => {
+  it('is looked up again only while it refuses packets, also after a failed lookup', async () => {
     const server = createSocket('udp4').bind(0, '127.0.0.1');
+    onTestFinished(() => void server.close());
     await once(server, 'listening');
-    const [usual, afterTimeout] = [holdTimers(15_000), holdTimers(60_000)];
+    const reopening = holdTimers(5_000);
     const answers = vi
-      .fn<(host: string, current?: string) => Promise<string>>()
-      .mockResolvedValueOnce('127.0.0.2')
+      .fn<(host: string) => Promise<string>>()
       .mockResolvedValueOnce('127.0.0.2')
       .mockRejectedValueOnce(new Error('no such host'))
-      .mockImplementationOnce(async () => {
-        const later = vi.spyOn(performance, 'now').mockReturnValueOnce(performance.now() + 10_000);
-        onTestFinished(() => later.mockRestore());
-        throw new Error('i/o timeout');
-      })
-      .mockResolvedValueOnce('127.0.0.1')
-      .mockRejectedValue(new Error('i/o timeout'));
+      .mockResolvedValue('127.0.0.1');
     const onError = vi.fn();
     const target = { host: 'stats', port: server.address().port };
     const sink = new MetricsSender('statsd', { target, lookup: answers, onError });
-    for (const timers of [usual, usual, usual, afterTimeout, usual]) await timers.expire();
-    expect(answers).toHaveBeenLastCalledWith('stats', '127.0.0.1');
+    for (const lines of [1, 200]) {
+      sink.line('refused:1.000000|c\n'.repeat(lines));
+      await reopening.expire();
+    }
     sink.line('moved:1.000000|c\n');
     expect(String((await once(server, 'message'))[0])).toBe('moved:1.000000|c\n');
     await sink.close();
-    server.close();
+    expect(answers).toHaveBeenCalledTimes(3);
     expect(onError).not.toHaveBeenCalled();
   });
 
