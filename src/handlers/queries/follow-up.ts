@@ -71,7 +71,9 @@ export function serveFollowUps({ clock, cluster, topics }: FollowUpHost, queries
   topics.datagrams('query.ask', QUESTION).listen((from, question) => {
     const reply = replyTo(from, question);
     const message = `${question.id} ${reply}`;
-    if (reply !== '' && bytesOfText(message).length <= MAX_DIRECT_MESSAGE_BYTES)
+    // Encoding a large binary response for every repeated question would delay its reply over TCP.
+    if (reply === '' || message.length > MAX_DIRECT_MESSAGE_BYTES) return;
+    if (bytesOfText(message).length <= MAX_DIRECT_MESSAGE_BYTES)
       topics.datagrams('query.reply', TEXT).send(from, message);
   });
 }
@@ -87,6 +89,10 @@ export class QueryFollowUp {
     host.topics.datagrams('query.reply', TEXT).listen((from, message) => {
       const [id = ''] = message.split(' ', 1);
       this.#open.get(`${id} ${from}`)?.(message.slice(id.length + 1));
+    });
+    // `AbortSignal.any` per question would leak on Node.js 20, because the agent's signal keeps every dependant.
+    host.cluster.signal.addEventListener('abort', () => {
+      for (const settle of this.#open.values()) settle('');
     });
   }
 
@@ -143,10 +149,11 @@ export class QueryFollowUp {
   /** Resolves to the member's reply, which is empty if the member lacks the topic, or this agent stops. */
   async #ask(name: string, question: () => Question, endsAt: Millis): Promise<string> {
     const { clock, cluster, topics } = this.#host;
+    if (cluster.signal.aborted) return '';
     const key = `${question().id} ${name}`;
     const over = new AbortController();
-    const signal = AbortSignal.any([over.signal, cluster.signal]);
-    let result: string | undefined;
+    const { signal } = over;
+    let result = REASONS + NO_REPLY;
     const settle = (reply: string): void => {
       result = reply;
       over.abort();
@@ -163,6 +170,6 @@ export class QueryFollowUp {
     }
     this.#open.delete(key);
     over.abort();
-    return result ?? (cluster.signal.aborted ? '' : REASONS + NO_REPLY);
+    return result;
   }
 }

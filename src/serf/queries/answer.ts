@@ -25,6 +25,8 @@ export const IDS_PER_SLOT = 1024;
 const NANOS_PER_MILLI = 1_000_000;
 /** Expired queries are removed together at multiples of this interval, so that the node does not wake for each query. */
 const EXPIRY_INTERVAL_MS = 1_000;
+/** How long an expired query is kept for its sender's follow-up. Its response can take 64 KiB. */
+const MAX_RECEIPT_MS = 10_000;
 
 interface Slot {
   readonly ltime: LamportTime;
@@ -177,7 +179,11 @@ export class IncomingQueries {
     this.#open.set(id, received);
     keepNewest(this.#received, id, received, MAX_OPEN_QUERIES);
     const removeAt = Math.ceil(deadline / EXPIRY_INTERVAL_MS) * EXPIRY_INTERVAL_MS;
-    this.#context.deadlines.set(`query-expired:${id}`, removeAt, () => this.#open.delete(id));
+    const { deadlines } = this.#context;
+    deadlines.set(`query-expired:${id}`, removeAt, () => {
+      this.#open.delete(id);
+      deadlines.once(removeAt + MAX_RECEIPT_MS, () => this.#received.delete(id));
+    });
     if (this.#open.size > MAX_OPEN_QUERIES) this.#abandonOldest();
     const { ltime, name, payload, sourceNode } = message;
     this.#pipeline.accept(now, {

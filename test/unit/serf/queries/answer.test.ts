@@ -276,6 +276,16 @@ describe('the receipt of a query', () => {
     );
     expect(queries.receiptOf(5, 77)).toMatchObject({ refusal: code });
   });
+
+  it('keeps the response through the follow-up, and then releases it', () => {
+    const { on, queries, idOfLast } = answering();
+    queries.receive(0, question());
+    queries.respond(0, idOfLast(), Uint8Array.of(7));
+    on.wake(4_000);
+    expect(queries.receiptOf(5, 77)).toMatchObject({ response: Uint8Array.of(7) });
+    on.wake(60_000);
+    expect(queries.receiptOf(5, 77)).toBe('unknown');
+  });
 });
 
 describe('relaying', () => {
