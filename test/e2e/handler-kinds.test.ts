@@ -47,6 +47,8 @@ describe('a module that responds from a callback', () => {
       twice: (respond) => setTimeout(() => [respond('a'), respond('b')]),
       late: (respond) => setTimeout(() => respond('a'), 300),
       shorter: (respond) => setTimeout(() => { try { respond(big); } catch { respond('short'); } }),
+      hold: (respond) => { steps.held = respond; },
+      fail: () => { setTimeout(() => steps.held('a'), 300); throw new Error('a failed run'); },
       bug: () => setTimeout(() => { throw new Error('an unrelated bug'); }),
     };
     export function handle({ name }, { respond }) {
@@ -66,6 +68,7 @@ describe('a module that responds from a callback', () => {
     for (const name of ['timer', 'promise', 'pending']) await agent.cli(['query', '-timeout=3s', name]);
     await agent.cli(['query', '-timeout=20s', 'twice']);
     await agent.cli(['query', '-timeout=50ms', 'late']);
+    await expect.poll(() => count('past the deadline')).toBe(1);
     await agent.cli(['event', 'timer']);
     expect((await agent.cli(['query', '-timeout=20s', 'shorter'])).stdout).toContain("'one': short");
     await expect
@@ -74,6 +77,11 @@ describe('a module that responds from a callback', () => {
     const { stdout: runs } = await agent.cli(['handlers', 'log', 'script', '-limit=0']);
     expect(runs).toMatch(/query: late\n.*ok .*from a callback; response is past the deadline/);
     expect(runs).toMatch(/query: timer\n.*failed .*exceeds limit/);
+
+    // A late response must not hide the failure of a later run.
+    for (const name of ['hold', 'fail']) await agent.cli(['query', '-timeout=50ms', name]);
+    await expect.poll(() => count('past the deadline')).toBe(2);
+    expect((await agent.cli(['handlers', 'log', 'script', '-limit=1'])).stdout).toContain('a failed run');
 
     await agent.cli(['event', 'bug']);
     expect(await agent.gone).toBe(1);

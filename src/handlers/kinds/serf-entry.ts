@@ -85,8 +85,11 @@ async function start(
   const { context, limits, inherited } = parts;
   // If a query is replayed from the run history, no client is waiting for the response.
   const isAsked = event.type === 'query' && cause === 'event';
-  const record = (outcome: RunOutcome): void =>
-    parts.history.note({ handler: text, about: describeEvent(event) }, outcome);
+  const record = (outcome: RunOutcome): void => {
+    // `health` reads the last record, so a success must not cover a later run that has failed or still can.
+    if (!outcome.ok || parts.history.last(text)?.state === 'ok')
+      parts.history.note({ handler: text, about: describeEvent(event) }, outcome);
+  };
   if (kind === 'module') return runModuleHandler({ path: command, event, context, limits, isAsked, record });
   if (parts.runProgram !== undefined)
     return parts.runProgram(
