@@ -130,7 +130,7 @@ export const command = defineCommand({
       const report = await explained(messages.error, client.keys(request));
       if (flags.use !== '' || flags.remove !== '') await warnOfAbsent(client, context);
       if (flags.install !== '' && report.numResp > report.numErr && givesAdvice(context))
-        await warnOfAbsent(client, context, 'When it is back, repeat -install before -use.');
+        await warnOfAbsent(client, context, report);
       if (json) context.out.line(goJson(reportJson(report)));
       if (json && report.error === undefined) return EXIT.ok;
       if (report.error !== undefined)
@@ -141,14 +141,22 @@ export const command = defineCommand({
   },
 });
 
-async function warnOfAbsent(client: AgentClient, context: CommandContext, step?: string): Promise<void> {
+/** @param installed the result of `-install`; absent for other changes */
+async function warnOfAbsent(
+  client: AgentClient,
+  context: CommandContext,
+  installed?: KeyReport,
+): Promise<void> {
   const { out, screen, program } = context;
-  const fix = step ?? `If it cannot rejoin, run '${program} join -force TOKEN' on it.`;
+  const fix = installed
+    ? 'If it returns, repeat -install before -use.'
+    : `If it cannot rejoin, run '${program} join -force TOKEN' on it.`;
   try {
-    for (const { name, expectedBack } of await client.membersFiltered({ absent: true })) {
-      if (expectedBack !== true) continue;
+    for (const { name, status, expectedBack } of await client.membersFiltered({ absent: true })) {
+      // A stopped Serf agent does not announce its return, so an agent that is alone names every member that has left.
+      if (!expectedBack && !(installed?.numNodes === 1 && status !== 'alive')) continue;
       out.error(
-        `warning: ${nameText(name, screen)} is absent and expected back, and misses key changes. ${fix}`,
+        `warning: ${nameText(name, screen)} is absent${expectedBack ? ' and expected back' : ''}, and misses key changes. ${fix}`,
       );
     }
   } catch (error) {

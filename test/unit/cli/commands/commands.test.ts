@@ -491,6 +491,18 @@ describe('keys', () => {
     },
   );
 
+  it('-install on a lone agent names a stopped Serf peer', async () => {
+    const client = {
+      keys: async () => ({ ...report, numNodes: 1, numResp: 1 }),
+      membersFiltered: async () => [
+        { name: 'web1', status: 'alive' },
+        { name: 'web2', status: 'left' },
+      ],
+    };
+    const { stderr } = await run(['keys', '-install=k=='], { client });
+    expect(stderr).toMatch(/^warning: web2 is absent, .* repeat -install before -use\.\n$/);
+  });
+
   it('messages from members on success are printed as warnings on stderr', async () => {
     const messages = new Map([['b', 'truncated']]);
     const keys = async () => ({ ...report, messages });
