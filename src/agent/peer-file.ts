@@ -48,7 +48,7 @@ const SAVED = s.object({
   left: s.optional(s.flag),
   /** True from a failed `reeve join TOKEN` until the agent has a peer. */
   joinFailed: s.optional(s.flag),
-  /** True from a start without this file on a host that had joined, until the agent has a peer. */
+  /** True from a start with a new state directory on a host that had joined, until the agent has a peer. */
   stateLost: s.optional(s.flag),
   /** The node whose peers were set aside, until the agent has a peer. */
   formerName: s.optional(s.text),
@@ -86,7 +86,7 @@ export class PeerFile implements PeerStore {
     host: Host,
     rejoinAfterLeave: boolean,
     keys: readonly Uint8Array[] = [],
-    isOnlyWayBack = false,
+    { isOnlyWayBack = false, isNewDirectory = false } = {},
   ) {
     this.#keyDigests = keyDigests(keys);
     this.#host = host;
@@ -118,9 +118,10 @@ export class PeerFile implements PeerStore {
     this.#hasMet = met;
     this.#formerName = this.#store.initial?.formerName;
     this.#hasFailedJoin = this.#store.initial?.joinFailed === true;
-    // A host that has left, or has outlived its peers, still has the file.
-    if (this.#store.initial === undefined || this.#store.initial.stateLost)
+    // A host that has left, or has outlived its peers, still has the file. `-new-cluster` deletes it, but keeps the directory.
+    if (this.#store.initial === undefined ? isNewDirectory : this.#store.initial.stateLost)
       this.#hasLostPeers = isOnlyWayBack;
+    if (this.#hasLostPeers) this.#saveSoon();
     const before = this.#store.initial?.keyDigests ?? this.#keyDigests;
     const isRekeyed =
       before.length + keys.length > 0 && !before.some((one) => this.#keyDigests.includes(one));

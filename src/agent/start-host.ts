@@ -52,14 +52,12 @@ export async function prepareHost(
     const lock = await surroundings.lockStateDirectory(values.state_dir, warn);
     cleanups.push(() => lock.release());
   }
-  const { stores, isClone, formerMember } = await openStores(lifecycle, takeover?.handover.features, (text) =>
-    warn(oneLine(text)),
+  const { stores, isNew, isClone, formerMember } = await openStores(
+    lifecycle,
+    takeover?.handover.features,
+    (text) => warn(oneLine(text)),
   );
-  const read = readStartState(
-    config,
-    (text) => log.write('INFO', 'agent', text),
-    (text) => log.write('WARN', 'agent', text),
-  );
+  const read = readStartState(config, (text) => log.write('INFO', 'agent', text), warn);
   const state = takeover === undefined ? read : inheritedState(read, config, takeover.handover);
   log.write('INFO', 'agent', 'Serf agent starting');
   const history = surroundings.createHistory({ nodeName: config.nodeName, values, now, stores, warn });
@@ -96,7 +94,7 @@ export async function prepareHost(
     ...current,
   };
   const keys = keyringFile?.inherited ?? state.keys;
-  const peerStore = stores.hasDirectory ? openPeerFile(startup, keys, isClone) : undefined;
+  const peerStore = stores.hasDirectory ? openPeerFile(startup, keys, isNew) : undefined;
   if (formerMember !== undefined) peerStore?.peersSetAside(formerMember);
   const noteKeyring = recordRetiredKeys(stores, keys);
   const saveKeyring: ClusterHooks['saveKeyring'] =
@@ -112,11 +110,11 @@ export async function prepareHost(
 function openPeerFile(
   host: StartupHost<AgentConfig>,
   keys: readonly Uint8Array[],
-  isClone: boolean,
+  isNewDirectory: boolean,
 ): PeerFile {
   const config = host.config();
-  const isOnlyWayBack = !isClone && !hasJoinAddresses(config) && config.route?.peer !== undefined;
-  return new PeerFile(host, config.values.rejoin_after_leave, keys, isOnlyWayBack);
+  const isOnlyWayBack = !hasJoinAddresses(config) && config.route?.peer !== undefined;
+  return new PeerFile(host, config.values.rejoin_after_leave, keys, { isOnlyWayBack, isNewDirectory });
 }
 
 /** Opens the state directory. The cleanup waits for the last writes, so it must run after the features have stopped. */
@@ -124,7 +122,7 @@ async function openStores(
   lifecycle: Lifecycle,
   inherited: RestartState | undefined,
   warn: (text: string) => void,
-): Promise<{ stores: Stores; isClone: boolean; formerMember: string | undefined }> {
+): Promise<{ stores: Stores; isNew: boolean; isClone: boolean; formerMember: string | undefined }> {
   const { config, platform, cleanups } = lifecycle;
   const { clock } = platform;
   const { state_dir: path } = config.values;
@@ -145,7 +143,13 @@ async function openStores(
     if (unsaved.length > 0 && !lifecycle.isRestarting)
       warn(`The latest changes to ${listed(unsaved)} are lost, because they could not be saved`);
   });
-  return { stores, isClone: owned?.isForeign === true, formerMember: owned?.formerMember };
+  const isClone = owned?.isForeign === true;
+  return {
+    stores,
+    isNew: owned?.claim !== undefined && !isClone,
+    isClone,
+    formerMember: owned?.formerMember,
+  };
 }
 
 /** Starts the node, and returns everything that features need while it runs. */

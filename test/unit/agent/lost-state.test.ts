@@ -74,6 +74,13 @@ it('a host whose join has failed is told to repeat it, instead of the warning ab
   expect(await steps()).toEqual([expect.stringContaining("repeat 'reeve join TOKEN'")]);
 });
 
+it('a host whose saved peers were deleted on purpose does not warn', async () => {
+  const { host, leave, start } = await joined('10.0.0.2');
+  await leave();
+  const kept = [...host.machine.disk.files].filter(([file]) => !file.endsWith('peers.json'));
+  expect(await start(new Map(kept))).toEqual([]);
+});
+
 it('a first host without saved peers does not warn', async () => {
   expect(await (await joined(undefined)).lose()).toEqual([]);
 });

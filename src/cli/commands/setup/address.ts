@@ -34,7 +34,14 @@ export function planAddress(
   if (!isAutomatic(addressOptions(config))) {
     // A fixed address overrides the route, which then only records that the host has joined a cluster.
     const route = answer && config.route === undefined ? joinRoute(config, agent, answer) : undefined;
-    return { route, ip: (config.advertise ?? config.bind).ip, port, note: undefined };
+    // That record must not change the address that the host gets if the fixed one is removed.
+    const isNeutral = addressWith(config, route) === addressWith(config, undefined);
+    return {
+      route: isNeutral ? route : undefined,
+      ip: (config.advertise ?? config.bind).ip,
+      port,
+      note: undefined,
+    };
   }
   const found = answer === undefined ? publicRoute(config, agent) : joinRoute(config, agent, answer);
   const route = isDeepStrictEqual(found, config.route) ? undefined : found;

@@ -183,9 +183,16 @@ describe('join TOKEN', () => {
 
   it('records the seed on a host with a fixed address too, so that health can report lost state', async () => {
     const host = new FakeHost();
-    host.interfaces = { test0: '192.168.0.5', test1: SELF };
+    host.interfaces = { test1: SELF };
     await host.succeed('join', `-advertise=${SELF}`, TOKEN);
     expect(host.json('route')).toEqual({ interface: 'test1', peer: SEED });
+  });
+
+  it('saves no route that would select another network once the fixed address is removed', async () => {
+    const host = new FakeHost();
+    host.interfaces = { test0: '192.168.0.5', test1: SELF };
+    await host.succeed('join', '-advertise=192.168.0.5', TOKEN);
+    expect(() => host.json('route')).toThrow();
   });
 
   it('joins a running agent, and changes nothing if the whole command is pasted again', async () => {
