@@ -31,7 +31,7 @@ const SAVE_DELAY_MS: Millis = 250;
 
 /** The part of a run's result that may leave the host. The rest can quote the command line or a module's error. */
 const PUBLIC_EXIT =
-  /^(?:exit status \d+|signal: [\w ]+$|ended after its timeout of [\d.]+s|terminated because the agent is stopping)/;
+  /^(?:exit status \d+|signal: [\w ]+$|ended after its timeout of [\d.]+s|terminated because the agent is stopping|response exceeds limit of \d+ bytes)/;
 
 const CHANGED_BY_RESTART = { result: 'unknown', reason: 'a restart has changed the handler' } as const;
 

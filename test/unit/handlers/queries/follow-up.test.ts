@@ -106,7 +106,7 @@ it('does not ask a member that runs an older release', async () => {
 it('fails a run whose output is within a raised limit, but fits no datagram', async () => {
   const limit = { query_response_size_limit: 100_000 };
   const { query, others } = await cluster({ output: 'x'.repeat(80_000) }, 2, {}, limit);
-  expect((await query()).responses).toEqual([]);
+  expect(await query()).toMatchObject({ responses: [], reason: expect.stringContaining('65000 bytes') });
   expect(others[0].agent.features.runner.history.last('reply')).toMatchObject({
     state: 'failed',
     exit: expect.stringMatching(/65000 bytes, so it was not sent/),
