@@ -8,6 +8,7 @@ import type { ConflictingMember } from '../../serf/effects.ts';
 import type { JoinFailure, JoinTarget } from '../../swim/delegate.ts';
 import { codeOf } from '../../system/errors.ts';
 import { sleep } from '../../system/timers.ts';
+import { hostAddresses } from './interfaces.ts';
 
 /** The maximum number of entries in one join. Operators normally list only a few seed nodes. */
 export const MAX_JOIN_ENTRIES = 1_024;
@@ -163,8 +164,10 @@ export async function resolveHost(
   if (isIP(pinLocalhost(host)) !== 0) return canonical(pinLocalhost(host));
   const ips = (await lookUp(host, options)).map(canonical);
   const first = ips[0] as string;
-  // Peers can reach 169.254.0.0/16, but not Debian's 127.0.1.1.
-  const isBetter = (ip: string): boolean => !isLinkLocal(ip) && (isIP(first) === 6 || !ip.startsWith('127.'));
+  // 169.254.0.0/16 works on its link, so neither Debian's 127.0.1.1 nor another host's address may replace it.
+  const isOwn = (ip: string): boolean =>
+    !ip.startsWith('127.') && hostAddresses().some((own) => own.ip === ip);
+  const isBetter = (ip: string): boolean => !isLinkLocal(ip) && (isIP(first) === 6 || isOwn(ip));
   return (isLinkLocal(first) ? ips.find(isBetter) : undefined) ?? first;
 }
 

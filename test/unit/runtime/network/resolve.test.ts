@@ -11,6 +11,10 @@ import {
 } from '../../../../src/runtime/network/resolve.ts';
 import type { JoinTarget } from '../../../../src/swim/delegate.ts';
 
+vi.mock('../../../../src/runtime/network/interfaces.ts', () => ({
+  hostAddresses: () => ['127.0.1.1', '169.254.3.3', '10.0.0.1'].map((ip) => ({ ip })),
+}));
+
 const signal = new AbortController().signal;
 
 function failing(code: string): Lookup {
@@ -200,6 +204,18 @@ describe('resolveHost', () => {
       '10.0.0.1',
     ],
     ['an IPv4 link-local address instead of loopback', 'web1', ['169.254.3.3', '127.0.1.1'], '169.254.3.3'],
+    [
+      "an IPv4 link-local address instead of another host's",
+      'web1',
+      ['169.254.3.3', '10.0.0.9'],
+      '169.254.3.3',
+    ],
+    [
+      "this host's other address after an IPv4 link-local one",
+      'web1',
+      ['169.254.3.3', '10.0.0.9', '10.0.0.1'],
+      '10.0.0.1',
+    ],
     ['a link-local address if the name has no other', 'web1', ['fe80::1', 'fe80::2'], 'fe80::1'],
   ])('takes %s', async (_title, host, ips, expected) => {
     expect(await resolveHost(host, { signal, lookup: async () => ips })).toBe(expected);
