@@ -105,6 +105,12 @@ export class AgentTags {
     return tags;
   }
 
+  /** Throws a CodedError if a restart would make the tags too large. `before` and `after` include the features' tags. */
+  checkRestart(before: Tags, after: Tags): void {
+    const tags = reconfiguredTags(merged(this.#given, this.#kept), before, after);
+    if (tags !== undefined) this.#encode(tags);
+  }
+
   /**
    * Replaces the user's tags. Throws a CodedError with Serf's message. After `ERR_TAGS_FILE`, the tags are in effect.
    */

@@ -9,7 +9,7 @@ export interface NextConfig {
   readonly dutyPlacements?: readonly string[];
   /** True if the new process inherits the results of user events. Releases up to 0.7.0 do not. */
   readonly keepsOutcomes?: boolean;
-  /** The configured tags, unless a tags file replaces them. Releases up to 0.12.0 report none. */
+  /** The tags of the user and the features, unless there is a tags file. Releases up to 0.12.0 report none. */
   readonly tags?: readonly (readonly [string, string])[];
 }
 

@@ -23,11 +23,21 @@ const isRunning = (pid: number): boolean => {
 };
 
 describe('reeve restart', () => {
-  it("gives a removed service's room to the configured tags", async () => {
+  it("counts the features' tags of the new configuration, not those of the old one", async () => {
     const config = join(folderOfTest(), 'web.json');
-    writeFileSync(config, '{"services":{"web":{"port":80}}}');
+    const services = { web: { port: 80 } };
+    writeFileSync(config, JSON.stringify({ services, duties: { nightly: {} } }));
     const web = await startReeve({ name: 'web', ip: '127.138.31.40', args: [`-config-file=${config}`] });
-    writeFileSync(config, JSON.stringify({ tags: { long: 'x'.repeat(490) } }));
+    await web.cli(['tags', '-set', `temporary=${'x'.repeat(240)}`]);
+    const tags = { long: 'x'.repeat(245) };
+    writeFileSync(config, JSON.stringify({ tags }));
+    expect(await web.cli(['restart'])).toMatchObject({ code: 0 });
+    writeFileSync(config, JSON.stringify({ tags, services }));
+    expect(await web.cli(['restart'])).toMatchObject({
+      code: 1,
+      stderr: expect.stringContaining('512 bytes'),
+    });
+    await web.cli(['tags', '-delete', 'temporary']);
     expect(await web.cli(['restart'])).toMatchObject({ code: 0 });
   });
 

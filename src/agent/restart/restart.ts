@@ -255,7 +255,7 @@ export class Restart implements Feature {
     try {
       // Without temporary tags, the new process has checked everything.
       if (next.tags && !isDeepStrictEqual(tags.given, config().tags))
-        tags.reconfigured(config().tags, new Map(next.tags));
+        tags.checkRestart(config().allTags, new Map(next.tags));
     } catch (error) {
       throw refusal(
         `the configured tags do not fit beside the current ones: ${messageOf(error)}. Shorten them, or delete a temporary tag with 'reeve tags -delete'.`,

@@ -42,7 +42,7 @@ export async function awaitHandover(
     dutyNames: config.duties.map(({ rule }) => rule.name),
     dutyPlacements: config.duties.map(({ program }) => placementOf(program)),
     keepsOutcomes: true,
-    ...(config.values.tags_file === '' && { tags: [...config.tags] }),
+    ...(config.values.tags_file === '' && { tags: [...config.allTags] }),
   };
   send(predecessor, {
     type: 'validated',

@@ -147,6 +147,13 @@ export function checkDutyChecks(duties: readonly DutySpec[], known: readonly str
   }
 }
 
+/** The tags of a node that owns every duty, without the flags for failures, which the agent omits if they do not fit. */
+export function tagsOfDuties(duties: readonly DutySpec[]): ReadonlyMap<string, string> {
+  const offers = new Map(duties.map(({ rule }) => [rule.name, statusOfRule(rule)]));
+  const owned = new Map(duties.map(({ rule }) => [rule.name, MAX_EPOCH_LENGTH]));
+  return dutyTags(offers, owned);
+}
+
 /**
  * Checks that all tags would fit within the size limit if this node owned every duty. Returns a warning if
  * they would fit only without the flag for several owners.
@@ -158,10 +165,7 @@ export function checkDutyTagSize(
   protocol: number,
 ): readonly string[] {
   if (duties.length === 0) return [];
-  // This check ignores the tag flags that report failures. The agent omits those flags if the tags would be too large.
-  const offers = new Map(duties.map(({ rule }) => [rule.name, statusOfRule(rule)]));
-  const owned = new Map(duties.map(({ rule }) => [rule.name, MAX_EPOCH_LENGTH]));
-  const announced = dutyTags(offers, owned);
+  const announced = tagsOfDuties(duties);
   try {
     encodeTags(new Map([...tags, ...withoutCountFlags(announced)]), protocol);
   } catch (error) {
