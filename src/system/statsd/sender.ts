@@ -18,6 +18,8 @@ const REOPEN_MS = 5_000;
 const CLOSE_MS = 1_000;
 /** The size of a statsd packet. Serf uses the same size, which fits common MTUs. */
 const PACKET_BYTES = 1_400;
+/** The errors that report an earlier packet's refusal, by a closed port or by the server's firewall. */
+const REFUSALS = new Set<unknown>(['ECONNREFUSED', 'EHOSTUNREACH']);
 
 /** A host name or IP address, and a port. */
 export interface MetricsTarget {
@@ -47,7 +49,7 @@ interface Connection {
 interface ConnectionEvents {
   /** Called when the connection is ready or a send has succeeded. */
   works(): void;
-  /** Called with lines that could not be sent. `why` is absent if the server has refused a packet. */
+  /** Called with lines that could not be sent. `why` is absent if the loss is not logged. */
   lost(lines: string, why?: string): void;
   /** Called when the connection has closed and must be replaced. */
   broken(why: string): void;
@@ -166,31 +168,43 @@ function countLines(text: string): number {
 
 /** Sends over UDP, with several lines per packet. The socket is connected, so that it reports refused packets. */
 function datagramsTo(host: string, port: number, events: ConnectionEvents): Connection {
-  const socket = createSocket(isIPv6(host) ? 'udp6' : 'udp4').unref();
+  const type = isIPv6(host) ? 'udp6' : 'udp4';
+  const socket = createSocket(type).unref();
   // Refusals are not logged, because they alternate with sends that seem to succeed.
   socket.on('error', () => events.lost(''));
-  let isOpen = false;
+  let source: string | undefined;
   socket.connect(port, host, (error?: Error) => {
     if (error) events.lost('', error.message);
-    else isOpen = true;
+    else source = socket.address().address;
   });
+  // A connected socket keeps its source address, which a VPN that starts later drops silently. Connecting sends nothing.
+  const checkSource = (): void => {
+    const probe = createSocket(type).unref();
+    probe.on('error', () => probe.close());
+    probe.on('connect', () => {
+      if (probe.address().address !== source) events.lost('');
+      probe.close();
+    });
+    probe.connect(port, host);
+  };
   let waiting = 0;
   const sendPacket = (packet: string): void => {
     waiting += packet.length;
     socket.send(packet, (error) => {
       waiting -= packet.length;
       if (error === null) events.works();
-      else events.lost(packet, codeOf(error) === 'ECONNREFUSED' ? undefined : error.message);
+      else events.lost(packet, REFUSALS.has(codeOf(error)) ? undefined : error.message);
     });
   };
   return {
     get isOpen() {
-      return isOpen;
+      return source !== undefined;
     },
     get waiting() {
       return waiting;
     },
     send(lines) {
+      checkSource();
       let packet = '';
       for (const line of lines.match(/.*\n/g) ?? []) {
         if (packet !== '' && packet.length + line.length > PACKET_BYTES) {

@@ -1,4 +1,4 @@
-import { createSocket } from 'node:dgram';
+import { createSocket, Socket as UdpSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { type AddressInfo, createServer, type Socket } from 'node:net';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
@@ -120,6 +120,30 @@ describe('statsd', () => {
     await sink.close();
     server.close();
     expect(sink.dropped).toBe(0);
+  });
+
+  it('gets packets from a new socket once the route to it has another source address', async () => {
+    const server = createSocket('udp4').bind(0, '127.0.0.1');
+    onTestFinished(() => void server.close());
+    await once(server, 'listening');
+    const reopening = holdTimers(5_000);
+    const target = { host: '127.0.0.1', port: server.address().port };
+    const sink = new MetricsSender('statsd', { target, lookup, onError: vi.fn() });
+    onTestFinished(() => sink.close());
+    const send = async () => {
+      sink.line('one:1.000000|c\n');
+      return (await once(server, 'message'))[1].port;
+    };
+    const first = await send();
+    const moved = vi.spyOn(UdpSocket.prototype, 'address').mockReturnValue({ address: '10.8.0.1' } as never);
+    onTestFinished(() => moved.mockRestore());
+    const connect = vi.spyOn(UdpSocket.prototype, 'connect');
+    onTestFinished(() => connect.mockRestore());
+    expect(await send()).toBe(first);
+    await reopening.expire();
+    await send();
+    // The new socket may get the same port, so count the sockets instead: two probes, and the one between them.
+    expect(connect).toHaveBeenCalledTimes(3);
   });
 
   it('is looked up again only while it refuses packets, also after a failed lookup', async () => {
