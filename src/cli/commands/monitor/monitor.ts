@@ -20,7 +20,7 @@ export const command = defineCommand({
     ['-events=member-failed,user:deploy', 'Stream these events and the log'],
   ],
   describe:
-    "Shows the agent's recent log, then streams new log lines and cluster events until interrupted. If the output is read too slowly, lines and events are dropped, and the output says how many.",
+    "Shows the agent's recent log, then streams new log lines and cluster events until interrupted. If the output is read too slowly, lines and events are dropped, and a warning reports how many were dropped.",
   stray: 'ignored',
   builder: {
     'log-level': {
@@ -88,7 +88,7 @@ async function follow(
         print(item);
         // This process drops records if stdout is read too slowly. The event stream has its own gap records.
         if (source === logs && source.dropped > reported)
-          out.line(lossText(source.dropped - reported, format));
+          out.line(lossText('log', source.dropped - reported, format));
         reported = source.dropped;
         await out.ready();
       }
@@ -100,9 +100,10 @@ async function follow(
   const json = format === 'json';
   await Promise.all([
     show(logs, (line) => out.line(json ? compactJson({ type: 'log', line }) : line)),
-    show(events, (event) =>
-      out.line(json ? compactJson(eventJson(event)) : eventText(event, context.screen.interactive)),
-    ),
+    show(events, (event) => {
+      out.line(json ? compactJson(eventJson(event)) : eventText(event, context.screen.interactive));
+      if (event.type === 'gap' && !json) out.line(lossText('events', event.dropped, format));
+    }),
   ]);
   if (unwanted.aborted) return EXIT.ok;
   out.error(
@@ -111,7 +112,7 @@ async function follow(
   return EXIT.error;
 }
 
-function lossText(dropped: number, format: OutputFormat): string {
-  if (format === 'json') return compactJson({ type: 'gap', source: 'log', dropped });
-  return `[WARN] ${dropped} records (log) were dropped because this output is being read too slowly`;
+function lossText(what: string, dropped: number, format: OutputFormat): string {
+  if (format === 'json') return compactJson({ type: 'gap', source: what, dropped });
+  return `[WARN] ${dropped} records (${what}) were dropped because this output is being read too slowly`;
 }

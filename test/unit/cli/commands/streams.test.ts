@@ -248,6 +248,12 @@ describe('monitor --json', () => {
 });
 
 describe('monitor', () => {
+  it('warns about dropped events, with a decimal count', async () => {
+    const stream = async () => streamOf([{ type: 'gap', dropped: 415 }]);
+    const { stdout } = await run(['monitor', '-log-level=none'], { client: { stream } });
+    expect(stdout).toContain('\n[WARN] 415 records (events) were dropped because');
+  });
+
   const user: StreamedEvent = {
     type: 'user',
     ltime: 5,
