@@ -152,9 +152,17 @@ async function warnOfAbsent(
     ? 'If it returns, repeat -install before -use.'
     : `If it cannot rejoin, run '${program} join -force TOKEN' on it.`;
   try {
-    for (const { name, status, expectedBack } of await client.membersFiltered({ absent: true })) {
-      // A stopped Serf agent does not announce its return, so an agent that is alone names every member that has left.
-      if (!expectedBack && !(installed?.numNodes === 1 && status !== 'alive')) continue;
+    const members = await client.membersFiltered({ absent: true });
+    // A stopped Serf agent does not announce its return, and a restart forgets it.
+    const isAlone = installed?.numNodes === 1;
+    const absent = members.filter(
+      ({ status, expectedBack }) => expectedBack || (isAlone && status !== 'alive'),
+    );
+    if (isAlone && absent.length === 0)
+      out.error(
+        'warning: only this member has the key. If a stopped member returns, repeat -install before -use.',
+      );
+    for (const { name, expectedBack } of absent) {
       out.error(
         `warning: ${nameText(name, screen)} is absent${expectedBack ? ' and expected back' : ''}, and misses key changes. ${fix}`,
       );

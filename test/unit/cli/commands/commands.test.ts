@@ -491,6 +491,15 @@ describe('keys', () => {
     },
   );
 
+  it('-install on a lone agent that remembers no peer warns that only it has the key', async () => {
+    const client = {
+      keys: async () => ({ ...report, numNodes: 1, numResp: 1 }),
+      membersFiltered: async () => [{ name: 'web1', status: 'alive' }],
+    };
+    const { stderr } = await run(['keys', '-install=k=='], { client });
+    expect(stderr).toMatch(/^warning: only this member has the key\. .* repeat -install before -use\.\n$/);
+  });
+
   it('-install on a lone agent names a stopped Serf peer', async () => {
     const client = {
       keys: async () => ({ ...report, numNodes: 1, numResp: 1 }),
