@@ -41,6 +41,18 @@ describe('reeve restart', () => {
     expect(await web.cli(['restart'])).toMatchObject({ code: 0 });
   });
 
+  it('shortens the reason for maintenance if the new tags need its room', async () => {
+    const config = join(folderOfTest(), 'web.json');
+    writeFileSync(config, '{}');
+    const web = await startReeve({ name: 'web', ip: '127.138.31.41', args: [`-config-file=${config}`] });
+    await web.cli(['tags', '-set', `temporary=${'x'.repeat(430)}`]);
+    await web.cli(['maint', 'on', 'r'.repeat(40)]);
+    expect((await web.cli(['members'])).stdout).toContain('maint=rrr');
+    writeFileSync(config, JSON.stringify({ tags: { long: 'x'.repeat(30) } }));
+    expect(await web.cli(['restart'])).toMatchObject({ code: 0 });
+    expect((await web.cli(['members'])).stdout).toContain('maint=on');
+  });
+
   it('keeps membership, run-time state and events without a state directory, and dies with the original PID', async () => {
     const folder = folderOfTest();
     const [config, peerLog, webLog] = [join(folder, 'web.json'), join(folder, 'peer'), join(folder, 'web')];

@@ -40,7 +40,7 @@ export function maintenanceFeature(
       get current() {
         return tags.current;
       },
-      keep: (kept) => tags.keep(TAG_OWNER, kept),
+      keep: (kept, preferred = kept) => tags.keep(TAG_OWNER, kept, { preferred }),
       flush: () => tags.flush(),
     },
     notify(text, by) {

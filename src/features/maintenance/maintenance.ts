@@ -31,8 +31,8 @@ export interface MaintenanceParts {
   readonly stores: Stores;
   readonly tags: {
     readonly current: ReadonlyMap<string, string>;
-    /** Sets the maintenance tag. Throws if the tags would exceed their size limit. */
-    keep(tags: ReadonlyMap<string, string>): void;
+    /** Sets the maintenance tag, with its `preferred` value while that fits. Throws if the tags would exceed their size limit. */
+    keep(tags: ReadonlyMap<string, string>, preferred?: ReadonlyMap<string, string>): void;
     /** Resolves when the tags have been broadcast. */
     flush(): Promise<void>;
   };
@@ -280,11 +280,7 @@ export class Maintenance {
     // A shutdown's tag has no space, because it reaches scripts that split their input at white space.
     const who = kept.shutdownChecks ? '' : ` (${cut(kept.by, BY_BYTES)}${endOf(kept)})`;
     const text = cut(kept.reason || 'on', TAG_BYTES - Buffer.byteLength(who)) + who;
-    try {
-      tags.keep(new Map([[MAINT_TAG, text]]));
-    } catch {
-      tags.keep(new Map([[MAINT_TAG, 'on']]));
-    }
+    tags.keep(new Map([[MAINT_TAG, 'on']]), new Map([[MAINT_TAG, text]]));
   }
 
   #startExpiry(): void {

@@ -27,9 +27,10 @@ function start({ room = 64, hasDirectory = true, isRestart = false } = {}) {
   const tags = {
     current: new Map<string, string>() as ReadonlyMap<string, string>,
     flushes: 0,
-    keep(kept: ReadonlyMap<string, string>): void {
-      if ((kept.get('maint') ?? '').length > room) throw new Error('no room');
-      tags.current = kept;
+    keep(kept: ReadonlyMap<string, string>, preferred = kept): void {
+      const fitting = [preferred, kept].find((one) => (one.get('maint') ?? '').length <= room);
+      if (fitting === undefined) throw new Error('no room');
+      tags.current = fitting;
     },
     async flush(): Promise<void> {
       tags.flushes += 1;
