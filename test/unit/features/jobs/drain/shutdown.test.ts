@@ -21,7 +21,8 @@ function boot(cluster: Record<string, object | string> = {}, host = virtualHost(
   const state = { unpassed: ['www', 'broken'], handovers: Promise.resolve<string[]>([]) };
   const tags = {
     current: new Map<string, string>(),
-    keep: (current: ReadonlyMap<string, string>): void => void Object.assign(tags, { current }),
+    keep: (short: ReadonlyMap<string, string>, current = short): void =>
+      void Object.assign(tags, { current }),
     flush: async () => {},
   };
   const maintenance = new Maintenance({ node: 'web1', clock, stores, tags, notify() {}, warn() {} });
