@@ -1,9 +1,10 @@
-import { mkdirSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { type Daemon, LAN, startReeve, stopAll, waitForMember } from '../support/agents.ts';
 import { folderOfFile } from '../support/folder.ts';
 import { needs } from '../support/machine.ts';
+import { until } from '../support/until.ts';
 
 /** A balancer's files list a host in places that reeve does not manage. */
 
@@ -36,9 +37,17 @@ const add = (program: keyof typeof COMMANDS, flags: string): Promise<string> =>
     `recipe add ${program} -config-dir ${folder}/lb -target ${folder}/${program} -tag role=app ${COMMANDS[program]} ${flags}`,
   );
 
+/** The end of a maintenance reaches the balancer's file only after the command has returned. */
+const untilListed = (): Promise<boolean> =>
+  until(() => {
+    const text = readFileSync(join(folder, 'haproxy'), 'utf8');
+    return [80, 443].every((port) => text.includes(`server web ${web.ip}:${port}`));
+  });
+
 async function drain(): Promise<string> {
   const output = await run(web, 'maint on -wait');
   await run(web, 'maint off');
+  await untilListed();
   return output;
 }
 
@@ -65,6 +74,7 @@ it('warns about another backend until the advised command has adopted it', { tim
   const command = /adopt it with 'reeve (.+?)'/.exec(added)![1]!;
   expect(await drain()).toContain(command);
   expect(await run(web, 'job run deploy')).toContain("'backend tls'");
+  await untilListed();
   expect(await run(lb, `${command} ${COMMANDS.haproxy}`)).not.toContain('not adopted');
   expect(await drain()).not.toContain('not adopted');
 });
