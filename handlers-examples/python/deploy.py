@@ -6,6 +6,7 @@ from pathlib import Path
 app = Path(os.environ.get("APP_DIR", "/srv/app"))
 
 # Any member can send the payload, so check it before you use it.
+# With share_output, the sender sees the message of sys.exit, or an exception's last line.
 version = sys.stdin.read().rstrip("\n")
 if not re.fullmatch(r"[\w-][\w.-]*", version, re.ASCII):
     sys.exit("Not deployed: the payload must be a version, such as v42")

@@ -2,6 +2,7 @@
 # On 'reeve event deploy v42', points /srv/app/current at /srv/app/releases/v42.
 set -eu
 app=${APP_DIR:-/srv/app}
+# With share_output, the sender sees the last line of stderr.
 fail() { echo "$1" >&2; exit 1; }
 
 # Any member can send the payload, so check it before you use it.

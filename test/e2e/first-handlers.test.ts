@@ -46,7 +46,11 @@ it.each([
     mkdirSync(join(folder, 'releases', version), { recursive: true });
     expect(await deploy(version)).toBe(0);
   }
-  for (const version of ['', '..', 'v1/..', 'v3']) expect(await deploy(version), version).not.toBe(0);
+  for (const version of ['', '..', 'v1/..']) expect(await deploy(version), version).not.toBe(0);
+  expect(await agent.cli(['event', '-wait', 'deploy', 'v3'])).toMatchObject({
+    code: 1,
+    stdout: expect.stringContaining(`exit status 1: Not deployed: ${folder}/releases/v3 is missing;`),
+  });
   expect(readlinkSync(join(folder, 'current'))).toBe('releases/v2');
   expect(agent.logs()).toMatch(/payload must be a version.*releases\/v3 is missing/s);
   expect(agent.logs()).toContain("Handler 'web-servers' succeeded");

@@ -145,20 +145,33 @@ onEachSystem("the README's cluster on $name", { timeout: MAX_TEST_MS }, ({ image
     await lb.until('the handler has run', () => lb.run('cat /var/log/cluster.log').text.includes(stdin));
   });
 
+  const linesOf = (text: string): string[] =>
+    text
+      .replace(/ +[\d.]+m?s /g, '')
+      .trim()
+      .split(/\n/)
+      .map((line) => line.replace(/ +/g, ' '))
+      .sort();
+
   it("shows each host's result of a user event", async () => {
     const [results] = blocksUnder('README.md', '## Send an event', 'text');
-    const linesOf = (text: string): string[] =>
-      text
-        .replace(/ +[\d.]+m?s /g, '')
-        .trim()
-        .split(/\n/)
-        .map((line) => line.replace(/ +/g, ' '))
-        .sort();
-    expect(linesOf(await lb.admin.succeedAsync(blocksOf('Send an event').join('')))).toEqual(
-      linesOf(results),
-    );
+    const [send] = blocksUnder('README.md', '## Send an event', 'sh');
+    expect(linesOf(await lb.admin.succeedAsync(send))).toEqual(linesOf(results));
     for (const host of all) expect(host.succeed('cat /var/log/cluster.log')).toContain('user\nv42\n');
   });
+
+  // The hosts have no Node.js, so first-handlers.test.ts runs the TypeScript example.
+  it.each(['shell', 'python'])(
+    'shows the error of a deploy in %s that fails on one host',
+    async (language) => {
+      const heading = '### Deploy, and see why it failed';
+      await onAll(blocksUnder('README.md', heading, 'sh')[0].replace('shell', language));
+      for (const host of [lb, lab.hosts.web1]) host.admin.succeed('sudo mkdir -p /srv/app/releases/v43');
+      const { code, text } = lb.admin.run('sudo reeve event -wait deploy v43');
+      expect([code, linesOf(text)]).toEqual([1, linesOf(blocksUnder('README.md', heading, 'text')[0])]);
+      await onAll('sudo rm /etc/reeve/deploy.*; sudo reeve reload');
+    },
+  );
 
   it('fills /etc/hosts and the HAProxy backend', async () => {
     const [hostsRecipe = '', haproxyRecipe = ''] = commandsOf('/etc/hosts and HAProxy', 2);

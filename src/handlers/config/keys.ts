@@ -31,6 +31,12 @@ export const HANDLER_FIELDS = {
     default: false,
     doc: 'Skip and log [stale user events](events.md#stale-events), which arrive after a newer event with the same name. Not valid for `state` handlers.',
   },
+  share_output: {
+    kinds: ['classic'],
+    type: 'bool',
+    default: false,
+    doc: 'If a run fails on a user event, add the error line of its stderr, or else of its stdout, to the [result](events.md#seeing-why-a-run-failed) that the sender sees. Every member can read that line. Only for `classic` handlers.',
+  },
   members: {
     kinds: HANDLER_KINDS,
     type: 'block',

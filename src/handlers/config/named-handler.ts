@@ -18,6 +18,8 @@ export interface NamedHandlerSpec extends NamedProgram {
   readonly filters: readonly EventFilter[];
   /** True if the handler does not receive stale user events. */
   readonly skipStale: boolean;
+  /** True if the result of a failed user event includes the run's error line. */
+  readonly shareOutput?: boolean;
   readonly members: ViewFilter;
   /** The keys of the cluster settings that a `state` handler receives. If absent, the handler receives all settings. */
   readonly settings?: readonly string[] | undefined;

@@ -1,11 +1,14 @@
 import type { HandlerResult } from '../../api/event-results.ts';
 import { moduleOf, type RunRecord, shortNames } from '../../api/handlers.ts';
+import { asBuffer } from '../../base/bytes.ts';
 import type { Millis } from '../../base/machine.ts';
+import { escapeLineForTerminal } from '../../base/terminal-escape.ts';
 import type { ClusterEvent, UserEvent } from '../../events/event.ts';
 import { matchesAny } from '../../events/filter.ts';
 import type { Cancel } from '../../system/platform/clock.ts';
 import type { Store, Stores } from '../../system/platform/stores.ts';
 import type { Unsaved } from '../../system/platform/writer.ts';
+import { errorLine } from '../../system/programs/error-line.ts';
 import { AGENT_STOPPING, type RunOutcome } from '../../system/scripts/outcome.ts';
 import type { HandlerContext } from '../context.ts';
 import { type Handler, hasQueue, type QueuedHandler, type Settled, UNCONFIRMED } from '../handler.ts';
@@ -32,6 +35,9 @@ const SAVE_DELAY_MS: Millis = 250;
 /** The part of a run's result that may leave the host. The rest can quote the command line or a module's error. */
 const PUBLIC_EXIT =
   /^(?:exit status \d+|signal: [\w ]+$|ended after its timeout of [\d.]+s|terminated because the agent is stopping|response exceeds limit of \d+ bytes)/;
+
+/** Senders, including those of earlier releases, cut a reason at this length, after they have added the handler's name. */
+const MAX_REASON_LENGTH = 200;
 
 const CHANGED_BY_RESTART = { result: 'unknown', reason: 'a restart has changed the handler' } as const;
 
@@ -168,13 +174,14 @@ export class UserDelivery {
   }
 
   /** Counts the event as unfinished, and returns the callback that records its result. `at` is an index in `tracked.handlers`. */
-  #track(handler: Handler, event: UserEvent, tracked: TrackedEvent | undefined, at: number): Settled {
+  #track(handler: QueuedHandler, event: UserEvent, tracked: TrackedEvent | undefined, at: number): Settled {
     this.#pending.add(handler, event);
     this.#saveSoon();
     return (outcome, why) => {
       const { clock } = this.#context;
       this.#pending.delete(handler, event);
-      if (tracked !== undefined) this.outcomes.report(clock.now(), tracked, at, resultOf(outcome, why));
+      const result = resultOf(outcome, why, handler.spec);
+      if (tracked !== undefined) this.outcomes.report(clock.now(), tracked, at, result);
       if (outcome?.ok) this.succeeded(handler, event);
       else
         this.#lose({
@@ -285,9 +292,22 @@ export class UserDelivery {
 export function resultOf(
   outcome: RunOutcome | undefined,
   why = AGENT_STOPPING,
+  spec?: QueuedHandler['spec'],
 ): Pick<HandlerResult, 'result' | 'reason'> {
   if (outcome === undefined) return { result: 'dropped', reason: why };
   if (outcome === UNCONFIRMED) return { result: 'unknown', reason: "it does not set 'acknowledge'" };
   if (outcome.ok) return { result: 'succeeded' };
-  return { result: 'failed', reason: PUBLIC_EXIT.exec(outcome.exit)?.[0] ?? 'the run ended with an error' };
+  const exit = PUBLIC_EXIT.exec(outcome.exit)?.[0] ?? 'the run ended with an error';
+  return { result: 'failed', reason: spec?.shareOutput ? withErrorLine(exit, outcome, spec.name) : exit };
+}
+
+/** The line is escaped here, because scripts print the reason from the JSON output as it is. */
+function withErrorLine(exit: string, { errors, output }: RunOutcome, handler: string): string {
+  const line = errorLine(asBuffer(errors).toString()) || errorLine(asBuffer(output).toString());
+  const text = line === '' ? exit : `${exit}: ${escapeLineForTerminal(line)}`;
+  const half = Math.floor((MAX_REASON_LENGTH - `handler '${handler}': …`.length) / 2);
+  // The copy replaces a split surrogate pair, which jq rejects, and does not keep the whole output in memory as a slice does.
+  return Buffer.from(
+    text.length > 2 * half ? `${text.slice(0, half)}…${text.slice(-half)}` : text,
+  ).toString();
 }

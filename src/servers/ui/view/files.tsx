@@ -14,21 +14,25 @@ interface Line {
   readonly reasons: readonly string[];
 }
 
+/** Failed lines come first, and then held ones, because the list may be longer than its box. */
+const rankOf = ({ shape }: Line): number => ['held', 'failed'].indexOf(shape);
+
 /** Lists the rendered files and the handlers, with any guards that block a file or handler. */
 export function Files(): JSX.Element {
   const files = (renderers.value ?? []).map(fileLine);
   const scripts = (handlers.value ?? []).map(handlerLine);
+  const lines = [...files, ...scripts].sort((a, b) => rankOf(b) - rankOf(a));
   return (
     // biome-ignore lint/a11y/noNoninteractiveTabindex: keyboard users scroll it with the arrow keys.
     <section class="files" tabIndex={0} aria-labelledby="files-title">
       <h2 id="files-title">Files and handlers</h2>
-      {files.length + scripts.length === 0 && (
+      {lines.length === 0 && (
         <p class="quiet">
           None yet. <code>reeve recipe list</code> lists ready-made configurations.
         </p>
       )}
       <ul>
-        {[...files, ...scripts].map(({ key, name, shape, text, reasons }) => (
+        {lines.map(({ key, name, shape, text, reasons }) => (
           <li key={key}>
             <StatusIcon shape={shape} />
             <span>

@@ -51,6 +51,42 @@ function start(handlers = [handler('h')], { file, outcomes } = {}) {
   };
 }
 
+describe('share_output', () => {
+  function reasonOf(stderr: string, stdout = '', { name = 'h', shareOutput = true, ...run } = {}) {
+    const { send, outcome, h } = start([handler(name, { shareOutput })]);
+    send(deploy(1));
+    h.end({ ...FAILED, errors: Buffer.from(stderr), output: Buffer.from(stdout), ...run });
+    return outcome(deploy(1)).reason;
+  }
+
+  it.each([
+    ['first\nlast\n', 'stdout', ': last'],
+    [' \n', 'first\nstdout\n', ': stdout'],
+    ['', '', ''],
+    ['Error: no disk\n    at main (/a.js:1:1)\n', '', ': Error: no disk'],
+    ['a\x1b[2J\rb\u202e', '', ': a\\x1b[2J\\x0db\\u202e'],
+  ])('appends the escaped error line of stderr %j or stdout %j', (stderr, stdout, suffix) => {
+    expect(reasonOf(stderr, stdout)).toBe(`handler 'h': exit status 3${suffix}`);
+  });
+
+  it('shares nothing if it is off or the run succeeds', () => {
+    expect(reasonOf('secret', 'secret', { shareOutput: false })).toBe("handler 'h': exit status 3");
+    expect(reasonOf('secret', 'secret', OK)).toBeUndefined();
+  });
+
+  it.each(['x', '\x1b', '😀', 'x😀'])(
+    'keeps both ends of a long line of %j within the limit of senders',
+    (part) => {
+      for (const name of ['h', 'hhh', 'h'.repeat(64)]) {
+        const reason = reasonOf(`start${part.repeat(2_000)}end`, '', { name });
+        expect(reason).toMatch(/: exit status 3: start.+….+end$/);
+        expect(reason).not.toMatch(/\p{Surrogate}/u);
+        expect(reason.length).toBeLessThanOrEqual(200);
+      }
+    },
+  );
+});
+
 describe('the outcome of an event', () => {
   it.each([
     [[], 'no handler', true],
