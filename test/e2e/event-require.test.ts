@@ -18,7 +18,7 @@ import { needs } from '../support/machine.ts';
 /** Two web hosts handle `user:deploy`, and the sender has no handler. The last test kills a web host. */
 
 const HANDLER = `read -r version; echo "$version" >> "$(dirname "$0")/$SERF_SELF_NAME.runs"
-[ "$version $SERF_SELF_NAME" != 'broken web2' ]`;
+[ "$version $SERF_SELF_NAME" != 'broken web2' ] || { echo 'no space left' >&2; exit 1; }`;
 
 const folder = folderOfFile();
 const file = (name: string): string => join(folder, name);
@@ -35,9 +35,16 @@ let web2: Daemon;
 beforeAll(async () => {
   writeScript('handler', HANDLER);
   ci = await startReeve({ name: 'ci', ip: '127.104.1.1', args: [LAN, '-tag=role=ci'] });
-  const args = [LAN, '-tag=role=web', `-join=${ci.ip}`, `-event-handler=user:deploy=sh ${file('handler')}`];
-  const web1 = await startReeve({ name: 'web1', ip: '127.104.1.2', args });
-  web2 = await startReeve({ name: 'web2', ip: '127.104.1.3', args });
+  const args = [LAN, '-tag=role=web', `-join=${ci.ip}`];
+  const entry = `-event-handler=user:deploy=sh ${file('handler')}`;
+  const web1 = await startReeve({ name: 'web1', ip: '127.104.1.2', args: [...args, entry] });
+  const deploy = { run: `sh ${file('handler')}`, events: ['user:deploy'], share_output: true };
+  writeFileSync(file('web2.json'), JSON.stringify({ handlers: { deploy } }));
+  web2 = await startReeve({
+    name: 'web2',
+    ip: '127.104.1.3',
+    args: [...args, `-config-file=${file('web2.json')}`],
+  });
   for (const { name } of [web1, web2]) await waitForMember(ci, name, 'alive');
   await waitForMember(web1, 'web2', 'alive');
 });
@@ -90,9 +97,12 @@ describe('the job in docs/events.md', needs({ program: 'jq' }), () => {
     expect(runsOf(version)).toEqual([1, 1]);
   });
 
-  it('exits with 1 and names the host if a handler fails', async () => {
+  it('exits with 1 and names the host and the shared error if a handler fails', async () => {
     const { code, stdout } = await runJob('broken');
-    expect([code, stdout]).toEqual([1, expect.stringMatching(/web2\tfailed.*a handler failed/s)]);
+    expect([code, stdout]).toEqual([
+      1,
+      expect.stringMatching(/web2\tfailed.*: no space left\n.*a handler failed/s),
+    ]);
   });
 
   it('asks again without a second deploy, and exits with 2, if a web host is absent', async () => {

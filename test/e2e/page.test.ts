@@ -124,6 +124,15 @@ describeWithChromium('the page', () => {
     expect(await problem.count()).toBe(0);
   });
 
+  it('lists failed handlers and files first', async () => {
+    const { url, cluster } = await standIn({ count: 12 });
+    for (const { last } of [cluster.renderers[1], cluster.handlers[0]]) Object.assign(last, { ok: false });
+    const { page } = await visit(browser, url);
+    await expect
+      .poll(() => page.locator('.files li b').allTextContents())
+      .toEqual(['/etc/haproxy/haproxy.cfg', 'deploy', '/etc/hosts']);
+  });
+
   it('warns if the services cannot be loaded', async () => {
     const { url, publish } = await standIn({ count: 1 });
     const { page } = await visit(browser, url);
