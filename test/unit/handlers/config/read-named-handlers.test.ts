@@ -183,7 +183,7 @@ it('accepts each field for exactly its kinds of handler', () => {
     accepted[kinds.join()] = [...(accepted[kinds.join()] ?? []), field].sort();
   }
   expect(accepted).toEqual({
-    classic: ['concurrency', 'rerun_interrupted'],
+    classic: ['concurrency', 'rerun_interrupted', 'share_output'],
     persistent: ['acknowledge', 'in_flight'],
     state: ['guards', 'resync', 'settings', 'splay', 'wait'],
     'classic,persistent': ['events', 'queue', 'skip_stale'],
