@@ -1,4 +1,5 @@
-import { createSocket } from 'node:dgram';
+import { createSocket, type Socket } from 'node:dgram';
+import { once } from 'node:events';
 import { connect, isIPv6 } from 'node:net';
 import { backoffMs } from '../../base/backoff.ts';
 import { messageOf } from '../../base/errors.ts';
@@ -130,7 +131,10 @@ export class MetricsSender implements MetricsSink {
 
   /** Follows a server that may have moved. While its name does not resolve, the current address stays in use. */
   async #reopen(current: string): Promise<void> {
-    const found = await this.#options.lookup(this.#options.target.host).catch(() => current);
+    const { target, lookup } = this.#options;
+    // Without `execve`, a lookup at silent name servers would delay the exit (see `exitProcess`).
+    const canLookUp = Reflect.get(process, 'execve') !== undefined;
+    const found = canLookUp ? await lookup(target.host).catch(() => current) : current;
     if (this.#isClosed) return;
     void this.#connection?.close();
     await this.#open(found);
@@ -168,54 +172,62 @@ function countLines(text: string): number {
 
 /** Sends over UDP, with several lines per packet. The socket is connected, so that it reports refused packets. */
 function datagramsTo(host: string, port: number, events: ConnectionEvents): Connection {
-  const type = isIPv6(host) ? 'udp6' : 'udp4';
-  const socket = createSocket(type).unref();
-  // Refusals are not logged, because they alternate with sends that seem to succeed.
-  socket.on('error', () => events.lost(''));
+  let socket: Socket | undefined;
   let source: string | undefined;
-  socket.connect(port, host, (error?: Error) => {
-    if (error) events.lost('', error.message);
-    else source = socket.address().address;
-  });
-  // A connected socket keeps its source address, which a VPN that starts later drops silently. Connecting sends nothing.
-  const checkSource = (): void => {
-    const probe = createSocket(type).unref();
-    probe.on('error', () => probe.close());
-    probe.on('connect', () => {
-      if (probe.address().address !== source) events.lost('');
-      probe.close();
-    });
-    probe.connect(port, host);
+  // A connected socket keeps its source address, even after a new DHCP lease or the start of a VPN. Connecting sends nothing.
+  const followRoute = async (): Promise<void> => {
+    const next = createSocket(isIPv6(host) ? 'udp6' : 'udp4').unref();
+    try {
+      next.connect(port, host);
+      await once(next, 'connect');
+      const { address } = next.address();
+      if (address !== source) {
+        socket?.close();
+        // Refusals are not logged, because they alternate with sends that seem to succeed.
+        socket = next.on('error', () => events.lost(''));
+        source = address;
+      }
+    } catch (error) {
+      if (socket === undefined) events.lost('', messageOf(error));
+    }
+    if (next !== socket) next.close();
   };
+  let steps = followRoute();
   let waiting = 0;
-  const sendPacket = (packet: string): void => {
-    waiting += packet.length;
-    socket.send(packet, (error) => {
+  const sendPacket = (packet: string): void =>
+    socket?.send(packet, (error) => {
       waiting -= packet.length;
       if (error === null) events.works();
       else events.lost(packet, REFUSALS.has(codeOf(error)) ? undefined : error.message);
     });
+  const sendLines = (lines: string): void => {
+    let packet = '';
+    for (const line of lines.match(/.*\n/g) ?? []) {
+      if (packet !== '' && packet.length + line.length > PACKET_BYTES) {
+        sendPacket(packet);
+        packet = '';
+      }
+      packet += line;
+    }
+    sendPacket(packet);
   };
   return {
     get isOpen() {
-      return source !== undefined;
+      return socket !== undefined;
     },
     get waiting() {
       return waiting;
     },
     send(lines) {
-      checkSource();
-      let packet = '';
-      for (const line of lines.match(/.*\n/g) ?? []) {
-        if (packet !== '' && packet.length + line.length > PACKET_BYTES) {
-          sendPacket(packet);
-          packet = '';
-        }
-        packet += line;
-      }
-      sendPacket(packet);
+      waiting += lines.length;
+      steps = steps.then(followRoute).then(() => sendLines(lines));
     },
-    close: () => new Promise((resolve) => socket.close(() => resolve())),
+    async close() {
+      await steps;
+      const last = socket;
+      socket = undefined;
+      if (last !== undefined) await once(last.close(), 'close');
+    },
   };
 }
 

@@ -122,31 +122,47 @@ describe('statsd', () => {
     expect(sink.dropped).toBe(0);
   });
 
-  it('gets packets from a new socket once the route to it has another source address', async () => {
+  it('gets the next packet from a new socket once the route to it has another source address', async () => {
     const server = createSocket('udp4').bind(0, '127.0.0.1');
     onTestFinished(() => void server.close());
     await once(server, 'listening');
-    const reopening = holdTimers(5_000);
     const target = { host: '127.0.0.1', port: server.address().port };
     const sink = new MetricsSender('statsd', { target, lookup, onError: vi.fn() });
-    onTestFinished(() => sink.close());
     const send = async () => {
       sink.line('one:1.000000|c\n');
       return (await once(server, 'message'))[1].port;
     };
     const first = await send();
+    expect(await send()).toBe(first);
     const moved = vi.spyOn(UdpSocket.prototype, 'address').mockReturnValue({ address: '10.8.0.1' } as never);
     onTestFinished(() => moved.mockRestore());
-    const connect = vi.spyOn(UdpSocket.prototype, 'connect');
-    onTestFinished(() => connect.mockRestore());
-    expect(await send()).toBe(first);
+    const second = await send();
+    expect(second).not.toBe(first);
+    // The last lines are sent at the close.
+    expect(await Promise.all([send(), sink.close()])).toEqual([second, undefined]);
+    expect(sink.dropped).toBe(0);
+  });
+
+  function setExecve(value: unknown): void {
+    const before = Reflect.get(process, 'execve');
+    Reflect.set(process, 'execve', value);
+    onTestFinished(() => void Reflect.set(process, 'execve', before));
+  }
+
+  it('is not looked up again if a lookup could delay the exit', async () => {
+    setExecve(undefined);
+    const reopening = holdTimers(5_000);
+    const answers = vi.fn(async () => '127.0.0.2');
+    const target = { host: 'stats', port: 1 };
+    const sink = new MetricsSender('statsd', { target, lookup: answers, onError: vi.fn() });
+    sink.line('refused:1.000000|c\n');
     await reopening.expire();
-    await send();
-    // The new socket may get the same port, so count the sockets instead: two probes, and the one between them.
-    expect(connect).toHaveBeenCalledTimes(3);
+    await sink.close();
+    expect(answers).toHaveBeenCalledTimes(1);
   });
 
   it('is looked up again only while it refuses packets, also after a failed lookup', async () => {
+    setExecve(vi.fn());
     const server = createSocket('udp4').bind(0, '127.0.0.1');
     onTestFinished(() => void server.close());
     await once(server, 'listening');
