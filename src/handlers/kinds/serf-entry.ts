@@ -109,6 +109,7 @@ async function start(
     input: handlerInput(event),
     keepBytes: keptBytes(event, parts),
     timeoutMs: limits.timeoutMs,
+    timeoutKey: 'handler_timeout',
     termGraceMs: limits.termGraceMs,
     onSlow: () => context.log('WARN', `Script '${command}' slow, execution exceeding 1s`),
     logOutput: ({ output, tookMs }) => {
