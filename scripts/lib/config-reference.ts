@@ -56,7 +56,7 @@ An agent reads its configuration from four sources. Later sources take precedenc
 2. files and directories, in the order of \`-config-file\` and \`-config-dir\` on the command line. In a directory, the
    agent reads \`*.json\`, \`*.jsonc\`, \`*.yaml\` and \`*.yml\`, sorted by name. File extensions are
    case-insensitive, but an invalid file whose extension is not lower case is skipped with a warning. Files in other formats, such as
-   \`.hcl\` and \`.toml\`, are not read and cause a warning. Files whose names start with \`._\` or \`.#\` are ignored, as are npm's and tsc's files, such as \`package.json\` and \`tsconfig.json\`, unless they have a configuration key. The agent treats all other files with these
+   \`.hcl\` and \`.toml\`, are not read and cause a warning. The same applies to a subdirectory \`conf.d\`. Files whose names start with \`._\` or \`.#\` are ignored, as are npm's and tsc's files, such as \`package.json\` and \`tsconfig.json\`, unless they have a configuration key. The agent treats all other files with these
    extensions as configuration. If you keep a keyring, tags file or schema in the directory, give that file a different extension;
 3. environment variables, for the keys that have an environment variable;
 4. command-line flags.

@@ -1,4 +1,5 @@
-import { readdirSync } from 'node:fs';
+import { readdirSync, realpathSync } from 'node:fs';
+import { join } from 'node:path';
 import type { KeyTable, ValuesOf } from '../../../base/config-spec.ts';
 import type { Environment } from '../../../system/programs/programs.ts';
 import { yieldToEventLoop } from '../../../system/time-slices.ts';
@@ -58,7 +59,8 @@ export async function readAllSources<T extends KeyTable>(
     return { merged: mergeLayers(table, [layerFromFlags(table, saved), ...layers]), refusals };
   };
   const fixed = [fromEnvironment, fromFlags].flatMap((read) => ('error' in read ? [] : read.layer));
-  return { files, fixed, merge, notes: [...ownerNotes(paths), ...ignoredFileNotes(paths)] };
+  const notes = [...ownerNotes(paths), ...ignoredFileNotes(paths), ...ignoredDropInNotes(paths, files)];
+  return { files, fixed, merge, notes };
 }
 
 function attempt(source: string, read: () => ConfigLayer): ReadConfig {
@@ -79,12 +81,38 @@ function ignoredFileNotes(paths: readonly string[]): readonly string[] {
         OTHER_FORMAT.test(name) || (GENERIC_FORMAT.test(name) && (hasNoConfig || AGENT_NAME.test(name))),
     );
     if (ignored.length === 0) return [];
-    const more = ignored.length > MAX_NAMES ? ` and ${ignored.length - MAX_NAMES} more` : '';
-    const shown = ignored.slice(0, MAX_NAMES).map((name) => JSON.stringify(name));
     return [
-      `Warning: ignoring ${shown.join(', ')}${more} in '${path}', because only .json, .jsonc, .yaml and .yml files are read; convert the configuration to JSON or YAML`,
+      `Warning: ignoring ${nameList(ignored)} in '${path}', because only .json, .jsonc, .yaml and .yml files are read; convert the configuration to JSON or YAML`,
     ];
   });
+}
+
+/** Returns a warning for each `conf.d` in `paths` with configuration that neither a flag nor a symlink loads. */
+function ignoredDropInNotes(paths: readonly string[], files: readonly SourceFile[]): readonly string[] {
+  return paths.flatMap((path) => {
+    const directory = join(path, 'conf.d');
+    const names = visibleFilesIn(directory).filter(hasConfigExtension);
+    if (names.length === 0 || paths.some((other) => realPath(other) === realPath(directory))) return [];
+    const loaded = new Set(files.map((file) => realPath(file.path)));
+    const ignored = names.filter((name) => !loaded.has(realPath(join(directory, name))));
+    if (ignored.length === 0) return [];
+    return [
+      `Warning: ignoring ${nameList(ignored)} in '${directory}', because subdirectories are not read; move the configuration to '${path}', or add -config-dir=${directory}`,
+    ];
+  });
+}
+
+function realPath(path: string): string {
+  try {
+    return realpathSync(path);
+  } catch {
+    return path;
+  }
+}
+
+function nameList(names: readonly string[]): string {
+  const shown = names.slice(0, MAX_NAMES).map((name) => JSON.stringify(name));
+  return shown.join(', ') + (names.length > MAX_NAMES ? ` and ${names.length - MAX_NAMES} more` : '');
 }
 
 function visibleFilesIn(path: string): readonly string[] {

@@ -1,4 +1,4 @@
-import { symlinkSync, writeFileSync } from 'node:fs';
+import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { systemHost } from '../../../../../src/agent/config/host.ts';
@@ -105,5 +105,32 @@ describe('a file that looks like configuration, but is not read', () => {
 
   it('causes no warning if it is a backup, a template or a key', async () => {
     expect(await notesOf(['a.json', 'a.json.bak', 'haproxy.cfg', 'hosts.liquid', 'key'])).toEqual([]);
+  });
+});
+
+describe('a conf.d in the configuration directory', () => {
+  function withDropIn(name: string): string {
+    const folder = directoryWith({ 'base.json': '{}' });
+    mkdirSync(join(folder, 'conf.d'));
+    writeFileSync(join(folder, 'conf.d', name), '{}', { mode: 0o600 });
+    return folder;
+  }
+  const notesOf = async (...paths: string[]) =>
+    (await loadConfig(flagsForPaths(paths), {}, systemHost)).notes;
+
+  it.each(['a.json', 'a.yaml'])('causes a warning, but no error, if nothing loads %s', async (name) => {
+    const folder = withDropIn(name);
+    const warnings = [expect.stringContaining(`ignoring "${name}" in '${folder}/conf.d'`)];
+    expect(await notesOf(folder)).toEqual(warnings);
+    expect(await check(folder)).toMatchObject({ ok: true, warnings });
+  });
+
+  it('causes no warning if a flag or a symlink loads its files, or if it has no configuration', async () => {
+    const folder = withDropIn('a.json');
+    expect(await notesOf(folder, `${folder}/conf.d/`)).toEqual([]);
+    expect(await notesOf(`${folder}/conf.d/a.json`, folder)).toEqual([]);
+    symlinkSync('conf.d/a.json', join(folder, 'b.json'));
+    expect(await notesOf(folder)).toEqual([]);
+    expect(await notesOf(withDropIn('site.conf'))).toEqual([]);
   });
 });

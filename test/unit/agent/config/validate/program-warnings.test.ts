@@ -40,6 +40,9 @@ it.each([
   [{ run: file('direct', '#!/absent\n') }, 'interpreter'],
   [{ run: file('by-env', '#!/usr/bin/env absent\n'), environment: { set: { PATH: folder } } }, 'interpreter'],
   [{ run: 'true', user: 'daemon', environment: { set: { PATH: folder } } }, 'cannot become'],
+  [{ command: ['true', '&&', 'ssh', 'host', 'true'] }, "'&&' and the words after it"],
+  [{ command: ['env', 'systemctl', 'reload', 'ssh', '||', 'true'] }, "'||' and the words after it"],
+  [{ command: ['sh', '-c', 'true', '&&', 'true'] }, 'without a shell'],
   [{ run: 'true', events: [] }, 'never runs'],
   [{ run: 'true', events: ['user:deploy-*'] }, 'not a pattern'],
 ])('warns about %j', async (handler, text) => {
@@ -69,6 +72,11 @@ it.each([
     `node ${folder}/windows`,
   ].map((run) => ({ run })),
   { run: './tool', directory: folder },
+  { command: [file('ssh', '#!/bin/sh\n'), 'host', 'a', '&&', 'b'] },
+  { command: ['env', 'sudo', 'ssh', 'host', 'a', '||', 'b'] },
+  { command: ['sh', '-c', 'true && true'] },
+  { command: ['sh', '-c', 'eval "$@"', 'sh', 'true', '&&', 'true'] },
+  { command: ['grep', '-F', '&&'] },
   { command: ['tool'], environment: { set: { PATH: folder } } },
 ])('does not warn about %j', async (handler) => {
   expect(await warnings(handler)).toEqual(['', '']);
