@@ -36,6 +36,11 @@ export function isOperatorCall(context: Pick<CommandContext, 'program' | 'env'>)
   return givesAdvice(context) && context.env['SERF_EVENT'] === undefined;
 }
 
+/** False if the command prints JSON to a terminal, because a program may then parse everything on it (`ssh -t`). */
+export function mayAddNotes(isText: boolean, { screen }: Pick<CommandContext, 'screen'>): boolean {
+  return isText || !screen.interactive;
+}
+
 /**
  * Warns on stderr. If hosts are at stake and stderr is a terminal, also counts down. Call this function before
  * `context.interrupted`, so that Ctrl-C kills the process, which also ends a shell loop around it.

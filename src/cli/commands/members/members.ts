@@ -1,6 +1,6 @@
 import { listed } from '../../../base/format.ts';
 import { shellWord } from '../../../base/text.ts';
-import type { MemberInfo } from '../../../events/event.ts';
+import { MEMBER_STATUSES, type MemberInfo } from '../../../events/event.ts';
 import {
   type AgentClient,
   type CommandContext,
@@ -12,6 +12,7 @@ import {
 } from '../../command.ts';
 import { FORMAT_FLAGS, outputFormat, RPC_FLAGS } from '../../flags.ts';
 import { goJson } from '../../format.ts';
+import { mayAddNotes } from '../../likely-mistake.ts';
 import { palette, printable } from '../../style.ts';
 import { knownRenderers } from '../render/known.ts';
 import { membersJson, membersSummary, membersTable, membersText, statusNotes } from './table.ts';
@@ -74,6 +75,13 @@ export const command = defineCommand({
       ...((forPeople || (flags.detailed && format === 'json')) && program !== 'serf' && { absent: true }),
     };
     const filter = { tags: readTags(tagWords), status: flags.status, name: flags.name, ...asked };
+    const advises =
+      context.screen.showsErrors && program !== 'serf' && mayAddNotes(format === 'text', context);
+    const isStatusWrong = advises && (await matchesNoStatus(flags.status));
+    if (isStatusWrong)
+      out.error(
+        `Warning: -status=${printable(flags.status)} matches no status; use alive, leaving, left or failed.`,
+      );
     if (flags.watch) {
       const { watchMembers } = await import('./watch.ts');
       return watchMembers({ flags, filter, format, detailed: flags.detailed }, context);
@@ -88,6 +96,11 @@ export const command = defineCommand({
       for (const text of warnings) out.error(`Warning: ${text}`);
       if (format === 'json') out.line(goJson(membersJson(members)));
       else show(members, flags.detailed, context);
+      if (advises && !isStatusWrong && members.length === 0) {
+        const hasPattern = filter.tags.size > 0 || flags.name !== '';
+        const rule = hasPattern ? ' Each is a regular expression that must match the whole value.' : '';
+        out.error(`No member matches the filters.${rule}`);
+      }
       if (forPeople && members.some(({ status }) => status === 'failed')) {
         for (const line of await keptLines(client)) out.line(line);
       }
@@ -95,6 +108,17 @@ export const command = defineCommand({
     });
   },
 });
+
+async function matchesNoStatus(expression: string): Promise<boolean> {
+  if (expression === '' || MEMBER_STATUSES.some((status) => status === expression)) return false;
+  const { Expressions } = await import('../../../system/expressions.ts');
+  try {
+    return !MEMBER_STATUSES.some(new Expressions().matching(expression));
+  } catch {
+    // The agent reports an invalid expression.
+    return false;
+  }
+}
 
 /**
  * Returns a warning for each rendered file that still lists departed members. Such a file is out of date because a

@@ -1,9 +1,11 @@
 import { parseDuration } from '../../../base/duration.ts';
 import type { QueryUntil } from '../../../base/requests.ts';
+import { nearest } from '../../../base/suggest.ts';
 import { plural } from '../../../base/text.ts';
 import type { MemberInfo } from '../../../events/event.ts';
 import { PING_QUERY } from '../../../servers/rpc/protocol.ts';
 import {
+  type AgentClient,
   type CommandContext,
   defineCommand,
   EXIT,
@@ -19,6 +21,7 @@ import {
   givesAdvice,
   hostAsArgument,
   isOperatorCall,
+  mayAddNotes,
   tagAsPayload,
   warnOfMistakes,
 } from '../../likely-mistake.ts';
@@ -112,7 +115,8 @@ export const command = defineCommand({
     const until: QueryUntil = acksSuffice ? 'acks' : 'responses';
     const tally = new QueryTally();
     const report = reportFor(flags, name, tally, context);
-    const listsMissing = flags.strict || isHumanOutput(flags, context);
+    const addsNotes = mayAddNotes(!flags.json && flags.format === 'text', context);
+    const listsMissing = flags.strict || (addsNotes && context.screen.showsErrors);
     const request = {
       name,
       payload,
@@ -132,6 +136,8 @@ export const command = defineCommand({
       );
       const asked = queryTargets(members, request);
       const targets = members.filter((member) => asked.has(member.name));
+      if (addsNotes && isOperatorCall(context))
+        await reportUnknownNodes(flags.node, members, client, context);
       await warnOfMistakes(
         context,
         late,
@@ -157,13 +163,20 @@ export const command = defineCommand({
   },
 });
 
-/**
- * True if a person reads stderr. Returns false if the command prints JSON to the same terminal, because a program may
- * then be parsing everything on that terminal.
- */
-function isHumanOutput({ format, json }: ReportFlags, { screen }: CommandContext): boolean {
-  const isText = !json && format === 'text';
-  return screen.showsErrors && (isText || !screen.interactive);
+async function reportUnknownNodes(
+  nodes: readonly string[],
+  members: readonly MemberInfo[],
+  client: AgentClient,
+  { out, program, screen }: CommandContext,
+): Promise<void> {
+  if (nodes.every((node) => members.some(({ name }) => name === node))) return;
+  // Serf's list omits the members that have been absent since the agent started.
+  const known = (await client.membersFiltered({ absent: true }).catch(() => members)).map(({ name }) => name);
+  for (const node of new Set(nodes.filter((name) => !known.includes(name)))) {
+    const near = nearest(node, known);
+    const meant = near === undefined ? '' : ` Did you mean '${nameText(near, screen)}'?`;
+    out.error(`No member is called '${printable(node)}'.${meant} '${program} members' lists all members.`);
+  }
 }
 
 /**
@@ -214,7 +227,11 @@ function nameList(names: readonly string[]): string {
 }
 
 /** Lists members that did not respond, and their reasons. Uses stderr, so that stdout stays compatible with scripts. */
-function reportMissing({ missing, acks, reasons }: QueryOutcome, { out, screen }: CommandContext): void {
+function reportMissing(
+  { missing, acks, reasons, nobodyAsked }: QueryOutcome,
+  { out, screen }: CommandContext,
+): void {
+  if (nobodyAsked) out.error('No member was queried: no live member matches the filters.');
   if (missing.length === 0) return;
   const acked = new Set(acks);
   const names = missing.map(
@@ -265,6 +282,5 @@ function strictExit(
     out.error(`Failure reported by: ${failed.join(', ')}`);
     return EXIT.failureReported;
   }
-  if (nobodyAsked) out.error('No member was queried: no live member matches the filters.');
   return missing.length > 0 || nobodyAsked || isAlone ? EXIT.answerMissing : EXIT.ok;
 }

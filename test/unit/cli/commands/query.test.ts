@@ -73,7 +73,7 @@ describe('query --strict', () => {
       const world = cluster(response('a', 'ok'));
       expect(await run(['query', '--strict', '-node=a', `-node=${node}`, 'up'], world)).toMatchObject({
         code: 4,
-        stderr: `No answer from: ${node}\n`,
+        stderr: expect.stringMatching(`No answer from: ${node}\n$`),
       });
     }
   });
