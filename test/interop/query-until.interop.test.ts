@@ -45,7 +45,7 @@ describeMixed('queries in a mixed cluster', (real) => {
       expect({ code, stdout, stderr }).toEqual({
         code: 4,
         stdout: "Query 'all' dispatched\nTotal Acks: 0\nTotal Responses: 0\n",
-        stderr: 'No answer from: ghost\n',
+        stderr: "No member is called 'ghost'. 'reeve members' lists all members.\nNo answer from: ghost\n",
       });
     });
 
