@@ -19,7 +19,7 @@ it('logs an oversized response under the name of its query, not as a key query',
   expect(agent.logs()).not.toContain('key query');
 });
 
-it("sends a script's output whole or not at all if the limit is above 8,192 bytes", async () => {
+it('sends output that fits a raised limit whole, and cuts larger output only for a Serf entry', async () => {
   const config = join(folderOfTest(), 'c.json');
   const run = 'echo start; head -c "$(cat)" /dev/zero';
   const handlers = { named: { run, events: ['query:named'] } };
@@ -29,12 +29,14 @@ it("sends a script's output whole or not at all if the limit is above 8,192 byte
   for (const name of ['named', 'entry']) {
     const whole = await agent.cli(['query', '-json', '-timeout=20s', name, '10000']);
     expect(JSON.parse(whole.stdout).Responses.one).toBe(`start\n${'\0'.repeat(10_000)}`);
-    const refused = await agent.cli(['query', '-strict', '-timeout=3s', name, '20000']);
-    expect([refused.code, refused.stderr]).toEqual([
-      4,
-      expect.stringContaining('one: its response was too large'),
-    ]);
   }
+  const refused = await agent.cli(['query', '-strict', '-timeout=3s', 'named', '20000']);
+  expect([refused.code, refused.stderr]).toEqual([
+    4,
+    expect.stringContaining('one: its response was too large'),
+  ]);
+  const cut = await agent.cli(['query', '-strict', '-json', '-timeout=20s', 'entry', '20000']);
+  expect([cut.code, JSON.parse(cut.stdout).Responses.one]).toEqual([0, '\0'.repeat(8_192)]);
 });
 
 it("shows in a successful run's record that its response was too late", async () => {

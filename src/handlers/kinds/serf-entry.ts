@@ -117,5 +117,5 @@ async function start(
       context.log('DEBUG', `Event '${event.type}' script output: ${asBuffer(output).toString('utf8')}`);
     },
   });
-  return answering(run, { event, cause }, parts, earlier);
+  return answering(run, { event, cause }, parts, { earlier, mayTruncate: true });
 }

@@ -8,21 +8,42 @@ import type { HandlerParts, Job } from '../handler.ts';
 /** A response is one UDP datagram, whatever the configured limit is. This leaves room for its headers. */
 const MAX_OUTPUT_BYTES = 65_000;
 
+/** Serf responds with at most this many bytes from the end of a script's output. */
+const SERF_OUTPUT_BYTES = 8_192;
+
+interface AnswerOptions {
+  /** Resolves when the runs that may respond first have finished. */
+  readonly earlier?: Promise<unknown> | undefined;
+  /** True if output that is too large is cut as in Serf. */
+  readonly mayTruncate?: boolean;
+}
+
 /** Sends the output of a successful run as the response to a query. The run fails if the response is too large. */
 export function answering(
   run: ScriptRun,
   { event, cause }: Job,
   { context }: HandlerParts,
-  earlier?: Promise<unknown>,
+  { earlier, mayTruncate = false }: AnswerOptions = {},
 ): ScriptRun {
   if (event.type !== 'query' || cause !== 'event') return run;
+  const respond = (output: Uint8Array): void => {
+    try {
+      if (output.length > MAX_OUTPUT_BYTES)
+        throw new CodedError('ERR_RESPONSE_SIZE', `response exceeds limit of ${MAX_OUTPUT_BYTES} bytes`);
+      context.respond(event.id, output);
+    } catch (error) {
+      const isCuttable = mayTruncate && output.length > SERF_OUTPUT_BYTES;
+      if (!isCuttable || codeOf(error) !== 'ERR_RESPONSE_SIZE') throw error;
+      respond(output.subarray(-SERF_OUTPUT_BYTES));
+      const sent = `Sent only the last ${SERF_OUTPUT_BYTES} bytes of output for '${describeEvent(event)}'`;
+      context.log('WARN', `${sent}: ${messageOf(error)}`);
+    }
+  };
   const answer = async (outcome: RunOutcome): Promise<RunOutcome> => {
     if (!outcome.ok || outcome.output.length === 0) return outcome;
     if (earlier !== undefined) await within(context.clock, EARLIER_WAIT_MS, earlier);
     try {
-      if (outcome.output.length > MAX_OUTPUT_BYTES)
-        throw new CodedError('ERR_RESPONSE_SIZE', `response exceeds limit of ${MAX_OUTPUT_BYTES} bytes`);
-      context.respond(event.id, outcome.output);
+      respond(outcome.output);
     } catch (error) {
       context.log('WARN', unsentText(event, error));
       return unsentOutcome(outcome, error);
