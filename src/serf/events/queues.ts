@@ -133,6 +133,11 @@ export class SerfQueues {
     this.#enqueue(queue, payload, finished);
   }
 
+  /** Withdraws all queued user events except `kept`. */
+  keepEvents(kept: ReadonlySet<Uint8Array>): void {
+    this.events.keepOnly(kept);
+  }
+
   /**
    * Handles a user event that this node has received again. Finds the recent broadcast of that event, reduces the
    * broadcast's remaining retransmissions, and returns the broadcast.

@@ -45,7 +45,7 @@ export interface Bench {
   /** Runs everything that is due at `now`. */
   wake(now: Millis): void;
   readonly pipeline: Pick<EventPipeline, 'accept'>;
-  readonly queues: Pick<SerfQueues, 'add'>;
+  readonly queues: Pick<SerfQueues, 'add' | 'keepEvents'>;
 }
 
 export interface BenchOptions extends SerfOverrides {
@@ -98,7 +98,7 @@ export function bench(settings: BenchOptions = {}): Bench {
         due(now);
     },
     pipeline: { accept: (_now, event) => void events.push(event) },
-    queues: { add: (_queue, message) => void sent.push(message) },
+    queues: { add: (_queue, message) => void sent.push(message), keepEvents: nothing },
   };
 }
 

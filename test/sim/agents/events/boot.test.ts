@@ -41,3 +41,36 @@ describe('an event that a host sends before it has a peer', () => {
     expect(await deliveries()).toEqual([true, false, false, false]);
   });
 });
+
+describe('an event whose sender has no peer for more than ten minutes', () => {
+  /** Two hosts run when the event is sent. Two others start later, and all four meet the sender after `aloneMs`. */
+  async function deliveries(aloneMs: number, meanwhile: (sender: Host) => void): Promise<boolean[]> {
+    const stage = new Stage(1, { hosts: 5 });
+    const events = new EventWorkload(stage);
+    stage.workloads.push(events);
+    const [a, b, c, d, sender] = stage.hosts as [Host, Host, Host, Host, Host];
+    cutFor(stage, 30_000 + aloneMs, separate(addressesOf([sender])));
+    for (const host of [a, b, sender]) host.start();
+    await pass(stage, 30_000);
+    const name = events.send(sender);
+    await pass(stage, 60_000);
+    meanwhile(sender);
+    for (const host of [c, d]) host.start();
+    await pass(stage, aloneMs + 120_000);
+    expect([isFormed(stage), stage.violation, events.unsettled()]).toEqual([true, undefined, undefined]);
+    return [a, b, c, d].map((host) => events.hasDelivered(host, name));
+  }
+
+  it.each<[string, (sender: Host) => void]>([
+    ['keeps running', () => {}],
+    ['is suspended', (sender) => sender.stall(590_000, { isSuspend: true })],
+    ['restarts', (sender) => sender.restart()],
+  ])('runs only on the members that were running when it was sent, if the sender %s', async (_title, act) => {
+    expect(await deliveries(660_000, act)).toEqual([true, true, false, false]);
+  });
+
+  it('still counts as new if only the wall clock shows that time', async () => {
+    const step = ({ machine }: Host) => Object.assign(machine, { wallErrorMs: 86_400_000 });
+    expect(await deliveries(120_000, step)).toEqual([true, true, true, true]);
+  });
+});

@@ -8,13 +8,15 @@ const JOIN_MS: Millis = 12_000;
 const ROUNDING_MS: Millis = 5_000;
 /** The largest difference between the rates of two simulated clocks. */
 const DRIFT = 0.02;
+/** An event whose sender has no peer for this long keeps its real age. */
+const LONE_MS: Millis = 600_000;
 
 export type Verdict = 'must run' | 'must not run' | 'may run';
 
 interface SentEvent {
   readonly ltime: number;
   readonly sentAt: Millis;
-  /** The last time at which the sender still had no peer. The event counts as sent then. */
+  /** The last time at which the sender still had no peer. The event counts as sent then, within `LONE_MS`. */
   aloneUntil?: Millis | undefined;
   /** When gossip last carried the event, plus the time since then that some host could not add to its age. */
   oldFrom: Millis | undefined;
@@ -64,11 +66,16 @@ export class EventTruth {
   hasPeer(now: Millis, host: Host): void {
     const run = this.#runs.get(host);
     if (run !== undefined) run.metAt ??= now;
-    run?.unshared.splice(0);
+    for (const event of run?.unshared.splice(0) ?? [])
+      if (now - event.sentAt > (1 - DRIFT) * LONE_MS) event.aloneUntil = undefined;
   }
 
   hasNoPeer(now: Millis, host: Host): void {
-    for (const event of this.#runs.get(host)?.unshared ?? []) event.aloneUntil = now;
+    for (const event of this.#runs.get(host)?.unshared ?? []) {
+      event.aloneUntil = now;
+      // Whatever the sender's gossip queue holds, no host may receive the event as a new one.
+      if (now - event.sentAt > (1 + DRIFT) * LONE_MS) event.oldFrom = event.sentAt;
+    }
   }
 
   /** A join that is still running continues after the pause. */

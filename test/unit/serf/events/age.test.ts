@@ -73,16 +73,16 @@ it('gives only its own new events no age until its first contact', () => {
   receive(5, 2);
   events.send(10_000, 'boot', null, false);
   expect(ages(20_000)).toEqual([40, 15, 0]);
-  events.metPeer(20_000);
+  events.lone.metPeer(20_000);
   events.send(20_000, 'later', null, false);
-  events.metPeer(25_000);
+  events.lone.metPeer(25_000);
   expect(ages(30_000)).toEqual([50, 25, 10, 10]);
 });
 
 it('ages its own event at once if a restart has restored its peers', () => {
   const { events } = node({ port: { members: { size: 2 } } });
   events.send(10_000, 'deploy', null, false);
-  events.metPeer(15_000);
+  events.lone.metPeer(15_000);
   expect(events.slots(20_000)[0].events).toMatchObject([{ ageSeconds: 10 }]);
 });
 
