@@ -1,14 +1,46 @@
+import { AsyncLocalStorage } from 'node:async_hooks';
+import { keepNewest } from '../base/newest.ts';
+
+const MAX_FILES = 1_024;
+
+type Report = (error: unknown) => void;
+
 /** The errors that must not end the process, each with the function that reports it instead. */
-const tolerated = new WeakMap<Error, () => void>();
+const tolerated = new WeakMap<Error, Report>();
+/** Follows timers, promises and sockets from the code that has created them. It costs nothing until its first use. */
+const scope = new AsyncLocalStorage<Report | undefined>();
+/** By the URL of a user's file. The scope does not follow accepted connections, but their callbacks appear in the stack. */
+const files = new Map<string, Report>();
+/** Since Node.js 24, an error in `nextTick` leaves its scope active for unrelated callbacks. Earlier, leaving it would clear a timer's. */
+const LEAKS_SCOPE = Number.parseInt(process.versions.node, 10) >= 24;
 
 /** Node.js calls this before it looks for a handler, so every other uncaught error still ends the process as usual. */
 function onUncaught(error: Error): void {
-  const report = tolerated.get(error);
-  if (report !== undefined) process.once('uncaughtException', report);
+  const stack = error instanceof Error ? String(error.stack) : '';
+  const report =
+    tolerated.get(error) ?? scope.getStore() ?? [...files].find(([url]) => stack.includes(url))?.[1];
+  if (LEAKS_SCOPE) scope.enterWith(undefined);
+  if (report !== undefined) process.once('uncaughtException', () => asOwnCode(() => report(error)));
+}
+
+function watch(): void {
+  process.off('uncaughtExceptionMonitor', onUncaught).on('uncaughtExceptionMonitor', onUncaught);
 }
 
 /** If nothing catches this error or its rejected promise, calls `report` and keeps the process running. */
-export function tolerate(error: Error, report: () => void): void {
+export function tolerate(error: Error, report: Report): void {
   tolerated.set(error, report);
-  process.off('uncaughtExceptionMonitor', onUncaught).on('uncaughtExceptionMonitor', onUncaught);
+  watch();
+}
+
+/** Calls a user's code, and tolerates every uncaught error of the work that it starts, or that has `url` in its stack. */
+export function asUserCode<T>(report: Report, run: () => T, url?: string): T {
+  if (url !== undefined) keepNewest(files, url, report, MAX_FILES);
+  watch();
+  return scope.run(report, run);
+}
+
+/** Calls the agent's code on behalf of a user's code. An uncaught error of the work that it starts ends the process. */
+export function asOwnCode<T>(run: () => T): T {
+  return scope.run(undefined, run);
 }

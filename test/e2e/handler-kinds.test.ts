@@ -1,4 +1,5 @@
 import { writeFileSync } from 'node:fs';
+import { connect } from 'node:net';
 import { join } from 'node:path';
 import { afterEach, describe, expect, it } from 'vitest';
 import { reeveCommand, runProgram, startReeve, stopAll } from '../support/agents.ts';
@@ -49,14 +50,13 @@ describe('a module that responds from a callback', () => {
       shorter: (respond) => setTimeout(() => { try { respond(big); } catch { respond('short'); } }),
       hold: (respond) => { steps.held = respond; },
       fail: () => { setTimeout(() => steps.held('a'), 300); throw new Error('a failed run'); },
-      bug: () => setTimeout(() => { throw new Error('an unrelated bug'); }),
     };
     export function handle({ name }, { respond }) {
       const result = steps[name](respond);
       if (name === 'pending') return result;
     }`;
 
-  it('does not end the agent or block the module with any response, but an unrelated error still does', async () => {
+  it('does not end the agent or block the module with any response', async () => {
     const file = join(folderOfTest(), 'module.mjs');
     writeFileSync(file, MODULE);
     const agent = await startReeve({
@@ -82,9 +82,77 @@ describe('a module that responds from a callback', () => {
     for (const name of ['hold', 'fail']) await agent.cli(['query', '-timeout=50ms', name]);
     await expect.poll(() => count('past the deadline')).toBe(2);
     expect((await agent.cli(['handlers', 'log', 'script', '-limit=1'])).stdout).toContain('a failed run');
+  });
+});
 
-    await agent.cli(['event', 'bug']);
+describe("a module's uncaught error", () => {
+  const MODULES = {
+    forgetful: `export async function handle({ name }) {
+      if (name === 'forgetful') (async () => { await new Promise((go) => setTimeout(go, 50)); throw new Error('SECRET'); })();
+    }`,
+    waiting:
+      'export const handle = () => new Promise(() => setTimeout(() => { throw Object.create(null); }));',
+    ticking: "setInterval(() => { throw 'tick'; }, 5); export function handle() {}",
+    serving: `import { connect, createServer } from 'node:net';
+      createServer((socket) => socket.on('data', () => socket.missing())).listen(9000, '127.28.6.4');
+      export function handle() { setTimeout(() => connect(9000, '127.28.6.4').end('x'), 50); }`,
+  };
+
+  it('fails an active run, and otherwise causes one record and a warning until the restart', async () => {
+    const folder = folderOfTest();
+    const args = Object.entries(MODULES).map(([name, code]) => {
+      writeFileSync(join(folder, `${name}.mjs`), code);
+      return `-event-handler=user:${name},user:fine,module=${folder}/${name}.mjs`;
+    });
+    const agent = await startReeve({
+      name: 'one',
+      ip: '127.28.6.4',
+      args: [...args, `-state-dir=${folder}/state`],
+    });
+    const health = async () => (await agent.cli(['health'])).stdout;
+    expect((await agent.cli(['event', '-wait', '-timeout=60s', 'waiting'])).code).toBe(1);
+    for (const name of ['ticking', 'serving', 'forgetful']) await agent.cli(['event', '-wait', name]);
+    for (const text of [
+      /forgetful.mjs had an uncaught .*\(line 2\)/,
+      /ticking.mjs had/,
+      /serving.mjs had .*\(line 2\)/,
+    ])
+      await expect.poll(health).toMatch(text);
+    await agent.cli(['event', '-wait', 'fine']);
+    expect(await health()).toMatch(/forgetful.mjs had an uncaught .*\n.*'reeve restart'/);
+    expect(await health()).not.toMatch(/SECRET|waiting.mjs had/);
+    expect((await agent.cli(['handlers', 'log', 'script'])).stdout).toMatch(
+      /uncaught error\n.*SECRET \(line 2\)/,
+    );
+    const { stdout: ticks } = await agent.cli(['handlers', 'log', 'script (3)']);
+    expect(ticks.match(/uncaught error/g)).toHaveLength(1);
+
+    expect((await agent.cli(['restart'])).code).toBe(0);
+    expect(await health()).not.toMatch(/uncaught|forgetful|serving/);
+  });
+
+  it('does not keep an error outside the modules from ending the agent', async () => {
+    const folder = folderOfTest();
+    writeFileSync(
+      join(folder, 'tick.mjs'),
+      'export function handle() { process.nextTick(() => missing()); }',
+    );
+    writeFileSync(
+      join(folder, 'bug.cjs'),
+      "require('net').createServer((one) => one.on('data', () => ownBug())).listen(9000, '127.28.6.5').unref();",
+    );
+    const agent = await startReeve({
+      name: 'one',
+      ip: '127.28.6.5',
+      args: [`-event-handler=user,module=${folder}/tick.mjs`],
+      env: { NODE_OPTIONS: `--require=${folder}/bug.cjs` },
+    });
+    await agent.cli(['event', 'go']);
+    await expect.poll(agent.logs).toContain('missing is not defined');
+    connect(9000, '127.28.6.5')
+      .on('error', () => {})
+      .end('x');
     expect(await agent.gone).toBe(1);
-    expect(agent.logs()).toContain('an unrelated bug');
+    expect(agent.logs()).toContain('ownBug is not defined');
   });
 });

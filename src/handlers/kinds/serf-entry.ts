@@ -12,7 +12,7 @@ import { handlerInput } from '../input/stdin.ts';
 import { addsAndRemoves } from '../member-events/ledger/roles.ts';
 import { answering, startInOrder } from '../queries/response.ts';
 import { keptBytes, workOf } from './classic.ts';
-import { runModuleHandler, versionedUrl } from './module.ts';
+import { failure, runModuleHandler, versionedUrl } from './module.ts';
 import { type EventWork, PerEventHandler } from './per-event-queue.ts';
 
 /**
@@ -90,7 +90,14 @@ async function start(
     if (!outcome.ok || parts.history.last(text)?.state === 'ok')
       parts.history.note({ handler: text, about: describeEvent(event) }, outcome);
   };
-  if (kind === 'module') return runModuleHandler({ path: command, event, context, limits, isAsked, record });
+  const onUncaught = (error: unknown): void => {
+    if (!parts.moduleErrors.add(context.clock.now(), command, text, error)) return;
+    // The error has its own warning, which a restart must end. The stored record therefore causes none.
+    const start = { handler: text, about: 'uncaught error', dismissed: true } as const;
+    parts.history.note(start, failure({ path: command, context }, error));
+  };
+  if (kind === 'module')
+    return runModuleHandler({ path: command, event, context, limits, isAsked, record, onUncaught });
   if (parts.runProgram !== undefined)
     return parts.runProgram(
       { command: command.split(' '), timeoutMs: limits.timeoutMs },

@@ -1,3 +1,4 @@
+import { basename } from 'node:path';
 import {
   ALL_FAILING_STEP,
   type HandlerRecord,
@@ -11,6 +12,7 @@ import { listed } from '../../base/format.ts';
 import { escapeLineForTerminal } from '../../base/terminal-escape.ts';
 import { plural, shellWord } from '../../base/text.ts';
 import { eventNameOf, userEventOf } from '../input/event-json.ts';
+import type { UncaughtError } from '../kinds/module-errors.ts';
 import { GRACE_MS } from '../member-events/ledger/grace.ts';
 import type { MemberReport, Outstanding } from '../member-events/ledger/types.ts';
 import type { Loss } from '../user-events/lost.ts';
@@ -42,6 +44,23 @@ export function handlerProblems(
   });
 }
 
+/** Reports the modules' uncaught errors. A module that a reload has removed is included, because its timers still run. */
+export function moduleProblems(
+  handlers: readonly Pick<HandlerRecord, 'name' | 'kind'>[],
+  errors: ReadonlyMap<string, UncaughtError>,
+): readonly HealthProblem[] {
+  const names = shortNames(handlers);
+  return [...errors].map(([path, { handler, place }]) => {
+    const name = names[handlers.findIndex((one) => one.name === handler)];
+    return {
+      what: 'handler',
+      severity: 'warning',
+      text: `the module ${basename(path)} had an uncaught error outside a run${place}, so some of its work may not be done`,
+      next: `see ${name === undefined ? "the agent's log" : handlerCommand('log', name)}, and look for a missing 'await' or 'catch'; then run 'reeve restart', which ends this warning`,
+    };
+  });
+}
+
 function runProblems(
   name: string,
   { state, holds, last, figures, warnings = [] }: HandlerRecord,
@@ -57,9 +76,16 @@ function runProblems(
     return [{ text: `${who} is held: ${hold}`, next }];
   }
   if (figures['stuck_attempt'] !== undefined) {
-    const text = `${who} gets the same event repeatedly (attempt ${figures['stuck_attempt']}), because it does not acknowledge it`;
-    const next = `see ${handlerCommand('log', name)} for a crash or a wrong ID; otherwise, the usual cause is a missing flush of stdout after {"ack": ID}. 'retry.attempts' limits the repeats`;
-    return [{ text, next }];
+    const repeats = `gets the same event repeatedly (attempt ${figures['stuck_attempt']})`;
+    const [text, cause] = figures['stuck_exits']
+      ? [`${who} fails: its process keeps exiting, and ${repeats}`, 'the error']
+      : [
+          `${who} ${repeats}, because it does not acknowledge it`,
+          'a wrong ID; otherwise, the usual cause is a missing flush of stdout after {"ack": ID}',
+        ];
+    return [
+      { text, next: `see ${handlerCommand('log', name)} for ${cause}. 'retry.attempts' limits the repeats` },
+    ];
   }
   if (last?.state !== 'failed' || last.dismissed)
     return warnings.map((text) => ({ text: `${who}: ${text}`, next: ALL_FAILING_STEP }));

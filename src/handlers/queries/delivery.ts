@@ -3,7 +3,7 @@ import type { QueryEvent } from '../../events/event.ts';
 import { matchesAny } from '../../events/filter.ts';
 import { MAX_OPEN_QUERIES } from '../../serf/queries/answer.ts';
 import type { RunOutcome } from '../../system/scripts/outcome.ts';
-import type { QueuedHandler } from '../handler.ts';
+import { type QueuedHandler, UNCONFIRMED } from '../handler.ts';
 import { resultOf } from '../user-events/delivery.ts';
 
 const SEE_LOG = "see 'reeve handlers' and 'reeve handlers log HANDLER' there";
@@ -14,6 +14,7 @@ const RUNNING = 'the handler is still running; raise -timeout';
 const RETRYING = `the handler has failed, and is being retried; ${SEE_LOG}`;
 const NO_OUTPUT = `the handler succeeded without output on stdout; ${SEE_LOG}`;
 const NO_RESPONSE = `the handler got the query, but has not responded; ${SEE_LOG}`;
+const NO_ANSWER = `the handler got the query, but has not responded; it must flush stdout after its answer; ${SEE_LOG}`;
 
 /** Queues each query for the handlers that match it, and remembers how their runs ended. */
 export class QueryDelivery {
@@ -40,14 +41,15 @@ export class QueryDelivery {
     if (results.size === 0) return [NO_HANDLER];
     const all = [...results].map(([handler, result]) => result ?? progressText(handler, queryId));
     // Silent successes are omitted if another handler has a problem, because they may come from a handler that only logs events.
-    const problems = all.filter((reason) => reason !== NO_OUTPUT && reason !== NO_RESPONSE);
+    const problems = all.filter((reason) => ![NO_OUTPUT, NO_RESPONSE, NO_ANSWER].includes(reason));
     return [...new Set(problems.length > 0 ? problems : all)];
   }
 }
 
 function progressText(handler: QueuedHandler, queryId: number): string {
-  const { state, figures } = handler.status;
-  if (state === 'retrying' || figures['stuck_attempt'] !== undefined) return RETRYING;
+  if (handler.waitReason !== undefined)
+    return `the handler has not answered: ${handler.waitReason}; if it is only slow, raise -timeout; ${SEE_LOG}`;
+  if (handler.status.state === 'retrying') return RETRYING;
   return handler.isQueued(queryId) ? QUEUED : RUNNING;
 }
 
@@ -56,6 +58,7 @@ function resultText(
   outcome: RunOutcome | undefined,
   why: string | undefined,
 ): string {
+  if (outcome === UNCONFIRMED) return NO_ANSWER;
   if (outcome?.ok) return spec.kind === 'script' || spec.kind === 'classic' ? NO_OUTPUT : NO_RESPONSE;
   return `the handler ${outcome ? 'failed' : 'dropped the query'} (${resultOf(outcome, why).reason}); ${SEE_LOG}`;
 }

@@ -1,7 +1,7 @@
 import { Ring } from '../../../base/ring.ts';
 import { jsonText } from '../../../base/text.ts';
 import { eventJson, type PersistentEventJson } from '../../../events/json.ts';
-import { plainOutcome } from '../../../system/scripts/outcome.ts';
+import { plainOutcome, type RunOutcome } from '../../../system/scripts/outcome.ts';
 import type { NamedHandlerSpec } from '../../config/named-handler.ts';
 import { DROP_REASONS, hasQuery, type Job, UNCONFIRMED } from '../../handler.ts';
 import { pushWithin } from '../queue-limit.ts';
@@ -14,8 +14,8 @@ const DELIVERED = plainOutcome(true, 'delivered');
 interface Sent extends Job {
   readonly id: number;
   readonly attempt: number;
-  /** True if a process has exited on its own while this was its oldest unacknowledged event. */
-  readonly isSuspect?: boolean;
+  /** How many processes in a row have exited on their own with this as their oldest unacknowledged event; 0 after a timeout. */
+  readonly exits?: number;
   /** True if a process has timed out on this event, or if a second process has exited on it. */
   readonly isStuck?: boolean;
 }
@@ -87,11 +87,11 @@ export class Feed {
   }
 
   /** Marks an event as processed. Returns false if the event was not awaiting an acknowledgement. */
-  acknowledge(id: number): boolean {
+  acknowledge(id: number, outcome?: RunOutcome): boolean {
     const sent = this.#inFlight.get(id);
     if (sent === undefined) return false;
     this.#inFlight.delete(id);
-    this.#delivered(sent);
+    this.#delivered(sent, outcome);
     return true;
   }
 
@@ -105,9 +105,9 @@ export class Feed {
     return this.#inFlight.values().next().value;
   }
 
-  /** The attempt number of the first event that is stuck (see `isStuck`), for `reeve health`. Undefined if there is none. */
-  get stuckAttempt(): number | undefined {
-    return [...this.#inFlight.values(), ...this.#again].find(({ isStuck }) => isStuck)?.attempt;
+  /** The first event that is stuck (see `isStuck`), for `reeve health`. */
+  get stuck(): Pick<Sent, 'attempt' | 'exits'> | undefined {
+    return [...this.#inFlight.values(), ...this.#again].find(({ isStuck }) => isStuck);
   }
 
   drop(matches: (job: Job) => boolean): number {
@@ -130,8 +130,8 @@ export class Feed {
     if (oldest !== undefined && end !== 'requested')
       unacknowledged[0] = {
         ...oldest,
-        isSuspect: true,
-        isStuck: end === 'timeout' || oldest.isSuspect === true,
+        exits: end === 'exit' ? (oldest.exits ?? 0) + 1 : 0,
+        isStuck: end === 'timeout' || oldest.exits !== undefined,
       };
     for (const sent of unacknowledged) {
       if (attempts > 0 && sent.attempt >= attempts) {

@@ -26,14 +26,19 @@ import { selectEvent } from '../../input/filters.ts';
 import { addsAndRemoves } from '../../member-events/ledger/roles.ts';
 import { isSkipped, SKIPPED_AS_STALE } from '../../user-events/skip-stale.ts';
 import { BacklogNotice } from '../queue-limit.ts';
-import { acknowledgementIn, lineSplitter } from './acknowledgements.ts';
+import { acknowledgementIn, lineSplitter, MAX_LINE_CHARS, TOO_LONG } from './acknowledgements.ts';
 import { CatchUpBreaker, isCatchUpJoin, MAX_CATCH_UP_EXITS } from './crash-loop.ts';
 import { Feed, type ProcessEnd } from './feed.ts';
+import { watchScripts } from './script-versions.ts';
 
 /** Lines are combined into one write of up to this many characters, to reduce the number of system calls. */
 const BATCH_CHARACTERS = 65_536;
 /** A process counts as successfully started after it has run for this long. The restart backoff is then reset. */
 const STABLE_MS = 60_000;
+
+const AWAITS_ACKNOWLEDGEMENT =
+  'an event awaits its acknowledgement; the process must flush stdout after {"ack": ID}';
+const LINE_TOO_LONG = plainOutcome(false, `response exceeds limit of ${MAX_LINE_CHARS} bytes`);
 
 const PROCESS_VARIABLES: ReadonlyMap<string, string> = new Map([['SERF_EVENT', 'stream']]);
 
@@ -46,6 +51,7 @@ export class PersistentHandler implements QueuedHandler {
   readonly #breaker = new CatchUpBreaker();
   readonly #ended: Promise<void>;
   #process: RunningProgram | undefined;
+  #changedScript: (() => string | undefined) | undefined;
   #cancelBackoff: (() => void) | undefined;
   #pumping = false;
   #finishing = false;
@@ -84,7 +90,7 @@ export class PersistentHandler implements QueuedHandler {
   }
 
   get status(): HandlerStatus {
-    const { queued, inFlight, counts, stuckAttempt } = this.#feed;
+    const { queued, inFlight, counts, stuck } = this.#feed;
     const { delivered, dropped, givenUp } = counts;
     return {
       state: this.#process !== undefined ? 'running' : this.#cancelBackoff ? 'retrying' : 'waiting',
@@ -98,9 +104,22 @@ export class PersistentHandler implements QueuedHandler {
         delivered,
         in_flight: inFlight,
         restarts: Math.max(0, this.#starts - 1),
-        ...(stuckAttempt && { stuck_attempt: stuckAttempt }),
+        ...(stuck && { stuck_attempt: stuck.attempt, stuck_exits: stuck.exits ?? 0 }),
       },
     };
+  }
+
+  get waitReason(): string | undefined {
+    const { stuck, inFlight } = this.#feed;
+    if (stuck?.exits)
+      return `its process keeps exiting on one event (attempt ${stuck.attempt}), which delays all later ones`;
+    if (this.#cancelBackoff !== undefined) return 'its process has exited, and is being restarted';
+    return inFlight > 0 ? AWAITS_ACKNOWLEDGEMENT : undefined;
+  }
+
+  /** A script that has changed since the process started. Undefined if a new process is about to start anyway. */
+  get changedScript(): string | undefined {
+    return this.#process === undefined || this.#isOutdated ? undefined : this.#changedScript?.();
   }
 
   isQueued(queryId: number): boolean {
@@ -289,6 +308,7 @@ export class PersistentHandler implements QueuedHandler {
 
   async #begin(): Promise<ScriptRun> {
     const launch = launchOf(this.spec, PROCESS_VARIABLES, this.#parts);
+    this.#changedScript = watchScripts(this.spec);
     const process = new RunningProgram({
       channels: await this.#parts.pool.acquire(undefined, launch),
       timeoutMs: 0,
@@ -309,7 +329,10 @@ export class PersistentHandler implements QueuedHandler {
     return {
       done,
       stop: () => {},
-      progress: () => ({ ...process.progress(), timeoutMs: this.spec.timeoutMs, remark: this.#remark }),
+      progress: () => {
+        const remarks = [this.#remark, this.#feed.inFlight > 0 && AWAITS_ACKNOWLEDGEMENT].filter(Boolean);
+        return { ...process.progress(), timeoutMs: this.spec.timeoutMs, remark: remarks.join('; ') };
+      },
     };
   }
 
@@ -382,12 +405,18 @@ export class PersistentHandler implements QueuedHandler {
     }
     const query = this.#feed.takeQuery(ack.ack);
     if (query !== undefined && ack.answer !== undefined) this.#answer(query, ack.answer);
-    if (this.#feed.acknowledge(ack.ack)) this.#schedulePump();
+    const outcome = query !== undefined && ack.answer === TOO_LONG ? LINE_TOO_LONG : undefined;
+    if (this.#feed.acknowledge(ack.ack, outcome)) this.#schedulePump();
     else this.#stray(line, 'acknowledged an ID that no pending event has');
   }
 
   #answer(query: number, answer: unknown): void {
     try {
+      if (answer === TOO_LONG)
+        throw new CodedError(
+          'ERR_RESPONSE_SIZE',
+          `the line exceeds the limit of ${MAX_LINE_CHARS} characters; send a shorter answer`,
+        );
       // Only a string is sent. Converting other values could displace the response of another handler.
       if (typeof answer === 'string') this.#parts.context.respond(query, bytesOfText(answer));
       else this.#warn('gave an "answer" that is not a string, so no response was sent; send a string');

@@ -3,7 +3,15 @@ import * as s from '../../../api/schema.ts';
 import { lamportTime } from '../../../base/lamport-time.ts';
 import type { FeatureHost } from '../../../feature-api/feature-host.ts';
 import type { UserDelivery } from '../delivery.ts';
-import { type EventId, eventId, idText, isWanted, outcomeOf } from './outcomes.ts';
+import {
+  type EventId,
+  eventId,
+  idText,
+  isRunning,
+  isWanted,
+  outcomeOf,
+  type TrackedEvent,
+} from './outcomes.ts';
 
 /** The request with which a sender asks a member what became of an event (docs/protocol/event-results.md). */
 
@@ -44,12 +52,21 @@ export function serveOutcomes(
       return plainResult('dropped', true, 'coalesced with a newer event of that name');
     return plainResult('unknown', false, 'it has received the event, but has no result');
   };
+  const withWaitReasons = (tracked: TrackedEvent): TrackedEvent => {
+    const takers = userEvents.takers(tracked.event.name);
+    const handlers = tracked.handlers.map((one) => {
+      const reason =
+        isRunning(one) && takers.find(({ named }) => named.name === one.name)?.handler.waitReason;
+      return reason ? { ...one, reason } : one;
+    });
+    return { ...tracked, handlers };
+  };
   topics.requests(TOPICS).serve('event.outcome', (_from, id) => {
     const tracked = outcomes.get(id);
     return {
       uptimeMs: Math.ceil(clock.now() - outcomes.since),
       ageMs: tracked === undefined ? 0 : Math.floor(clock.now() - tracked.receivedAt),
-      outcome: tracked === undefined ? undelivered(id) : outcomeOf(tracked),
+      outcome: tracked === undefined ? undelivered(id) : outcomeOf(withWaitReasons(tracked)),
     };
   });
 }

@@ -3,10 +3,12 @@ import { describe, expect, test } from 'vitest';
 import { CodedError } from '../../../../../src/base/errors.ts';
 import { deliver } from '../../../../../src/handlers/dispatch.ts';
 import { handlerProblems } from '../../../../../src/handlers/operator/health-warnings.ts';
+import { folderOfTest } from '../../../../support/folder.ts';
 import { holdTimers } from '../../../../support/held-timers.ts';
 import { until } from '../../../../support/until.ts';
 import { query, user } from '../../../events/samples.ts';
 import { namedHandler, namedRunner } from '../../harness.ts';
+import { startAgent } from '../../lone-agent.ts';
 
 const TIMEOUT_MS = 60_123;
 const retry = { attempts: 0, backoffMs: 1, maxBackoffMs: 5, jitter: 0 };
@@ -39,10 +41,11 @@ function persistent(step: string, fields = {}) {
 describe('an event that is not acknowledged', () => {
   test('causes a warning from the first timeout until its acknowledgement', async () => {
     const timeout = holdTimers(TIMEOUT_MS);
-    const { runner, received, fix, warnings } = persistent(ACK_WHEN_FIXED);
+    const { runner, received, fix, warnings, active } = persistent(ACK_WHEN_FIXED);
     deliver(runner, user('deploy', 1));
     await received(1);
     expect(warnings()).toEqual([]);
+    expect(active().remark).toMatch(/awaits its acknowledgement.*flush/);
     await timeout.expire();
     await received(2);
     expect(warnings()).toMatchObject([
@@ -51,6 +54,7 @@ describe('an event that is not acknowledged', () => {
     expect(runner.history.of('h').at(-1).exit).toMatch(/; it has not read or acknowledged any event for/);
     fix();
     await until('the end of the warning', () => warnings().length === 0);
+    expect(active().remark).toBeUndefined();
   });
 
   test.each([
@@ -60,7 +64,11 @@ describe('an event that is not acknowledged', () => {
     const { runner, received, warnings } = persistent(`[ $(wc -l < DIR/got) -gt ${exits} ] || exit 1`);
     deliver(runner, user('deploy', 1));
     await received(exits + 1);
-    expect(warnings()).toHaveLength(count);
+    const crash = {
+      text: expect.stringMatching(/fails: its process keeps exiting.*attempt 3/),
+      next: expect.stringMatching(/^(?!.*flush).*retry.attempts/),
+    };
+    expect(warnings()).toMatchObject(Array(count).fill(crash));
   });
 
   test('causes no warning if reruns and edits restart the process', async () => {
@@ -104,6 +112,30 @@ test("a wrong ID is logged once, and appears in the process's record", async () 
   expect(context.lines.filter((line) => line.startsWith('[WARN]'))).toHaveLength(1);
   expect(active().remark).toBe('it acknowledged an ID that no pending event has: {"ack": 0}');
 });
+
+test.each([
+  ['before', '{"ack": 1, "answer": "%200000s"}'],
+  ['after', '{"answer": "{ \\\\"ack\\\\": 5, %200000s", "ack": 1}'],
+])('an acknowledgement %s an over-long answer counts, and the answer is refused', async (_where, line) => {
+  const { runner, context, handler, active } = persistent(`printf '${line}\\n' x`);
+  const event = query('load');
+  deliver(runner, event);
+  await until('the acknowledgement', () => handler.status.figures.delivered === 1);
+  expect(context.answers).toEqual([]);
+  expect(active().remark).toMatch(/exceeds the limit of 65536 characters/);
+  expect(runner.queries.reasons(event.id)).toEqual([expect.stringContaining('exceeds limit of 65536')]);
+});
+
+test.each([true, false])(
+  'the reason of an unanswered query mentions the flush, with acknowledge=%s',
+  async (acknowledge) => {
+    const { runner, received } = persistent('true', { acknowledge });
+    const event = query('load');
+    deliver(runner, event);
+    await received(1);
+    expect(runner.queries.reasons(event.id)).toEqual([expect.stringContaining('flush stdout')]);
+  },
+);
 
 describe('an answer', () => {
   async function answering(answer: string, refusal?: Error) {
@@ -150,4 +182,45 @@ test.each([
   if (step === 'true') await runner.stop();
   await Promise.all([runner.abort(), runner.abort()]);
   expect(context.lines.filter((line) => /^\[WARN\].*set 'acknowledge'/.test(line))).toHaveLength(count);
+});
+
+test('event -wait gives the reason for a crashing event and for later ones, until the process works', async () => {
+  const fixed = `${folderOfTest()}/fixed`;
+  const run = `while read -r line; do [ -e ${fixed} ] || exit 1; echo "$line" | sed 's/id/ack/'; done`;
+  const deploy = {
+    kind: 'persistent',
+    acknowledge: true,
+    run,
+    events: ['user'],
+    retry: { backoff: '10ms', max_backoff: '10ms' },
+  };
+  const { reeve, reaches } = await startAgent({ handlers: { deploy } });
+  await reeve('event first');
+  await reaches({ figures: { stuck_exits: expect.any(Number) } });
+  expect((await reeve('event -wait -timeout=1s second')).stdout).toMatch(
+    /running +handler 'deploy': its process keeps exiting/,
+  );
+  writeFileSync(fixed, '');
+  expect((await reeve('event -results second')).stdout).toMatch(/succeeded +\S+ +handler 'deploy'\n/);
+});
+
+test('reload names a script that is newer than its process, until a rerun', async () => {
+  const directory = folderOfTest();
+  writeFileSync(`${directory}/feed.sh`, 'exec cat');
+  const feed = {
+    kind: 'persistent',
+    command: ['sh', 'feed.sh', `${directory}/out.log`],
+    directory,
+    events: ['user'],
+  };
+  const { reeve, reaches } = await startAgent({ handlers: { feed } });
+  const notes = async () => JSON.stringify(await reeve('reload'));
+  await reaches({ state: 'running' });
+  writeFileSync(`${directory}/out.log`, 'data');
+  expect(await notes()).not.toContain('rerun');
+  writeFileSync(`${directory}/feed.sh`, 'exec cat -');
+  expect(await notes()).toMatch(/'feed.sh', which is newer than its process.*handlers rerun feed/);
+  await reeve('handlers rerun feed');
+  await reaches({ state: 'running', runs: 2 });
+  expect(await notes()).not.toContain('rerun');
 });
