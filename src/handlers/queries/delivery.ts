@@ -8,7 +8,7 @@ import { resultOf } from '../user-events/delivery.ts';
 
 const SEE_LOG = "see 'reeve handlers' and 'reeve handlers log HANDLER' there";
 const NO_HANDLER =
-  "no handler matches the query, and no RPC client has responded; check the name, and see 'reeve handlers' there";
+  "no handler matches the query, and no RPC client has responded; check the name, and that a handler there has the filter 'query:NAME' and was loaded by 'reeve reload'";
 const QUEUED = "the query is still queued for a busy handler; raise -timeout, or see 'reeve handlers' there";
 const RUNNING = 'the handler is still running; raise -timeout';
 const RETRYING = `the handler has failed, and is being retried; ${SEE_LOG}`;

@@ -84,7 +84,14 @@ export function statsOf(path: string): Stats | undefined {
 }
 
 export function notExecutable(path: string): string {
-  return `'${path}' is not executable; run: chmod +x ${path}`;
+  return undeclaredModule(path) ?? `'${path}' is not executable; run: chmod +x ${path}`;
+}
+
+/** As a program, a module would succeed without a call of its function. */
+function undeclaredModule(path: string): string | undefined {
+  if (!/^(?!#!)[\s\S]*\bexport (?:async function|function|const) handle\b/.test(headOf(path)))
+    return undefined;
+  return `'${path}' is a module, not a program; declare it as "event_handlers": ["EVENTS,module=${path}"]`;
 }
 
 export function lineEnds(path: string): string | undefined {
@@ -100,7 +107,10 @@ export function missingShebang(path: string): string | undefined {
   // Only the first statement counts, because a shell script may embed another language.
   const statement = /^[ \t]*([^#\s].*)/m.exec(head)?.[1] ?? '';
   if (!OTHER_EXTENSION.test(path) && !OTHER_STATEMENT.test(statement)) return undefined;
-  return `'${path}' does not start with #!, so it runs as a shell script; name its interpreter in the first line, such as #!/usr/bin/env python3`;
+  return (
+    undeclaredModule(path) ??
+    `'${path}' does not start with #!, so it runs as a shell script; name its interpreter in the first line, such as #!/usr/bin/env python3`
+  );
 }
 
 function missingInterpreter(path: string): string | undefined {

@@ -173,7 +173,11 @@ class FileReader {
     if (!this.#hasCapacity()) return;
     const word = entry.key.toLowerCase();
     const guess = KEY_GUESSES.get(word) ?? nearest(word, this.#keys);
-    const hint = guess === undefined ? undefined : `did you mean '${guess}'?`;
+    const hasProgram =
+      entry.value.kind === 'object' &&
+      entry.value.entries.some(({ key }) => key === 'run' || key === 'command');
+    const nesting = hasProgram ? `declare a handler as "handlers": { "NAME": { "run": … } }` : undefined;
+    const hint = guess === undefined ? nesting : `did you mean '${guess}'?`;
     const place = this.#position(entry.at);
     const text = `unknown key '${entry.key}'`;
     this.#unknown.push({

@@ -95,7 +95,8 @@ async function report(
   } else out.line(resultLines(members, context, !isDoubtful && unmet === undefined).join('\n'));
   if (members.every(({ result }) => result === 'no handler' || result === 'absent')) {
     const who = members.some(({ result }) => result === 'absent') ? 'live member' : 'member';
-    out.error(printable(`No ${who} has a handler for '${name}', so nothing ran. Check the name.`));
+    const fix = `Check the name. If the handler is new, run '${program} reload' on its host.`;
+    out.error(printable(`No ${who} has a handler for '${name}', so nothing ran. ${fix}`));
   }
   if (unmet !== undefined) out.error(printable(`-require is not met: ${unmet}.`));
   else if (isDoubtful)

@@ -1,5 +1,6 @@
 import { handlerLabels, shortNames } from '../../../api/handlers.ts';
 import { listed } from '../../../base/format.ts';
+import { shellWord } from '../../../base/text.ts';
 import { MEMBER_EVENT_TYPES } from '../../../events/event.ts';
 import { ownCallers } from '../../../system/programs/lineage.ts';
 import { sleep } from '../../../system/timers.ts';
@@ -100,7 +101,18 @@ const ACTIONS: Readonly<Record<string, (work: Work) => Promise<number>>> = {
       'Error reading the run history',
       client.call('handler-log', { name, limit: flags.limit }),
     );
-    show(context, format, { runs }, (options) => runsText(runs, options));
+    const last = context.screen.interactive
+      ? runs.find(({ kind, cause }) => kind === undefined && cause !== 'process')
+      : undefined;
+    const event = last?.content === undefined ? '' : ` -event run:${last.id}`;
+    const input = `\n\nA handler gets its input on stdin and in variables, not as arguments. To see it, run: ${context.program} handlers test ${printable(shellWord(name))}${event}`;
+    show(
+      context,
+      format,
+      { runs },
+      (options) =>
+        runsText(runs, options) + (event || last?.entries !== undefined ? options.paint.dim(input) : ''),
+    );
     return EXIT.ok;
   },
   rerun: async ({ client, context, format, name, flags }) => {

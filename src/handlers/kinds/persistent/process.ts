@@ -36,8 +36,8 @@ const BATCH_CHARACTERS = 65_536;
 /** A process counts as successfully started after it has run for this long. The restart backoff is then reset. */
 const STABLE_MS = 60_000;
 
-const AWAITS_ACKNOWLEDGEMENT =
-  'an event awaits its acknowledgement; the process must flush stdout after {"ack": ID}';
+const FLUSH = 'the process must flush stdout after {"ack": ID}';
+const AWAITS_ACKNOWLEDGEMENT = `an event awaits its acknowledgement; ${FLUSH}`;
 const LINE_TOO_LONG = plainOutcome(false, `response exceeds limit of ${MAX_LINE_CHARS} bytes`);
 
 const PROCESS_VARIABLES: ReadonlyMap<string, string> = new Map([['SERF_EVENT', 'stream']]);
@@ -392,7 +392,7 @@ export class PersistentHandler implements QueuedHandler {
     const problem = `has not read or acknowledged any event for ${timeoutMs / 1000}s`;
     this.#parts.context.log('ERR', `Handler '${this.spec.name}' ${problem}; terminating the handler`);
     this.#end = 'timeout';
-    this.#remark ??= `it ${problem}`;
+    this.#remark ??= `it ${problem}${this.#feed.inFlight > 0 ? `; ${FLUSH}` : ''}`;
     this.#process?.stop(stopGraceMs);
   }
 

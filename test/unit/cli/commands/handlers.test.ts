@@ -226,3 +226,17 @@ describe('reeve handlers', () => {
     expect(stderr).toContain('needs a newer reeve agent');
   });
 });
+
+test.each([
+  [true, 'event', /reeve handlers test hosts -event run:7\n$/],
+  [true, 'process', /^(?![\s\S]*handlers test)/],
+  [false, 'event', /^(?![\s\S]*handlers test)/],
+])(
+  'the log says how to see the input only on a terminal (%s), and only of an event (%s)',
+  async (interactive, cause, text) => {
+    const client = { call: async () => [{ ...last, cause, content: '{}' }] };
+    expect((await run(['handlers', 'log', 'hosts'], { client, screen: { interactive } })).stdout).toMatch(
+      text,
+    );
+  },
+);

@@ -92,3 +92,18 @@ describe('a script without #!', () => {
     expect([preflight([path], {}), diagnoseCommand(path, 1)]).toEqual([undefined, undefined]);
   });
 });
+
+it.each([0o644, 0o755])(
+  'a module with mode %i that is configured as a program gets its declaration',
+  (mode) => {
+    const path = script(`notify-${mode}.mjs`, 'export async function handle() {}', mode);
+    expect(preflight([path], {})).toContain(`"EVENTS,module=${path}"`);
+  },
+);
+
+it('a command list with its arguments in one string says to split it', () => {
+  const search = { directory: '/', path: '/bin' };
+  for (const line of ['sh /etc/deploy.sh', 'sh deploy.sh'])
+    expect(preflight([line], search)).toContain('a separate string');
+  expect(preflight(['/missing/deploy.sh'], search)).not.toContain('a separate string');
+});

@@ -90,6 +90,11 @@ describe('a configuration file', () => {
         "    c.json:1: unknown key 'bogus'\n    c.json:1: unknown key 'aaa'",
     ],
     [
+      '{"deploy":{"run":"x"}}',
+      "Error decoding 'c.json': 1 error(s) decoding:\n\n* '' has invalid keys: deploy\n" +
+        `    c.json:1: unknown key 'deploy', declare a handler as "handlers": { "NAME": { "run": … } }`,
+    ],
+    [
       '{\n\n"nodename":"x"}',
       "Error decoding 'c.json': 1 error(s) decoding:\n\n* '' has invalid keys: nodename\n" +
         "    c.json:3: unknown key 'nodename', did you mean 'node_name'?",

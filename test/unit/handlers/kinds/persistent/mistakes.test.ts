@@ -51,7 +51,9 @@ describe('an event that is not acknowledged', () => {
     expect(warnings()).toMatchObject([
       { text: expect.stringContaining('attempt 2'), next: expect.stringContaining('flush') },
     ]);
-    expect(runner.history.of('h').at(-1).exit).toMatch(/; it has not read or acknowledged any event for/);
+    expect(runner.history.of('h').at(-1).exit).toMatch(
+      /; it has not read or acknowledged any event for .*flush/,
+    );
     fix();
     await until('the end of the warning', () => warnings().length === 0);
     expect(active().remark).toBeUndefined();
