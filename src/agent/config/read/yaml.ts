@@ -31,6 +31,7 @@ const ERROR_REWRITES: readonly (readonly [begins: string, text: string])[] = [
     "unexpected nested key; check that the next line is not indented too far, and put quotes around a value that contains ': '",
   ],
   ['Implicit keys', "a line has no ': ' between key and value"],
+  ['Alias cannot be', `a bare * starts an alias; write "*" in quotes`],
   ['All mapping items', 'the indentation of this line differs from the other items at the same level'],
   ['All sequence items', 'the indentation of this line differs from the other items at the same level'],
 ];

@@ -25,7 +25,15 @@ import { goJson, type Json } from '../../format.ts';
 import { palette, printable } from '../../style.ts';
 import { knownRenderers } from '../render/known.ts';
 import { callingHandler } from './caller.ts';
-import { handlersText, outputLines, runsText, syncText, type TextOptions, testText } from './text.ts';
+import {
+  handlersText,
+  inputHint,
+  outputLines,
+  runsText,
+  syncText,
+  type TextOptions,
+  testText,
+} from './text.ts';
 
 const DEFAULT_RUNS = 10;
 const POLL_MS = 200;
@@ -101,17 +109,14 @@ const ACTIONS: Readonly<Record<string, (work: Work) => Promise<number>>> = {
       'Error reading the run history',
       client.call('handler-log', { name, limit: flags.limit }),
     );
-    const last = context.screen.interactive
-      ? runs.find(({ kind, cause }) => kind === undefined && cause !== 'process')
-      : undefined;
-    const event = last?.content === undefined ? '' : ` -event run:${last.id}`;
-    const input = `\n\nA handler gets its input on stdin and in variables, not as arguments. To see it, run: ${context.program} handlers test ${printable(shellWord(name))}${event}`;
+    const hint = context.screen.interactive
+      ? inputHint(runs, `${context.program} handlers test ${shellWord(name)}`)
+      : '';
     show(
       context,
       format,
       { runs },
-      (options) =>
-        runsText(runs, options) + (event || last?.entries !== undefined ? options.paint.dim(input) : ''),
+      (options) => runsText(runs, options) + (hint && `\n\n${options.paint.dim(hint)}`),
     );
     return EXIT.ok;
   },

@@ -3,6 +3,7 @@ import {
   type HandlerSyncRecord,
   type HandlerTestRecord,
   handlerLabels,
+  moduleOf,
   noCatchUpText,
   type RunRecord,
 } from '../../../api/handlers.ts';
@@ -120,6 +121,18 @@ export function ageText(ms: number): string {
 export function runsText(runs: readonly RunRecord[], { paint, now }: TextOptions): string {
   if (runs.length === 0) return 'No runs recorded.';
   return runs.map((run) => runText(run, paint, now)).join('\n\n');
+}
+
+/** Says how to see the input of the latest run, which the history omits. Empty if no run had any. */
+export function inputHint(runs: readonly RunRecord[], testCommand: string): string {
+  const run = runs.find(
+    ({ kind, content, entries }) => kind === undefined && (content ?? entries) !== undefined,
+  );
+  if (run === undefined) return '';
+  if (moduleOf(run.handler).module)
+    return "A module's event has bytes and Maps; context.json has the same as text and objects.";
+  const event = run.content === undefined ? '' : ` -event run:${run.id}`;
+  return `To see the stdin and the variables of a run, which gets no arguments: ${printable(testCommand)}${event}`;
 }
 
 function runText(run: RunRecord, paint: Palette, now: number): string {

@@ -36,8 +36,10 @@ const BATCH_CHARACTERS = 65_536;
 /** A process counts as successfully started after it has run for this long. The restart backoff is then reset. */
 const STABLE_MS = 60_000;
 
-const FLUSH = 'the process must flush stdout after {"ack": ID}';
+const FLUSH = 'the process must read stdin line by line, and flush stdout after {"ack": ID}';
 const AWAITS_ACKNOWLEDGEMENT = `an event awaits its acknowledgement; ${FLUSH}`;
+const MUST_KEEP_RUNNING =
+  "a persistent handler must keep reading stdin; for one run per event, remove 'kind'";
 const LINE_TOO_LONG = plainOutcome(false, `response exceeds limit of ${MAX_LINE_CHARS} bytes`);
 
 const PROCESS_VARIABLES: ReadonlyMap<string, string> = new Map([['SERF_EVENT', 'stream']]);
@@ -324,6 +326,7 @@ export class PersistentHandler implements QueuedHandler {
       this.#process = undefined;
       this.#watch();
       const outcome = outcomeOf(result, exitText(result.exit));
+      if (outcome.ok && this.#end === 'exit' && !this.#finishing) this.#remark ??= MUST_KEEP_RUNNING;
       return this.#remark === undefined ? outcome : { ...outcome, exit: `${outcome.exit}; ${this.#remark}` };
     });
     return {

@@ -228,15 +228,11 @@ describe('reeve handlers', () => {
 });
 
 test.each([
-  [true, 'event', /reeve handlers test hosts -event run:7\n$/],
-  [true, 'process', /^(?![\s\S]*handlers test)/],
-  [false, 'event', /^(?![\s\S]*handlers test)/],
-])(
-  'the log says how to see the input only on a terminal (%s), and only of an event (%s)',
-  async (interactive, cause, text) => {
-    const client = { call: async () => [{ ...last, cause, content: '{}' }] };
-    expect((await run(['handlers', 'log', 'hosts'], { client, screen: { interactive } })).stdout).toMatch(
-      text,
-    );
-  },
-);
+  ['a script', true, { content: '{}' }, /reeve handlers test hosts -event run:7\n$/],
+  ['a module', true, { content: '{}', handler: 'module=/a.mjs' }, /context.json has/],
+  ['a process', true, {}, /^(?![\s\S]*handlers test)/],
+  ['a pipe', false, { content: '{}' }, /^(?![\s\S]*handlers test)/],
+])("the log's hint about the input suits %s", async (_what, interactive, fields, text) => {
+  const client = { call: async () => [{ ...last, ...fields }] };
+  expect((await run(['handlers', 'log', 'hosts'], { client, screen: { interactive } })).stdout).toMatch(text);
+});

@@ -86,6 +86,13 @@ describe('an event that is not acknowledged', () => {
   });
 });
 
+test('the record of a process that exits after one event says that it must keep running', async () => {
+  const { runner, received } = persistent('exit 0');
+  deliver(runner, user('deploy', 1));
+  await received(2);
+  expect(runner.history.of('h').at(-1).exit).toMatch(/^exit status 0; .*must keep reading stdin/);
+});
+
 test('a rerun starts the next process without a backoff or a warning', async () => {
   const { runner, handler, context, received } = persistent('true', {
     retry: { ...retry, backoffMs: 600_000, maxBackoffMs: 600_000 },
