@@ -6,7 +6,7 @@ export interface ModuleContext {
   readonly self: Pick<MemberInfo, 'name' | 'tags'>;
   /** The event as plain data: addresses and payloads are strings, and tags are objects. */
   readonly json: EventJson;
-  /** This signal aborts when the handler times out or when the agent stops. */
+  /** This signal aborts when the handler times out, when an uncaught error fails the run, or when the agent stops. */
   readonly signal: AbortSignal;
   /**
    * Answers the query being handled; text is sent as UTF-8. A late or repeated response is only logged. Throws

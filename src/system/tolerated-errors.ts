@@ -1,18 +1,21 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
+import { subscribe } from 'node:diagnostics_channel';
+import type { EventEmitter } from 'node:events';
 import { keepNewest } from '../base/newest.ts';
 
 const MAX_FILES = 1_024;
 
-type Report = (error: unknown) => void;
+export type Report = (error: unknown) => void;
 
 /** The errors that must not end the process, each with the function that reports it instead. */
 const tolerated = new WeakMap<Error, Report>();
 /** Follows timers, promises and sockets from the code that has created them. It costs nothing until its first use. */
 const scope = new AsyncLocalStorage<Report | undefined>();
-/** By the URL of a user's file. The scope does not follow accepted connections, but their callbacks appear in the stack. */
+/** By the URL of a user's file. On Node.js 20, only the stack shows who has queued a failed microtask. */
 const files = new Map<string, Report>();
 /** Since Node.js 24, an error in `nextTick` leaves its scope active for unrelated callbacks. Earlier, leaving it would clear a timer's. */
 const LEAKS_SCOPE = Number.parseInt(process.versions.node, 10) >= 24;
+let isWatching = false;
 
 /** Node.js calls this before it looks for a handler, so every other uncaught error still ends the process as usual. */
 function onUncaught(error: Error): void {
@@ -23,20 +26,35 @@ function onUncaught(error: Error): void {
   if (report !== undefined) process.once('uncaughtException', () => asOwnCode(() => report(error)));
 }
 
-function watch(): void {
-  process.off('uncaughtExceptionMonitor', onUncaught).on('uncaughtExceptionMonitor', onUncaught);
+/** The scope does not pass from a server to the connections that it accepts, so their listeners are put into it. */
+function onAccepted(message: unknown): void {
+  const report = scope.getStore();
+  if (report === undefined) return;
+  const { socket } = message as { readonly socket: EventEmitter };
+  const emit = socket.emit.bind(socket);
+  socket.emit = (name, ...values) => {
+    try {
+      return scope.run(report, () => emit(name, ...values));
+    } catch (error) {
+      if (error instanceof Error && !tolerated.has(error)) tolerate(error, report);
+      throw error;
+    }
+  };
 }
 
-/** If nothing catches this error or its rejected promise, calls `report` and keeps the process running. */
+/** If nothing catches this error or its rejected promise, calls `report` and keeps the process running. Needs an earlier `asUserCode`. */
 export function tolerate(error: Error, report: Report): void {
   tolerated.set(error, report);
-  watch();
 }
 
 /** Calls a user's code, and tolerates every uncaught error of the work that it starts, or that has `url` in its stack. */
 export function asUserCode<T>(report: Report, run: () => T, url?: string): T {
   if (url !== undefined) keepNewest(files, url, report, MAX_FILES);
-  watch();
+  if (!isWatching) {
+    process.on('uncaughtExceptionMonitor', onUncaught);
+    subscribe('net.server.socket', onAccepted);
+    isWatching = true;
+  }
   return scope.run(report, run);
 }
 

@@ -96,6 +96,10 @@ describe("a module's uncaught error", () => {
     serving: `import { connect, createServer } from 'node:net';
       createServer((socket) => socket.on('data', () => socket.missing())).listen(9000, '127.28.6.4');
       export function handle() { setTimeout(() => connect(9000, '127.28.6.4').end('x'), 50); }`,
+    microtask: 'export function handle() { setTimeout(() => queueMicrotask(() => missing()), 50); }',
+    reset: `import { connect, createServer } from 'node:net';
+      createServer((socket) => socket.write('x')).listen(9001, '127.28.6.4');
+      export function handle() { const one = connect(9001, '127.28.6.4').on('data', () => setTimeout(() => one.resetAndDestroy(), 50)); }`,
   };
 
   it('fails an active run, and otherwise causes one record and a warning until the restart', async () => {
@@ -111,10 +115,13 @@ describe("a module's uncaught error", () => {
     });
     const health = async () => (await agent.cli(['health'])).stdout;
     expect((await agent.cli(['event', '-wait', '-timeout=60s', 'waiting'])).code).toBe(1);
-    for (const name of ['ticking', 'serving', 'forgetful']) await agent.cli(['event', '-wait', name]);
+    for (const name of ['ticking', 'serving', 'reset', 'microtask', 'forgetful'])
+      await agent.cli(['event', '-wait', name]);
     for (const text of [
       /forgetful.mjs had an uncaught .*\(line 2\)/,
       /ticking.mjs had/,
+      /reset.mjs had/,
+      /microtask.mjs had/,
       /serving.mjs had .*\(line 2\)/,
     ])
       await expect.poll(health).toMatch(text);
@@ -129,6 +136,29 @@ describe("a module's uncaught error", () => {
 
     expect((await agent.cli(['restart'])).code).toBe(0);
     expect(await health()).not.toMatch(/uncaught|forgetful|serving/);
+  });
+
+  it('in work that the import has started fails the current run, and aborts its signal', async () => {
+    const file = join(folderOfTest(), 'queue.mjs');
+    writeFileSync(
+      file,
+      `const queue = [];
+      setInterval(() => queue.shift()?.(), 10);
+      export const handle = (_event, { json, signal, log }) => new Promise((done) => {
+        signal.onabort = () => log('aborted ' + json.payload);
+        queue.push(() => done(JSON.parse(json.payload)));
+      });`,
+    );
+    const agent = await startReeve({
+      name: 'one',
+      ip: '127.28.6.6',
+      args: [`-event-handler=user,module=${file}`],
+    });
+    const codes = [];
+    for (const payload of ['1', 'bad', '2'])
+      codes.push((await agent.cli(['event', '-wait', '-timeout=20s', 'go', payload])).code);
+    expect(codes).toEqual([0, 1, 0]);
+    expect(agent.logs().match(/aborted \w+/g)).toEqual(['aborted bad']);
   });
 
   it('does not keep an error outside the modules from ending the agent', async () => {

@@ -48,7 +48,7 @@ export class QueryDelivery {
 
 function progressText(handler: QueuedHandler, queryId: number): string {
   if (handler.waitReason !== undefined)
-    return `the handler has not answered: ${handler.waitReason}; if it is only slow, raise -timeout; ${SEE_LOG}`;
+    return `the handler has not answered: ${handler.waitReason}; raise -timeout, or ${SEE_LOG}`;
   if (handler.status.state === 'retrying') return RETRYING;
   return handler.isQueued(queryId) ? QUEUED : RUNNING;
 }

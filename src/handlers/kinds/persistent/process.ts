@@ -36,7 +36,8 @@ const BATCH_CHARACTERS = 65_536;
 /** A process counts as successfully started after it has run for this long. The restart backoff is then reset. */
 const STABLE_MS = 60_000;
 
-const FLUSH = 'the process must read stdin line by line, and flush stdout after {"ack": ID}';
+const FLUSH =
+  'unless the process is only slow, it must read stdin line by line, and flush stdout after {"ack": ID}';
 const AWAITS_ACKNOWLEDGEMENT = `an event awaits its acknowledgement; ${FLUSH}`;
 const MUST_KEEP_RUNNING =
   "a persistent handler must keep reading stdin; for one run per event, remove 'kind'";
