@@ -13,7 +13,7 @@ const tolerated = new WeakMap<Error, Report>();
 const scope = new AsyncLocalStorage<Report | undefined>();
 /** By the URL of a user's file. On Node.js 20, only the stack shows who has queued a failed microtask. */
 const files = new Map<string, Report>();
-/** Since Node.js 24, an error in `nextTick` leaves its scope active for unrelated callbacks. Earlier, leaving it would clear a timer's. */
+/** Since Node.js 24, an error in `nextTick` leaks its scope into unrelated callbacks. Earlier, a reset would clear a timer's. */
 const LEAKS_SCOPE = Number.parseInt(process.versions.node, 10) >= 24;
 let isWatching = false;
 
@@ -42,7 +42,7 @@ function onAccepted(message: unknown): void {
   };
 }
 
-/** If nothing catches this error or its rejected promise, calls `report` and keeps the process running. Needs an earlier `asUserCode`. */
+/** If nothing catches this error or its rejected promise, calls `report` instead of exiting. Needs an earlier `asUserCode`. */
 export function tolerate(error: Error, report: Report): void {
   tolerated.set(error, report);
 }

@@ -5,7 +5,7 @@ import { tryOr } from '../../base/try-or.ts';
 /** A timer may throw every millisecond, so only one error per module is logged and recorded in this time. */
 const REPORT_INTERVAL_MS: Millis = 60_000;
 
-/** An uncaught error that no run has reported. Its message is not kept, because `health` is public and a message may quote a secret. */
+/** An error that no run has reported. Its message is not kept, because it may quote a secret, and `health` is public. */
 export interface UncaughtError {
   /** The name of the `event_handlers` entry that has started the failed work. */
   readonly handler: string;
