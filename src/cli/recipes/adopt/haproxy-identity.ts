@@ -47,26 +47,10 @@ export function lostCookies(taken: readonly Match[]): readonly RoutingChange[] {
     }));
 }
 
-/** An option that the lines of two hosts share, such as the name in a common certificate, does not name one host. */
-export function copiedHostOptions(
-  section: Section,
-  taken: readonly Match[],
-  written: readonly string[],
-): readonly RoutingChange[] {
-  const line = taken[0]?.line;
-  if (line === undefined) return [];
+/** Returns the options that name one host, with their values. */
+export function hostOptions(words: readonly string[]): readonly string[] {
   return HOST_OPTIONS.flatMap((option) => {
-    const value = optionValue(written, option);
-    if (value === undefined || (option === 'sni' && !value.startsWith('str('))) return [];
-    if (
-      section.servers.some(
-        ({ host, options }) => host !== line.host && optionValue(options, option) === value,
-      )
-    )
-      return [];
-    return {
-      problem: `'${option} ${value}' in ${quoted(line)} names one host, and would be copied to every other server`,
-      fix: "Remove the option or, if it suits all servers, move it to a 'default-server' line above them",
-    };
+    const value = optionValue(words, option);
+    return value === undefined || (option === 'sni' && !value.startsWith('str(')) ? [] : `${option} ${value}`;
   });
 }

@@ -114,6 +114,28 @@ export function optionChanges(
   return changes;
 }
 
+/**
+ * An option that the lines of two hosts share, such as the name in a common certificate, does not name one host.
+ * @param hostOptions returns those of a line's options that can name one host
+ */
+export function copiedHostOptions(
+  { section, models, chosen, server }: Takeover,
+  hostOptions: (words: readonly string[]) => readonly string[],
+  fix: string,
+): readonly RoutingChange[] {
+  const line = models[0]?.line;
+  if (line === undefined || chosen.has('server')) return [];
+  const shared = section.servers.flatMap(({ host, options }) =>
+    host === line.host ? [] : hostOptions(options),
+  );
+  return hostOptions(server.split(' '))
+    .filter((option) => !shared.includes(option))
+    .map((option) => ({
+      problem: `'${option}' in ${quoted(line)} names one host, and would be copied to every other server`,
+      fix,
+    }));
+}
+
 function weightIn(options: string): string {
   return unquoted([...options.matchAll(WEIGHT)].at(-1)?.[1] ?? '1');
 }

@@ -32,6 +32,11 @@ test.each([
   ['backend app|# BEGIN reeve lb|server x 10.9.9.9:80 addr 10.1.0.9|# END reeve lb', 'names one host'],
   ['backend app|server a pool:80', 'from 10.0.0.9 to 10.0.0.1'],
   ['upstream app { server pool; }', 'one line for each'],
+  ['upstream app { server web1 route=a; server 10.9.9.9 route=x; }', "'route=a' in"],
+  ['upstream app { server web1 max_fails=2 "sid=a"; }', "'sid=a' in"],
+  ['upstream app { server web1 drain; server 10.9.9.9; }', "'drain' in"],
+  ['upstream app { server web1 drain; server web2 drain; }', "'drain' in"],
+  ['upstream app {|# BEGIN reeve lb|server 10.9.9.9 route=x;|# END reeve lb|}', "'route=x' in"],
 ])('refuses %j, and warns with -force', async (lines, message) => {
   await expect(warnings(lines)).rejects.toThrow(message);
   expect(await warnings(lines, { force: true })).toContain(message);
@@ -53,6 +58,8 @@ test.each([
   'backend app|default-server verifyhost shop.test|server a web1:80',
   'listen app|log-format %[srv_name]|server a web1:80|backend b|http-send-name-header Host',
   'backend app|stick-table type ip size 1k peers local|server a web1:80',
+  'upstream app { server web1 route=a; server web2 route=a; }',
+  'upstream app { server web1 max_conns=9; server 10.9.9.9 route=x drain; }',
 ])('accepts %j without a warning', async (lines) => {
   expect(await warnings(lines)).toBe('');
 });
@@ -67,6 +74,16 @@ test('does not refuse lines that are already adopted', async () => {
   const lines = 'backend app|# BEGIN reeve lb|server web1 10.0.0.1:80 addr 10.1.0.1|# END reeve lb';
   expect(await warnings(lines, { earlier })).toBe('');
 });
+
+test.each(['route=a', 'drain'])(
+  'warns if a saved adoption has %s, until -set server replaces it',
+  async (server) => {
+    const earlier = new Map(Object.entries({ adopted: 'app', port: '80', server }));
+    const lines = `upstream app {|# BEGIN reeve lb|server 10.0.0.1:80 ${server};|# END reeve lb|}`;
+    expect(await warnings(lines, { earlier })).toContain(`every adopted server gets '${server}'`);
+    expect(await warnings(lines, { earlier, chosen: new Map([['server', '']]) })).toBe('');
+  },
+);
 
 test.each(['backup', 'disabled'])('does not adopt a line that inherits %s from defaults', async (option) => {
   await expect(warnings(`defaults|default-server ${option}|backend app|server a web1:80`)).rejects.toThrow(
