@@ -15,6 +15,9 @@ scrape_configs:
     relabel_configs:
       - source_labels: [__meta_reeve_node]
         target_label: node
+      # With several clusters, give each its own label, so that the alert rules count its agents separately.
+      # - target_label: cluster
+      #   replacement: prod
 
   # The same endpoint can discover other exporters on these hosts.
   # - job_name: node

@@ -1,11 +1,14 @@
 # Alert rules for a reeve cluster. Each alert includes the next step to take.
+# If you scrape several clusters, give each one's targets its own `cluster` label; see prometheus.yml.
 
 groups:
   - name: reeve
     rules:
       - alert: ReeveMemberFailed
         # Require a majority of agents, because an isolated agent reports all other members as failed.
-        expr: count by (member) (reeve_failed_member) > scalar(count(reeve_build_info)) / 2
+        expr: >-
+          count by (cluster, member) (reeve_failed_member)
+          > on (cluster) group_left count by (cluster) (reeve_build_info) / 2
         for: 30s
         labels: { severity: critical }
         annotations:
@@ -14,7 +17,7 @@ groups:
 
       - alert: ReeveAgentSilent
         # A terminated ephemeral host stays a target until the next service discovery.
-        expr: up{job="reeve"} == 0 unless on (job, instance) min_over_time(reeve_ephemeral[1h]) == 1
+        expr: up{job="reeve"} == 0 unless on (cluster, job, instance) min_over_time(reeve_ephemeral[1h]) == 1
         for: 1m
         labels: { severity: warning }
         annotations:
@@ -42,10 +45,10 @@ groups:
         # Require a majority of agents, because an isolated agent reports the instances of all other members as failed.
         # The alert does not fire for a service whose instances are all in maintenance.
         expr: >-
-          count by (service) (
+          count by (cluster, service) (
             reeve_service_instances{state="healthy"} == 0
             and ignoring (state) reeve_service_instances{state=~"failing|failed"} > 0
-          ) > scalar(count(reeve_services)) / 2
+          ) > on (cluster) group_left count by (cluster) (reeve_services) / 2
         for: 30s
         labels: { severity: critical }
         annotations:
@@ -62,7 +65,7 @@ groups:
 
       - alert: ReeveDutyVacant
         # Require half of the agents, because an isolated agent does not see the owner.
-        expr: avg by (duty) (reeve_duty_vacant) >= 0.5
+        expr: avg by (cluster, duty) (reeve_duty_vacant) >= 0.5
         for: 30s
         labels: { severity: critical }
         annotations:
@@ -71,7 +74,7 @@ groups:
 
       - alert: ReeveDutyFailing
         # The range bridges the gaps while the duty moves between members whose scripts fail.
-        expr: max by (duty) (avg_over_time(reeve_duty_failing[2m])) > 0.5
+        expr: max by (cluster, duty) (avg_over_time(reeve_duty_failing[2m])) > 0.5
         for: 1m
         labels: { severity: critical }
         annotations:
@@ -79,7 +82,7 @@ groups:
           description: "Run 'reeve duty' to find the member, and 'reeve handlers log duty.{{ $labels.duty }}' on that member."
 
       - alert: ReeveDutyLease
-        expr: max(reeve_problems{what="duty-lease"}) > 0
+        expr: max by (cluster) (reeve_problems{what="duty-lease"}) > 0
         for: 5m
         labels: { severity: warning }
         annotations:
@@ -91,7 +94,7 @@ groups:
         expr: >-
           (
             reeve_job_last_run_timestamp_seconds{result="failed"}
-            == on (job_name) group_left max by (job_name) (reeve_job_last_run_timestamp_seconds)
+            == on (cluster, job_name) group_left max by (cluster, job_name) (reeve_job_last_run_timestamp_seconds)
           ) > time() - 3600
         labels: { severity: warning }
         annotations:
@@ -100,7 +103,7 @@ groups:
 
       - alert: ReeveJobInterrupted
         # The delay lets a coordinator reboot, because the run then continues automatically.
-        expr: max by (job_name) (reeve_job_interrupted_runs) > 0
+        expr: max by (cluster, job_name) (reeve_job_interrupted_runs) > 0
         for: 10m
         labels: { severity: warning }
         annotations:
@@ -126,7 +129,7 @@ groups:
 
       - alert: ReeveSlow
         # The score cannot recover without a peer, for example after the last ephemeral host was terminated.
-        expr: min_over_time(reeve_health_score[5m]) > 0 unless on (job, instance) reeve_members{status="alive"} == 1
+        expr: min_over_time(reeve_health_score[5m]) > 0 unless on (cluster, job, instance) reeve_members{status="alive"} == 1
         labels: { severity: warning }
         annotations:
           summary: '{{ $labels.node }} is too slow to detect failures reliably'

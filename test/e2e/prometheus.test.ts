@@ -204,6 +204,46 @@ describeWithPrometheus('the real Prometheus', () => {
     expectAlerts('ReeveJobInterrupted', series, { by: 'job_name', at: '15m', labels });
   });
 
+  /** Five agents in the job `a`, and three in the job `b`. Only the latter report problems. */
+  function twoJobs(labels: Readonly<Record<'a' | 'b', string>>): { series: string; values: string }[] {
+    const views: readonly (readonly [string, string, number | undefined, number])[] = [
+      ['build_info', '', 1, 1],
+      ['services', '', 1, 1],
+      ['failed_member', 'member="db"', undefined, 1],
+      ['service_instances', 'service="api",state="healthy"', 1, 0],
+      ['service_instances', 'service="api",state="failed"', 0, 1],
+      ['duty_vacant', 'duty="vip"', 0, 1],
+      ['duty_failing', 'duty="vip"', 0, 1],
+      ['problems', 'what="duty-lease"', 0, 1],
+      ['job_interrupted_runs', 'job_name="deploy"', 0, 1],
+    ];
+    const agents = (['a', 'a', 'a', 'a', 'a', 'b', 'b', 'b'] as const).flatMap((job, node) =>
+      views.flatMap(([name, own, fine, troubled]) => {
+        const value = job === 'a' ? fine : troubled;
+        const series = `reeve_${name}{${labels[job]}job="${job}",node="${node}",${own}}`;
+        return value === undefined ? [] : { series, values: `${value}+0x15` };
+      }),
+    );
+    const run = (job: 'a' | 'b', result: string, time: number) => ({
+      series: `reeve_job_last_run_timestamp_seconds{${labels[job]}job="${job}",job_name="deploy",result="${result}"}`,
+      values: `${time}+0x15`,
+    });
+    return [...agents, run('b', 'failed', 100), run('a', 'succeeded', 200)];
+  }
+
+  it.each([
+    ['two clusters', 'cluster="big",', 'cluster="small",', 'cluster="small"', true],
+    ['a labelled and an unlabelled cluster', 'cluster="big",', '', '', true],
+    ['one cluster in two jobs', 'cluster="all",', 'cluster="all",', 'cluster="all"', false],
+    ['two jobs without the label', '', '', '', false],
+  ])('aggregates per cluster label with %s', (_, a, b, label, isSeparate) => {
+    const series = twoJobs({ a, b });
+    for (const alert of ['MemberFailed', 'ServiceDown', 'DutyVacant', 'JobFailed'])
+      expectAlerts(`Reeve${alert}`, series, { by: 'cluster', at: '15m', labels: isSeparate ? [label] : [] });
+    for (const alert of ['DutyFailing', 'DutyLease', 'JobInterrupted'])
+      expectAlerts(`Reeve${alert}`, series, { by: 'cluster', at: '15m', labels: [label] });
+  });
+
   it('fires an alert that names a failed member, and resolves it when the member returns', async () => {
     const alerts = ['three has failed', 'The agent on three is not responding'];
     await until(async () => (await firing()).length === 0, { limitMs: 30_000, context: log, failFast: true });
