@@ -30,6 +30,8 @@ export interface SourceOptions {
   readonly env: Environment;
   /** Looks up SRV records. Defaults to the system's name servers. */
   readonly lookupService?: ServiceLookup;
+  /** Receives each source's number of addresses, or undefined if it has failed. */
+  readonly onResult?: (entry: string, count: number | undefined) => void;
 }
 
 /** The join addresses, and an error message for each source that returned no address. */
@@ -43,6 +45,10 @@ export function isSource(entry: string): boolean {
   return schemeOf(entry.trim()) !== undefined;
 }
 
+export function isCommand(entry: string): boolean {
+  return schemeOf(entry.trim()) === 'exec:';
+}
+
 /**
  * Replaces each source with its current addresses. Plain addresses keep their position in the list. A failing source
  * does not affect the other entries.
@@ -52,6 +58,8 @@ export async function expandSources(entries: readonly string[], options: SourceO
   const results = await Promise.allSettled(entries.map((entry) => expand(entry.trim(), options)));
   const problems = results.flatMap((result, i) => {
     const entry = entries[i] ?? '';
+    if (isSource(entry))
+      options.onResult?.(entry, result.status === 'fulfilled' ? result.value.length : undefined);
     if (isCloudAutoJoin(entry)) return cloudAutoJoinError(entry);
     return result.status === 'fulfilled'
       ? []
@@ -89,7 +97,7 @@ async function lookUp(scheme: Scheme, place: string, options: SourceOptions): Pr
   }
 }
 
-function schemeOf(entry: string): Scheme | undefined {
+export function schemeOf(entry: string): Scheme | undefined {
   return SCHEMES.find((scheme) => entry.startsWith(scheme));
 }
 

@@ -66,7 +66,7 @@ export function cloudAutoJoinError(entry: string): string {
   const shown = `${/provider=[\w-]*/.exec(entry)?.[0]} ...`;
   return (
     `'${shown}' is not an address, so it cannot be joined. For cloud auto-join, install go-discover ` +
-    `and put 'exec:discover -q addrs ${shown}' in retry_join`
+    `and put 'exec:discover addrs ${shown}' in retry_join`
   );
 }
 

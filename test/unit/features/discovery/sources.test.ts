@@ -167,7 +167,7 @@ describe('free-form join entries', () => {
     async (entry) => {
       const { addresses, problems } = await expandSources([entry, '10.0.0.1'], options);
       expect(addresses).toEqual(['10.0.0.1']);
-      expect(problems).toEqual([expect.stringContaining("'exec:discover -q addrs provider=aws ...'")]);
+      expect(problems).toEqual([expect.stringContaining("'exec:discover addrs provider=aws ...'")]);
       expect(problems[0]).not.toContain('hunter2');
     },
   );

@@ -48,6 +48,7 @@ function node() {
         flapping: given.flapping,
       }),
       remembered: () => [],
+      joinSourceCounts: new Map(),
       keyEvidence: () => ({ undecryptable: [], installed: 1 }),
       joinFailures: () =>
         given.unjoined.map((cause, i) => ({
@@ -233,4 +234,16 @@ it('advises a stop and a start if reeve restart would refuse the changed keys', 
   expect(advice()).toContain("'reeve restart'");
   given.needsStop = true;
   expect(advice()).toMatch(/^stop and start the agent/);
+});
+
+it('names the kind of a join address that returns nothing, but not its command, until it returns an address', () => {
+  const { given, sources, health } = node();
+  given.members = [member('self')];
+  sources.cluster.joinSourceCounts.set('exec:discover key=SECRET', 0);
+  expect(health().problems).toMatchObject([
+    { what: 'alone', text: expect.stringContaining("its 'exec:' join address returned no address") },
+  ]);
+  expect(JSON.stringify(health())).not.toContain('SECRET');
+  sources.cluster.joinSourceCounts.set('exec:discover key=SECRET', 1);
+  expect(health().problems[0].text).toBe('this node has found no other member yet');
 });
