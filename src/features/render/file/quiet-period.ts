@@ -5,7 +5,7 @@ import { plural } from '../../../base/text.ts';
 
 /**
  * Another program's write counts as complete once the file has been unchanged for this long. This wait applies if the
- * file was changed in place and has lost no lines.
+ * file was changed in place, and has lost no lines or still has the whole block.
  */
 const QUIET_MS: Millis = 3_000;
 
@@ -36,6 +36,8 @@ export interface FileSample {
   readonly endsWithWrite?: boolean;
   /** True if the file's author places the markers (`block.missing`). */
   readonly isAdopted?: boolean;
+  /** True if the file has both markers, and between them the content of the last render. */
+  readonly hasWholeBlock?: boolean;
 }
 
 /** Decides when a file that another program has changed may be written again. */
@@ -52,15 +54,17 @@ export class QuietPeriod {
 
   /** Returns undefined if the file may be written, or else the reason to wait. */
   observe(now: Millis, sample: FileSample): string | undefined {
-    const { identity, ageMs, lines, isOpen, isNew, isAdopted, endsWithWrite } = sample;
+    const { identity, ageMs, lines, isOpen, isNew, isAdopted, endsWithWrite, hasWholeBlock } = sample;
     if (identity !== this.#identity) this.#changedAt = now - ageMs;
     this.#identity = identity;
     this.#beganAt ??= this.#changedAt;
     const gone = this.#known - lines;
-    const isGone = lines === 0 && gone > 0;
+    // A program that has written the whole block back and closed the file has deleted the other lines on purpose.
+    const isEdited = hasWholeBlock === true && isOpen === false;
+    const isGone = lines === 0 && gone > 0 && !isEdited;
     // If a program replaces the file by renaming a new file, the program has already finished writing that new file.
     // An adopted file may come from a template with an empty block, so a long wait would be an outage.
-    const isCut = gone > 0 && !((isNew || isAdopted) && isOpen === false);
+    const isCut = gone > 0 && !isEdited && !((isNew || isAdopted) && isOpen === false);
     // A script may also move the old file away, and then write the new one in several steps.
     const isComplete = isNew && !(gone > 0 && endsWithWrite);
     const quietMs = isCut ? CUT_QUIET_MS : isComplete ? 0 : QUIET_MS;

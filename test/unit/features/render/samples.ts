@@ -29,8 +29,8 @@ export function withoutPolling(): void {
   beforeEach(() => {
     const { start } = TargetWatch.prototype;
     const spy = vi.spyOn(TargetWatch.prototype, 'start');
-    spy.mockImplementation(function (this: TargetWatch, watched, lines) {
-      start.call(this, watched, lines);
+    spy.mockImplementation(function (this: TargetWatch, watched, ...rest) {
+      start.call(this, watched, ...rest);
       unwatchFile(watched.target);
     });
     onTestFinished(() => spy.mockRestore());

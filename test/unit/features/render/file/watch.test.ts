@@ -68,6 +68,27 @@ describe('a watched file', () => {
     expect((await asked())[0]).toEqual(answer);
   });
 
+  const LOST = expect.stringContaining('has lost 1 line');
+  it.each([
+    ['has the whole block', 'one\n# BEGIN x\na\nb\n# END x\n', false, undefined],
+    ['has the whole block with CRLF', 'one\r\n# BEGIN x\r\na\r\nb\r\n# END x', false, undefined],
+    ['has only the whole block', '# BEGIN x\na\nb\n# END x\n', false, undefined],
+    ['is still open', 'one\n# BEGIN x\na\nb\n# END x\n', true, expect.stringContaining('open for writing')],
+    ['may be open', 'one\n# BEGIN x\na\nb\n# END x\n', undefined, LOST],
+    ['has a part of the content', 'one\n# BEGIN x\na\n# END x\n', false, LOST],
+    ['ends inside the block', '# BEGIN x\n', false, LOST],
+    ['ends before the block', 'one\n', false, LOST],
+  ])(
+    'that has lost lines gets the short wait only if closed and whole: %s',
+    async (_, text, open, answer) => {
+      const target = watched();
+      watch.start(spec(target, { block }), 2, 'a\nb\n');
+      put(target, text);
+      isOpen = open;
+      expect(await asked()).toEqual([answer, answer === undefined ? 3 : 5]);
+    },
+  );
+
   it('is not written while another process has it open, and triggers a notification when it is closed', async () => {
     put(watched(), 'one\n');
     isOpen = true;
