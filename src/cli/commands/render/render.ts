@@ -14,6 +14,7 @@ import {
 import { type FlagValues, FORMAT_FLAGS, outputFormat, RPC_FLAGS } from '../../flags.ts';
 import { goJson, type Json } from '../../format.ts';
 import { wrapWidth } from '../../layout.ts';
+import { runAfterStartup } from './startup-hold.ts';
 import { previewText, renderersText, runText } from './text.ts';
 
 /** A dry run exits with this code if a real run would change the file. */
@@ -86,6 +87,7 @@ export const command = defineCommand({
   ],
   describe: [
     'Lists, previews or runs renderers. A renderer keeps a file in sync with cluster membership. On each update, the renderer fills in a template, checks the result, replaces the file, reloads the service and verifies the service. If the reload or the verification fails, the change is rolled back. See docs/renderers.md.',
+    'If a starting agent is still waiting for its cluster, a run waits up to 30 s for that hold to end, and exits with 1 if it does not. Other holds, and calls from scripts that the agent runs, return at once.',
     'Without -members, the command requires full access to the agent. A dry run does not run programs or change files.',
   ].join('\n\n'),
   builder: FLAGS,
@@ -119,7 +121,7 @@ export const command = defineCommand({
       return found.same ? EXIT.ok : WOULD_CHANGE;
     }
     return await withAgent(context, flags, async (client) => {
-      const result = await explained(ASKING, client.runRenderer(name));
+      const result = await explained(ASKING, runAfterStartup(name, client, context));
       print(result, () => runText(name, result));
       return succeeded(result) ? EXIT.ok : EXIT.error;
     });

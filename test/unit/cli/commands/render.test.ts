@@ -1,6 +1,6 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { beforeEach, describe, expect, it } from 'vitest';
+import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import type { PreviewRecord, RendererRecord, RenderRunRecord } from '../../../../src/api/renderers.ts';
 import { readMembers } from '../../../../src/features/render/template/listed-members.ts';
 import { folderOfTest } from '../../../support/folder.ts';
@@ -166,6 +166,63 @@ describe('render', () => {
     expect(outcome).toMatchObject({
       code: 1,
       stdout: 'hosts: a guard blocked the update, so nothing was written\n  min_members: too few\n',
+    });
+  });
+
+  describe('during the startup hold', () => {
+    const HELD = { holds: [{ guard: 'settle', text: 'waiting for the cluster' }] };
+    const BLOCKED =
+      'hosts: a guard blocked the update, so nothing was written\n  settle: waiting for the cluster\n';
+    afterEach(() => void vi.useRealTimers());
+
+    /** Runs the command against an agent whose hold ends after `holdMs`, and then gives the result `after`. */
+    async function timed(
+      holdMs: number,
+      world: Parameters<typeof run>[1] = {},
+      after: RenderRunRecord = { attempt: ATTEMPT, holds: [] },
+      ...words: readonly string[]
+    ) {
+      vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'performance'] });
+      const began = performance.now();
+      const now = (): RenderRunRecord => (performance.now() - began < holdMs ? HELD : after);
+      let onAsked = (): void => undefined;
+      const asked = new Promise<void>((resolve) => {
+        onAsked = resolve;
+      });
+      const runRenderer = vi.fn(async () => {
+        onAsked();
+        return now();
+      });
+      const renderers = async () => [{ name: 'hosts', holds: now().holds } as RendererRecord];
+      const outcome = run(['render', 'hosts', ...words], { ...world, client: { runRenderer, renderers } });
+      await asked;
+      await vi.runAllTimersAsync();
+      return { ...(await outcome), ms: performance.now() - began, runs: runRenderer.mock.calls.length };
+    }
+
+    it('returns as soon as the hold ends', async () => {
+      const stdout = 'hosts: replaced (2 members, 5 ms)\n';
+      expect(await timed(1_250)).toMatchObject({ code: 0, stdout, stderr: '', ms: 1_300, runs: 2 });
+    });
+
+    it('exits with 1 after 30 s, and prints only the result', async () => {
+      expect(await timed(60_000)).toMatchObject({ code: 1, stdout: BLOCKED, stderr: '', ms: 30_000 });
+    });
+
+    it('tells a person about the wait, and keeps stdout valid JSON', async () => {
+      const { stdout, stderr } = await timed(500, { screen: { showsErrors: true } }, undefined, '-json');
+      expect(stderr).toMatch(/^Waiting up to 30 s.*\n$/);
+      expect(JSON.parse(stdout)).toEqual({ attempt: ATTEMPT, holds: [] });
+    });
+
+    it('does not wait for another hold that follows', async () => {
+      const after = { holds: [{ guard: 'min_members', text: 'too few' }] };
+      expect(await timed(500, {}, after)).toMatchObject({ code: 1, ms: 500 });
+    });
+
+    it.each(['SERF_SELF_NAME', 'REEVE_SELF_NAME'])('does not wait in a script with %s', async (key) => {
+      const outcome = await timed(500, { env: { [key]: 'web1' } });
+      expect(outcome).toMatchObject({ code: 1, stdout: BLOCKED, ms: 0 });
     });
   });
 

@@ -1,0 +1,30 @@
+import type { RenderRunRecord } from '../../../api/renderers.ts';
+import { sleep } from '../../../system/timers.ts';
+import type { AgentClient, CommandContext } from '../../command.ts';
+
+const MAX_WAIT_MS = 30_000;
+const POLL_MS = 100;
+
+/** Runs a renderer. If the agent has not reached its cluster yet, as during a boot, waits for that and runs it again. */
+export async function runAfterStartup(
+  name: string,
+  client: AgentClient,
+  { env, out, screen }: CommandContext,
+): Promise<RenderRunRecord> {
+  const first = await client.runRenderer(name);
+  // A script that the agent runs would delay the events or the render behind it, and could exceed its timeout.
+  if (!isStarting(first) || (env['SERF_SELF_NAME'] ?? env['REEVE_SELF_NAME']) !== undefined) return first;
+  if (screen.showsErrors)
+    out.error(`Waiting up to ${MAX_WAIT_MS / 1_000} s for the agent to get the cluster's state...`);
+  const until = performance.now() + MAX_WAIT_MS;
+  do await sleep(POLL_MS);
+  while (
+    performance.now() < until &&
+    isStarting((await client.renderers()).find((one) => one.name === name))
+  );
+  return await client.runRenderer(name);
+}
+
+function isStarting(record: Pick<RenderRunRecord, 'holds'> | undefined): boolean {
+  return record?.holds.some(({ guard }) => guard === 'settle') === true;
+}
