@@ -3,14 +3,26 @@ import { needs } from '../support/machine.ts';
 import { BACKENDS, type BackendName } from '../support/static-file/backends.ts';
 import { compareWithStaticFile } from '../support/static-file/compare.ts';
 import { FAULTS, type FaultName } from '../support/static-file/faults.ts';
+import { SETUPS, type SetupName } from '../support/static-file/setups.ts';
 
 it(
-  "in every fault, each adopted backend is no worse than its static file, or 'recipe add' has warned of it",
-  { timeout: 600_000, ...needs({ program: 'haproxy' }, { program: 'perl' }, '127.0.0.0/8', '/proc') },
-  () =>
-    compareWithStaticFile(
-      '127.113.172',
-      Object.keys(BACKENDS) as BackendName[],
-      Object.keys(FAULTS) as FaultName[],
+  "in every fault, each shipped setup is no worse than its static file, or 'recipe add' or the manual has warned of it",
+  {
+    timeout: 900_000,
+    ...needs(
+      { program: 'haproxy' },
+      { program: 'nginx' },
+      { program: 'caddy' },
+      { program: 'perl' },
+      '127.0.0.0/8',
+      '/proc',
     ),
+  },
+  () =>
+    compareWithStaticFile({
+      net: '127.113.172',
+      backends: Object.keys(BACKENDS) as BackendName[],
+      setups: Object.keys(SETUPS) as SetupName[],
+      faults: Object.keys(FAULTS) as FaultName[],
+    }),
 );

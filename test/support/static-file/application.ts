@@ -58,6 +58,9 @@ export class Application {
 
   #answer({ url = '' }: IncomingMessage, response: ServerResponse): void {
     const [path = '', client] = url.split('?');
+    if (path === '/hang') return;
+    if (path === '/abort') return void response.destroy();
+    if (path === '/error') return void response.writeHead(500, { connection: 'close' }).end();
     const isRefused = client !== undefined && this.isUnderRepair;
     response.writeHead(!isRefused && this.#works(path, client ?? '') ? 200 : 503, {
       connection: 'close',

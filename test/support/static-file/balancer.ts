@@ -1,15 +1,14 @@
-import { once } from 'node:events';
 import { readFileSync, writeFileSync } from 'node:fs';
-import { get, type IncomingMessage } from 'node:http';
+import type { IncomingMessage } from 'node:http';
 import { connect } from 'node:net';
 import { text } from 'node:stream/consumers';
 import { startBalancer } from '../balancers.ts';
 import { until } from '../until.ts';
 import type { Application, Ports } from './application.ts';
 import type { Backend } from './backends.ts';
+import { type Listener, send } from './client.ts';
 
 export const CHECK_INTERVAL_MS = 2_000;
-const MAX_REQUEST_MS = 15_000;
 
 /** Stands in for systemctl, so that the recipe keeps its default command. The master catches SIGUSR2 only while it is idle. */
 export const SYSTEMCTL = `#!/bin/sh
@@ -26,11 +25,11 @@ export class Balancer {
   readonly file: string;
   readonly #backend: Backend;
   readonly #ports: Ports;
-  readonly #listener: { readonly host: string; readonly port: number };
+  readonly listener: Listener;
   #session: IncomingMessage | undefined;
 
-  constructor(file: string, backend: Backend, ports: Ports, listener: { host: string; port: number }) {
-    [this.file, this.#backend, this.#ports, this.#listener] = [file, backend, ports, listener];
+  constructor(file: string, backend: Backend, ports: Ports, listener: Listener) {
+    [this.file, this.#backend, this.#ports, this.listener] = [file, backend, ports, listener];
   }
 
   write(hosts: readonly Application[]): void {
@@ -54,7 +53,7 @@ export class Balancer {
       ],
       // By default, a check fails if a busy machine delays its answer for one interval.
       'timeout check 15s',
-      ...['listen app', `bind ${this.#listener.host}:${this.#listener.port}`, ...lines],
+      ...['listen app', `bind ${this.listener.host}:${this.listener.port}`, ...lines],
       ...servers,
       ...(hasSecondBackend ? ['backend second', 'mode tcp', ...servers] : []),
       '',
@@ -86,39 +85,15 @@ export class Balancer {
     return new RegExp(` ${host} \\S+ [12] 0 [1-9]`).test(await this.ask('show servers state app'));
   }
 
-  /** Resolves with true if the request has succeeded. */
-  request(): Promise<boolean> {
-    return this.#get(
-      `${this.#backend.path}?${this.#listener.port}`,
-      AbortSignal.timeout(MAX_REQUEST_MS),
-    ).then(
-      ({ statusCode }) => statusCode === 200,
-      () => false,
-    );
-  }
-
   async openSession(host: string): Promise<void> {
     await until(`a session to ${host} in ${this.file}`, async () => {
       this.#session?.destroy();
-      this.#session = await this.#get('/session');
+      this.#session = await send(this.listener, '/session');
       return this.#session.headers['by'] === host;
     });
   }
 
   get hasSession(): boolean {
     return this.#session?.destroyed === false;
-  }
-
-  async #get(path: string, signal?: AbortSignal): Promise<IncomingMessage> {
-    const request = get({
-      ...this.#listener,
-      path,
-      agent: false,
-      headers: { cookie: 'S=web2' },
-      ...(signal && { signal }),
-    });
-    request.on('error', () => request.destroy());
-    const [response] = await once(request, 'response');
-    return response.resume();
   }
 }

@@ -1,6 +1,8 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect } from 'vitest';
+import { waitForMember } from '../agents.ts';
 import { CHECK_INTERVAL_MS } from './balancer.ts';
+import { servedBy } from './client.ts';
 import type { HostName, Site } from './site.ts';
 
 /** Compares both sides during one phase of a fault. `session` is what should become of an open session to web2. */
@@ -11,6 +13,8 @@ export type Measure = (
 ) => Promise<void>;
 
 const DRAIN_WAIT_MS = 2_000;
+/** The client of a bad request gives up after this time. */
+const BAD_REQUEST_TIMEOUT_MS = 2_000;
 
 const twoChecks = (): Promise<void> => sleep(2 * CHECK_INTERVAL_MS);
 
@@ -74,8 +78,65 @@ function repair(site: Site, host: HostName): Promise<void> {
   });
 }
 
+/** Sends each balancer one request that the application fails on every host. Only the other requests are counted. */
+function badRequest(path: string): (site: Site, measure: Measure) => Promise<void> {
+  return (site, measure) =>
+    measure(
+      'one request',
+      async () => {
+        const balancers = [
+          ...site.pairs.flatMap((pair) => [pair.static, pair.adopted]),
+          ...site.setups.flatMap((pair) => [pair.static, pair.shipped]),
+        ];
+        await Promise.all([
+          ...balancers.map(({ listener }) => servedBy(listener, path, BAD_REQUEST_TIMEOUT_MS)),
+          twoChecks(),
+        ]);
+      },
+      'survives',
+    );
+}
+
+/** Stops the balancer's agent as systemd does. */
+async function stopAgent({ agents }: Site): Promise<void> {
+  agents.lb.kill('SIGTERM');
+  await agents.lb.gone;
+}
+
+async function rejoin({ agents }: Site): Promise<void> {
+  for (const host of ['web1', 'web2']) await waitForMember(agents.lb, host, 'alive', 60_000);
+  await twoChecks();
+}
+
 /** In the order in which they can be played: a deploy leaves no warm server, and a new member stays. */
 export const FAULTS = {
+  'agent stop': (site, measure) =>
+    measure(
+      'and start',
+      async () => {
+        await stopAgent(site);
+        await sleep(site.agentOutageMs);
+        await site.startAgent('lb');
+        await rejoin(site);
+      },
+      'survives',
+    ),
+  'isolated restart': (site, measure) =>
+    measure(
+      'and rejoin',
+      async () => {
+        const others = [site.agents.web1, site.agents.web2];
+        for (const agent of others) agent.kill('SIGSTOP');
+        await stopAgent(site);
+        await Promise.all([site.startAgent('lb'), sleep(site.agentOutageMs)]);
+        for (const agent of others) agent.kill('SIGCONT');
+        await rejoin(site);
+      },
+      'survives',
+    ),
+  'status 500': badRequest('/error'),
+  hang: badRequest('/hang'),
+  abort: badRequest('/abort'),
   async reboot(site, measure) {
     const shutDown = async (): Promise<void> => {
       site.apps.web2.stop();
