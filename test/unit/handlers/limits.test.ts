@@ -29,20 +29,23 @@ describe('a persistent handler', () => {
     expect([feed.takeQuery(1), feed.takeQuery(2)]).toEqual([undefined, 2]);
   });
 
-  it.each([65_536, 65_537])('has 65536 characters read of a line of %i', (length) => {
-    const lengths: number[] = [];
-    const read = lineSplitter((line) => lengths.push(line.length));
-    for (const chunk of [`${'x'.repeat(length)}\n`, 'x'.repeat(length), '\nok\n']) read(Buffer.from(chunk));
-    expect(lengths).toEqual([65_536, 65_536, 2]);
-  });
+  it.each([65_792, 65_793])(
+    'has the first 65536 and the last 256 characters read of a line of %i',
+    (length) => {
+      const lengths: number[] = [];
+      const read = lineSplitter((line) => lengths.push(line.length));
+      for (const chunk of [`${'x'.repeat(length)}\n`, 'x'.repeat(length), '\nok\n']) read(Buffer.from(chunk));
+      expect(lengths).toEqual([65_792, 65_792, 2]);
+    },
+  );
 
-  it('has at most 65536 characters of an unfinished line buffered', () => {
+  it('has at most 65792 characters of an unfinished line buffered', () => {
     const read = lineSplitter(() => {});
     const split = vi.spyOn(String.prototype, 'split');
     for (let i = 0; i < 3; i += 1) read(Buffer.alloc(65_536, 'x'));
     const searched = split.mock.contexts.map((text) => String(text).length);
     split.mockRestore();
-    expect(searched).toEqual([65_536, 131_072, 131_072]);
+    expect(searched).toEqual([65_536, 131_072, 131_328]);
   });
 });
 
