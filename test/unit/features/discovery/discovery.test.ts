@@ -55,7 +55,7 @@ it('an agent without a live peer runs a join command at least every retry_interv
   expect(times('10.0.0.1').length).toBeGreaterThan(10);
 });
 
-it('a join command that prints nothing is logged once', async () => {
-  const { warnings } = await discover(['exec:true'], 1, 2);
-  expect(warnings).toEqual([expect.stringContaining('exec:true returned no address')]);
+it('a join command that prints nothing is logged once, without its arguments', async () => {
+  const { warnings } = await discover(['exec:true addrs key=SECRET'], 1, 2);
+  expect(warnings).toEqual([expect.stringContaining('exec:true addrs ... returned no address')]);
 });
