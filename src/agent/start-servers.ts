@@ -10,6 +10,7 @@ import type { Lifecycle } from './lifecycle.ts';
 import type { AgentContext, ProcessHost } from './process-host.ts';
 import type { Takeover } from './restart/successor.ts';
 import { agentBackend } from './rpc-backend.ts';
+import { scrapeInstances } from './scrape-instances.ts';
 import { startRpc } from './start-rpc.ts';
 
 /** Starts multicast DNS, the RPC and HTTP servers, the DNS server, the Consul API and the renderers. */
@@ -25,6 +26,7 @@ export async function startServers(
   const { host, operations } = features;
   const { cluster } = host;
   const context = { ...host, processHost };
+  const instances = scrapeInstances(host);
   const servers: { readonly counters: ReadonlyMap<string, number> }[] = [];
   const counters = () =>
     new Map([
@@ -47,6 +49,7 @@ export async function startServers(
   const http = startHttp(context, {
     operations,
     history: host.history.journal,
+    scrapeInstances: instances,
     nodeMetrics: () => ({
       members: membersWithAbsent(cluster),
       unlistedInstances: cluster

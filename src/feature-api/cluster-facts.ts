@@ -78,12 +78,22 @@ export function awaitedPeers(cluster: Pick<JoinHost['cluster'], 'remembered'>): 
 }
 
 /** True if this node awaits saved peers, or has a join address other than its own, and has reached none of them. */
-export function awaitsFirstJoin({ cluster, config, hasPeersSetAside }: JoinHost): boolean {
+export function awaitsFirstJoin(host: JoinHost): boolean {
+  const { cluster, config } = host;
   if (cluster.peerHealth().live > 1 || cluster.roster.isSynced) return false;
-  if (awaitedPeers(cluster).size > 0 || hasPeersSetAside?.() === true) return true;
+  if (hasSavedPeers(host)) return true;
   const { start_join, retry_join, anchors } = config().values;
   // If every address has answered and this node is still alone, they are all its own.
   return start_join.length + retry_join.length + anchors.length > 0 && !cluster.hasReachedEveryAddress;
+}
+
+/** Like `awaitsFirstJoin`, but false on a first host, whose join addresses may not exist yet. */
+export function awaitsSavedPeers(host: JoinHost): boolean {
+  return awaitsFirstJoin(host) && hasSavedPeers(host);
+}
+
+export function hasSavedPeers({ cluster, hasPeersSetAside }: JoinHost): boolean {
+  return awaitedPeers(cluster).size > 0 || hasPeersSetAside?.() === true;
 }
 
 export function hasJoinAddresses(config: ClusterFactsConfig): boolean {

@@ -11,10 +11,6 @@ export function viewHost(host: FeatureHost<ViewConfig>, ownerReports: ViewHost['
   const { cluster, services, config, history } = host;
   // The node keeps its startup configuration even if a reload changes the profile or disables coordinates.
   const started = config();
-  const hasExchanged = (): boolean => (cluster.counters().get(EXCHANGES) ?? 0) > 0;
-  // After `reeve restart`, the new process has the member list of the previous process.
-  const hadJoined: boolean =
-    host.stores.carry('dns', () => (hadJoined || hasExchanged() ? 'ready' : undefined)) === 'ready';
   const carried = host.stores.carry('retained', () =>
     latest.retained.size > 0 ? [...latest.retained] : undefined,
   );
@@ -27,9 +23,18 @@ export function viewHost(host: FeatureHost<ViewConfig>, ownerReports: ViewHost['
     clock: host.clock,
     hasCoordinates: !started.values.disable_coordinates,
     maxSilenceMs: maxSilenceMs(started),
-    hasJoined: () => hadJoined || hasExchanged() || hasNoJoinTargets(host),
+    hasJoined: joinTest(host),
     hasExited: (node) => hasExited(history.journal, node),
   };
+}
+
+/** Returns the test for `ViewHost.hasJoined`. */
+export function joinTest(host: FeatureHost<ClusterFactsConfig>): () => boolean {
+  const hasExchanged = (): boolean => (host.cluster.counters().get(EXCHANGES) ?? 0) > 0;
+  // After `reeve restart`, the new process has the member list of the previous process.
+  const hadJoined: boolean =
+    host.stores.carry('dns', () => (hadJoined || hasExchanged() ? 'ready' : undefined)) === 'ready';
+  return () => hadJoined || hasExchanged() || hasNoJoinTargets(host);
 }
 
 /** True if the member's host refused a connection, either during a fast failure check or during the last probe. */

@@ -1,4 +1,5 @@
 import type { OperationHandlers } from '../../api/operations.ts';
+import type { ServiceInstance } from '../../api/services.ts';
 import type { QueueUsage } from '../../base/queue-usage.ts';
 import type { MemberInfo } from '../../events/event.ts';
 import type { JobCount } from '../../runtime/history/jobs.ts';
@@ -11,6 +12,8 @@ export interface HttpBackend {
   readonly operations: OperationHandlers;
   readonly history: History;
   nodeMetrics(): NodeMetrics;
+  /** All instances, including those of absent members. Undefined until the agent has those of its saved peers. */
+  scrapeInstances(): readonly ServiceInstance[] | undefined;
 }
 
 export interface NodeMetrics {

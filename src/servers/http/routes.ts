@@ -38,6 +38,9 @@ export interface RouteParts {
  */
 const MAX_SEGMENT_LENGTH = 1_024;
 
+const NOT_READY =
+  "this node has not yet received the members and services of its cluster, so the list would be incomplete: try again, or run 'reeve force-leave NAME' for each member that is gone";
+
 export function routesOf(parts: RouteParts): Routes {
   const { backend, access, histograms, page, port } = parts;
   const routes = createRouter({
@@ -61,12 +64,10 @@ export function routesOf(parts: RouteParts): Routes {
   }
   on('/v1/sd', async (_request, response, _params, _store, search) => {
     const { members } = await backend.operations['member-list']({});
-    const { service } = search;
-    const found =
-      service === undefined
-        ? undefined
-        : await backend.operations.services({ name: service === '*' ? '' : service });
-    sendJson(response, targetsOf(members, search, port(), found?.services));
+    const instances = search['service'] === undefined ? [] : backend.scrapeInstances();
+    // An incomplete list would make Prometheus drop its targets, whereas an error makes it keep them.
+    if (instances === undefined) sendRefusal(response, { status: 503, error: NOT_READY });
+    else sendJson(response, targetsOf(members, search, port(), instances));
   });
   on('/v1/openapi.json', (_request, response) => sendJson(response, openApiDocument()));
   on('/v1/events', (request, response, _params, _store, search) =>

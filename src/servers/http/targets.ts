@@ -1,6 +1,6 @@
 import type { MemberRecord } from '../../api/health.ts';
 import * as s from '../../api/schema.ts';
-import type { ServiceInstance, ServiceRecord } from '../../api/services.ts';
+import type { ServiceInstance } from '../../api/services.ts';
 import { hostPort } from '../../base/address.ts';
 import { CodedError } from '../../base/errors.ts';
 import { isAbsentEphemeral } from '../../events/ephemeral.ts';
@@ -13,15 +13,14 @@ export const TARGETS = s.list(s.object({ targets: s.nonEmptyTexts, labels: s.map
  * Lists members or service instances as scrape targets. Failed and stopped members stay in the list, so that Prometheus reports
  * them as down. Members that are gone and absent ephemeral hosts are omitted.
  * @param search the URL parameters. `port` is the port to scrape, and defaults to `ownPort`. `tag` filters by `NAME` or
- * `NAME:VALUE`.
- * @param services if given, each instance is a target, and the default port is the instance's port
+ * `NAME:VALUE`. With `service`, its instances are the targets, and the default port is the instance's port.
  * @throws CodedError `ERR_HTTP_QUERY`
  */
 export function targetsOf(
   members: readonly MemberRecord[],
-  { port: text, tag = '' }: Search,
+  { port: text, tag = '', service }: Search,
   ownPort: number,
-  services?: readonly ServiceRecord[],
+  instances: readonly ServiceInstance[] = [],
 ): s.Infer<typeof TARGETS> {
   const port = text === undefined ? ownPort : Number(text);
   if (!(Number.isInteger(port) && port > 0 && port < 65_536)) {
@@ -33,15 +32,15 @@ export function targetsOf(
     !isAbsentEphemeral({ status, tags: new Map(Object.entries(tags)) }) &&
     (name === '' || (Object.hasOwn(tags, name) && (value.length === 0 || tags[name] === value.join(':'))));
   const wanted = members.filter(isWanted);
-  if (services === undefined) {
+  if (service === undefined) {
     return wanted.map((member) => ({
       targets: [hostPort({ ip: member.address, port })],
       labels: labelsOf(member),
     }));
   }
   const hosts = new Map(wanted.map((member) => [member.name, labelsOf(member)]));
-  return services
-    .flatMap(({ instances }) => instances)
+  return instances
+    .filter((instance) => service === '*' || instance.name === service.toLowerCase())
     .flatMap((instance) => {
       const host = hosts.get(instance.node);
       const target = { ip: instance.address, port: text === undefined ? instance.port : port };

@@ -11,13 +11,8 @@ import type { Clock } from '../../../system/platform/clock.ts';
 import { clusterView, failingServices } from '../core/cluster-view.ts';
 import { Isolation } from '../core/isolation.ts';
 import { lazy } from '../core/lazy.ts';
+import { readiness } from '../core/readiness.ts';
 import type { ClusterView } from '../core/view.ts';
-
-/**
- * After joining, the server waits at most this long for missing service definitions. The server then answers with the
- * definitions that have arrived.
- */
-const MAX_CATALOG_WAIT_MS: Millis = 5_000;
 
 export interface ViewHost {
   readonly cluster: Pick<Cluster, 'members' | 'localMember' | 'peerHealth' | 'coordinate'>;
@@ -44,13 +39,14 @@ export class LiveView {
   readonly #onChange: () => void;
   readonly #isolation: Isolation;
   #version: number;
-  #joinedAt: Millis | undefined;
+  readonly #checkReady: () => boolean;
   #isReady = false;
   #state: { readonly view: ClusterView; readonly failing: () => readonly string[] };
 
   constructor(host: ViewHost, onChange: () => void) {
     this.#host = host;
     this.#onChange = onChange;
+    this.#checkReady = readiness(host);
     this.#isolation = new Isolation(host.latest.retained);
     this.#version = host.services.version;
     this.#state = this.#build();
@@ -71,6 +67,7 @@ export class LiveView {
   /** Updates the view if the catalog has changed. This method is cheap enough to call before each query. */
   refresh(): void {
     const hasBecomeReady = !this.#isReady && this.#checkReady();
+    this.#isReady ||= hasBecomeReady;
     if (hasBecomeReady || this.#version !== this.#host.services.version) this.#rebuild();
   }
 
@@ -109,14 +106,6 @@ export class LiveView {
       );
     }
     return problems;
-  }
-
-  #checkReady(): boolean {
-    const { hasJoined, services, clock } = this.#host;
-    if (this.#joinedAt === undefined && !hasJoined()) return false;
-    this.#joinedAt ??= clock.now();
-    this.#isReady = services.pending().length === 0 || clock.now() - this.#joinedAt >= MAX_CATALOG_WAIT_MS;
-    return this.#isReady;
   }
 
   #updateIsolation(members = this.#host.cluster.members()): boolean {

@@ -100,6 +100,8 @@ export class FakeBackend implements HttpBackend {
     return { node: 'db1', duties: [{ name: 'vip', ...one, here }] };
   }
 
+  scrapeInstances: HttpBackend['scrapeInstances'] = () => [];
+
   nodeMetrics(): NodeMetrics {
     return this.nodeFigures;
   }

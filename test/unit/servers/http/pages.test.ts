@@ -49,6 +49,15 @@ describe('targets for Prometheus', () => {
     ).toEqual(names);
     for (const { targets } of found) expect(targets[0]).toMatch(new RegExp(`:${rigged.server.port}$`));
   });
+
+  it('are refused with status 503 while the instances are unknown, but only for a service', async () => {
+    await using rigged = await rig();
+    rigged.backend.scrapeInstances = () => undefined;
+    expect((await rigged.get('/v1/sd?service=api')).status).toBe(503);
+    expect((await rigged.get('/v1/sd')).status).toBe(200);
+    rigged.backend.scrapeInstances = () => [];
+    expect(await rigged.get('/v1/sd?service=api')).toMatchObject({ status: 200 });
+  });
 });
 
 describe('the web UI', () => {

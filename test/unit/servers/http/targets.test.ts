@@ -16,17 +16,17 @@ const API: ServiceInstance = {
   status: 'failing',
   healthy: false,
 };
-const SERVICES = [{ name: 'api', healthy: 0, total: 2, instances: [API, { ...API, port: 0 }] }];
+const INSTANCES = [API, { ...API, port: 0 }, { ...API, name: 'web' }];
 
 it('lists service instances with their own address and port, and skips those without a port', () => {
-  expect(targetsOf([HOST], {}, 7470, SERVICES)).toMatchObject([
+  expect(targetsOf([HOST], { service: 'API' }, 7470, INSTANCES)).toMatchObject([
     { targets: ['[fd00::1]:9000'], labels: { __meta_reeve_node: 'a', __meta_reeve_service_tags: ',blue,' } },
   ]);
 });
 
 it('applies the port and tag parameters to service instances', () => {
-  expect(targetsOf([HOST], { port: '9100' }, 7470, SERVICES)).toHaveLength(2);
-  expect(targetsOf([HOST], { tag: 'zone' }, 7470, SERVICES)).toEqual([]);
+  expect(targetsOf([HOST], { service: '*', port: '9100' }, 7470, INSTANCES)).toHaveLength(3);
+  expect(targetsOf([HOST], { service: '*', tag: 'zone' }, 7470, INSTANCES)).toEqual([]);
 });
 
 it.each([
