@@ -32,7 +32,7 @@ interface FeatureSources {
   readonly onStop: (cleanup: () => Promise<void> | void) => void;
   readonly processes: RestartProcesses | undefined;
   readonly surroundings: {
-    readonly createSettings: (host: FeatureHost) => ClusterSettings;
+    readonly createSettings: (host: FeatureHost<AgentConfig>) => ClusterSettings;
     readonly createHostFeatures: typeof createHostFeatures;
   };
 }

@@ -1,3 +1,4 @@
+import type { ClusterFactsConfig } from '../feature-api/cluster-facts.ts';
 import type { FeatureHost } from '../feature-api/feature-host.ts';
 import { ClusterSettings } from '../features/settings/feature.ts';
 import { type HistoryParts, HistoryRecorder } from '../runtime/history/recorder.ts';
@@ -15,7 +16,7 @@ export const SYSTEM_SURROUNDINGS = {
   platform: systemPlatform,
   lockStateDirectory,
   createHistory: (parts: HistoryParts) => new HistoryRecorder(parts),
-  createSettings: (host: FeatureHost<unknown>) => new ClusterSettings(host),
+  createSettings: (host: FeatureHost<ClusterFactsConfig>) => new ClusterSettings(host),
   createHostFeatures,
   startServers,
   holdPort,

@@ -51,6 +51,10 @@ export const SETTING_LIST = s.object({
 });
 export type SettingList = s.Infer<typeof SETTING_LIST>;
 
+/** The warning in lists and changes before the first join. The CLI recognizes it by its text. */
+export const SETTINGS_BEFORE_JOIN =
+  "this agent has not reached its cluster yet, so its settings may be outdated, and its changes spread only after it joins; run 'reeve health' for the reason";
+
 export const DEFAULT_SETTING_TIMEOUT_MS = 5_000;
 export const MAX_SETTING_TIMEOUT_MS = 60_000;
 
@@ -85,6 +89,8 @@ export const SETTING_CHANGE = s.object({
   confirmed: s.count,
   /** The members that have not confirmed the change, sorted by name. */
   missing: s.list(s.object({ node: s.text, reason: s.oneOf(MISSING_REASONS) })),
+  /** True if the agent has reached none of its saved peers in time, so the counts omit its cluster. */
+  awaits_peers: s.optional(s.flag),
   warnings: s.texts,
 });
 export type SettingChange = s.Infer<typeof SETTING_CHANGE>;

@@ -5,6 +5,7 @@ import {
   MAX_SETTING_TIMEOUT_MS,
   MAX_SETTINGS,
   MAX_SETTINGS_BYTES,
+  SETTINGS_BEFORE_JOIN,
   type SettingChange,
   type SettingList,
   type SettingsSource,
@@ -12,9 +13,14 @@ import {
 } from '../../api/settings.ts';
 import { CodedError } from '../../base/errors.ts';
 import type { Millis } from '../../base/machine.ts';
+import {
+  awaitsFirstJoin,
+  awaitsSavedPeers,
+  type ClusterFactsConfig,
+} from '../../feature-api/cluster-facts.ts';
 import type { Feature } from '../../feature-api/feature.ts';
 import type { FeatureHost } from '../../feature-api/feature-host.ts';
-import { within } from '../../system/platform/clock.ts';
+import { sleep, within } from '../../system/platform/clock.ts';
 import { Driver } from '../../system/platform/driver.ts';
 import { RAW } from '../../system/platform/topics.ts';
 import type { Confirmations } from './core/confirmation.ts';
@@ -28,6 +34,7 @@ import {
   keysText,
   lossWarnings,
   settingRecords,
+  stoppedWarnings,
   unsavedWarnings,
 } from './report.ts';
 import { SettingsStore } from './store.ts';
@@ -43,6 +50,7 @@ const MAX_REPLY_WAIT_MS: Millis = 200;
 
 /** The maximum time for which a command waits until a newly started agent has fetched the settings. */
 const MAX_COMMAND_WAIT_MS: Millis = 3_000;
+const JOIN_POLL_MS: Millis = 100;
 
 /**
  * In a cluster whose members do not all run the same software, state handlers wait this long for other members to offer
@@ -63,7 +71,7 @@ export class ClusterSettings implements Feature<unknown>, SettingsSource {
     'setting-set': (request) => this.#write(request, request.value),
     'setting-delete': (request) => this.#write(request, undefined),
   } satisfies Partial<OperationHandlers>;
-  readonly #host: FeatureHost<unknown>;
+  readonly #host: FeatureHost<ClusterFactsConfig>;
   readonly #store: SettingsStore;
   readonly #node: SettingsNode;
   readonly #driver: Driver;
@@ -71,7 +79,7 @@ export class ClusterSettings implements Feature<unknown>, SettingsSource {
   #values: SettingValues | undefined;
   #greetingsEndAt: Millis | undefined;
 
-  constructor(host: FeatureHost<unknown>, options: SettingsOptions = {}) {
+  constructor(host: FeatureHost<ClusterFactsConfig>, options: SettingsOptions = {}) {
     const { cluster, clock, stores, topics } = host;
     this.#host = host;
     this.#store = new SettingsStore(stores, () => this.#node.replica);
@@ -202,6 +210,15 @@ export class ClusterSettings implements Feature<unknown>, SettingsSource {
     unsubscribe();
   }
 
+  /** Waits while this agent awaits its saved peers. Returns the rest of the timeout. */
+  async #waitForJoin(timeoutMs: Millis): Promise<Millis> {
+    const { clock } = this.#host;
+    const deadline = clock.now() + timeoutMs;
+    while (!this.#driver.isStopped && clock.now() < deadline && awaitsSavedPeers(this.#host))
+      await sleep(clock, JOIN_POLL_MS);
+    return Math.max(0, deadline - clock.now());
+  }
+
   async #list(): Promise<SettingList> {
     // The web UI and the metrics also list the settings. Listing must not cause traffic in a cluster without settings.
     if (this.#node.lookup === 'running') await this.#catchUp();
@@ -210,7 +227,7 @@ export class ClusterSettings implements Feature<unknown>, SettingsSource {
       node: this.#host.nodeName,
       settings: settingRecords(copy),
       bytes: totalSize(copy.live),
-      warnings: this.#warnings(this.#store.failure),
+      warnings: this.#warnings(this.#store.failure, awaitsFirstJoin(this.#host)),
     };
   }
 
@@ -218,6 +235,7 @@ export class ClusterSettings implements Feature<unknown>, SettingsSource {
     const { key, by } = request;
     const { cluster, clock } = this.#host;
     const timeoutMs = Math.min(request.timeoutMs || DEFAULT_SETTING_TIMEOUT_MS, MAX_SETTING_TIMEOUT_MS);
+    const remainingMs = await this.#waitForJoin(timeoutMs);
     await this.#catchUp();
     if (this.#driver.isStopped)
       throw new CodedError(
@@ -228,20 +246,28 @@ export class ClusterSettings implements Feature<unknown>, SettingsSource {
     const confirmed = new Promise<Confirmations>((resolve) => {
       confirm = resolve;
     });
+    const awaitsPeers = awaitsSavedPeers(this.#host);
+    const isBeforeJoin = awaitsFirstJoin(this.#host);
     const write = { key, value, by, at: clock.wall() };
-    const entry = this.#driver.run((now) => this.#node.write(now, write, timeoutMs, confirm));
+    const entry = this.#driver.run((now) => this.#node.write(now, write, remainingMs, confirm));
     const [confirmations, unsaved] = await Promise.all([confirmed, this.#store.whyUnsaved()]);
     const isSaved = this.#store.onDisk.hasSeen(entry);
     return {
       key,
       ...(value !== undefined && { value }),
       ...countMembers(cluster.members(), confirmations),
-      warnings: [...this.#warnings(isSaved ? undefined : unsaved), ...unsavedWarnings(confirmations)],
+      ...(awaitsPeers && { awaits_peers: true }),
+      warnings: [
+        ...this.#warnings(isSaved ? undefined : unsaved, isBeforeJoin),
+        ...unsavedWarnings(confirmations),
+        ...stoppedWarnings(cluster.expectedBack()),
+      ],
     };
   }
 
-  #warnings(unsaved: string | undefined): readonly string[] {
+  #warnings(unsaved: string | undefined, isBeforeJoin: boolean): readonly string[] {
     const warnings = this.#troubles().map(({ text, next }) => `${text}; ${next}`);
+    if (isBeforeJoin) warnings.push(SETTINGS_BEFORE_JOIN);
     if (unsaved !== undefined) {
       warnings.push(
         `the settings are not saved yet on this member, so it would lose the last changes in a crash: ${unsaved}; the agent keeps trying`,

@@ -44,10 +44,21 @@ export function countMembers(
 export function unsavedWarnings(confirmations: Confirmations): readonly string[] {
   const names = [...confirmations].flatMap(([name, state]) => (state === 'unsaved' ? [name] : [])).sort();
   if (names.length === 0) return [];
-  const more = names.length > MAX_NAMED ? ` and ${plural(names.length - MAX_NAMED, 'other member')}` : '';
   return [
-    `the change is in effect but not saved yet on ${names.slice(0, MAX_NAMED).join(', ')}${more}; run 'reeve health' there to see whether the disk is slow or cannot be written`,
+    `the change is in effect but not saved yet on ${membersText(names)}; run 'reeve health' there to see whether the disk is slow or cannot be written`,
   ];
+}
+
+/** Returns a warning that names the stopped members, which `countMembers` ignores. */
+export function stoppedWarnings(expectedBack: readonly MemberInfo[]): readonly string[] {
+  const names = expectedBack.filter(({ status }) => status === 'left').map(({ name }) => name);
+  if (names.length === 0) return [];
+  return [`stopped members are not counted, and receive the change when they return: ${membersText(names)}`];
+}
+
+function membersText(names: readonly string[]): string {
+  const more = names.length > MAX_NAMED ? ` and ${plural(names.length - MAX_NAMED, 'other member')}` : '';
+  return `${names.slice(0, MAX_NAMED).join(', ')}${more}`;
 }
 
 function whyNotAsked({ status, agent }: MemberInfo): MissingReason {

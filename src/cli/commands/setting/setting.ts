@@ -4,6 +4,7 @@ import {
   MAX_SETTINGS,
   MAX_SETTINGS_BYTES,
   type MissingReason,
+  SETTINGS_BEFORE_JOIN,
   type SettingChange,
 } from '../../../api/settings.ts';
 import { bytesOfText } from '../../../base/bytes.ts';
@@ -23,6 +24,7 @@ import { positiveDuration } from '../../duration-flag.ts';
 import { FORMAT_FLAGS, outputFormat, RPC_FLAGS } from '../../flags.ts';
 import { goJson } from '../../format.ts';
 import { operatorName } from '../../operator.ts';
+import { printable } from '../../style.ts';
 import { readValue } from './stdin.ts';
 import { changeText, listText } from './text.ts';
 
@@ -47,14 +49,14 @@ export const command = defineCommand({
   ],
   describe: [
     `Reads and changes cluster settings. Every member keeps a copy of the settings. Members that join or rejoin later also receive a copy. Templates and state handlers receive the settings. When a value changes, the templates are rendered and the state handlers run. If several changes affect the same key, the last writer wins. The limits are ${MAX_SETTINGS} keys and ${MAX_SETTINGS_BYTES >> 10} KiB in total. Do not store secrets in settings. See docs/settings.md.`,
-    `Exits 0 on success. Exits 1 if an error occurs or the key is not set. 'set' and 'delete' exit with ${EXIT.answerMissing} if the change was made but may not be in effect on every member. Exit code ${EXIT.answerMissing} occurs in three cases: (1) An alive member has not confirmed the change. (2) A later change has already overwritten your change. (3) At least half of the members that can store settings have failed.`,
+    `Exits 0 on success. Exits 1 if an error occurs or the key is not set. 'set' and 'delete' exit with ${EXIT.answerMissing} if the change was made but may not be in effect on every member. Exit code ${EXIT.answerMissing} occurs in four cases: (1) An alive member has not confirmed the change. (2) A later change has already overwritten your change. (3) At least half of the members that can store settings have failed. (4) The agent has not reached any of its saved peers since it started.`,
   ].join('\n\n'),
   flagsAnywhere: true,
   builder: {
     timeout: {
       type: 'string',
       value: 'duration',
-      describe: `With set and delete: how long to wait for other members to confirm the change. Default: ${formatDuration(DEFAULT_SETTING_TIMEOUT_MS)}.`,
+      describe: `With set and delete: how long to wait for the agent to rejoin its cluster, and for other members to confirm the change. Default: ${formatDuration(DEFAULT_SETTING_TIMEOUT_MS)}.`,
     },
     ...FORMAT_FLAGS,
     ...RPC_FLAGS,
@@ -80,7 +82,7 @@ export const command = defineCommand({
         ? explained('Error deleting the setting', client.call('setting-delete', request))
         : explained('Error changing the setting', client.call('setting-set', { ...request, value })));
       context.out.line(isJson ? goJson(change) : changeText(change));
-      if (!isJson) warn(change.warnings, context);
+      warn(isJson ? joinWarnings(change) : change.warnings, context);
       return isComplete(change) ? EXIT.ok : EXIT.answerMissing;
     });
   },
@@ -116,13 +118,19 @@ async function read(
     const hint = near === undefined ? "'reeve setting list' shows all keys" : `did you mean '${near}'?`;
     throw failure(`'${wanted}' is not set; ${hint}`);
   }
+  warn(joinWarnings(list), context);
   if (isJson) out.line(goJson(found));
   else out.data(bytesOfText(`${found.value}\n`));
   return EXIT.ok;
 }
 
+/** The only warning that is printed even with a value or with JSON. */
+function joinWarnings({ warnings }: Pick<SettingChange, 'warnings'>): readonly string[] {
+  return warnings.filter((text) => text === SETTINGS_BEFORE_JOIN);
+}
+
 function warn(warnings: readonly string[], { out }: CommandContext): void {
-  for (const text of warnings) out.error(`Warning: ${text}`);
+  for (const text of warnings) out.error(`Warning: ${printable(text)}`);
 }
 
 /**
@@ -130,7 +138,8 @@ function warn(warnings: readonly string[], { out }: CommandContext): void {
  * return. If at least half of the members have failed, this agent may be on the smaller side of a partition,
  * and the command must not report success.
  */
-function isComplete({ confirmed, missing }: SettingChange): boolean {
+function isComplete({ confirmed, missing, awaits_peers }: SettingChange): boolean {
+  if (awaits_peers === true) return false;
   const count = (wanted: MissingReason): number => missing.filter(({ reason }) => reason === wanted).length;
   return count('unconfirmed') + count('superseded') === 0 && count('failed') < confirmed;
 }

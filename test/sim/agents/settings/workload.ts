@@ -135,7 +135,7 @@ function countOf(agent: Agent | undefined, counter: string): number {
   return (agent?.running && agent.features.clusterSettings.counters().get(counter)) ?? 0;
 }
 
-function withoutAnnouncements(node: FeatureHost): FeatureHost {
+function withoutAnnouncements<Config>(node: FeatureHost<Config>): FeatureHost<Config> {
   const attachSettings: FeatureHost['cluster']['attachSettings'] = (hooks) =>
     node.cluster.attachSettings({ ...hooks, announced() {} });
   const cluster = new Proxy(node.cluster, {

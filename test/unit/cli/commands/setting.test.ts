@@ -1,6 +1,6 @@
 import { Readable } from 'node:stream';
 import { describe, expect, it } from 'vitest';
-import type { MissingReason } from '../../../../src/api/settings.ts';
+import { type MissingReason, SETTINGS_BEFORE_JOIN } from '../../../../src/api/settings.ts';
 import type { AgentClient } from '../../../../src/cli/command.ts';
 import { run } from '../fake-context.ts';
 
@@ -54,6 +54,8 @@ describe('setting', () => {
   it.each([
     [0, change(3)],
     [0, change(3, 'failed', 'unsupported')],
+    [0, { ...change(1), warnings: [SETTINGS_BEFORE_JOIN] }],
+    [4, { ...change(1), awaits_peers: true }],
     [4, change(3, 'unconfirmed')],
     [4, change(0, 'superseded')],
     [4, change(1, 'failed', 'failed')],
@@ -63,6 +65,15 @@ describe('setting', () => {
     expect(result.stdout).toContain(`Set color to green on ${answer.confirmed} of ${answer.members} member`);
     for (const { node } of answer.missing) expect(result.stdout).toContain(node);
   });
+
+  it.each(['get color', 'get color -json', 'set color green -json'])(
+    'prints only the warning about the first join for %s',
+    async (line) => {
+      const answer = { ...LIST, ...change(1), warnings: [...LIST.warnings, SETTINGS_BEFORE_JOIN] };
+      const stderr = `Warning: ${SETTINGS_BEFORE_JOIN}\n`;
+      expect(await setting(line.split(' '), answer)).toMatchObject({ code: 0, stderr });
+    },
+  );
 
   it.each<[string, string | Buffer, string]>([
     ['set ca -', 'one\ntwo\n', 'one\ntwo'],
