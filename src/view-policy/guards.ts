@@ -85,6 +85,12 @@ export function minimumHolds(
   ];
 }
 
+/** Applies `allow_empty` to one service. `isAway` is true if only the agent of its primary is absent. */
+export function primaryHolds({ allowEmpty }: GuardConfig, isAway: boolean): readonly Hold[] {
+  const text = "the primary's agent has stopped or failed, and no other instance is healthy";
+  return holdIf(isAway && !allowEmpty, 'allow_empty', text);
+}
+
 /** Applies `max_removed` to the instances of one service, or to members if `service` is empty. */
 export function shrinkHolds(
   { maxRemoved }: GuardConfig,

@@ -9,6 +9,7 @@ import {
   type Margin,
   minimumHolds,
   partitionHolds,
+  primaryHolds,
   quorumSpare,
   shrinkHolds,
   shrinkSpare,
@@ -16,6 +17,7 @@ import {
 } from './guards.ts';
 import { HoldCooldown } from './hold-cooldown.ts';
 import { Presence } from './presence.ts';
+import { type PrimaryState, primaryStates } from './primaries.ts';
 import type { Selection } from './view.ts';
 
 /** `min_members` has no time limit, so a list that stays too short would grow with every replaced host. */
@@ -41,6 +43,14 @@ interface Situation {
   readonly selection: Selection;
   /** True if some of the suspects have missed this node's pings. */
   readonly hasUnreachable: boolean;
+}
+
+/** The previous entries that are no longer live. */
+interface Gaps {
+  readonly missing: readonly ViewEntry[];
+  /** The missing entries that are not withdrawn. */
+  readonly lost: readonly ViewEntry[];
+  readonly primaries: ReadonlyMap<string, PrimaryState>;
 }
 
 /**
@@ -107,7 +117,8 @@ export class Keeper {
     const removed = this.#ephemeral.observe(this.#time, facts.members, this.#alive, this.#previous);
     const absences = new Absences(facts, options, removed);
     const cluster = this.#countMembers(situation, absences);
-    const { missing, lost } = this.#findMissing(situation, absences);
+    const gaps = this.#findMissing(situation, absences);
+    const { missing, lost, primaries } = gaps;
     this.#runningSince = lost.length > 0 && signOfIsolation(cluster) !== undefined ? undefined : now;
     const minimums = minimumHolds(guards, selection, this.hasContent);
     const partitions = partitionHolds(guards, cluster);
@@ -116,8 +127,18 @@ export class Keeper {
     if (this.#previous === undefined)
       return { ...NOTHING_KEPT, holds: [...minimums, ...partitions], margins: [quorum] };
 
-    const found = this.#keepLost(situation, lost, [...minimums, ...partitions], cluster);
-    const keepable = missing.filter((entry) => !absences.isTerminated(nodeOf(entry)));
+    const common = [...minimums, ...partitions];
+    const found = this.#keepLost(situation, gaps, common, cluster);
+    // A primary's time also runs out on a standby that is the only member left.
+    if (selection.mayBeEmpty && [...common, ...found.holds].every(({ guard }) => guard === 'allow_empty'))
+      this.#runningSince = now;
+    // Only `min_members` keeps a primary with a standby after a withdrawal, or beyond `quorum_window`.
+    const isTooFew = minimums.some(({ guard }) => guard === 'min_members');
+    const keepable = missing.filter(
+      (entry) =>
+        !absences.isTerminated(nodeOf(entry)) &&
+        (isTooFew || !primaries.has(entry.name) || found.kept.includes(entry)),
+    );
     const kept = (minimums.length > 0 ? keepable : found.kept).slice(0, MAX_KEPT_ENTRIES);
     const keptSet = new Set(kept);
     const released = lost.filter((entry) => !keptSet.has(entry));
@@ -145,27 +166,27 @@ export class Keeper {
     };
   }
 
-  /** Returns the previous entries that are no longer live, and the lost ones among them. */
-  #findMissing(
-    { options: { guards }, selection }: Situation,
-    absences: Absences,
-  ): Record<'missing' | 'lost', readonly ViewEntry[]> {
+  #findMissing({ facts, options: { guards }, selection }: Situation, absences: Absences): Gaps {
     const names = new Set(selection.members.map(({ name }) => name));
     const served = new Set(selection.members.map(serviceOf));
+    const unlisted = (this.#previous ?? []).filter(({ name }) => !names.has(name));
+    const primaries = primaryStates(unlisted, facts);
     // A former primary (`"fallback": false`) is never kept beside another instance, because both would receive writes.
-    const missing = (this.#previous ?? []).filter(
+    const missing = unlisted.filter(
       ({ name, instance }) =>
-        !names.has(name) && !(instance?.fallback === false && served.has(instance.name)),
+        primaries.get(name) !== 'replaced' && !(instance?.fallback === false && served.has(instance.name)),
     );
     const absent = [...this.#live.observe(this.#time, selection.members), ...missing];
     const withdrawn = new Set(
-      absent.filter((one) => absences.isWithdrawn(one, selection)).map(({ name }) => name),
+      absent
+        .filter((one) => primaries.get(one.name) === 'unfit' || absences.isWithdrawn(one, selection))
+        .map(({ name }) => name),
     );
     this.#live.forget(
       this.#time - guards.quorumWindowMs - guards.removedWindowMs,
       (span) => withdrawn.has(span.name) || absences.hasWithdrawn(span),
     );
-    return { missing, lost: missing.filter(({ name }) => !withdrawn.has(name)) };
+    return { missing, primaries, lost: missing.filter(({ name }) => !withdrawn.has(name)) };
   }
 
   /**
@@ -175,7 +196,7 @@ export class Keeper {
    */
   #keepLost(
     { now, facts, options: { guards, wait }, selection, hasUnreachable }: Situation,
-    lost: readonly ViewEntry[],
+    { lost, primaries }: Gaps,
     common: readonly Hold[],
     cluster: ClusterCensus,
   ): Omit<Verdict, 'released'> {
@@ -198,7 +219,8 @@ export class Keeper {
       const census = { live: live.length, suspected, peak };
       if (guards.maxRemoved !== undefined)
         margins.push({ nodes: live.map(nodeOf), spare: shrinkSpare(guards.maxRemoved, census) });
-      const found = [...common, ...shrinkHolds(guards, census, service)];
+      const isAway = recent.some((entry) => isOwn(entry) && primaries.get(entry.name) === 'away');
+      const found = [...common, ...shrinkHolds(guards, census, service), ...primaryHolds(guards, isAway)];
       const cooldown = cooldowns.get(service) ?? new HoldCooldown();
       const all = cooldown.extend(now, found, {
         live,
