@@ -11,6 +11,7 @@ import { MINUTE, SECOND, Watch } from './watch.ts';
 
 /** The debounce time and one poll of a hold. */
 const AT_ONCE = 2 * SECOND;
+const WINDOW = { quorumWindowMs: MINUTE };
 const PAIR = 'a/db b/db:failing';
 
 /** Instances written as `a/db b/db:failing`. Those of `db` have no fallback. */
@@ -30,19 +31,19 @@ describe.each([
 ])('a primary with a standby, for provides $provides and name $name', ({ rest, ...selected }) => {
   const listed = `a/db ${rest}`.trim();
   const balancer = (guards: Partial<GuardConfig> = {}, saved?: GuardState) =>
-    new Watch(guards, saved, { filter: viewFilter(selected) });
+    new Watch({ ...WINDOW, ...guards }, saved, { filter: viewFilter(selected) });
   const sees = (watch: Watch, hosts: string, forMs: number, instances = PAIR, more = {}) =>
     watch.sees(`${hosts} w`, forMs, { ...offering(`${instances} w/web`), ...more });
   const serving = (guards?: Partial<GuardConfig>) => sees(balancer(guards), 'a b', MINUTE);
-  const holding = () => sees(serving(), '=a b', MINUTE);
+  const holding = () => sees(serving(), '=a b', AT_ONCE);
   const restarted = (before: Watch) =>
     balancer({}, parseState(JSON.parse(JSON.stringify(stateJson(before.subject.savedState()!, 0))), 0));
 
   it.each(['=a b', '-a b', '-a -b', '=a =b'])('stays for the quorum window among %s', (hosts) => {
-    const watch = sees(serving(), hosts, 59 * MINUTE);
+    const watch = sees(serving(), hosts, 58 * SECOND);
     expect(watch.written.every((file) => file === listed)).toBe(true);
     expect(watch.subject.status).toMatchObject({ state: 'held', kept: ['a/db'] });
-    expect(sees(watch, hosts, MINUTE + AT_ONCE)).toMatchObject({ file: rest, held: '' });
+    expect(sees(watch, hosts, 2 * AT_ONCE)).toMatchObject({ file: rest, held: '' });
   });
 
   it('ends the hold when its agent returns', () => {
@@ -88,9 +89,9 @@ describe.each([
   });
 
   it("stays for the rest of the window after a restart of the balancer's agent", () => {
-    const watch = restarted(sees(holding(), '=a b', 29 * MINUTE));
-    expect(sees(watch, 'b', 29 * MINUTE).file).toBe(listed);
-    expect(sees(watch, 'b', MINUTE + AT_ONCE)).toMatchObject({ file: rest, held: '' });
+    const watch = restarted(sees(holding(), '=a b', 28 * SECOND));
+    expect(sees(watch, 'b', 29 * SECOND).file).toBe(listed);
+    expect(sees(watch, 'b', 2 * AT_ONCE)).toMatchObject({ file: rest, held: '' });
   });
 
   it("is not listed after a restart of the balancer's agent if it was replaced meanwhile", () => {
@@ -102,7 +103,7 @@ describe.each([
 
 describe('a primary', () => {
   const serving = (provides: string, instances: string, guards: Partial<GuardConfig> = {}) =>
-    new Watch(guards, undefined, { filter: viewFilter({ provides, name: 'a|b|me' }) }).sees(
+    new Watch({ ...WINDOW, ...guards }, undefined, { filter: viewFilter({ provides, name: 'a|b|me' }) }).sees(
       'a b',
       MINUTE,
       offering(instances),
@@ -111,19 +112,19 @@ describe('a primary', () => {
   it('is removed after the quorum window on a standby that is the only member left', () => {
     const pair = 'a/db me/db:failing';
     const watch = serving('db', pair);
-    expect(watch.sees('-a -b', 59 * MINUTE, offering(pair)).file).toBe('a/db');
-    expect(watch.sees('-a -b', 2 * MINUTE, offering(pair)).file).toBe('');
+    expect(watch.sees('-a -b', 58 * SECOND, offering(pair)).file).toBe('a/db');
+    expect(watch.sees('-a -b', 2 * AT_ONCE, offering(pair)).file).toBe('');
   });
 
   it('stays beyond the quorum window while the balancer is isolated, or for min_members', () => {
-    expect(serving('db', PAIR).sees('-a -b', 61 * MINUTE, offering(PAIR)).file).toBe('a/db');
+    expect(serving('db', PAIR).sees('-a -b', 2 * MINUTE, offering(PAIR)).file).toBe('a/db');
     const watch = serving('db', PAIR, { minMembers: 1 });
-    expect(watch.sees('-a b', 61 * MINUTE, offering(PAIR)).file).toBe('a/db');
+    expect(watch.sees('-a b', 2 * MINUTE, offering(PAIR)).file).toBe('a/db');
   });
 
   it('without a standby is treated like any other instance', () => {
     const lone = 'a/db b/web';
-    expect(serving('db', lone).sees('=a b', 61 * MINUTE, offering(lone)).file).toBe('a/db');
+    expect(serving('db', lone).sees('=a b', 2 * MINUTE, offering(lone)).file).toBe('a/db');
     expect(serving('*', lone).sees('=a b', AT_ONCE, offering(lone)).file).toBe('b/web');
   });
 
