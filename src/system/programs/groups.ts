@@ -1,4 +1,6 @@
 import type { ChildProcess } from 'node:child_process';
+import { readdirSync, readFileSync } from 'node:fs';
+import { tryOr } from '../../base/try-or.ts';
 import { codeOf } from '../errors.ts';
 import { startTimer } from '../timers.ts';
 import { MAX_PROCESSES, processIds } from './open-files.ts';
@@ -72,11 +74,31 @@ export interface GroupTermination {
 }
 
 /** Sends TERM to every process in a group, then KILL to the processes that remain after the grace period. */
-export function terminateGroup(pid: number, graceMs: number): GroupTermination {
-  return terminate(
-    { signal: (signal) => void signalGroup(pid, signal), isRunning: runningTest(pid) },
-    graceMs,
-  );
+export function terminateGroup(
+  pid: number,
+  graceMs: number,
+  others: readonly number[] = [],
+): GroupTermination {
+  const groups = [...new Set([pid, ...others])];
+  const tests = groups.map(runningTest);
+  const signal = (name: NodeJS.Signals): void => {
+    for (const group of groups) signalGroup(group, name);
+  };
+  return terminate({ signal, isRunning: () => tests.some((test) => test()) }, graceMs);
+}
+
+/** The groups of a process's current descendants, as behind `su` or `timeout`. A detached daemon is no longer a descendant. */
+export function groupsOfDescendants(pid: number): readonly number[] {
+  const family = new Set([pid]);
+  for (const parent of family) {
+    if (family.size >= MAX_PROCESSES) break;
+    for (const thread of tryOr(() => readdirSync(`/proc/${parent}/task`), [])) {
+      const children = tryOr(() => readFileSync(`/proc/${parent}/task/${thread}/children`, 'latin1'), '');
+      for (const child of children.match(/\d+/g) ?? []) family.add(Number(child));
+    }
+  }
+  // Without the filter, group 0 would mean the agent's own group, and group 1 every process.
+  return [...family].map((one) => statusOf(one)?.group ?? 0).filter((group) => group > 1);
 }
 
 export interface ProcessSet {
