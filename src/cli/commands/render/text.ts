@@ -48,6 +48,7 @@ export function rendererProblems({
   attempts,
   kept = [],
   warnings = [],
+  notes = [],
 }: RendererRecord): readonly string[] {
   const last = attempts.at(-1);
   return [
@@ -59,7 +60,7 @@ export function rendererProblems({
     ...(last?.error === undefined
       ? []
       : [`${name}: FAILED: ${last.error}`, ...last.commands.flatMap(outputOf).slice(-LISTED_LINES)]),
-    ...warnings.map((text) => `${name}: WARNING: ${text}`),
+    ...[...warnings, ...notes].map((text) => `${name}: WARNING: ${text}`),
     ...leftOut.map((one) => `${name}: left out ${JSON.stringify(one.name)}: ${one.why}`),
     ...damped.map((node) => `${name}: excluded because it is flapping: ${JSON.stringify(node)}`),
   ];
@@ -78,12 +79,13 @@ export function previewText(name: string, found: PreviewRecord, withDiff: boolea
   }
   for (const { name: node, why } of found.leftOut)
     lines.push(printable(`# left out ${JSON.stringify(node)}: ${why}`));
+  for (const text of found.notes ?? []) lines.push(`# warning: ${printable(text)}`);
   for (const { guard, text } of found.holds) lines.push(`# held by ${guard}: ${printable(text)}`);
   return lines.join('\n');
 }
 
 /** Describes the result of a render, with the output of failed commands. */
-export function runText(name: string, { attempt, holds }: RenderRunRecord): string {
+export function runText(name: string, { attempt, holds, notes = [] }: RenderRunRecord): string {
   if (attempt === undefined) {
     const reasons = holds.map(({ guard, text }) => `  ${guard}: ${printable(text)}`);
     return [`${name}: a guard blocked the update, so nothing was written`, ...reasons].join('\n');
@@ -94,7 +96,8 @@ export function runText(name: string, { attempt, holds }: RenderRunRecord): stri
   const error = attempt.error === undefined ? [] : [`  ${attempt.error}`];
   const head = `${name}: ${attempt.outcome} (${plural(attempt.members, 'member')}, ${attempt.durationMs} ms)`;
   const held = holds.map(({ guard, text }) => `  held by ${guard}: ${printable(text)}`);
-  return [head, ...held, ...steps, ...error, ...attempt.commands.flatMap(outputOf)].join('\n');
+  const warnings = notes.map((text) => `  warning: ${printable(text)}`);
+  return [head, ...warnings, ...held, ...steps, ...error, ...attempt.commands.flatMap(outputOf)].join('\n');
 }
 
 function outputOf({ ok, stdout, stderr }: CommandRecord): readonly string[] {

@@ -8,6 +8,8 @@ export interface NameUse {
   readonly token: Token;
   /** For each use, the property that follows the variable's name. Undefined if the variable is used as a whole. */
   readonly properties: (Token | undefined)[];
+  /** The uses with several literal properties, such as `app.version` for `settings.app.version`. */
+  readonly paths: string[];
 }
 
 /**
@@ -38,7 +40,10 @@ export function* findFreeNames(templates: readonly Template[]): Steps<readonly N
     if (use !== undefined && !inScope.get(use.name)) {
       const first = firstUses.get(use.name);
       if (first === undefined) firstUses.set(use.name, use);
-      else first.properties.push(...use.properties);
+      else {
+        first.properties.push(...use.properties);
+        first.paths.push(...use.paths);
+      }
     }
     for (const part of partsOf(value)) yield read(part);
   }
@@ -74,7 +79,10 @@ function nameUse(value: unknown): NameUse | undefined {
   if (!TypeGuards.isPropertyAccessToken(value) || value.variable !== undefined) return undefined;
   const [root, property] = value.props;
   const name = literalOf(root);
-  return name === undefined ? undefined : { name, token: value, properties: [property] };
+  const path = value.props.slice(1).map(literalOf);
+  const paths =
+    path.length > 1 && !path.includes(undefined) && TypeGuards.isWordToken(property) ? [path.join('.')] : [];
+  return name === undefined ? undefined : { name, token: value, properties: [property], paths };
 }
 
 /**

@@ -26,6 +26,8 @@ const MAX_EXTRA_RENDER_MS = 4_000;
  */
 const MAX_MESSAGE_LENGTH = 400;
 
+const MAX_NOTES = 10;
+
 /** The memory that one render may use, in the library's own unit, which is roughly bytes. */
 const MAX_RENDER_MEMORY = 16 << 20;
 
@@ -69,6 +71,8 @@ export interface Template {
   renderInSteps(values: TemplateValues): Steps<string>;
   /** Returns the keys of the cluster settings that the template reads, or undefined if the template may read any key. */
   settingKeys(vars: ReadonlyMap<string, string>): readonly string[] | undefined;
+  /** Returns warnings about settings that the template reads in a form that cannot find them. */
+  notes?(isSet: (key: string) => boolean): readonly string[];
 }
 
 /**
@@ -112,7 +116,18 @@ export function* compileInSteps(name: string, text: string): Steps<Template> {
     maySwitch: text.includes('only_active'),
     readsDrained: names.some((use) => use.name === 'drained'),
     settingKeys: (vars) => (settings === undefined ? [] : keysRead(settings, vars)),
+    notes: (isSet) => dottedKeyNotes(settings?.paths ?? [], isSet),
   };
+}
+
+/** A setting is a string, so it has no properties but Liquid's own three, which are a mistake only if such a key exists. */
+function dottedKeyNotes(paths: readonly string[], isSet: (key: string) => boolean): readonly string[] {
+  return [...new Set(paths)]
+    .filter((key) => isSet(key) || !/^[^.]+\.(?:size|first|last)$/.test(key))
+    .slice(0, MAX_NOTES)
+    .map((key) =>
+      shortened(`the template's settings.${key} never reads the setting '${key}'; write settings["${key}"]`),
+    );
 }
 
 function withoutSettings({ settings: _settings, ...values }: TemplateValues): TemplateValues {
