@@ -1,4 +1,6 @@
 import { definitionProblem, MAX_SERVICE_WEIGHT, MAX_SERVICES, SERVICES_TAG } from '../../api/services.ts';
+import { ipBytes, ipText } from '../../base/address.ts';
+import { NO_BYTES } from '../../base/bytes.ts';
 import { BLOCKS, type Block, type BlockFields, type KeySpec, stated } from '../../base/config-spec.ts';
 import { CodedError, messageOf } from '../../base/errors.ts';
 import { nearest } from '../../base/suggest.ts';
@@ -101,6 +103,13 @@ export function withServicesTag(
     throw new CodedError('ERR_TAGS_SIZE', text, { cause: error });
   }
   return all;
+}
+
+export function loopbackNotes(address = ''): readonly string[] {
+  if (!/^(?:127\.|::1$)/.test(ipText(ipBytes(address) ?? NO_BYTES) ?? '')) return [];
+  return [
+    `${address} is a loopback address, so clients on other hosts connect to themselves; omit the address to announce this member's`,
+  ];
 }
 
 function specOf(id: string, block: Block): ServiceSpec {

@@ -22,8 +22,16 @@ import type { CheckConfig } from '../../checks/config.ts';
 import { AgentChecks } from '../../checks/feature.ts';
 import type { CheckSpec } from '../../checks/spec.ts';
 import { answerMaintQuery } from '../../maintenance/feature.ts';
-import { withServicesTag } from '../config.ts';
-import { checkProblem, NO_ROOM_PROBLEM, serviceProblems, worstCheck } from './health.ts';
+import { loopbackNotes, withServicesTag } from '../config.ts';
+import {
+  checkProblem,
+  expiredProblem,
+  NO_ROOM_PROBLEM,
+  roleText,
+  serviceProblems,
+  type Verdicts,
+  worstCheck,
+} from './health.ts';
 import { type ConfiguredServices, expiryOf, ServiceRegistry } from './registry.ts';
 import { assignCheck, type ServiceSpec } from './spec.ts';
 import { ServiceStore } from './store.ts';
@@ -71,17 +79,28 @@ export class HostServices implements Feature<ServicesConfig> {
   #cancelExpiry: Cancel | undefined;
   #graceEndsAt: number | undefined;
   #publishError: string | undefined;
+  /** The services that were last announced as healthy, by `placeOf`. */
+  #healthy: ReadonlySet<string> = new Set();
+  /** The name of an expired service for which this host is still listed because of its `role` tag. */
+  #expired: string | undefined;
 
   constructor(host: StartupHost<ServicesConfig>) {
     const log = (level: 'INFO' | 'WARN', text: string): void => host.log.write(level, 'agent', oneLine(text));
     this.#host = host;
     this.#node = host.nodeName;
-    this.#store = new ServiceStore(host, () => this.#registry.saved);
+    this.#store = new ServiceStore(host, () => ({
+      ...this.#registry.saved,
+      ...(this.#expired && { expired: this.#expired }),
+    }));
+    this.#expired = this.#store.initial.expired;
     const onMaintenance = (text: string, by?: string): void => {
       log('INFO', `Maintenance ${text}`);
       host.history.maint(text, by);
     };
-    const parts = { clock: host.clock, log, onMaintenance };
+    const onExpiry = (name: string): void => {
+      if (name === this.#role) this.#expired = name;
+    };
+    const parts = { clock: host.clock, log, onMaintenance, onExpiry };
     this.#registry = new ServiceRegistry(parts, configuredIn(host.config()), this.#store.initial);
     this.#store.save();
     this.checks = new AgentChecks(host, this.#checkSpecs());
@@ -125,12 +144,14 @@ export class HostServices implements Feature<ServicesConfig> {
   problems(): readonly HealthProblem[] {
     const verdicts = this.checks.verdicts();
     const failing = this.#registry.all.filter(
-      (service) => worstCheck(service, verdicts).verdict === 'failing',
+      (service) => worstCheck(this.#judged(service, verdicts), verdicts).verdict === 'failing',
     );
     const ids = new Set(failing.map(({ definition }) => definition.id));
     const problems = this.#list().flatMap((service) => serviceProblems(service, ids.has(service.id)));
     if ([SERVICES_TAG, NEVER_PASSED_TAG].some((name) => this.#host.tags.lacksRoomFor(name)))
       problems.push(NO_ROOM_PROBLEM);
+    this.#reviewExpired();
+    if (this.#expired !== undefined) problems.push(expiredProblem(this.#expired));
     if (this.#publishError === undefined) return problems;
     const text = `the other members have outdated information about the services of this host: ${this.#publishError}`;
     const next = 'make the tags of this node smaller, and then reload the agent';
@@ -166,20 +187,43 @@ export class HostServices implements Feature<ServicesConfig> {
         ({ name }) =>
           `the check '${name}' now affects only this service; it affects the whole host again when the service is deregistered`,
       );
+    notes.push(...loopbackNotes(request.address));
     if (!this.#host.stores.hasDirectory)
       notes.push("the registration will be lost when the agent stops: there is no 'state_dir'");
     return { node: this.#node, ...result, notes: [...notes, ...(await this.#unsavedNotes('registration'))] };
   }
 
   async #deregister(id: string): Promise<RegistrationRecord> {
+    const name = this.#registry.registrations.get(id)?.definition.name.toLowerCase() ?? '';
     this.#registry.deregister(id);
     this.#commit();
+    const notes = this.#isListedByRole(name)
+      ? [`${roleText(name)}; to remove this host, change the tag`]
+      : [];
     return {
       node: this.#node,
       id,
       outcome: 'deregistered',
-      notes: await this.#unsavedNotes('deregistration'),
+      notes: [...notes, ...(await this.#unsavedNotes('deregistration'))],
     };
+  }
+
+  get #role(): string | undefined {
+    return this.#host.tags.current.get('role')?.toLowerCase();
+  }
+
+  #isListedByRole(name: string): boolean {
+    return (
+      name === this.#role &&
+      this.#registry.all.every(({ definition }) => definition.name.toLowerCase() !== name)
+    );
+  }
+
+  /** Ends the warning about an expired service once the service or the tag has changed. */
+  #reviewExpired(): void {
+    if (this.#expired === undefined || this.#isListedByRole(this.#expired)) return;
+    this.#expired = undefined;
+    this.#store.save();
   }
 
   async #setMaintenance(request: ServiceMaintRequest, diskWaitMs?: number): Promise<readonly MaintRecord[]> {
@@ -210,7 +254,7 @@ export class HostServices implements Feature<ServicesConfig> {
     return all.map((service): LocalServiceRecord => {
       const { id, name } = service.definition;
       const registration = registrations.get(id);
-      const problem = checkProblem(service, verdicts, records);
+      const problem = checkProblem(this.#judged(service, verdicts), verdicts, records);
       return {
         id,
         name,
@@ -235,25 +279,39 @@ export class HostServices implements Feature<ServicesConfig> {
    * Saves and applies a change to the registry. The services are published as a side effect of replacing the checks.
    */
   #commit(): void {
+    this.#reviewExpired();
     this.#store.save();
     this.checks.replace(this.#checkSpecs());
     this.#scheduleExpiry();
   }
 
+  /** Omits the checks without a first result from a healthy service, so that adding a check causes no outage. */
+  #judged(service: ServiceSpec, verdicts: Verdicts): ServiceSpec {
+    if (!this.#healthy.has(placeOf(service))) return service;
+    const isPending = (name: string): boolean => verdicts.has(name) && verdicts.get(name) === undefined;
+    return { ...service, checks: service.checks.filter((name) => !isPending(name)) };
+  }
+
   #withHealth(services: readonly ServiceSpec[]): readonly LocalService[] {
     const verdicts = this.checks.verdicts();
-    return services.map((service) => ({
-      definition: service.definition,
-      health: this.#registry.maintenanceOf(service.definition.id)
-        ? 'maintenance'
-        : worstCheck(service, verdicts).verdict,
-      hasNeverPassed: !service.checks.every((name) => this.checks.hasPassed(name)),
-    }));
+    return services
+      .map((one) => this.#judged(one, verdicts))
+      .map((service) => ({
+        definition: service.definition,
+        health: this.#registry.maintenanceOf(service.definition.id)
+          ? 'maintenance'
+          : worstCheck(service, verdicts).verdict,
+        hasNeverPassed: !service.checks.every((name) => this.checks.hasPassed(name)),
+      }));
   }
 
   #publish(): void {
     try {
-      this.#host.localServices.publish(this.#withHealth(this.#registry.all));
+      const services = this.#withHealth(this.#registry.all);
+      this.#healthy = new Set(
+        services.filter(({ health }) => health === 'passing' || health === 'warning').map(placeOf),
+      );
+      this.#host.localServices.publish(services);
       this.#publishError = undefined;
     } catch (error) {
       this.#publishError = messageOf(error);
@@ -279,6 +337,11 @@ export class HostServices implements Feature<ServicesConfig> {
     // A step of the wall clock moves the saved expiry times.
     this.#store.saveSoon();
   }
+}
+
+/** A service that changes any of these values is a different process, which no check has tested. */
+function placeOf({ definition: { id, name, address, port } }: Pick<ServiceSpec, 'definition'>): string {
+  return `${id} ${name} ${address} ${port}`;
 }
 
 function configuredIn({ services, checks }: ServicesConfig): ConfiguredServices {

@@ -13,7 +13,20 @@ export const NO_ROOM_PROBLEM: HealthProblem = {
   next: 'make the tags of this node smaller',
 };
 
-type Verdicts = ReadonlyMap<string, Verdict | undefined>;
+export function roleText(name: string): string {
+  return `DNS and renderers still list this host as a passing instance of '${name}', because of its role tag`;
+}
+
+export function expiredProblem(name: string): HealthProblem {
+  return {
+    what: 'service',
+    severity: 'warning',
+    text: `the registration of '${name}' has expired, but ${roleText(name)}`,
+    next: "restart the program that renews the registration, or change the 'role' tag",
+  };
+}
+
+export type Verdicts = ReadonlyMap<string, Verdict | undefined>;
 
 /**
  * Returns the worst result among the checks of a service, and the name of the check with that result. A check that has

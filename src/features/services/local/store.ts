@@ -22,6 +22,8 @@ export type ServiceMaintenance = s.Infer<typeof SERVICE_MAINTENANCE>;
 const SAVED_SERVICES = s.object({
   registrations: s.list(s.object({ request: REGISTER_REQUEST, expires: s.optional(s.time) })),
   maintenance: s.list(SERVICE_MAINTENANCE),
+  /** The name of an expired service that the `role` tag keeps listed. */
+  expired: s.optional(s.text),
 });
 export type SavedServices = s.Infer<typeof SAVED_SERVICES>;
 
@@ -58,7 +60,9 @@ export class ServiceStore {
       current: (isRestart) => {
         const state = current();
         // An older release that takes over would treat a missing value as damaged.
-        return isRestart || state.registrations.length + state.maintenance.length > 0 ? state : undefined;
+        return isRestart || state.registrations.length + state.maintenance.length > 0 || state.expired
+          ? state
+          : undefined;
       },
     });
     this.initial = this.#store.initial ?? NOTHING_SAVED;

@@ -333,3 +333,87 @@ describe('maintenance of a service', () => {
     expect(health()).toEqual({ web: 'passing' });
   });
 });
+
+describe('a check that a reload adds', () => {
+  const web = (fields = {}) => ({
+    checks: { up: UP, deep: UP },
+    services: { web: { port: 80, checks: ['up', 'deep'], ...fields } },
+  });
+  const before = { checks: { up: UP }, services: { web: { port: 80, checks: ['up'] } } };
+
+  it.each([
+    ['a healthy service', 'passing', web(), 'passing'],
+    [
+      'a renamed check',
+      'passing',
+      { checks: { deep: UP }, services: { web: { port: 80, checks: ['deep'] } } },
+      'passing',
+    ],
+    ['a service with a warning', 'warning', web(), 'warning'],
+    [
+      'a renamed check that failed',
+      'failing',
+      { checks: { deep: UP }, services: { web: { port: 80, checks: ['deep'] } } },
+      'failing',
+    ],
+    ['a moved service', 'passing', web({ port: 81 }), 'failing'],
+  ])('has no result yet, for %s', async (_what, up, after, status) => {
+    const { health, reload, feature } = await start(before, { up });
+    await reload(after);
+    expect([health(), feature.problems().length]).toEqual([{ web: status }, Number(status === 'failing')]);
+  });
+
+  it('counts from its first result', async () => {
+    const { health, reload, feature } = await start(before, { up: 'passing' });
+    const probe = async ({ name }) => ({
+      verdict: name === 'up' ? 'passing' : 'failing',
+      text: '',
+      output: '',
+    });
+    feature.checks.start(probe, { note: () => {} });
+    await reload(web());
+    await host.pass(2_000);
+    expect(health()).toEqual({ web: 'failing' });
+  });
+});
+
+describe("a service with the name of the host's role", () => {
+  const config = { tags: { role: 'Web' } };
+  const texts = ({ feature }) => feature.problems().map(({ text }) => text);
+
+  it('says at its deregistration that the tag lists the host, unless another instance remains', async () => {
+    const agent = await start(config);
+    for (const id of ['a', 'b']) await agent.register({ ...WEB, id });
+    expect((await agent.deregister('a')).notes).toEqual([]);
+    expect((await agent.deregister('b')).notes).toEqual([expect.stringContaining('role tag')]);
+    expect(texts(agent)).toEqual([]);
+  });
+
+  it.each([
+    ['a new registration', (agent) => agent.register(WEB).then(() => agent)],
+    ['another tag', () => start({ tags: { role: 'app' } })],
+  ])('warns after its expiry, also after a crash, until %s', async (_end, change) => {
+    const first = await start(config);
+    await first.register({ ...WEB, ttlMs: 5_000 });
+    await first.register({ name: 'other', port: 1, ttlMs: 6_000 });
+    await host.pass(10_000);
+    expect(texts(first)).toEqual([expect.stringMatching(/'web' has expired.*role tag/)]);
+    const second = await start(config);
+    expect(texts(second)).toEqual(texts(first));
+    expect(texts(await change(second))).toEqual([]);
+  });
+});
+
+it.each([
+  ['127.0.0.1', 1],
+  ['::1', 1],
+  ['10.0.0.1', 0],
+  ['0.0.0.0', 0],
+])('the address %s causes %i warnings in a registration and in the configuration', async (address, count) => {
+  const { register } = await start({});
+  const path = join(folder, 'other.json');
+  writeFileSync(path, JSON.stringify({ bind: '127.0.0.1', services: { web: { port: 80, address } } }));
+  const { notes } = await loadConfig(givenFlags([`-config-file=${path}`]), {}, systemHost);
+  for (const all of [notes, (await register({ ...WEB, address })).notes])
+    expect(all.filter((note) => note.includes('loopback'))).toHaveLength(count);
+});
