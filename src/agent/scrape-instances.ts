@@ -3,7 +3,7 @@ import { membersWithAbsent } from '../events/absence.ts';
 import type { MemberInfo } from '../events/event.ts';
 import { type ClusterFactsConfig, hasSavedPeers } from '../feature-api/cluster-facts.ts';
 import type { FeatureHost } from '../feature-api/feature-host.ts';
-import { readiness } from '../features/dns/core/readiness.ts';
+import { readiness } from '../feature-api/readiness.ts';
 import { joinTest } from '../features/dns/view-host.ts';
 import type { HttpBackend } from '../servers/http/backend.ts';
 

@@ -5,13 +5,13 @@ import { listed } from '../../../base/format.ts';
 import type { Millis } from '../../../base/machine.ts';
 import { isEphemeral } from '../../../events/ephemeral.ts';
 import { isNetworkSilent } from '../../../feature-api/cluster-facts.ts';
+import { readiness } from '../../../feature-api/readiness.ts';
 import type { Cluster } from '../../../runtime/cluster.ts';
 import { distance } from '../../../serf/coordinates/vivaldi/coordinate.ts';
 import type { Clock } from '../../../system/platform/clock.ts';
 import { clusterView, failingServices } from '../core/cluster-view.ts';
 import { Isolation } from '../core/isolation.ts';
 import { lazy } from '../core/lazy.ts';
-import { readiness } from '../core/readiness.ts';
 import type { ClusterView } from '../core/view.ts';
 
 export interface ViewHost {

@@ -10,7 +10,7 @@ import { passUntil, startAgents } from '../trial.ts';
 const FOR_GOOD = Number.POSITIVE_INFINITY;
 const ENDINGS = ['stop', 'crash'] as const;
 
-async function until(stage: Stage, isDone: () => boolean): Promise<void> {
+async function expectSoon(stage: Stage, isDone: () => boolean): Promise<void> {
   expect(await passUntil(stage, isDone, 60_000)).toBe(true);
 }
 
@@ -33,14 +33,14 @@ async function formed() {
 
 async function start(host: Host): Promise<void> {
   host.start();
-  await until(host.stage, () => host.isAwake);
+  await expectSoon(host.stage, () => host.isAwake);
 }
 
 /** Restarts an agent while its only peer is down. */
 async function awaitingPeer(ending: (typeof ENDINGS)[number] = 'stop') {
   const { stage, self, peer } = await formed();
   self[ending](FOR_GOOD);
-  await until(stage, () => self.agent === undefined);
+  await expectSoon(stage, () => self.agent === undefined);
   peer.crash(FOR_GOOD);
   await start(self);
   return { stage, self, peer };
@@ -68,7 +68,7 @@ async function set(host: Host, timeoutMs: number) {
     .finally(() => {
       isDone = true;
     });
-  await until(stage, () => isDone);
+  await expectSoon(stage, () => isDone);
   return { ...(await change), seconds: Math.round((stage.world.now - startedAt) / 1_000) };
 }
 
@@ -88,7 +88,7 @@ describe('the instances for scrape targets', () => {
     void featureHost(peer).cluster.setTags(
       new Map([...featureHost(peer).cluster.localMember().tags, [MAINT_TAG, 'disk']]),
     );
-    await until(stage, () => statuses(self)() === 'maintenance');
+    await expectSoon(stage, () => statuses(self)() === 'maintenance');
     peer.stop(FOR_GOOD);
     await wait(stage, 30_000);
     expect(statuses(self)()).toBe('maintenance');
@@ -101,7 +101,7 @@ describe('the instances for scrape targets', () => {
     const seen = new Set([read()]);
     featureHost(self).services.onChange(() => seen.add(read()));
     peer.start();
-    await until(stage, () => read() === 'passing');
+    await expectSoon(stage, () => read() === 'passing');
     expect([...seen]).toEqual([undefined, 'passing']);
   });
 
@@ -119,7 +119,7 @@ describe('the instances for scrape targets', () => {
     const read = statuses(self);
     expect(read()).toBeUndefined();
     forceLeave(self, peer.name, false);
-    await until(stage, () => read() === '');
+    await expectSoon(stage, () => read() === '');
   });
 
   it('are not withheld on a first host', async () => {
@@ -135,7 +135,7 @@ describe('a change of a setting', () => {
     const warnings = [SETTINGS_BEFORE_JOIN];
     expect(await set(self, 3_000)).toMatchObject({ seconds: 3, confirmed: 1, awaits_peers: true, warnings });
     await start(peer);
-    await until(self.stage, () => featureHost(peer).clusterSettings.values.get('color') === 'red');
+    await expectSoon(self.stage, () => featureHost(peer).clusterSettings.values.get('color') === 'red');
   });
 
   it('waits for the join, and then has no warning', async () => {

@@ -1,5 +1,5 @@
-import type { ServiceCatalog } from '../../../api/services.ts';
-import type { Millis } from '../../../base/machine.ts';
+import type { ServiceCatalog } from '../api/services.ts';
+import type { Millis } from '../base/machine.ts';
 
 /**
  * After joining, the server waits at most this long for missing service definitions. The server then answers with the
