@@ -13,7 +13,14 @@ import type { Agent } from './agent.ts';
 import { SimMemberStore } from './member-store.ts';
 import { fakeRunner, startScript } from './programs.ts';
 
-/** The template of every renderer. It writes a heading, and then a line for each member. */
+/** A renderer with this `template` writes a line for each instance, such as `n1/web`. */
+export const INSTANCES_PATH = '/etc/instances.liquid';
+const INSTANCES = compileTemplate(
+  'instances',
+  'servers\n{% for i in instances %}\n{{ i.node }}/{{ i.name }}\n{% endfor %}\n',
+);
+
+/** The template of every other renderer. It writes a heading, and then a line for each member. */
 const TEMPLATE = compileTemplate(
   'list',
   'servers\n{% for m in members %}\n{{ m.name }} {{ m.addr }}\n{% endfor %}\n',
@@ -48,7 +55,7 @@ export function shippedHandlers(agent: Agent, host: FeatureHost<AgentConfig>, { 
 
 function fakeFiles(agent: Agent): RenderFiles {
   return {
-    prepare: async (spec) => ({ spec, template: TEMPLATE }),
+    prepare: async (spec) => ({ spec, template: spec.template === INSTANCES_PATH ? INSTANCES : TEMPLATE }),
     hasContent: async ({ target }) => agent.host.files.has(target),
     render: (transaction) => render(agent, transaction),
     readUnloaded: async () => undefined,
