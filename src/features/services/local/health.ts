@@ -22,7 +22,7 @@ export function expiredProblem(name: string): HealthProblem {
     what: 'service',
     severity: 'warning',
     text: `the registration of '${name}' has expired, but ${roleText(name)}`,
-    next: "restart the program that renews the registration, or change the 'role' tag",
+    next: `restart the program that renews the registration, or change the 'role' tag; to keep this host listed, run 'reeve services deregister ${name}'`,
   };
 }
 

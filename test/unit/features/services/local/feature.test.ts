@@ -391,6 +391,7 @@ describe("a service with the name of the host's role", () => {
 
   it.each([
     ['a new registration', (agent) => agent.register(WEB).then(() => agent)],
+    ['a deregistration', (agent) => agent.deregister('web').then(() => agent)],
     ['another tag', () => start({ tags: { role: 'app' } })],
   ])('warns after its expiry, also after a crash, until %s', async (_end, change) => {
     const first = await start(config);
