@@ -23,7 +23,7 @@ export const command = defineCommand({
     kill: {
       type: 'boolean',
       describe:
-        'Terminate the running jobs. The affected targets count as failed. Any of these targets that were drained stay in maintenance.',
+        'Terminate the running jobs. The affected targets count as failed. Any of these targets that were drained stay in maintenance. Also stop waiting for hosts that have not returned from a reboot; their result is unknown.',
     },
     ...REPORT_FLAGS,
   },
@@ -44,7 +44,10 @@ export const command = defineCommand({
         );
         for (const line of groupLines(active, status, paint)) out.line(line);
         out.line(`\nFollow the run:     ${jobCommand(program, flags, 'status', '-follow', id)}`);
-        if (!flags.kill) out.line(`Terminate the jobs: ${jobCommand(program, flags, 'cancel', '-kill', id)}`);
+        const label = active.every(({ state }) => state === 'rebooting')
+          ? 'Stop waiting:      '
+          : 'Terminate the jobs:';
+        if (!flags.kill) out.line(`${label} ${jobCommand(program, flags, 'cancel', '-kill', id)}`);
       } else {
         const steps = nextSteps(status, program, flags).join('\n');
         out.line([verdictText(status, paint), ...groupLines(status.targets, status, paint)].join('\n'));

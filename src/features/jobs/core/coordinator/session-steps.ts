@@ -60,6 +60,7 @@ export interface Situation extends Known {
   readonly member: MemberView | undefined;
   readonly isRetry: boolean;
   readonly isRestored: boolean;
+  readonly isKilled: boolean;
   readonly pollIntervalMs: number;
 }
 
@@ -158,8 +159,8 @@ function followed(target: Situation, reply: MemberState): Step {
 
 /** A request has failed, and the target may be running the job. */
 function silent(target: Situation, error: CodedError): Step {
-  const { now, phase, member, reportedState, activeUntil, failingSince = now } = target;
-  const silence = { since: failingSince, member, state: reportedState, activeUntil };
+  const { now, phase, member, reportedState, activeUntil, isKilled, failingSince = now } = target;
+  const silence = { since: failingSince, member, state: reportedState, activeUntil, isKilled };
   const next = now + Math.max(RETRY_MS, target.pollIntervalMs / 2);
   if (target.lostUntil === undefined && now < lostAt(silence)) return { next };
   const until = releasedAt(silence);

@@ -30,6 +30,8 @@ export interface Silence {
   readonly state: TargetState;
   /** The latest time at which the target will have a result, according to the target's last report. */
   readonly activeUntil: Millis | undefined;
+  /** True after `job cancel -kill`, which ends the wait for a reboot. */
+  readonly isKilled: boolean;
 }
 
 /**
@@ -41,11 +43,11 @@ const mayBeRebooting = ({ member, state }: Silence): boolean =>
 
 /** Returns the time at which the target gets the result `unknown`. */
 export function lostAt(silence: Silence): Millis {
-  const { since, member, activeUntil } = silence;
+  const { since, member, activeUntil, isKilled } = silence;
   const limit = member === undefined || member.status === 'alive' ? MAX_SILENCE_MS : MAX_FAILED_SILENCE_MS;
   return Math.max(
     since + limit,
-    mayBeRebooting(silence) ? (activeUntil ?? since + MAX_REBOOT_SILENCE_MS) : 0,
+    mayBeRebooting(silence) && !isKilled ? (activeUntil ?? since + MAX_REBOOT_SILENCE_MS) : 0,
   );
 }
 

@@ -154,6 +154,7 @@ export class TargetSession {
       now,
       // A coordinator that has just started must not give up early on the members that it has yet to meet.
       member: member?.isUnseen ? undefined : member,
+      isKilled: this.#context.stop()?.kill === true,
       pollIntervalMs: pollIntervalMs(),
     };
   }

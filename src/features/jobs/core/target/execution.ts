@@ -15,6 +15,7 @@ import {
   afterScript,
   applyStep,
   CANCELLED,
+  failedChecks,
   failedLaunch,
   givingUp,
   launchObstacle,
@@ -236,7 +237,7 @@ export class Execution {
       this.#advance(
         at,
         note instanceof CodedError
-          ? { state: 'failed', reason: note.message }
+          ? failedChecks(this.#attempt, note.message)
           : afterChecks(this.#attempt, note),
       );
     const { rules, baseline } = this.#attempt;

@@ -26,6 +26,11 @@ const SHUTDOWN_EXIT_CODES: readonly number[] = [129, 137, 143];
 /** With this exit code, a reboot job reports that the host does not need a reboot. */
 export const NO_REBOOT_EXIT_CODE = 99;
 const MAX_LISTED_PROCESSES = 10;
+/** The outcome of a reboot job if neither the end of its script nor a shutdown was recorded. */
+const UNFINISHED: Outcome = {
+  state: 'succeeded',
+  reason: 'the script may not have finished, because the host went down before its end was recorded',
+};
 
 export function applyStep(before: Attempt, step: Step, clocks: HostClocks, isDrained: boolean): Attempt {
   const wallTime = clocks.wallClock();
@@ -102,7 +107,9 @@ export function afterAdoptedScript(
 ): Step {
   const step = afterScript(attempt, end, 'cancel');
   const isBack = step.state === 'rebooting' && hasRebooted(attempt, currentBootId);
-  return isBack ? { ...step, state: 'checking' } : step;
+  if (!isBack) return step;
+  const note = end.how === 'lost' && { attempt: { ...step.attempt, outcome: UNFINISHED } };
+  return { ...step, ...note, state: 'checking' };
 }
 
 function stateAfterScript(
@@ -163,6 +170,11 @@ export function afterChecks(
   return rules.drain ? { state: 'returning', attempt: { outcome: noted } } : noted;
 }
 
+export function failedChecks({ outcome }: Attempt, reason: string): Step {
+  const isUnfinished = outcome?.reason === UNFINISHED.reason;
+  return withNote({ state: 'failed', reason }, isUnfinished ? UNFINISHED.reason : undefined);
+}
+
 export function missedReboot({ rules, isInterrupted }: Attempt): Step {
   const reason = `the host did not reboot within ${formatDuration(rules.rebootTimeoutMs)}`;
   return isInterrupted === true
@@ -179,7 +191,10 @@ export function afterAgentStart(
   const { rules } = before;
   const { state } = before.record;
   if (state !== 'running' && state !== 'rebooting') return undefined;
-  if (rules.reboot && hasRebooted(before, currentBootId)) return { state: 'checking' };
+  if (rules.reboot && hasRebooted(before, currentBootId)) {
+    const hasEnded = state === 'rebooting' && before.isInterrupted !== true;
+    return { state: 'checking', ...(!hasEnded && { attempt: { outcome: UNFINISHED } }) };
+  }
   if (state === 'rebooting') return undefined;
   const attempt = { isInterrupted: true };
   // During a shutdown, a service manager may start the agent once more before the host goes down.

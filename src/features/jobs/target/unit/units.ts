@@ -142,9 +142,11 @@ function controlsOf(script: UnitScript): RunningScript {
 function finishedUnit(script: UnitScript, end: UnitEnd): Finished {
   const snapshot = script.directory.output();
   const { output } = snapshot;
+  // A shutdown stops the unit, and is how the script of a reboot job may end. A power failure leaves no `ended`.
+  const isShutdown = script.facts.reboot && script.directory.has('ended');
   if ('reason' in end)
     return {
-      end: { how: 'lost', reason: end.reason, ...snapshot },
+      end: { how: isShutdown ? 'signalled' : 'lost', reason: end.reason, ...snapshot },
       outcome: { ok: false, exit: end.reason, output, errors: NO_BYTES },
     };
   const failure = end.why === 'finished' ? executionFailure(script, end.exit, output) : undefined;

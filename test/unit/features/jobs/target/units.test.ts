@@ -91,6 +91,21 @@ describe('a script in a unit', needs('/proc'), () => {
     expect(await setUp().run(['sh', '-c', line])).toMatchObject({ ...end, text: '' });
   });
 
+  it.each([
+    ['a shutdown', true, 'signalled'],
+    ['a power failure', true, 'lost'],
+    ['a shutdown', false, 'lost'],
+  ])('after %s, with reboot %s, is %s', async (cause, reboot, how) => {
+    const { root, next } = setUp({ stateOf: async () => ({ phase: 'over', pids: [] }) });
+    const directory = new UnitDirectory(join(root, `reeve-job-${REQUEST.id}-1-0`));
+    const facts = { shown: '', file: '', directory: '', ignoresArguments: false, reboot };
+    const times = { timeoutMs: 0, stopGraceMs: 0, startUptimeMs: 0 };
+    await directory.create({ ...facts, ...times }, { launch: '', epilogue: '', input: Buffer.from('') });
+    await directory.revokeLaunch();
+    if (cause === 'a shutdown') symlinkSync('success 1.0', join(directory.path, 'ended'));
+    expect((await next().adopt(REQUEST)?.done)?.end.how).toBe(how);
+  });
+
   it('cannot be started without its program or its directory', async () => {
     const { run } = setUp();
     await expect(run(['no-such-program'])).rejects.toThrow("program 'no-such-program' not found");

@@ -186,6 +186,22 @@ describe('a target that stops answering', () => {
     expect(rig.running).toEqual(['web2']);
   });
 
+  it.each(['draining', 'running', 'rebooting'] as const)(
+    'is awaited in the state %s of a reboot job after a cancellation, but not after one with -kill',
+    (state) => {
+      const rig = new Rig(webs(2), { batch: 1 }, { reboot: true });
+      const run = rig.start();
+      rig.finish('web1', { state });
+      rig.setStatus('web1', 'failed');
+      run.cancel(rig.now, false);
+      rig.pass(100_000);
+      expect(run.isRunning).toBe(true);
+      run.cancel(rig.now, true);
+      rig.pass(5_000);
+      expect([run.status().state, ...statesOf(run)]).toEqual(['cancelled', 'unknown', 'not-started']);
+    },
+  );
+
   it('is not started again if it has lost its record of the run', () => {
     const rig = new Rig(webs(1));
     const run = rig.start();

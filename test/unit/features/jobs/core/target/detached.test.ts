@@ -50,4 +50,17 @@ describe('a run whose script has its own unit', () => {
     host.endScript(end);
     expect(host.state().record?.state).toBe(state);
   });
+
+  it.each([
+    ['lost', expect.stringContaining('may not have finished')],
+    ['signalled', undefined],
+  ] as const)('of a reboot job gets a note only if its end is not recorded: %s', (how, reason) => {
+    const host = running('reboot');
+    host.bootId = 'boot 2';
+    host.crash();
+    host.endScript({ how });
+    host.endWait();
+    const { record } = host.state();
+    expect([record?.state, record?.reason]).toEqual(['succeeded', reason]);
+  });
 });

@@ -326,6 +326,27 @@ describe('reboot jobs', () => {
     expect([host.state().record?.state, host.started.length]).toEqual(['succeeded', 1]);
   });
 
+  it.each([
+    ['the power fails during the script', () => {}, true],
+    ['the agent crashes during the script', (host: Host) => host.crash(), true],
+    ['the script exits', (host: Host) => host.endScript(), false],
+    ['the shutdown kills the script', (host: Host) => host.endScript({ how: 'signalled' }), false],
+  ])('notes a possibly unfinished script only if its end is unknown: %s', (_, end, hasNote) => {
+    for (const error of [undefined, 'check web is failing']) {
+      const host = hostWith({ job: 'reboot' });
+      end(host);
+      host.bootId = 'boot 2';
+      host.crash();
+      host.crash();
+      host.endWait(error);
+      const { state, reason = '' } = host.state().record ?? {};
+      expect([state, reason.includes('may not have finished')]).toEqual([
+        error ? 'failed' : 'succeeded',
+        hasNote,
+      ]);
+    }
+  });
+
   it('succeeds without a reboot if the script exits with 99, which fails any other job', () => {
     const host = hostWith({ job: 'reboot' });
     host.endScript({ exitCode: 99, reason: 'exit status 99' });
