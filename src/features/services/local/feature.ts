@@ -196,7 +196,7 @@ export class HostServices implements Feature<ServicesConfig> {
   async #deregister(id: string): Promise<RegistrationRecord> {
     const name = (this.#registry.registrations.get(id)?.definition.name ?? id).toLowerCase();
     // An expired service is already gone, so its deregistration only ends the warning.
-    if (name === this.#expired) this.#expired = undefined;
+    if (name === this.#expired && this.#isListedByRole(name)) this.#expired = undefined;
     else this.#registry.deregister(id);
     this.#commit();
     const notes = this.#isListedByRole(name)
