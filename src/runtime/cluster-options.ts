@@ -6,6 +6,7 @@ import type { Address } from '../base/machine.ts';
 import type { Metrics } from '../base/metrics.ts';
 import { RELEASE } from '../base/release.ts';
 import type { Trace } from '../base/trace.ts';
+import type { ClusterEvent } from '../events/event.ts';
 import { MAX_PROTOCOL, type ResumeState, SERF_DEFAULTS, type SerfConfig } from '../serf/config.ts';
 import type { Finding } from '../serf/findings.ts';
 import { resumedConfig } from '../serf/snapshot/resume.ts';
@@ -239,4 +240,9 @@ function coalesceConfig(coalesce: CoalesceOptions): Partial<SerfConfig> {
     userQuiescentPeriodMs: coalesce.userQuiescentMs,
     userEventHoldMs: coalesce.userHoldMs ?? SERF_DEFAULTS.userEventHoldMs,
   };
+}
+
+export interface EventIterator extends AsyncIterableIterator<ClusterEvent> {
+  /** The number of events that a full buffer has dropped. It is always set, and optional only so that a mock may omit it. */
+  readonly dropped?: number;
 }
