@@ -14,7 +14,6 @@ import { nearest } from '../../base/suggest.ts';
 import { jsonIn } from '../../base/text.ts';
 import type { MemberInfo } from '../../events/event.ts';
 import { RPC_ERRORS } from '../../servers/rpc/protocol.ts';
-import { clock } from '../../system/local-time.ts';
 import { readServiceRecord } from '../../system/systemd/service-record.ts';
 import {
   type AgentClient,
@@ -30,10 +29,12 @@ import { namedAddress } from '../connect.ts';
 import { positiveDuration } from '../duration-flag.ts';
 import { FORMAT_FLAGS, outputFormat, RPC_FLAGS } from '../flags.ts';
 import { goJson, type Json } from '../format.ts';
+import { ifSupported } from '../if-supported.ts';
 import { warnOfMistakes } from '../likely-mistake.ts';
 import { operatorName } from '../operator.ts';
-import { type Palette, palette, printable } from '../style.ts';
+import { palette, printable } from '../style.ts';
 import { type Selection, wrongSelection } from './maint-mistakes.ts';
+import { listText, replacementNotes } from './maint-text.ts';
 import { askMember } from './query/outcome.ts';
 
 export const command = defineCommand({
@@ -44,6 +45,7 @@ export const command = defineCommand({
     ['on new disk -for=2h', 'Take this host out of service for two hours, with the reason "new disk"'],
     ['on -wait', 'Take this host out of service, and wait until the load balancers have confirmed'],
     ['off', 'Return this host to service'],
+    ['on -wait -own=app', "In a script: drain this host, but keep an operator's maintenance"],
     ['on -service=api deploy', 'Drain only the service api on this host'],
     ['on -node=web3 kernel', 'Take web3 out of service (web3 must set remote_maint)'],
   ],
@@ -74,6 +76,13 @@ export const command = defineCommand({
       describe:
         'Apply to one service instead of the whole host. Give a service name (all its instances) or an instance ID.',
     },
+    own: {
+      type: 'string',
+      value: 'reason',
+      ifEmpty: 'The value of -own is empty; give a reason that only this script uses',
+      describe:
+        "For scripts: 'on' starts maintenance with this reason, but keeps that of an operator or another script. 'off' ends only the maintenance with this reason, and exits 0 either way.",
+    },
     wait: {
       type: 'boolean',
       describe:
@@ -92,6 +101,7 @@ export const command = defineCommand({
     const format = outputFormat(flags);
     const paint = palette(context.screen.colours);
     const timeoutMs = waitLimit(action, flags);
+    if (flags.own !== '') checkOwn(args, flags);
     if (action === 'shutdown') {
       if (words.length > 0 || flags.for || flags.node || flags.service)
         throw usageError("'shutdown' accepts only -json, -rpc-addr and -rpc-auth");
@@ -123,7 +133,9 @@ export const command = defineCommand({
       const line = { command: `maint ${action}`, given, args: words, dashesAt: dashesAt && dashesAt - 1 };
       // If the agent cannot answer, the request itself reports why.
       await warnOfMistakes(context, await wrongSelection(client, line, flags).catch(() => undefined));
-      const changed = await execute(client, request, flags, context);
+      const changed = await (flags.own === ''
+        ? execute(client, request, flags, context)
+        : executeOwn(client, { ...request, reason: sanitizeReason(flags.own) }));
       const { notes } = flags.wait
         ? await explained('Error waiting for the load balancers', client.call('maint-wait', { timeoutMs }))
         : { notes: [] };
@@ -149,6 +161,13 @@ function waitLimit(
   if (ms > MAX_MAINT_WAIT_MS)
     throw usageError(`-timeout must be at most ${formatDuration(MAX_MAINT_WAIT_MS)}`);
   return ms;
+}
+
+function checkOwn([action, ...words]: readonly string[], { node, service }: Selection): void {
+  if (action !== 'on' && action !== 'off') throw usageError("-own requires 'on' or 'off'");
+  if (words.length > 0) throw usageError('-own gives the reason; put a reason of several words in quotes');
+  if (node !== '' || service !== '')
+    throw usageError('-own applies to the whole local host; run it on that host, without -node and -service');
 }
 
 async function drainForShutdown(client: AgentClient, isJson: boolean, { out }: CommandContext) {
@@ -181,18 +200,66 @@ function requestOf(
   };
 }
 
+function errorPrefix({ on }: MaintRequest): string {
+  return on ? 'Error starting maintenance' : 'Error ending maintenance';
+}
+
+async function executeOwn(client: AgentClient, request: MaintRequest): Promise<readonly MaintRecord[]> {
+  const prefix = errorPrefix(request);
+  const record = await explained(prefix, ifSupported(client.call('maint-own', request)));
+  if (record !== undefined) return [record];
+  throw failure(
+    `${prefix}: the running agent does not support -own, so nothing was changed; upgrade and restart it`,
+  );
+}
+
 async function execute(
   client: AgentClient,
   request: MaintRequest,
-  { node, service }: Selection,
+  selection: Selection,
   context: CommandContext,
 ): Promise<readonly MaintRecord[]> {
-  const prefix = request.on ? 'Error starting maintenance' : 'Error ending maintenance';
-  const own = node === '' ? '' : await ownName(client, node, prefix);
-  if (node === own) {
-    if (service === '') return [await explained(prefix, client.call('maint-set', request))];
-    return explained(prefix, client.call('service-maint', { ...request, service }));
-  }
+  const { node, service } = selection;
+  const prefix = errorPrefix(request);
+  const members = node === '' ? [] : await explained(prefix, client.members());
+  if (node !== '') refuseUnknown(node, members);
+  const own = await explained(prefix, client.call('maint'));
+  const isLocal = node === '' || node === own.node;
+  const replaced = !request.on
+    ? []
+    : service !== ''
+      ? await servicesInMaintenance(client, { node: node || own.node, service }).catch(() => [])
+      : isLocal
+        ? [own]
+        : others(
+            members.filter((one) => one.name === node && outOfService(one) === 'maintenance'),
+            own.node,
+          );
+  const records = await (isLocal
+    ? setLocally(client, request, service)
+    : askRemotely(client, request, selection, members, context));
+  for (const note of replacementNotes(replaced, request)) context.out.error(note);
+  return records;
+}
+
+async function setLocally(
+  client: AgentClient,
+  request: MaintRequest,
+  service: string,
+): Promise<readonly MaintRecord[]> {
+  const prefix = errorPrefix(request);
+  if (service === '') return [await explained(prefix, client.call('maint-set', request))];
+  return explained(prefix, client.call('service-maint', { ...request, service }));
+}
+
+async function askRemotely(
+  client: AgentClient,
+  request: MaintRequest,
+  { node, service }: Selection,
+  members: readonly MemberInfo[],
+  context: CommandContext,
+): Promise<readonly MaintRecord[]> {
+  const prefix = errorPrefix(request);
   const query =
     service === ''
       ? { name: MAINT_QUERY, text: JSON.stringify(request) }
@@ -203,14 +270,12 @@ async function execute(
     if (found !== undefined && 'record' in found) return [found.record];
     throw failure(printable(`${prefix}: ${node} refused: ${found?.error ?? 'its response is invalid'}`));
   }
-  const next = `see 'reeve why ${node}'; Serf and older reeve agents do not support maintenance mode${service && ' for services'}`;
+  const status = members.find(({ name }) => name === node)?.status;
+  const next =
+    status === 'failed' || status === 'left'
+      ? `it has ${status === 'failed' ? 'failed' : 'stopped or left'}, and only its own agent can change its maintenance; see 'reeve why ${node}', and repeat the command when it is back`
+      : `see 'reeve why ${node}'; Serf and older reeve agents do not support maintenance mode${service && ' for services'}`;
   throw failure(printable(`${prefix}: no answer from ${node}; ${next}`));
-}
-
-/** Returns the agent's own node name. Throws if no member is named `wanted`. */
-async function ownName(client: AgentClient, wanted: string, prefix: string): Promise<string> {
-  refuseUnknown(wanted, await explained(prefix, client.members()));
-  return (await explained(prefix, client.call('maint'))).node;
 }
 
 function refuseUnknown(node: string, members: readonly MemberInfo[]): void {
@@ -253,26 +318,4 @@ async function servicesInMaintenance(
     .filter((one) => one.status === 'maintenance' && !skipped.has(one.node) && isSelected(one.node, one))
     .map(({ node, id }) => ({ node, service: id, on: true, notes: [] }));
   return [...own, ...remote];
-}
-
-function listText(records: readonly MaintRecord[], paint: Palette): string {
-  return records.length === 0
-    ? 'Not in maintenance.'
-    : records.map((record) => recordText(record, paint)).join('\n');
-}
-
-/** Formats the maintenance status of a member or a service as one sentence, followed by any notes. */
-function recordText(record: MaintRecord, paint: Palette): string {
-  const { node, service, on, reason = '', by, since, until, notes } = record;
-  const host = paint.bold(printable(node));
-  const name = service === undefined ? host : `Service ${paint.bold(printable(service))} on ${host}`;
-  const parts = [
-    ...(since === undefined ? [] : [` since ${clock(since, new Date())}`]),
-    ...(by === undefined ? [] : [`, by ${printable(by)}`]),
-    ...(reason === '' ? [] : [`: ${printable(reason)}`]),
-    ...(until === undefined ? [] : [`; maintenance ends automatically at ${clock(until, new Date())}`]),
-  ];
-  const off = service === undefined ? 'in service' : 'not in maintenance';
-  const head = on ? `${name} is ${paint.yellow('in maintenance')}${parts.join('')}` : `${name} is ${off}`;
-  return [head, ...notes.map((note) => paint.yellow(`  ${printable(note)}`))].join('\n');
 }

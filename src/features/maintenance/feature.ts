@@ -50,7 +50,11 @@ export function maintenanceFeature(
     warn: (text) => log.write('WARN', 'agent', oneLine(text)),
   });
   const feature = {
-    operations: { maint: () => maintenance.record, 'maint-set': (request) => maintenance.set(request) },
+    operations: {
+      maint: () => maintenance.record,
+      'maint-set': (request) => maintenance.set(request),
+      'maint-own': (request) => maintenance.setOwn(request),
+    },
     queries: {
       [MAINT_QUERY]: (query) =>
         answerMaintQuery(host, query, MAINT_REQUEST, (request, diskWaitMs) =>

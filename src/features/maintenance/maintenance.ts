@@ -159,6 +159,24 @@ export class Maintenance {
       this.#forget();
       this.#parts.notify(`ends, by ${by}`, by);
     }
+    return this.#recordWhenApplied(diskWaitMs);
+  }
+
+  /**
+   * Like `set`, for a script that owns only the maintenance with its reason. A start request also takes over the
+   * maintenance of a job or a shutdown, which could otherwise end too early. An end request leaves a job's drain.
+   */
+  async setOwn(request: MaintRequest): Promise<MaintRecord> {
+    const kept = this.#kept;
+    const isAutomatic = kept?.isOnlyForJob === true || kept?.shutdownChecks !== undefined;
+    const isOwn = !isAutomatic && kept?.reason === sanitizeReason(request.reason);
+    if (request.on ? kept === undefined || isAutomatic || isOwn : isOwn && kept.job === undefined)
+      return this.set(request);
+    if (isOwn && kept.job !== undefined) this.#apply(keptForJob(kept.job, kept.since));
+    return this.#recordWhenApplied();
+  }
+
+  async #recordWhenApplied(diskWaitMs?: number): Promise<MaintRecord> {
     const [unsaved, lateNotes] = await Promise.all([
       this.#store.whyUnsaved(diskWaitMs),
       this.#parts.tags.flush().then(

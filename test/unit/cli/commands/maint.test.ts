@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import type { MaintRecord } from '../../../../src/api/maintenance.ts';
 import type { AgentClient } from '../../../../src/cli/command.ts';
+import { RPC_ERRORS } from '../../../../src/servers/rpc/protocol.ts';
 import { member, response, run, streamOf } from '../fake-context.ts';
 
 const ON: MaintRecord = {
@@ -111,7 +112,7 @@ describe('maint', () => {
 
 describe('maint on web1, which has the service api', () => {
   const maint = (line: string) => {
-    const local = { ...ON, services: [{ id: 'api-1', name: 'api' }] };
+    const local = { ...ON, on: false, services: [{ id: 'api-1', name: 'api' }] };
     const client: Partial<AgentClient> = {
       call: async (name: string) => (name === 'service-maint' ? [ON] : local) as never,
       members: async () => [member('web1'), member('web2')],
@@ -153,4 +154,46 @@ describe('maint on web1, which has the service api', () => {
   ])('%s does not warn', async (line) => {
     expect(await maint(line)).toMatchObject({ code: 0, stderr: '' });
   });
+});
+
+describe('maint -own', () => {
+  it('sends its own operation, and still waits', async () => {
+    const { client, asked } = clientOf(ON);
+    expect(await run(['maint', 'on', '-wait', '-own=app'], { client })).toMatchObject({
+      code: 0,
+      stderr: '',
+    });
+    expect(asked).toMatchObject([
+      ['maint-own', { on: true, reason: 'app' }],
+      ['maint-wait', {}],
+    ]);
+  });
+
+  it.each(['on -node=web2', 'off -service=api', 'on disk', 'shutdown'])('refuses %s', async (words) => {
+    const { code, stderr } = await run(['maint', ...words.split(' '), '-own=app']);
+    expect([code, stderr]).toEqual([1, expect.stringContaining('-own')]);
+  });
+
+  it('refuses an older agent', async () => {
+    const client = { call: () => Promise.reject(new Error(RPC_ERRORS.unsupportedCommand)) };
+    const { code, stderr } = await run(['maint', 'off', '-own=app'], { client });
+    expect([code, stderr]).toEqual([1, expect.stringContaining('does not support -own')]);
+  });
+});
+
+it.each([
+  ["another user's", ON, /replaces the earlier maintenance of web1 since .*, by anna: new disk\n$/],
+  ['no', { ...ON, on: false }, /^$/],
+  ['the same', { ...ON, by: 'ben', reason: 'kernel' }, /^$/],
+])('a plain maint on after %s maintenance notes only a replacement', async (_whose, before, note) => {
+  const { client } = clientOf(before);
+  const { stderr } = await run(['maint', 'on', 'kernel'], { client, env: { SUDO_USER: 'ben', USER: 'ben' } });
+  expect(stderr).toMatch(note);
+});
+
+it('maint on -node says that a failed member has failed', async () => {
+  const members = async () => [member('web1'), member('web2', { status: 'failed' })];
+  const { client } = clientOf(ON, { members, query: async () => streamOf([]) });
+  const { code, stderr } = await run(['maint', 'on', '-node=web2'], { client });
+  expect([code, stderr]).toEqual([1, expect.stringContaining('it has failed')]);
 });

@@ -283,3 +283,34 @@ describe('maintenance', () => {
     expect(start({ isRestart }).maintenance.record.on).toBe(on);
   });
 });
+
+describe("a script's own maintenance", () => {
+  const own = (maintenance, on: boolean, reason = 'app') =>
+    host.finish(maintenance.setOwn({ ...ASK, on, reason }));
+
+  it.each([
+    ['none', () => {}, 'app', undefined],
+    ["an operator's", (one) => one.set(ASK), 'new disk', 'new disk'],
+    ["another script's", (one) => one.setOwn({ ...ASK, reason: 'db' }), 'db', 'db'],
+    ["a job's", (one) => one.beginForJob('job deploy'), 'app', 'job deploy'],
+    ["a shutdown's", (one) => one.beginForShutdown([]), 'app', undefined],
+  ])(
+    'starts and ends, across a restart, if the earlier maintenance is %s',
+    async (_whose, begin, during, after) => {
+      const { maintenance } = start();
+      await host.finish(Promise.resolve(begin(maintenance)));
+      expect((await own(maintenance, true)).reason).toBe(during);
+      const next = start().maintenance;
+      expect(next.record.reason).toBe(during);
+      expect((await own(next, false)).reason).toBe(after);
+      await host.finish(next.endForJob());
+      expect(next.record.reason).toBe(after === 'job deploy' ? undefined : after);
+    },
+  );
+
+  it("does not end a job's drain that has its reason", async () => {
+    const { maintenance } = start();
+    await host.finish(maintenance.beginForJob('app'));
+    expect([(await own(maintenance, false)).on, maintenance.isKeptByJob]).toEqual([true, true]);
+  });
+});

@@ -45,6 +45,7 @@ const SERF = [
   'tag-sources',
   'tags',
   'maint-set',
+  'maint-own',
   'maint-wait',
   'service-register',
   'service-deregister',
