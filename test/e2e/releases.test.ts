@@ -1,12 +1,4 @@
-import {
-  chmodSync,
-  copyFileSync,
-  mkdirSync,
-  readdirSync,
-  readFileSync,
-  symlinkSync,
-  writeFileSync,
-} from 'node:fs';
+import { chmodSync, mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { afterEach, describe, expect, it } from 'vitest';
 import type { RunRecord } from '../../src/api/handlers.ts';
@@ -53,24 +45,34 @@ async function json<T>(agent: Daemon, state: string, [command, ...words]: readon
   return JSON.parse((await ask(agent, state, [command, '-json', ...words])).stdout) as T;
 }
 
+/** Compiles a user's program against the built declarations, and returns its folder. */
+async function compile(program: string): Promise<string> {
+  const folder = folderOfTest();
+  const source = join(folder, 'program.mts');
+  mkdirSync(join(folder, 'node_modules'));
+  symlinkSync(ROOT, join(folder, 'node_modules/reeve'));
+  writeFileSync(source, program);
+  const compiler = [process.execPath, join(ROOT, 'node_modules/typescript/bin/tsc')];
+  const options = '--strict --exactOptionalPropertyTypes --skipLibCheck --module nodenext --target es2022';
+  const types = ['--typeRoots', join(ROOT, 'node_modules/@types'), '--types', 'node'];
+  const compiled = await runProgram([...compiler, ...options.split(' '), ...types, source], {
+    timeoutMs: 80_000,
+  });
+  expect(compiled).toMatchObject({ code: 0, stdout: '' });
+  return folder;
+}
+
+it("an iterator's type has dropped, which a mock may omit", () =>
+  compile(`import type { Cluster, ClusterEvent } from 'reeve';
+    async function* none(): AsyncIterableIterator<ClusterEvent> {}
+    const mock: Pick<Cluster, 'events' | 'subscribe'> = { events: none, subscribe: none };
+    export const dropped: number = mock.events().dropped ?? 0;`));
+
 describe.each(RELEASES.map((release, index) => [release, `127.228.${index}`]))(
   'release %s',
   (release, net) => {
     it('has a program that still compiles and runs', async () => {
-      const folder = folderOfTest();
-      mkdirSync(join(folder, 'node_modules'));
-      symlinkSync(ROOT, join(folder, 'node_modules/reeve'));
-      copyFileSync(frozenPath(release, 'program.mts'), join(folder, 'program.mts'));
-      const compiler = [process.execPath, join(ROOT, 'node_modules/typescript/bin/tsc')];
-      const options =
-        '--strict --exactOptionalPropertyTypes --skipLibCheck --module nodenext --target es2022';
-      const types = ['--typeRoots', join(ROOT, 'node_modules/@types'), '--types', 'node'];
-      const source = join(folder, 'program.mts');
-      const compiled = await runProgram([...compiler, ...options.split(' '), ...types, source], {
-        timeoutMs: 80_000,
-      });
-      expect(compiled).toMatchObject({ code: 0, stdout: '' });
-
+      const folder = await compile(readFileSync(frozenPath(release, 'program.mts'), 'utf8'));
       const state = join(folder, 'state');
       const agent = await startOn(state, `${net}.1`);
       const program = [
