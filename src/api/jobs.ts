@@ -13,6 +13,8 @@ export const MAX_JOB_INPUT_BYTES = 1 << 20;
 /** The maximum amount of output that a target keeps for one run. */
 export const MAX_JOB_OUTPUT_BYTES = 1 << 20;
 export const MAX_JOB_TARGETS = 5_000;
+/** The maximum number of omitted members whose names a run stores. */
+export const MAX_OMITTED_NAMES = 100;
 export const MAX_JOB_ARGUMENTS = 256;
 /** The maximum total size of a run's arguments. */
 export const MAX_JOB_ARGUMENT_BYTES = 64 << 10;
@@ -174,6 +176,9 @@ export const SUMMARY_FIELDS = {
 export const RUN_SUMMARY = s.object(SUMMARY_FIELDS);
 export type RunSummary = s.Infer<typeof RUN_SUMMARY>;
 
+/** The members that matched a run's filters, but were stopped or had not returned. `nodes` has the first names. */
+export const OMITTED = s.object({ nodes: s.texts, total: s.count });
+
 export const RUN_STATUS = s.object({
   ...SUMMARY_FIELDS,
   plan: JOB_PLAN,
@@ -181,6 +186,7 @@ export const RUN_STATUS = s.object({
   version: s.count,
   targets: s.list(TARGET_RECORD),
   notes: s.texts,
+  omitted: s.optional(OMITTED),
 });
 export type RunStatus = s.Infer<typeof RUN_STATUS>;
 
@@ -239,8 +245,11 @@ export const JOB_TARGETS = s.object({
 });
 export type JobTargets = s.Infer<typeof JOB_TARGETS>;
 
-/** Starts or resumes a run. `plan` is a `JobPlan` as JSON, and `input` is the standard input in base64. */
-export const JOB_START_REQUEST = s.request({ plan: s.text, input: s.text });
+/**
+ * Starts or resumes a run. `plan` is a `JobPlan` as JSON, `input` is the standard input in base64, and `omitted` names the
+ * `absent` members of the selection.
+ */
+export const JOB_START_REQUEST = s.request({ plan: s.text, input: s.text, omitted: s.optional(s.texts) });
 
 /**
  * With `force`, the run resumes even if the state of the previous coordinator cannot be established. With

@@ -22,7 +22,14 @@ export function jobCommand(
   const address = flags['rpc-addr'] === '' ? [] : [`-rpc-addr=${flags['rpc-addr']}`];
   // `job run` passes the words after the job's name to the job.
   const words = action === 'run' ? [...key, ...address, ...rest] : [...rest, ...key, ...address];
-  return printable([program, 'job', action, ...words].map(shellWord).join(' '));
+  return [program, 'job', action, ...words].map(pasteable).join(' ');
+}
+
+/** Quotes a word for the shell. A word with characters that a terminal must not receive gets the form `$'a\x0ab'`. */
+function pasteable(word: string): string {
+  if (printable(word) === word) return shellWord(word);
+  const bytes = (text: string): string => Buffer.from(text).toString('hex').replace(/../g, '\\x$&');
+  return `$'${word.replace(/[^ -~]+|['\\]/g, bytes)}'`;
 }
 
 const hasLaterRun = (target: TargetRecord): boolean => refusalCause(target) === 'later-run';

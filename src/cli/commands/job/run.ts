@@ -3,7 +3,7 @@ import { asBuffer } from '../../../base/bytes.ts';
 import { span } from '../../../base/format.ts';
 import { plural } from '../../../base/text.ts';
 import { defineCommand, EXIT, usageError } from '../../command.ts';
-import { type FlagTable, outputFormat } from '../../flags.ts';
+import { type FlagTable, type FlagValues, outputFormat } from '../../flags.ts';
 import { goJson } from '../../format.ts';
 import { titledTable } from '../../layout.ts';
 import { hostAsArgument, warnOfMistakes } from '../../likely-mistake.ts';
@@ -21,6 +21,11 @@ import { planText } from './text.ts';
 
 /** If reading the input takes longer than this time, the targets are selected again. */
 const MAX_SELECTION_AGE_MS = 1_000;
+
+const REPEATED_FLAGS = ['batch', 'max-failures', 'min-healthy', 'drain-timeout', 'expires'] as const;
+
+const IDLE_INPUT =
+  'none, because it is an idle pipe. Use -stdin to wait for input, or -stdin=false if there is none.';
 
 /** An empty filter is an error. Otherwise, an unset shell variable could select every host. */
 const filterFlag = (name: string, value: string, describe: string) =>
@@ -80,9 +85,13 @@ export const command = defineCommand({
         link.once('Error selecting the targets', (client) => client.call('job-targets', filters));
       const wanted = given.some(({ name }) => name === 'stdin') ? flags.stdin : undefined;
       const timed = select().then((selection) => ({ selection, at: performance.now() }));
-      const [input, { selection, at }] = await Promise.all([readInput(wanted, context), timed]);
+      const [{ bytes: input, isIdle }, { selection, at }] = await Promise.all([
+        readInput(wanted, context),
+        timed,
+      ]);
       const isStale = performance.now() - at > MAX_SELECTION_AGE_MS;
-      const { id, now, targets, absent, warnings = [] } = isStale ? await select() : selection;
+      const { id, now, targets, absent = [], warnings = [] } = isStale ? await select() : selection;
+      const omitted = absent.map(({ node }) => node);
       const request = {
         id,
         job,
@@ -99,13 +108,16 @@ export const command = defineCommand({
         by: operatorName(context.env),
         ...(flags.service.length > 0 && { services: flags.service }),
       };
-      for (const line of absentLines(absent, request, input.length > 0, context.program, flags))
-        context.out.error(line);
-      for (const text of warnings) context.out.error(`Warning: ${printable(text)}`);
+      for (const text of [...absent.map(absentText), ...warnings])
+        context.out.error(`Warning: ${printable(text)}`);
+      const noInput = isIdle?.() ? IDLE_INPUT : 'none';
+      if (noInput === IDLE_INPUT && (!flags['dry-run'] || format === 'json'))
+        context.out.error(`Standard input: ${noInput}`);
       if (flags['dry-run']) {
+        const inputText = input.length === 0 ? noInput : plural(input.length, 'byte');
         const json = { dryRun: true, job, args, inputBytes: input.length, rollout, targets };
         const paint = palette(context.screen.colours);
-        context.out.line(format === 'json' ? goJson(json) : dryRunText(plan, targets, input.length, paint));
+        context.out.line(format === 'json' ? goJson(json) : dryRunText(plan, targets, inputText, paint));
         return EXIT.ok;
       }
       const line = { command: 'job run', given, args: [job, ...args], dashesAt };
@@ -115,33 +127,50 @@ export const command = defineCommand({
       );
       const signature = await signIfNeeded(request, targets, flags, context);
       const signed = signature === undefined ? plan : { ...plan, signature };
-      const body = { plan: JSON.stringify(signed), input: asBuffer(input).toString('base64') };
+      const body = { plan: JSON.stringify(signed), input: asBuffer(input).toString('base64'), omitted };
+      const afterSuccess = catchUpLines(omitted, request, input.length > 0, context.program, flags);
       const prefix = 'Error starting the run';
-      return launch(link, { id, prefix, send: (client) => client.call('job-start', body) }, flags, context);
+      return launch(
+        link,
+        { id, prefix, afterSuccess, send: (client) => client.call('job-start', body) },
+        flags,
+        context,
+      );
     });
   },
 });
 
-/** Names the members that a run omits although they are expected back, each with the command that catches it up. */
-function absentLines(
-  absent: JobTargets['absent'],
+const absentText = ({ node, stopped }: NonNullable<JobTargets['absent']>[number]): string =>
+  `${node} ${stopped ? 'is stopped' : 'has not returned since this agent started'}, so this run omits it.`;
+
+/** Gives the command that runs the job on the omitted members, under the same rules as this run. */
+function catchUpLines(
+  omitted: readonly string[],
   { job, args }: JobPlan['request'],
   hasInput: boolean,
   program: string,
-  flags: Parameters<typeof jobCommand>[1],
+  flags: FlagValues<typeof FLAGS>,
 ): string[] {
-  const words = [...(args.some((word) => word.startsWith('-')) ? ['--'] : []), job, ...args];
-  return (absent ?? []).flatMap(({ node, stopped }) => [
-    `Warning: ${printable(node)} ${stopped ? 'is stopped' : 'has not returned since this agent started'}, so this run omits it. When it is back, run${hasInput ? ' with the same input' : ''}:`,
-    `  ${jobCommand(program, flags, 'run', `-node=${node}`, ...words)}`,
-  ]);
+  if (omitted.length === 0) return [];
+  const words = [
+    ...omitted.map((node) => `-node=${node}`),
+    ...flags.service.map((name) => `-service=${name}`),
+    ...REPEATED_FLAGS.flatMap((name) => (flags[name] === '' ? [] : [`-${name}=${flags[name]}`])),
+    // Without this flag, the command would run the job with no input if it is pasted into a terminal.
+    ...(hasInput ? ['-stdin'] : []),
+    ...(args.some((word) => word.startsWith('-') || omitted.includes(word)) ? ['--'] : []),
+  ];
+  return [
+    `When the omitted ${omitted.length === 1 ? 'member is' : 'members are'} back, run${hasInput ? ' with the same input' : ''}:`,
+    `  ${jobCommand(program, flags, 'run', ...words, job, ...args)}`,
+  ];
 }
 
 /** Formats the plan that `job run -dry-run` prints. The targets are in the order of execution. */
 function dryRunText(
   plan: JobPlan,
   targets: readonly JobCandidate[],
-  inputBytes: number,
+  inputText: string,
   paint: Palette,
 ): string {
   const { batch, maxFailures, minHealthy, drainTimeoutMs } = plan.rollout;
@@ -165,7 +194,7 @@ function dryRunText(
     `Dry run: ${planText(plan)}`,
     `Failures allowed: ${maxFailures ?? 'unlimited'}`,
     ...(targets.some(({ drain }) => drain) ? drainLines : []),
-    `Standard input: ${inputBytes === 0 ? 'none' : plural(inputBytes, 'byte')}`,
+    `Standard input: ${inputText}`,
     '',
     titledTable(['NODE', 'PLAN'], rows, paint),
   ].join('\n');

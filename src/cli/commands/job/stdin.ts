@@ -21,19 +21,31 @@ const NOTICE_MS = 2_000;
 const LATE_INPUT =
   'Warning: standard input arrived after the run had been planned, so the job does not receive the input. Use -stdin to wait for the input.';
 
+export interface Input {
+  readonly bytes: Uint8Array;
+  /** True while standard input is an open pipe that has delivered nothing, and was therefore ignored. */
+  readonly isIdle?: () => boolean;
+}
+
 /** @param wanted the value of -stdin, or undefined if the flag was not given */
-export async function readInput(wanted: boolean | undefined, context: CommandContext): Promise<Uint8Array> {
-  if (wanted === false) return NO_BYTES;
+export async function readInput(wanted: boolean | undefined, context: CommandContext): Promise<Input> {
+  if (wanted === false) return { bytes: NO_BYTES };
   const stdin = context.stdin();
-  if (stdin.isTTY && !wanted) return NO_BYTES;
+  if (stdin.isTTY && !wanted) return { bytes: NO_BYTES };
   const chunks = stdin[Symbol.asyncIterator]() as AsyncIterator<Uint8Array>;
   const first = chunks.next();
   if (!wanted && !(await isInputExpected(first, stdin.fd))) {
-    first.then(
-      ({ done }) => done || context.out.error(LATE_INPUT),
-      () => undefined,
-    );
-    return NO_BYTES;
+    // On a busy host, even /dev/null can be slow to report its end.
+    let isIdle = stdin.fd === undefined || !fstatSync(stdin.fd).isCharacterDevice();
+    first
+      .finally(() => {
+        isIdle = false;
+      })
+      .then(
+        ({ done }) => done || context.out.error(LATE_INPUT),
+        () => undefined,
+      );
+    return { bytes: NO_BYTES, isIdle: () => isIdle };
   }
   const hint = stdin.isTTY
     ? 'Press Ctrl-D to end the input.'
@@ -51,7 +63,7 @@ export async function readInput(wanted: boolean | undefined, context: CommandCon
         throw new Error('the input exceeds the limit of 1 MiB; let the job download larger files');
       parts.push(next.value);
     }
-    return Buffer.concat(parts);
+    return { bytes: Buffer.concat(parts) };
   } catch (error) {
     throw failure(
       `Nothing was started, because standard input could not be read: ${messageOf(error)}`,

@@ -94,6 +94,14 @@ export function targetTable(run: RunStatus, paint: Palette): string {
   return titledTable(['NODE', 'STATE', 'TIME', 'OUTPUT (BYTES)', 'DETAILS'], rows, paint);
 }
 
+/** Names the members that the run has omitted, if there are any. */
+export function omittedLines({ omitted }: RunStatus, paint: Palette): string[] {
+  if (omitted === undefined) return [];
+  const { nodes, total } = omitted;
+  const more = total > nodes.length ? ` and ${plural(total - nodes.length, 'other')}` : '';
+  return [paint.yellow(`Omitted ${plural(total, 'stopped or absent member')}: ${nodeList(nodes)}${more}`)];
+}
+
 /** Describes the run's result, or its progress if the run has not ended. */
 export function verdictText(status: RunStatus, paint: Palette): string {
   const { id, state, reason, startedAt, endedAt } = status;

@@ -3,6 +3,7 @@ import {
   type JobOutput,
   type JobPlan,
   type JobTargets,
+  MAX_OMITTED_NAMES,
   RUN_ID,
   type RunStatus,
 } from '../../../api/jobs.ts';
@@ -80,6 +81,7 @@ export class CoordinatorService {
   }
 
   async start(request: RequestOf<'job-start'>): Promise<RunStatus> {
+    const { omitted = [] } = request;
     const input = Buffer.from(request.input, 'base64');
     const plan = readPlan(request.plan, input);
     const shared = await this.#sharedServices(plan);
@@ -104,6 +106,9 @@ export class CoordinatorService {
         ...(duties && { duties }),
         storeIds: storeIdsOf(plan, cluster),
         ...(earlier && { earlier }),
+        ...(omitted.length > 0 && {
+          omitted: { nodes: omitted.slice(0, MAX_OMITTED_NAMES), total: omitted.length },
+        }),
       };
       return statusOf(await this.own.begin({ ...saved, run, notes: olderTargetNotes(plan, cluster) }, input));
     };

@@ -1,4 +1,11 @@
-import { JOB_PLAN, RUN_STATES, RUN_SUMMARY, TARGET_RECORD, TARGET_STATES } from '../../../api/jobs.ts';
+import {
+  JOB_PLAN,
+  OMITTED,
+  RUN_STATES,
+  RUN_SUMMARY,
+  TARGET_RECORD,
+  TARGET_STATES,
+} from '../../../api/jobs.ts';
 import * as s from '../../../api/schema.ts';
 
 /** The requests that coordinators and targets exchange over the direct channel (docs/protocol/jobs.md). */
@@ -62,6 +69,8 @@ export const RUN = s.object({
   earlier: s.optional(s.texts),
   /** The ID of each target's store when the run began, in the order of `request.targets`. Empty if unknown. */
   storeIds: s.optional(s.texts),
+  /** Absent if the run omits no member, or if an older release has stored this copy of the run. */
+  omitted: s.optional(OMITTED),
 });
 export type Run = s.Infer<typeof RUN>;
 
@@ -79,6 +88,7 @@ export function withOrigin(run: Run, copy: Run | undefined): Run {
     plan,
     ...(sharedServices && { sharedServices }),
     ...(copy?.duties && { duties: copy.duties }),
+    ...(copy?.omitted && { omitted: copy.omitted }),
     ...(earlier && { earlier }),
     ...(storeIds && { storeIds }),
   };

@@ -62,7 +62,8 @@ export function summaryOf({ run, term, state, reason, endedAt, targets }: SavedR
 
 export function statusOf(saved: SavedRun): RunStatus {
   const { run, version, targets, notes } = saved;
-  return { ...summaryOf(saved), plan: run.plan, version, targets, notes };
+  const { plan, omitted } = run;
+  return { ...summaryOf(saved), plan, version, targets, notes, ...(omitted && { omitted }) };
 }
 
 export const isInputOf = (run: Run, input: Uint8Array): boolean =>

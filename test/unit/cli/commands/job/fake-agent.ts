@@ -1,4 +1,10 @@
-import type { JobCandidate, JobPlan, RunStatus, TargetRecord } from '../../../../../src/api/jobs.ts';
+import type {
+  JobCandidate,
+  JobPlan,
+  JobTargets,
+  RunStatus,
+  TargetRecord,
+} from '../../../../../src/api/jobs.ts';
 import { CodedError } from '../../../../../src/base/errors.ts';
 import type { AgentClient } from '../../../../../src/cli/command.ts';
 import { sha256 } from '../../../../../src/cli/commands/job/outputs.ts';
@@ -40,6 +46,7 @@ export class FakeAgent {
     reboot: false,
     signed: false,
   }));
+  absent: JobTargets['absent'];
   /** The replies to successive requests for the run. The last reply is repeated. */
   replies: (RunStatus | Error | (() => Promise<never>))[] = [statusOf('succeeded', [])];
   readonly outputs = new Map<string, Buffer>();
@@ -48,7 +55,7 @@ export class FakeAgent {
   readonly client: Partial<AgentClient> = {
     call: (async (name: string, request: Readonly<Record<string, unknown>>) => {
       this.calls.push({ name, request });
-      if (name === 'job-targets') return { id: ID, now: NOW, targets: this.candidates };
+      if (name === 'job-targets') return { id: ID, now: NOW, targets: this.candidates, absent: this.absent };
       if (name === 'job-output') {
         const output = this.outputs.get(String(request['node']));
         if (output === undefined) throw new CodedError('ERR_RPC_REMOTE', 'the target is unreachable');

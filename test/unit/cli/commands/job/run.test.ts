@@ -1,7 +1,10 @@
+import { execFileSync } from 'node:child_process';
+import { closeSync, openSync } from 'node:fs';
 import { PassThrough, Readable } from 'node:stream';
-import { describe, expect, it, vi } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { CodedError } from '../../../../../src/base/errors.ts';
 import { sha256 } from '../../../../../src/cli/commands/job/outputs.ts';
+import { needs } from '../../../../support/machine.ts';
 import { until } from '../../../../support/until.ts';
 import { type FakeWorld, run } from '../../fake-context.ts';
 import { FakeAgent, ID, PLAN, statusOf } from './fake-agent.ts';
@@ -161,6 +164,26 @@ describe('the standard input of job run', () => {
     expect(inputOf(await withInput(Object.assign(typed(), { isTTY: true }), '-stdin'))).toBe(btoa('x'));
   });
 
+  it('is reported in the plan if it is an idle pipe', async () => {
+    const notice = /^Standard input: none, because it is an idle pipe\. Use -stdin /m;
+    expect((await withInput(new PassThrough())).stderr).toMatch(notice);
+    expect((await withInput(new PassThrough(), '-dry-run', '-json')).stderr).toMatch(notice);
+    const { stdout, stderr } = await withInput(new PassThrough(), '-dry-run');
+    expect([stdout, stderr]).toEqual([expect.stringMatching(notice), '']);
+  });
+
+  it('is not mentioned for a closed pipe, a terminal, a slow /dev/null, or with -stdin=false', async () => {
+    const fd = openSync('/dev/null', 'r');
+    onTestFinished(() => closeSync(fd));
+    const results = [
+      await withInput(Readable.from([])),
+      await withInput(Object.assign(new PassThrough(), { isTTY: true })),
+      await withInput(Object.assign(new PassThrough(), { fd })),
+      await withInput(new PassThrough(), '-stdin=false'),
+    ];
+    expect(results.map(({ stderr }) => stderr)).toEqual(['', '', '', '']);
+  });
+
   it('causes a warning if it arrives after the run has started', async () => {
     const [agent, stdin] = [new FakeAgent(), new PassThrough()];
     const late = async (): Promise<never> => {
@@ -172,6 +195,54 @@ describe('the standard input of job run', () => {
     expect((await job(['run', 'deploy'], agent, { stdin })).stderr).toContain(
       'the job does not receive the input',
     );
+  });
+});
+
+describe('the members that a run omits', () => {
+  const NAMED = 'Omitted 2 stopped or absent members: web3, web4\n';
+  function omitting(state: 'succeeded' | 'failed', total = 2): FakeAgent {
+    const agent = new FakeAgent();
+    const nodes = ['web3', 'web4'];
+    agent.absent = nodes.map((node) => ({ node, stopped: true }));
+    agent.replies = [{ ...statusOf(state, []), omitted: { nodes, total } }];
+    return agent;
+  }
+
+  it('are named in the summary, with a command that keeps the rules of the run', async () => {
+    const rules = '-service=api -batch=1 -max-failures=1 -min-healthy=2 -drain-timeout=5m -expires=2h';
+    const words = ['run', '-key=ops', '-tag=role=web', ...rules.split(' '), 'deploy', 'v 42', '-x'];
+    const { agent, code, stdout } = await job(words, omitting('succeeded'), {
+      stdin: Readable.from([Buffer.from('x')]),
+    });
+    expect([code, agent.requests('job-start')[0]?.['omitted']]).toEqual([0, ['web3', 'web4']]);
+    expect(stdout).toContain(NAMED);
+    expect(stdout).toContain(
+      `with the same input:\n  reeve job run -key=ops -node=web3 -node=web4 ${rules} -stdin -- deploy 'v 42' -x\n`,
+    );
+  });
+
+  it('get a command whose arguments survive the shell', needs({ program: 'bash' }), async () => {
+    const args = ["it's\ttwo\nlines \\n", '\u001b[2J1', '', '$(id) é', '\u202e'];
+    const { stdout } = await job(['run', 'deploy', ...args], omitting('succeeded'));
+    const script = `reeve() { printf '%s\\0' "$@"; }; ${stdout.trimEnd().split('\n').at(-1)}`;
+    const words = execFileSync('bash', ['-c', script], { encoding: 'utf8' }).split('\0');
+    expect(words.slice(words.indexOf('deploy') + 1, -1)).toEqual(args);
+  });
+
+  it.each([
+    ['failed', ['run', 'deploy']],
+    ['succeeded', ['status', ID]],
+    ['succeeded', ['status', '-follow', ID]],
+  ] as const)('are named without a command if the run has %s, by %j', async (state, words) => {
+    const { stdout, stderr } = await job(words, omitting(state));
+    expect(stdout).toContain(NAMED);
+    expect(stdout + stderr).not.toContain('-node=web3');
+  });
+
+  it('are in the JSON, and are counted beyond the stored names', async () => {
+    const { stdout, stderr } = await job(['run', '-json', 'deploy'], omitting('succeeded', 5));
+    expect(JSON.parse(stdout).omitted).toEqual({ nodes: ['web3', 'web4'], total: 5 });
+    expect(stderr).toContain('web3, web4 and 3 others\n');
   });
 });
 

@@ -108,6 +108,16 @@ describe('a run that only its coordinator knows', () => {
     expect(await finish(bare.status({ id: ID, version: 0, waitMs: 0 }))).toEqual(status);
   });
 
+  it('names a limited number of omitted members on any member, also after a resume', async () => {
+    const { a, b, bare, finish } = cluster();
+    const names = Array.from({ length: 101 }, (_, at) => `db${at}`);
+    const omitted = { nodes: names.slice(0, 100), total: 101 };
+    const { plan } = startRequest();
+    expect(await finish(a.start({ ...startRequest(), omitted: names }))).toMatchObject({ omitted });
+    expect(await finish(bare.status({ id: ID, version: 0, waitMs: 0 }))).toMatchObject({ omitted });
+    expect(await finish(b.resume({ plan, force: false }))).toMatchObject({ coordinator: 'b', omitted });
+  });
+
   it('is looked up once per second for HTTP clients, whichever other IDs they ask for', async () => {
     const { a, finish, pass } = cluster();
     await finish(a.start(startRequest()));
