@@ -48,6 +48,13 @@ export const JOB_MUTATIONS: readonly Mutation[] = [
     to: 'false',
   },
   {
+    name: 'the coordinator of a job does not notice that its host was suspended, and continues after a rollback',
+    jobInvariant: 'superseded-run-stops',
+    file: `${COORDINATOR}/later-runs.ts`,
+    from: 'wall - last.wall',
+    to: '0',
+  },
+  {
     name: 'a resume repeats the job on a host that has lost its state directory',
     jobInvariant: 'at-most-once',
     file: `${COORDINATOR}/session-steps.ts`,
@@ -109,8 +116,8 @@ export const JOB_MUTATIONS: readonly Mutation[] = [
     name: 'a resumed job ignores the ledger',
     jobInvariant: 'window',
     file: `${COORDINATOR}/run-coordinator.ts`,
-    from: '=> recover(ledger)',
-    to: '=> recover()',
+    from: '=> recover(at, ledger)',
+    to: '=> recover(at)',
   },
   {
     name: 'one witness is enough to resume a job',

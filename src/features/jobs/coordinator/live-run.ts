@@ -92,6 +92,7 @@ export class LiveRun {
           this.drive((now) => done(now, duties)),
         ),
       date: () => dateOf(host.clock).toISOString(),
+      wall: () => host.clock.wall(),
       survey: (inherited, settled) =>
         void host
           .survey(this.#stopped.signal, inherited)

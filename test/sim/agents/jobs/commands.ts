@@ -4,6 +4,7 @@ import { addressesOf, cutFor, FAULTS, type FaultName, sideOf } from '../faults.t
 import { pick, upTo } from '../stage.ts';
 import type { JobHost } from './job-host.ts';
 import { cancelRun, lookUp, resumeRun, startRun } from './operator.ts';
+import { rollBack } from './rollback.ts';
 
 type Command = (host: JobHost, forMs: Millis, lastFault: FaultName | undefined) => unknown;
 
@@ -73,6 +74,7 @@ export const COMMANDS = {
     host.base.stage.endAfter(forMs, () => host.setChecks(true));
   },
   'repeat a fault at a step of a job': faultAtStep,
+  'rollback without the coordinator': rollBack,
 } satisfies Record<string, Command>;
 
 export type CommandName = keyof typeof COMMANDS;

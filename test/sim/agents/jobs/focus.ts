@@ -198,6 +198,26 @@ const LOST_STATE: Scenario = {
   },
 };
 
+/** The coordinator of a rolling run is away, and an operator runs the job again in the meantime. */
+const ROLLBACKS: Scenario = {
+  ...ANYTHING,
+  hosts: [4, 5],
+  jobs: ['plain', 'deploy'],
+  maxRuns: 1,
+  rollouts: [{ batch: 1, minHealthy: 0, maxFailures: MAX_JOB_TARGETS }],
+  maxScriptMs: [3_000],
+  scriptFailureRates: [0],
+  streamCuts: [0],
+  commands: ['rollback without the coordinator'],
+  trial: {
+    faultPeriodMs: 40_000,
+    maxGapsMs: [2_000],
+    faultLengthsMs: [1_000],
+    faults: [],
+    isNetworkIdeal: true,
+  },
+};
+
 const PLANNED: Scenario = {
   ...ANYTHING,
   jobs: ['plain', 'deploy'],
@@ -225,6 +245,7 @@ const CYCLE = [
   RETRIES,
   OVERLAPS,
   LOST_STATE,
+  ROLLBACKS,
 ];
 
 export const scenarioOf = (seed: number): Scenario => CYCLE[seed % CYCLE.length] as Scenario;

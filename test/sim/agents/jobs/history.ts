@@ -66,6 +66,8 @@ export interface RunHistory {
   readonly askedAt: Millis;
   begunAt?: Millis;
   isOverwriteRequested?: boolean;
+  /** The coordinator of `term` was away until `until`, and had not started the `waiting` targets before. */
+  absence?: { readonly term: Term; readonly until: Millis; readonly waiting: readonly string[] };
   /** The terms that `job resume -overwrite` has begun, as returned by `termKey`. */
   readonly overwrites: Set<string>;
   /** Every term in which a member has coordinated the run, without fences, in order of appearance. */

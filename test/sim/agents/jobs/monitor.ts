@@ -20,7 +20,7 @@ import {
   type Work,
 } from './history.ts';
 import type { JobHost as Host } from './job-host.ts';
-import { checkBeginning, checkBusyTarget, checkNewestWins } from './overlap.ts';
+import { checkBeginning, checkBusyTarget, checkNewestWins, checkSuperseded } from './overlap.ts';
 import { JOBS, type Situation } from './scene.ts';
 import type { Script } from './scripts.ts';
 
@@ -31,6 +31,7 @@ export const INVARIANTS = [
   'no-overlap',
   'busy-target-stops-run',
   'newest-wins',
+  'superseded-run-stops',
   'true-results',
   'cancelled-run-starts-nothing',
   'window',
@@ -165,6 +166,7 @@ export class Monitor {
     }
     this.#checkRollout(work);
     checkNewestWins(this, work);
+    checkSuperseded(this, work);
     work.script = script;
     assert(sha256Hex(input) === inputDigest, "a script must receive the run's input");
     if (work.rules.drain) this.#checkDrained(work);
@@ -239,6 +241,7 @@ export class Monitor {
     for (const each of state === 'running' ? [] : targets)
       if (isResult(each.state)) this.saw(`result: ${each.state}`);
     if (reason?.includes('-max-failures')) this.saw('run stopped by its failure budget');
+    if (reason?.includes('the later run')) this.saw('run stopped by a later run');
     for (const [otherId, { reports }] of state === 'running' ? this.runs : []) {
       for (const [other, { status }] of reports) {
         if (status.state === 'running' && otherId !== id) this.saw('two runs at once');

@@ -31,6 +31,24 @@ export function checkNewestWins(monitor: Monitor, { plan, host, term }: Work): v
   else monitor.fail('newest-wins', `${id} starts on ${host.name} after ${later.plan.request.id}`);
 }
 
+/** Called when a script starts. A coordinator that was away must notice a later run on any other target. */
+export function checkSuperseded(monitor: Monitor, { plan, host, term }: Work): void {
+  const { id, targets } = plan.request;
+  const { begunAt = Infinity, absence, origin } = monitor.runOf(id);
+  if (!absence?.waiting.includes(host.name) || termKey(term) !== termKey(absence.term)) return;
+  // A coordinator may still start a target while its agent is stopping.
+  if (host.base.stage.world.now < absence.until) return;
+  const wasExecuted = (work: Work): boolean =>
+    work.host !== origin &&
+    targets.includes(work.host.name) &&
+    (work.script?.startedAt ?? Infinity) < absence.until;
+  const later = othersOf(monitor, plan).find(
+    ({ askedAt, works }) => askedAt > begunAt && works.some(wasExecuted),
+  );
+  if (later === undefined) monitor.saw('run that continues when its coordinator returns');
+  else monitor.fail('superseded-run-stops', `${id} starts on ${host.name} after ${later.plan.request.id}`);
+}
+
 /**
  * Called when a coordinator has begun a term. A coordinator always knows its own runs. It learns of the runs of other
  * members only if they are reachable.

@@ -43,6 +43,8 @@ export const SITUATIONS = [
   'run refused because of an active run',
   'host that refuses an earlier run',
   'later run overwritten on request',
+  'run stopped by a later run',
+  'run that continues when its coordinator returns',
 ] as const;
 export type Situation = (typeof SITUATIONS)[number];
 

@@ -13,6 +13,7 @@ import { Monitor } from './monitor.ts';
 import { observeFeatures, observeNode } from './observe.ts';
 import { patchFleet } from './patching.ts';
 import { Recovery } from './recovery.ts';
+import { rollBack } from './rollback.ts';
 import type { Scene } from './scene.ts';
 
 // Loading a module takes real time, which must not pass during a simulation.
@@ -40,6 +41,8 @@ export function jobWorkload(stage: Stage, focus: Focus = COMBINED): Workload {
   const coordinators = (): JobHost[] =>
     hosts.filter(({ agent }) => agent?.features.coordinator.runs().some(({ state }) => state === 'running'));
   const operate: Action = (base, forMs) => {
+    // A resume would replace the coordinator whose return `rollBack` tests.
+    if ([...monitor.runs.values()].some(({ absence }) => absence && stage.world.now < absence.until)) return;
     const isActive = coordinators().length > 0 || (focus.isPlanned && monitor.runs.size > 0);
     const name = monitor.runs.size === 0 ? 'job run' : pick(random, isActive ? kinds : startingKinds);
     if (monitor.runs.size === 0 && streamCut > 0) Object.assign(stage.world.conditions, { streamCut });
@@ -129,7 +132,7 @@ function createScene(stage: Stage, focus: Focus): Scene {
 
 /** Each seed uses only some commands, so that the same commands often coincide. */
 function someCommands({ random }: Stage): CommandName[] {
-  const names = Object.keys(COMMANDS) as CommandName[];
+  const names = (Object.keys(COMMANDS) as CommandName[]).filter((name) => COMMANDS[name] !== rollBack);
   shuffle(names, random);
   return [
     ...names.slice(0, 2 + random.below(3)),

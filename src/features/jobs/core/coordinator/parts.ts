@@ -44,6 +44,8 @@ export interface CatalogParts {
 export interface CoordinatorParts extends ClusterParts, CatalogParts {
   /** Returns the wall-clock time in ISO 8601 format. The time is only displayed. */
   date(): string;
+  /** Returns the wall clock in milliseconds. Unlike the monotonic clock, it advances while the host is suspended. */
+  wall(): number;
   /** Finds the members that must confirm a drain, in addition to those that an earlier coordinator process has found. */
   survey(
     inherited: DrainPeers | undefined,

@@ -170,7 +170,8 @@ export function uncoordinatedRun(findings: Findings): SavedRun {
     return { ...common, state, ...(reason && { reason }), ...(endedAt && { endedAt }), targets: final };
   }
   if (targets.every(({ state }) => state === 'succeeded')) return { ...common, state: 'succeeded' };
-  const reason = `the coordinator ${term.coordinator} does not answer; run 'reeve job resume ${run.plan.request.id}' to continue the run`;
+  const { id } = run.plan.request;
+  const reason = `the coordinator ${term.coordinator} does not answer, and the run continues when that host returns; run 'reeve job resume ${id}' to continue the run now, or 'reeve job cancel ${id}' to end it`;
   return { ...common, state: 'interrupted', reason };
 }
 

@@ -6,12 +6,14 @@ import type { Settled } from '../link.ts';
 import {
   type DrainPeers,
   isBefore,
+  isGuarded,
   isSupersededBy,
   type Ledger,
   type MemberState,
   type Term,
 } from '../messages.ts';
 import type { SessionContext } from './context.ts';
+import { LaterRuns } from './later-runs.ts';
 import { type LaunchContext, Launcher } from './launcher.ts';
 import { sendCopies, storedStop, withStoredPeers } from './member-copies.ts';
 import type { CoordinatorParts } from './parts.ts';
@@ -53,6 +55,7 @@ export class RunCoordinator {
   readonly #requests: RequestQueue;
   readonly #scheduler: Scheduler;
   readonly #launcher: Launcher;
+  readonly #laterRuns: LaterRuns | undefined;
   readonly #sessions: ReadonlyMap<string, TargetSession>;
   readonly #outputs = new KeptOutputs();
   /** The run's saved state. The up-to-date record of each target is in that target's session. */
@@ -62,7 +65,7 @@ export class RunCoordinator {
   #isChanged = false;
   #waitReason: string | undefined;
   #isStopping = false;
-  /** Set if a target is busy with another run, or if the run had already failed before the coordinator crashed. */
+  /** Set if a target is busy or has executed a later run, or if the run had failed before the coordinator crashed. */
   #failure: string | undefined;
   #isRestored = false;
   #hasSurveyed = false;
@@ -114,6 +117,7 @@ export class RunCoordinator {
     };
     this.#context = context;
     this.#launcher = new Launcher(context);
+    this.#laterRuns = isGuarded(saved.run) ? new LaterRuns(context) : undefined;
     this.#sessions = new Map(
       saved.targets.map((record) => [record.node, new TargetSession(context, record)]),
     );
@@ -240,13 +244,14 @@ export class RunCoordinator {
   }
 
   #recover(now: Millis): void {
-    const recover = (ledger?: Ledger): void => {
+    const recover = (recoveredAt: Millis, ledger?: Ledger): void => {
       for (const [at, session] of [...this.#sessions.values()].entries())
         session.recover(recoveredRecord(this.#saved, session.known.record, at, ledger));
+      if (this.#isRestored) this.#laterRuns?.returned(recoveredAt);
       this.#isScheduling = true;
     };
-    if (this.#saved.run.witnesses.length === 0) recover();
-    else this.#launcher.witnesses.fence((_now, ledger) => recover(ledger));
+    if (this.#saved.run.witnesses.length === 0) recover(now);
+    else this.#launcher.witnesses.fence((at, ledger) => recover(at, ledger));
     this.#advance(now);
   }
 
@@ -255,8 +260,11 @@ export class RunCoordinator {
    * timer.
    */
   #advance(now: Millis): void {
+    const isStarting = (): boolean =>
+      [...this.#scheduler.active].some(({ known }) => known.phase === 'starting');
     do {
       if (this.isRunning && this.#isScheduling) this.#schedule(now);
+      if (this.isRunning) this.#laterRuns?.check(now, isStarting);
     } while (this.#requests.flush(now));
     if (this.isRunning) this.#launcher.watch(now, this.#scheduler.active.size);
     if (!this.#isChanged) return;
@@ -333,6 +341,7 @@ export class RunCoordinator {
     this.#saved = endedRun(this.#saved, hasSucceeded ? 'succeeded' : outcome, reason, this.#parts.date());
     this.#isChanged = true;
     this.#requests.clear();
+    this.#laterRuns?.close();
     this.#deadlines.cancel('witnesses');
     for (const session of sessions) session.close();
     // If the agent crashes before the end is saved, the run continues after the restart. The save may therefore be

@@ -43,6 +43,9 @@ export class FakeHost {
   nextStart: 'lose reply' | 'delay' | undefined;
   deliverDelayed = (): unknown => undefined;
   starts = 0;
+  surveys = 0;
+  /** The answer to `job-survey`. */
+  latest: string[] | CodedError = [];
   aborts: boolean[] = [];
   remainingMs = 300_000;
   term: Term | undefined;
@@ -72,6 +75,10 @@ export class FakeHost {
   }
 
   handle(topic: JobTopic, { term, run, ledger, kill, cancel, summary, peers }: Message): unknown {
+    if (topic === 'job-survey') {
+      this.surveys += 1;
+      return this.latest instanceof CodedError ? this.latest : { latest: this.latest, stored: [], open: [] };
+    }
     if (term !== undefined && !isBefore(term, this.term ?? term)) {
       const kept = isSupersededBy(this.term ?? term, term) ? {} : this.copies;
       this.copies = { ...kept, ...(cancel && { cancel }), ...(summary && { summary }) };
@@ -121,6 +128,8 @@ export interface RigOptions {
 /** Runs coordinators against fake hosts in virtual time. All targets provide the service `web`. */
 export class Rig {
   now = 0;
+  /** The time that the monotonic clock has missed. */
+  suspendedMs = 0;
   maxOpenRequests = 0;
   sent = 0;
   isDiskFull = false;
@@ -159,10 +168,10 @@ export class Rig {
       .map(({ name }) => name);
   }
 
-  start(self = 'a'): RunCoordinator {
+  start(self = 'a', earlier?: string[]): RunCoordinator {
     const saved = newRun(this.plan, self, chooseWitnesses(this.plan, this.#parts(self)), '');
     const storeIds = storeIdsOf(this.plan, this.#parts(self));
-    return this.#launch({ ...saved, run: { ...saved.run, storeIds } }, 'start');
+    return this.#launch({ ...saved, run: { ...saved.run, storeIds, ...(earlier && { earlier }) } }, 'start');
   }
 
   inspect(self: string): Findings {
@@ -270,6 +279,7 @@ export class Rig {
         })),
       duties: (done) => void this.#pending.push(() => done(this.now, this.duties)),
       date: () => '',
+      wall: () => this.now + this.suspendedMs,
       survey: (inherited, settled) =>
         void this.#pending.push(() =>
           settled(this.now, this.surveyError ?? { peers: inherited ?? peers, notes: [] }),
