@@ -7,7 +7,7 @@ import { runIdOf } from './arguments.ts';
 import { REPORT_FLAGS } from './follow.ts';
 import { jobCommand, nextSteps } from './next-steps.ts';
 import { printJson } from './report.ts';
-import { groupLines, verdictText } from './text.ts';
+import { groupLines, omittedLines, verdictText } from './text.ts';
 
 export const command = defineCommand({
   command: 'job cancel <id>',
@@ -50,7 +50,13 @@ export const command = defineCommand({
         if (!flags.kill) out.line(`${label} ${jobCommand(program, flags, 'cancel', '-kill', id)}`);
       } else {
         const steps = nextSteps(status, program, flags).join('\n');
-        out.line([verdictText(status, paint), ...groupLines(status.targets, status, paint)].join('\n'));
+        out.line(
+          [
+            verdictText(status, paint),
+            ...groupLines(status.targets, status, paint),
+            ...omittedLines(status, paint),
+          ].join('\n'),
+        );
         if (steps !== '') out.line(`\n${steps}`);
       }
       if (format !== 'json') for (const note of status.notes) out.error(printable(note));

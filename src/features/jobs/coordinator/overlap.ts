@@ -119,7 +119,7 @@ export class OverlapGuard {
       if (isRunning || id < request.id || clock.now() >= giveUpAt) {
         throw new CodedError(
           'ERR_JOB_BUSY',
-          `Nothing was started, because run ${id} of job '${request.job}' is still active and also targets ${listed(shared)}. Wait for that run to end, or cancel it with: reeve job cancel ${id} (if it waits for a host that will not return from a reboot: reeve job cancel -kill ${id})`,
+          `Nothing was started, because run ${id} of job '${request.job}' is still active and also targets ${listed(shared)}. Wait for that run to end, or cancel it with 'reeve job cancel ${id}'. If it waits for a host that will not return from a reboot, run: reeve job cancel -kill ${id}`,
         );
       }
       await sleep(clock, TIE_POLL_MS);
