@@ -268,3 +268,6 @@ export const JOB_OUTPUT_REQUEST = s.request({ id: s.text, node: s.text });
 /** `output` is in base64. While the job is running, the reply has the output so far. */
 export const JOB_OUTPUT = s.object({ node: s.text, output: s.text, cutBytes: s.count });
 export type JobOutput = s.Infer<typeof JOB_OUTPUT>;
+
+/** Part of the reason of a run that a later run has superseded. A stored run has only this text to say so. */
+export const SUPERSEDED = 'has executed the later run';

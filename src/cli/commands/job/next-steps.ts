@@ -1,4 +1,11 @@
-import { isFailure, isResult, type RunStatus, refusalCause, type TargetRecord } from '../../../api/jobs.ts';
+import {
+  isFailure,
+  isResult,
+  type RunStatus,
+  refusalCause,
+  SUPERSEDED,
+  type TargetRecord,
+} from '../../../api/jobs.ts';
 import { listed } from '../../../base/format.ts';
 import { plural, shellWord } from '../../../base/text.ts';
 import { fill, printable } from '../../style.ts';
@@ -42,9 +49,11 @@ export function nextSteps(status: RunStatus, program: string, flags: Flags): str
   const failures = targets.filter((target) => isFailure(target.state));
   const failed = failures.find(hasOutput);
   if (failed !== undefined) steps.push(['Show the output', job('logs', id, failed.node)]);
+  // Resuming such a run would deploy a withdrawn release, unless a target refuses it.
+  const isSuperseded = status.reason?.includes(SUPERSEDED) === true && !targets.some(hasLaterRun);
   if (state === 'running') {
     steps.push(['Follow the run', job('status', '-follow', id)], ['Cancel the run', job('cancel', id)]);
-  } else if (state !== 'succeeded') {
+  } else if (state !== 'succeeded' && !isSuperseded) {
     const remaining = targets.filter((target) => target.state !== 'succeeded' && !isFailure(target.state));
     const hasRemaining = !remaining.every(hasLaterRun);
     // A resumed run stops again immediately if the number of failed targets still exceeds `-max-failures`.

@@ -1,3 +1,4 @@
+import { SUPERSEDED } from '../../../../api/jobs.ts';
 import { isUnsupported } from '../../../../base/direct.ts';
 import { CodedError } from '../../../../base/errors.ts';
 import type { Millis } from '../../../../base/machine.ts';
@@ -91,7 +92,6 @@ export class LaterRuns {
     const later = (run.earlier ? latest : latest.slice(0, 1)).find(
       (one) => one !== id && !run.earlier?.includes(one) && !initial.overwrite?.includes(one),
     );
-    if (later !== undefined && isOrdered)
-      fail(`the run stopped because ${node} has executed the later run ${later}`);
+    if (later !== undefined && isOrdered) fail(`the run stopped because ${node} ${SUPERSEDED} ${later}`);
   }
 }

@@ -1,5 +1,23 @@
 import { expect, it } from 'vitest';
+import { CodedError } from '../../../../../src/base/errors.ts';
 import { OverlapGuard } from '../../../../../src/features/jobs/coordinator/overlap.ts';
+import { SYSTEM_CLOCK } from '../../../../../src/runtime/platform.ts';
+import { Rig } from '../core/coordinator/rig.ts';
+
+it.each([
+  ['ERR_DIRECT_ABORTED', 'begun'],
+  ['ERR_SHUTDOWN', 'ERR_SHUTDOWN'],
+])('a guarded run whose survey fails with %s ends as: %s', async (code, expected) => {
+  const peers = {
+    members: new Map(),
+    clusterFor: () => ({ self: 'a', send() {}, member: () => undefined }),
+    isAlive: () => true,
+    ask: async () => new CodedError(code, 'failed'),
+  };
+  const guard = new OverlapGuard({ self: 'a', clock: SYSTEM_CLOCK }, peers, { summaries: () => [] });
+  const admitted = guard.admit(new Rig(['a']).plan, async () => 'begun');
+  expect(await admitted.catch((error) => error.code)).toBe(expected);
+});
 
 it('names cancel -kill when it refuses a run, and admits the run once the active one has ended', async () => {
   const plan = (id: string) => ({ request: { id, job: 'reboot', targets: ['web1'] } });

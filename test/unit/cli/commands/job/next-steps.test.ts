@@ -1,0 +1,14 @@
+import { expect, it } from 'vitest';
+import { nextSteps } from '../../../../../src/cli/commands/job/next-steps.ts';
+
+it.each([
+  ['a target was busy', [expect.stringContaining('job resume')]],
+  ['the run stopped because web1 has executed the later run 2', []],
+])('offers to resume a failed run only if no later run has superseded it: %s', (reason, steps) => {
+  const targets = [
+    { node: 'web1', state: 'succeeded' },
+    { node: 'web2', state: 'not-started' },
+  ];
+  const status = { id: '1', state: 'failed', reason, targets, plan: { rollout: {} } };
+  expect(nextSteps(status, 'reeve', { 'rpc-addr': '' })).toEqual(steps);
+});
