@@ -65,6 +65,7 @@ export function nextSteps(status: RunStatus, program: string, flags: Flags): str
         failures.length > 0 ? 'Skip the failed targets' : 'Resume the run',
         job('resume', ...budget, id),
       ]);
+    if (state === 'interrupted') steps.push(['Cancel the run', job('cancel', id)]);
     if (targets.some(hasLaterRun)) {
       const rest = failures.some(hasLaterRun) ? ['-retry-failed'] : budget;
       steps.push(['Overwrite the later run', job('resume', '-overwrite', ...rest, id)]);

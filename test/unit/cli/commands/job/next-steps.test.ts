@@ -12,3 +12,11 @@ it.each([
   const status = { id: '1', state: 'failed', reason, targets, plan: { rollout: {} } };
   expect(nextSteps(status, 'reeve', { 'rpc-addr': '' })).toEqual(steps);
 });
+
+it('offers to resume or cancel an interrupted run', () => {
+  const status = { id: '1', state: 'interrupted', targets: [], plan: { rollout: {} } };
+  expect(nextSteps(status, 'reeve', { 'rpc-addr': '' })).toEqual([
+    'Resume the run: reeve job resume 1',
+    'Cancel the run: reeve job cancel 1',
+  ]);
+});
