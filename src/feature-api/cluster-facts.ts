@@ -2,7 +2,7 @@ import type { MemberInfo } from '../events/event.ts';
 import type { ProfileName } from '../swim/config.ts';
 import { PROFILES } from '../swim/config.ts';
 import { EXCHANGES } from '../swim/exchange/push-pull.ts';
-import type { ClusterFacts } from '../view-policy/governor-types.ts';
+import type { ClusterFacts } from '../view-policy/types.ts';
 import type { FeatureHost } from './feature-host.ts';
 
 /**

@@ -20,7 +20,7 @@ export interface HandlerRuns {
   sparedRunsEnded(): Promise<void>;
 }
 
-/** The hooks through which the agent drives a feature. `src/agent/features.ts` lists the features. */
+/** The hooks through which the agent drives a feature. `src/agent/features/features.ts` lists the features. */
 export interface Feature<C = unknown> {
   /** Handlers for the feature's API operations, which `src/api/operations.ts` declares. */
   readonly operations: Partial<OperationHandlers>;

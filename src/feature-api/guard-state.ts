@@ -2,8 +2,8 @@ import { LEFT_OUT } from '../api/renderers.ts';
 import * as s from '../api/schema.ts';
 import { oneLine } from '../system/log/log-rate-limit.ts';
 import { nodeOf } from '../view-policy/entries.ts';
-import type { GuardStateStore, SavedGuardState } from '../view-policy/governor-types.ts';
 import { type Span, spanOf } from '../view-policy/presence.ts';
+import type { GuardStateStore, SavedGuardState } from '../view-policy/types.ts';
 import type { StartupHost } from './feature-host.ts';
 import { entriesOfHost, nameOnlyEntry, SAVED_HOST, savedHosts } from './saved-entries.ts';
 

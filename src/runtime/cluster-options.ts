@@ -8,7 +8,7 @@ import { RELEASE } from '../base/release.ts';
 import type { Trace } from '../base/trace.ts';
 import type { ClusterEvent } from '../events/event.ts';
 import { MAX_PROTOCOL, type ResumeState, SERF_DEFAULTS, type SerfConfig } from '../serf/config.ts';
-import type { Finding } from '../serf/findings.ts';
+import type { Finding } from '../serf/member-observations.ts';
 import { resumedConfig } from '../serf/snapshot/resume.ts';
 import type { RestoredConfig } from '../serf/snapshot/snapshot.ts';
 import { PROFILES, type ProfileName, SWIM_DEFAULTS, type SwimConfig } from '../swim/config.ts';

@@ -17,7 +17,7 @@ import type { SwimOptions } from '../swim/swim.ts';
 import { type SerfClocks, startClocks } from './clocks/lamport.ts';
 import type { SerfConfig } from './config.ts';
 import type { SerfEffects } from './effects.ts';
-import type { Finding } from './findings.ts';
+import type { Finding } from './member-observations.ts';
 
 export interface SerfOptions {
   readonly config: SerfConfig;

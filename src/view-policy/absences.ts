@@ -2,8 +2,8 @@ import { isAbsentEphemeral } from '../events/ephemeral.ts';
 import type { MemberInfo } from '../events/event.ts';
 import { filtersMaintenance, isInMaintenance } from './balancer.ts';
 import { memberOf, nodeOf, placeOf, type ViewEntry } from './entries.ts';
-import type { ClusterFacts, GovernorOptions } from './governor-types.ts';
 import type { Span } from './presence.ts';
+import type { ClusterFacts, GovernorOptions } from './types.ts';
 import { provided, type Selection, selects } from './view.ts';
 
 type Host = Pick<Span, 'node' | 'place'>;

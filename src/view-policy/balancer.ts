@@ -1,8 +1,8 @@
 import { MAINT_TAG } from '../api/service.ts';
 import type { MemberInfo } from '../events/event.ts';
 import { nodeOf, type ViewEntry } from './entries.ts';
-import type { ClusterFacts, GovernorStatus } from './governor-types.ts';
 import { isBlocking } from './guards.ts';
+import type { ClusterFacts, GovernorStatus } from './types.ts';
 import { select, type ViewFilter } from './view.ts';
 
 /** A renderer or state handler whose result depends on maintenance mode. A drain waits for every balancer. */

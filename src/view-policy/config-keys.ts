@@ -1,7 +1,7 @@
 import type { BlockFields, Stated } from '../base/config-spec.ts';
 import { CodedError } from '../base/errors.ts';
 import type { Amount } from './config.ts';
-import type { ActingRules } from './governor-types.ts';
+import type { ActingRules } from './types.ts';
 import { SELF_RULES, SERVICE_RULES } from './view.ts';
 
 /** The fields that control when `state` handlers and renderers act. */

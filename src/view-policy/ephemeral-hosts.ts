@@ -2,8 +2,8 @@ import type { Millis } from '../base/machine.ts';
 import { EPHEMERAL_TIMEOUT_MS, isEphemeral, mayRemoveEphemeral } from '../events/ephemeral.ts';
 import type { MemberInfo } from '../events/event.ts';
 import { nodeOf, type ViewEntry } from './entries.ts';
-import type { GuardState } from './governor-types.ts';
 import type { Presence } from './presence.ts';
+import type { GuardState } from './types.ts';
 
 /**
  * Finds the ephemeral hosts that were removed from the member list. After a restart, a host may be unlisted only

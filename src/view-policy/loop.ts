@@ -5,16 +5,10 @@ import type { TraceLevel } from '../base/trace.ts';
 import type { MemberInfo } from '../events/event.ts';
 import { AppliedViews, type Balancer, isInMaintenance, mayList } from './balancer.ts';
 import { isSameEntry, nodeOf, reusing } from './entries.ts';
-import { Governor } from './governor.ts';
-import type {
-  Action,
-  ClusterFacts,
-  GovernorOptions,
-  GuardStateStore,
-  SavedGuardState,
-} from './governor-types.ts';
 import { isBlocking } from './guards.ts';
 import { differsOnlyInTags } from './saved-state.ts';
+import type { Action, ClusterFacts, GovernorOptions, GuardStateStore, SavedGuardState } from './types.ts';
+import { Governor } from './update-scheduler.ts';
 
 /** How often a continuing hold is logged again. */
 const HOLD_LOG_INTERVAL_MS: Millis = 10 * 60_000;

@@ -1,10 +1,10 @@
 import type { Millis } from '../base/machine.ts';
 import type { GuardConfig } from './config.ts';
-import type { ClusterFacts } from './governor-types.ts';
+import type { Verdict } from './guard-evaluator.ts';
 import type { Margin } from './guards.ts';
-import type { Verdict } from './keeper.ts';
 import { inDrawnOrder } from './reachability.ts';
 import type { SamplePings } from './sample-pings.ts';
+import type { ClusterFacts } from './types.ts';
 
 /**
  * For this long after any member fails, this node treats unanswered pings as a sign of a partition. During this time, a

@@ -2,7 +2,7 @@ import type { Millis } from '../base/machine.ts';
 import { keepNewest } from '../base/newest.ts';
 import { isInMaintenance } from './balancer.ts';
 import { nodeOf, serviceOf, type ViewEntry } from './entries.ts';
-import type { ClusterFacts } from './governor-types.ts';
+import type { ClusterFacts } from './types.ts';
 
 /** As long as a failed member stays listed by default. */
 const MAX_OUTAGE_MS: Millis = 24 * 3_600_000;

@@ -1,5 +1,5 @@
 import { nodeOf, type ViewEntry } from './entries.ts';
-import type { ClusterFacts } from './governor-types.ts';
+import type { ClusterFacts } from './types.ts';
 
 /**
  * The state of a primary (`"fallback": false`) that has a standby and is no longer selected.

@@ -1,6 +1,6 @@
 import { isSameEntry } from './entries.ts';
-import type { SavedGuardState } from './governor-types.ts';
 import type { Span } from './presence.ts';
+import type { SavedGuardState } from './types.ts';
 
 /** True if two states are the same apart from their times and the tags of their entries. */
 export function differsOnlyInTags(a: SavedGuardState, b: SavedGuardState): boolean {

@@ -1,5 +1,5 @@
 import type { SettingsSource, SettingValues } from '../api/settings.ts';
-import type { SettingsUse } from './governor-types.ts';
+import type { SettingsUse } from './types.ts';
 import type { View } from './view.ts';
 
 export const NO_SETTINGS: SettingValues = new Map();

@@ -1,7 +1,7 @@
 import { SET_ASIDE_HOLD } from '../api/handlers.ts';
 import type { Millis } from '../base/machine.ts';
 import { plural } from '../base/text.ts';
-import type { ClusterFacts, GovernorOptions } from './governor-types.ts';
+import type { ClusterFacts, GovernorOptions } from './types.ts';
 import { selects } from './view.ts';
 
 /** If service definitions cannot be fetched, the first action waits at most this long for the definitions. */

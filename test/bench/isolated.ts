@@ -1,7 +1,7 @@
 import { spawnSync } from 'node:child_process';
 import { networkInterfaces } from 'node:os';
 import { fileURLToPath } from 'node:url';
-import { findProgram } from '../../src/cli/recipes/checker.ts';
+import { findProgram } from '../../src/recipes/checker.ts';
 import { NO_NAMESPACES } from '../support/host/network.ts';
 
 /** Support for benchmarks that start other vendors' servers, which must not be able to reach a network. */

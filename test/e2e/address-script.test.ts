@@ -3,7 +3,7 @@ import { symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { findProgram } from '../../src/cli/recipes/checker.ts';
+import { findProgram } from '../../src/recipes/checker.ts';
 import { reeveCommand } from '../support/agents.ts';
 import { folderOfTest } from '../support/folder.ts';
 import { type Lan, lan } from '../support/host/lan.ts';

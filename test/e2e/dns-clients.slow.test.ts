@@ -1,7 +1,7 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
-import { findProgram } from '../../src/cli/recipes/checker.ts';
+import { findProgram } from '../../src/recipes/checker.ts';
 import { reeveCommand, stopAll } from '../support/agents.ts';
 import { folderOfFile } from '../support/folder.ts';
 import { DnsHost, UPSTREAM_IP } from '../support/host/dns-host.ts';

@@ -1,5 +1,5 @@
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { findProgram } from '../../src/cli/recipes/checker.ts';
+import { findProgram } from '../../src/recipes/checker.ts';
 import { reeveCommand } from '../support/agents.ts';
 import { lan } from '../support/host/lan.ts';
 import { NO_NAMESPACES } from '../support/host/network.ts';

@@ -1,7 +1,7 @@
 import { mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { afterEach, expect, it } from 'vitest';
-import { digest } from '../../src/cli/recipes/record.ts';
+import { digest } from '../../src/recipes/record.ts';
 import { startReeve, stopAll, waitForMember } from '../support/agents.ts';
 import { folderOfTest } from '../support/folder.ts';
 import { frozenPath } from '../support/releases.ts';

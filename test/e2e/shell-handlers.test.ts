@@ -2,8 +2,8 @@ import { spawnSync } from 'node:child_process';
 import { readdirSync, readFileSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeEach, describe, expect, it } from 'vitest';
-import { findProgram } from '../../src/cli/recipes/checker.ts';
 import { haproxySections } from '../../src/features/render/adopted/haproxy.ts';
+import { findProgram } from '../../src/recipes/checker.ts';
 import { folderOfTest } from '../support/folder.ts';
 import { needs, skipWithout } from '../support/machine.ts';
 

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import type { Governor } from '../../src/view-policy/governor.ts';
-import type { Action } from '../../src/view-policy/governor-types.ts';
+import type { Action } from '../../src/view-policy/types.ts';
+import type { Governor } from '../../src/view-policy/update-scheduler.ts';
 import { facts, governor } from '../unit/view-policy/samples.ts';
 
 /** One thing that happens to a governor. */

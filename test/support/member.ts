@@ -1,7 +1,7 @@
 import type { MemberInfo } from '../../src/events/event.ts';
-import type { ClusterFacts } from '../../src/view-policy/governor-types.ts';
 import { ReachabilitySweep } from '../../src/view-policy/reachability.ts';
 import type { Ping } from '../../src/view-policy/sample-pings.ts';
+import type { ClusterFacts } from '../../src/view-policy/types.ts';
 
 /** An alive member at 127.0.0.1 with Serf's defaults. `more` overrides fields. */
 export function member(name: string, more: Partial<MemberInfo> = {}): MemberInfo {

@@ -124,7 +124,6 @@ const NESTED: Readonly<Record<string, string>> = {
   'agent/config/files': 'config',
   'agent/config/read': 'config',
   'handlers/member-events/ledger': 'handlers/ledger',
-  'cli/recipes': 'recipes',
   'index.ts': 'index',
 };
 

@@ -22,12 +22,12 @@ const PRODUCERS: readonly (readonly [phrase: string, path: string, code?: RegExp
   ['no key changed', RELOAD, /'no key' : .*\} changed/],
   ['only after a restart', RELOAD],
   ['keyring_file', 'agent/config/table/keys-node.ts', /keyring_file: \{/],
-  ['"keyring-file"', 'agent/keyring-drift.ts', /what: 'keyring-file'/],
-  ['duty-interface', 'agent/duty-interfaces.ts'],
+  ['"keyring-file"', 'agent/warnings/keyring-drift.ts', /what: 'keyring-file'/],
+  ['duty-interface', 'agent/warnings/duty-interfaces.ts'],
   ['verdict.: null', 'api/checks.ts', /verdict: /],
   ['add -force', 'cli/commands/keys/rotate.ts'],
   ['Wrote ', 'cli/commands/setup'],
-  ['^# The recipe ', 'cli/recipes/drop-in.ts', /'# The recipe '/],
+  ['^# The recipe ', 'recipes/drop-in.ts', /'# The recipe '/],
 ];
 
 /** These match the output of apt, the kernel and the role itself, or systemd's directives. */

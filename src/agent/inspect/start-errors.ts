@@ -5,8 +5,8 @@ import { refuseNoSnapshot } from '../../runtime/snapshot/disk.ts';
 import { checkSocketPath } from '../../servers/rpc/server/listener.ts';
 import type { AgentConfig } from '../config/config.ts';
 import type { ConfigKey } from '../config/table/table.ts';
-import { nodeConfigErrors, readStartState, type StartState } from '../start-node.ts';
-import { rpcPort } from '../start-rpc.ts';
+import { nodeConfigErrors, readStartState, type StartState } from '../start/node.ts';
+import { rpcPort } from '../start/rpc-server.ts';
 
 /** An error that would prevent startup, with the configuration keys that may have caused the error. */
 export interface StartError {

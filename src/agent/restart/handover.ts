@@ -3,7 +3,7 @@ import { NO_BYTES } from '../../base/bytes.ts';
 import { reconfiguredTags } from '../../feature-api/agent-tags.ts';
 import type { FeatureHost } from '../../feature-api/feature-host.ts';
 import type { AgentConfig } from '../config/config.ts';
-import type { StartState } from '../start-node.ts';
+import type { StartState } from '../start/node.ts';
 import type { Handover } from './messages.ts';
 
 /** Collects the state of an agent whose node and features have stopped. */

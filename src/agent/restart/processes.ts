@@ -2,7 +2,7 @@ import { CodedError } from '../../base/errors.ts';
 import { collectAll } from '../../system/idle-gc.ts';
 import { startTimeout } from '../../system/timers.ts';
 import { FORWARDED_SIGNALS } from '../signals.ts';
-import { probeStateDirectory } from '../state-dir.ts';
+import { probeStateDirectory } from '../state/directory.ts';
 import { launcher, RESTART_VARIABLE } from './launch.ts';
 import { connectToRelay, type Partner, type SocketPartner } from './socket-partner.ts';
 import { type FromSupervisor, Supervisor, type ToSupervisor } from './supervisor.ts';

@@ -2,7 +2,7 @@ import { isIP } from 'node:net';
 import { networkInterfaces } from 'node:os';
 import type { HealthProblem } from '../../api/health.ts';
 import { tryOr } from '../../base/try-or.ts';
-import type { OutsideNames } from '../../view-policy/governor-types.ts';
+import type { OutsideNames } from '../../view-policy/types.ts';
 import type { ComposedBlock } from './file/compose.ts';
 import type { OutsideHost } from './file/host-lines.ts';
 import type { RendererSpec } from './spec.ts';

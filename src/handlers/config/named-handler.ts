@@ -1,7 +1,7 @@
 import type { EventFilter } from '../../events/filter.ts';
 import type { RetryRule } from '../../system/scripts/retry.ts';
 import type { NamedProgram } from '../../system/scripts/spec.ts';
-import type { ActingRules } from '../../view-policy/governor-types.ts';
+import type { ActingRules } from '../../view-policy/types.ts';
 import type { ViewFilter } from '../../view-policy/view.ts';
 
 /** A named handler, as defined by the configuration key `handlers`. */

@@ -3,7 +3,7 @@ import { byName } from '../../base/text.ts';
 import { memberJson } from '../../events/json.ts';
 import type { ProgramSelf } from '../../system/scripts/environment.ts';
 import { byService, countText, instancesIn, membersIn, type ViewEntry } from '../../view-policy/entries.ts';
-import type { Action } from '../../view-policy/governor-types.ts';
+import type { Action } from '../../view-policy/types.ts';
 import { changeBetween, inputEntries } from '../../view-policy/view.ts';
 
 /** Builds a state handler's input. `before` is the view of its last successful run, given only if it selects service instances. */

@@ -7,9 +7,9 @@ import { programVariables, runNamedProgram } from '../../system/scripts/program.
 import { recordedRun } from '../../system/scripts/runner.ts';
 import type { Balancer } from '../../view-policy/balancer.ts';
 import type { ViewEntry } from '../../view-policy/entries.ts';
-import type { Action, GovernorOptions } from '../../view-policy/governor-types.ts';
 import { type Governed, GovernorLoop } from '../../view-policy/loop.ts';
 import { isSameSettings, NO_SETTINGS } from '../../view-policy/settings-input.ts';
+import type { Action, GovernorOptions } from '../../view-policy/types.ts';
 import { changeBetween, isUnchanged, select } from '../../view-policy/view.ts';
 import type { NamedHandlerSpec } from '../config/named-handler.ts';
 import type { DryRun, Handler, HandlerParts } from '../handler.ts';

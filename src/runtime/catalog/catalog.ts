@@ -1,8 +1,8 @@
 import type { ServiceCatalog, ServiceInstance } from '../../api/services.ts';
 import type { MemberInfo } from '../../events/event.ts';
+import type { Statements } from './announced-services.ts';
 import { InstanceIndex } from './instance-index.ts';
 import { buildInstances, NO_INSTANCES } from './instances.ts';
-import type { Statements } from './statements.ts';
 
 /** The member list from which the catalog is derived. */
 export interface MemberSource {

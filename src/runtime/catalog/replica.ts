@@ -3,10 +3,10 @@ import { Counters } from '../../base/counters.ts';
 import type { Millis } from '../../base/machine.ts';
 import type { Random } from '../../base/random.ts';
 import type { MemberInfo } from '../../events/event.ts';
+import { Statements } from './announced-services.ts';
 import { Catalog, type MemberSource } from './catalog.ts';
 import type { ServiceDocument } from './document.ts';
 import { Fetcher, type FetcherParts } from './fetcher.ts';
-import { Statements } from './statements.ts';
 import { announcementOf } from './tag.ts';
 
 /** The direct-channel topic that members use to request a service document by its digest. */

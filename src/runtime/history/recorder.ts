@@ -7,7 +7,7 @@ import { HEALTH_TAG, NEVER_PASSED_TAG, type Verdict } from '../../api/service.ts
 import { SERVICES_TAG, type ServiceCatalog } from '../../api/services.ts';
 import { hostPort, ipText } from '../../base/address.ts';
 import type { ClusterEvent, MemberInfo } from '../../events/event.ts';
-import type { Finding } from '../../serf/findings.ts';
+import type { Finding } from '../../serf/member-observations.ts';
 import type { Unanswered } from '../../swim/findings.ts';
 import { clock } from '../../system/local-time.ts';
 import {

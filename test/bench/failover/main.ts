@@ -2,7 +2,7 @@ import { mkdtempSync } from 'node:fs';
 import { loadavg, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { exitWithUsage, readArguments, wholeNumber } from '../../../scripts/lib/arguments.ts';
-import { findProgram } from '../../../src/cli/recipes/checker.ts';
+import { findProgram } from '../../../src/recipes/checker.ts';
 import { lan } from '../../support/host/lan.ts';
 import { NO_NAMESPACES } from '../../support/host/network.ts';
 import { removeFolder } from '../../support/remove-folder.ts';

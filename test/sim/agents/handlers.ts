@@ -1,6 +1,6 @@
 import '../../support/checked-ledger.ts';
 import type { AgentConfig } from '../../../src/agent/config/config.ts';
-import type { HostFeatureSources } from '../../../src/agent/host-features.ts';
+import type { HostFeatureSources } from '../../../src/agent/features/host-features.ts';
 import { CodedError } from '../../../src/base/errors.ts';
 import type { FeatureHost } from '../../../src/feature-api/feature-host.ts';
 import { Renderers } from '../../../src/features/render/feature.ts';

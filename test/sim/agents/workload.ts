@@ -1,4 +1,4 @@
-import type { Surroundings } from '../../../src/agent/surroundings.ts';
+import type { Surroundings } from '../../../src/agent/start/system-adapters.ts';
 import type { Millis } from '../../../src/base/machine.ts';
 import type { MemberEvent } from '../../../src/events/event.ts';
 import type { Agent, AgentEnd } from './agent.ts';

@@ -5,7 +5,7 @@ export const LOCAL_STATE_MUTATIONS: readonly Mutation[] = [
   {
     name: 'services: a restarted member does not take its incarnation from the clock',
     scenarios: 'services',
-    file: 'src/agent/start-node.ts',
+    file: 'src/agent/start/node.ts',
     from: 'lastIncarnation: incarnationAt(wall)',
     to: 'lastIncarnation: 0',
   },

@@ -6,7 +6,7 @@ import type { TraceRecord } from '../../../src/base/trace.ts';
 import type { ClusterEvent, MemberInfo, QueryEvent } from '../../../src/events/event.ts';
 import { SERF_DEFAULTS, type SerfConfig } from '../../../src/serf/config.ts';
 import type { Outcome, QueryAnswer, QueryTally, SerfEffects } from '../../../src/serf/effects.ts';
-import type { Finding } from '../../../src/serf/findings.ts';
+import type { Finding } from '../../../src/serf/member-observations.ts';
 import { Serf } from '../../../src/serf/serf.ts';
 import type { World } from '../../../src/sim/world/world.ts';
 import type { SwimConfig } from '../../../src/swim/config.ts';

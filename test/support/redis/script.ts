@@ -3,7 +3,7 @@ import { mkdirSync, mkdtempSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { recipeDirectory } from '../../../src/cli/entry.ts';
-import { findProgram } from '../../../src/cli/recipes/checker.ts';
+import { findProgram } from '../../../src/recipes/checker.ts';
 import { removeFolder } from '../remove-folder.ts';
 import { until } from '../until.ts';
 import { REDIS_PORT, RedisServer } from './server.ts';

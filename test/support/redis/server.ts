@@ -2,7 +2,7 @@ import { type ChildProcess, execFile, spawn } from 'node:child_process';
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { findProgram } from '../../../src/cli/recipes/checker.ts';
+import { findProgram } from '../../../src/recipes/checker.ts';
 import { kill } from '../agents.ts';
 import { until } from '../until.ts';
 

@@ -1,7 +1,7 @@
 import { chmodSync, existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import { startRpc } from '../../../src/agent/start-rpc.ts';
+import { startRpc } from '../../../src/agent/start/rpc-server.ts';
 import { CodedError } from '../../../src/base/errors.ts';
 import { MAX_FLUSH_MS } from '../../../src/system/log/background-file.ts';
 import { folderOfTest } from '../../support/folder.ts';

@@ -1,7 +1,7 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
-import { savedFile, TAGS_FILE } from '../../../src/agent/saved-files.ts';
+import { savedFile, TAGS_FILE } from '../../../src/agent/state/tags-and-keyring.ts';
 import { AgentTags } from '../../../src/feature-api/agent-tags.ts';
 import { SYSTEM_CLOCK } from '../../../src/runtime/platform.ts';
 import { folderOfTest } from '../../support/folder.ts';

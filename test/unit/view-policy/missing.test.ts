@@ -1,6 +1,6 @@
 import { describe, expect, it, vi } from 'vitest';
 import type { GuardConfig } from '../../../src/view-policy/config.ts';
-import type { ClusterFacts, GovernorOptions } from '../../../src/view-policy/governor-types.ts';
+import type { ClusterFacts, GovernorOptions } from '../../../src/view-policy/types.ts';
 import { reachabilitySweep } from '../../support/member.ts';
 import { ALIVE_ONLY } from './samples.ts';
 import { MINUTE, SECOND, Watch } from './watch.ts';

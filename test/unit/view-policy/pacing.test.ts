@@ -3,7 +3,7 @@ import { RecentMembers } from '../../../src/features/duties/core/recent-members.
 import type { FlapConfig } from '../../../src/view-policy/config.ts';
 import { Debounce } from '../../../src/view-policy/debounce.ts';
 import { FlapDamping } from '../../../src/view-policy/flaps.ts';
-import { splayOf } from '../../../src/view-policy/governor.ts';
+import { splayOf } from '../../../src/view-policy/update-scheduler.ts';
 import { facts } from './samples.ts';
 
 describe('debounce', () => {

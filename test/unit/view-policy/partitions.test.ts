@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import type { GuardState } from '../../../src/view-policy/governor-types.ts';
+import type { GuardState } from '../../../src/view-policy/types.ts';
 import { reachabilitySweep } from '../../support/member.ts';
 import { member, members } from './samples.ts';
 import { failed, MINUTE, SECOND, TEN, Watch } from './watch.ts';

@@ -4,7 +4,7 @@ import { CodedError } from '../../../src/base/errors.ts';
 import { parseState, stateJson } from '../../../src/feature-api/guard-state.ts';
 import { listedInstances } from '../../../src/features/render/template/listed-instances.ts';
 import type { GuardConfig } from '../../../src/view-policy/config.ts';
-import type { ClusterFacts, GuardState } from '../../../src/view-policy/governor-types.ts';
+import type { ClusterFacts, GuardState } from '../../../src/view-policy/types.ts';
 import { viewFilter } from '../../../src/view-policy/view.ts';
 import { member, members } from './samples.ts';
 import { MINUTE, SECOND, Watch } from './watch.ts';

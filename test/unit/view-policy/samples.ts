@@ -2,8 +2,8 @@ import { stated } from '../../../src/base/config-spec.ts';
 import type { MemberInfo, MemberStatus } from '../../../src/events/event.ts';
 import { DEFAULT_RETRY, type GuardConfig } from '../../../src/view-policy/config.ts';
 import { POLICY_FIELDS, policyOf } from '../../../src/view-policy/config-keys.ts';
-import { Governor } from '../../../src/view-policy/governor.ts';
-import type { ClusterFacts, GovernorOptions } from '../../../src/view-policy/governor-types.ts';
+import type { ClusterFacts, GovernorOptions } from '../../../src/view-policy/types.ts';
+import { Governor } from '../../../src/view-policy/update-scheduler.ts';
 import { viewFilter } from '../../../src/view-policy/view.ts';
 import { member as aMember, clusterFacts, ownAddress } from '../../support/member.ts';
 

@@ -9,9 +9,9 @@ import { compileTemplate } from '../../../src/features/render/template/template.
 import { templateValues } from '../../../src/features/render/template/values.ts';
 import { stateInput } from '../../../src/handlers/input/state-input.ts';
 import { DEFAULT_RETRY } from '../../../src/view-policy/config.ts';
-import { Governor } from '../../../src/view-policy/governor.ts';
-import type { ClusterFacts } from '../../../src/view-policy/governor-types.ts';
 import { MAX_CATALOG_WAIT_MS } from '../../../src/view-policy/settle.ts';
+import type { ClusterFacts } from '../../../src/view-policy/types.ts';
+import { Governor } from '../../../src/view-policy/update-scheduler.ts';
 import { inputEntries, select, viewFilter } from '../../../src/view-policy/view.ts';
 import { clusterFacts, reachabilitySweep } from '../../support/member.ts';
 import { spec } from '../features/render/samples.ts';

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import type { SettingsSource } from '../../../src/api/settings.ts';
-import type { Governor } from '../../../src/view-policy/governor.ts';
+import type { Governor } from '../../../src/view-policy/update-scheduler.ts';
 import { facts, governor } from './samples.ts';
 
 const COLOR = { keys: ['color'], isRequired: true };

@@ -1,6 +1,6 @@
 import { DEFAULT_RETRY, type GuardConfig } from '../../../src/view-policy/config.ts';
-import { Governor } from '../../../src/view-policy/governor.ts';
-import type { ClusterFacts, GovernorOptions, GuardState } from '../../../src/view-policy/governor-types.ts';
+import type { ClusterFacts, GovernorOptions, GuardState } from '../../../src/view-policy/types.ts';
+import { Governor } from '../../../src/view-policy/update-scheduler.ts';
 import { ALIVE_ONLY, DEFAULT_GUARDS, facts } from './samples.ts';
 
 export const SECOND = 1_000;

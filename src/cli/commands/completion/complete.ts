@@ -176,7 +176,7 @@ function sourcesOf(context: CommandContext): Sources {
   return {
     interfaces: async () => Object.keys(networkInterfaces()).map((word) => ({ word, doc: '' })),
     installed: async (given) => {
-      const { installedIn } = await import('../../recipes/record.ts');
+      const { installedIn } = await import('../../../recipes/record.ts');
       const directory = given.find(({ name }) => name === 'config-dir')?.value ?? DEFAULT_CONFIG_DIR;
       return installedIn(directory).map(({ name, target }) => ({ word: name, doc: target }));
     },
@@ -191,7 +191,7 @@ function sourcesOf(context: CommandContext): Sources {
         (await client.members()).map(({ name, status }) => ({ word: name, doc: status })),
       ),
     recipes: async () => {
-      const { findRecipe, recipeNames } = await import('../../recipes/find.ts');
+      const { findRecipe, recipeNames } = await import('../../../recipes/find.ts');
       const folder = recipeDirectory();
       return recipeNames(folder).map((word) => ({ word, doc: findRecipe(folder, word).summary }));
     },

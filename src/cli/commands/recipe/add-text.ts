@@ -1,9 +1,9 @@
 import { unifiedDiff } from '../../../features/render/diff.ts';
+import type { InstallPlan, PlannedFile } from '../../../recipes/install.ts';
+import type { Choice } from '../../../recipes/options.ts';
+import { notesOf } from '../../../recipes/options.ts';
 import { goJson, type Json } from '../../format.ts';
 import { GAP, tableLines } from '../../layout.ts';
-import type { InstallPlan, PlannedFile } from '../../recipes/install.ts';
-import type { Choice } from '../../recipes/options.ts';
-import { notesOf } from '../../recipes/options.ts';
 import { printable } from '../../style.ts';
 import { type Fit, needsMarkers } from './adopt.ts';
 import type { NextStep } from './agents.ts';

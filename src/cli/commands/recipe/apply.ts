@@ -1,5 +1,6 @@
 import { systemHost } from '../../../agent/config/host.ts';
 import { readConfiguration } from '../../../agent/config/load.ts';
+import type { PlannedFile } from '../../../recipes/install.ts';
 import { agentArguments, unixListenerOf } from '../../../system/programs/processes.ts';
 import { APPLY_DROP_INS } from '../../../system/systemd/drop-ins.ts';
 import { readServiceRecord } from '../../../system/systemd/service-record.ts';
@@ -7,7 +8,6 @@ import { SERVICE_UNIT, systemctl } from '../../../system/systemd/systemctl.ts';
 import { splitLine } from '../../argv.ts';
 import { type CommandContext, failure } from '../../command.ts';
 import type { FlagValues, RPC_FLAGS } from '../../flags.ts';
-import type { PlannedFile } from '../../recipes/install.ts';
 import { requestReload, showReload } from '../reload/request.ts';
 import { reloadService } from '../reload/service.ts';
 import { runFlags } from '../run.ts';

@@ -1,12 +1,12 @@
 import { resolve } from 'node:path';
+import { findRecipe, recipeNames } from '../../../recipes/find.ts';
+import { isOutdated } from '../../../recipes/install.ts';
+import { editedFiles, installedIn } from '../../../recipes/record.ts';
 import { defineCommand, EXIT } from '../../command.ts';
 import { recipeDirectory } from '../../entry.ts';
 import { outputFormat } from '../../flags.ts';
 import { goJson } from '../../format.ts';
 import { tableLines } from '../../layout.ts';
-import { findRecipe, recipeNames } from '../../recipes/find.ts';
-import { isOutdated } from '../../recipes/install.ts';
-import { editedFiles, installedIn } from '../../recipes/record.ts';
 import { RECIPE_FLAGS } from './flags.ts';
 
 export const command = defineCommand({

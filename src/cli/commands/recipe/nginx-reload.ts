@@ -1,7 +1,7 @@
+import { testNginxChange } from '../../../recipes/adopt/nginx-test.ts';
+import { type InstallRequest, planInstall } from '../../../recipes/install.ts';
+import { type Choice, installedPath } from '../../../recipes/options.ts';
 import type { CommandContext } from '../../command.ts';
-import { testNginxChange } from '../../recipes/adopt/nginx-test.ts';
-import { type InstallRequest, planInstall } from '../../recipes/install.ts';
-import { type Choice, installedPath } from '../../recipes/options.ts';
 import { printable } from '../../style.ts';
 import { processesHere } from './agents.ts';
 import { nextText, type TargetRequest } from './target-change.ts';

@@ -1,13 +1,8 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import type { RendererSpec } from '../../../features/render/spec.ts';
-import { decodeText } from '../../../system/files/decode-text.ts';
-import { systemctl } from '../../../system/systemd/systemctl.ts';
-import { type CommandContext, defineCommand, EXIT, failure, usageError } from '../../command.ts';
-import { outputFormat } from '../../flags.ts';
-import { goJson } from '../../format.ts';
-import type { JsonObject } from '../../recipes/recipe.ts';
-import { installedIn, readRecord } from '../../recipes/record.ts';
+import type { JsonObject } from '../../../recipes/recipe.ts';
+import { installedIn, readRecord } from '../../../recipes/record.ts';
 import {
   cleanBlock,
   listenersIn,
@@ -17,7 +12,12 @@ import {
   remove,
   type TargetState,
   targetState,
-} from '../../recipes/remove.ts';
+} from '../../../recipes/remove.ts';
+import { decodeText } from '../../../system/files/decode-text.ts';
+import { systemctl } from '../../../system/systemd/systemctl.ts';
+import { type CommandContext, defineCommand, EXIT, failure, usageError } from '../../command.ts';
+import { outputFormat } from '../../flags.ts';
+import { goJson } from '../../format.ts';
 import { hasServiceUnit } from '../systemd-unit.ts';
 import { type NextStep, nextStep } from './agents.ts';
 import { applyStep } from './apply.ts';

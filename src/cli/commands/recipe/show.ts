@@ -1,13 +1,13 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
+import { recipeText } from '../../../recipes/files.ts';
+import { findRecipe } from '../../../recipes/find.ts';
+import type { Recipe } from '../../../recipes/recipe.ts';
 import { defineCommand, EXIT, usageError } from '../../command.ts';
 import { recipeDirectory } from '../../entry.ts';
 import { FORMAT_FLAGS, outputFormat } from '../../flags.ts';
 import { goJson, type Json } from '../../format.ts';
 import { nextColumnAt, tableLines } from '../../layout.ts';
-import { recipeText } from '../../recipes/files.ts';
-import { findRecipe } from '../../recipes/find.ts';
-import type { Recipe } from '../../recipes/recipe.ts';
 import { cells, fill } from '../../style.ts';
 import { reflowed } from './reflow.ts';
 

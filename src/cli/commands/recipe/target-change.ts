@@ -7,12 +7,12 @@ import { readTarget, withTarget } from '../../../features/render/file/target.ts'
 import type { RendererSpec } from '../../../features/render/spec.ts';
 import { placeholderMember } from '../../../features/render/template/listed-members.ts';
 import { compileTemplate } from '../../../features/render/template/template.ts';
+import { type InstallPlan, install } from '../../../recipes/install.ts';
+import { lostLines } from '../../../recipes/lost-lines.ts';
+import { digest, type Installed } from '../../../recipes/record.ts';
+import { templateText } from '../../../recipes/run-fixture.ts';
 import { inputEntries, select } from '../../../view-policy/view.ts';
 import type { CommandContext } from '../../command.ts';
-import { type InstallPlan, install } from '../../recipes/install.ts';
-import { lostLines } from '../../recipes/lost-lines.ts';
-import { digest, type Installed } from '../../recipes/record.ts';
-import { templateText } from '../../recipes/run-fixture.ts';
 import { type ClusterState, clusterOf } from './cluster.ts';
 import { LOADER } from './loader.ts';
 

@@ -2,23 +2,23 @@ import { readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { CodedError, messageOf } from '../../../base/errors.ts';
 import { plural, shellWord } from '../../../base/text.ts';
-import { decodeText } from '../../../system/files/decode-text.ts';
-import { type CommandContext, defineCommand, EXIT, usageError } from '../../command.ts';
-import { recipeDirectory } from '../../entry.ts';
-import { outputFormat } from '../../flags.ts';
-import { goJson, type Json } from '../../format.ts';
-import { findRecipe, isFolder, recipeNames } from '../../recipes/find.ts';
-import { isOutdated } from '../../recipes/install.ts';
-import { installedPath } from '../../recipes/options.ts';
-import type { JsonObject } from '../../recipes/recipe.ts';
-import { editedFiles, type Installed, installedIn } from '../../recipes/record.ts';
+import { findRecipe, isFolder, recipeNames } from '../../../recipes/find.ts';
+import { isOutdated } from '../../../recipes/install.ts';
+import { installedPath } from '../../../recipes/options.ts';
+import type { JsonObject } from '../../../recipes/recipe.ts';
+import { editedFiles, type Installed, installedIn } from '../../../recipes/record.ts';
 import {
   type TestReport,
   type TestRequest,
   testInstalled,
   testOutdated,
   testRecipe,
-} from '../../recipes/test-recipe.ts';
+} from '../../../recipes/test-recipe.ts';
+import { decodeText } from '../../../system/files/decode-text.ts';
+import { type CommandContext, defineCommand, EXIT, usageError } from '../../command.ts';
+import { recipeDirectory } from '../../entry.ts';
+import { outputFormat } from '../../flags.ts';
+import { goJson, type Json } from '../../format.ts';
 import { palette } from '../../style.ts';
 import { RECIPE_FLAGS } from './flags.ts';
 import { LOADER } from './loader.ts';

@@ -10,9 +10,9 @@ import { splitAtBlock } from '../../../features/render/file/block.ts';
 import { compose } from '../../../features/render/file/compose.ts';
 import { prepareRenderer } from '../../../features/render/prepare.ts';
 import type { RendererSpec } from '../../../features/render/spec.ts';
+import { readableText } from '../../../recipes/adopt/haproxy-check.ts';
 import { nodeOf } from '../../../view-policy/entries.ts';
 import { select, selects, type ViewFilter } from '../../../view-policy/view.ts';
-import { readableText } from '../../recipes/adopt/haproxy-check.ts';
 import { printable } from '../../style.ts';
 import type { ClusterState } from './cluster.ts';
 

@@ -1,4 +1,5 @@
 import { existsSync } from 'node:fs';
+import { install, type PlannedFile } from '../../../recipes/install.ts';
 import { pendingDropIns } from '../../../system/systemd/drop-ins.ts';
 import { SANDBOX_DROP_IN } from '../../../system/systemd/sandbox-drop-in.ts';
 import { readServiceRecord } from '../../../system/systemd/service-record.ts';
@@ -7,7 +8,6 @@ import { UnitAccess } from '../../../system/systemd/unit-access.ts';
 import { readUnit } from '../../../system/systemd/unit-files.ts';
 import { hasReadOnlyView } from '../../../system/systemd/unit-mounts.ts';
 import { type CommandContext, defineCommand, EXIT, failure, usageError } from '../../command.ts';
-import { install, type PlannedFile } from '../../recipes/install.ts';
 import { earlierFile } from '../recipe/apply.ts';
 import { restartService } from '../service-restart/launch.ts';
 import { restoreFiles } from '../service-restart/worker.ts';

@@ -1,5 +1,5 @@
 import { DEFAULT_BIND_PORT } from '../../../agent/config/validate/address.ts';
-import { PEERS_FILE } from '../../../agent/peer-file.ts';
+import { PEERS_FILE } from '../../../agent/state/saved-peers.ts';
 import { parseHostPort } from '../../../base/address.ts';
 import { failure } from '../../command.ts';
 import { MIGRATION } from '../../join-token.ts';

@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { AgentConfig } from '../../../agent/config/config.ts';
-import { addressOptions } from '../../../agent/start-node.ts';
+import { addressOptions } from '../../../agent/start/node.ts';
 import { automaticAddress, isAutomatic } from '../../../runtime/cluster-options.ts';
 import {
   defaultInterface,

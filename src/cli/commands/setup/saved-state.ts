@@ -1,7 +1,7 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
-import { PEERS_FILE } from '../../../agent/peer-file.ts';
-import { OWNER_FILE, SET_ASIDE } from '../../../agent/state-owner.ts';
+import { OWNER_FILE, SET_ASIDE } from '../../../agent/state/owner.ts';
+import { PEERS_FILE } from '../../../agent/state/saved-peers.ts';
 import { tryOr } from '../../../base/try-or.ts';
 import type { Host } from './host.ts';
 

@@ -2,7 +2,7 @@ import { systemHost } from '../../../agent/config/host.ts';
 import { loadConfig } from '../../../agent/config/load.ts';
 import { flagsForPaths } from '../../../agent/config/read/flags.ts';
 import { parseWholeJson } from '../../../agent/config/read/json.ts';
-import { protocolOptions, readStartState } from '../../../agent/start-node.ts';
+import { protocolOptions, readStartState } from '../../../agent/start/node.ts';
 import { messageOf } from '../../../base/errors.ts';
 import { readText } from '../../../system/files/read-text.ts';
 import type { Environment } from '../../../system/programs/programs.ts';

@@ -2,7 +2,7 @@ import { dutyTags } from '../../../api/duties.ts';
 import type { Verdict } from '../../../api/service.ts';
 import type { Millis } from '../../../base/machine.ts';
 import type { MemberInfo } from '../../../events/event.ts';
-import type { ClusterFacts } from '../../../view-policy/governor-types.ts';
+import type { ClusterFacts } from '../../../view-policy/types.ts';
 import { Duty, type ViewConfidence } from './duty.ts';
 import { type LeaseLink, Leases, NO_LINK } from './leased/leases.ts';
 import type { SavedLease } from './leased/own-lease.ts';

@@ -1,7 +1,7 @@
 import type { Millis } from '../../../base/machine.ts';
 import { EPHEMERAL_TIMEOUT_MS, isEphemeral, mayRemoveEphemeral } from '../../../events/ephemeral.ts';
 import type { MemberInfo } from '../../../events/event.ts';
-import type { ClusterFacts } from '../../../view-policy/governor-types.ts';
+import type { ClusterFacts } from '../../../view-policy/types.ts';
 
 /** The maximum number of members that are remembered. In a larger cluster, the quorum is approximate. */
 const MAX_RECENT_MEMBERS = 100_000;

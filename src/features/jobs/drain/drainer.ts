@@ -13,7 +13,7 @@ import { lostMajority } from '../core/coordinator/duty-guard.ts';
 import { LEGACY_DRAIN_WAIT_MS } from '../core/drain-wait.ts';
 import type { DrainPeers } from '../core/messages.ts';
 import type { CheckSelection } from '../core/target/parts.ts';
-import type { Baseline } from '../core/target/stored.ts';
+import type { Baseline } from '../core/target/run-records.ts';
 import type { CheckState } from './answers.ts';
 import { askEach, type SendDrainRequest } from './ask.ts';
 import { type Confirmations, collectConfirmations } from './confirmations.ts';

@@ -1,7 +1,7 @@
 import type { JobCandidate } from '../../../api/jobs.ts';
 import type { DrainPeers } from '../core/messages.ts';
 import type { CheckSelection } from '../core/target/parts.ts';
-import type { Baseline } from '../core/target/stored.ts';
+import type { Baseline } from '../core/target/run-records.ts';
 
 /** What a coordinator has learned about the members that may send traffic to the run's targets. */
 export interface DrainSurvey {

@@ -8,7 +8,7 @@ import { JOB_REQUEST_TIMEOUT_MS, type Settled } from '../core/link.ts';
 import type { JOB_MESSAGES, JobMessage, JobReply } from '../core/messages.ts';
 import { JobTarget, type TargetTopic } from '../core/target/job-target.ts';
 import type { Cancel, TargetDrain, TargetParts } from '../core/target/parts.ts';
-import type { JobRules, StoreContent } from '../core/target/stored.ts';
+import type { JobRules, StoreContent } from '../core/target/run-records.ts';
 import type { DrainService } from '../drain/service.ts';
 import type { TargetRunStore } from './store.ts';
 import type { JobSystem } from './system.ts';

@@ -15,7 +15,7 @@ import { declaredJob, type JobSpec, requireStateDirectory, tagsOfJobs } from '..
 import { JOB_MESSAGES } from '../core/messages.ts';
 import { withStoreId } from '../core/tag.ts';
 import { TARGET_TOPICS } from '../core/target/job-target.ts';
-import { EMPTY_STORE, type StoreContent } from '../core/target/stored.ts';
+import { EMPTY_STORE, type StoreContent } from '../core/target/run-records.ts';
 import type { DrainService } from '../drain/service.ts';
 import { type DriverParts, TargetDriver } from './driver.ts';
 import { TargetRunStore } from './store.ts';

@@ -14,7 +14,7 @@ import {
   STORED_RUN,
   type StoreContent,
   type StoredRun,
-} from '../core/target/stored.ts';
+} from '../core/target/run-records.ts';
 
 const DIRECTORY = 'job-runs';
 const INDEX = `${DIRECTORY}/evicted.json`;

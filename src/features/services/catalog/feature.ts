@@ -5,9 +5,9 @@ import { bytesOfText, textOfBytes } from '../../../base/bytes.ts';
 import type { Millis } from '../../../base/machine.ts';
 import type { Feature } from '../../../feature-api/feature.ts';
 import type { FeatureHost } from '../../../feature-api/feature-host.ts';
+import { MAX_STORED_BYTES } from '../../../runtime/catalog/announced-services.ts';
 import { decodeDocument, MAX_DOCUMENT_BYTES } from '../../../runtime/catalog/document.ts';
 import type { ServiceReplica } from '../../../runtime/catalog/replica.ts';
-import { MAX_STORED_BYTES } from '../../../runtime/catalog/statements.ts';
 import type { Stores } from '../../../system/platform/stores.ts';
 
 /** If fetching a member's service document takes longer than this, the delay is reported as a problem. */

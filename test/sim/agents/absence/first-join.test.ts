@@ -1,5 +1,5 @@
 import { describe, expect, it, vi } from 'vitest';
-import { scrapeInstances } from '../../../../src/agent/scrape-instances.ts';
+import { scrapeInstances } from '../../../../src/agent/backends/scrape-instances.ts';
 import { MAINT_TAG } from '../../../../src/api/service.ts';
 import { SETTINGS_BEFORE_JOIN } from '../../../../src/api/settings.ts';
 import { forceLeave } from '../balancer/fleet.ts';

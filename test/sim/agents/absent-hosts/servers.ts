@@ -1,9 +1,9 @@
 import { vi } from 'vitest';
-import { startServers } from '../../../../src/agent/start-servers.ts';
+import { startServers } from '../../../../src/agent/start/servers.ts';
 import { consulFeature } from '../../../../src/features/consul/feature.ts';
+import { viewHost } from '../../../../src/features/dns/cluster-access.ts';
 import { dnsFeature } from '../../../../src/features/dns/feature.ts';
 import type { ListenerOptions } from '../../../../src/features/dns/server/listener.ts';
-import { viewHost } from '../../../../src/features/dns/view-host.ts';
 import { healthFeature } from '../../../../src/features/health/feature.ts';
 import { type HttpApi, HttpListener } from '../../../../src/servers/http/listener.ts';
 import { dnsQuery, summary } from '../../../support/dns.ts';

@@ -4,7 +4,7 @@ import { runUntil } from '../../platform/run.ts';
 import { Cluster } from './cluster.ts';
 
 vi.mock('../../../../src/features/dns/server/listener.ts', () => import('./dns-listener.ts'));
-vi.mock('../../../../src/agent/start-rpc.ts', () => ({
+vi.mock('../../../../src/agent/start/rpc-server.ts', () => ({
   startRpc: async () => ({ counters: new Map(), close: async () => undefined }),
 }));
 

@@ -8,7 +8,7 @@ import {
 } from '../../../../src/api/jobs.ts';
 import type { Millis } from '../../../../src/base/machine.ts';
 import { isSupersededBy, type Term } from '../../../../src/features/jobs/core/messages.ts';
-import type { JobRules } from '../../../../src/features/jobs/core/target/stored.ts';
+import type { JobRules } from '../../../../src/features/jobs/core/target/run-records.ts';
 import { sha256Hex } from '../../../../src/wire/digest.ts';
 import type { JobHost as Host } from './job-host.ts';
 import type { Script } from './scripts.ts';

@@ -1,7 +1,7 @@
 import type { Millis } from '../../../../src/base/machine.ts';
 import type { FeatureHost } from '../../../../src/feature-api/feature-host.ts';
 import type { SavedRun } from '../../../../src/features/jobs/core/messages.ts';
-import type { StoredRun } from '../../../../src/features/jobs/core/target/stored.ts';
+import type { StoredRun } from '../../../../src/features/jobs/core/target/run-records.ts';
 import type { Agent } from '../agent.ts';
 import type { Host } from '../host.ts';
 import { JOBS, type Scene } from './scene.ts';

@@ -1,4 +1,4 @@
-import type { Surroundings } from '../../../../src/agent/surroundings.ts';
+import type { Surroundings } from '../../../../src/agent/start/system-adapters.ts';
 import type { SettingChange } from '../../../../src/api/settings.ts';
 import type { Millis } from '../../../../src/base/machine.ts';
 import type { FeatureHost } from '../../../../src/feature-api/feature-host.ts';

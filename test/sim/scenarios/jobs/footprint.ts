@@ -11,7 +11,7 @@ import { encodeJobsTag } from '../../../../src/features/jobs/core/tag.ts';
 import { EMPTY_INPUT_DIGEST } from '../../../../src/features/jobs/core/target/admission.ts';
 import { JobTarget, TARGET_TOPICS } from '../../../../src/features/jobs/core/target/job-target.ts';
 import type { TargetParts } from '../../../../src/features/jobs/core/target/parts.ts';
-import { EMPTY_STORE } from '../../../../src/features/jobs/core/target/stored.ts';
+import { EMPTY_STORE } from '../../../../src/features/jobs/core/target/run-records.ts';
 import { SYSTEM_CLOCK } from '../../../../src/runtime/platform.ts';
 import type { DirectChannel } from '../../../../src/system/direct-channel.ts';
 import type { Stores } from '../../../../src/system/platform/stores.ts';

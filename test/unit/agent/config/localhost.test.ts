@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import type { ConfigValues } from '../../../../src/agent/config/table/table.ts';
 import { httpConfig } from '../../../../src/agent/config/validate/http.ts';
-import { rpcPort } from '../../../../src/agent/start-rpc.ts';
+import { rpcPort } from '../../../../src/agent/start/rpc-server.ts';
 
 it('listens on 127.0.0.1 if rpc_addr is localhost', () => {
   expect(rpcPort('localhost:7373')).toEqual({ host: '127.0.0.1', port: 7373 });

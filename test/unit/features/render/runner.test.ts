@@ -11,7 +11,7 @@ import { prepareRenderer } from '../../../../src/features/render/prepare.ts';
 import { RendererRunner } from '../../../../src/features/render/runner.ts';
 import type { RendererSpec } from '../../../../src/features/render/spec.ts';
 import { SYSTEM_CLOCK } from '../../../../src/runtime/platform.ts';
-import type { SavedGuardState } from '../../../../src/view-policy/governor-types.ts';
+import type { SavedGuardState } from '../../../../src/view-policy/types.ts';
 import { viewFilter } from '../../../../src/view-policy/view.ts';
 import { holdTimers } from '../../../support/held-timers.ts';
 import { has, needs } from '../../../support/machine.ts';

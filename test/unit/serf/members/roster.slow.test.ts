@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { type RosterJson, readRoster, rosterJson } from '../../../../src/agent/peer-file.ts';
+import { type RosterJson, readRoster, rosterJson } from '../../../../src/agent/state/saved-peers.ts';
 import { EPHEMERAL_TAG } from '../../../../src/events/ephemeral.ts';
 import type { PeerStore, PreviousNode } from '../../../../src/serf/config.ts';
 import type { Roster } from '../../../../src/serf/members/roster.ts';

@@ -11,7 +11,7 @@ import {
 import { bytesOfText, NO_BYTES } from '../../../../base/bytes.ts';
 import { sha256Hex } from '../../../../wire/digest.ts';
 import { isBefore, type Run, type Term, withOrigin } from '../messages.ts';
-import type { JobRules, StoredRun } from './stored.ts';
+import type { JobRules, StoredRun } from './run-records.ts';
 
 /** The rules that decide whether a member stores a run, and whether the member starts the run's job. */
 

@@ -1,7 +1,7 @@
 import type { CodedError } from '../../../../base/errors.ts';
 import type { Millis } from '../../../../base/machine.ts';
+import type { Attempt, RunFiles, StoredRun } from './run-records.ts';
 import type { RunTable } from './run-table.ts';
-import type { Attempt, RunFiles, StoredRun } from './stored.ts';
 
 /**
  * The amount by which each saved change raises the revision. The revisions in between are used for changes that are not

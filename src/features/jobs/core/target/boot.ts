@@ -1,4 +1,4 @@
-import type { Attempt } from './stored.ts';
+import type { Attempt } from './run-records.ts';
 
 /**
  * Decides whether the host has rebooted. A boot ID consists of the kernel's boot ID and, if PID 1 is a service manager, the

@@ -1,5 +1,5 @@
 import { isFailure, type TargetRecord } from '../../../../api/jobs.ts';
-import type { Attempt, StoredRun } from './stored.ts';
+import type { Attempt, StoredRun } from './run-records.ts';
 
 /**
  * The results `refused` and `not-started` promise that the job has not run on the host. A target therefore cannot

@@ -8,6 +8,7 @@ import { AttemptWriter, REVISION_STEP } from './attempt-writer.ts';
 import { storedBoot } from './boot.ts';
 import type { ExecutionContext } from './execution-context.ts';
 import type { Cancel, DrainWait, RunningScript, ScriptEnd, ScriptOutput, StopCause } from './parts.ts';
+import type { Attempt } from './run-records.ts';
 import {
   afterAdoptedScript,
   afterAgentStart,
@@ -24,7 +25,6 @@ import {
   withNote,
   withUnits,
 } from './steps.ts';
-import type { Attempt } from './stored.ts';
 import { limitAfter, limitOf, timeLeft } from './time-limits.ts';
 
 /**

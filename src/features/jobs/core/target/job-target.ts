@@ -17,9 +17,9 @@ import type { ExecutionContext } from './execution-context.ts';
 import type { ScriptOutput, TargetParts } from './parts.ts';
 import { abortRun, type Reply, type RequestContext, storeRun, wasAborted } from './requests.ts';
 import { knownRuns, type RunMemory } from './run-order.ts';
+import type { StoreContent, StoredRun } from './run-records.ts';
 import { RunTable } from './run-table.ts';
 import { startRun } from './start.ts';
-import type { StoreContent, StoredRun } from './stored.ts';
 
 /** How long a member remembers a survey. By then, the run's witnesses have stored the run, or the run was refused. */
 const MAX_SURVEY_AGE_MS = 60_000;

@@ -1,7 +1,7 @@
 import type { JobPlan, JobRequest, TargetRecord } from '../../../../api/jobs.ts';
 import type { SendRequest, Settled } from '../link.ts';
 import type { DrainPeers } from '../messages.ts';
-import type { Baseline, EvictedRuns, JobRules, RunFiles, StoredRun } from './stored.ts';
+import type { Baseline, EvictedRuns, JobRules, RunFiles, StoredRun } from './run-records.ts';
 
 /** The I/O that a `JobTarget` needs. */
 

@@ -14,8 +14,8 @@ import { laterRun, type Occupant, requestProblem, reuseProblem } from './admissi
 import { REVISION_STEP } from './attempt-writer.ts';
 import type { Execution } from './execution.ts';
 import type { TargetParts } from './parts.ts';
+import type { RunFiles, StoredRun } from './run-records.ts';
 import type { RunTable } from './run-table.ts';
-import type { RunFiles, StoredRun } from './stored.ts';
 
 /** Handles `job-store` and `job-abort`. The handler of `job-start` also uses the helper functions in this file. */
 

@@ -1,5 +1,5 @@
 import { isBefore, isGuarded, type JobMessage, type JobReply } from '../messages.ts';
-import type { ExecutedRun, StoredRun } from './stored.ts';
+import type { ExecutedRun, StoredRun } from './run-records.ts';
 
 /**
  * Decides whether this host has executed a later run of a job, without using any clock (docs/protocol/jobs.md). A

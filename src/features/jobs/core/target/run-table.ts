@@ -6,7 +6,7 @@ import type { MemberState } from '../messages.ts';
 import { unrepeatedFailure } from './earlier-round.ts';
 import type { TargetParts } from './parts.ts';
 import { latestRuns, type RunMemory } from './run-order.ts';
-import type { EvictedRuns, ExecutedRun, RunFiles, StoreContent, StoredRun } from './stored.ts';
+import type { EvictedRuns, ExecutedRun, RunFiles, StoreContent, StoredRun } from './run-records.ts';
 
 /** The number of runs that are kept with their input and output. Above this number, the oldest runs are evicted. */
 export const MAX_STORED_RUNS = 64;

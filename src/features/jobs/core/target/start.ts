@@ -18,8 +18,8 @@ import {
   withRun,
 } from './requests.ts';
 import { isNewestRun, laterRuns, overwriteProblem } from './run-order.ts';
+import type { Attempt, JobRules, StoredRun } from './run-records.ts';
 import { withUnits } from './steps.ts';
-import type { Attempt, JobRules, StoredRun } from './stored.ts';
 import { limitOf } from './time-limits.ts';
 
 /**

@@ -5,7 +5,7 @@ import { sha256Hex } from '../../../../wire/digest.ts';
 import { MAX_INLINE_OUTPUT_BYTES } from '../messages.ts';
 import { hasRebooted } from './boot.ts';
 import type { ScriptEnd, StopCause } from './parts.ts';
-import type { Attempt, JobRules, Outcome, RunFiles } from './stored.ts';
+import type { Attempt, JobRules, Outcome, RunFiles } from './run-records.ts';
 import { type HostClocks, limitOf } from './time-limits.ts';
 
 /** Decides which state follows each event of a run. `Execution` saves the steps and performs them. */

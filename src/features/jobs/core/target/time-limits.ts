@@ -1,6 +1,6 @@
 import type { TargetState } from '../../../../api/jobs.ts';
 import type { TargetParts } from './parts.ts';
-import type { Attempt } from './stored.ts';
+import type { Attempt } from './run-records.ts';
 
 /** How long a target can stay in each state of a run. */
 

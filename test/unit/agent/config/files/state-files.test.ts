@@ -14,7 +14,7 @@ import { join } from 'node:path';
 import { beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { readKeyringFile, writeKeyringFile } from '../../../../../src/agent/config/files/keyring-file.ts';
 import { readTagsFile, writeTagsFile } from '../../../../../src/agent/config/files/tags-file.ts';
-import { lockStateDirectory } from '../../../../../src/agent/state-dir.ts';
+import { lockStateDirectory } from '../../../../../src/agent/state/directory.ts';
 import { commandOf } from '../../../../../src/system/programs/processes.ts';
 import { folderOfTest } from '../../../../support/folder.ts';
 import { needs } from '../../../../support/machine.ts';

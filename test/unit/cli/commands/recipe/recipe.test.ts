@@ -5,11 +5,11 @@ import { readdirSync } from 'node:fs';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { shown } from '../../../../../src/cli/commands/recipe/show.ts';
 import { recipeDirectory } from '../../../../../src/cli/entry.ts';
-import { findRecipe, recipeNames } from '../../../../../src/cli/recipes/find.ts';
 import { cells } from '../../../../../src/cli/style.ts';
+import { findRecipe, recipeNames } from '../../../../../src/recipes/find.ts';
 import { needs } from '../../../../support/machine.ts';
+import { scratch } from '../../../recipes/samples.ts';
 import { run } from '../../fake-context.ts';
-import { scratch } from '../../recipes/samples.ts';
 
 const files = scratch();
 const conf = (): readonly string[] => ['-config-dir', files.path('conf')];

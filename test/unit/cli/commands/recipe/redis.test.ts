@@ -1,8 +1,8 @@
 import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
+import { scratch } from '../../../recipes/samples.ts';
 import { run } from '../../fake-context.ts';
-import { scratch } from '../../recipes/samples.ts';
 
 const files = scratch();
 const add = (...words: readonly string[]) =>

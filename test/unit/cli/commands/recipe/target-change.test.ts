@@ -1,9 +1,9 @@
 import { existsSync, readFileSync, statSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
-import { lostLines } from '../../../../../src/cli/recipes/lost-lines.ts';
 import { placeholderMember } from '../../../../../src/features/render/template/listed-members.ts';
+import { lostLines } from '../../../../../src/recipes/lost-lines.ts';
+import { scratch } from '../../../recipes/samples.ts';
 import { type Outcome, run } from '../../fake-context.ts';
-import { scratch } from '../../recipes/samples.ts';
 
 const files = scratch();
 const recipe = (...words: string[]): Promise<Outcome> =>

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { releaseFormerServers } from '../../../../../src/cli/commands/setup/former-servers.ts';
 import { parseState, stateJson } from '../../../../../src/feature-api/guard-state.ts';
-import { Keeper } from '../../../../../src/view-policy/keeper.ts';
+import { Keeper } from '../../../../../src/view-policy/guard-evaluator.ts';
 import { select } from '../../../../../src/view-policy/view.ts';
 import { folderOfTest } from '../../../../support/folder.ts';
 import { clusterFacts } from '../../../../support/member.ts';

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { EMPTY_STORE, type StoredRun } from '../../../../../src/features/jobs/core/target/stored.ts';
+import { EMPTY_STORE, type StoredRun } from '../../../../../src/features/jobs/core/target/run-records.ts';
 import { TargetRunStore } from '../../../../../src/features/jobs/target/store.ts';
 import type { RestartState } from '../../../../../src/system/platform/stores.ts';
 import { virtualHost } from '../../../../support/platform.ts';

@@ -18,7 +18,7 @@ import {
   type JobRules,
   type RunFiles,
   type StoredRun,
-} from '../../../../../../src/features/jobs/core/target/stored.ts';
+} from '../../../../../../src/features/jobs/core/target/run-records.ts';
 import { sha256Hex } from '../../../../../../src/wire/digest.ts';
 
 export const ID = '20261226-060000-aaaaaa';

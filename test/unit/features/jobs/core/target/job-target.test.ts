@@ -5,13 +5,13 @@ import {
   MAX_RESTART_DELAY_MS,
   MAX_RESTART_DISK_WAIT_MS,
 } from '../../../../../../src/features/jobs/core/target/job-target.ts';
+import type { JobRules } from '../../../../../../src/features/jobs/core/target/run-records.ts';
 import {
   MAX_EVICTED_RUNS,
   MAX_PENDING_REQUESTS,
   MAX_STORED_RUNS,
 } from '../../../../../../src/features/jobs/core/target/run-table.ts';
 import { MAX_FUTURE_IDS } from '../../../../../../src/features/jobs/core/target/start.ts';
-import type { JobRules } from '../../../../../../src/features/jobs/core/target/stored.ts';
 import { Host, ID, type Start, startMessage, term } from './host.ts';
 
 const SECOND_ID = '20261226-060001-bbbbbb';

@@ -1,0 +1,129 @@
+import type { OperationHandlers } from '../../api/operations.ts';
+import type { Feature } from '../../feature-api/feature.ts';
+import type { FeatureHost, StartupHost } from '../../feature-api/feature-host.ts';
+import { systemProbe } from '../../features/checks/probes/system.ts';
+import { joinInfoFeature } from '../../features/discovery/join-info.ts';
+import { tokenJoinFeature } from '../../features/discovery/token-joins.ts';
+import { DutyManager } from '../../features/duties/feature.ts';
+import { voterFeature } from '../../features/duties/voter/feature.ts';
+import { coordinatorFeature } from '../../features/jobs/coordinator/feature.ts';
+import { drainFeature } from '../../features/jobs/drain/feature.ts';
+import { announceJobs, targetFeature } from '../../features/jobs/target/feature.ts';
+import { maintenanceFeature } from '../../features/maintenance/feature.ts';
+import { catalogFeature } from '../../features/services/catalog/feature.ts';
+import { HostServices } from '../../features/services/local/feature.ts';
+import type { ClusterSettings } from '../../features/settings/feature.ts';
+import { probePort } from '../../system/tcp-probe.ts';
+import type { AgentConfig } from '../config/config.ts';
+import { ReloadRequests } from '../reload/requests.ts';
+import type { RestartProcesses } from '../restart/processes.ts';
+import { Restart } from '../restart/restart.ts';
+import type { PeerFile } from '../state/saved-peers.ts';
+import { ServiceUnit } from '../systemd/service-unit.ts';
+import { renameFeature } from '../warnings/host-rename.ts';
+import { nextStartFeature } from '../warnings/next-start.ts';
+import { dispatchEvents } from './dispatch.ts';
+import type { createHostFeatures } from './host-features.ts';
+
+interface FeatureSources {
+  readonly startNode: () => Promise<FeatureHost<AgentConfig>>;
+  /** Undefined without a state directory. */
+  readonly peerFile: PeerFile | undefined;
+  readonly onStop: (cleanup: () => Promise<void> | void) => void;
+  readonly processes: RestartProcesses | undefined;
+  readonly surroundings: {
+    readonly createSettings: (host: FeatureHost<AgentConfig>) => ClusterSettings;
+    readonly createHostFeatures: typeof createHostFeatures;
+  };
+}
+
+export type Features = Awaited<ReturnType<typeof startFeatures>>;
+
+/**
+ * Starts the features that the node depends on, then the node, then the other features. Cleanup functions are
+ * registered with `onStop`. These functions run in reverse order, after the steps in `RunningAgent.stop`.
+ *
+ * Nothing may be awaited after the node has started. Otherwise a peer could use a direct channel topic that is not
+ * registered yet, and would conclude that this agent lacks the feature.
+ *
+ * Hooks are called in the order of the keys of `features`. Omitting a feature is a compile error, because its API operations
+ * would have no handlers. If a feature's `prepareRestart` may take long, put that feature before `handlers` and `duties`.
+ * Once prepared, `handlers` holds events back, and the extended lease of `duties` lasts only seconds.
+ */
+export async function startFeatures(
+  startup: StartupHost<AgentConfig>,
+  { startNode, peerFile, onStop, processes, surroundings }: FeatureSources,
+) {
+  const add = <F extends Feature>(feature: F): F => {
+    onStop(() => feature.stop?.());
+    return feature;
+  };
+  // Create these features before the node starts, because their tags must be in the node's first announcement.
+  const maintenance = add(maintenanceFeature(startup, (): string | undefined => target.drainingRun()));
+  const duties = add(new DutyManager(startup));
+  const services = add(new HostServices(startup));
+  const checks = add(services.checks);
+  announceJobs(startup);
+
+  const nodeHost = await startNode();
+  const clusterSettings = add(surroundings.createSettings(nodeHost));
+  const host: FeatureHost<AgentConfig> = { ...nodeHost, clusterSettings };
+  const voter = add(voterFeature(host));
+  const catalog = add(catalogFeature(host));
+  const { runner, handlers, renderers, jobSystem, ...readers } = surroundings.createHostFeatures(host, {
+    add,
+    ownerReports: (duty) => duties.ownerReports(duty),
+    problems: () => [...all, host.stores].flatMap((part) => part.problems?.() ?? []),
+    refreshProblems: (): Promise<unknown> => Promise.allSettled(all.map((part) => part.refreshProblems?.())),
+  });
+  const balancers = () => [...renderers.balancers(), ...runner.balancers()];
+  const balancerUnits = () => renderers.balancerUnits();
+  const drain = add(
+    drainFeature(host, { maintenance: maintenance.mode, checks: services, duties, balancers, balancerUnits }),
+  );
+  const reloads = new ReloadRequests();
+  const nextStart = nextStartFeature(host, reloads);
+  const target = add(targetFeature(host, jobSystem, drain.service, nextStart.problems));
+  const coordinator = add(coordinatorFeature(host, { drain: drain.service, duties, target }));
+  const callers = { isJobRunning: target.isRunning, runs: handlers.runs };
+  const restart = new Restart({ ...host, ...callers, processes, features: (): readonly Feature[] => all });
+
+  const features = {
+    restart,
+    reloads,
+    nextStart,
+    rename: renameFeature(host, peerFile, reloads),
+    unit: new ServiceUnit(),
+    target,
+    maintenance,
+    coordinator,
+    handlers,
+    duties,
+    drain,
+    voter,
+    services,
+    checks,
+    catalog,
+    clusterSettings,
+    renderers,
+    ...readers,
+    joinInfo: joinInfoFeature(host),
+    tokenJoins: tokenJoinFeature(host, peerFile),
+  };
+  const all: readonly Feature<AgentConfig>[] = Object.values(features);
+  const operations: OperationHandlers = mergeOperations(Object.values(features));
+
+  const dispatched = dispatchEvents(host, all);
+  duties.start({ host, handlers: runner, checks: checks.operations.checks, probePort });
+  checks.start(systemProbe({ ...host, runner, self: () => host.cluster.localMember() }), runner.history);
+  drain.start();
+  target.start();
+  return { ...features, host, all, operations, runner, dispatched, peerFile };
+}
+
+/** The intersection of the types in a union. */
+type AllOf<U> = (U extends unknown ? (value: U) => void : never) extends (value: infer I) => void ? I : never;
+
+function mergeOperations<F extends Feature>(features: readonly F[]): AllOf<F['operations']> {
+  return Object.assign({}, ...features.map(({ operations }) => operations));
+}

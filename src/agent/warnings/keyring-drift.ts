@@ -1,0 +1,29 @@
+import type { HealthProblem } from '../../api/health.ts';
+import { equalBytes } from '../../base/bytes.ts';
+import type { Cluster } from '../../runtime/cluster.ts';
+import { readKeyringFile } from '../config/files/keyring-file.ts';
+
+/** Reports a keyring file with which the next start would lock this host out. */
+export function keyringDrift(path: string, cluster: Pick<Cluster, 'installedKeys'>): HealthProblem[] {
+  const fault = path === '' ? undefined : faultOf(path, cluster.installedKeys());
+  if (fault === undefined) return [];
+  const text = `the keyring file ${path} ${fault}, so the next start may lock this host out of its cluster`;
+  const next = "run 'reeve keys -save', and update any tool that writes the file";
+  return [{ what: 'keyring-file', severity: 'warning', text, next }];
+}
+
+function faultOf(path: string, used: readonly Uint8Array[]): string | undefined {
+  if (used.length === 0) return undefined;
+  try {
+    const saved = readKeyringFile(path);
+    if (!hasPrimaryOf(saved, used)) return 'no longer has the primary key';
+    return hasPrimaryOf(used, saved) ? undefined : 'starts with a key that is not installed';
+  } catch {
+    // The reason is omitted, because it may quote the file.
+    return 'is missing or unusable';
+  }
+}
+
+function hasPrimaryOf(keys: readonly Uint8Array[], [primary]: readonly Uint8Array[]): boolean {
+  return primary !== undefined && keys.some((key) => equalBytes(key, primary));
+}

@@ -1,0 +1,44 @@
+import { hostPort, ipBytes, ipText } from '../../base/address.ts';
+import type { ServerLine } from '../../features/render/adopted/section.ts';
+import { isNamed, type Server } from '../../features/render/adopted/servers.ts';
+
+/** Finds the member that a server line points to. */
+
+/** A selected member or service instance, whatever its health. */
+export interface Candidate extends Server {
+  readonly isAlive: boolean;
+}
+
+export interface Match {
+  readonly line: ServerLine;
+  readonly addresses: readonly string[];
+  readonly server: Candidate | undefined;
+}
+
+/** Returns the addresses of a host name, or none. */
+export type Resolver = (host: string) => Promise<readonly string[]>;
+
+export async function matchLine(
+  line: ServerLine,
+  candidates: readonly Candidate[],
+  resolve: Resolver,
+): Promise<Match> {
+  const { host, port } = line;
+  const bytes = ipBytes(host);
+  const isName = /^[\w.-]+$/.test(host) && host !== 'unix';
+  const addresses = bytes !== undefined ? [ipText(bytes) ?? host] : isName ? await resolve(host) : [];
+  const found = [
+    ...candidates.filter(({ node }) => isNamed(node, host, addresses)),
+    ...candidates.filter(({ address }) => addresses.includes(address)),
+  ].sort((a, b) => Number(b.isAlive) - Number(a.isAlive));
+  const server =
+    found.find((one) => one.port === port) ?? found.find((one) => one.port === undefined) ?? found[0];
+  return { line, addresses, server };
+}
+
+/** The words by which the template recognises a member that the operator's own line already lists. */
+export function identitiesOf({ line, addresses, server }: Match, defaultPort: string): readonly string[] {
+  const port = Number(line.port ?? defaultPort);
+  const hosts = [line.host, ...addresses, server?.address ?? ''].filter((host) => /^[\w.:-]+$/.test(host));
+  return [...(line.name === undefined ? [] : [line.name]), ...hosts.map((ip) => hostPort({ ip, port }))];
+}

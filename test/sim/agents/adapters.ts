@@ -1,0 +1,58 @@
+import { agentBackend } from '../../../src/agent/backends/rpc.ts';
+import { type Surroundings, SYSTEM_SURROUNDINGS } from '../../../src/agent/start/system-adapters.ts';
+import { HistoryRecorder } from '../../../src/runtime/history/recorder.ts';
+import type { Agent } from './agent.ts';
+import { shippedHandlers } from './handlers.ts';
+import { fakeRunner } from './programs.ts';
+
+/** Each fake takes the real arguments, but returns only the members that a simulated agent uses. */
+type Fakes = { [Name in keyof Surroundings]: (...args: Parameters<Surroundings[Name]>) => unknown };
+
+const nothing = async (): Promise<void> => undefined;
+
+/** Gives an agent the simulated platform and fake scripts. It has no servers, because the simulation calls it directly. */
+export function simulatedSurroundings(agent: Agent): Surroundings {
+  const { workloads } = agent.host;
+  const surroundings: Fakes = {
+    createSettings: SYSTEM_SURROUNDINGS.createSettings,
+    platform: () => agent.process,
+    lockStateDirectory: async () => ({ release() {} }),
+    createHistory: ({ stores: _stores, ...parts }) => new HistoryRecorder(parts),
+    createHostFeatures: (host, sources) => {
+      agent.problems = sources.problems;
+      const idle = { operations: {} };
+      const parts = {
+        runner: { ...fakeRunner(agent), balancers: () => [], stop: nothing, abort: nothing },
+        renderers: {
+          ...idle,
+          balancers: () => [],
+          balancerUnits: async () => new Map(),
+          start: nothing,
+          stop: nothing,
+        },
+        handlers: { ...idle, runs: { callingRun: () => undefined, sparedRunsEnded: nothing } },
+        dns: idle,
+        consul: { ...idle, stop: nothing },
+        health: idle,
+        why: idle,
+        jobSystem: { beginShutdown() {}, close() {} },
+        ...shippedHandlers(agent, host, sources),
+      };
+      return Object.assign(parts, ...workloads.map((one) => one.hostFeatures?.(agent, host, sources)));
+    },
+    startServers: async ({ end, config }, features) => {
+      agent.features = features;
+      const backend = agentBackend({
+        ...features.host,
+        features,
+        counters: () => new Map(),
+        onLeft: () => end(0),
+      });
+      agent.backend = backend;
+      await features.renderers.start(config.renderers);
+      return { backend, mdns: undefined, server: { close: () => agent.closeRpc() } };
+    },
+    holdPort: () => nothing,
+  };
+  return Object.assign(surroundings, ...workloads.map((one) => one.surroundings?.(agent)));
+}

@@ -1,0 +1,175 @@
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { describe, expect, it } from 'vitest';
+import { readRoute } from '../../../../src/agent/config/route-file.ts';
+import { recordRetiredKeys } from '../../../../src/agent/state/retired-keys.ts';
+import { PeerFile, rosterJson } from '../../../../src/agent/state/saved-peers.ts';
+import { GuardStateFile, stateJson } from '../../../../src/feature-api/guard-state.ts';
+import { AgentChecks } from '../../../../src/features/checks/feature.ts';
+import { openDutyStore } from '../../../../src/features/duties/state.ts';
+import { memberFile, readMembers, savedMember } from '../../../../src/handlers/member-events/ledger-file.ts';
+import { lossesJson, lossesOfJson } from '../../../../src/handlers/user-events/lost.ts';
+import { HistoryRecorder } from '../../../../src/runtime/history/recorder.ts';
+import { SYSTEM_CLOCK } from '../../../../src/runtime/platform.ts';
+import { runFile } from '../../../../src/system/scripts/history-file.ts';
+import { testStores } from '../../../support/platform.ts';
+import { realStores } from '../../../support/real-stores.ts';
+import { frozenPath, frozenState, RELEASES, recordsIn, releasesSince } from '../../../support/releases.ts';
+
+/** State that expires is read here with a stopped clock. test/e2e/releases.test.ts starts an agent on the same files. */
+
+function rig(release: string) {
+  const directory = frozenState(release);
+  const warnings: string[] = [];
+  const warn = (text: string): void => void warnings.push(text);
+  const values = { state_dir: directory, history_size: 10_000, history_age: 1e10 };
+  /** Returns the content of a JSON file, and an agent context whose clock shows the time when the file was written. */
+  const open = (name: string) => {
+    const { at: savedAt, version: _, ...content } = JSON.parse(readFileSync(join(directory, name), 'utf8'));
+    const at: number = savedAt ?? content.roster.at;
+    const now = (): Date => new Date(at);
+    const log = { write: (_level: string, _source: string, text: string) => warn(text) };
+    const clock = { ...SYSTEM_CLOCK, wall: () => at };
+    return { content, now, context: { clock, log, stores: testStores(directory, warnings) } as never };
+  };
+  return { directory, warnings, warn, values, open };
+}
+
+describe.each(RELEASES)('the state directory of release %s', (release) => {
+  it('loads every run', () => {
+    const { directory, warnings, warn } = rig(release);
+    const path = join(directory, 'handler-runs.jsonl');
+    const file = runFile(path, realStores(warn), warn);
+    expect([file.load(() => []), warnings]).toEqual([recordsIn(path), []]);
+    void file.close();
+  });
+});
+
+describe.each(RELEASES.slice(0, RELEASES.indexOf('5403d9bd')))(
+  'release %s, whose guards saved only names',
+  (release) => {
+    it.each([
+      ['renderer', 'hosts'],
+      ['handler', 'view'],
+    ] as const)('loads the complete guard state of %s %s', (kind, name) => {
+      const { warnings, open } = rig(release);
+      const { content, context } = open(`guards/${kind}-${name}.json`);
+      const state = new GuardStateFile(context, kind).restore(name);
+      const loaded = {
+        applied: state?.entries.map((entry) => entry.name),
+        seen: state?.alive.map((span) => [
+          span.name,
+          -span.endedAt,
+          ...(span.place === '' ? [] : [span.place]),
+        ]),
+        foreign: state?.foreign,
+      };
+      expect([loaded, state?.agoMs, warnings]).toEqual([content, 0, []]);
+    });
+  },
+);
+
+describe('the files that release 316f3049 added', () => {
+  it('yield the whole history', async () => {
+    const { directory, warnings, warn, values, open } = rig('316f3049');
+    const stored = recordsIn(join(directory, 'history.jsonl'));
+    const recorder = new HistoryRecorder({
+      nodeName: 'web1',
+      values,
+      stores: realStores(warn),
+      now: open('guards/handler-view.json').now,
+      warn,
+    });
+    await recorder.stop();
+    expect([recorder.journal.entries().slice(0, stored.length), warnings]).toEqual([stored, []]);
+  });
+
+  it('yield the duty with its epoch', () => {
+    const { directory, warnings, open } = rig('316f3049');
+    const { content, now } = open('duties.json');
+    const held = new Map([['nightly', content.held.nightly]]);
+    const clock = { ...SYSTEM_CLOCK, wall: () => now().getTime() };
+    const { initial } = openDutyStore(testStores(directory, warnings), clock, () => undefined);
+    expect([initial, warnings]).toEqual([{ held, seen: content.seen }, []]);
+  });
+
+  it('yield the last result of the check', () => {
+    const { open } = rig('316f3049');
+    const announced: ReadonlyMap<string, string>[] = [];
+    const tags = { keep: (_part: string, kept: ReadonlyMap<string, string>) => announced.push(kept) };
+    const specs = [{ name: 'service', tag: { name: 'health' } }];
+    new AgentChecks({ ...(open('checks.json').context as object), tags } as never, specs as never);
+    // Without a stored result, a check is announced as failing until it has run.
+    expect(announced).toEqual([new Map([['health', 'passing']])]);
+  });
+});
+
+describe.each(releasesSince('5403d9bd'))('the state of release %s', (release) => {
+  it.each([
+    ['renderer', 'hosts', undefined],
+    ['handler', 'view', undefined],
+    ['handler', 'pool', 'web'],
+  ] as const)('yields the complete entries of the guards of %s %s', (kind, name, service) => {
+    const { warnings, open } = rig(release);
+    const { content, context } = open(`guards/${kind}-${name}.json`);
+    const state = new GuardStateFile(context, kind).restore(name);
+    expect([state && stateJson(state, 0), warnings]).toMatchObject([content, []]);
+    expect(state?.entries.map(({ instance }) => instance?.name)).toContain(service);
+  });
+
+  it('yields the complete roster', () => {
+    const { warnings, open } = rig(release);
+    const { content, context } = open('peers.json');
+    const { roster } = new PeerFile(context, false);
+    expect([roster && rosterJson(roster, content.roster.at), warnings]).toMatchObject([content.roster, []]);
+  });
+
+  it('yields the saved route', () => {
+    const notes: string[] = [];
+    const route = readRoute([frozenPath(release, 'conf')], notes);
+    expect([route, notes]).toEqual([{ interface: 'eth1', peer: '10.0.0.2' }, []]);
+  });
+});
+
+describe.each(releasesSince('a5a380d7'))("the handlers' record of release %s", (release) => {
+  it('yields every member with its status, its tags and the handlers that list it', () => {
+    const { directory, warnings, warn } = rig(release);
+    const path = join(directory, 'handler-members.jsonl');
+    const stored = recordsIn(path);
+    const file = memberFile(path, realStores(warn), warn);
+    const boot = {
+      clock: { wall: () => 4e12, hostNow: () => 0 },
+      bootId: '00000000-0000-4000-8000-000000000001',
+    };
+    const records = readMembers(
+      file.load(() => []),
+      boot,
+    );
+    void file.close();
+    expect([records.map((record) => savedMember(record, boot)), warnings]).toEqual([stored, []]);
+    expect(records.map(({ member, handlers }) => [member.name, member.status, handlers.length])).toEqual([
+      ['web1', 'alive', 2],
+      ['web2', 'alive', 2],
+      ['web3', 'failed', 1],
+      ['web4', 'left', 1],
+    ]);
+  });
+});
+
+describe.each(releasesSince('fd83e406'))('the state of release %s', (release) => {
+  const read = (directory: string, name: string) => JSON.parse(readFileSync(join(directory, name), 'utf8'));
+
+  it('yields the lost user event', () => {
+    const { events } = read(frozenState(release), 'lost-events.json');
+    expect(events).toMatchObject([{ handler: 'migrate', event: { payload: 'v7' } }]);
+    expect(lossesJson(lossesOfJson({ events }))).toEqual({ events });
+  });
+
+  it('keeps its retired key at the next rotation', async () => {
+    const { directory } = rig(release);
+    const digests = () => read(directory, 'retired-keys.json').digests;
+    const [retired] = digests();
+    recordRetiredKeys(testStores(directory), [Buffer.alloc(32, 3)])([Buffer.alloc(32, 4)]);
+    await expect.poll(digests).toEqual([retired, expect.any(String)]);
+  });
+});
