@@ -61,21 +61,21 @@ type ValueOf<F> = F extends { readonly choices: readonly (infer C)[] }
           : number;
 
 /** The type of a decoded block: an object with one property for each field in `F`. */
-export type Stated<F extends BlockFields> = {
+export type Decoded<F extends BlockFields> = {
   readonly [K in keyof F]: F[K] extends { readonly fields: infer I extends BlockFields }
-    ? Stated<I> | (F[K] extends { readonly optional: true } ? undefined : never)
+    ? Decoded<I> | (F[K] extends { readonly optional: true } ? undefined : never)
     : ValueOf<F[K]> | (F[K] extends { readonly default: unknown } ? never : undefined);
 };
 
 /** Converts a block to an object. Fields that the block does not set get their default values. */
-export function stated<F extends BlockFields>(fields: F, block: Block): Stated<F> {
+export function decoded<F extends BlockFields>(fields: F, block: Block): Decoded<F> {
   const entries = Object.entries(fields).map(([name, field]) => {
     const value = block.get(name);
     if (field.type !== 'block') return [name, value ?? presetOf(field)];
     if (field.optional === true && value === undefined) return [name, undefined];
-    return [name, stated(field.fields, value instanceof Map ? (value as Block) : new Map())];
+    return [name, decoded(field.fields, value instanceof Map ? (value as Block) : new Map())];
   });
-  return Object.fromEntries(entries) as Stated<F>;
+  return Object.fromEntries(entries) as Decoded<F>;
 }
 
 function presetOf({ type, default: preset }: BlockField): BlockValue | undefined {

@@ -3,7 +3,7 @@ import type { MemberInfo } from '../events/event.ts';
 import { filtersMaintenance, isInMaintenance } from './balancer.ts';
 import { memberOf, nodeOf, placeOf, type ViewEntry } from './entries.ts';
 import type { Span } from './presence.ts';
-import type { ClusterFacts, GovernorOptions } from './types.ts';
+import type { ClusterFacts, SchedulerOptions } from './types.ts';
 import { provided, type Selection, selects } from './view.ts';
 
 type Host = Pick<Span, 'node' | 'place'>;
@@ -14,13 +14,13 @@ type Host = Pick<Span, 'node' | 'place'>;
  */
 export class Absences {
   readonly #facts: ClusterFacts;
-  readonly #options: GovernorOptions;
+  readonly #options: SchedulerOptions;
   readonly #removed: ReadonlySet<string>;
   #byName: ReadonlyMap<string, MemberInfo> | undefined;
   #owners: ReadonlyMap<string, string> | undefined;
 
   /** @param removed the ephemeral hosts that were removed from the member list */
-  constructor(facts: ClusterFacts, options: GovernorOptions, removed: ReadonlySet<string>) {
+  constructor(facts: ClusterFacts, options: SchedulerOptions, removed: ReadonlySet<string>) {
     this.#removed = removed;
     this.#facts = facts;
     this.#options = options;

@@ -2,7 +2,7 @@ import { MAINT_TAG } from '../api/service.ts';
 import type { MemberInfo } from '../events/event.ts';
 import { nodeOf, type ViewEntry } from './entries.ts';
 import { isBlocking } from './guards.ts';
-import type { ClusterFacts, GovernorStatus } from './types.ts';
+import type { ClusterFacts, SchedulerStatus } from './types.ts';
 import { select, type ViewFilter } from './view.ts';
 
 /** A renderer or state handler whose result depends on maintenance mode. A drain waits for every balancer. */
@@ -60,7 +60,7 @@ export class AppliedViews {
   }
 
   /** See `Balancer.lists`. */
-  lists(node: string, { view }: GovernorStatus): boolean | undefined {
+  lists(node: string, { view }: SchedulerStatus): boolean | undefined {
     if (this.#applied === undefined) return undefined;
     const isListed = (entry: ViewEntry): boolean => nodeOf(entry) === node && !isInMaintenance(entry);
     const views = [view.members, this.#applied, this.#running];
@@ -84,10 +84,10 @@ export class AppliedViews {
   }
 
   /**
-   * True if the renderer or handler has applied the member's maintenance state, as the governor's current view shows
+   * True if the renderer or handler has applied the member's maintenance state, as the scheduler's current view shows
    * that state.
    */
-  hasApplied(member: MemberInfo, { view, damped }: GovernorStatus): boolean {
+  hasApplied(member: MemberInfo, { view, damped }: SchedulerStatus): boolean {
     const inService = (entries: readonly ViewEntry[]): number =>
       entries.filter((entry) => nodeOf(entry) === member.name && !isInMaintenance(entry)).length;
     const isDraining = isInMaintenance(member);
@@ -102,7 +102,7 @@ export class AppliedViews {
    * Explains what delays the next successful action. The result is a phrase that is printed after the name of the
    * renderer or handler.
    */
-  obstacle(name: string, member: MemberInfo, { state, holds, damped, kept }: GovernorStatus): string {
+  obstacle(name: string, member: MemberInfo, { state, holds, damped, kept }: SchedulerStatus): string {
     if (holds[0] !== undefined && (isBlocking(holds) || isAmong(member, kept)))
       return `is on hold (${holds[0].guard}: ${holds[0].text})`;
     // Omit the error text. That text may contain command output, which only privileged users may read.

@@ -1,4 +1,4 @@
-import type { BlockFields, Stated } from '../base/config-spec.ts';
+import type { BlockFields, Decoded } from '../base/config-spec.ts';
 import { CodedError } from '../base/errors.ts';
 import type { Amount } from './config.ts';
 import type { ActingRules } from './types.ts';
@@ -139,7 +139,7 @@ const MAX_WAIT_MS = 10_000;
  *
  * @throws CodedError `ERR_CONFIG_RANGE`
  */
-export function policyOf({ guards, wait, splay, resync }: Stated<typeof POLICY_FIELDS>): ActingRules {
+export function policyOf({ guards, wait, splay, resync }: Decoded<typeof POLICY_FIELDS>): ActingRules {
   const { flap, max_removed: removed, require_quorum: quorum } = guards;
   const { min: minMs, max: maxMs = Math.max(minMs, MAX_WAIT_MS) } = wait;
   if (maxMs < minMs) throw new CodedError('ERR_CONFIG_RANGE', "'wait.max' is shorter than 'wait.min'");

@@ -17,7 +17,7 @@ import {
 import { HoldCooldown } from './hold-cooldown.ts';
 import { Presence } from './presence.ts';
 import { type PrimaryState, primaryStates } from './primaries.ts';
-import type { ClusterFacts, GovernorOptions, GuardState } from './types.ts';
+import type { ClusterFacts, GuardState, SchedulerOptions } from './types.ts';
 import type { Selection } from './view.ts';
 
 /** `min_members` has no time limit, so a list that stays too short would grow with every replaced host. */
@@ -38,7 +38,7 @@ export const NOTHING_KEPT: Verdict = { holds: [], kept: [], released: [], margin
 interface Situation {
   readonly now: Millis;
   readonly facts: ClusterFacts;
-  readonly options: GovernorOptions;
+  readonly options: SchedulerOptions;
   /** Its `members` are the live entries. */
   readonly selection: Selection;
   /** True if some of the suspects have missed this node's pings. */
@@ -58,7 +58,7 @@ interface Gaps {
  * it never delays an addition. Every guard can keep a lost entry, but only a guard that sets a minimum can keep a
  * withdrawn one (see `Absences`). No guard keeps an ephemeral host that is known to be terminated.
  */
-export class Keeper {
+export class GuardEvaluator {
   /** True if there is content that an empty view would erase. */
   hasContent = false;
   /** The entries of the last applied view, also from before a restart. Undefined if they are unknown. */

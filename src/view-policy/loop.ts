@@ -7,8 +7,8 @@ import { AppliedViews, type Balancer, isInMaintenance, mayList } from './balance
 import { isSameEntry, nodeOf, reusing } from './entries.ts';
 import { isBlocking } from './guards.ts';
 import { differsOnlyInTags } from './saved-state.ts';
-import type { Action, ClusterFacts, GovernorOptions, GuardStateStore, SavedGuardState } from './types.ts';
-import { Governor } from './update-scheduler.ts';
+import type { Action, ClusterFacts, GuardStateStore, SavedGuardState, SchedulerOptions } from './types.ts';
+import { UpdateScheduler } from './update-scheduler.ts';
 
 /** How often a continuing hold is logged again. */
 const HOLD_LOG_INTERVAL_MS: Millis = 10 * 60_000;
@@ -29,14 +29,14 @@ export interface LoopContext {
   log(level: TraceLevel, text: string): void;
   readonly metrics?: Metrics | undefined;
   /** Called when the hold changes. `text` is empty if there is no hold. */
-  onHold?(kind: Governed['kind'], name: string, text: string): void;
+  onHold?(kind: Scheduled['kind'], name: string, text: string): void;
   /** Persists guard state across restarts. */
   readonly memory?: GuardStateStore | undefined;
 }
 
-export interface Governed {
+export interface Scheduled {
   readonly kind: 'handler' | 'renderer';
-  options(): GovernorOptions;
+  options(): SchedulerOptions;
   /**
    * Performs an action and calls `done` when the action finishes. Returns false if there is nothing to do.
    * `isUnchanged` means that the view gave the same output as the previous view.
@@ -47,17 +47,17 @@ export interface Governed {
 }
 
 /**
- * Drives a governor: evaluates the governor on changes and at its deadlines, performs the requested actions,
+ * Drives a scheduler: evaluates the scheduler on changes and at its deadlines, performs the requested actions,
  * and logs holds.
  */
-export class GovernorLoop {
-  readonly governor: Governor;
-  readonly #governed: Governed;
+export class SchedulerLoop {
+  readonly scheduler: UpdateScheduler;
+  readonly #governed: Scheduled;
   readonly #context: LoopContext;
   readonly #views = new AppliedViews();
   /** The members of the last view that was applied before this agent restarted. */
   readonly #savedNodes: readonly string[];
-  /** The cluster facts that the governor has observed last. */
+  /** The cluster facts that the scheduler has observed last. */
   #facts: ClusterFacts | undefined;
   #cancelTimer: () => void = () => {};
   #isStopped = false;
@@ -69,25 +69,25 @@ export class GovernorLoop {
   #loggedWarnings: ReadonlySet<string> = new Set();
 
   /** @param memory the state that this agent saved before it restarted */
-  constructor(governed: Governed, context: LoopContext, memory: SavedGuardState | undefined) {
+  constructor(governed: Scheduled, context: LoopContext, memory: SavedGuardState | undefined) {
     this.#governed = governed;
     this.#context = context;
     this.#savedNodes = memory?.entries.map(nodeOf) ?? [];
-    this.governor = new Governor(context.clock.now(), governed.options(), memory);
+    this.scheduler = new UpdateScheduler(context.clock.now(), governed.options(), memory);
   }
 
   get isStopped(): boolean {
     return this.#isStopped;
   }
 
-  /** Evaluates the governor and performs any action that is due. Never throws. */
+  /** Evaluates the scheduler and performs any action that is due. Never throws. */
   wake(): void {
     if (this.#isStopped || this.#context.isStaying?.() === false) return;
     const now = this.#context.clock.now();
     const facts = this.#context.facts();
     this.#facts = { ...facts, members: reusing(this.#facts?.members ?? [], facts.members) };
-    this.governor.observe(now, this.#facts);
-    for (let action = this.governor.tick(now); action !== undefined; action = this.governor.tick(now)) {
+    this.scheduler.observe(now, this.#facts);
+    for (let action = this.scheduler.tick(now); action !== undefined; action = this.scheduler.tick(now)) {
       this.#views.began(action.view.members);
       const isChange = action.reason === 'change';
       const hasBegun = this.#governed.act(action, (ok, isUnchanged) => {
@@ -96,11 +96,11 @@ export class GovernorLoop {
       });
       if (!hasBegun) this.#settled(true);
     }
-    if (now >= this.#saveAt && this.governor.status.kept.length > 0) this.#save(now);
+    if (now >= this.#saveAt && this.scheduler.status.kept.length > 0) this.#save(now);
     this.#logHolds(now);
     this.#logWarnings();
     this.#cancelTimer();
-    const next = this.governor.nextDeadline(now);
+    const next = this.scheduler.nextDeadline(now);
     this.#cancelTimer = Number.isFinite(next)
       ? this.#context.clock.after(next - now, () => this.wake())
       : () => {};
@@ -108,12 +108,12 @@ export class GovernorLoop {
 
   /**
    * Call this method when the cluster settings change. Also call the method when members or their services
-   * change and event coalescing is still delaying the event. The governor is evaluated only if it selects
+   * change and event coalescing is still delaying the event. The scheduler is evaluated only if it selects
    * services, has `wait.removal` or `wait.addition`, uses a changed setting, or last saw a member leaving or absent.
    */
   wakeEarly(): void {
     const { filter, wait, settings } = this.#governed.options();
-    const hasNewSettings = this.governor.settings.isOutdated(settings);
+    const hasNewSettings = this.scheduler.settings.isOutdated(settings);
     const isEager = filter.provides !== undefined || (wait.removalMs ?? wait.additionMs) !== undefined;
     // A member that refutes its leave becomes alive without an event.
     const sawLeaving = this.#facts?.members.some(({ status }) => status === 'leaving');
@@ -124,23 +124,23 @@ export class GovernorLoop {
   }
 
   /**
-   * Reloads the governor with the current options, so that the governor acts again even if the view is
+   * Reloads the scheduler with the current options, so that the scheduler acts again even if the view is
    * unchanged.
    */
   reload(isAskedFor = false): void {
-    this.governor.reload(this.#governed.options(), isAskedFor);
+    this.scheduler.reload(this.#governed.options(), isAskedFor);
     this.wake();
   }
 
   /** Applies the unchanged view again now, in case another program has undone the last action. */
   resync(): void {
-    this.governor.resync(this.#context.clock.now());
+    this.scheduler.resync(this.#context.clock.now());
     this.wake();
   }
 
   /** Overrides the current hold once. Returns false if there is no hold. */
   approve(): boolean {
-    const isApproved = this.governor.approve();
+    const isApproved = this.scheduler.approve();
     if (isApproved) this.wake();
     return isApproved;
   }
@@ -152,7 +152,7 @@ export class GovernorLoop {
       label: `${this.#governed.kind} '${name}'`,
       filter,
       unapplied: (member) => this.#unapplied(member),
-      lists: (node) => this.#views.lists(node, this.governor.status),
+      lists: (node) => this.#views.lists(node, this.scheduler.status),
     };
   }
 
@@ -170,7 +170,7 @@ export class GovernorLoop {
     // The member's event may still be delayed by coalescing.
     if (!isCurrent()) this.wake();
     const { name, filter, self } = this.#governed.options();
-    const { status } = this.governor;
+    const { status } = this.scheduler;
     const services = this.#facts?.services;
     const isSelected = mayList(filter, member, self, services);
     if (isSelected && !isInMaintenance(member)) {
@@ -186,7 +186,7 @@ export class GovernorLoop {
 
   #settled(ok: boolean, mayDelaySave = false): void {
     const now = this.#context.clock.now();
-    this.governor.settled(now, ok);
+    this.scheduler.settled(now, ok);
     this.#views.settled(ok);
     this.#save(now, mayDelaySave && !this.#isStopped);
   }
@@ -194,7 +194,7 @@ export class GovernorLoop {
   #save(now: Millis, mayDelay = false): void {
     const { clock, memory } = this.#context;
     const { name, guards, resyncMs } = this.#governed.options();
-    const guardState = this.governor.savedState();
+    const guardState = this.scheduler.savedState();
     const state = guardState && { ...guardState, ...this.#governed.notes?.() };
     if (mayDelay && state && this.#saved && differsOnlyInTags(this.#saved.state, state)) {
       const dueAt = this.#saved.at + Math.min(resyncMs || Infinity, MAX_SAVE_DELAY_MS);
@@ -210,7 +210,7 @@ export class GovernorLoop {
 
   /** Logs each of the view's warnings once, when the warning first appears. */
   #logWarnings(): void {
-    const { warnings = [] } = this.governor.status.view;
+    const { warnings = [] } = this.scheduler.status.view;
     for (const text of warnings.filter((one) => !this.#loggedWarnings.has(one))) {
       this.#context.log('WARN', `${this.#governed.kind} '${this.#governed.options().name}': ${text}`);
     }
@@ -221,7 +221,7 @@ export class GovernorLoop {
   #logHolds(now: Millis): void {
     const { kind } = this.#governed;
     const { name } = this.#governed.options();
-    const { holds, kept } = this.governor.status;
+    const { holds, kept } = this.scheduler.status;
     const guards = holds.map(({ guard, service }) => (service ? `${guard}:${service}` : guard)).join(' ');
     const isNew = guards !== this.#loggedHolds;
     const why = holds.map(({ guard, text }) => `${guard}: ${text}`).join('; ');

@@ -1,7 +1,7 @@
 import { SET_ASIDE_HOLD } from '../api/handlers.ts';
 import type { Millis } from '../base/machine.ts';
 import { plural } from '../base/text.ts';
-import type { ClusterFacts, GovernorOptions } from './types.ts';
+import type { ClusterFacts, SchedulerOptions } from './types.ts';
 import { selects } from './view.ts';
 
 /** If service definitions cannot be fetched, the first action waits at most this long for the definitions. */
@@ -18,7 +18,7 @@ export class Settle {
   }
 
   /** Returns the reason to wait, if there is one. Only the first action waits for service definitions. */
-  reason(now: Millis, facts: ClusterFacts, options: GovernorOptions, isFirst: boolean): string | undefined {
+  reason(now: Millis, facts: ClusterFacts, options: SchedulerOptions, isFirst: boolean): string | undefined {
     const { filter, guards, self } = options;
     // A node with no addresses to join is the whole cluster and therefore never waits for a first push/pull.
     // A push/pull that leaves the peers set aside was one with this node's own address.

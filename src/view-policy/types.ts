@@ -11,7 +11,7 @@ import type { Span } from './presence.ts';
 import type { ReachabilitySweep } from './reachability.ts';
 import type { View, ViewChange, ViewFilter } from './view.ts';
 
-/** The input and output types of `Governor`. */
+/** The input and output types of `UpdateScheduler`. */
 
 export type ActionReason = 'start' | 'change' | 'reload' | 'resync' | 'retry' | 'approve';
 
@@ -32,7 +32,7 @@ export interface SettingsUse {
   readonly isRequired: boolean;
 }
 
-export interface GovernorOptions extends ActingRules {
+export interface SchedulerOptions extends ActingRules {
   readonly self: string;
   /** The name of the handler or renderer. This name and the node name together determine the splay delay. */
   readonly name: string;
@@ -85,8 +85,8 @@ export interface Action {
   readonly attempt: number;
 }
 
-export interface GovernorStatus {
-  /** The governor's state. It is `starting` before the first action, and `waiting` while a change is being debounced. */
+export interface SchedulerStatus {
+  /** The scheduler's state. It is `starting` before the first action, and `waiting` while a change is being debounced. */
   readonly state: 'starting' | 'idle' | 'waiting' | 'held' | 'running' | 'retrying';
   readonly view: View;
   /** The nodes that are left out of the view because they are flapping. */

@@ -6,7 +6,7 @@ import { byName } from '../base/text.ts';
 import { Debounce } from './debounce.ts';
 import { placeOf, serviceOf, type ViewEntry, withoutServicesTag } from './entries.ts';
 import { FlapDamping } from './flaps.ts';
-import { Keeper, NOTHING_KEPT, type Verdict } from './guard-evaluator.ts';
+import { GuardEvaluator, NOTHING_KEPT, type Verdict } from './guard-evaluator.ts';
 import { isBlocking } from './guards.ts';
 import { Missing } from './missing.ts';
 import { type Outage, Outages } from './outages.ts';
@@ -16,9 +16,9 @@ import type {
   Action,
   ActionReason,
   ClusterFacts,
-  GovernorOptions,
-  GovernorStatus,
   GuardState,
+  SchedulerOptions,
+  SchedulerStatus,
 } from './types.ts';
 import { changeBetween, fingerprint, isUnchanged, type Selection, select, type View } from './view.ts';
 
@@ -27,26 +27,26 @@ import { changeBetween, fingerprint, isUnchanged, type Selection, select, type V
  * no event marks the end of a guard's time window.
  */
 const HOLD_CHECK_MS: Millis = 1_000;
-/** The interval at which the governor checks for the answers to the pings that a removal waits for. */
+/** The interval at which the scheduler checks for the answers to the pings that a removal waits for. */
 const ANSWERS_CHECK_MS: Millis = 100;
 
 const NO_VIEW: View = { members: [], generation: 0, leftOut: [] };
 
 /**
- * Decides when a handler or renderer acts, and which view it acts on. The governor applies the filter, flap damping,
- * debounce, splay, guards, retries and resync. The governor has no timers or side effects. `GovernorLoop`
- * calls the governor, performs the requested actions and reports their results.
+ * Decides when a handler or renderer acts, and which view it acts on. The scheduler applies the filter, flap damping,
+ * debounce, splay, guards, retries and resync. The scheduler has no timers or side effects. `SchedulerLoop`
+ * calls the scheduler, performs the requested actions and reports their results.
  */
-export class Governor {
+export class UpdateScheduler {
   readonly settings = new SettingsInput();
   readonly #settle: Settle;
-  readonly #keeper: Keeper;
+  readonly #evaluator: GuardEvaluator;
   readonly #flaps = new FlapDamping();
   readonly #missing = new Missing();
   readonly #outages = new Outages();
   readonly #debounce = new Debounce();
   readonly #counters = new Counters();
-  #options: GovernorOptions;
+  #options: SchedulerOptions;
   #view = NO_VIEW;
   #damped: ReadonlySet<string> = new Set();
   /** The entries of the last successful action. Undefined until an action has succeeded since the agent started. */
@@ -65,29 +65,29 @@ export class Governor {
   #heldSince: Millis | undefined;
 
   /** Starts the `settle` timeout at `now`. `savedState` is the state that this agent saved before it restarted. */
-  constructor(now: Millis, options: GovernorOptions, savedState?: GuardState) {
+  constructor(now: Millis, options: SchedulerOptions, savedState?: GuardState) {
     this.#settle = new Settle(now);
     this.#options = options;
     // After a downtime longer than the quorum window, the saved view is too old to show which members are missing now.
     // Outside a hold, the state is saved only once per resync.
     const maxAgeMs = options.guards.quorumWindowMs + options.resyncMs;
-    this.#keeper = new Keeper(savedState && savedState.agoMs <= maxAgeMs ? savedState : undefined);
+    this.#evaluator = new GuardEvaluator(savedState && savedState.agoMs <= maxAgeMs ? savedState : undefined);
   }
 
   /** Returns the state that this agent needs after a restart, or undefined if no applied view is known. */
   savedState(): GuardState | undefined {
-    return this.#keeper.savedState();
+    return this.#evaluator.savedState();
   }
 
   /**
-   * The counters `acted`, `failed`, `approved`, `held` and `held:GUARD`, measured since the governor started.
+   * The counters `acted`, `failed`, `approved`, `held` and `held:GUARD`, measured since the scheduler started.
    * Each hold is counted once.
    */
   get counters(): ReadonlyMap<string, number> {
     return this.#counters.values;
   }
 
-  get status(): GovernorStatus {
+  get status(): SchedulerStatus {
     return {
       state: this.#state(),
       view: this.#view,
@@ -105,10 +105,10 @@ export class Governor {
 
   /** Records whether an earlier run left content that an empty view would erase. */
   foundContent(hasContent: boolean): void {
-    this.#keeper.hasContent = hasContent;
+    this.#evaluator.hasContent = hasContent;
   }
 
-  /** Updates the governor with the current state of the cluster. The call is cheap if nothing has changed. */
+  /** Updates the scheduler with the current state of the cluster. The call is cheap if nothing has changed. */
   observe(now: Millis, seen: ClusterFacts): void {
     const { guards, self, wait, splayMs } = this.#options;
     const facts = this.#missing.observe(now, seen, self, guards);
@@ -187,7 +187,7 @@ export class Governor {
     this.#failures = 0;
     this.#counters.add('acted');
     this.#applied = action.view.members;
-    this.#keeper.applied(this.#applied, action.reason === 'approve');
+    this.#evaluator.applied(this.#applied, action.reason === 'approve');
     this.#appliedSelf = this.#runningSelf;
     this.settings.appliedView = action.view;
     // Changes that arrived during the action were compared with the old view. Compare those changes with the new view
@@ -200,10 +200,10 @@ export class Governor {
    *
    * @param isAskedFor true if a user is waiting, in which case the action does not wait for the pings
    */
-  reload(options: GovernorOptions = this.#options, isAskedFor = false): void {
+  reload(options: SchedulerOptions = this.#options, isAskedFor = false): void {
     // If the guard configuration changed, cancel the cooldown. The cooldown belongs to a hold that the old guards caused.
     if (JSON.stringify(options.guards) !== JSON.stringify(this.#options.guards))
-      this.#keeper.cancelCooldowns();
+      this.#evaluator.cancelCooldowns();
     this.#options = options;
     this.#urgent ??= 'reload';
     this.#isAskedFor ||= isAskedFor;
@@ -274,7 +274,7 @@ export class Governor {
     const isApproved = this.#urgent === 'approve' || this.#running?.reason === 'approve';
     if (text !== undefined && !isApproved) return { ...NOTHING_KEPT, holds: [{ guard: 'settle', text }] };
     const { hasUnreachable } = this.#missing;
-    const verdict = this.#keeper.decide({ now, facts, options, selection, hasUnreachable });
+    const verdict = this.#evaluator.decide({ now, facts, options, selection, hasUnreachable });
     return isApproved ? NOTHING_KEPT : verdict;
   }
 
@@ -299,7 +299,7 @@ export class Governor {
     else this.#debounce.touch(now, change.removed.length > 0);
   }
 
-  #state(): GovernorStatus['state'] {
+  #state(): SchedulerStatus['state'] {
     const { holds } = this.#verdict;
     if (this.#running !== undefined) return 'running';
     if (isBlocking(holds)) return 'held';
@@ -323,7 +323,7 @@ function withEntries(view: View, entries: readonly ViewEntry[]): View {
 function contextOf(
   facts: ClusterFacts,
   { placeholders, drained }: Selection,
-  { self, filter, readsDrained }: GovernorOptions,
+  { self, filter, readsDrained }: SchedulerOptions,
 ): string {
   const me = facts.members.find(({ name }) => name === self);
   const own = me && fingerprint({ ...(filter.provides ? withoutServicesTag(me) : me), status: 'alive' });

@@ -127,18 +127,18 @@ describeMixed('failure and rejoin in a mixed cluster', (real) => {
           args.push('-broadcast-timeout=30s');
           return startNode(real, maker, { name, ip: real.ip(kind === 'serf' ? 28 : 29, host), args });
         };
-        const keeper = await start('serf', 'keeper', 1);
-        const victim = await start(kind, 'victim', 2, keeper);
-        await waitForAll([keeper, victim], ['keeper', 'victim'], 'alive');
+        const evaluator = await start('serf', 'evaluator', 1);
+        const victim = await start(kind, 'victim', 2, evaluator);
+        await waitForAll([evaluator, victim], ['evaluator', 'victim'], 'alive');
         await succeed(victim, 'leave');
         expect(await victim.gone).toBe(0);
-        const newcomer = await start('reeve', 'newcomer', 3, keeper);
-        await waitForAll([newcomer], ['keeper'], 'alive');
-        await waitForAll([keeper], ['victim'], 'left');
+        const newcomer = await start('reeve', 'newcomer', 3, evaluator);
+        await waitForAll([newcomer], ['evaluator'], 'alive');
+        await waitForAll([evaluator], ['victim'], 'left');
         await start(kind, 'victim', 2, newcomer);
-        await waitForMember(keeper, 'victim', 'alive');
-        expect(keeper.logs()).not.toContain('Initiating push/pull');
-        await succeed(newcomer, 'join', keeper.ip);
+        await waitForMember(evaluator, 'victim', 'alive');
+        expect(evaluator.logs()).not.toContain('Initiating push/pull');
+        await succeed(newcomer, 'join', evaluator.ip);
         await waitForAll([newcomer], ['victim'], 'alive');
         await waitForHistory([newcomer], 'victim', ['join']);
       },

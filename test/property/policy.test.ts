@@ -1,10 +1,10 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { Action } from '../../src/view-policy/types.ts';
-import type { Governor } from '../../src/view-policy/update-scheduler.ts';
-import { facts, governor } from '../unit/view-policy/samples.ts';
+import type { UpdateScheduler } from '../../src/view-policy/update-scheduler.ts';
+import { facts, scheduler } from '../unit/view-policy/samples.ts';
 
-/** One thing that happens to a governor. */
+/** One thing that happens to a scheduler. */
 type Step =
   | { readonly type: 'cluster'; readonly names: string }
   | { readonly type: 'sleep'; readonly ms: number }
@@ -35,7 +35,7 @@ interface Played {
 }
 
 /** Plays a history as a host would: ticks at every deadline; then lets everything succeed until nothing is due. */
-function play(subject: Governor, steps: readonly Step[], last: string): Played {
+function play(subject: UpdateScheduler, steps: readonly Step[], last: string): Played {
   const actions: Played['actions'] = [];
   let now = 0;
   let names = last;
@@ -78,14 +78,14 @@ function play(subject: Governor, steps: readonly Step[], last: string): Played {
 
 const namesOf = (action: Action | undefined) => action?.view.members.map(({ name }) => name).join(' ');
 
-describe('a governor, for any sequence of inputs', () => {
+describe('a scheduler, for any sequence of inputs', () => {
   const wait = { minMs: 50, maxMs: 200 };
   const retry = { firstMs: 100, maxMs: 1_000 };
 
   it('ends with a successful action on the current view', () => {
     fc.assert(
       fc.property(history, fc.subarray(NAMES, { minLength: 1 }), (steps, names) => {
-        const { actions } = play(governor({ wait, retry, splayMs: 100 }), steps, names.join(' '));
+        const { actions } = play(scheduler({ wait, retry, splayMs: 100 }), steps, names.join(' '));
         const done = actions.filter(({ ok }) => ok).at(-1);
         expect(namesOf(done?.action)).toBe(names.join(' '));
       }),
@@ -95,7 +95,7 @@ describe('a governor, for any sequence of inputs', () => {
   it('never acts twice on changes within the quiet time, and never late', () => {
     fc.assert(
       fc.property(history, fc.subarray(NAMES, { minLength: 1 }), (steps, names) => {
-        const { actions } = play(governor({ wait, retry }), steps, names.join(' '));
+        const { actions } = play(scheduler({ wait, retry }), steps, names.join(' '));
         const times = actions.filter(({ action }) => action.reason === 'change').map(({ at }) => at);
         times.forEach((at, index) => {
           if (index > 0) expect(at - (times[index - 1] ?? 0)).toBeGreaterThanOrEqual(wait.minMs);
@@ -108,7 +108,7 @@ describe('a governor, for any sequence of inputs', () => {
     const guards = { maxRemoved: { count: 2 }, removedWindowMs: 600_000 };
     fc.assert(
       fc.property(history, fc.subarray(NAMES, { minLength: 1 }), (steps, names) => {
-        const { actions } = play(governor({ wait, retry }, guards), steps, names.join(' '));
+        const { actions } = play(scheduler({ wait, retry }, guards), steps, names.join(' '));
         const done = actions.filter(({ ok }) => ok);
         const sizes = done.map(({ action }) => action.view.members.length);
         const firstFull = sizes.findIndex((size) => size > 0);

@@ -31,7 +31,7 @@ interface FeatureSources {
   readonly peerFile: PeerFile | undefined;
   readonly onStop: (cleanup: () => Promise<void> | void) => void;
   readonly processes: RestartProcesses | undefined;
-  readonly surroundings: {
+  readonly adapters: {
     readonly createSettings: (host: FeatureHost<AgentConfig>) => ClusterSettings;
     readonly createHostFeatures: typeof createHostFeatures;
   };
@@ -52,7 +52,7 @@ export type Features = Awaited<ReturnType<typeof startFeatures>>;
  */
 export async function startFeatures(
   startup: StartupHost<AgentConfig>,
-  { startNode, peerFile, onStop, processes, surroundings }: FeatureSources,
+  { startNode, peerFile, onStop, processes, adapters }: FeatureSources,
 ) {
   const add = <F extends Feature>(feature: F): F => {
     onStop(() => feature.stop?.());
@@ -66,11 +66,11 @@ export async function startFeatures(
   announceJobs(startup);
 
   const nodeHost = await startNode();
-  const clusterSettings = add(surroundings.createSettings(nodeHost));
+  const clusterSettings = add(adapters.createSettings(nodeHost));
   const host: FeatureHost<AgentConfig> = { ...nodeHost, clusterSettings };
   const voter = add(voterFeature(host));
   const catalog = add(catalogFeature(host));
-  const { runner, handlers, renderers, jobSystem, ...readers } = surroundings.createHostFeatures(host, {
+  const { runner, handlers, renderers, jobSystem, ...readers } = adapters.createHostFeatures(host, {
     add,
     ownerReports: (duty) => duties.ownerReports(duty),
     problems: () => [...all, host.stores].flatMap((part) => part.problems?.() ?? []),

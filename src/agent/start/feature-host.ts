@@ -22,7 +22,7 @@ import { recordRetiredKeys } from '../state/retired-keys.ts';
 import { PeerFile } from '../state/saved-peers.ts';
 import { KEYRING_FILE, savedFile, TAGS_FILE } from '../state/tags-and-keyring.ts';
 import { type ClusterHooks, readStartState, startCluster } from './node.ts';
-import type { Surroundings } from './system-adapters.ts';
+import type { Adapters } from './system-adapters.ts';
 
 /** How long a starting agent waits for its disk. */
 const MAX_START_SYNC_MS = 10_000;
@@ -33,7 +33,7 @@ const MAX_RESTART_FLUSH_MS = 250;
 
 export type StartContext = Pick<AgentContext, 'processHost' | 'log' | 'metrics'> & {
   readonly ui: Announcer;
-  readonly surroundings: Surroundings;
+  readonly adapters: Adapters;
   /** Set if this process replaces another in a planned restart. */
   readonly takeover?: Takeover | undefined;
 };
@@ -41,7 +41,7 @@ export type StartContext = Pick<AgentContext, 'processHost' | 'log' | 'metrics'>
 /** Locks the state directory, and prepares the resources that features need before the node starts. */
 export async function prepareHost(
   lifecycle: Lifecycle,
-  { processHost: { env }, log, metrics, takeover, surroundings }: StartContext,
+  { processHost: { env }, log, metrics, takeover, adapters }: StartContext,
 ) {
   const { config, platform, cleanups } = lifecycle;
   const { clock, random } = platform;
@@ -49,7 +49,7 @@ export async function prepareHost(
   const { values } = config;
   const warn = (text: string): void => log.write('WARN', 'agent', text);
   if (values.state_dir !== '') {
-    const lock = await surroundings.lockStateDirectory(values.state_dir, warn);
+    const lock = await adapters.lockStateDirectory(values.state_dir, warn);
     cleanups.push(() => lock.release());
   }
   const { stores, isNew, isClone, formerMember } = await openStores(
@@ -60,7 +60,7 @@ export async function prepareHost(
   const read = readStartState(config, (text) => log.write('INFO', 'agent', text), warn);
   const state = takeover === undefined ? read : inheritedState(read, config, takeover.handover);
   log.write('INFO', 'agent', 'Serf agent starting');
-  const history = surroundings.createHistory({ nodeName: config.nodeName, values, now, stores, warn });
+  const history = adapters.createHistory({ nodeName: config.nodeName, values, now, stores, warn });
   // The cleanup of the stores waits for the last write, with a time limit.
   cleanups.push(() => void history.stop());
   const tagsFile = savedFile(stores, values.tags_file, TAGS_FILE);

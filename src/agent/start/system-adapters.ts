@@ -12,7 +12,7 @@ import { startServers } from './servers.ts';
  * Everything through which an agent reaches its host. The simulator replaces these parts, and runs the rest of the agent
  * unchanged.
  */
-export const SYSTEM_SURROUNDINGS = {
+export const SYSTEM_ADAPTERS = {
   platform: systemPlatform,
   lockStateDirectory,
   createHistory: (parts: HistoryParts) => new HistoryRecorder(parts),
@@ -22,4 +22,4 @@ export const SYSTEM_SURROUNDINGS = {
   holdPort,
 };
 
-export type Surroundings = typeof SYSTEM_SURROUNDINGS;
+export type Adapters = typeof SYSTEM_ADAPTERS;

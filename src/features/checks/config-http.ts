@@ -1,4 +1,4 @@
-import type { BlockFields, Stated } from '../../base/config-spec.ts';
+import type { BlockFields, Decoded } from '../../base/config-spec.ts';
 import type { HttpOptions } from './spec.ts';
 
 export const HTTP_FIELDS = {
@@ -29,7 +29,7 @@ export const HTTP_FIELDS = {
   tls_skip_verify: { type: 'bool', default: false, doc: "Do not verify the server's certificate." },
 } as const satisfies BlockFields;
 
-type HttpFields = Stated<typeof HTTP_FIELDS>;
+type HttpFields = Decoded<typeof HTTP_FIELDS>;
 
 /** The syntax of methods and header names (RFC 9110, 5.6.2). */
 const TOKEN = /^[\w!#$%&'*+.^`|~-]+$/;

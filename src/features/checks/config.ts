@@ -6,9 +6,9 @@ import {
   BLOCKS,
   type Block,
   type BlockFields,
+  type Decoded,
+  decoded,
   type KeySpec,
-  type Stated,
-  stated,
 } from '../../base/config-spec.ts';
 import { CodedError, messageOf } from '../../base/errors.ts';
 import { readPort, splitHostPort } from '../../base/host-port.ts';
@@ -90,7 +90,7 @@ export interface CheckConfig {
   readonly program: NamedProgram | undefined;
 }
 
-type Check = Stated<typeof CHECK_FIELDS>;
+type Check = Decoded<typeof CHECK_FIELDS>;
 
 /** @throws CodedError `ERR_CHECK` or `ERR_HANDLER_SPEC` naming the check */
 export function checkSpecs(blocks: ReadonlyMap<string, Block>, sources: SpecSources): readonly CheckConfig[] {
@@ -148,7 +148,7 @@ export function tagsOfChecks(checks: readonly CheckConfig[]): ReadonlyMap<string
 /** Returns a warning for each check whose `tag` is ignored, because the agent manages a tag of that name. */
 export function reservedTagNotes(blocks: ReadonlyMap<string, Block>): readonly string[] {
   return [...blocks].flatMap(([check, block]) => {
-    const { name } = tagOf(stated(CHECK_FIELDS, block));
+    const { name } = tagOf(decoded(CHECK_FIELDS, block));
     if (!isInternalTag(name)) return [];
     return [
       `Warning: check '${check}' sets no tag, because '${name}' is reserved by the agent; choose a different 'tag'`,
@@ -177,7 +177,7 @@ export function networkCheck(
 }
 
 function specOf(name: string, block: Block): CheckSpec {
-  const check = stated(CHECK_FIELDS, block);
+  const check = decoded(CHECK_FIELDS, block);
   const { http, tcp, unit, run: line, command: argv = [] } = check;
   const kind = kindOf(check);
   const tag = tagOf(check);
@@ -229,7 +229,7 @@ function invalid(text: string): CodedError {
 }
 
 function checkCheck(block: Block): string | undefined {
-  const check = stated(CHECK_FIELDS, block);
+  const check = decoded(CHECK_FIELDS, block);
   const { http, tcp, unit, tag } = check;
   const kinds = ['http', 'tcp', 'unit', 'run', 'command'].filter((field) => block.has(field));
   if (kinds.length !== 1)

@@ -3,9 +3,9 @@ import {
   BLOCKS,
   type Block,
   type BlockValue,
+  type Decoded,
+  decoded,
   type KeySpec,
-  type Stated,
-  stated,
 } from '../../base/config-spec.ts';
 import { formatDuration } from '../../base/duration.ts';
 import { CodedError, messageOf } from '../../base/errors.ts';
@@ -76,7 +76,7 @@ export function dutySpecs(
  * checks.
  */
 function mergedDuty(recipe: Block, own: Block): Block {
-  const [base, added] = [stated(DUTY_FIELDS, recipe), stated(DUTY_FIELDS, own)];
+  const [base, added] = [decoded(DUTY_FIELDS, recipe), decoded(DUTY_FIELDS, own)];
   const inherit = added.environment.inherit ?? base.environment.inherit;
   const set = new Map([...(base.environment.set ?? []), ...(added.environment.set ?? [])]);
   const merged = new Map([...recipe, ...own]);
@@ -95,7 +95,7 @@ function mergedDuty(recipe: Block, own: Block): Block {
 function dutySpec(name: string, block: Block, sources: DutySources): DutySpec {
   const problem = combinationError(block);
   if (problem !== undefined) throw invalid(name, problem);
-  const duty = stated(DUTY_FIELDS, block);
+  const duty = decoded(DUTY_FIELDS, block);
   const { count, weight, sticky, verify, rank, voters = [], checks = [] } = duty;
   const probe = (command: readonly string[], timeoutMs: number): NamedProgram => {
     const shared = [...block].filter(([field]) => field !== 'run');
@@ -178,7 +178,7 @@ export function checkDutyTagSize(
   ];
 }
 
-type DutyFields = Stated<typeof DUTY_FIELDS>;
+type DutyFields = Decoded<typeof DUTY_FIELDS>;
 
 function hasProgram(block: Block): boolean {
   return block.has('run') || block.has('command');
@@ -205,7 +205,7 @@ function quorumOf({ quorum }: DutyFields): number {
 
 /** Validates the fields that depend on each other. The block may combine fields from `duties` and `recipe_duties`. */
 function combinationError(block: Block): string | undefined {
-  const { count, sticky, verify, rank, voters = [] } = stated(DUTY_FIELDS, block);
+  const { count, sticky, verify, rank, voters = [] } = decoded(DUTY_FIELDS, block);
   const idle = [...block.keys()].find(isProgramField);
   if (idle !== undefined && !hasProgram(block) && verify === undefined && rank === undefined)
     return `'${idle}' needs a program: also set 'run' or 'command'`;
@@ -230,7 +230,7 @@ function votersError(voters: readonly string[]): string | undefined {
 }
 
 function checkDuty(block: Block): string | undefined {
-  const duty = stated(DUTY_FIELDS, block);
+  const duty = decoded(DUTY_FIELDS, block);
   if (duty.run !== undefined && duty.command !== undefined) return "give 'run' or 'command', not both";
   if (hasProgram(block) && (duty.run ?? duty.command?.[0] ?? '').trim() === '')
     return "'run' or 'command' is empty";

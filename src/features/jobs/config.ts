@@ -1,5 +1,5 @@
 import { type DeclaredJob, JOBS_TAG } from '../../api/jobs.ts';
-import { BLOCKS, type Block, type BlockFields, type KeySpec, stated } from '../../base/config-spec.ts';
+import { BLOCKS, type Block, type BlockFields, decoded, type KeySpec } from '../../base/config-spec.ts';
 import { CodedError, messageOf } from '../../base/errors.ts';
 import { nearest } from '../../base/suggest.ts';
 import { encodeTags, FIRST_PROTOCOL_WITH_TAGS } from '../../serf/members/tags.ts';
@@ -175,7 +175,7 @@ export function withJobsTag(
 }
 
 function jobSpec(name: string, block: Block, sources: SpecSources): JobSpec {
-  const job = stated(JOB_FIELDS, block);
+  const job = decoded(JOB_FIELDS, block);
   return {
     ...programSpec(job, sources),
     ...(job.run === undefined ? { usesArguments: true } : shellCommand(job.run, name)),
@@ -193,7 +193,7 @@ function jobSpec(name: string, block: Block, sources: SpecSources): JobSpec {
 
 /** Validates a job while the configuration file is being read, so that an error can report the job's position. */
 function checkJob(block: Block): string | undefined {
-  const job = stated(JOB_FIELDS, block);
+  const job = decoded(JOB_FIELDS, block);
   if (job.signers?.trim() === '') return "'signers' is empty: give the path of an allowed_signers file";
   if (block.has('drain_wait') && !job.drain) return `'drain_wait' has no effect without "drain": true`;
   if (block.has('reboot_timeout') && !job.reboot)

@@ -1,7 +1,7 @@
 import { definitionProblem, MAX_SERVICE_WEIGHT, MAX_SERVICES, SERVICES_TAG } from '../../api/services.ts';
 import { ipBytes, ipText } from '../../base/address.ts';
 import { NO_BYTES } from '../../base/bytes.ts';
-import { BLOCKS, type Block, type BlockFields, type KeySpec, stated } from '../../base/config-spec.ts';
+import { BLOCKS, type Block, type BlockFields, decoded, type KeySpec } from '../../base/config-spec.ts';
 import { CodedError, messageOf } from '../../base/errors.ts';
 import { nearest } from '../../base/suggest.ts';
 import { encodeDocument } from '../../runtime/catalog/document.ts';
@@ -121,7 +121,7 @@ function specOf(id: string, block: Block): ServiceSpec {
     weight,
     fallback,
     checks = [],
-  } = stated(SERVICE_FIELDS, block);
+  } = decoded(SERVICE_FIELDS, block);
   return {
     definition: { id, name, port, address, tags, weight, ...(!fallback && { fallback }) },
     checks: [...new Set(checks)],

@@ -1,5 +1,5 @@
 import { SETTING_KEY, SETTING_KEY_RULE } from '../../api/settings.ts';
-import { BLOCKS, type Block, type KeySpec, type Stated, stated } from '../../base/config-spec.ts';
+import { BLOCKS, type Block, type Decoded, decoded, type KeySpec } from '../../base/config-spec.ts';
 import { CodedError, messageOf } from '../../base/errors.ts';
 import { type EventFilter, eventSuggestion, parseEventFilter } from '../../events/filter.ts';
 import type { SpecSources } from '../../system/scripts/config.ts';
@@ -11,7 +11,7 @@ import type { NamedHandlerSpec } from './named-handler.ts';
 
 /** Converts the `handlers` blocks to specs: compiles expressions, fills in defaults and looks up users. */
 
-type Handler = Stated<typeof HANDLER_FIELDS>;
+type Handler = Decoded<typeof HANDLER_FIELDS>;
 
 /** @throws CodedError `ERR_HANDLER_SPEC` naming the handler */
 export function namedHandlerSpecs(
@@ -30,7 +30,7 @@ export function namedHandlerSpecs(
 }
 
 function namedHandlerSpec(name: string, block: Block, sources: SpecSources): NamedHandlerSpec {
-  const handler = stated(HANDLER_FIELDS, block);
+  const handler = decoded(HANDLER_FIELDS, block);
   const { kind, retry } = handler;
   const program = programSpec(handler, sources);
   return {
@@ -79,7 +79,7 @@ function filtersOf({ events }: Handler): readonly EventFilter[] {
 }
 
 function checkHandler(block: Block): string | undefined {
-  const handler = stated(HANDLER_FIELDS, block);
+  const handler = decoded(HANDLER_FIELDS, block);
   const { kind } = handler;
   const problem = programProblem(handler);
   if (problem !== undefined) return problem;

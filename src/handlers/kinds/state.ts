@@ -7,9 +7,9 @@ import { programVariables, runNamedProgram } from '../../system/scripts/program.
 import { recordedRun } from '../../system/scripts/runner.ts';
 import type { Balancer } from '../../view-policy/balancer.ts';
 import type { ViewEntry } from '../../view-policy/entries.ts';
-import { type Governed, GovernorLoop } from '../../view-policy/loop.ts';
+import { type Scheduled, SchedulerLoop } from '../../view-policy/loop.ts';
 import { isSameSettings, NO_SETTINGS } from '../../view-policy/settings-input.ts';
-import type { Action, GovernorOptions } from '../../view-policy/types.ts';
+import type { Action, SchedulerOptions } from '../../view-policy/types.ts';
 import { changeBetween, isUnchanged, select } from '../../view-policy/view.ts';
 import type { NamedHandlerSpec } from '../config/named-handler.ts';
 import type { DryRun, Handler, HandlerParts } from '../handler.ts';
@@ -18,14 +18,14 @@ import { stateInput, viewText } from '../input/state-input.ts';
 type StartRun = (action: Action, spec: NamedHandlerSpec) => ScriptRun | Promise<ScriptRun>;
 
 /**
- * A handler that receives the whole member list, as it is when the run starts. A governor (src/view-policy) schedules the runs.
- * Events only wake the governor and are not passed to the handler.
+ * A handler that receives the whole member list, as it is when the run starts. A scheduler (src/view-policy) schedules the runs.
+ * Events only wake the scheduler and are not passed to the handler.
  */
-export class StateHandler implements Handler, Governed {
+export class StateHandler implements Handler, Scheduled {
   readonly kind = 'handler';
   readonly #parts: HandlerParts;
   readonly #start: StartRun;
-  readonly #loop: GovernorLoop;
+  readonly #loop: SchedulerLoop;
   #spec: NamedHandlerSpec;
   #run: ScriptRun | undefined;
   #runs = 0;
@@ -43,8 +43,8 @@ export class StateHandler implements Handler, Governed {
     this.#spec = spec;
     this.#parts = parts;
     this.#start = start ?? ((action, current) => programRun(action, current, parts, this.#input(action)));
-    this.#loop = new GovernorLoop(this, parts.context, parts.context.memory?.restore(spec.name));
-    this.#loop.governor.foundContent(leftContent(parts, spec.name));
+    this.#loop = new SchedulerLoop(this, parts.context, parts.context.memory?.restore(spec.name));
+    this.#loop.scheduler.foundContent(leftContent(parts, spec.name));
     parts.context.clock.after(0, () => this.#loop.wake());
   }
 
@@ -57,7 +57,7 @@ export class StateHandler implements Handler, Governed {
   }
 
   get status(): HandlerStatus {
-    const { state, view, holds, damped } = this.#loop.governor.status;
+    const { state, view, holds, damped } = this.#loop.scheduler.status;
     return {
       state,
       queued: 0,
@@ -112,7 +112,7 @@ export class StateHandler implements Handler, Governed {
   dryRun(): DryRun {
     const { context } = this.#parts;
     const self = context.self();
-    const { status } = this.#loop.governor;
+    const { status } = this.#loop.scheduler;
     const { members: all, services } = context.facts();
     const selected = select(all, this.#spec.members, self.name, services);
     // A partial hold keeps some entries in the view, but does not block the run.
@@ -153,7 +153,7 @@ export class StateHandler implements Handler, Governed {
     this.#run?.stop(graceMs);
   }
 
-  options(): GovernorOptions {
+  options(): SchedulerOptions {
     const { name, members, policy, retry, settings: keys } = this.#spec;
     // Jitter keeps the agents of a fleet from retrying at the same moment.
     const share = 1 + retry.jitter * (2 * this.#parts.context.random.float() - 1);
@@ -179,7 +179,7 @@ export class StateHandler implements Handler, Governed {
     return this.#forced || !this.#lastOk || reason === 'approve' || isChanged;
   }
 
-  /** Starts the run that the governor requested. Returns false if the run is unnecessary and was skipped. */
+  /** Starts the run that the scheduler requested. Returns false if the run is unnecessary and was skipped. */
   act(action: Action, done: (ok: boolean) => void): boolean {
     if (!this.#isNeeded(action)) {
       this.#skipped += 1;

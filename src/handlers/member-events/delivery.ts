@@ -46,7 +46,7 @@ export class MemberDelivery {
   readonly #outbox: (Job & { readonly key: string })[];
   /** For each `handlers sync` in progress, the callback that checks whether it has finished, and its handler. */
   readonly #watchers = new Map<() => void, Handler>();
-  #joinTakers: ReadonlySet<string> = new Set();
+  #joinSubscribers: ReadonlySet<string> = new Set();
   #isQueuing = false;
   #cancelTimer: Cancel | undefined;
   #isClosed = false;
@@ -98,11 +98,13 @@ export class MemberDelivery {
       for (const handler of isNewProcess ? handlers.filter(endsWithAgent) : [])
         this.#ledger.lostMemory(this.#keyOf(handler));
     });
-    const hadJoins = new Set([...this.#joinTakers].map((key) => edited.get(key) ?? key));
-    this.#joinTakers = new Set(
+    const hadJoins = new Set([...this.#joinSubscribers].map((key) => edited.get(key) ?? key));
+    this.#joinSubscribers = new Set(
       subscribers.filter(({ types }) => types.has('member-join')).map(({ key }) => key),
     );
-    return [...this.#joinTakers].flatMap((key) => (hadJoins.has(key) ? [] : (this.#byKey.get(key) ?? [])));
+    return [...this.#joinSubscribers].flatMap((key) =>
+      hadJoins.has(key) ? [] : (this.#byKey.get(key) ?? []),
+    );
   }
 
   /** Gives each handler its key in the ledger. Returns the new key of each edited handler, by its old key. */

@@ -41,7 +41,7 @@ const MAX_REASON_LENGTH = 200;
 
 const CHANGED_BY_RESTART = { result: 'unknown', reason: 'a restart has changed the handler' } as const;
 
-interface Taker {
+interface Subscriber {
   readonly handler: QueuedHandler;
   /** The `running` result for an event that a filter names; `unfiltered` is for other events. All queued events share both. */
   readonly named: HandlerResult;
@@ -59,7 +59,7 @@ export class UserDelivery {
   readonly #lost = new LostEvents();
   readonly #store: Store<Loss[]> | undefined;
   readonly #pending = new PendingEvents();
-  #takers: readonly Taker[] = [];
+  #subscribers: readonly Subscriber[] = [];
   readonly #hasDisk: boolean;
   #saved: readonly Loss[];
   #cancelSave: Cancel | undefined;
@@ -98,7 +98,7 @@ export class UserDelivery {
   /** Replaces the handlers. A new handler may be a removed one after an edit, so it inherits the matching lost events. */
   configure(handlers: readonly Handler[], isNew: (name: string) => boolean): void {
     const short = shortNames(handlers.map(({ spec }) => spec));
-    this.#takers = handlers.flatMap((handler, at) => {
+    this.#subscribers = handlers.flatMap((handler, at) => {
       const named = {
         name: short[at] ?? '',
         ...moduleOf(handler.spec.name),
@@ -107,9 +107,9 @@ export class UserDelivery {
       } as const;
       return hasQueue(handler) ? { handler, named, unfiltered: { ...named, unfiltered: true } } : [];
     });
-    const names = new Set(this.#takers.map(({ handler }) => handler.spec.name));
+    const names = new Set(this.#subscribers.map(({ handler }) => handler.spec.name));
     for (const loss of this.#lost.all(this.#context.clock.wall()))
-      for (const { handler } of names.has(loss.handler) ? [] : this.takers(loss.event.name))
+      for (const { handler } of names.has(loss.handler) ? [] : this.subscribers(loss.event.name))
         if (isNew(handler.spec.name)) this.#lost.add({ ...loss, handler: handler.spec.name });
     this.#lost.keepOnly(names);
     this.#save();
@@ -125,9 +125,9 @@ export class UserDelivery {
   }
 
   /** The handlers whose filters match an event of this name. */
-  takers(name: string): Taker[] {
+  subscribers(name: string): Subscriber[] {
     const event = { type: 'user', name, ltime: 0, payload: null, coalesce: false } as const;
-    return this.#takers.filter(({ handler }) => matchesAny(handler.spec.filters, event));
+    return this.#subscribers.filter(({ handler }) => matchesAny(handler.spec.filters, event));
   }
 
   /** The user events that have been received, but not yet queued. */
@@ -136,14 +136,14 @@ export class UserDelivery {
   }
 
   event(event: UserEvent, isStopped: boolean): void {
-    const takers = this.takers(event.name);
-    const results = takers.map(({ handler: { spec }, named, unfiltered }): HandlerResult => {
+    const subscribers = this.subscribers(event.name);
+    const results = subscribers.map(({ handler: { spec }, named, unfiltered }): HandlerResult => {
       const isNamed = spec.filters.some((filter) => filter.type === 'user' && filter.name === event.name);
       const running = isNamed ? named : unfiltered;
       return isSkipped(spec, event) ? { ...running, result: 'dropped', reason: SKIPPED_AS_STALE } : running;
     });
     const tracked = this.outcomes.add(this.#context.clock.now(), event, results);
-    for (const [at, { handler }] of takers.entries()) {
+    for (const [at, { handler }] of subscribers.entries()) {
       const { spec } = handler;
       if (isSkipped(spec, event)) {
         this.#context.log('INFO', skippedText(spec.name, event));
@@ -158,7 +158,7 @@ export class UserDelivery {
 
   /** Tracks an event that the previous process had queued for the handler. */
   resume(handler: QueuedHandler, event: UserEvent): Settled {
-    const name = this.#takers.find((one) => one.handler === handler)?.named.name;
+    const name = this.#subscribers.find((one) => one.handler === handler)?.named.name;
     const tracked = this.#carried.get(idText(idOf(event)));
     const at = tracked?.handlers.findIndex((one) => one.name === name && this.#orphans.delete(one)) ?? -1;
     return this.#track(handler, event, at < 0 ? undefined : tracked, at);
@@ -274,7 +274,7 @@ export class UserDelivery {
     const table = new LostEvents();
     for (const loss of this.#lost.all(now)) table.add(loss);
     const buffered = this.buffered().flatMap((event) =>
-      this.takers(event.name).flatMap(({ handler }) =>
+      this.subscribers(event.name).flatMap(({ handler }) =>
         isSkipped(handler.spec, event) ? [] : { handler, event, all: [event] },
       ),
     );

@@ -1,6 +1,6 @@
 import { bytesOfText } from '../../base/bytes.ts';
-import type { Block, BlockFields, Stated } from '../../base/config-spec.ts';
-import { stated } from '../../base/config-spec.ts';
+import type { Block, BlockFields, Decoded } from '../../base/config-spec.ts';
+import { decoded } from '../../base/config-spec.ts';
 import { CodedError, messageOf } from '../../base/errors.ts';
 import { shellWord } from '../../base/text.ts';
 import { SECRET_VARIABLES } from './environment.ts';
@@ -32,7 +32,7 @@ export const PROGRAM_FIELDS = {
   },
 } as const satisfies BlockFields;
 
-type Program = Stated<typeof PROGRAM_FIELDS>;
+type Program = Decoded<typeof PROGRAM_FIELDS>;
 
 export interface SpecSources {
   readonly host: { user(name: string): ProgramUser | undefined };
@@ -62,7 +62,7 @@ export function programSpec(program: Program, sources: SpecSources): ProgramSpec
  */
 export function namedProgram(name: string, block: Block, sources: SpecSources): NamedProgram {
   try {
-    const program = programSpec(stated(PROGRAM_FIELDS, block), sources);
+    const program = programSpec(decoded(PROGRAM_FIELDS, block), sources);
     const fields = new Map([...block].filter(([field]) => Object.hasOwn(PROGRAM_FIELDS, field)));
     return { ...program, name, fingerprint: fingerprintOf(fields, program) };
   } catch (error) {

@@ -1,20 +1,20 @@
 import { agentBackend } from '../../../src/agent/backends/rpc.ts';
-import { type Surroundings, SYSTEM_SURROUNDINGS } from '../../../src/agent/start/system-adapters.ts';
+import { type Adapters, SYSTEM_ADAPTERS } from '../../../src/agent/start/system-adapters.ts';
 import { HistoryRecorder } from '../../../src/runtime/history/recorder.ts';
 import type { Agent } from './agent.ts';
 import { shippedHandlers } from './handlers.ts';
 import { fakeRunner } from './programs.ts';
 
 /** Each fake takes the real arguments, but returns only the members that a simulated agent uses. */
-type Fakes = { [Name in keyof Surroundings]: (...args: Parameters<Surroundings[Name]>) => unknown };
+type Fakes = { [Name in keyof Adapters]: (...args: Parameters<Adapters[Name]>) => unknown };
 
 const nothing = async (): Promise<void> => undefined;
 
 /** Gives an agent the simulated platform and fake scripts. It has no servers, because the simulation calls it directly. */
-export function simulatedSurroundings(agent: Agent): Surroundings {
+export function simulatedAdapters(agent: Agent): Adapters {
   const { workloads } = agent.host;
-  const surroundings: Fakes = {
-    createSettings: SYSTEM_SURROUNDINGS.createSettings,
+  const adapters: Fakes = {
+    createSettings: SYSTEM_ADAPTERS.createSettings,
     platform: () => agent.process,
     lockStateDirectory: async () => ({ release() {} }),
     createHistory: ({ stores: _stores, ...parts }) => new HistoryRecorder(parts),
@@ -54,5 +54,5 @@ export function simulatedSurroundings(agent: Agent): Surroundings {
     },
     holdPort: () => nothing,
   };
-  return Object.assign(surroundings, ...workloads.map((one) => one.surroundings?.(agent)));
+  return Object.assign(adapters, ...workloads.map((one) => one.adapters?.(agent)));
 }

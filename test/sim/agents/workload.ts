@@ -1,4 +1,4 @@
-import type { Surroundings } from '../../../src/agent/start/system-adapters.ts';
+import type { Adapters } from '../../../src/agent/start/system-adapters.ts';
 import type { Millis } from '../../../src/base/machine.ts';
 import type { MemberEvent } from '../../../src/events/event.ts';
 import type { Agent, AgentEnd } from './agent.ts';
@@ -16,10 +16,10 @@ export type Action = (host: Host, forMs: Millis) => void;
 export interface Workload {
   /** What operators do, and faults that concern only this feature, such as a failing check. */
   readonly commands?: Readonly<Record<string, Action>>;
-  /** The parts of an agent's surroundings that this workload replaces. */
-  surroundings?(agent: Agent): Partial<Surroundings>;
+  /** The parts of an agent's adapters that this workload replaces. */
+  adapters?(agent: Agent): Partial<Adapters>;
   /** The fields that this workload adds to the result of `createHostFeatures`, such as a fake renderer. */
-  hostFeatures?(agent: Agent, ...args: Parameters<Surroundings['createHostFeatures']>): object;
+  hostFeatures?(agent: Agent, ...args: Parameters<Adapters['createHostFeatures']>): object;
   /** False if the feature's guarantees do not cover this fault now. The fault is then skipped. */
   allows?(fault: FaultName, host: Host): boolean;
   /** The host on which a fault is most interesting, such as the owner of a duty. */

@@ -42,22 +42,22 @@ export async function startLab<Name extends string>(
 ): Promise<Lab<Name>> {
   const cgroup = join(ownCgroup() ?? '/sys/fs/cgroup', `reeve-lab-${randomUUID()}`);
   // In its own session, the script survives Ctrl-C and removes the control groups.
-  const keeper = spawn('bash', [join(import.meta.dirname, 'gateway.sh'), cgroup], {
+  const evaluator = spawn('bash', [join(import.meta.dirname, 'gateway.sh'), cgroup], {
     env: ENVIRONMENT,
     detached: true,
   });
   let errors = '';
-  keeper.stderr.on('data', (bytes) => {
+  evaluator.stderr.on('data', (bytes) => {
     errors += bytes;
   });
-  const closed = new Promise((resolve) => keeper.once('close', resolve));
+  const closed = new Promise((resolve) => evaluator.once('close', resolve));
   const close = async (): Promise<void> => {
-    keeper.stdin.destroy();
+    evaluator.stdin.destroy();
     if ((await closed) !== 0) throw new Error(`The lab's gateway failed: ${errors}`);
   };
   try {
-    await Promise.race([closed, new Promise((resolve) => keeper.stdout.once('data', resolve))]);
-    const enter = ['--mount', '--pid', '--net', `--target=${childOf(childOf(keeper.pid))}`];
+    await Promise.race([closed, new Promise((resolve) => evaluator.stdout.once('data', resolve))]);
+    const enter = ['--mount', '--pid', '--net', `--target=${childOf(childOf(evaluator.pid))}`];
     const gateway = new Shell('gateway', () => enter);
     if (hasPrivateNetwork) gateway.succeed('ip link add private up type bridge; touch /run/lab/private');
     const addDnsRecord = (name: string, address: string): void => {

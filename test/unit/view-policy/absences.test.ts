@@ -4,7 +4,7 @@ import type { MemberInfo } from '../../../src/events/event.ts';
 import { listedInstances } from '../../../src/features/render/template/listed-instances.ts';
 import { Absences } from '../../../src/view-policy/absences.ts';
 import { placeOf, type ViewEntry } from '../../../src/view-policy/entries.ts';
-import type { GovernorOptions } from '../../../src/view-policy/types.ts';
+import type { SchedulerOptions } from '../../../src/view-policy/types.ts';
 import { select, viewFilter } from '../../../src/view-policy/view.ts';
 import { clusterFacts } from '../../support/member.ts';
 import { ALIVE_ONLY, member } from './samples.ts';
@@ -21,7 +21,7 @@ function absences(
 ): Absences {
   return new Absences(
     clusterFacts([now].flat(), { services }),
-    { self: 'me', filter } as GovernorOptions,
+    { self: 'me', filter } as SchedulerOptions,
     new Set(),
   );
 }

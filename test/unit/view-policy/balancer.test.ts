@@ -4,11 +4,11 @@ import { parseState } from '../../../src/feature-api/guard-state.ts';
 import { buildInstances, NO_SERVICES } from '../../../src/runtime/catalog/instances.ts';
 import { AppliedViews, mayList } from '../../../src/view-policy/balancer.ts';
 import { DEFAULT_RETRY, type GuardConfig } from '../../../src/view-policy/config.ts';
-import { GovernorLoop } from '../../../src/view-policy/loop.ts';
-import type { GovernorOptions } from '../../../src/view-policy/types.ts';
+import { SchedulerLoop } from '../../../src/view-policy/loop.ts';
+import type { SchedulerOptions } from '../../../src/view-policy/types.ts';
 import { viewFilter } from '../../../src/view-policy/view.ts';
 import { clusterFacts } from '../../support/member.ts';
-import { DEFAULT_GUARDS, governor, member } from './samples.ts';
+import { DEFAULT_GUARDS, member, scheduler } from './samples.ts';
 
 const WEB = { role: 'web' };
 const SERVING = member('web1', 'alive', WEB);
@@ -19,7 +19,7 @@ const IN_SERVICE = viewFilter({ ...BY_ROLE, service: 'in' });
 /** A renderer with a debounce time of one second. The test ends each action with `finish`. */
 function rig(filter = IN_SERVICE, guards: Partial<GuardConfig> = {}, saved?: readonly string[]) {
   const state = { now: 0, target: SERVING, pending: [] as string[], finish: (_ok: boolean): void => {} };
-  const options: GovernorOptions = {
+  const options: SchedulerOptions = {
     self: 'lb',
     name: 'haproxy',
     filter,
@@ -38,7 +38,7 @@ function rig(filter = IN_SERVICE, guards: Partial<GuardConfig> = {}, saved?: rea
     return true;
   };
   const facts = () => clusterFacts([member('lb'), state.target, member('web2', 'alive', WEB)], { services });
-  const loop = new GovernorLoop(
+  const loop = new SchedulerLoop(
     { kind: 'renderer', options: () => options, act },
     { facts, log: () => {}, clock: { now: () => state.now, after: () => () => {} } },
     saved && parseState({ applied: saved, seen: [], at: 0 }, 0),
@@ -174,7 +174,7 @@ describe('the hosts that a balancer has in service', () => {
     ['web10', true],
     ['web10/api', true],
   ])('while %s is flapping, the return of web1 is confirmed: %s', (name, isConfirmed) => {
-    expect(new AppliedViews().hasApplied(SERVING, { ...governor().status, damped: [name] })).toBe(
+    expect(new AppliedViews().hasApplied(SERVING, { ...scheduler().status, damped: [name] })).toBe(
       isConfirmed,
     );
   });
@@ -187,6 +187,6 @@ describe('a renderer without a short wait', () => {
     apply(member('web1', 'leaving', WEB));
     state.target = SERVING;
     loop.wakeEarly();
-    expect(loop.governor.status.view.members).toContain(SERVING);
+    expect(loop.scheduler.status.view.members).toContain(SERVING);
   });
 });

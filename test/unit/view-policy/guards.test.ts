@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { stated } from '../../../src/base/config-spec.ts';
+import { decoded } from '../../../src/base/config-spec.ts';
 import { POLICY_FIELDS, policyOf } from '../../../src/view-policy/config-keys.ts';
 import {
   allowedOf,
@@ -87,7 +87,7 @@ describe('an amount', () => {
 
 describe('the configuration of the guards', () => {
   const guardsOf = (key: string, text: string) =>
-    policyOf(stated(POLICY_FIELDS, new Map([['guards', new Map([[key, text]])]]))).guards;
+    policyOf(decoded(POLICY_FIELDS, new Map([['guards', new Map([[key, text]])]]))).guards;
 
   it.each([
     ['max_removed', '3', { maxRemoved: { count: 3 } }],

@@ -1,6 +1,6 @@
 import { describe, expect, it, vi } from 'vitest';
 import type { GuardConfig } from '../../../src/view-policy/config.ts';
-import type { ClusterFacts, GovernorOptions } from '../../../src/view-policy/types.ts';
+import type { ClusterFacts, SchedulerOptions } from '../../../src/view-policy/types.ts';
 import { reachabilitySweep } from '../../support/member.ts';
 import { ALIVE_ONLY } from './samples.ts';
 import { MINUTE, SECOND, Watch } from './watch.ts';
@@ -8,7 +8,7 @@ import { MINUTE, SECOND, Watch } from './watch.ts';
 const HALF = { maxRemoved: { share: 0.5 }, requireQuorum: 0.5, holdWhenIsolated: true };
 
 /** A balancer with `size` servers, of which w0 fails. */
-function crash(size: number, guards: Partial<GuardConfig> = HALF, options: Partial<GovernorOptions> = {}) {
+function crash(size: number, guards: Partial<GuardConfig> = HALF, options: Partial<SchedulerOptions> = {}) {
   const all = Array.from({ length: size }, (_, index) => `w${index}`).join(' ');
   const wait = { minMs: SECOND, maxMs: 10 * SECOND, removalMs: 100 };
   const watch = new Watch(guards, undefined, { wait, ...options }).sees(all, MINUTE);

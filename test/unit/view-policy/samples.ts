@@ -1,14 +1,14 @@
-import { stated } from '../../../src/base/config-spec.ts';
+import { decoded } from '../../../src/base/config-spec.ts';
 import type { MemberInfo, MemberStatus } from '../../../src/events/event.ts';
 import { DEFAULT_RETRY, type GuardConfig } from '../../../src/view-policy/config.ts';
 import { POLICY_FIELDS, policyOf } from '../../../src/view-policy/config-keys.ts';
-import type { ClusterFacts, GovernorOptions } from '../../../src/view-policy/types.ts';
-import { Governor } from '../../../src/view-policy/update-scheduler.ts';
+import type { ClusterFacts, SchedulerOptions } from '../../../src/view-policy/types.ts';
+import { UpdateScheduler } from '../../../src/view-policy/update-scheduler.ts';
 import { viewFilter } from '../../../src/view-policy/view.ts';
 import { member as aMember, clusterFacts, ownAddress } from '../../support/member.ts';
 
 /** What holds where a configuration says nothing. */
-export const DEFAULT_GUARDS = policyOf(stated(POLICY_FIELDS, new Map())).guards;
+export const DEFAULT_GUARDS = policyOf(decoded(POLICY_FIELDS, new Map())).guards;
 export const ALIVE_ONLY = viewFilter({});
 
 export function member(
@@ -40,12 +40,12 @@ export function facts(text: string, more: Partial<ClusterFacts> = {}): ClusterFa
   return clusterFacts(members(text), more);
 }
 
-/** A governor of node `me` that started at 0, without debounce, splay or resync unless they are given. */
-export function governor(
-  options: Partial<GovernorOptions> = {},
+/** A scheduler of node `me` that started at 0, without debounce, splay or resync unless they are given. */
+export function scheduler(
+  options: Partial<SchedulerOptions> = {},
   guards: Partial<GuardConfig> = {},
-): Governor {
-  return new Governor(0, {
+): UpdateScheduler {
+  return new UpdateScheduler(0, {
     self: 'me',
     name: 'lb',
     filter: ALIVE_ONLY,
@@ -60,14 +60,14 @@ export function governor(
 
 /** Observes and ticks; carries an action out with success. Returns the names acted on, or undefined. */
 export function step(
-  governor: Governor,
+  scheduler: UpdateScheduler,
   now: number,
   seen: ClusterFacts,
   ok = true,
 ): readonly string[] | undefined {
-  governor.observe(now, seen);
-  const action = governor.tick(now);
+  scheduler.observe(now, seen);
+  const action = scheduler.tick(now);
   if (action === undefined) return undefined;
-  governor.settled(now, ok);
+  scheduler.settled(now, ok);
   return action.view.members.map(({ name }) => name);
 }

@@ -11,11 +11,11 @@ import { stateInput } from '../../../src/handlers/input/state-input.ts';
 import { DEFAULT_RETRY } from '../../../src/view-policy/config.ts';
 import { MAX_CATALOG_WAIT_MS } from '../../../src/view-policy/settle.ts';
 import type { ClusterFacts } from '../../../src/view-policy/types.ts';
-import { Governor } from '../../../src/view-policy/update-scheduler.ts';
+import { UpdateScheduler } from '../../../src/view-policy/update-scheduler.ts';
 import { inputEntries, select, viewFilter } from '../../../src/view-policy/view.ts';
 import { clusterFacts, reachabilitySweep } from '../../support/member.ts';
 import { spec } from '../features/render/samples.ts';
-import { DEFAULT_GUARDS, facts, governor, member, members, step } from './samples.ts';
+import { DEFAULT_GUARDS, facts, member, members, scheduler, step } from './samples.ts';
 
 const HALF = { maxRemoved: { share: 0.5 } };
 const ALL = viewFilter({ provides: '*' });
@@ -31,9 +31,9 @@ function cluster(hosts: string, instances: string, pending: readonly string[] = 
   return facts(`me ${hosts}`, { services: { ...source, pending: () => pending } });
 }
 
-describe('a governor of service instances', () => {
+describe('a scheduler of service instances', () => {
   it('does not act when another service on the same member changes', () => {
-    const web = governor({ filter: WEB });
+    const web = scheduler({ filter: WEB });
     const tagged = (seen: ClusterFacts, value: string): ClusterFacts => ({
       ...seen,
       members: seen.members.map(({ name }) => member(name, 'alive', { 'reeve.services': value })),
@@ -44,13 +44,13 @@ describe('a governor of service instances', () => {
   });
 
   it('does not count failing checks, maintenance or deregistration against max_removed', () => {
-    const web = governor({ filter: WEB }, { maxRemoved: { count: 0 } });
+    const web = scheduler({ filter: WEB }, { maxRemoved: { count: 0 } });
     step(web, 0, cluster('a b c d', 'a/web b/web c/web d/web'));
     expect(step(web, 1, cluster('a b c d', 'a/web b/web:failing c/web:maintenance'))).toEqual(['a/web']);
   });
 
   it('lists all instances again and warns if the last healthy instance fails too', () => {
-    const all = governor({ filter: ALL }, HALF);
+    const all = scheduler({ filter: ALL }, HALF);
     expect(step(all, 0, cluster('a b', 'a/web b/web:failing b/api'))).toEqual(['a/web', 'b/api']);
     const seen = cluster('a b', 'a/web:failing b/web:failing b/api');
     expect(step(all, 1, seen)).toEqual(['a/web', 'b/api', 'b/web']);
@@ -58,7 +58,7 @@ describe('a governor of service instances', () => {
   });
 
   it('keeps the lost instances of one service until approval, and still updates the others', () => {
-    const all = governor({ filter: ALL }, HALF);
+    const all = scheduler({ filter: ALL }, HALF);
     step(all, 0, cluster('a b c', 'a/web b/web c/api'));
     const seen = cluster('a b -c', 'a/web b/web:failing c/api');
     expect(step(all, 1, seen)).toEqual(['a/web', 'c/api']);
@@ -69,7 +69,7 @@ describe('a governor of service instances', () => {
   });
 
   it('counts earlier removals of the same service until the quorum window has passed', () => {
-    const web = governor({ filter: WEB }, { maxRemoved: { count: 1 } });
+    const web = scheduler({ filter: WEB }, { maxRemoved: { count: 1 } });
     const instances = 'a/web b/web c/web';
     step(web, 0, cluster('a b c', instances));
     expect(step(web, 1, cluster('a b -c', instances))).toEqual(['a/web', 'b/web']);
@@ -83,29 +83,28 @@ describe('a governor of service instances', () => {
       const source = listedInstances(list, (why) => new CodedError('ERR_MEMBERS_FILE', why));
       return facts(`me ${hosts}`, { services: { ...source, pending: () => [] } });
     };
-    const web = governor({ filter: WEB }, { requireQuorum: 1 });
+    const web = scheduler({ filter: WEB }, { requireQuorum: 1 });
     step(web, 0, withPrimary('a b', 'a'));
     expect(step(web, 1, withPrimary('-a b', 'b'))).toEqual(['b/web']);
   });
 
   it('keeps lost instances after a restart, and accepts state that lists only members', () => {
-    const before = governor({ filter: ALL }, HALF);
+    const before = scheduler({ filter: ALL }, HALF);
     step(before, 0, cluster('a c', 'a/web c/api'));
     const { hosts } = stateJson(before.savedState()!, 0) as { hosts: unknown[] };
     const wait = { minMs: 0, maxMs: 0 };
     const rules = { guards: { ...DEFAULT_GUARDS, ...HALF }, wait, splayMs: 0, resyncMs: 0 };
     const options = { ...rules, self: 'me', name: 'lb', filter: ALL, retry: DEFAULT_RETRY };
     const old = { applied: ['a', 'c'], seen: [], at: 0 };
-    const restarted = new Governor(0, options, parseState({ ...old, hosts: [...hosts, null] }, 0));
+    const restarted = new UpdateScheduler(0, options, parseState({ ...old, hosts: [...hosts, null] }, 0));
     expect(step(restarted, 0, cluster('a', 'a/web a/db'))).toEqual(['a/db', 'a/web', 'c/api']);
-    expect(step(new Governor(0, options, parseState(old, 0)), 0, cluster('a c', 'a/web c/api'))).toEqual([
-      'a/web',
-      'c/api',
-    ]);
+    expect(
+      step(new UpdateScheduler(0, options, parseState(old, 0)), 0, cluster('a c', 'a/web c/api')),
+    ).toEqual(['a/web', 'c/api']);
   });
 
   it('waits for missing service definitions at startup, but only for a limited time', () => {
-    const web = governor({ filter: WEB });
+    const web = scheduler({ filter: WEB });
     expect(step(web, 0, cluster('a b', 'a/web', ['b']))).toBeUndefined();
     expect(step(web, MAX_CATALOG_WAIT_MS, cluster('a b', 'a/web', ['b']))).toEqual(['a/web']);
   });
@@ -123,7 +122,7 @@ describe('trust_checks', () => {
     [true, ['c']],
     [false, undefined],
   ])('set to %s turns two failing checks of three into %j', (trust, expected) => {
-    const one = governor({ filter: viewFilter({ service: 'in' }, { trust_checks: trust }) }, HALF);
+    const one = scheduler({ filter: viewFilter({ service: 'in' }, { trust_checks: trust }) }, HALF);
     step(one, 0, seen());
     expect(step(one, 1, seen('a', 'b'))).toEqual(expected);
   });
@@ -133,7 +132,7 @@ describe('wait.removal', () => {
   const pacing = { wait: { minMs: 5_000, maxMs: 10_000, removalMs: 500 }, splayMs: 60_000 };
 
   it('applies a removal without debounce and splay, but not an addition', () => {
-    const one = governor(pacing);
+    const one = scheduler(pacing);
     step(one, 0, facts('me a b'));
     expect(step(one, 1_000, facts('me a -b'))).toBeUndefined();
     expect(step(one, 1_500, facts('me a -b'))).toEqual(['a', 'me']);
@@ -142,7 +141,7 @@ describe('wait.removal', () => {
   });
 
   it('removes nothing if the failure is the start of a partition', () => {
-    const one = governor(pacing, HALF);
+    const one = scheduler(pacing, HALF);
     const reachability = reachabilitySweep(() => {});
     step(one, 0, facts('me a b c d'));
     for (let now = 1_000; now < 5_000; now += 100) {
@@ -183,7 +182,7 @@ describe('the input of templates and state handlers', () => {
   });
 
   it('reports changed instances separately from changed members', () => {
-    const all = governor({ filter: ALL });
+    const all = scheduler({ filter: ALL });
     step(all, 0, seen);
     const before = all.status.view.members;
     all.observe(1, cluster('a b', 'a/web b/web'));

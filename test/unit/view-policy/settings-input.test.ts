@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import type { SettingsSource } from '../../../src/api/settings.ts';
-import type { Governor } from '../../../src/view-policy/update-scheduler.ts';
-import { facts, governor } from './samples.ts';
+import type { UpdateScheduler } from '../../../src/view-policy/update-scheduler.ts';
+import { facts, scheduler } from './samples.ts';
 
 const COLOR = { keys: ['color'], isRequired: true };
 
@@ -10,7 +10,7 @@ function source(values: Record<string, string>, isAwaited = false): SettingsSour
 }
 
 /** Performs the action that is due. Returns its members and settings as text, or undefined if no action is due. */
-function act(subject: Governor, now: number, members: string, settings: SettingsSource, ok = true) {
+function act(subject: UpdateScheduler, now: number, members: string, settings: SettingsSource, ok = true) {
   subject.observe(now, facts(members, { settings }));
   const action = subject.tick(now);
   if (action === undefined) return undefined;
@@ -22,12 +22,12 @@ function act(subject: Governor, now: number, members: string, settings: Settings
   ].join(' ');
 }
 
-describe('a governor with cluster settings', () => {
+describe('a scheduler with cluster settings', () => {
   const blue = source({ color: 'blue' });
   const green = source({ color: 'green' });
 
   it('acts when a selected key changes or is deleted, and ignores other keys', () => {
-    const subject = governor({ settings: COLOR });
+    const subject = scheduler({ settings: COLOR });
     expect(act(subject, 0, 'a', blue)).toBe('a color=blue');
     expect(act(subject, 1, 'a', source({ color: 'blue', other: '1' }))).toBeUndefined();
     expect(act(subject, 2, 'a', green)).toBe('a color=green');
@@ -35,7 +35,7 @@ describe('a governor with cluster settings', () => {
   });
 
   it('does not act on a value that is changed back before the action is due', () => {
-    const subject = governor({ settings: COLOR, wait: { minMs: 100, maxMs: 300 } });
+    const subject = scheduler({ settings: COLOR, wait: { minMs: 100, maxMs: 300 } });
     act(subject, 0, 'a', blue);
     expect(act(subject, 10, 'a', green)).toBeUndefined();
     expect(act(subject, 20, 'a', blue)).toBeUndefined();
@@ -43,7 +43,7 @@ describe('a governor with cluster settings', () => {
   });
 
   it('delays the first action until the settings have arrived', () => {
-    const subject = governor({ settings: COLOR });
+    const subject = scheduler({ settings: COLOR });
     expect(act(subject, 0, 'a', source({}, true))).toBeUndefined();
     expect(subject.status.holds).toEqual([{ guard: 'settle', text: 'waiting for the cluster settings' }]);
     expect(subject.settings.isOutdated(COLOR)).toBe(true);
@@ -52,12 +52,12 @@ describe('a governor with cluster settings', () => {
   });
 
   it('does not wait for settings if it selects no key', () => {
-    const subject = governor({ settings: { keys: [], isRequired: true } });
+    const subject = scheduler({ settings: { keys: [], isRequired: true } });
     expect(act(subject, 0, 'a', source({ color: 'blue' }, true))).toBe('a');
   });
 
   it('applies a changed setting during a hold, with the members of the last action', () => {
-    const subject = governor({ settings: COLOR }, { maxRemoved: { count: 1 } });
+    const subject = scheduler({ settings: COLOR }, { maxRemoved: { count: 1 } });
     act(subject, 0, 'a b c', blue);
     expect(act(subject, 1, 'a -b -c', blue)).toBeUndefined();
     expect(act(subject, 2, 'a -b -c', green)).toBe('a b c color=green');
@@ -68,7 +68,7 @@ describe('a governor with cluster settings', () => {
   });
 
   it('retries a failed change of a setting during a hold only after the backoff', () => {
-    const subject = governor({ settings: COLOR, retry: { firstMs: 500, maxMs: 500 } }, { minMembers: 2 });
+    const subject = scheduler({ settings: COLOR, retry: { firstMs: 500, maxMs: 500 } }, { minMembers: 2 });
     act(subject, 0, 'a b', blue);
     expect(act(subject, 1, 'a -b', green, false)).toBe('a b color=green');
     expect(act(subject, 2, 'a -b', green)).toBeUndefined();

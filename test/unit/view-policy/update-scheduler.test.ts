@@ -1,11 +1,11 @@
 import { describe, expect, it } from 'vitest';
 import { viewFilter } from '../../../src/view-policy/view.ts';
 import { reachabilitySweep } from '../../support/member.ts';
-import { facts, governor, member, step } from './samples.ts';
+import { facts, member, scheduler, step } from './samples.ts';
 
-describe('a governor', () => {
+describe('a scheduler', () => {
   it('acts at once the first time, then after the quiet time, on the newest view', () => {
-    const subject = governor({ wait: { minMs: 100, maxMs: 300 } });
+    const subject = scheduler({ wait: { minMs: 100, maxMs: 300 } });
     expect(step(subject, 0, facts('a'))).toEqual(['a']);
     expect(step(subject, 10, facts('a b'))).toBeUndefined();
     expect(subject.status.state).toBe('waiting');
@@ -17,14 +17,14 @@ describe('a governor', () => {
   });
 
   it('keeps acting when a member joins a node that had no join targets, even before any push/pull', () => {
-    const subject = governor();
+    const subject = scheduler();
     expect(step(subject, 0, facts('a', { exchanges: 0, nobodyToJoin: true }))).toEqual(['a']);
     // Who joined is remembered, so that there is somebody to join from now on.
     expect(step(subject, 1, facts('a b', { exchanges: 0, nobodyToJoin: false }))).toEqual(['a', 'b']);
   });
 
   it('ignores a change that is reverted before the action is due', () => {
-    const subject = governor({ wait: { minMs: 100, maxMs: 300 } });
+    const subject = scheduler({ wait: { minMs: 100, maxMs: 300 } });
     step(subject, 0, facts('a'));
     step(subject, 10, facts('a b'));
     expect(step(subject, 200, facts('a'))).toBeUndefined();
@@ -34,7 +34,7 @@ describe('a governor', () => {
   it.each([true, false])(
     'acts when a drained member disappears only if readsDrained is set (%s)',
     (readsDrained) => {
-      const subject = governor({ filter: viewFilter({ service: 'in' }), readsDrained });
+      const subject = scheduler({ filter: viewFilter({ service: 'in' }), readsDrained });
       const drained = { ...member('b'), tags: new Map([['maint', 'x']]) };
       expect(step(subject, 0, { ...facts('a'), members: [member('a'), drained] })).toEqual(['a']);
       expect(subject.status.view.drained).toMatchObject([{ name: 'b' }]);
@@ -43,14 +43,14 @@ describe('a governor', () => {
   );
 
   it('does not also list the last member as drained while a guard keeps it', () => {
-    const subject = governor({ filter: viewFilter({ service: 'in' }), readsDrained: true });
+    const subject = scheduler({ filter: viewFilter({ service: 'in' }), readsDrained: true });
     step(subject, 0, facts('a'));
     step(subject, 1, { ...facts('a'), members: [{ ...member('a'), tags: new Map([['maint', 'x']]) }] });
     expect(subject.status.view).toMatchObject({ members: [{ name: 'a' }], drained: [] });
   });
 
   it('adds the splay of this node to every action but the first', () => {
-    const subject = governor({ splayMs: 10_000 });
+    const subject = scheduler({ splayMs: 10_000 });
     expect(step(subject, 0, facts('a'))).toEqual(['a']);
     expect(step(subject, 1, facts('a b'))).toBeUndefined();
     const due = subject.nextDeadline(1);
@@ -60,7 +60,7 @@ describe('a governor', () => {
   });
 
   it('reports why it acts and what has changed', () => {
-    const subject = governor({ resyncMs: 1_000 });
+    const subject = scheduler({ resyncMs: 1_000 });
     const seen: string[] = [];
     const act = (now: number, text: string) => {
       subject.observe(now, facts(text));
@@ -79,7 +79,7 @@ describe('a governor', () => {
   });
 
   it('stays busy until it gets the result of an action, and misses no change meanwhile', () => {
-    const subject = governor();
+    const subject = scheduler();
     subject.observe(0, facts('a'));
     expect(subject.tick(0)?.reason).toBe('start');
     expect(subject.tick(1)).toBeUndefined();
@@ -91,7 +91,7 @@ describe('a governor', () => {
   });
 
   it('retries a failed action with backoff, and at once when the view changes', () => {
-    const subject = governor({ retry: { firstMs: 100, maxMs: 300 } });
+    const subject = scheduler({ retry: { firstMs: 100, maxMs: 300 } });
     expect(step(subject, 0, facts('a'), false)).toEqual(['a']);
     expect(subject.status.state).toBe('retrying');
     expect(subject.nextDeadline(0)).toBe(100);
@@ -104,14 +104,14 @@ describe('a governor', () => {
   });
 
   it('acts at once when the view returns to the applied one after a failure', () => {
-    const subject = governor({ retry: { firstMs: 60_000, maxMs: 60_000 } });
+    const subject = scheduler({ retry: { firstMs: 60_000, maxMs: 60_000 } });
     step(subject, 0, facts('a b'));
     step(subject, 10, facts('a'), false);
     expect(step(subject, 20, facts('a b'))).toEqual(['a', 'b']);
   });
 
   it('waits for a push/pull, indefinitely if necessary', () => {
-    const subject = governor();
+    const subject = scheduler();
     expect(step(subject, 0, facts('me', { exchanges: 0 }))).toBeUndefined();
     expect(subject.status.holds.map(({ guard }) => guard)).toEqual(['settle']);
     expect(step(subject, 1e9, facts('me', { exchanges: 0 }))).toBeUndefined();
@@ -120,7 +120,7 @@ describe('a governor', () => {
   });
 
   it('does not wipe out what an earlier run has left', () => {
-    const subject = governor();
+    const subject = scheduler();
     subject.foundContent(true);
     expect(step(subject, 0, facts(''))).toBeUndefined();
     expect(subject.status.holds[0]?.guard).toBe('allow_empty');
@@ -128,7 +128,7 @@ describe('a governor', () => {
   });
 
   it('holds a change that a guard refuses, counts the hold once, and rechecks during the hold', () => {
-    const subject = governor({}, { maxRemoved: { count: 1 } });
+    const subject = scheduler({}, { maxRemoved: { count: 1 } });
     step(subject, 0, facts('a b c'));
     for (const now of [1, 2, 3]) expect(step(subject, now, facts('a'))).toBeUndefined();
     expect(subject.status).toMatchObject({ state: 'held', heldSince: 1, kept: ['b', 'c'] });
@@ -139,14 +139,14 @@ describe('a governor', () => {
   });
 
   it('lets removals go ahead again when the earlier removals have left the window', () => {
-    const subject = governor({}, { maxRemoved: { count: 1 }, removedWindowMs: 1_000 });
+    const subject = scheduler({}, { maxRemoved: { count: 1 }, removedWindowMs: 1_000 });
     step(subject, 0, facts('a b c'));
     expect(step(subject, 10, facts('a b'))).toEqual(['a', 'b']);
     expect(step(subject, 1_011, facts('a'))).toEqual(['a']);
   });
 
   it('lets an approval override an active hold once', () => {
-    const subject = governor({}, { minMembers: 2 });
+    const subject = scheduler({}, { minMembers: 2 });
     expect(subject.approve()).toBe(false);
     expect(step(subject, 0, facts('a'))).toBeUndefined();
     expect(subject.approve()).toBe(true);
@@ -157,7 +157,7 @@ describe('a governor', () => {
   });
 
   it('counts only the removals since an approval against max_removed', () => {
-    const subject = governor({}, { maxRemoved: { count: 1 } });
+    const subject = scheduler({}, { maxRemoved: { count: 1 } });
     step(subject, 0, facts('me a b c d'));
     expect(step(subject, 1, facts('me -a -b c d'))).toBeUndefined();
     subject.approve();
@@ -167,7 +167,7 @@ describe('a governor', () => {
   });
 
   it('keeps the remaining servers for wait.max after max_removed passes again, because they may return too', () => {
-    const subject = governor({ wait: { minMs: 0, maxMs: 1_000 } }, { maxRemoved: { count: 1 } });
+    const subject = scheduler({ wait: { minMs: 0, maxMs: 1_000 } }, { maxRemoved: { count: 1 } });
     step(subject, 0, facts('me a b'));
     step(subject, 1, facts('me -a -b'));
     expect(step(subject, 2, facts('me a -b'))).toBeUndefined();
@@ -178,12 +178,12 @@ describe('a governor', () => {
     ['me', ['me']],
     ['me -a', undefined],
   ])('with hold_when_isolated, no join targets and the members %j, writes %j', (members, written) => {
-    const subject = governor({}, { holdWhenIsolated: true });
+    const subject = scheduler({}, { holdWhenIsolated: true });
     expect(step(subject, 0, facts(members, { nobodyToJoin: true }))).toEqual(written);
   });
 
   it('detects a partition by comparing with the earlier cluster, and allows a cluster to shrink', () => {
-    const subject = governor({}, { requireQuorum: 0.5, holdWhenIsolated: true });
+    const subject = scheduler({}, { requireQuorum: 0.5, holdWhenIsolated: true });
     step(subject, 0, facts('me a b c'));
     expect(step(subject, 1, facts('me -a -b -c'))).toBeUndefined();
     expect(subject.status.holds.map(({ guard }) => guard)).toEqual(['require_quorum', 'hold_when_isolated']);
@@ -193,7 +193,7 @@ describe('a governor', () => {
 
   it('excludes flapping nodes and readmits them without an event', () => {
     const flap = { threshold: 2, halfLifeMs: 1_000, holdMs: 60_000 };
-    const subject = governor({}, { flap });
+    const subject = scheduler({}, { flap });
     for (let at = 0; at < 4; at += 1) {
       step(subject, 2 * at, facts('a b'));
       step(subject, 2 * at + 1, facts('a'));
@@ -212,7 +212,7 @@ describe('members out of service', () => {
   const FAILING = { health: 'failing' };
 
   it('count as removals for guards when their checks fail, but not when an operator took them out', () => {
-    const one = governor({ filter }, { maxRemoved: { count: 1 } });
+    const one = scheduler({ filter }, { maxRemoved: { count: 1 } });
     expect(step(one, 0, seen({ a: {}, b: {}, c: {}, d: {} }))).toEqual(['a', 'b', 'c', 'd']);
     const resting = { a: { maint: 'on' }, b: { maint: 'on' } };
     expect(step(one, 1, seen({ ...resting, c: {}, d: {} }))).toEqual(['c', 'd']);
@@ -222,7 +222,7 @@ describe('members out of service', () => {
   });
 
   it('cause a hold when the checks of all members fail', () => {
-    const one = governor({ filter }, { allowEmpty: true });
+    const one = scheduler({ filter }, { allowEmpty: true });
     expect(step(one, 0, seen({ a: {}, b: {} }))).toEqual(['a', 'b']);
     expect(step(one, 1, seen({ a: FAILING, b: FAILING }))).toBeUndefined();
     expect(one.status.holds).toEqual([
@@ -233,7 +233,7 @@ describe('members out of service', () => {
       },
     ]);
     expect(step(one, 2, seen({ a: FAILING, b: {} }))).toEqual(['b']);
-    const allowed = governor({ filter }, { allowEmpty: true, allowAllFailing: true });
+    const allowed = scheduler({ filter }, { allowEmpty: true, allowAllFailing: true });
     expect(step(allowed, 0, seen({ a: {} }))).toEqual(['a']);
     expect(step(allowed, 1, seen({ a: FAILING }))).toEqual([]);
   });
@@ -241,7 +241,7 @@ describe('members out of service', () => {
 
 describe('a requested resync', () => {
   it('runs even when no periodic resync is configured', () => {
-    const subject = governor();
+    const subject = scheduler();
     step(subject, 0, facts('a'));
     subject.resync(10);
     expect(step(subject, 10, facts('a'))).toEqual(['a']);
@@ -249,7 +249,7 @@ describe('a requested resync', () => {
   });
 
   it('runs after the current action', () => {
-    const subject = governor({ resyncMs: 600_000 });
+    const subject = scheduler({ resyncMs: 600_000 });
     subject.observe(0, facts('a'));
     subject.tick(0);
     subject.resync(1);
@@ -263,7 +263,7 @@ describe('a failed member that is due for removal', () => {
   const silent = () => ({ reachability: reachabilitySweep((name, answered) => name === 'x' && answered()) });
 
   it('stays until the reachability sweep is done, even if another member returns at that moment', () => {
-    const subject = governor({}, guards);
+    const subject = scheduler({}, guards);
     const cutOff = silent();
     step(subject, 0, facts('me -x b c d e f', cutOff));
     expect(step(subject, 100_000, facts('me x -b c d e f', cutOff))).toEqual([
@@ -281,7 +281,7 @@ describe('a failed member that is due for removal', () => {
   });
 
   it('stays after a reload, but is removed at once when a caller waits for the reload', () => {
-    const subject = governor({}, guards);
+    const subject = scheduler({}, guards);
     const cutOff = silent();
     step(subject, 0, facts('me x b c d e f', cutOff));
     subject.reload();
@@ -293,7 +293,7 @@ describe('a failed member that is due for removal', () => {
 });
 
 it('a push/pull does not end the first hold while the peers are still set aside', () => {
-  const subject = governor();
+  const subject = scheduler();
   expect(step(subject, 0, facts('me', { hasPeersSetAside: true }))).toBeUndefined();
   expect(step(subject, 1, facts('me'))).toEqual(['me']);
 });

@@ -1,6 +1,6 @@
 import { DEFAULT_RETRY, type GuardConfig } from '../../../src/view-policy/config.ts';
-import type { ClusterFacts, GovernorOptions, GuardState } from '../../../src/view-policy/types.ts';
-import { Governor } from '../../../src/view-policy/update-scheduler.ts';
+import type { ClusterFacts, GuardState, SchedulerOptions } from '../../../src/view-policy/types.ts';
+import { UpdateScheduler } from '../../../src/view-policy/update-scheduler.ts';
 import { ALIVE_ONLY, DEFAULT_GUARDS, facts } from './samples.ts';
 
 export const SECOND = 1_000;
@@ -11,11 +11,11 @@ export const TEN = 'w0 w1 w2 w3 w4 w5 w6 w7 w8 w9';
 export class Watch {
   now = 0;
   readonly written: string[] = [];
-  readonly subject: Governor;
-  readonly #options: GovernorOptions;
+  readonly subject: UpdateScheduler;
+  readonly #options: SchedulerOptions;
   #seen: ClusterFacts = facts('me');
 
-  constructor(guards: Partial<GuardConfig>, memory?: GuardState, options: Partial<GovernorOptions> = {}) {
+  constructor(guards: Partial<GuardConfig>, memory?: GuardState, options: Partial<SchedulerOptions> = {}) {
     this.#options = {
       self: 'me',
       name: 'lb',
@@ -27,7 +27,7 @@ export class Watch {
       retry: DEFAULT_RETRY,
       ...options,
     };
-    this.subject = new Governor(0, this.#options, memory);
+    this.subject = new UpdateScheduler(0, this.#options, memory);
     this.subject.foundContent(true);
   }
 

@@ -28,8 +28,8 @@ export function mergeLayers<T extends KeyTable>(
     }
     const collects = merge === 'append' || merge === 'merge';
     const used = collects ? entries : entries.slice(-1);
-    const stated = used.map(({ value }) => value);
-    values[key] = collects ? collect([preset, ...stated]) : (stated[0] as ConfigValue);
+    const declared = used.map(({ value }) => value);
+    values[key] = collects ? collect([preset, ...declared]) : (declared[0] as ConfigValue);
     origins.set(
       key,
       used.map(({ origin }) => origin),

@@ -11,8 +11,8 @@ export function overrideNotes(table: KeyTable, files: readonly ConfigLayer[]): r
   for (const [key, entries] of entriesByKey(table, files)) {
     if (table[key]?.merge === 'append') continue;
     const current = new Map<string, { readonly value: unknown; readonly origin: Origin }>();
-    for (const { value: stated, origin } of entries) {
-      for (const [name, value] of namedValues(key, stated)) {
+    for (const { value: declared, origin } of entries) {
+      for (const [name, value] of namedValues(key, declared)) {
         const earlier = current.get(name);
         if (earlier !== undefined && !isDeepStrictEqual(earlier.value, value)) {
           notes.push(`${origin.at}: '${name}' overrides the value from ${earlier.origin.at}`);
@@ -67,15 +67,15 @@ function overrideText({ source, at }: Origin): string {
 
 function lastValues(table: KeyTable, entries: ConfigLayer) {
   const values = new Map<string, { readonly value: unknown; readonly origin: Origin }>();
-  for (const { key, value: stated, origin } of entries) {
+  for (const { key, value: declared, origin } of entries) {
     if (table[key]?.merge === 'append') continue;
-    for (const [name, value] of namedValues(key, stated)) values.set(name, { value, origin });
+    for (const [name, value] of namedValues(key, declared)) values.set(name, { value, origin });
   }
   return values;
 }
 
-function namedValues(key: string, stated: unknown): readonly (readonly [string, unknown])[] {
-  return stated instanceof Map
-    ? [...stated].map(([name, value]) => [`${key}.${name}`, value])
-    : [[key, stated]];
+function namedValues(key: string, declared: unknown): readonly (readonly [string, unknown])[] {
+  return declared instanceof Map
+    ? [...declared].map(([name, value]) => [`${key}.${name}`, value])
+    : [[key, declared]];
 }

@@ -24,7 +24,7 @@ interface Row {
   readonly key: ConfigKey;
   readonly value: ShownValue;
   readonly origins: readonly Origin[];
-  readonly stated: boolean;
+  readonly isExplicit: boolean;
 }
 
 export const command = defineCommand({
@@ -48,7 +48,7 @@ export const command = defineCommand({
       showDiagnostics(inspection, context);
       return EXIT.error;
     }
-    const rows = effective(inspection).filter(({ stated }) => stated || flags['changed'] !== true);
+    const rows = effective(inspection).filter(({ isExplicit }) => isExplicit || flags['changed'] !== true);
     const withOrigin = flags['origin'] === true;
     if (flags['json'] === true) context.out.line(JSON.stringify(record(rows, withOrigin), null, 2));
     else
@@ -65,8 +65,8 @@ function effective({ merged, config }: Inspection): readonly Row[] {
   };
   return CONFIG_KEYS.map((key) => {
     const origins = merged.origins.get(key) ?? [];
-    const stated = origins.some(({ source }) => source !== 'default');
-    return { key, value: shownValue(key, values[key]), origins, stated };
+    const isExplicit = origins.some(({ source }) => source !== 'default');
+    return { key, value: shownValue(key, values[key]), origins, isExplicit };
   });
 }
 
@@ -81,10 +81,12 @@ function record(rows: readonly Row[], withOrigin: boolean): Readonly<Record<stri
 /** Formats the configuration as a table. The value is the last column, because it may be longer than a line. */
 function table(rows: readonly Row[], withOrigin: boolean, paint: Palette): readonly string[] {
   return tableLines(
-    rows.map(({ key, value, origins, stated }) => {
+    rows.map(({ key, value, origins, isExplicit }) => {
       const from = withOrigin ? [origins.map(({ source, at }) => (at === '' ? source : at)).join(', ')] : [];
       const json = JSON.stringify(value);
-      return stated ? [paint.bold(key), ...from.map(paint.green), json] : [key, ...from, json].map(paint.dim);
+      return isExplicit
+        ? [paint.bold(key), ...from.map(paint.green), json]
+        : [key, ...from, json].map(paint.dim);
     }),
   );
 }

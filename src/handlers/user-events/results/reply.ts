@@ -32,7 +32,7 @@ export function plainResult(result: EventResult, final: boolean, reason?: string
 
 export function serveOutcomes(
   { clock, cluster, topics }: Pick<FeatureHost, 'clock' | 'cluster' | 'topics'>,
-  userEvents: Pick<UserDelivery, 'outcomes' | 'takers' | 'buffered'>,
+  userEvents: Pick<UserDelivery, 'outcomes' | 'subscribers' | 'buffered'>,
 ): void {
   const { outcomes } = userEvents;
   const undelivered = (id: EventId): EventOutcome => {
@@ -43,7 +43,7 @@ export function serveOutcomes(
     const isBuffered = userEvents.buffered().some((event) => isWanted(event, { name, id: idText(id) }));
     if (!isBuffered && ltime <= outcomes.evictedUntil(name))
       return plainResult('unknown', true, 'it no longer remembers the result');
-    if (userEvents.takers(name).length === 0) return plainResult('no handler', true);
+    if (userEvents.subscribers(name).length === 0) return plainResult('no handler', true);
     if (receipt === 'ignored')
       return plainResult('not received', true, 'it ignores events from before its join');
     if (receipt === 'expired' && !isBuffered)
@@ -53,10 +53,10 @@ export function serveOutcomes(
     return plainResult('unknown', false, 'it has received the event, but has no result');
   };
   const withWaitReasons = (tracked: TrackedEvent): TrackedEvent => {
-    const takers = userEvents.takers(tracked.event.name);
+    const subscribers = userEvents.subscribers(tracked.event.name);
     const handlers = tracked.handlers.map((one) => {
       const reason =
-        isRunning(one) && takers.find(({ named }) => named.name === one.name)?.handler.waitReason;
+        isRunning(one) && subscribers.find(({ named }) => named.name === one.name)?.handler.waitReason;
       return reason ? { ...one, reason } : one;
     });
     return { ...tracked, handlers };

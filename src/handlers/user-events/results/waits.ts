@@ -36,7 +36,7 @@ const MAX_LINGER_MS: Millis = 30_000;
 const BUFFER_POLL_MS: Millis = 50;
 
 type Obstacle = readonly [problem: string, fix: string];
-type UserEvents = Pick<UserDelivery, 'outcomes' | 'takers' | 'buffered'>;
+type UserEvents = Pick<UserDelivery, 'outcomes' | 'subscribers' | 'buffered'>;
 
 interface Wait extends SentEvent {
   readonly over: AbortController;
@@ -174,7 +174,7 @@ export class EventWaits {
     if (audience.size === 1 && !host.cluster.roster.isSynced && !hasNoJoinTargets(host))
       return ['this agent has not reached its cluster yet', alone];
     const live = [...audience.values()].filter((presence) => presence === 'live');
-    if (audience.size === live.length || live.length > 1 || this.#userEvents.takers(name).length > 0)
+    if (audience.size === live.length || live.length > 1 || this.#userEvents.subscribers(name).length > 0)
       return undefined;
     return [
       'all other members are absent, and this host has no handler for the event',

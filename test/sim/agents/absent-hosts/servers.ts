@@ -45,7 +45,7 @@ export class Servers implements Workload {
     };
   };
 
-  readonly surroundings: NonNullable<Workload['surroundings']> = (agent) => {
+  readonly adapters: NonNullable<Workload['adapters']> = (agent) => {
     if (agent.host !== this.#host) return {};
     return {
       // The servers load their modules on demand.

@@ -1,4 +1,4 @@
-import type { Surroundings } from '../../../../src/agent/start/system-adapters.ts';
+import type { Adapters } from '../../../../src/agent/start/system-adapters.ts';
 import type { SettingChange } from '../../../../src/api/settings.ts';
 import type { Millis } from '../../../../src/base/machine.ts';
 import type { FeatureHost } from '../../../../src/feature-api/feature-host.ts';
@@ -71,7 +71,7 @@ export class SettingsWorkload implements Workload {
     attempt(reply, replied, /^ERR_SETTING_(?:UNKNOWN|LIMIT)$/);
   }
 
-  surroundings({ host }: Agent): Partial<Surroundings> {
+  adapters({ host }: Agent): Partial<Adapters> {
     const { retentionMs, hidesAnnouncements } = this.#options;
     return {
       createSettings: (node) =>

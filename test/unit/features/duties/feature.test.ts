@@ -47,14 +47,14 @@ function rig(given: Record<string, string>, duties = [{ rule: rule(), program: u
     topics: new Topics({ onRequest: () => undefined, onMessage: () => undefined } as never),
     reachability: reachabilitySweep(),
   } as unknown as FeatureHost<AgentConfig>;
-  const keeper = new DutyManager(context);
-  keeper.start({
+  const evaluator = new DutyManager(context);
+  evaluator.start({
     host: context,
     handlers: {} as DutyRunner,
     checks: () => [],
     probePort: async () => 'silent',
   });
-  return { keeper, tags, log, config, disk };
+  return { evaluator, tags, log, config, disk };
 }
 
 describe('a duty that is taken manually', () => {
@@ -64,40 +64,40 @@ describe('a duty that is taken manually', () => {
   ])(
     'is announced after $announcedMs ms if saving the claim takes $writeMs ms',
     async ({ writeMs, announcedMs }) => {
-      const { keeper, tags, disk } = rig({ role: 'web' });
+      const { evaluator, tags, disk } = rig({ role: 'web' });
       await vi.advanceTimersByTimeAsync(40_000);
       disk.write = () => sleep(FAKE_CLOCK, writeMs);
-      keeper.take('vip');
+      evaluator.take('vip');
       await vi.advanceTimersByTimeAsync(announcedMs - 1);
-      expect([keeper.list().duties[0]?.here?.phase, tags.current.has('duty.vip')]).toEqual([
+      expect([evaluator.list().duties[0]?.here?.phase, tags.current.has('duty.vip')]).toEqual([
         'claiming',
         false,
       ]);
       await vi.advanceTimersByTimeAsync(1);
       expect(tags.current.get('duty.vip')).toMatch(/^\d{13}$/);
-      keeper.stop();
+      evaluator.stop();
     },
   );
 
   it('is refused and not claimed when the claim does not fit into the tags', async () => {
-    const { keeper, tags, log } = rig({ note: 'x'.repeat(490) });
+    const { evaluator, tags, log } = rig({ note: 'x'.repeat(490) });
     await vi.advanceTimersByTimeAsync(40_000);
     const next = /^cannot announce the claim to other members: Cannot set .*'reeve tags -delete'$/;
-    expect(() => keeper.take('vip')).toThrow(next);
-    expect(keeper.list().duties[0]?.here).toMatchObject({ phase: 'free', epoch: 0 });
+    expect(() => evaluator.take('vip')).toThrow(next);
+    expect(evaluator.list().duties[0]?.here).toMatchObject({ phase: 'free', epoch: 0 });
     await tags.replace(new Map());
     await vi.advanceTimersByTimeAsync(10_000);
-    expect(keeper.list().duties[0]?.here?.phase).toBe('free');
+    expect(evaluator.list().duties[0]?.here?.phase).toBe('free');
     expect(log).toEqual([expect.stringMatching('^ERR Cannot announce the duties')]);
-    keeper.stop();
+    evaluator.stop();
   });
 });
 
 it('an agent wakes for duties only while it has some', async () => {
-  const { keeper, config } = rig({}, []);
+  const { evaluator, config } = rig({}, []);
   expect(vi.getTimerCount()).toBe(0);
-  keeper.reload({ ...config, duties: rig({}).config.duties });
+  evaluator.reload({ ...config, duties: rig({}).config.duties });
   await vi.advanceTimersByTimeAsync(40_000);
-  expect(keeper.list().duties[0]?.here?.phase).toBe('free');
-  keeper.stop();
+  expect(evaluator.list().duties[0]?.here?.phase).toBe('free');
+  evaluator.stop();
 });

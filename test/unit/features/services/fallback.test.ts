@@ -11,7 +11,7 @@ import { announcementOf } from '../../../../src/runtime/catalog/tag.ts';
 import { SYSTEM_CLOCK } from '../../../../src/runtime/platform.ts';
 import { select, viewFilter } from '../../../../src/view-policy/view.ts';
 import { definition } from '../../../support/services.ts';
-import { facts, governor, member, step } from '../../view-policy/samples.ts';
+import { facts, member, scheduler, step } from '../../view-policy/samples.ts';
 
 const NEVER_PASSED = { health: 'failing', 'reeve.never_passed': '1' };
 
@@ -68,7 +68,7 @@ describe('the fallback to failing instances', () => {
       const source = sourceOf([{ node: 'a', name: 'db', port: 1, status, ...more }, replica]);
       return facts('me a b', { services: { ...source, pending: () => [] } });
     };
-    const renderer = governor({ filter: viewFilter({ provides: 'db' }) });
+    const renderer = scheduler({ filter: viewFilter({ provides: 'db' }) });
     expect(step(renderer, 0, seen('passing'))).toEqual(['a/db']);
     expect(step(renderer, 1, seen('failing'))).toEqual(expected);
   });
@@ -85,7 +85,7 @@ describe('the fallback to failing instances', () => {
       ]);
       return facts(members, { services: { ...source, pending: () => [] } });
     };
-    const renderer = governor({ filter: viewFilter({ provides: 'db' }) }, { requireQuorum: 1 });
+    const renderer = scheduler({ filter: viewFilter({ provides: 'db' }) }, { requireQuorum: 1 });
     expect(step(renderer, 0, seen('me a b', 'failing'))).toEqual(['a/db']);
     expect(step(renderer, 1, seen('me -a b', 'passing'))).toEqual(expected);
   });

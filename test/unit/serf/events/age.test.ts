@@ -44,7 +44,7 @@ it('lets event -wait wait for a new event with the time and name of a skipped on
   const outcomes = { since: 0, get: () => undefined, evictedUntil: () => 0 };
   serveOutcomes(
     { clock: { now: () => 0 }, cluster, topics: { requests: () => ({ serve }) } },
-    { outcomes, buffered: () => [], takers: () => ['handler'] },
+    { outcomes, buffered: () => [], subscribers: () => ['handler'] },
   );
   const isFinal = (payload) => serve.mock.calls[0][1]('sender', eventId(1, 'deploy', payload)).outcome.final;
   expect([isFinal(null), isFinal(Buffer.from('new'))]).toEqual([true, false]);

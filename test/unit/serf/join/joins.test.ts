@@ -41,13 +41,13 @@ describe('reconnecting to expected members', () => {
     const world = new World(2);
     const [a, b, c] = [addSerf(world, 'a', 1), addSerf(world, 'b', 2), addSerf(world, 'c', 3)];
     world.partition((_from, to) => to.ip === '127.0.0.9');
-    const guest = (host: number): number =>
+    const unprivileged = (host: number): number =>
       a.run((now, operation) => {
         const target = { address: { ip: `127.0.0.${host}`, port: 7946 }, label: `host ${host}` };
-        a.serf.join(now, operation, [target], { ignoreOld: true, isGuest: true });
+        a.serf.join(now, operation, [target], { ignoreOld: true, isUnprivileged: true });
       });
-    guest(9);
-    const second = guest(2);
+    unprivileged(9);
+    const second = unprivileged(2);
     a.join(c);
     world.run(1_000);
     expect(c.view()).toHaveLength(2);

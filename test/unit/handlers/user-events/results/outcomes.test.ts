@@ -68,7 +68,7 @@ describe('outcomes', () => {
     const cluster = { userEventLog: { receiptOf: () => 'received' } };
     serveOutcomes(
       { clock: SYSTEM_CLOCK, cluster, topics },
-      { outcomes, takers: () => [{}], buffered: () => [] },
+      { outcomes, subscribers: () => [{}], buffered: () => [] },
     );
     expect(
       [user('e1', 1), user('e1', 9_000)].map((event) => serve.mock.calls[0][1]('a', idOf(event)).outcome),
@@ -193,9 +193,12 @@ it.each([
   ['another member is live', { a: 'alive', b: 'failed', c: 'alive' }, [], false, true],
   ['the others have left for good', { a: 'alive', b: 'left' }, [], false, true],
   ['the peers are set aside', { a: 'alive' }, [{}], true, false],
-])('decides whether a wait sends its event if %s', (_, statuses, takers, isSetAside, isSent) => {
+])('decides whether a wait sends its event if %s', (_, statuses, subscribers, isSetAside, isSent) => {
   const host = hostWith(statuses);
-  const waits = new EventWaits({ ...host, hasPeersSetAside: () => isSetAside }, { takers: () => takers });
+  const waits = new EventWaits(
+    { ...host, hasPeersSetAside: () => isSetAside },
+    { subscribers: () => subscribers },
+  );
   const send = () => waits.send({ name: 'deploy', coalesce: false, timeoutMs: 1 });
   if (isSent) send();
   else expect(send).toThrow('nothing was sent');

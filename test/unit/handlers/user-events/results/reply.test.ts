@@ -11,7 +11,7 @@ function reply(receipt: string, users = {}) {
   const cluster = { userEventLog: { receiptOf: () => receipt } };
   serveOutcomes(
     { clock: { now: () => 1_000 }, cluster, topics: { requests: () => ({ serve }) } },
-    { outcomes: new Outcomes(), takers: () => [{}], buffered: () => [user('deploy', 6)], ...users },
+    { outcomes: new Outcomes(), subscribers: () => [{}], buffered: () => [user('deploy', 6)], ...users },
   );
   return serve.mock.calls[0][1]('a', idOf(EVENT));
 }
@@ -21,7 +21,7 @@ const buffered = () => [user('other', 4), EVENT];
 it.each([
   ['missing', '', {}, 'not received', false],
   ['received', '', {}, 'unknown', false],
-  ['received', ' without a handler', { takers: () => [] }, 'no handler', true],
+  ['received', ' without a handler', { subscribers: () => [] }, 'no handler', true],
   [
     'received',
     ' and buffered after an eviction',

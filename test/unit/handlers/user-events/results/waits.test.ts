@@ -55,7 +55,7 @@ async function agent(fields: Record<string, object>, ...replies) {
     topics: { requests: () => ({ ask }) },
   };
   const [outcomes, buffered] = [new Outcomes(0, new Audiences(host)), []];
-  const waits = new EventWaits(host, { outcomes, buffered: () => buffered, takers: () => [] });
+  const waits = new EventWaits(host, { outcomes, buffered: () => buffered, subscribers: () => [] });
   const request = { name: 'deploy', coalesce: false, timeoutMs: 10_000 };
   const follow = async (report) => (report.finished ? report : follow(await waits.results(report.id)));
   return {

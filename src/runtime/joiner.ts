@@ -1,0 +1,99 @@
+import { hostPort, ipText } from '../base/address.ts';
+import { assert } from '../base/assert.ts';
+import { shuffle } from '../base/random.ts';
+import type { MemberInfo } from '../events/event.ts';
+import { onlyInOwnCluster } from '../serf/join/own-cluster.ts';
+import type { JoinFailure, JoinTarget } from '../swim/delegate.ts';
+import { JoinFailures, type ReachReport } from './network/join-failures.ts';
+import { joinError, nameTaken, type ResolvedEntry, resolveJoinEntries } from './network/resolve.ts';
+import type { SerfNode } from './node.ts';
+
+/**
+ * The maximum number of addresses that `reach` contacts at once. Further addresses are left for a later call to
+ * `reach`.
+ */
+const MAX_CONCURRENT_REACHES = 64;
+
+export interface JoinOptions {
+  /** If true, this node also delivers user events that were sent before the join. The default is false. */
+  readonly replay?: boolean;
+  /** True if an unprivileged client requested the join. Such a join does not delay other joins. The default is false. */
+  readonly isGuest?: boolean;
+  /**
+   * Called for each problem that may keep this node out of the cluster even though peers answered, such as a name
+   * conflict.
+   */
+  readonly onWarning?: (text: string) => void;
+}
+
+/** Resolves join addresses, contacts them, and remembers which have failed. `Cluster` documents the methods. */
+export class Joiner {
+  readonly failures = new JoinFailures();
+  readonly #node: SerfNode;
+  readonly #self: () => MemberInfo;
+  #lastEntries: readonly ResolvedEntry[] = [];
+
+  constructor(node: SerfNode, self: () => MemberInfo) {
+    this.#node = node;
+    this.#self = self;
+  }
+
+  async join(addresses: readonly string[], options: JoinOptions): Promise<number> {
+    const { signal, bindAddress, lookup } = this.#node;
+    const ignoreOld = options.replay !== true;
+    const failures: JoinFailure[] = [];
+    let contacted = 0;
+    const contact = async (targets: readonly JoinTarget[]): Promise<void> => {
+      const outcome = await this.#node.operate((now, serf, operation) =>
+        serf.join(now, operation, targets, { ignoreOld, isUnprivileged: options.isGuest }),
+      );
+      assert(outcome.type === 'joined', 'a join must have the outcome joined');
+      contacted += outcome.contacted;
+      failures.push(...outcome.failures);
+      this.failures.tried(targets, outcome.failures);
+      if (outcome.contacted > 0 && outcome.rival !== undefined)
+        options.onWarning?.(nameTaken(this.#self().name, outcome.rival));
+    };
+    const resolving = { defaultPort: bindAddress.port, signal, lookup };
+    const entries = await resolveJoinEntries(addresses, resolving, contact);
+    this.#lastEntries = entries;
+    if (contacted === 0 && entries.length > 0) throw joinError(entries, failures);
+    return contacted;
+  }
+
+  async reach(addresses: readonly string[], savedJoinIp?: string): Promise<ReachReport> {
+    const { signal, bindAddress, serf, lookup } = this.#node;
+    const missing: string[] = [];
+    let contacted = 0;
+    const contact = async (known: readonly JoinTarget[]): Promise<void> => {
+      const live = serf.members().filter(({ status }) => status === 'alive');
+      const places = new Set(live.map(({ addr, port }) => hostPort({ ip: ipText(addr) ?? '', port })));
+      const absent = known.filter(({ address }) => !places.has(hostPort(address)));
+      missing.push(...absent.map(({ label }) => label));
+      shuffle(absent, this.#node.platform.random);
+      const targets = absent
+        .slice(0, MAX_CONCURRENT_REACHES)
+        .map((target) => (target.address.ip === savedJoinIp ? onlyInOwnCluster(target, serf) : target));
+      if (targets.length === 0) return;
+      const outcome = await this.#node.operate((now, machine, operation) =>
+        machine.reach(now, operation, targets),
+      );
+      assert(outcome.type === 'joined', 'an attempt to reach members must have the outcome joined');
+      contacted += outcome.contacted;
+      this.failures.tried(targets, outcome.failures);
+    };
+    const resolving = { defaultPort: bindAddress.port, signal, lookup };
+    const entries = await resolveJoinEntries(addresses, resolving, contact);
+    this.#lastEntries = entries;
+    return { missing: [...missing, ...entries.filter((entry) => typeof entry === 'string')], contacted };
+  }
+
+  get hasReachedEveryAddress(): boolean {
+    const { addr, port } = this.#self();
+    const failed = new Set(this.failures.latest().map(({ target }) => target.label));
+    failed.delete(hostPort({ ip: ipText(addr) ?? '', port }));
+    const isReached = (entry: ResolvedEntry): boolean =>
+      typeof entry !== 'string' && !entry.some(({ label }) => failed.has(label));
+    return this.#lastEntries.length > 0 && this.#lastEntries.every(isReached);
+  }
+}
