@@ -15,7 +15,8 @@ await main(async () => {
   const args = process.argv.slice(2).filter((word) => word !== '--all');
   const isChosen = args.some((word) => word.startsWith('--project') || existsSync(join(ROOT, word)));
   const isAll = process.argv.includes('--all');
-  if (needsBuild(args)) await buildIfStale();
+  // No quick test needs the declarations, and `npm run check` has the type check that produces them.
+  if (needsBuild(args)) await buildIfStale({ needsTypes: isAll || isChosen });
   return run(process.execPath, [
     join(ROOT, 'node_modules/vitest/vitest.mjs'),
     'run',

@@ -4,7 +4,7 @@ import { dirname, join } from 'node:path';
 import { expect, it } from 'vitest';
 import { folderOfTest } from '../support/folder.ts';
 
-it('a build without declarations is current only for npm start', () => {
+it('a build without declarations is current only for a command that needs none', () => {
   const cwd = folderOfTest();
   cpSync(join(import.meta.dirname, '../../scripts/lib'), join(cwd, 'scripts/lib'), { recursive: true });
   const staleAfter = (...files) => {
