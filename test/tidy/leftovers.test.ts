@@ -7,15 +7,15 @@ function violations(text: string): string[] {
 }
 
 /** The tests themselves, except the one that plants what it looks for. */
-function testSources() {
-  return pathsBelow('test', '.ts')
-    .filter((path) => path !== 'test/tidy/leftovers.test.ts')
-    .map((path) => sourceOf(path, textOf(path)));
+function testPaths(): string[] {
+  return pathsBelow('test', '.ts').filter((path) => path !== 'test/tidy/leftovers.test.ts');
 }
 
 describe('the tree', () => {
   it('holds nothing unfinished, silenced, printed for debugging, focused or skipped', () => {
-    expect(leftoverViolations([...productSources(), ...testSources()])).toEqual([]);
+    // One file at a time, because keeping all syntax trees makes garbage collection slow.
+    const inTests = testPaths().flatMap((path) => leftoverViolations([sourceOf(path, textOf(path))]));
+    expect([...leftoverViolations(productSources()), ...inTests]).toEqual([]);
   });
 });
 

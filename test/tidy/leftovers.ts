@@ -1,6 +1,10 @@
 import ts from 'typescript';
 import { placeOf, type Source, walk } from './source.ts';
 
+// Read once, for the reason given in source.ts.
+const { isExportAssignment, isHeritageClause, isPropertyAccessExpression, isVariableStatement, SyntaxKind } =
+  ts;
+
 /** Marks of unfinished work, put together so that this file does not hold them. */
 const UNFINISHED = new RegExp(`\\b(${['TO' + 'DO', 'FIX' + 'ME', 'XX' + 'X', 'HA' + 'CK'].join('|')})\\b`);
 const SILENCED = new RegExp(`@ts-(${['ignore', 'nocheck', 'expect-error'].join('|')})\\b`);
@@ -21,21 +25,20 @@ export function leftoverViolations(sources: readonly Source[]): string[] {
 }
 
 function complaintAbout(node: ts.Node, source: Source): string | undefined {
-  if (node.kind === ts.SyntaxKind.DebuggerStatement) return 'debugger';
-  if (ts.isExportAssignment(node)) return 'a default export';
-  if (node.kind === ts.SyntaxKind.DefaultKeyword && ts.canHaveModifiers(node.parent))
-    return 'a default export';
-  if (ts.isHeritageClause(node)) return complaintAboutHeritage(node);
+  if (node.kind === SyntaxKind.DebuggerStatement) return 'debugger';
+  if (isExportAssignment(node)) return 'a default export';
+  if (node.kind === SyntaxKind.DefaultKeyword && ts.canHaveModifiers(node.parent)) return 'a default export';
+  if (isHeritageClause(node)) return complaintAboutHeritage(node);
   // The bundler binds what is imported once.
-  if (ts.isVariableStatement(node) && /^export\s+(?:let|var)\b/.test(node.getText(source.ast))) {
+  if (isVariableStatement(node) && /^export\s+(?:let|var)\b/.test(node.getText(source.ast))) {
     return 'an exported variable';
   }
   // A constructor that only the class may call has no other spelling.
-  if (node.kind === ts.SyntaxKind.PrivateKeyword && !ts.isConstructorDeclaration(node.parent)) {
+  if (node.kind === SyntaxKind.PrivateKeyword && !ts.isConstructorDeclaration(node.parent)) {
     return 'private is written #';
   }
-  if (node.kind === ts.SyntaxKind.ProtectedKeyword) return 'protected: nothing inherits';
-  if (!ts.isPropertyAccessExpression(node)) return undefined;
+  if (node.kind === SyntaxKind.ProtectedKeyword) return 'protected: nothing inherits';
+  if (!isPropertyAccessExpression(node)) return undefined;
   const isConsole = ts.isIdentifier(node.expression) && node.expression.text === 'console';
   if (!isConsole && !isFocus(node)) return undefined;
   const text = node.getText(source.ast);
@@ -56,7 +59,7 @@ function isConsoleOutput(text: string, source: Source): boolean {
 }
 
 function complaintAboutHeritage(node: ts.HeritageClause): string | undefined {
-  if (node.token !== ts.SyntaxKind.ExtendsKeyword || !ts.isClassLike(node.parent)) return undefined;
+  if (node.token !== SyntaxKind.ExtendsKeyword || !ts.isClassLike(node.parent)) return undefined;
   const bases = node.types.map((type) => type.expression.getText());
   return bases.every((base) => base.endsWith('Error'))
     ? undefined

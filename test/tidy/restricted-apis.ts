@@ -33,6 +33,7 @@ export function homeViolations(sources: readonly Source[]): string[] {
     const complaints = modulesOf(source).flatMap(({ specifier, node }) =>
       homes.filter(({ modules }) => modules.includes(specifier)).map((home) => found(node, specifier, home)),
     );
+    if (!homes.some(({ names }) => names.some((name) => source.ast.text.includes(name)))) return complaints;
     walk(source.ast, (node) => {
       const name = globalName(node);
       const home = homes.find(({ names }) => name !== undefined && names.includes(name));

@@ -3,6 +3,9 @@ import { dirname, join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import ts from 'typescript';
 
+// Each read of `ts` passes through vitest's module proxy, which is too slow to do for every node.
+const { forEachChild, isCallExpression, isExportDeclaration, isImportDeclaration, isImportTypeNode } = ts;
+
 /** The project's folder. */
 export const ROOT = dirname(dirname(dirname(fileURLToPath(import.meta.url))));
 
@@ -34,8 +37,9 @@ let product: readonly Source[] | undefined;
 
 /** The product: everything below `src` and `bin`, parsed once for all rules. */
 export function productSources(): readonly Source[] {
-  const paths = [...pathsBelow('src', '.ts'), ...pathsBelow('src', '.tsx'), ...pathsBelow('bin', '.ts')];
-  product ??= paths.map((path) => sourceOf(path, textOf(path)));
+  product ??= [...pathsBelow('src', '.ts'), ...pathsBelow('src', '.tsx'), ...pathsBelow('bin', '.ts')].map(
+    (path) => sourceOf(path, textOf(path)),
+  );
   return product;
 }
 
@@ -46,8 +50,11 @@ export function placeOf(source: Source, node: ts.Node): string {
 
 /** Calls `visit` for a node and everything in it. */
 export function walk(node: ts.Node, visit: (node: ts.Node) => void): void {
-  visit(node);
-  ts.forEachChild(node, (child) => walk(child, visit));
+  const enter = (inner: ts.Node): void => {
+    visit(inner);
+    forEachChild(inner, enter);
+  };
+  enter(node);
 }
 
 /** One module named by a source: in an import, a re-export, a dynamic import or an import type. */
@@ -73,11 +80,11 @@ export function modulesOf(source: Source): readonly ModuleReference[] {
     found.push({ specifier: literal.text, node, typeOnly, lazy });
   };
   walk(source.ast, (node) => {
-    if (ts.isImportDeclaration(node)) add(node, node.moduleSpecifier, isTypeOnlyImport(node), false);
-    else if (ts.isExportDeclaration(node)) add(node, node.moduleSpecifier, node.isTypeOnly, false);
-    else if (ts.isImportTypeNode(node) && ts.isLiteralTypeNode(node.argument)) {
+    if (isImportDeclaration(node)) add(node, node.moduleSpecifier, isTypeOnlyImport(node), false);
+    else if (isExportDeclaration(node)) add(node, node.moduleSpecifier, node.isTypeOnly, false);
+    else if (isImportTypeNode(node) && ts.isLiteralTypeNode(node.argument)) {
       add(node, node.argument.literal, true, false);
-    } else if (ts.isCallExpression(node) && node.expression.kind === ts.SyntaxKind.ImportKeyword) {
+    } else if (isCallExpression(node) && node.expression.kind === ts.SyntaxKind.ImportKeyword) {
       add(node, node.arguments[0], false, true);
     }
   });
