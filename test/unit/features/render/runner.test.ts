@@ -249,7 +249,7 @@ describe('a renderer in an agent', () => {
   it("that starts while other programs' lines are missing remembers them and writes nothing", async () => {
     const block = { begin: '# BEGIN x', end: '# END x', comment: '#', unique: undefined };
     const first = await rig({ block });
-    put(first.target, '127.0.0.1 localhost\n');
+    replace(first.target, '127.0.0.1 localhost\n');
     await first.runner.start();
     await until(() => first.kept.length === 1);
     await first.runner.stop(0);
@@ -462,6 +462,8 @@ describe('a renderer in an agent', () => {
     const block = { begin: '# BEGIN x', end: '# END x', comment: '#', unique: 'name' };
     const { runner, cluster, logs, target } = await rig({ block });
     put(target, `127.0.1.1 ${name}\n`);
+    // The file was written a minute ago, so its quiet period is over.
+    vi.useFakeTimers({ toFake: ['Date'], now: Date.now() + 60_000 });
     cluster.members = [host('me', 1), host('b', 3)];
     await runner.start();
     await until(() => outcomes(runner).length === 1);

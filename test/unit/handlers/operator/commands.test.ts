@@ -1,6 +1,7 @@
 import { writeFileSync } from 'node:fs';
-import { expect, it } from 'vitest';
+import { expect, it, onTestFinished, vi } from 'vitest';
 import { folderOfTest } from '../../../support/folder.ts';
+import { until } from '../../../support/until.ts';
 import { startAgent } from '../lone-agent.ts';
 
 const start = (run: string, ...events: string[]) => startAgent({ handlers: { h: { run, events } } });
@@ -29,12 +30,18 @@ it.each(['handlers rerun h', 'handlers test h -event member-join=web1 -run'])(
 );
 
 it("ends an alert handler's warning with any later success", async () => {
+  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'performance'], shouldAdvanceTime: true });
+  onTestFinished(() => void vi.useRealTimers());
   const h = { run: 'test $SERF_EVENT = user', events: ['member-failed', 'user'] };
   const { reeve, json, reaches } = await startAgent({ profile: 'local', handlers: { h } });
   const other = await startAgent({ node_name: 'web2' });
   await reeve(`join ${(await other.json('members')).members[0].addr}`);
   expect((await json('members')).members).toHaveLength(2);
   await other.stop();
+  await until(async () => {
+    await vi.advanceTimersByTimeAsync(500);
+    return (await reeve('members')).stdout.includes('failed');
+  });
   await reaches({ failures: 1, state: 'idle' });
   expect((await reeve('health -json')).stdout).toContain('handlers rerun h');
   await reeve('event page');
