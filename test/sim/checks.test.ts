@@ -5,7 +5,6 @@ import type { SimNode } from '../../src/sim/cluster/node.ts';
 import type { SwimMember } from '../../src/swim/delegate.ts';
 import { QueryCheck } from './checks/messages.ts';
 import { CHECKS, Violations, watchWith } from './checks/watch.ts';
-import { scenarioOf } from './randomized/generate.ts';
 import { historyOf } from './randomized/history.ts';
 import { formed } from './randomized/operators.ts';
 import { runScenario } from './randomized/run.ts';
@@ -261,16 +260,12 @@ describe('a whole run catches', () => {
     ).toContain('snapshot');
   });
 
-  it('a partition during the calm phase: views diverge and broadcasts stay queued', () => {
+  it('a restarted node that does not rejoin: views diverge and broadcasts stay queued', () => {
     const plant = (stage: Stage): void =>
       stage.cluster.watch({ ended: (node, how) => (how === 'crashed' ? cutOff(stage, node) : undefined) });
-    expect(broken(plant, ['restart'])).toEqual(expect.arrayContaining(['same-view', 'queues-drain']));
-  });
-
-  it('a restarted node that does not rejoin', () => {
-    const plant = (stage: Stage): void =>
-      stage.cluster.watch({ ended: (node, how) => (how === 'crashed' ? cutOff(stage, node) : undefined) });
-    expect(broken(plant, ['restart'])).toEqual(expect.arrayContaining(['restart', 'convergence']));
+    expect(broken(plant, ['restart'])).toEqual(
+      expect.arrayContaining(['restart', 'convergence', 'same-view', 'queues-drain']),
+    );
   });
 
   it('a key that a member did not install', () => {
@@ -299,9 +294,9 @@ describe('a whole run catches', () => {
   });
 
   it('a nondeterministic run', () => {
-    const first = runScenario(scenarioOf(2));
-    const second = runScenario(scenarioOf(2), {
-      prepare: (stage) => when(stage, 20_000, () => stage.cluster.world.addToDigest('x')),
+    const first = runScenario(scenario);
+    const second = runScenario(scenario, {
+      prepare: (stage) => when(stage, 5_000, () => stage.cluster.world.addToDigest('x')),
     });
     expect(second.hash).not.toBe(first.hash);
   });
