@@ -1,0 +1,4 @@
+import { describeHandovers } from './handovers.ts';
+import { LEASES } from './started.ts';
+
+describeHandovers(LEASES);
