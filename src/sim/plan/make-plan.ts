@@ -82,7 +82,7 @@ export function makePlan(flags: PlanFlags, file: ScenarioFile, own: OwnConfig | 
         ? { keys: [seededRandom(seed, 'key').bytes(KEY_BYTES)] }
         : {}),
     },
-    weather: { ...file.weather, ...readKnown<NetworkConditions>(flags.typed, '-', CONDITION_READERS) },
+    conditions: { ...file.conditions, ...readKnown<NetworkConditions>(flags.typed, '-', CONDITION_READERS) },
     steps,
     ...(durationMs === undefined ? {} : { durationMs }),
   };

@@ -34,7 +34,7 @@ export type PlanAction =
     }
   /** Ends the named partition, or all partitions if no name is given. */
   | { readonly type: 'heal'; readonly name?: string }
-  | { readonly type: 'weather'; readonly weather: Partial<NetworkConditions>; readonly forMs?: Millis }
+  | { readonly type: 'weather'; readonly conditions: Partial<NetworkConditions>; readonly forMs?: Millis }
   | {
       readonly type: 'event';
       readonly count: number;
@@ -61,7 +61,7 @@ export interface Plan {
   readonly nodes: number;
   readonly config: SimNodeConfig;
   /** The network conditions once the cluster has formed. */
-  readonly weather: Partial<NetworkConditions>;
+  readonly conditions: Partial<NetworkConditions>;
   /** The steps, sorted by time. */
   readonly steps: readonly PlanStep[];
   /**

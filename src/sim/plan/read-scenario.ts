@@ -23,7 +23,7 @@ export interface ScenarioFile {
   readonly profile?: ProfileName;
   readonly seed?: number;
   readonly durationMs?: Millis;
-  readonly weather?: Partial<NetworkConditions>;
+  readonly conditions?: Partial<NetworkConditions>;
   readonly timings?: Partial<SwimProfile>;
   /** True to encrypt gossip with a key that is derived from the seed. */
   readonly isEncrypted?: boolean;
@@ -63,7 +63,7 @@ const KEYS: Readers<Required<ScenarioFile>> = {
   profile: ['profile', profileOf],
   seed: ['seed', seedOf],
   duration: ['durationMs', timeOf],
-  weather: ['weather', readConditions],
+  weather: ['conditions', readConditions],
   timings: ['timings', readTimings],
   encrypt: ['isEncrypted', flagOf],
   steps: ['steps', readSteps],

@@ -47,7 +47,7 @@ const KINDS: { readonly [K in PlanAction['type']]: Readers<Extract<PlanAction, {
   heal: {
     heal: ['name', (value: unknown, place: string) => (value === true ? undefined : textOf(value, place))],
   },
-  weather: { weather: ['weather', readConditions], ...LASTING },
+  weather: { weather: ['conditions', readConditions], ...LASTING },
   event: {
     event: ['count', count(1, MAX_EVENTS)],
     size: ['bytes', count(0, MAX_EVENT_BYTES)],

@@ -26,7 +26,7 @@ export function actionText(action: PlanAction, members: readonly string[]): stri
     case 'join':
       return `${membersText(members)} ${members.length === 1 ? `${action.type}s` : action.type}`;
     case 'weather':
-      return `weather: ${conditionsText(action.weather)}${forText}`;
+      return `weather: ${conditionsText(action.conditions)}${forText}`;
     case 'event':
       return action.count === 1
         ? 'a user event'

@@ -34,7 +34,7 @@ export function resultsOf(simulation: Simulation, isComplete: boolean) {
     nodes_at_end: observer.views.runningCount,
     profile: plan.config.profile ?? 'lan',
     encrypted: (plan.config.keys?.length ?? 0) > 0,
-    weather: plan.weather,
+    weather: plan.conditions,
     timings: timingResults(simulation),
     formed_ms: rounded(simulation.formedMs),
     start_ms: rounded(zero),

@@ -80,7 +80,7 @@ export class StepRunner implements Watcher {
   /** Schedules every step, relative to the current virtual time. */
   schedule(): void {
     const { world } = this.#cluster;
-    Object.assign(world.conditions, this.#plan.weather);
+    Object.assign(world.conditions, this.#plan.conditions);
     const zero = world.now;
     for (const step of this.#plan.steps) {
       world.after(step.at, () => {
@@ -122,7 +122,7 @@ export class StepRunner implements Watcher {
         this.#heal(action.name);
         return [];
       case 'weather':
-        this.#setConditions(action.weather, action.forMs);
+        this.#setConditions(action.conditions, action.forMs);
         return [];
       case 'event':
         this.#events(action);
@@ -190,13 +190,13 @@ export class StepRunner implements Watcher {
     this.#observer.falsePositives.healed(name, this.#now);
   }
 
-  #setConditions(weather: Partial<NetworkConditions>, forMs: Millis | undefined): void {
+  #setConditions(conditions: Partial<NetworkConditions>, forMs: Millis | undefined): void {
     const { world } = this.#cluster;
-    Object.assign(world.conditions, weather);
+    Object.assign(world.conditions, conditions);
     if (forMs === undefined) return;
-    const usual: NetworkConditions = { ...IDEAL_CONDITIONS, ...this.#plan.weather };
+    const usual: NetworkConditions = { ...IDEAL_CONDITIONS, ...this.#plan.conditions };
     const before = Object.fromEntries(
-      Object.keys(weather).map((key) => [key, usual[key as keyof NetworkConditions]]),
+      Object.keys(conditions).map((key) => [key, usual[key as keyof NetworkConditions]]),
     ) as Partial<NetworkConditions>;
     world.after(forMs, () => Object.assign(world.conditions, before));
   }

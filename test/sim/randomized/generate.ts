@@ -109,7 +109,7 @@ function actionsOf(kind: Kind, draft: Draft): Action[] {
   const forMs = Math.floor(draft.leftMs * (0.1 + 0.9 * random.float()));
   switch (kind) {
     case 'weather':
-      return [{ type: 'weather', weather: weatherOf(draft), forMs }];
+      return [{ type: 'weather', weather: conditionsOf(draft), forMs }];
     case 'partition':
       return [{ type: 'partition', kind: partitionKind(random), nodes: sideOf(draft), forMs }];
     case 'clog': {
@@ -166,23 +166,23 @@ function operatorAction(
   }
 }
 
-function weatherOf({ random, encrypted }: Draft): Partial<NetworkConditions> {
-  const weather: Partial<NetworkConditions> = {};
+function conditionsOf({ random, encrypted }: Draft): Partial<NetworkConditions> {
+  const conditions: Partial<NetworkConditions> = {};
   const maybe = (probability: number): boolean => random.float() < probability;
-  if (maybe(0.6)) weather.loss = 0.5 * random.float() * random.float();
-  if (maybe(0.5)) weather.tailMs = 300 * random.float() * random.float();
-  if (maybe(0.3)) weather.jitterMs = 200 * random.float();
-  if (maybe(0.3)) weather.latencyMs = 1 + 100 * random.float();
-  if (maybe(0.4)) weather.duplicate = 0.3 * random.float();
+  if (maybe(0.6)) conditions.loss = 0.5 * random.float() * random.float();
+  if (maybe(0.5)) conditions.tailMs = 300 * random.float() * random.float();
+  if (maybe(0.3)) conditions.jitterMs = 200 * random.float();
+  if (maybe(0.3)) conditions.latencyMs = 1 + 100 * random.float();
+  if (maybe(0.4)) conditions.duplicate = 0.3 * random.float();
   // Most unencrypted gossip packets have no checksum, so a corrupted packet could mean anything. On a real
   // network, the network's own checksum drops such packets. Encryption detects all corruption.
-  if (encrypted && maybe(0.4)) weather.corrupt = 0.3 * random.float();
-  if (maybe(0.15)) weather.mtuBytes = 120 + random.below(800);
-  if (maybe(0.3)) weather.streamRefuse = 0.5 * random.float();
-  if (maybe(0.3)) weather.streamCut = 0.6 * random.float();
-  if (maybe(0.3)) weather.streamHalfOpen = 0.5 * random.float();
-  if (maybe(0.3)) weather.streamLatencyMs = 2_000 * random.float() * random.float();
-  return weather;
+  if (encrypted && maybe(0.4)) conditions.corrupt = 0.3 * random.float();
+  if (maybe(0.15)) conditions.mtuBytes = 120 + random.below(800);
+  if (maybe(0.3)) conditions.streamRefuse = 0.5 * random.float();
+  if (maybe(0.3)) conditions.streamCut = 0.6 * random.float();
+  if (maybe(0.3)) conditions.streamHalfOpen = 0.5 * random.float();
+  if (maybe(0.3)) conditions.streamLatencyMs = 2_000 * random.float() * random.float();
+  return conditions;
 }
 
 function partitionKind(random: Random): 'separate' | 'deafen' | 'mute' {

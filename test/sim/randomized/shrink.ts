@@ -102,8 +102,8 @@ function milder(action: Action): Action[] {
   const found: Action[] = [];
   if (action.type === 'weather') {
     for (const fault of Object.keys(action.weather)) {
-      const weather = Object.fromEntries(Object.entries(action.weather).filter(([name]) => name !== fault));
-      found.push({ ...action, weather });
+      const others = Object.fromEntries(Object.entries(action.weather).filter(([name]) => name !== fault));
+      found.push({ ...action, weather: others });
     }
   }
   if (action.type === 'partition' && action.nodes.length > 1) {

@@ -54,11 +54,11 @@ function cutWith(cut: typeof blockInbound): Fault {
 
 function lossy(losses: Partial<NetworkConditions>): Fault {
   return ({ world }, bad, all) => {
-    const setLinks = (weather: NetworkConditions | undefined): void => {
+    const setLinks = (conditions: NetworkConditions | undefined): void => {
       for (const { address } of bad) {
         for (const { address: other } of all) {
-          world.link(address, other, weather);
-          world.link(other, address, weather);
+          world.link(address, other, conditions);
+          world.link(other, address, conditions);
         }
       }
     };

@@ -77,7 +77,7 @@ describe('scenario files', () => {
       [5, { type: 'partition', who: { type: 'count', count: 2 }, name: 'rack', kind: 'out' }],
       [6, { type: 'heal', name: 'rack' }],
       [7, { type: 'heal' }],
-      [8, { type: 'weather', weather: { mtuBytes: 1200, streamCut: 0.5 }, forMs: 60_000 }],
+      [8, { type: 'weather', conditions: { mtuBytes: 1200, streamCut: 0.5 }, forMs: 60_000 }],
       [9, { type: 'event', count: 4, bytes: 10, everyMs: 5, from: 'n2' }],
       [10, { type: 'leave', who: { type: 'count', count: 1 } }],
       [11, { type: 'join', count: 2 }],

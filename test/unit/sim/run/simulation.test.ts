@@ -16,7 +16,7 @@ function rehearsed(steps: readonly unknown[], facts: Partial<Plan> = {}): Simula
     seed: 5,
     nodes: 12,
     config: { profile: 'local' },
-    weather: {},
+    conditions: {},
     steps: readScenario({ steps }).steps ?? [],
     ...facts,
   });
@@ -96,10 +96,10 @@ describe('a simulation', () => {
 
   it('the same plan gives the same results, and another seed others', () => {
     const steps = [{ at: '1s', kill: 2 }];
-    const weather = { loss: 0.1, jitterMs: 5 };
-    const once = resultsOf(rehearsed(steps, { weather }), true);
-    expect(resultsOf(rehearsed(steps, { weather }), true)).toEqual(once);
-    expect(resultsOf(rehearsed(steps, { weather, seed: 6 }), true).trace_hash).not.toBe(once.trace_hash);
+    const conditions = { loss: 0.1, jitterMs: 5 };
+    const once = resultsOf(rehearsed(steps, { conditions }), true);
+    expect(resultsOf(rehearsed(steps, { conditions }), true)).toEqual(once);
+    expect(resultsOf(rehearsed(steps, { conditions, seed: 6 }), true).trace_hash).not.toBe(once.trace_hash);
   });
 
   it('the text fits 80 columns, and the page loads nothing and names no script', () => {
@@ -110,7 +110,7 @@ describe('a simulation', () => {
         { at: '3s', event: 2 },
       ],
       {
-        weather: {
+        conditions: {
           latencyMs: 1.25,
           jitterMs: 12.5,
           tailMs: 3,

@@ -60,9 +60,9 @@ class Diary {
   }
 }
 
-function pair(weather: Partial<NetworkConditions> = {}, seed = 1): { world: World; a: Diary; b: Diary } {
+function pair(conditions: Partial<NetworkConditions> = {}, seed = 1): { world: World; a: Diary; b: Diary } {
   const world = new World(seed);
-  Object.assign(world.conditions, weather);
+  Object.assign(world.conditions, conditions);
   return { world, a: new Diary(world, A), b: new Diary(world, B) };
 }
 
@@ -159,8 +159,8 @@ describe('datagrams', () => {
   });
 
   it('are drawn from generators of their own: another fault does not change which are lost', () => {
-    const arrived = (weather: Partial<NetworkConditions>): string[] => {
-      const { world, a, b } = pair({ loss: 0.5, ...weather });
+    const arrived = (conditions: Partial<NetworkConditions>): string[] => {
+      const { world, a, b } = pair({ loss: 0.5, ...conditions });
       for (let i = 0; i < 100; i += 1) a.send(B, String(i));
       world.run(1_000);
       return [...new Set(b.lines.map((line) => line.split(' ')[1] as string))].sort();
@@ -171,10 +171,10 @@ describe('datagrams', () => {
 
 describe('streams', () => {
   const exchange = (
-    weather: Partial<NetworkConditions>,
+    conditions: Partial<NetworkConditions>,
     seed: number,
   ): { world: World; a: Diary; b: Diary } => {
-    const made = pair(weather, seed);
+    const made = pair(conditions, seed);
     const { world, a, b } = made;
     b.answer = (id) => world.after(0, () => b.do((effects) => effects.writeStream(id, new Uint8Array(700))));
     a.do((effects) => effects.writeStream(effects.openStream(B), new Uint8Array(900)));
