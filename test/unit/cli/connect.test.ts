@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { afterEach, describe, expect, it } from 'vitest';
 import { connectToAgent, parseRpcAddress } from '../../../src/cli/connect.ts';
 import { networkNamespace } from '../../../src/servers/rpc/socket-path.ts';
+import { encodeFrame } from '../../../src/servers/rpc/wire/codec.ts';
 import { has, OWN_UID } from '../../support/machine.ts';
 import { removeFolder } from '../../support/remove-folder.ts';
 
@@ -64,6 +65,9 @@ describe('connecting', () => {
     return path;
   }
 
+  const defaultSocket = (runtime: string): string =>
+    join(runtime, `reeve-127.0.0.1-7373${has('/proc') ? `-${networkNamespace()}` : ''}.sock`);
+
   const here = { host: '127.0.0.1', port: 0 };
   const uid = OWN_UID;
 
@@ -85,13 +89,31 @@ describe('connecting', () => {
 
   it('uses the local socket if no address is given', async () => {
     const runtime = folder();
-    const socket = await listen({
-      path: join(runtime, `reeve-127.0.0.1-7373${has('/proc') ? `-${networkNamespace()}` : ''}.sock`),
-    });
+    const socket = await listen({ path: defaultSocket(runtime) });
     await expect(connectToAgent('', '', { env: { XDG_RUNTIME_DIR: runtime }, uid })).rejects.toThrow(
       'Error connecting to Serf agent: client closed',
     );
     expect(socket.count).toBe(1);
+  });
+
+  it('sends the RPC key to the local socket, which has no TCP listener to verify', async () => {
+    const runtime = folder();
+    let received = '';
+    const server = createServer((socket) => {
+      socket.on('error', () => undefined);
+      socket.once('data', () => {
+        socket.write(encodeFrame({ Error: '', Seq: 1 }));
+        socket.on('data', (bytes) => {
+          received += bytes.toString('latin1');
+          if (received.includes('secret')) socket.end();
+        });
+      });
+    });
+    servers.push(server);
+    await new Promise<void>((resolve) => server.listen(defaultSocket(runtime), resolve));
+    const caller = { env: { XDG_RUNTIME_DIR: runtime }, uid };
+    await expect(connectToAgent('', 'secret', caller)).rejects.toThrow('client closed');
+    expect(received).toContain('secret');
   });
 
   it("reports a refused connection with Go's message", async () => {

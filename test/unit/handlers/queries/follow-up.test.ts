@@ -103,6 +103,14 @@ it('does not ask a member that runs an older release', async () => {
   expect((await query()).reasons).toEqual(new Map());
 });
 
+it.each(['failed', 'left'])('does not ask a member whose status has become %s', async (status) => {
+  const { query, sender } = await cluster({});
+  const own = sender.agent.features.host.cluster;
+  const members = own.members().map((one) => ({ ...one, status }));
+  vi.spyOn(own, 'members').mockReturnValue(members);
+  expect(await query()).toMatchObject({ silent: ['n2'], reason: undefined });
+});
+
 it('fails a run whose output is within a raised limit, but fits no datagram', async () => {
   const limit = { query_response_size_limit: 100_000 };
   const { query, others } = await cluster({ output: 'x'.repeat(80_000) }, 2, {}, limit);

@@ -139,6 +139,17 @@ describe('the plan of job run', () => {
     expect(stdout).toContain('db    unreachable: the member has failed\nweb1  run (canary)\nweb2  run\n');
     expect([code, agent.calls.map(({ name }) => name)]).toEqual([0, ['job-targets']]);
   });
+
+  it.each([
+    [true, false, 'drain, run, wait for passing checks, return to service'],
+    [false, true, 'run, reboot, wait for passing checks'],
+    [true, true, 'drain, run, reboot, wait for passing checks, return to service'],
+  ])('lists the steps of a target with drain=%s and reboot=%s in -dry-run', async (drain, reboot, steps) => {
+    const agent = new FakeAgent();
+    agent.candidates.push({ node: 'db', drain, reboot, signed: false });
+    const { stdout } = await job(['run', '-dry-run', 'deploy'], agent);
+    expect(stdout).toContain(`\ndb    ${steps}\n`);
+  });
 });
 
 describe('the standard input of job run', () => {
