@@ -1,4 +1,4 @@
-# The quick checks. .ci/run also runs live clusters and systemd hosts.
+# The quick checks, and the tests against Serf. .ci/run also runs the other live clusters and systemd hosts.
 name: CI
 
 on: [push, pull_request]
@@ -36,3 +36,26 @@ jobs:
           name: packages
           path: release/
           if-no-files-found: error
+
+  # Runs without root, so the tests that create network namespaces are skipped.
+  interop:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 45
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          persist-credentials: false
+      - uses: actions/setup-node@v6
+        with:
+          node-version: 24
+          check-latest: true
+      # The tests compare reeve with Debian 12's build, as in .ci/run. It links only to libc.
+      - name: Install Serf
+        run: |
+          docker run --rm --volume /usr/local/bin:/out debian:12 \
+            sh -ec 'apt-get update; apt-get install -y --no-install-recommends "serf=0.9.4*"; cp /usr/bin/serf /out'
+          serf version
+      - run: npm ci
+      - run: npm test -- --project=waiting --project=live test/interop
+        env:
+          REEVE_REQUIRE_INTEROP: 1
