@@ -3,9 +3,9 @@ import { CodedError, messageOf } from '../base/errors.ts';
 import { MAX_PORT, splitHostPort } from '../base/host-port.ts';
 import type { RpcAddress } from '../servers/rpc/protocol.ts';
 import type { Environment } from '../system/programs/programs.ts';
+import { hasServiceUnit } from '../system/systemd/installed-unit.ts';
 import { sleep } from '../system/timers.ts';
 import { type AgentClient, failure } from './command.ts';
-import { hasServiceUnit } from './commands/systemd-unit.ts';
 
 /** The timeout for connecting and for completing the handshake. Serf's client uses the same timeout. */
 const CONNECT_TIMEOUT_MS = 10_000;

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { decodeToken, encodeToken } from '../../src/cli/join-token.ts';
+import { decodeToken, encodeToken } from '../../src/setup/join/token.ts';
 import { kill, reeveCli, spawnReeve } from '../support/agents.ts';
 import { folderOfTest } from '../support/folder.ts';
 import { lan } from '../support/host/lan.ts';

@@ -13,6 +13,7 @@ import { messageOf } from '../../base/errors.ts';
 import { nearest } from '../../base/suggest.ts';
 import { jsonIn } from '../../base/text.ts';
 import type { MemberInfo } from '../../events/event.ts';
+import { ifSupported } from '../../servers/rpc/client/if-supported.ts';
 import { RPC_ERRORS } from '../../servers/rpc/protocol.ts';
 import { readServiceRecord } from '../../system/systemd/service-record.ts';
 import {
@@ -29,7 +30,6 @@ import { namedAddress } from '../connect.ts';
 import { positiveDuration } from '../duration-flag.ts';
 import { FORMAT_FLAGS, outputFormat, RPC_FLAGS } from '../flags.ts';
 import { goJson, type Json } from '../format.ts';
-import { ifSupported } from '../if-supported.ts';
 import { warnOfMistakes } from '../likely-mistake.ts';
 import { operatorName } from '../operator.ts';
 import { palette, printable } from '../style.ts';

@@ -10,11 +10,11 @@ import { equalBytes } from '../../base/bytes.ts';
 import { messageOf } from '../../base/errors.ts';
 import { hideTokens } from '../../base/token-text.ts';
 import { tryOr } from '../../base/try-or.ts';
+import { decodeToken } from '../../setup/join/token.ts';
 import { makePrivateDirectory, replaceFile } from '../../system/files/files.ts';
 import { readTextAsync } from '../../system/files/read-text.ts';
 import { runAtOnce } from '../../system/time-slices.ts';
 import { type CommandContext, failure } from '../command.ts';
-import { decodeToken } from '../join-token.ts';
 import { printable } from '../style.ts';
 
 const MAX_TOKEN_BYTES = 4_096;

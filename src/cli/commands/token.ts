@@ -1,6 +1,6 @@
+import { issueToken, joinCommand } from '../../setup/join/token.ts';
 import { defineCommand, EXIT, withAgent } from '../command.ts';
 import { RPC_FLAGS } from '../flags.ts';
-import { issueToken, joinCommand } from '../join-token.ts';
 
 export const command = defineCommand({
   command: 'token',

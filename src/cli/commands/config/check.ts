@@ -14,11 +14,11 @@ import {
 import { plural } from '../../../base/text.ts';
 import { dropInsInEffect } from '../../../system/systemd/confinement.ts';
 import { describePendingDropIn, pendingDropIns } from '../../../system/systemd/drop-ins.ts';
+import { hasServiceUnit } from '../../../system/systemd/installed-unit.ts';
 import { type CommandContext, defineCommand, EXIT, failure, usageError } from '../../command.ts';
 import type { GivenFlag } from '../../flags.ts';
 import { wantsColours } from '../../screen.ts';
 import { palette } from '../../style.ts';
-import { hasServiceUnit } from '../systemd-unit.ts';
 import { configArguments, configFlags, diagnosticRecord, JSON_FLAG, showDiagnostics } from './report.ts';
 import { inspectStaged } from './staged.ts';
 

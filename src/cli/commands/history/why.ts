@@ -3,6 +3,7 @@ import { capital, listed } from '../../../base/format.ts';
 import { plural } from '../../../base/text.ts';
 import { isStopped } from '../../../events/absence.ts';
 import { explainNamedService } from '../../../features/why/services.ts';
+import { ifSupported } from '../../../servers/rpc/client/if-supported.ts';
 import {
   type AgentClient,
   type CommandContext,
@@ -14,7 +15,6 @@ import {
 } from '../../command.ts';
 import { FORMAT_FLAGS, type OutputFormat, outputFormat, RPC_FLAGS } from '../../flags.ts';
 import { goJson } from '../../format.ts';
-import { ifSupported } from '../../if-supported.ts';
 import { type Palette, palette, printable } from '../../style.ts';
 
 /** One call explains at most this many failed members, and at most this many unhealthy services. */

@@ -3,9 +3,9 @@ import type { MemberKeyring } from '../../../api/keyrings.ts';
 import { messageOf } from '../../../base/errors.ts';
 import type { KeyRequest } from '../../../base/requests.ts';
 import { plural, shellWord } from '../../../base/text.ts';
+import { ifSupported } from '../../../servers/rpc/client/if-supported.ts';
+import { joinCommand, MIGRATION, tokenOf } from '../../../setup/join/token.ts';
 import { type AgentClient, type CommandContext, explained, failure } from '../../command.ts';
-import { ifSupported } from '../../if-supported.ts';
-import { joinCommand, MIGRATION, tokenOf } from '../../join-token.ts';
 import { printable } from '../../style.ts';
 import { driftOf, saveRequest } from './drift.ts';
 

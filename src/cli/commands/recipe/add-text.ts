@@ -2,11 +2,11 @@ import { unifiedDiff } from '../../../features/render/diff.ts';
 import type { InstallPlan, PlannedFile } from '../../../recipes/install.ts';
 import type { Choice } from '../../../recipes/options.ts';
 import { notesOf } from '../../../recipes/options.ts';
+import type { NextStep } from '../../../system/programs/local-agents.ts';
 import { goJson, type Json } from '../../format.ts';
 import { GAP, tableLines } from '../../layout.ts';
 import { printable } from '../../style.ts';
 import { type Fit, needsMarkers } from './adopt.ts';
-import type { NextStep } from './agents.ts';
 import { changeLines, type TargetChange } from './target-change.ts';
 
 const STATE_LABELS = {

@@ -1,6 +1,7 @@
 import { systemHost } from '../../../agent/config/host.ts';
 import { readConfiguration } from '../../../agent/config/load.ts';
 import type { PlannedFile } from '../../../recipes/install.ts';
+import type { NextStep } from '../../../system/programs/local-agents.ts';
 import { agentArguments, unixListenerOf } from '../../../system/programs/processes.ts';
 import { APPLY_DROP_INS } from '../../../system/systemd/drop-ins.ts';
 import { readServiceRecord } from '../../../system/systemd/service-record.ts';
@@ -13,7 +14,6 @@ import { reloadService } from '../reload/service.ts';
 import { runFlags } from '../run.ts';
 import { restartService } from '../service-restart/launch.ts';
 import type { EarlierFile } from '../service-restart/task.ts';
-import type { NextStep } from './agents.ts';
 
 export interface Change {
   /** The files that are restored if the service does not start. */

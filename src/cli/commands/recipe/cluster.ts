@@ -2,10 +2,10 @@ import type { SettingValues } from '../../../api/settings.ts';
 import type { MemberInfo } from '../../../events/event.ts';
 import { listedInstances } from '../../../features/render/template/listed-instances.ts';
 import { placeholderMember } from '../../../features/render/template/listed-members.ts';
+import { agentsAmong, processesHere } from '../../../system/programs/local-agents.ts';
 import { within } from '../../../system/timers.ts';
 import type { InstanceSource } from '../../../view-policy/view.ts';
 import { type AgentClient, type CommandContext, failure, withAgent } from '../../command.ts';
-import { agentsAmong, processesHere } from './agents.ts';
 import { processAgent, serviceAgent } from './apply.ts';
 
 const MAX_ANSWER_MS = 5_000;

@@ -1,9 +1,9 @@
 import { testNginxChange } from '../../../recipes/adopt/nginx-test.ts';
 import { type InstallRequest, planInstall } from '../../../recipes/install.ts';
 import { type Choice, installedPath } from '../../../recipes/options.ts';
+import { processesHere } from '../../../system/programs/local-agents.ts';
 import type { CommandContext } from '../../command.ts';
 import { printable } from '../../style.ts';
-import { processesHere } from './agents.ts';
 import { nextText, type TargetRequest } from './target-change.ts';
 
 /** Tests the nginx recipe's change, and returns a choice with which the agent repeats that test before each reload. */

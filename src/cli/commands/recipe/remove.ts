@@ -14,12 +14,12 @@ import {
   targetState,
 } from '../../../recipes/remove.ts';
 import { decodeText } from '../../../system/files/decode-text.ts';
+import { type NextStep, nextStep } from '../../../system/programs/local-agents.ts';
+import { hasServiceUnit } from '../../../system/systemd/installed-unit.ts';
 import { systemctl } from '../../../system/systemd/systemctl.ts';
 import { type CommandContext, defineCommand, EXIT, failure, usageError } from '../../command.ts';
 import { outputFormat } from '../../flags.ts';
 import { goJson } from '../../format.ts';
-import { hasServiceUnit } from '../systemd-unit.ts';
-import { type NextStep, nextStep } from './agents.ts';
 import { applyStep } from './apply.ts';
 import { clusterOf } from './cluster.ts';
 import { RECIPE_FLAGS } from './flags.ts';

@@ -1,9 +1,9 @@
 import { RELOAD_DURING_RESTART, type ReloadRecord, STOP_AND_START } from '../../../api/reload.ts';
 import { CodedError, messageOf } from '../../../base/errors.ts';
+import { ifSupported } from '../../../servers/rpc/client/if-supported.ts';
 import { sleep, within } from '../../../system/timers.ts';
 import { type CommandContext, explained, failure, withAgent } from '../../command.ts';
 import type { FlagValues, RPC_FLAGS } from '../../flags.ts';
-import { ifSupported } from '../../if-supported.ts';
 
 const MAX_RELOAD_MS = 60_000;
 /** How long to wait for an agent that nothing has announced. During a restart, RPC is closed for about a second. */

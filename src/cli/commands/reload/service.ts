@@ -1,11 +1,11 @@
 import { agentArguments } from '../../../system/programs/processes.ts';
 import { exitText, runProgram } from '../../../system/programs/programs.ts';
+import { hasServiceUnit } from '../../../system/systemd/installed-unit.ts';
 import { readServiceRecord } from '../../../system/systemd/service-record.ts';
 import { unitProperties } from '../../../system/systemd/systemctl.ts';
 import { sleep } from '../../../system/timers.ts';
 import { type CommandContext, failure } from '../../command.ts';
 import { ownCommand } from '../../own-command.ts';
-import { hasServiceUnit } from '../systemd-unit.ts';
 import { requestReload, showReload } from './request.ts';
 
 const MAX_START_MS = 60_000;

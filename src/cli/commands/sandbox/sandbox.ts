@@ -1,6 +1,7 @@
 import { existsSync } from 'node:fs';
 import { install, type PlannedFile } from '../../../recipes/install.ts';
 import { pendingDropIns } from '../../../system/systemd/drop-ins.ts';
+import { hasServiceUnit } from '../../../system/systemd/installed-unit.ts';
 import { SANDBOX_DROP_IN } from '../../../system/systemd/sandbox-drop-in.ts';
 import { readServiceRecord } from '../../../system/systemd/service-record.ts';
 import { systemctl, unitProperties } from '../../../system/systemd/systemctl.ts';
@@ -11,7 +12,6 @@ import { type CommandContext, defineCommand, EXIT, failure, usageError } from '.
 import { earlierFile } from '../recipe/apply.ts';
 import { restartService } from '../service-restart/launch.ts';
 import { restoreFiles } from '../service-restart/worker.ts';
-import { hasServiceUnit } from '../systemd-unit.ts';
 import { ownRestrictions, planSwitch } from './plan.ts';
 
 export const command = defineCommand({

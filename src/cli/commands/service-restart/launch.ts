@@ -4,13 +4,13 @@ import { tryOr } from '../../../base/try-or.ts';
 import { replaceFile } from '../../../system/files/files.ts';
 import { lineageOf } from '../../../system/programs/lineage.ts';
 import { exitText, runProgram } from '../../../system/programs/programs.ts';
+import { hasServiceUnit } from '../../../system/systemd/installed-unit.ts';
 import { isInService, readServiceRecord } from '../../../system/systemd/service-record.ts';
 import { RELAY_DIRECTORY } from '../../../system/systemd/service-restart.ts';
 import { startTimer } from '../../../system/timers.ts';
 import { type CommandContext, failure } from '../../command.ts';
 import { ownCommand } from '../../own-command.ts';
 import { scheduleRestart } from '../handlers/caller.ts';
-import { hasServiceUnit } from '../systemd-unit.ts';
 import { TASK_VARIABLE, type Task, type TaskResult, taskPath } from './task.ts';
 
 /** If the restart takes longer than this, the command explains the delay (only on a terminal). */

@@ -7,8 +7,8 @@ import { listed } from '../../../base/format.ts';
 import { byName, plural, shellWord } from '../../../base/text.ts';
 import { isStopped, MAX_REBOOT_MINUTES } from '../../../events/absence.ts';
 import type { MemberInfo } from '../../../events/event.ts';
+import { ifSupported } from '../../../servers/rpc/client/if-supported.ts';
 import type { AgentClient } from '../../command.ts';
-import { ifSupported } from '../../if-supported.ts';
 
 /** `reeve status` lists job runs that are in one of these states, in this order. */
 export const LISTED_RUN_STATES: readonly RunState[] = ['running', 'interrupted', 'failed'];

@@ -1,11 +1,11 @@
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { callingHandler } from '../../../../src/cli/commands/handlers/caller.ts';
-import { hasServiceUnit } from '../../../../src/cli/commands/systemd-unit.ts';
 import { callersOfRestartCommands, lineageOf } from '../../../../src/system/programs/lineage.ts';
 import { processIds } from '../../../../src/system/programs/open-files.ts';
 import { variablesOf } from '../../../../src/system/programs/process-tree.ts';
 import { ancestorVariable, argumentsOf, statusOf } from '../../../../src/system/programs/processes.ts';
 import { runProgram } from '../../../../src/system/programs/programs.ts';
+import { hasServiceUnit } from '../../../../src/system/systemd/installed-unit.ts';
 import { isInService, readServiceRecord } from '../../../../src/system/systemd/service-record.ts';
 import { fakeContext, run } from '../fake-context.ts';
 
@@ -13,7 +13,7 @@ const mocking = vi.hoisted(() => (...names: string[]) => async (original: () => 
   ...(await original()),
   ...Object.fromEntries(names.map((name) => [name, vi.fn()])),
 }));
-vi.mock('../../../../src/cli/commands/systemd-unit.ts', mocking('hasServiceUnit'));
+vi.mock('../../../../src/system/systemd/installed-unit.ts', mocking('hasServiceUnit'));
 vi.mock('../../../../src/system/programs/open-files.ts', mocking('processIds'));
 vi.mock('../../../../src/system/programs/process-tree.ts', mocking('variablesOf'));
 vi.mock(

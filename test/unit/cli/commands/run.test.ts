@@ -3,8 +3,8 @@ import { afterAll, beforeAll, beforeEach, describe, expect, it, vi } from 'vites
 import type { runAgent } from '../../../../src/agent/agent.ts';
 import { readAllSources } from '../../../../src/agent/config/read/all-sources.ts';
 import { CONFIG_TABLE } from '../../../../src/agent/config/table/table.ts';
-import { encodeToken } from '../../../../src/cli/join-token.ts';
 import { main } from '../../../../src/cli/main.ts';
+import { encodeToken } from '../../../../src/setup/join/token.ts';
 import { folderOfTest } from '../../../support/folder.ts';
 import { fakeContext, run } from '../fake-context.ts';
 

@@ -1,7 +1,7 @@
 import { expect, it, vi } from 'vitest';
 import { run } from '../fake-context.ts';
 
-vi.mock('../../../../src/cli/commands/setup/save-tags.ts');
+vi.mock('../../../../src/setup/save-tags.ts');
 
 it.each([
   { showsErrors: true, hasFile: false, isShown: true },

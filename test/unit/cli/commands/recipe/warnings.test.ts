@@ -1,13 +1,13 @@
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { describe, expect, it, vi } from 'vitest';
 import { ipBytes } from '../../../../../src/base/address.ts';
-import { processesHere } from '../../../../../src/cli/commands/recipe/agents.ts';
+import { processesHere } from '../../../../../src/system/programs/local-agents.ts';
 import { sleep } from '../../../../../src/system/timers.ts';
 import { folderOfTest } from '../../../../support/folder.ts';
 import { needs } from '../../../../support/machine.ts';
 import { member, run } from '../../fake-context.ts';
 
-vi.mock('../../../../../src/cli/commands/recipe/agents.ts', async (original) => ({
+vi.mock('../../../../../src/system/programs/local-agents.ts', async (original) => ({
   ...(await original()),
   processesHere: vi.fn(),
 }));

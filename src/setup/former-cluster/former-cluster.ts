@@ -1,0 +1,138 @@
+import { lstatSync, statSync } from 'node:fs';
+import { join, resolve } from 'node:path';
+import { systemHost } from '../../agent/config/host.ts';
+import { FRAGMENT_NAME } from '../../agent/config/saved-join.ts';
+import { PEERS_FILE } from '../../agent/state/saved-peers.ts';
+import { equalBytes } from '../../base/bytes.ts';
+import { listed } from '../../base/format.ts';
+import { shellWord } from '../../base/text.ts';
+import { tryOr } from '../../base/try-or.ts';
+import { type CommandContext, explained, failure } from '../../cli/command.ts';
+import { DEFAULT_CONFIG_DIR } from '../../cli/commands/recipe/flags.ts';
+import { printable } from '../../cli/style.ts';
+import { SETTINGS_FILE } from '../../features/settings/store.ts';
+import { systemText } from '../../system/errors.ts';
+import { removeFile } from '../../system/files/files.ts';
+import { type AgentState, awaitExit, connectTo, type Host } from '../host/host.ts';
+import {
+  hasFormerCluster,
+  hasLeft,
+  hasSavedPeers,
+  savedPeers,
+  setAsidePeerFiles,
+  statePath,
+} from '../host/saved-state.ts';
+import { entriesOf, fileEntries, JOIN_KEYS, leadsToCluster } from '../plan/join-addresses.ts';
+import { keySetting } from '../plan/replace-key.ts';
+import type { Wish } from '../request.ts';
+import { releaseFormerServers } from './former-servers.ts';
+
+/** What `init` and `join` do about the cluster that a host has left. */
+
+/** The warning of a plain `init` on a host that has left an encrypted cluster, or was renamed or cloned. */
+export function formerKeyWarning(host: Host, wish: Wish, { program }: CommandContext): string | undefined {
+  const { config, launch, directory } = host;
+  const hasKey = config.encryptKey !== undefined || config.values.keyring_file !== '' || launch.hasHiddenKey;
+  if (!hasKey || !hasFormerCluster(host)) return undefined;
+  const reeve = launch.isService ? `sudo ${program}` : program;
+  const rejoins = JOIN_KEYS.some((key) => config.values[key].length > 0);
+  const blockers = foreignSettings(host, wish);
+  const first = [
+    ...(rejoins ? [`run '${reeve} leave' if the host has rejoined through its join addresses`] : []),
+    ...(blockers.length > 0 ? [`remove ${blockers.join(' and ')}`] : []),
+  ];
+  const where = directory === DEFAULT_CONFIG_DIR ? '' : ` -config-dir=${shellWord(directory)}`;
+  return [
+    "Warning: this host has left a cluster, by a leave or a new name, but keeps that cluster's gossip key. Clusters with the same key merge when any two of their hosts meet, and then overwrite each other's settings.",
+    `To start a separate cluster, with a new key and without the old peers, join addresses and settings, ${first.map((step) => `${step}, `).join('')}${first.length > 0 ? 'and then ' : ''}run:`,
+    `  ${reeve} init -new-cluster${where}`,
+  ].join('\n');
+}
+
+/** Throws if `-new-cluster` would take a member out of its cluster, or could not separate the host from it. */
+export function refuseNewCluster(host: Host, agent: AgentState | undefined, wish: Wish): void {
+  const peers = [...(agent?.peers ?? []), ...(hasSavedPeers(host) ? savedPeers(host) : [])];
+  if (peers.length > 0) {
+    const start = agent === undefined ? 'start its agent, ' : '';
+    throw failure(
+      `This host is still a member of a cluster with ${printable(listed([...new Set(peers.map(({ name }) => name))]))}, so nothing was changed. To take it out of that cluster, ${start}run 'reeve leave', and repeat this command.`,
+    );
+  }
+  // A service's own user may be able to edit the configuration, and must not choose what root deletes.
+  const { user } = host.launch;
+  const uid = user === '' ? 0 : systemHost.user(user)?.uid;
+  const foreign = uid && clusterFiles(host).find((path) => lstatSync(path).uid !== uid);
+  if (foreign)
+    throw failure(
+      `${printable(foreign)} does not belong to the service's user '${user}', so nothing was changed. If it is the agent's file, delete it; otherwise correct 'snapshot_path' or 'state_dir'. Then repeat this command.`,
+    );
+  const blockers = foreignSettings(host, wish);
+  if (blockers.length === 0) return;
+  throw failure(
+    `The configuration still has the key or the join addresses of the former cluster, so nothing was changed. Remove ${blockers.join(' and ')}, and repeat this command.`,
+  );
+}
+
+/** Names the former cluster's key and join addresses that come from the operator's own files, flags or variables. */
+function foreignSettings(host: Host, wish: Wish): string[] {
+  const fragment = join(host.directory, FRAGMENT_NAME);
+  const isCurrent = (entry: string): boolean => wish.mode !== 'init' && leadsToCluster(entry, host, wish);
+  const addresses = JOIN_KEYS.flatMap((key) => {
+    const current = fileEntries(host, key).filter(({ value }) => entriesOf(value).every(isCurrent));
+    return (host.config.merged.origins.get(key) ?? [])
+      .filter(({ source, at }) => source !== 'default' && !at.startsWith(`${fragment}:`))
+      .filter(({ at }) => !current.some((one) => one.at === at))
+      .map(({ at }) => `the setting '${key}' (${at})`);
+  });
+  return hasForeignKey(host, wish) ? [keySetting(host), ...addresses] : addresses;
+}
+
+function hasForeignKey({ config: { encryptKey }, launch }: Host, wish: Wish): boolean {
+  if (wish.mode === 'address') return false;
+  if (encryptKey === undefined) return launch.hasHiddenKey;
+  return wish.mode === 'init' || !equalBytes(encryptKey, wish.token.key);
+}
+
+/** Throws if a stopped agent has left. An address alone does not say whether the host returns or moves. */
+export function refuseAfterLeave(host: Host): void {
+  if (!hasLeft(host)) return;
+  throw failure(
+    [
+      'This host has left its cluster, and its agent is stopped. Nothing was changed.',
+      "To return to the old cluster, run 'sudo systemctl enable --now reeve', and then 'sudo reeve join ADDRESS' with a member of that cluster.",
+      'To move to another cluster without the old join addresses and settings, repeat this command with -new-cluster.',
+    ].join('\n'),
+  );
+}
+
+/** Stops an agent that has no peers, and that systemd does not run. */
+export async function stopAgent(host: Host): Promise<void> {
+  const client = await connectTo(host);
+  if (client === undefined) return;
+  await explained('Error stopping the agent', client.leave()).finally(() => client.close());
+  await awaitExit(host);
+}
+
+function clusterFiles(host: Host): string[] {
+  const state = [SETTINGS_FILE, ...setAsidePeerFiles(host), PEERS_FILE].flatMap(
+    (file) => statePath(host, file) ?? [],
+  );
+  const snapshot = resolve(host.launch.workingDirectory, host.config.snapshotPath);
+  return [snapshot, ...state].filter((path) => tryOr(() => statSync(path).isFile(), false));
+}
+
+/** Deletes the peers and the settings of a stopped agent. Its handlers keep their record, and so remove the old members. */
+export async function forgetCluster(host: Host, context: CommandContext): Promise<void> {
+  const { out } = context;
+  await releaseFormerServers(host, context);
+  for (const path of clusterFiles(host)) {
+    await removeFile(path).catch((error: unknown) => {
+      throw failure(`Cannot delete ${path}: ${systemText(error)}. Fix the cause, and repeat this command.`);
+    });
+    out.line(`Deleted ${path}`);
+  }
+  if (host.config.values.state_dir === '')
+    out.error(
+      `Warning: the configuration names no state directory. If you start the agent with -state-dir, first delete ${SETTINGS_FILE} there, or the new cluster gets the old settings.`,
+    );
+}

@@ -1,0 +1,194 @@
+import { hostPort } from '../../base/address.ts';
+import { messageOf } from '../../base/errors.ts';
+import type { Address } from '../../base/machine.ts';
+import { plural } from '../../base/text.ts';
+import { type AgentClient, type CommandContext, explained, failure } from '../../cli/command.ts';
+import { ifSupported } from '../../servers/rpc/client/if-supported.ts';
+import { sleep } from '../../system/timers.ts';
+import { type AgentState, addressOf, type Host, POLL_MS } from '../host/host.ts';
+import type { AddressPlan } from '../plan/advertise-address.ts';
+import { type Answer, type Credentials, probe } from './probe.ts';
+import { warnOfSharedAddress } from './running-agent-warnings.ts';
+
+/** Checks that a joining host can have its name, and waits until the cluster lists and reaches the host. */
+
+const MAX_JOIN_MS = 15_000;
+const MAX_OTHER_MEMBERS = 4;
+const MAX_NAMESAKE_MS = 1_000;
+/** Covers the detection of a failure and the default `dead_node_reclaim_time`. */
+const MAX_RESERVED_MS = 120_000;
+/** Each probe makes a member send its whole state. */
+const SLOW_POLL_MS = 1_000;
+/** TCP may just have been faster, so UDP gets this long before it counts as blocked. */
+const MAX_UDP_DELAY_MS = 3_000;
+
+export class Admission {
+  readonly #credentials: Credentials;
+  readonly #out: CommandContext['out'];
+  #answer: Answer;
+  #reservedSince: number | undefined;
+
+  constructor(credentials: Credentials, answer: Answer, { out }: CommandContext) {
+    this.#credentials = credentials;
+    this.#answer = answer;
+    this.#out = out;
+  }
+
+  /** Reports another running agent that has this host's name or address, which is common among cloned machines. */
+  async checkName(
+    { config, launch }: Host,
+    agent: AgentState | undefined,
+    { ip, port }: AddressPlan,
+  ): Promise<void> {
+    const name = agent?.name ?? config.nodeName;
+    const self = agent?.self && hostPort(addressOf(agent.self));
+    const alive = [...this.#answer.members].flatMap(([name, one]) =>
+      one.state === 'alive' ? { name, ...one } : [],
+    );
+    if (ip !== undefined) warnOfSharedAddress({ name, address: { ip, port } }, alive, this.#out);
+    for (;;) {
+      const { address, state } = this.#answer.members.get(name) ?? {};
+      if (address === undefined || state === 'failed' || hostPort(address) === self) return;
+      if (await this.#answers(address)) {
+        const problem = `The member at ${hostPort(address)} already has the name '${name}', and names must be unique`;
+        if (launch.isService)
+          throw failure(
+            `${problem}. Nothing was changed. Change the host name or set node_name, and repeat this command.`,
+          );
+        // An operator who starts the agent by hand can still pass another name.
+        this.#out.error(`Warning: ${problem}. Start this agent with -node=NAME.`);
+        return;
+      }
+      if (!launch.isService || address.ip === ip) return;
+      // An agent that starts before its predecessor's failure is detected can lose the vote on the name, and exit.
+      await this.#waitForName(name, address);
+      await this.#refresh(name);
+    }
+  }
+
+  /**
+   * Joins through the member that answered. Resolves when a member lists this agent and has reached its address.
+   * @param timeoutMs extends the wait for a member that accepts the join
+   */
+  async awaitMembership(client: AgentClient, timeoutMs: number): Promise<void> {
+    const name = (await client.stats()).get('agent')?.get('name') ?? '';
+    let giveUpAt = performance.now() + MAX_JOIN_MS;
+    for (let round = 0; ; round += 1) {
+      const live = (await client.members()).filter(({ status }) => status === 'alive');
+      const [own = ''] = live.filter((one) => one.name === name).map((one) => hostPort(addressOf(one)));
+      await this.#refresh(name);
+      const { address, members } = this.#answer;
+      const listed = members.get(name);
+      const isHere = listed !== undefined && hostPort(listed.address) === own;
+      if (isHere && (await this.#isAdmitted(client, own, listed.state, live.length))) {
+        // Until its next state sync, the agent's health would still report the reserved name.
+        if (this.#reservedSince !== undefined) await this.#join(client, name, timeoutMs);
+        await this.#warnIfBlocked(client, own);
+        this.#out.line(`Joined the cluster as '${name}'. It has ${plural(live.length, 'live member')}.`);
+        return;
+      }
+      if (listed !== undefined && !isHere) {
+        if (listed.state === 'alive' && (await this.#answers(listed.address)) && round > 2)
+          throw failure(
+            `The agent is running, but has not joined: the name '${name}' is already used by ${hostPort(listed.address)}. Start this agent under another name, or stop the other agent.`,
+          );
+        await this.#waitForName(name, listed.address);
+        giveUpAt = performance.now() + MAX_JOIN_MS;
+        if (listed.state !== 'failed') continue;
+      } else if (performance.now() > giveUpAt) {
+        throw failure(
+          `The agent is running, but has not joined: the member at ${hostPort(address)} does not list its advertised address ${own}. Check 'cidrs_allowed' on that member, or repeat this command with -iface NAME or -advertise ADDRESS.`,
+        );
+      } else if (round > 0) await sleep(round < 3 ? POLL_MS : SLOW_POLL_MS);
+      giveUpAt += await this.#join(client, name, timeoutMs);
+    }
+  }
+
+  /** For a host that a member lists in `state`. Waits until a member has reached the host, unless it is its own seed. */
+  async #isAdmitted(client: AgentClient, own: string, state: string, liveCount: number): Promise<boolean> {
+    if (hostPort(this.#answer.address) !== own) {
+      if (liveCount <= 1) return false;
+      await this.#awaitPing(client, own);
+    }
+    return state === 'alive';
+  }
+
+  /** Retries, because the member may be restarting. Returns the time that the failed attempts took. */
+  async #join(client: AgentClient, name: string, timeoutMs: number): Promise<number> {
+    const began = performance.now();
+    for (let lostMs = 0; ; lostMs = performance.now() - began) {
+      try {
+        await client.join([hostPort(this.#answer.address)], false, () => {});
+        return lostMs;
+      } catch (error) {
+        if (lostMs > Math.max(MAX_JOIN_MS, timeoutMs))
+          throw failure(
+            `Error joining the cluster: ${messageOf(error).trim()}\nThe agent is running, but has not joined. Repeat this command when a member is reachable.`,
+            error,
+          );
+      }
+      // Fails if the local agent has stopped, in which case no retry can help.
+      await explained('Error joining the cluster', client.stats());
+      await sleep(SLOW_POLL_MS);
+      await this.#refresh(name);
+    }
+  }
+
+  async #awaitPing(client: AgentClient, own: string): Promise<void> {
+    const began = performance.now();
+    for (;;) {
+      // An agent of 0.3.0 does not report this.
+      const { reachedOver = ['udp'] } = await client.call('join-info');
+      if (reachedOver.includes('udp')) return;
+      const waitedMs = performance.now() - began;
+      if (reachedOver.includes('tcp') && waitedMs > MAX_UDP_DELAY_MS) {
+        this.#out.error(
+          `Warning: the members reach ${own} only over TCP, so gossip is slow. Open the gossip port for UDP in both directions.`,
+        );
+        return;
+      }
+      if (waitedMs > MAX_JOIN_MS)
+        throw failure(
+          `The agent is running, but no member can reach its advertised address ${own}, so the cluster treats this host as failed. Repeat this command with -iface NAME or -advertise ADDRESS, or open the gossip port for TCP and UDP on this host.`,
+        );
+      await sleep(POLL_MS);
+    }
+  }
+
+  async #warnIfBlocked(client: AgentClient, own: string): Promise<void> {
+    if (!(await ifSupported(client.call('dial-back')))?.isBlocked) return;
+    this.#out.error(
+      `Warning: no member can open a connection to ${own}, so jobs, drains and health reports do not reach this host. Open the gossip port for TCP and UDP in this host's firewall.`,
+    );
+  }
+
+  async #waitForName(name: string, address: Address): Promise<void> {
+    const problem = `The name '${name}' is still reserved for ${hostPort(address)}`;
+    if (this.#reservedSince === undefined)
+      this.#out.line(`${problem}. Waiting until the cluster releases it, which usually takes 30 seconds.`);
+    this.#reservedSince ??= performance.now();
+    if (performance.now() - this.#reservedSince > MAX_RESERVED_MS)
+      throw failure(
+        `${problem}, so this host has not joined. Check on a member with 'reeve why ${name}' that the former host is down, and repeat this command.`,
+      );
+    await sleep(SLOW_POLL_MS);
+  }
+
+  async #answers(address: Address): Promise<boolean> {
+    return !Array.isArray(await probe({ ...this.#credentials, addresses: [address] }, MAX_NAMESAKE_MS));
+  }
+
+  /** Asks the same member again, or others if it has just gone. If none answers, the following join reports that. */
+  async #refresh(self: string): Promise<void> {
+    const { address, members } = this.#answer;
+    const others = [...members].flatMap(([name, one]) =>
+      name !== self && one.state === 'alive' ? [one.address] : [],
+    );
+    let result = await probe({ ...this.#credentials, addresses: [address] });
+    if (Array.isArray(result))
+      result = await probe({ ...this.#credentials, addresses: others.slice(0, MAX_OTHER_MEMBERS) });
+    // An outdated entry for this host must not count as proof that it has joined.
+    const rest = new Map([...members].filter(([name]) => name !== self));
+    this.#answer = Array.isArray(result) ? { ...this.#answer, members: rest } : result;
+  }
+}

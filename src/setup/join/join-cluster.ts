@@ -1,0 +1,163 @@
+import { createReadStream } from 'node:fs';
+import { resolve } from 'node:path';
+import { parseDuration } from '../../base/duration.ts';
+import { messageOf } from '../../base/errors.ts';
+import { holdsToken } from '../../base/token-text.ts';
+import { type CommandContext, failure, readTags, usageError } from '../../cli/command.ts';
+import type { SetupFlags } from '../../cli/commands/setup-flags.ts';
+import { systemText } from '../../system/errors.ts';
+import { configuredKeys, connectTo, type Host, readHost } from '../host/host.ts';
+import { type Setup, setUp } from '../set-up.ts';
+import { Admission } from './admission.ts';
+import { findMember, joinOtherAddresses, type Search, warnOfBadEntries } from './find-member.ts';
+import { decodeToken, type JoinToken, MIGRATION } from './token.ts';
+
+const MAX_INPUT_BYTES = 65_536;
+
+type JoinFlags = SetupFlags &
+  Readonly<Record<'ephemeral' | 'force' | 'new-cluster', boolean> & Record<'timeout' | 'token-file', string>>;
+
+/**
+ * `join TOKEN`: verifies the token, sets the host up, and waits until the cluster lists it.
+ * Returns true if that changed something.
+ */
+export async function joinWithToken(
+  args: readonly string[],
+  flags: JoinFlags,
+  context: CommandContext,
+): Promise<boolean> {
+  try {
+    const { source, entries } = splitArguments(args, flags['token-file']);
+    return await join(() => readToken(source, flags['token-file'], context), entries, flags, context);
+  } catch (error) {
+    // If there is no agent to notify, `health` is critical anyway.
+    await notifyOfFailure(resolve(flags['config-dir']), context).catch(() => undefined);
+    throw error;
+  }
+}
+
+/** `join ADDRESS`: the same steps, with the key and the label of this host's configuration. */
+export async function joinWithAddresses(
+  args: readonly string[],
+  host: Host,
+  flags: JoinFlags,
+  context: CommandContext,
+): Promise<boolean> {
+  const entries = joinEntries(args);
+  if (entries.length === 0)
+    throw failure("The address is empty, so nothing was changed. Give a member's address.");
+  const { label, values } = host.config;
+  const { gossip_verify_incoming: verifyIncoming, gossip_verify_outgoing: verifyOutgoing } = values;
+  const keys = await configuredKeys(host, flags['new-cluster']);
+  const credentials = { keys, label, verifyIncoming, verifyOutgoing };
+  const changed = await join(async () => credentials, entries, flags, context);
+  if (keys.length === 0 && flags['new-cluster'])
+    context.out.error(
+      "Warning: other hosts of the former cluster may have saved this host's address. Without a gossip key, they can merge the two clusters when they contact it. Remove the address from 'retry_join' on those hosts, usually in /etc/reeve/cluster.json, and restart their agents.",
+    );
+  if (keys.length === 0)
+    context.out.error(
+      `Warning: this cluster has no gossip key, so any host that can reach the gossip port can join it, read its traffic, and send events that run its handlers. To encrypt the cluster, ${MIGRATION}`,
+    );
+  return changed;
+}
+
+/** Keeps a running agent from reporting that it is a healthy cluster of one. */
+async function notifyOfFailure(directory: string, context: CommandContext): Promise<void> {
+  const client = await connectTo(await readHost(directory, context));
+  await client?.call('join-failed').finally(() => client.close());
+}
+
+async function join(
+  readCredentials: () => Promise<Search['credentials']>,
+  entries: readonly string[],
+  flags: JoinFlags,
+  context: CommandContext,
+): Promise<boolean> {
+  const tags = readTags(flags.tag);
+  const timeoutMs = readTimeout(flags.timeout);
+  const credentials = await readCredentials();
+  const newCluster = flags['new-cluster'];
+  const search: Search = {
+    credentials,
+    entries,
+    directory: resolve(flags['config-dir']),
+    timeoutMs,
+    newCluster,
+  };
+  const answer = await findMember(search, context);
+  const admission = new Admission(credentials, answer, context);
+  const check = admission.checkName.bind(admission);
+  const common = { flags, tags, entries, answer, check, ephemeral: flags.ephemeral, newCluster };
+  const setup: Setup =
+    'key' in credentials
+      ? { ...common, mode: 'token', token: credentials, force: flags.force }
+      : { ...common, mode: 'address' };
+  let hasMerged = false;
+  const changed = await setUp(setup, context, async (client) => {
+    if (client === undefined) return;
+    if (setup.mode === 'address') hasMerged = await joinOtherAddresses(client, search, answer, context);
+    await admission.awaitMembership(client, timeoutMs);
+  });
+  await warnOfBadEntries(entries, context);
+  return changed || hasMerged;
+}
+
+function readTimeout(text: string): number {
+  try {
+    return text === '' ? 0 : parseDuration(text);
+  } catch (error) {
+    throw usageError(`-timeout takes a duration such as 5m: ${messageOf(error)}`);
+  }
+}
+
+/** Separates the word that gives the token from the join addresses. With a token file, there is no such word. */
+function splitArguments(args: readonly string[], file: string): { source: string; entries: string[] } {
+  // The whole printed command may have been pasted behind `join`.
+  const words = args.slice(args.lastIndexOf('join') + 1);
+  const isToken = (word: string): boolean =>
+    word === '-' || (holdsToken(word) && !/^(?:exec|file):/.test(word));
+  const [source = ''] = file === '' ? words.splice(Math.max(0, words.findIndex(isToken)), 1) : [];
+  if (words.some(isToken)) {
+    throw usageError(
+      file === ''
+        ? 'Give one token, without spaces or line breaks in it.'
+        : 'Give either a token or -token-file, but not both.',
+    );
+  }
+  return { source, entries: joinEntries(words) };
+}
+
+function joinEntries(words: readonly string[]): string[] {
+  // The agent has another working directory.
+  const entries = words.map((word) => word.trim().replace(/(?<=^file:).+/, (path) => resolve(path.trim())));
+  return entries.filter((entry) => entry !== '');
+}
+
+/** Reads the token from `word`, from standard input if the word is `-`, or from `file`. */
+export async function readToken(word: string, file: string, context: CommandContext): Promise<JoinToken> {
+  return decodeToken(await tokenText(word, file, context));
+}
+
+async function tokenText(word: string, file: string, context: CommandContext): Promise<string> {
+  if (holdsToken(file) && !file.includes('/'))
+    throw usageError('-token-file takes the path of a file, not the token.');
+  const source = file || word;
+  if (file === '' && source !== '-') return source;
+  const input = source === '-' ? context.stdin() : createReadStream(source);
+  const isTyped = 'isTTY' in input && input.isTTY === true;
+  if (isTyped) context.out.error('Paste the token, and press Enter:');
+  let text = '';
+  try {
+    for await (const chunk of input) {
+      text += String(chunk);
+      if (isTyped || text.length > MAX_INPUT_BYTES) break;
+    }
+  } catch (error) {
+    throw failure(`Cannot read the token from ${source}: ${systemText(error)}`, error);
+  }
+  if (text.trim() === '')
+    throw failure(`There is no join token in ${source === '-' ? 'standard input' : source}.`);
+  // A token is ASCII, so removing the zero bytes decodes a file that was saved as UTF-16.
+  return text.replaceAll('\0', '');
+}

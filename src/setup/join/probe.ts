@@ -1,0 +1,198 @@
+import { setMaxListeners } from 'node:events';
+import { connect } from 'node:net';
+import { hostPort } from '../../base/address.ts';
+import { bytesOfText, equalBytes, NO_BYTES } from '../../base/bytes.ts';
+import { WireError } from '../../base/errors.ts';
+import type { Address } from '../../base/machine.ts';
+import { systemRandom } from '../../runtime/system.ts';
+import { DETACHED_ERROR, decodeState, STATE_NUMBERS } from '../../swim/exchange/state-codec.ts';
+import { StreamDecoder } from '../../swim/exchange/stream-decoder.ts';
+import { encodeErrorReply, encodePing, encodePushPull, MessageType } from '../../swim/messages/messages.ts';
+import { codeOf } from '../../system/errors.ts';
+import { startTimer } from '../../system/timers.ts';
+import { type EnvelopeConfig, labelHeader, sealStream } from '../../wire/envelope.ts';
+import { Keyring } from '../../wire/keyring.ts';
+import { type JoinToken, MIGRATION } from './token.ts';
+
+/** Asks members for their member list with an empty push/pull, which adds no member to the cluster. */
+
+/** Long enough for one lost SYN, which TCP repeats after a second. */
+const MAX_PROBE_MS = 2_500;
+const PROTOCOL_VERSION = 2;
+
+/** What a probe presents to a member: a token's key and label, or this host's own settings. */
+export type Credentials = Pick<JoinToken, 'key' | 'label'> | OwnCredentials;
+
+export interface OwnCredentials extends Pick<EnvelopeConfig, 'verifyIncoming' | 'verifyOutgoing'> {
+  /** The primary key first. Empty if this host does not encrypt. */
+  readonly keys: readonly Uint8Array[];
+  readonly label: string;
+}
+
+export interface Answer {
+  readonly address: Address;
+  /** The address of this host from which the member was reached. */
+  readonly localIp: string | undefined;
+  /** The address of every listed member, even if it has left, by name. */
+  readonly addresses: ReadonlyMap<string, Address>;
+  /** The members that have not left, by name. */
+  readonly members: ReadonlyMap<
+    string,
+    { readonly address: Address; readonly state: 'alive' | 'suspect' | 'failed' }
+  >;
+}
+
+/** The reasons why a probe fails, most specific first. */
+const REASONS = {
+  key: "A member (%) rejected the token's key. The key has been rotated, or the token belongs to another cluster. Get a new token with 'reeve token' on a member.",
+  plaintext: `A member (%) does not encrypt its gossip, so a token cannot join its cluster. To encrypt that cluster, ${MIGRATION}`,
+  label:
+    "A member (%) closed the connection without an answer. Its cluster label differs from the token's label, or the port is not a gossip port. Get a new token with 'reeve token' on a member.",
+  left: "The agent at % has left its cluster. Give the address of a current member after the token, or get a new token with 'reeve token' on a member.",
+  garbage:
+    "The program at % is not a gossip agent. Use the gossip port (7946 by default), or get a new token with 'reeve token' on a member.",
+  stalled:
+    'A member (%) accepted the connection, but its answer did not arrive. The path probably drops large packets: lower the MTU of the interface on both hosts. Otherwise, check whether that agent hangs.',
+  own: "The address % is this host's own. If hosts share it, as behind the NAT of a hypervisor, the member advertises the wrong address: run 'reeve init -iface NAME' there, and use the new token. If this host replaces that member, give the address of another member after the token.",
+  refused:
+    'Cannot reach %: connection refused, so the gossip port is closed. Start the agent on that host, or open the port for TCP and UDP. If that host is gone, give the address of a current member after the token.',
+  silent:
+    'Cannot reach %: no answer. Check that the host is up, and that firewalls allow TCP and UDP to the gossip port. If that host is gone, give the address of a current member after the token.',
+} as const;
+
+const NEEDS_TOKEN =
+  "An encrypted cluster needs a token: 'sudo reeve token' on a member prints the command that joins it.";
+
+/** The same reasons, for a host that has no token. */
+const ADDRESS_REASONS: Readonly<Record<Miss['reason'], string>> = {
+  key: `A member (%) encrypts its gossip with a key that this host does not have. ${NEEDS_TOKEN}`,
+  plaintext: `A member (%) does not encrypt its gossip, but this host has a key. Remove the key from this host's configuration. To encrypt that cluster instead, ${MIGRATION}`,
+  label: `A member (%) closed the connection without an answer. Its cluster label differs from this host's 'label', or the port is not a gossip port. ${NEEDS_TOKEN}`,
+  left: "The agent at % has left its cluster. Give the address of a current member. To start a cluster with that agent, run 'sudo systemctl enable --now reeve' here, and repeat this command without flags.",
+  garbage:
+    'The program at % is not a gossip agent. Check the address, and use the gossip port (7946 by default).',
+  stalled: REASONS.stalled,
+  own: "The address % is this host's own. Give the address of another host. To make this host the first member, run 'sudo reeve init', or 'sudo systemctl enable --now reeve' for a cluster without encryption.",
+  refused:
+    "Cannot reach %: connection refused, so the gossip port is closed. Start the agent on that host with 'sudo systemctl enable --now reeve', or open the port for TCP and UDP.",
+  silent:
+    'Cannot reach %: no answer. Check that the host is up, and that firewalls allow TCP and UDP to the gossip port.',
+};
+
+export interface Miss {
+  readonly address: Address;
+  readonly reason: keyof typeof REASONS;
+}
+
+/** Probes all addresses at once. Returns the first answer, or the reason for each failure. */
+export async function probe(
+  target: Credentials & Pick<JoinToken, 'addresses'>,
+  maxMs = MAX_PROBE_MS,
+): Promise<Answer | Miss[]> {
+  const request = encodePushPull({ join: false, nodes: [], userState: NO_BYTES });
+  const done = new AbortController();
+  setMaxListeners(0, done.signal);
+  const timer = startTimer(() => done.abort(), maxMs);
+  const results = await Promise.all(
+    target.addresses.map(async (address) => {
+      const result = await ask(address, target, request, done.signal, (message, localIp) =>
+        answerIn(message, address.port, localIp),
+      );
+      if (typeof result === 'string') return { address, reason: result };
+      done.abort();
+      return { address, ...result };
+    }),
+  );
+  clearTimeout(timer);
+  return results.find((one): one is Answer => 'members' in one) ?? (results as Miss[]);
+}
+
+/** True if the member with this name answers a ping at the address, over TCP. */
+export async function ping(
+  credentials: Credentials,
+  node: string,
+  address: Address,
+  signal: AbortSignal,
+): Promise<boolean> {
+  const request = encodePing({ seqNo: 1, node, sourceAddr: NO_BYTES, sourcePort: 0, sourceNode: '' });
+  return (await ask(address, credentials, request, signal, ([type]) => type)) === MessageType.ack;
+}
+
+export function missTexts(misses: readonly Miss[], hasToken = true): string[] {
+  return Object.entries(hasToken ? REASONS : ADDRESS_REASONS).flatMap(([reason, text]) => {
+    const places = misses.filter((one) => one.reason === reason).map(({ address }) => hostPort(address));
+    return places.length === 0 ? [] : [text.replace('%', places.join(', '))];
+  });
+}
+
+type Result = Omit<Answer, 'address'> | Miss['reason'];
+
+function ask<T>(
+  { ip, port }: Address,
+  credentials: Credentials,
+  request: Uint8Array,
+  signal: AbortSignal,
+  read: (reply: Uint8Array, localIp: string | undefined) => T,
+): Promise<T | Miss['reason']> {
+  const { keys, verifyIncoming, verifyOutgoing } =
+    'key' in credentials
+      ? { keys: [credentials.key], verifyIncoming: true, verifyOutgoing: true }
+      : credentials;
+  const envelope: EnvelopeConfig = {
+    label: bytesOfText(credentials.label),
+    keyring: new Keyring(keys, keys[0]),
+    skipInboundLabelCheck: false,
+    // A plaintext reply is rejected below, once it is clear that the reply is from a gossip agent.
+    verifyIncoming: false,
+    verifyOutgoing,
+    compression: false,
+    protocolVersion: PROTOCOL_VERSION,
+  };
+  const needsEncryption = verifyIncoming && keys.length > 0;
+  const socket = connect({ host: ip, port, signal });
+  socket.write(Buffer.concat([labelHeader(envelope), sealStream(request, envelope, systemRandom())]));
+  const decoder = new StreamDecoder(envelope, 'dialling');
+  let isEncrypted: boolean | undefined;
+  let localIp: string | undefined;
+  socket.on('connect', () => {
+    localIp = socket.localAddress;
+  });
+  return new Promise<T | Miss['reason']>((resolve, reject) => {
+    socket.on('data', (bytes) => {
+      isEncrypted ??= bytes[0] === MessageType.encrypt;
+      try {
+        decoder.push(bytes);
+        const message = decoder.take();
+        if (message !== undefined)
+          resolve(isEncrypted || !needsEncryption ? read(message, localIp) : 'plaintext');
+      } catch (error) {
+        if (error instanceof WireError)
+          resolve(/^cipher-|^stream-encrypted$/.test(error.code) ? 'key' : 'garbage');
+        else reject(error);
+      }
+    });
+    socket.on('end', () => resolve('label'));
+    socket.on('error', (error) => {
+      const code = codeOf(error);
+      if (code === 'ECONNRESET' || code === 'EPIPE') resolve('label');
+      else if (localIp !== undefined) resolve('stalled');
+      else resolve(code === 'ECONNREFUSED' ? 'refused' : 'silent');
+    });
+  }).finally(() => socket.destroy());
+}
+
+function answerIn(message: Uint8Array, bindPort: number, localIp: string | undefined): Result {
+  if (equalBytes(message, encodeErrorReply({ error: DETACHED_ERROR }))) return 'left';
+  if (message[0] !== MessageType.pushPull) return 'garbage';
+  const { members } = decodeState(message.subarray(1), { bindPort, protocolVersion: PROTOCOL_VERSION });
+  const { alive, suspect, left } = STATE_NUMBERS;
+  const listed = members.filter(({ state }) => state !== left);
+  const stateOf = (state: number) => (state === alive ? 'alive' : state === suspect ? 'suspect' : 'failed');
+  return {
+    localIp,
+    addresses: new Map(members.map(({ facts }) => [facts.name, facts.address])),
+    members: new Map(
+      listed.map(({ facts: { name, address }, state }) => [name, { address, state: stateOf(state) }]),
+    ),
+  };
+}

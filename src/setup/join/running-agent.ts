@@ -1,0 +1,46 @@
+import { messageOf } from '../../base/errors.ts';
+import { type AgentClient, type CommandContext, explained, failure } from '../../cli/command.ts';
+import type { GivenFlag } from '../../cli/flags.ts';
+import { givesAdvice } from '../../cli/likely-mistake.ts';
+import { joinAdvice } from '../../servers/rpc/client/join-advice.ts';
+import { checkJoin } from './running-agent-warnings.ts';
+
+interface AgentJoin {
+  readonly args: readonly string[];
+  readonly replay: boolean;
+  readonly json: boolean;
+  /** Flags after the first address, which Serf takes as addresses. */
+  readonly lateFlags: readonly GivenFlag[];
+}
+
+/** Serf's join. With `json`, returns true if the agent has gained a member. */
+export async function joinRunningAgent(
+  client: AgentClient,
+  { args, replay, json, lateFlags }: AgentJoin,
+  context: CommandContext,
+): Promise<boolean> {
+  const { out } = context;
+  const alive = async () =>
+    (json ? await client.members() : []).filter(({ status }) => status === 'alive').map(({ name }) => name);
+  const before = new Set(await alive());
+  const warnings: string[] = [];
+  const joining = client.join(args, replay, (text) => warnings.push(text));
+  const count = await explained('Error joining the cluster', joining.catch(advised));
+  if (warnings.length > 0)
+    throw failure(`Error joining the cluster: contacted ${count} nodes, but ${warnings.join('; ')}.`);
+  out.line(`Successfully joined cluster by contacting ${count} nodes.`);
+  const hasGainedMember = (await alive()).some((name) => !before.has(name));
+  if (givesAdvice(context)) {
+    for (const { name } of lateFlags) out.error(`Warning: -${name} was taken as an address, not as a flag.`);
+    await checkJoin(client, args, count, context).catch(() => undefined);
+  }
+  return hasGainedMember;
+}
+
+/** Rethrows the error of a failed join. Appends suggested fixes below the reasons for the failure. */
+function advised(error: unknown): never {
+  const text = messageOf(error);
+  const advice = joinAdvice(text);
+  if (advice.length === 0) throw error;
+  throw failure([text.trimEnd(), ...advice].join('\n'), error);
+}

@@ -1,0 +1,92 @@
+import { equalBytes } from '../../base/bytes.ts';
+import { failure } from '../../cli/command.ts';
+import type { Facts } from '../host/facts.ts';
+import type { AgentState, Host } from '../host/host.ts';
+import { type JoinToken, MIGRATION } from '../join/token.ts';
+import type { TokenWish, Wish } from '../request.ts';
+import { entriesOf, fileEntries } from './join-addresses.ts';
+import { mustReplaceKeys } from './replace-key.ts';
+
+/** Decides which gossip keys a host gets, or why it must keep its keys. The functions are pure. */
+
+export interface KeyPlan {
+  /** Undefined if no keyring needs to be written. */
+  readonly keyring: { readonly path: string; readonly keys: readonly Uint8Array[] } | undefined;
+  readonly replacesKeys: boolean;
+}
+
+export function planKeys(facts: Facts, wish: Wish): KeyPlan {
+  switch (wish.mode) {
+    case 'address':
+      return { keyring: undefined, replacesKeys: false };
+    case 'init':
+      if (facts.agent !== undefined) refuseOtherCluster(facts.agent, undefined);
+      return withKey(facts, facts.randomKey, wish.newCluster);
+    case 'token':
+      return withToken(facts, wish);
+  }
+}
+
+function withToken(facts: Facts, wish: TokenWish): KeyPlan {
+  const { host, agent, savedKeys, keyringPath = '' } = facts;
+  const { encryptKey, label } = host.config;
+  const { token } = wish;
+  const replacesKeys = wish.newCluster || (wish.force && mustReplaceKeys(facts, wish));
+  if (agent !== undefined) refuseOtherCluster(agent, replacesKeys ? undefined : token);
+  if (savedKeys !== undefined && !replacesKeys) refuseOtherKey(savedKeys, token, keyringPath);
+  if (encryptKey !== undefined) refuseOtherKey([encryptKey], token, keySource(host));
+  const labels = wish.newCluster ? operatorLabels(facts) : [label];
+  for (const one of labels) if (one !== '') refuseOtherLabel(one, token);
+  return withKey(facts, token.key, replacesKeys);
+}
+
+/** The labels that do not come from the fragment, and that a token therefore cannot replace. */
+function operatorLabels({ host, fragment, fragmentPath }: Facts): string[] {
+  if (host.config.label !== fragment['label']) return [host.config.label];
+  return fileEntries(host, 'label').flatMap(({ path, value }) =>
+    path === fragmentPath ? [] : entriesOf(value),
+  );
+}
+
+function withKey(
+  { agent, keyringPath: path, savedKeys }: Facts,
+  key: Uint8Array,
+  replacesKeys: boolean,
+): KeyPlan {
+  if (path === undefined || (savedKeys !== undefined && !replacesKeys))
+    return { keyring: undefined, replacesKeys };
+  const keys = agent !== undefined && agent.keys.length > 0 && !replacesKeys ? agent.keys : [key];
+  return { keyring: { path, keys }, replacesKeys };
+}
+
+/** Throws if the token, or a new key, would take a running agent out of its cluster. */
+export function refuseOtherCluster({ keys, peers, label }: AgentState, token: JoinToken | undefined): void {
+  if (keys.length === 0 && peers.length > 0) throw plaintextMember();
+  if (token === undefined || label === undefined) return;
+  refuseOtherKey(keys, token, 'the running agent');
+  refuseOtherLabel(label, token);
+}
+
+function plaintextMember(): Error {
+  return failure(
+    `This host is a member of a cluster without a gossip key, and a key would cut it off from that cluster. Nothing was changed. To encrypt the cluster, ${MIGRATION} To take this host out of the cluster instead, run 'reeve leave' first.`,
+  );
+}
+
+function refuseOtherKey(keys: readonly Uint8Array[], token: JoinToken, where: string): void {
+  if (keys.some((key) => equalBytes(key, token.key))) return;
+  throw failure(
+    `This host already has a different gossip key (in ${where}). Nothing was changed. If the host missed a key rotation, repeat this command with -force. If it moves to another cluster, run 'reeve leave' if it is still a member, and repeat this command with -new-cluster.`,
+  );
+}
+
+function refuseOtherLabel(label: string, token: JoinToken): void {
+  if (label === token.label) return;
+  throw failure(
+    `This host has the cluster label '${label}', but the token's cluster has the label '${token.label}'. Nothing was changed. To move the host, run 'reeve leave', remove 'label' if your own configuration sets it, and repeat this command with -new-cluster.`,
+  );
+}
+
+function keySource({ config: { values, merged } }: Host): string {
+  return values.encrypt_key_file || (merged.origins.get('encrypt_key')?.at(-1)?.at ?? 'encrypt_key');
+}

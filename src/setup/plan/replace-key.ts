@@ -1,0 +1,44 @@
+import { hostPort } from '../../base/address.ts';
+import { equalBytes } from '../../base/bytes.ts';
+import { failure } from '../../cli/command.ts';
+import type { Facts } from '../host/facts.ts';
+import { addressOf, type Host } from '../host/host.ts';
+import type { Answer } from '../join/probe.ts';
+import type { TokenWish } from '../request.ts';
+
+/** Decides whether `join -force` replaces this host's keys. Throws if the keys differ but must not be replaced. */
+export function mustReplaceKeys(facts: Facts, { token, answer }: TokenWish): boolean {
+  const { host, agent, savedKeys: saved } = facts;
+  const { encryptKey } = host.config;
+  const keys = [...(saved ?? []), ...(agent?.keys ?? []), ...(encryptKey ? [encryptKey] : [])];
+  const isCurrent = (key: Uint8Array): boolean => equalBytes(key, token.key);
+  if (keys.every(isCurrent)) return false;
+  if (host.launch.hasHiddenKey || (encryptKey !== undefined && !isCurrent(encryptKey))) {
+    throw failure(
+      `This host's gossip key is not in a keyring file, so -force cannot replace it. Nothing was changed. Remove ${keySetting(host)}, stop the agent, and repeat this command.`,
+    );
+  }
+  if (isSameCluster(facts, answer)) return true;
+  throw failure(
+    `The member at ${hostPort(answer.address)} lists neither this host nor any of its saved peers, so the token probably belongs to another cluster. Nothing was changed. To move the host to that cluster, run 'reeve leave', and repeat this command with -new-cluster instead of -force.`,
+  );
+}
+
+export function keySetting({ config: { values, merged }, launch }: Host): string {
+  if (launch.hasHiddenKey) return "the agent's flag -encrypt";
+  const key = values.encrypt_key_file === '' ? 'encrypt_key' : 'encrypt_key_file';
+  const where = merged.origins.get(key)?.at(-1)?.at;
+  return `the setting '${key}'${where === undefined ? '' : ` (${where})`}`;
+}
+
+/** Compares addresses too, because names such as web1 occur in many clusters. */
+function isSameCluster({ host, agent, localIps, savedPeers }: Facts, { addresses }: Answer): boolean {
+  const name = agent?.name ?? host.config.nodeName;
+  const running = [...(agent?.peers ?? []), ...(agent?.self ? [agent.self] : [])];
+  const known = [
+    ...running.map((member) => ({ name: member.name, ip: addressOf(member).ip })),
+    ...localIps.map((ip) => ({ name, ip })),
+    ...savedPeers,
+  ];
+  return known.some((one) => addresses.get(one.name)?.ip === one.ip);
+}
