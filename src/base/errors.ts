@@ -40,3 +40,16 @@ const HELD_DIRECTORY = /\/proc\/self\/fd\/\d+\//g;
 export function messageOf(error: unknown): string {
   return (error instanceof Error ? error.message : String(error)).replace(HELD_DIRECTORY, '');
 }
+
+/**
+ * Creates the error for invalid arguments. The CLI prints the error on stderr, prints help on stdout, and
+ * exits 1.
+ */
+export function usageError(message: string): CodedError {
+  return new CodedError('ERR_USAGE', message);
+}
+
+/** Creates the error for a failed command. The CLI prints the error on stderr and exits 1. */
+export function failure(message: string, cause?: unknown): CodedError {
+  return new CodedError('ERR_COMMAND', message, { cause });
+}

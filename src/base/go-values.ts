@@ -1,4 +1,6 @@
-/** Parses booleans and integers like Go's `strconv`, which Serf uses for flags. See also duration.ts. */
+import { failure } from './errors.ts';
+
+/** Parses booleans and integers like Go's `strconv`, which Serf uses for flags, and `key=value` words. See also duration.ts. */
 
 /** Parses `1`, `t`, `true` and Go's other booleans. Returns undefined for anything else. */
 export function parseBool(text: string): boolean | undefined {
@@ -18,4 +20,23 @@ export function parseInteger(text: string): number | undefined {
   const value = Number(/^0[0-7]+$/.test(digits) ? `0o${digits}` : digits);
   if (!Number.isSafeInteger(value)) return Number.NaN;
   return text.startsWith('-') ? -value : value;
+}
+
+/** Reads `key=value` words into a map, as Serf does. */
+export function readTags(args: readonly string[]): Map<string, string> {
+  return readPairs(args, (word) => failure(`Error: Invalid tag: '${word}'`));
+}
+
+/**
+ * Parses `key=value` words. Each word is split at its first `=`, and the key must not be empty. The `wrong` callback
+ * builds the error for an invalid word.
+ */
+export function readPairs(args: readonly string[], wrong: (word: string) => Error): Map<string, string> {
+  return new Map(
+    args.map((word) => {
+      const equals = word.indexOf('=');
+      if (equals < 1) throw wrong(word);
+      return [word.slice(0, equals), word.slice(equals + 1)];
+    }),
+  );
 }

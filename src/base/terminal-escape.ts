@@ -24,3 +24,8 @@ function escaped(found: string): string {
     ? `\\x${code.toString(16).padStart(2, '0')}`
     : `\\u${code.toString(16).padStart(4, '0')}`;
 }
+
+/** Converts a peer's string to one printable line, so that tables can measure its width. */
+export function printable(text: string): string {
+  return escapeLineForTerminal(text.replace(/\p{Surrogate}/gu, '\ufffd'));
+}

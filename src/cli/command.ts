@@ -1,16 +1,16 @@
 import type { Readable } from 'node:stream';
-import { CodedError, messageOf } from '../base/errors.ts';
-import type { RpcClient } from '../servers/rpc/client/client.ts';
+import type { AgentClient } from '../servers/rpc/client/client.ts';
 import type { Environment } from '../system/programs/programs.ts';
 import type { Shell } from './commands/completion/scripts.ts';
 import type { FlagTable, FlagValues, GivenFlag, Offer, RPC_FLAGS } from './flags.ts';
 import type { Output } from './output.ts';
 import type { Screen } from './screen.ts';
 
-/** The `Command` interface and helpers shared by all commands. */
+export { failure, usageError } from '../base/errors.ts';
+export { explained } from '../servers/rpc/client/advice.ts';
+export type { AgentClient };
 
-/** The part of the RPC client that commands use; tests pass a fake. */
-export type AgentClient = Pick<RpcClient, Exclude<keyof RpcClient, symbol>>;
+/** The `Command` interface and helpers shared by all commands. */
 
 /** A yargs command module with examples. The module's handler also gets a `CommandContext`. */
 export interface Command<F extends FlagTable = FlagTable> {
@@ -71,6 +71,8 @@ export interface CommandContext {
   /** True if standard input has data that no other process will read. May consume some of that data. */
   hasPipedInput?(): boolean;
   connect(flags: FlagValues<typeof RPC_FLAGS>): Promise<AgentClient>;
+  /** Parses the words after `run` in an agent's command line. */
+  parseAgentFlags(words: readonly string[]): Promise<readonly GivenFlag[]>;
   /** Returns the shell completions for the last word in `args`, one completion per line. */
   complete(shell: Shell, args: readonly string[]): Promise<readonly string[]>;
   /**
@@ -102,76 +104,6 @@ export async function withAgent<T>(
   } finally {
     await client.close();
   }
-}
-
-/**
- * Creates the error for invalid arguments. `main` prints the error on stderr, prints help on stdout, and
- * exits 1.
- */
-export function usageError(message: string): CodedError {
-  return new CodedError('ERR_USAGE', message);
-}
-
-/** Creates the error for a failed command. `main` prints the error on stderr and exits 1. */
-export function failure(message: string, cause?: unknown): CodedError {
-  return new CodedError('ERR_COMMAND', message, { cause });
-}
-
-/**
- * Awaits `work`. If `work` fails, the error message gets the prefix that Serf uses for this command, and a
- * suggested fix is appended.
- * @param steps suggested fixes, keyed by error message
- */
-export async function explained<T>(
-  prefix: string,
-  work: Promise<T>,
-  steps: Readonly<Record<string, string>> = {},
-): Promise<T> {
-  try {
-    return await work;
-  } catch (error) {
-    const text = messageOf(error);
-    const step = Object.hasOwn(steps, text) ? steps[text] : commonStep(text);
-    throw failure(`${prefix}: ${text}${step === undefined ? '' : `; ${step}`}`, error);
-  }
-}
-
-/** The messages are Serf's, and RPC carries no error codes. */
-function commonStep(text: string): string | undefined {
-  if (/^(?:encoded )?user event exceeds /.test(text)) return payloadAdvice('event');
-  return text.startsWith('query exceeds limit') ? payloadAdvice('query') : STEPS[text];
-}
-
-/** The suggested fix for a payload that is too large. */
-export function payloadAdvice(kind: 'event' | 'query'): string {
-  const key = kind === 'event' ? 'user_event_size_limit' : 'query_size_limit';
-  return `the agent's '${key}' sets the limit, and jobs accept up to 1 MiB of input (reeve job run)`;
-}
-
-/** Suggested fixes for errors that any command can get. */
-const STEPS: Readonly<Record<string, string>> = {
-  'Authentication required': 'this agent has an RPC auth key: give the key with -rpc-auth or SERF_RPC_AUTH',
-  'client closed': 'the agent closed the connection: check the agent log',
-  'Unsupported command': 'this command needs a newer reeve agent; this agent is Serf or an older reeve',
-};
-
-/** Reads `key=value` words into a map, as Serf does. */
-export function readTags(args: readonly string[]): Map<string, string> {
-  return readPairs(args, (word) => failure(`Error: Invalid tag: '${word}'`));
-}
-
-/**
- * Parses `key=value` words. Each word is split at its first `=`, and the key must not be empty. The `wrong` callback
- * builds the error for an invalid word.
- */
-export function readPairs(args: readonly string[], wrong: (word: string) => Error): Map<string, string> {
-  return new Map(
-    args.map((word) => {
-      const equals = word.indexOf('=');
-      if (equals < 1) throw wrong(word);
-      return [word.slice(0, equals), word.slice(equals + 1)];
-    }),
-  );
 }
 
 /** Serf's exit codes (agent.md 15.1) and those that reeve adds. docs/cli.md lists them. */

@@ -1,11 +1,13 @@
 import type { Socket } from 'node:net';
 import { CodedError, messageOf } from '../base/errors.ts';
 import { MAX_PORT, splitHostPort } from '../base/host-port.ts';
+import { isUnreachable } from '../servers/rpc/client/advice.ts';
 import type { RpcAddress } from '../servers/rpc/protocol.ts';
 import type { Environment } from '../system/programs/programs.ts';
 import { hasServiceUnit } from '../system/systemd/installed-unit.ts';
 import { sleep } from '../system/timers.ts';
 import { type AgentClient, failure } from './command.ts';
+import { namedAddress } from './flags.ts';
 
 /** The timeout for connecting and for completing the handshake. Serf's client uses the same timeout. */
 const CONNECT_TIMEOUT_MS = 10_000;
@@ -60,12 +62,6 @@ async function connectOnce(address: string, authKey: string, caller: Caller): Pr
     }
   }
   throw (named === '' ? await closedAgent(env) : undefined) ?? connectFailure(last, nextStep(address, env));
-}
-
-/** Returns the address from the flag or the environment, or an empty string. */
-export function namedAddress(flag: string, env: Environment): string {
-  // REEVE_ variables override SERF_ variables, which may point to a Serf agent on the same host.
-  return firstText(flag, env['REEVE_RPC_ADDR'], env['SERF_RPC_ADDR']);
 }
 
 async function defaultTargets({ env, uid }: Caller): Promise<RpcAddress[]> {
@@ -131,10 +127,6 @@ async function refusalStep(error: unknown): Promise<string> {
   return messageOf(error) === RPC_ERRORS.invalidToken
     ? "; compare your key with rpc_auth in the agent's configuration"
     : '';
-}
-
-export function isUnreachable(error: unknown): boolean {
-  return error instanceof CodedError && error.code === 'ERR_RPC_CONNECT';
 }
 
 /** A listener that closes resets the connections that it has not accepted yet. */

@@ -27,6 +27,7 @@ export function processContext(): CommandContext {
     stdin: () => process.stdin,
     hasPipedInput,
     connect: (flags) => connectToAgent(flags['rpc-addr'], flags['rpc-auth'], caller),
+    parseAgentFlags: async (words) => (await import('./commands/run.ts')).parseAgentFlags(words),
     complete: async (shell, args) => {
       const { answerShell } = await import('./commands/completion/complete.ts');
       return answerShell(shell, args, context);

@@ -1,5 +1,6 @@
 import type { Options } from 'yargs';
 import { CodedError } from '../base/errors.ts';
+import type { Environment } from '../system/programs/programs.ts';
 
 export interface Flag extends Pick<Options, 'coerce' | 'default' | 'group'> {
   readonly type: 'string' | 'boolean' | 'number' | 'array';
@@ -73,6 +74,12 @@ export const RPC_FLAGS = {
       'RPC auth key of the agent. Default: REEVE_RPC_AUTH, then SERF_RPC_AUTH. Prefer the environment variables, because other users of this host can see command-line flags.',
   },
 } as const satisfies FlagTable;
+
+/** Returns the RPC address from the flag or the environment, or an empty string. */
+export function namedAddress(flag: string, env: Environment): string {
+  // REEVE_ variables override SERF_ variables, which may point to a Serf agent on the same host.
+  return flag || env['REEVE_RPC_ADDR'] || env['SERF_RPC_ADDR'] || '';
+}
 
 export type OutputFormat = 'text' | 'json';
 

@@ -1,15 +1,9 @@
 import type { MemberInfo } from '../events/event.ts';
+import { givesAdvice } from '../servers/rpc/client/advice.ts';
 import { flagOf, splitLine } from './argv.ts';
 import { type CommandContext, failure, usageError, withAgent } from './command.ts';
 import { type FlagTable, type FlagValues, RPC_FLAGS } from './flags.ts';
-import {
-  givesAdvice,
-  type Mistake,
-  retyped,
-  shownWords,
-  type TypedLine,
-  warnOfMistakes,
-} from './likely-mistake.ts';
+import { type Mistake, retyped, shownWords, type TypedLine, warnOfMistakes } from './likely-mistake.ts';
 import { printable } from './style.ts';
 
 /** Detects a flag after the name of an event or a query, where Serf's syntax makes it the payload. */

@@ -1,6 +1,7 @@
 import { listed } from '../base/format.ts';
 import { shellWord } from '../base/text.ts';
 import type { MemberInfo } from '../events/event.ts';
+import { givesAdvice } from '../servers/rpc/client/advice.ts';
 import { sleep } from '../system/timers.ts';
 import type { CommandContext } from './command.ts';
 import { type GivenFlag, RPC_FLAGS } from './flags.ts';
@@ -26,12 +27,7 @@ export interface TypedLine {
   readonly dashesAt: number | undefined;
 }
 
-/** False if the program is invoked as `serf`, where it keeps Serf's parsing and output. */
-export function givesAdvice({ program }: Pick<CommandContext, 'program'>): boolean {
-  return program !== 'serf';
-}
-
-/** Also false in a handler, whose standard input is always a pipe, and whose stderr may become a query's response. */
+/** False as `serf`, and in a handler, whose standard input is always a pipe, and whose stderr may become a query's response. */
 export function isOperatorCall(context: Pick<CommandContext, 'program' | 'env'>): boolean {
   return givesAdvice(context) && context.env['SERF_EVENT'] === undefined;
 }

@@ -1,5 +1,6 @@
 import { bytesOfText } from '../base/bytes.ts';
-import { type CommandContext, failure, payloadAdvice, usageError } from './command.ts';
+import { payloadAdvice } from '../servers/rpc/client/advice.ts';
+import { type CommandContext, failure, usageError } from './command.ts';
 import type { FlagTable } from './flags.ts';
 import { isOperatorCall } from './likely-mistake.ts';
 

@@ -1,4 +1,6 @@
-import { escapeForTerminal, escapeLineForTerminal } from '../base/terminal-escape.ts';
+import { escapeForTerminal, escapeLineForTerminal, printable } from '../base/terminal-escape.ts';
+
+export { printable };
 
 /**
  * A placeholder for the ESC character in reeve's own colour codes. A peer cannot inject the placeholder, because
@@ -37,11 +39,6 @@ export function shownText(text: string, isTerminal: boolean): string {
   const shown = isTerminal ? escapeForTerminal(text.replace(/(?!\ud9ff)\p{Surrogate}/gu, '\ufffd')) : text;
   // Skip valid surrogate pairs that start with the ESC placeholder, because a peer can send such pairs.
   return shown.replace(/\ud9ff(?![\udc00-\udfff])/g, '\u001b');
-}
-
-/** Converts a peer's string to one printable line, so that tables can measure its width. */
-export function printable(text: string): string {
-  return escapeLineForTerminal(text.replace(/\p{Surrogate}/gu, '\ufffd'));
 }
 
 /** Escapes only line breaks, for Serf's formats: scripts get the other bytes unchanged, but a peer cannot forge a line. */

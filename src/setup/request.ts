@@ -1,9 +1,9 @@
-import type { SetupFlags } from '../cli/commands/setup-flags.ts';
+import type { SetupFlags } from './context.ts';
 import type { Answer } from './join/probe.ts';
 import type { JoinToken } from './join/token.ts';
 
 /** What the operator has asked `init` or `join` to do. */
-export type Wish = InitWish | TokenWish | AddressWish;
+export type SetupRequest = InitRequest | TokenRequest | AddressRequest;
 
 interface Common {
   readonly flags: SetupFlags;
@@ -15,7 +15,7 @@ interface Common {
 }
 
 /** `init` creates a key, unless the host has one. */
-interface InitWish extends Common {
+interface InitRequest extends Common {
   readonly mode: 'init';
 }
 
@@ -26,7 +26,7 @@ export interface Joining extends Common {
 }
 
 /** `join TOKEN` takes the key and the label from the token. */
-export interface TokenWish extends Joining {
+export interface TokenRequest extends Joining {
   readonly mode: 'token';
   readonly token: JoinToken;
   /** Allows the token's key to replace the keys of a host that missed a rotation. */
@@ -34,6 +34,6 @@ export interface TokenWish extends Joining {
 }
 
 /** `join ADDRESS` leaves the keys and the label as they are. */
-interface AddressWish extends Joining {
+interface AddressRequest extends Joining {
   readonly mode: 'address';
 }

@@ -2,10 +2,13 @@ import { statSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { FRAGMENT_NAME } from '../agent/config/saved-join.ts';
-import { type AgentClient, type CommandContext, explained, failure } from '../cli/command.ts';
-import { DEFAULT_CONFIG_DIR } from '../cli/commands/recipe/flags.ts';
+import { failure } from '../base/errors.ts';
+import { explained } from '../servers/rpc/client/advice.ts';
+import type { AgentClient } from '../servers/rpc/client/client.ts';
 import { ifSupported } from '../servers/rpc/client/if-supported.ts';
 import { replaceFile } from '../system/files/files.ts';
+import { DEFAULT_CONFIG_DIR } from '../system/systemd/installed-unit.ts';
+import type { SetupContext } from './context.ts';
 import { readFragment } from './host/facts.ts';
 import { connectTo, type Host, readHost, stateOf } from './host/host.ts';
 import { refuseUnusable } from './plan/plan.ts';
@@ -22,7 +25,7 @@ interface TagChange {
 export async function saveTags(
   client: AgentClient,
   { set, remove, configDir }: TagChange,
-  context: CommandContext,
+  context: SetupContext,
 ): Promise<void> {
   const update = () => explained('Error setting tags', client.updateTags(set, remove));
   const sources = await explained('Error saving tags', ifSupported(client.call('tag-sources')));

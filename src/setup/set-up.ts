@@ -3,18 +3,19 @@ import { join, resolve } from 'node:path';
 import { writeKeyringFile } from '../agent/config/files/keyring-file.ts';
 import { systemHost } from '../agent/config/host.ts';
 import { ROUTE_FILE } from '../agent/config/route-file.ts';
-import { messageOf } from '../base/errors.ts';
+import { failure, messageOf } from '../base/errors.ts';
+import { printable } from '../base/terminal-escape.ts';
 import { shellWord } from '../base/text.ts';
-import { type AgentClient, type CommandContext, failure } from '../cli/command.ts';
-import { DEFAULT_CONFIG_DIR } from '../cli/commands/recipe/flags.ts';
-import { printable } from '../cli/style.ts';
 import type { MemberInfo } from '../events/event.ts';
+import type { AgentClient } from '../servers/rpc/client/client.ts';
 import { codeOf, systemText } from '../system/errors.ts';
 import { replaceFile } from '../system/files/files.ts';
 import { hasFlock, type Lock, lockFile } from '../system/files/lock.ts';
 import { locate } from '../system/files/safe-path.ts';
 import { nextStep } from '../system/programs/local-agents.ts';
+import { DEFAULT_CONFIG_DIR } from '../system/systemd/installed-unit.ts';
 import { SERVICE_UNIT, systemctl } from '../system/systemd/systemctl.ts';
+import type { SetupContext } from './context.ts';
 import { refuseAbsentMember } from './former-cluster/absent-member.ts';
 import {
   forgetCluster,
@@ -28,7 +29,7 @@ import { type AgentState, awaitExit, connectTo, type Host, readHost, stateOf } f
 import { hasMoved, type Step } from './plan/decide.ts';
 import { refuseOtherCluster } from './plan/keys.ts';
 import { type Plan, planSetup } from './plan/plan.ts';
-import type { Wish } from './request.ts';
+import type { SetupRequest } from './request.ts';
 
 /** The steps that `init` and `join` share: gather the facts, plan, write the files, and start the service. */
 
@@ -37,7 +38,7 @@ const MAX_LOCK_WAIT_MS = 60_000;
 /** The unit's own limits for stopping and starting, and a margin. */
 const MAX_SERVICE_STEP_MS = 360_000;
 
-export type Setup = Wish & {
+export type Setup = SetupRequest & {
   /** A further check before any file is written. */
   readonly check?: (host: Host, agent: AgentState | undefined, address: Plan['address']) => Promise<void>;
 };
@@ -48,7 +49,7 @@ export type Setup = Wish & {
  */
 export async function setUp(
   setup: Setup,
-  context: CommandContext,
+  context: SetupContext,
   finish: (client: AgentClient | undefined) => Promise<void>,
 ): Promise<boolean> {
   const directory = resolve(setup.flags['config-dir']);
@@ -59,14 +60,14 @@ export async function setUp(
     const agent = await settledAgent(host);
     if (agent === undefined) await checkOtherAgent(directory, setup, context);
     const facts = gatherFacts(host, agent, setup.mode);
-    const wish: Wish = { ...setup, newCluster: setup.newCluster && !hasMoved(facts, setup) };
-    if (wish.newCluster) refuseNewCluster(host, agent, wish);
-    else if (wish.mode !== 'address') await refuseAbsentMember(host, agent);
+    const request: SetupRequest = { ...setup, newCluster: setup.newCluster && !hasMoved(facts, setup) };
+    if (request.newCluster) refuseNewCluster(host, agent, request);
+    else if (request.mode !== 'address') await refuseAbsentMember(host, agent);
     else if (agent === undefined) refuseAfterLeave(host);
-    const plan = await planSetup(facts, wish);
+    const plan = await planSetup(facts, request);
     await setup.check?.(host, agent, plan.address);
-    const hasWritten = await applyToFiles(plan, host, wish, context);
-    client = await applyToAgent(plan, host, wish, context);
+    const hasWritten = await applyToFiles(plan, host, request, context);
+    client = await applyToAgent(plan, host, request, context);
     await finish(client);
     return hasWritten || (isManaged(host) && plan.step !== undefined) || (await hasGainedPeer(agent, client));
   } finally {
@@ -89,13 +90,18 @@ async function settledAgent(host: Host): Promise<AgentState | undefined> {
 }
 
 /** Returns true if a file was written. */
-async function applyToFiles(plan: Plan, host: Host, wish: Wish, context: CommandContext): Promise<boolean> {
+async function applyToFiles(
+  plan: Plan,
+  host: Host,
+  request: SetupRequest,
+  context: SetupContext,
+): Promise<boolean> {
   // The agent writes its keys and its state until it exits.
-  if (wish.newCluster) await (isManaged(host) ? controlService('stop') : stopAgent(host));
+  if (request.newCluster) await (isManaged(host) ? controlService('stop') : stopAgent(host));
   // In this order, an interruption cannot leave the old settings on a host that joins the new cluster at boot.
-  if (wish.newCluster) await forgetCluster(host, context);
+  if (request.newCluster) await forgetCluster(host, context);
   const warning =
-    wish.mode === 'init' && !wish.newCluster ? formerKeyWarning(host, wish, context) : undefined;
+    request.mode === 'init' && !request.newCluster ? formerKeyWarning(host, request, context) : undefined;
   const hasWritten = await write(plan, host, context);
   if (warning !== undefined) context.out.error(warning);
   for (const text of plan.warnings) context.out.error(printable(`Warning: ${text}`));
@@ -106,12 +112,12 @@ async function applyToFiles(plan: Plan, host: Host, wish: Wish, context: Command
 async function applyToAgent(
   { step }: Plan,
   host: Host,
-  wish: Wish,
-  context: CommandContext,
+  request: SetupRequest,
+  context: SetupContext,
 ): Promise<AgentClient | undefined> {
   if (isManaged(host)) {
     // An address alone does not override the choice of an operator who has started the service by hand.
-    const enables = step === 'start' || wish.mode !== 'address';
+    const enables = step === 'start' || request.mode !== 'address';
     if (enables) await controlService('enable');
     if (step !== undefined) await controlService(step);
     if (enables) context.out.line('The reeve service is enabled and running.');
@@ -161,9 +167,13 @@ export async function lockDirectory(directory: string): Promise<Lock | undefined
 }
 
 /** Applies the refusals to an agent that does not read the directory: the host's default agent, or that of -rpc-addr. */
-async function checkOtherAgent(directory: string, wish: Wish, context: CommandContext): Promise<void> {
-  const { flags } = wish;
-  const token = wish.mode === 'token' ? wish.token : undefined;
+async function checkOtherAgent(
+  directory: string,
+  request: SetupRequest,
+  context: SetupContext,
+): Promise<void> {
+  const { flags } = request;
+  const token = request.mode === 'token' ? request.token : undefined;
   const isNamed = flags['rpc-addr'] !== '';
   if (!isNamed && directory !== DEFAULT_CONFIG_DIR) return;
   const connecting = context.connect(flags);
@@ -180,7 +190,7 @@ async function checkOtherAgent(directory: string, wish: Wish, context: CommandCo
 async function write(
   { keyring, fragment, address: { route, note } }: Plan,
   { launch, directory }: Host,
-  { out }: CommandContext,
+  { out }: SetupContext,
 ): Promise<boolean> {
   if (keyring !== undefined) {
     await writeKeyringFile(keyring.path, keyring.keys);
@@ -205,7 +215,7 @@ async function write(
   return hasWritten;
 }
 
-function instruction(step: Step, { directory, launch }: Host, { program }: CommandContext): string {
+function instruction(step: Step, { directory, launch }: Host, { program }: SetupContext): string {
   if (launch.isService) {
     const apply = step === 'start' ? '' : ` && sudo systemctl ${step} reeve`;
     return `To apply the configuration, run:\n  sudo systemctl enable --now reeve${apply}`;

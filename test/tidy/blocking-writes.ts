@@ -9,6 +9,7 @@ const BLOCKING =
 export const MAY_BLOCK: Readonly<Record<string, string>> = {
   'bin/': 'writes the code cache at installation, or once when the process exits',
   'src/cli/': 'runs in client commands',
+  'src/setup/': 'runs in client commands',
   'src/recipes/': 'runs in client commands',
   'src/features/jobs/signing/sign.ts': 'runs in client commands',
   'src/system/log/output.ts': 'writes to a pipe, or to a file while the process exits',

@@ -102,6 +102,24 @@ describe('the rule of the import graph', () => {
       'cli may not import agent',
     ],
     [
+      'a local command that exceeds its row',
+      'src/cli/commands/config/a.ts',
+      "import '../../../swim/x.ts';",
+      'cli may not import swim',
+    ],
+    [
+      'a client that loads the set-up at once',
+      'src/cli/commands/tags.ts',
+      "import '../../setup/set-up.ts';",
+      'cli may not import setup',
+    ],
+    [
+      'a set-up that imports the CLI',
+      'src/setup/a.ts',
+      "import type { X } from '../cli/command.ts';",
+      'setup may not import cli',
+    ],
+    [
       'a command that meets the server',
       'src/cli/a.ts',
       "import '../servers/rpc/server/server.ts';",

@@ -67,6 +67,19 @@ export const ALLOWED = {
   http: [...COMMON, 'history'],
   rpc: [...COMMON, 'history', 'wire', 'coordinates'],
   agent: [...BELOW_FEATURES, ...Object.keys(FEATURES), 'config', 'http', 'rpc'],
+  setup: [
+    ...COMMON,
+    'wire',
+    'swim',
+    'runtime',
+    'view-policy',
+    'feature-api',
+    'discovery',
+    'settings',
+    'config',
+    'rpc',
+    'agent',
+  ],
   /** The web UI runs in a browser. */
   ui: ['base', 'events', 'api'],
   cli: [...COMMON, 'history', 'coordinates', 'rpc'],
@@ -77,12 +90,29 @@ export const ALLOWED = {
 
 export type Layer = keyof typeof ALLOWED;
 
-/** Commands that run an agent or read its configuration may import any layer. The others are clients and must start fast. */
-const LOCAL_COMMAND =
-  /^src\/cli\/commands\/(?:run(?:-token)?\.ts|config\/|recipe\/|sandbox\/|setup\/|service-restart\/(?:worker|start-unit)\.ts|render\/offline\.ts|sim\/input-files\.ts)/;
+/**
+ * What each local command may import in addition to the row of `cli`, by its path in `src/cli/commands`. These commands
+ * run an agent, set one up or read its configuration. The others are clients and must start fast.
+ */
+const LOCAL_COMMANDS: Readonly<Record<string, readonly Layer[]>> = {
+  'config/': ['agent', 'config'],
+  'init.ts': ['setup'],
+  'join.ts': ['setup'],
+  'recipe/': ['agent', 'config', 'recipes', 'view-policy', 'handlers', 'duties', 'render', 'render/core'],
+  'render/offline.ts': ['agent', 'config', 'view-policy', 'render'],
+  'run.ts': ['agent', 'config', 'log'],
+  'run-token.ts': ['agent', 'config'],
+  'sandbox/': ['agent', 'recipes'],
+  'service-restart/start-unit.ts': ['agent'],
+  'service-restart/worker.ts': ['agent'],
+  'sim/input-files.ts': ['agent', 'config'],
+};
 
 /** Layers that any command may load lazily. */
-const LAZY_FOR_CLI: readonly string[] = ['sim', 'recipes'];
+const LAZY_FOR_CLI: readonly string[] = ['sim', 'recipes', 'setup'];
+
+/** Client commands print join tokens. */
+const JOIN_TOKEN = 'src/setup/join/token.ts';
 
 /** The CLI signs job requests itself, so that the agent never has access to an operator's key. */
 const JOB_SIGNING = /^src\/features\/jobs\/signing\/(?:sign|renewal)\.ts$/;
@@ -90,7 +120,7 @@ const JOB_SIGNING = /^src\/features\/jobs\/signing\/(?:sign|renewal)\.ts$/;
 /** The CLI explains a service from the instances that an agent lists. */
 const SERVICE_EXPLANATION = 'src/features/why/services.ts';
 
-/** The server side of `rpc`, which `cli` may not import. */
+/** The server side of `rpc`, which `cli` and `setup` may not import. */
 const RPC_SERVER_SIDE = /^src\/servers\/rpc\/server\//;
 
 /** The files of `events` that return async iterators. Pure layers may not import them. */
@@ -157,14 +187,16 @@ function complaintAbout(path: string, from: Layer, target: string, lazy: boolean
   if (ASYNC_EVENTS.includes(target) && PURE.includes(from) && !ASYNC_EVENTS.includes(path)) {
     return `${from} is pure and may not import ${target}`;
   }
-  if (from === 'cli' && to === 'rpc' && RPC_SERVER_SIDE.test(target)) {
-    return `cli may import the RPC client, not ${target}`;
+  if ((from === 'cli' || from === 'setup') && to === 'rpc' && RPC_SERVER_SIDE.test(target)) {
+    return `${from} may import the RPC client, not ${target}`;
   }
   const allowed: readonly string[] = ALLOWED[from];
   if (to === from || allowed.includes(to)) return undefined;
   if (from === 'cli' && lazy && LAZY_FOR_CLI.includes(to)) return undefined;
-  if (from === 'cli' && (JOB_SIGNING.test(target) || target === SERVICE_EXPLANATION)) return undefined;
-  if (LOCAL_COMMAND.test(path)) return undefined;
+  if (from === 'cli' && (JOB_SIGNING.test(target) || [SERVICE_EXPLANATION, JOIN_TOKEN].includes(target)))
+    return undefined;
+  const local = Object.entries(LOCAL_COMMANDS).find(([name]) => path.startsWith(`src/cli/commands/${name}`));
+  if (local?.[1].includes(to)) return undefined;
   return `${from} may not import ${to}`;
 }
 

@@ -26,7 +26,7 @@ const PRODUCERS: readonly (readonly [phrase: string, path: string, code?: RegExp
   ['duty-interface', 'agent/warnings/duty-interfaces.ts'],
   ['verdict.: null', 'api/checks.ts', /verdict: /],
   ['add -force', 'cli/commands/keys/rotate.ts'],
-  ['Wrote ', 'cli/commands/setup'],
+  ['Wrote ', 'setup'],
   ['^# The recipe ', 'recipes/drop-in.ts', /'# The recipe '/],
 ];
 

@@ -1,8 +1,8 @@
 import { nearest } from '../../base/suggest.ts';
 import type { MemberInfo } from '../../events/event.ts';
+import { givesAdvice } from '../../servers/rpc/client/advice.ts';
 import { type CommandContext, defineCommand, EXIT, explained, usageError, withAgent } from '../command.ts';
 import { RPC_FLAGS } from '../flags.ts';
-import { givesAdvice } from '../likely-mistake.ts';
 import { nameText } from '../style.ts';
 
 /** Like Serf, prints nothing on success. Warns on stderr if the member is unknown or alive. */

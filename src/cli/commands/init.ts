@@ -1,5 +1,6 @@
+import { readTags } from '../../base/go-values.ts';
 import { issueToken, joinCommand } from '../../setup/join/token.ts';
-import { defineCommand, EXIT, readTags } from '../command.ts';
+import { defineCommand, EXIT } from '../command.ts';
 import { RPC_FLAGS } from '../flags.ts';
 import { SETUP_FLAGS } from './setup-flags.ts';
 

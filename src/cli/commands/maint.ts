@@ -26,9 +26,8 @@ import {
   usageError,
   withAgent,
 } from '../command.ts';
-import { namedAddress } from '../connect.ts';
 import { positiveDuration } from '../duration-flag.ts';
-import { FORMAT_FLAGS, outputFormat, RPC_FLAGS } from '../flags.ts';
+import { FORMAT_FLAGS, namedAddress, outputFormat, RPC_FLAGS } from '../flags.ts';
 import { goJson, type Json } from '../format.ts';
 import { warnOfMistakes } from '../likely-mistake.ts';
 import { operatorName } from '../operator.ts';

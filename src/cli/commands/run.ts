@@ -9,6 +9,7 @@ import { TRACE_LEVELS } from '../../base/trace.ts';
 import { MAX_FLUSH_MS } from '../../system/log/background-file.ts';
 import { exitProcess, prepareExit } from '../../system/stalled-exit.ts';
 import { within } from '../../system/timers.ts';
+import { splitLine } from '../argv.ts';
 import { type CommandContext, defineCommand } from '../command.ts';
 import { isSingleExecutable } from '../embedded-assets.ts';
 import { pageFiles } from '../entry.ts';
@@ -108,4 +109,8 @@ function offerOf(name: string, hint = ''): Offer | undefined {
   // Also offer file names as completions for handler scripts, because a handler's command may start with a path.
   if (!/^(?:file|path|\[filter=\]script)$/.test(hint)) return undefined;
   return name.endsWith('-dir') ? 'directories' : 'files';
+}
+
+export function parseAgentFlags(words: readonly string[]): readonly GivenFlag[] {
+  return splitLine(words, runFlags(), false).given;
 }

@@ -1,4 +1,4 @@
-import type { FlagTable, FlagValues, RPC_FLAGS } from '../flags.ts';
+import type { FlagTable } from '../flags.ts';
 import { RECIPE_FLAGS } from './recipe/flags.ts';
 
 /** The flags that `init` and `join` share. */
@@ -25,5 +25,3 @@ export const SETUP_FLAGS = {
     ifEmpty: 'The value of -config-dir is empty; give a directory',
   },
 } as const satisfies FlagTable;
-
-export type SetupFlags = FlagValues<typeof SETUP_FLAGS & typeof RPC_FLAGS>;

@@ -1,7 +1,7 @@
 import { DEFAULT_BIND_PORT } from '../../agent/config/validate/address.ts';
 import { PEERS_FILE } from '../../agent/state/saved-peers.ts';
 import { parseHostPort } from '../../base/address.ts';
-import { failure } from '../../cli/command.ts';
+import { failure } from '../../base/errors.ts';
 import type { AgentState, Host } from '../host/host.ts';
 import { hasSavedPeers, statePath } from '../host/saved-state.ts';
 import { probe } from '../join/probe.ts';
@@ -19,7 +19,7 @@ export async function refuseAbsentMember(host: Host, agent: AgentState | undefin
   const { values, label } = config;
   const hasKey =
     config.encryptKey !== undefined || values.keyring_file !== '' || (agent?.keys.length ?? 0) > 0;
-  // An agent that lists its peers gets the refusal in plan-keys.ts, whose fix is 'reeve leave'.
+  // An agent that lists its peers gets the refusal in plan/keys.ts, whose fix is 'reeve leave'.
   if (hasKey || (agent?.peers.length ?? 0) > 0) return;
   const refuse = (evidence: string, fix: string): never => {
     throw failure(

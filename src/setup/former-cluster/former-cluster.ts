@@ -4,15 +4,17 @@ import { systemHost } from '../../agent/config/host.ts';
 import { FRAGMENT_NAME } from '../../agent/config/saved-join.ts';
 import { PEERS_FILE } from '../../agent/state/saved-peers.ts';
 import { equalBytes } from '../../base/bytes.ts';
+import { failure } from '../../base/errors.ts';
 import { listed } from '../../base/format.ts';
+import { printable } from '../../base/terminal-escape.ts';
 import { shellWord } from '../../base/text.ts';
 import { tryOr } from '../../base/try-or.ts';
-import { type CommandContext, explained, failure } from '../../cli/command.ts';
-import { DEFAULT_CONFIG_DIR } from '../../cli/commands/recipe/flags.ts';
-import { printable } from '../../cli/style.ts';
 import { SETTINGS_FILE } from '../../features/settings/store.ts';
+import { explained } from '../../servers/rpc/client/advice.ts';
 import { systemText } from '../../system/errors.ts';
 import { removeFile } from '../../system/files/files.ts';
+import { DEFAULT_CONFIG_DIR } from '../../system/systemd/installed-unit.ts';
+import type { SetupContext } from '../context.ts';
 import { type AgentState, awaitExit, connectTo, type Host } from '../host/host.ts';
 import {
   hasFormerCluster,
@@ -24,19 +26,23 @@ import {
 } from '../host/saved-state.ts';
 import { entriesOf, fileEntries, JOIN_KEYS, leadsToCluster } from '../plan/join-addresses.ts';
 import { keySetting } from '../plan/replace-key.ts';
-import type { Wish } from '../request.ts';
+import type { SetupRequest } from '../request.ts';
 import { releaseFormerServers } from './former-servers.ts';
 
 /** What `init` and `join` do about the cluster that a host has left. */
 
 /** The warning of a plain `init` on a host that has left an encrypted cluster, or was renamed or cloned. */
-export function formerKeyWarning(host: Host, wish: Wish, { program }: CommandContext): string | undefined {
+export function formerKeyWarning(
+  host: Host,
+  request: SetupRequest,
+  { program }: SetupContext,
+): string | undefined {
   const { config, launch, directory } = host;
   const hasKey = config.encryptKey !== undefined || config.values.keyring_file !== '' || launch.hasHiddenKey;
   if (!hasKey || !hasFormerCluster(host)) return undefined;
   const reeve = launch.isService ? `sudo ${program}` : program;
   const rejoins = JOIN_KEYS.some((key) => config.values[key].length > 0);
-  const blockers = foreignSettings(host, wish);
+  const blockers = foreignSettings(host, request);
   const first = [
     ...(rejoins ? [`run '${reeve} leave' if the host has rejoined through its join addresses`] : []),
     ...(blockers.length > 0 ? [`remove ${blockers.join(' and ')}`] : []),
@@ -50,7 +56,7 @@ export function formerKeyWarning(host: Host, wish: Wish, { program }: CommandCon
 }
 
 /** Throws if `-new-cluster` would take a member out of its cluster, or could not separate the host from it. */
-export function refuseNewCluster(host: Host, agent: AgentState | undefined, wish: Wish): void {
+export function refuseNewCluster(host: Host, agent: AgentState | undefined, request: SetupRequest): void {
   const peers = [...(agent?.peers ?? []), ...(hasSavedPeers(host) ? savedPeers(host) : [])];
   if (peers.length > 0) {
     const start = agent === undefined ? 'start its agent, ' : '';
@@ -66,7 +72,7 @@ export function refuseNewCluster(host: Host, agent: AgentState | undefined, wish
     throw failure(
       `${printable(foreign)} does not belong to the service's user '${user}', so nothing was changed. If it is the agent's file, delete it; otherwise correct 'snapshot_path' or 'state_dir'. Then repeat this command.`,
     );
-  const blockers = foreignSettings(host, wish);
+  const blockers = foreignSettings(host, request);
   if (blockers.length === 0) return;
   throw failure(
     `The configuration still has the key or the join addresses of the former cluster, so nothing was changed. Remove ${blockers.join(' and ')}, and repeat this command.`,
@@ -74,9 +80,10 @@ export function refuseNewCluster(host: Host, agent: AgentState | undefined, wish
 }
 
 /** Names the former cluster's key and join addresses that come from the operator's own files, flags or variables. */
-function foreignSettings(host: Host, wish: Wish): string[] {
+function foreignSettings(host: Host, request: SetupRequest): string[] {
   const fragment = join(host.directory, FRAGMENT_NAME);
-  const isCurrent = (entry: string): boolean => wish.mode !== 'init' && leadsToCluster(entry, host, wish);
+  const isCurrent = (entry: string): boolean =>
+    request.mode !== 'init' && leadsToCluster(entry, host, request);
   const addresses = JOIN_KEYS.flatMap((key) => {
     const current = fileEntries(host, key).filter(({ value }) => entriesOf(value).every(isCurrent));
     return (host.config.merged.origins.get(key) ?? [])
@@ -84,13 +91,13 @@ function foreignSettings(host: Host, wish: Wish): string[] {
       .filter(({ at }) => !current.some((one) => one.at === at))
       .map(({ at }) => `the setting '${key}' (${at})`);
   });
-  return hasForeignKey(host, wish) ? [keySetting(host), ...addresses] : addresses;
+  return hasForeignKey(host, request) ? [keySetting(host), ...addresses] : addresses;
 }
 
-function hasForeignKey({ config: { encryptKey }, launch }: Host, wish: Wish): boolean {
-  if (wish.mode === 'address') return false;
+function hasForeignKey({ config: { encryptKey }, launch }: Host, request: SetupRequest): boolean {
+  if (request.mode === 'address') return false;
   if (encryptKey === undefined) return launch.hasHiddenKey;
-  return wish.mode === 'init' || !equalBytes(encryptKey, wish.token.key);
+  return request.mode === 'init' || !equalBytes(encryptKey, request.token.key);
 }
 
 /** Throws if a stopped agent has left. An address alone does not say whether the host returns or moves. */
@@ -122,7 +129,7 @@ function clusterFiles(host: Host): string[] {
 }
 
 /** Deletes the peers and the settings of a stopped agent. Its handlers keep their record, and so remove the old members. */
-export async function forgetCluster(host: Host, context: CommandContext): Promise<void> {
+export async function forgetCluster(host: Host, context: SetupContext): Promise<void> {
   const { out } = context;
   await releaseFormerServers(host, context);
   for (const path of clusterFiles(host)) {

@@ -1,13 +1,14 @@
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
+import { failure } from '../../base/errors.ts';
 import { listed } from '../../base/format.ts';
+import { printable } from '../../base/terminal-escape.ts';
 import { tryOr } from '../../base/try-or.ts';
-import { type CommandContext, failure } from '../../cli/command.ts';
-import { printable } from '../../cli/style.ts';
 import { parseState } from '../../feature-api/guard-state.ts';
 import { systemText } from '../../system/errors.ts';
 import { replaceFile } from '../../system/files/files.ts';
 import { nodeOf } from '../../view-policy/entries.ts';
+import type { SetupContext } from '../context.ts';
 import type { Host } from '../host/host.ts';
 import { stateJson, statePath } from '../host/saved-state.ts';
 
@@ -15,7 +16,7 @@ import { stateJson, statePath } from '../host/saved-state.ts';
  * Makes the guards of a stopped agent forget when they saw the former cluster, which would otherwise look like a
  * partition. The last list stays, so that `allow_empty` still applies.
  */
-export async function releaseFormerServers(host: Host, { out }: CommandContext): Promise<void> {
+export async function releaseFormerServers(host: Host, { out }: SetupContext): Promise<void> {
   const folder = statePath(host, 'guards');
   if (folder === undefined) return;
   const lists: string[] = [];

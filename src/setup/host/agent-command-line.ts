@@ -1,9 +1,6 @@
 import { spawnSync } from 'node:child_process';
 import { readFileSync, statSync } from 'node:fs';
 import { resolve } from 'node:path';
-import { splitLine } from '../../cli/argv.ts';
-import { runFlags } from '../../cli/commands/run.ts';
-import type { GivenFlag } from '../../cli/flags.ts';
 import { isSameFile } from '../../system/files/files.ts';
 import {
   agentsAmong,
@@ -13,6 +10,7 @@ import {
 } from '../../system/programs/local-agents.ts';
 import type { Environment } from '../../system/programs/programs.ts';
 import { hasServiceUnit } from '../../system/systemd/installed-unit.ts';
+import type { GivenFlag, SetupContext } from '../context.ts';
 
 /** Finds out how the agent of a configuration directory is started. Its flags and environment can also hold a key. */
 
@@ -32,14 +30,18 @@ export interface Launch {
   readonly workingDirectory: string;
 }
 
-export function launchOf(directory: string, ownEnv: Environment): Launch {
-  const agent = agentsAmong(processesHere(), directory).find((one) => isGenuine(one, directory));
+export function agentProcessOf(directory: string): ProcessEntry | undefined {
+  return agentsAmong(processesHere(), directory).find((one) => isGenuine(one, directory));
+}
+
+export async function launchOf(directory: string, context: SetupContext): Promise<Launch> {
+  const agent = agentProcessOf(directory);
   const unit = agent?.isUnit === false ? undefined : unitOf(directory);
   const { pid } = agent ?? {};
   const user = unit?.user ?? '';
   if (agent === undefined) {
-    const flags = flagsOf(unit?.words ?? ['run', `-config-dir=${directory}`], '/');
-    const env = unit?.env ?? ownEnv;
+    const flags = await flagsOf(unit?.words ?? ['run', `-config-dir=${directory}`], '/', context);
+    const env = unit?.env ?? context.env;
     return {
       isService: unit !== undefined,
       user,
@@ -50,7 +52,7 @@ export function launchOf(directory: string, ownEnv: Environment): Launch {
       workingDirectory: '/',
     };
   }
-  const flags = flagsOf(agent.words, agent.directory);
+  const flags = await flagsOf(agent.words, agent.directory, context);
   return {
     isService: unit !== undefined,
     user,
@@ -73,9 +75,9 @@ function isGenuine({ pid, isUnit }: ProcessEntry, directory: string): boolean {
   }
 }
 
-function flagsOf(words: readonly string[], from: string): readonly GivenFlag[] {
+async function flagsOf(words: readonly string[], from: string, context: SetupContext): Promise<GivenFlag[]> {
   const start = words.findIndex((word) => word === 'run' || word === 'agent') + 1;
-  return splitLine(words.slice(start), runFlags(), false).given.map(({ name, value }) => ({
+  return (await context.parseAgentFlags(words.slice(start))).map(({ name, value }) => ({
     name,
     value: /-(?:file|dir|socket)$|^snapshot$/.test(name) && value !== '' ? resolve(from, value) : value,
   }));

@@ -3,10 +3,10 @@ import { existsSync, readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { readKeyringFile } from '../../agent/config/files/keyring-file.ts';
 import { FRAGMENT_NAME } from '../../agent/config/saved-join.ts';
-import { failure } from '../../cli/command.ts';
+import { failure } from '../../base/errors.ts';
 import { hostAddresses } from '../../runtime/network/interfaces.ts';
 import { decodeText } from '../../system/files/decode-text.ts';
-import type { Wish } from '../request.ts';
+import type { SetupRequest } from '../request.ts';
 import type { AgentState, Host } from './host.ts';
 import { savedPeers } from './saved-state.ts';
 
@@ -33,7 +33,7 @@ export interface Facts {
   readonly localIps: readonly string[];
 }
 
-export function gatherFacts(host: Host, agent: AgentState | undefined, mode: Wish['mode']): Facts {
+export function gatherFacts(host: Host, agent: AgentState | undefined, mode: SetupRequest['mode']): Facts {
   const { directory, config, launch } = host;
   const usesKeyring = mode !== 'address' && config.encryptKey === undefined && !launch.hasHiddenKey;
   const path = resolve(launch.workingDirectory, config.values.keyring_file || join(directory, KEYRING_NAME));

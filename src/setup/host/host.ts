@@ -8,13 +8,15 @@ import type { SourceFile } from '../../agent/config/read/file.ts';
 import { NO_PORT } from '../../agent/config/validate/address.ts';
 import { ipText } from '../../base/address.ts';
 import { decodeBase64 } from '../../base/base64.ts';
-import { messageOf } from '../../base/errors.ts';
+import { failure, messageOf } from '../../base/errors.ts';
 import type { Address } from '../../base/machine.ts';
-import { type AgentClient, type CommandContext, explained, failure } from '../../cli/command.ts';
 import type { MemberInfo } from '../../events/event.ts';
+import { explained } from '../../servers/rpc/client/advice.ts';
+import type { AgentClient } from '../../servers/rpc/client/client.ts';
 import { RpcClient } from '../../servers/rpc/client/client.ts';
 import { DEFAULT_RPC_ADDRESS, defaultSocketPath } from '../../servers/rpc/socket-path.ts';
 import { sleep } from '../../system/timers.ts';
+import type { SetupContext } from '../context.ts';
 import { type Launch, launchOf } from './agent-command-line.ts';
 
 /** Reads the configuration of a directory and the state of the agent that uses it. Changes nothing. */
@@ -48,8 +50,8 @@ export function addressOf({ addr, port }: MemberInfo): Address {
   return { ip: ipText(addr) ?? '', port };
 }
 
-export async function readHost(directory: string, { env }: CommandContext): Promise<Host> {
-  const launch = launchOf(directory, env);
+export async function readHost(directory: string, context: SetupContext): Promise<Host> {
+  const launch = await launchOf(directory, context);
   const { config, error, files } = await readConfiguration(launch.flags, launch.env, systemHost);
   if (config === undefined || error !== undefined) throw invalidConfig(directory, error);
   return { directory, launch, config, files };

@@ -1,10 +1,12 @@
 import { hostPort } from '../../base/address.ts';
-import { messageOf } from '../../base/errors.ts';
+import { failure, messageOf } from '../../base/errors.ts';
 import type { Address } from '../../base/machine.ts';
 import { plural } from '../../base/text.ts';
-import { type AgentClient, type CommandContext, explained, failure } from '../../cli/command.ts';
+import { explained } from '../../servers/rpc/client/advice.ts';
+import type { AgentClient } from '../../servers/rpc/client/client.ts';
 import { ifSupported } from '../../servers/rpc/client/if-supported.ts';
 import { sleep } from '../../system/timers.ts';
+import type { SetupContext } from '../context.ts';
 import { type AgentState, addressOf, type Host, POLL_MS } from '../host/host.ts';
 import type { AddressPlan } from '../plan/advertise-address.ts';
 import { type Answer, type Credentials, probe } from './probe.ts';
@@ -24,11 +26,11 @@ const MAX_UDP_DELAY_MS = 3_000;
 
 export class Admission {
   readonly #credentials: Credentials;
-  readonly #out: CommandContext['out'];
+  readonly #out: SetupContext['out'];
   #answer: Answer;
   #reservedSince: number | undefined;
 
-  constructor(credentials: Credentials, answer: Answer, { out }: CommandContext) {
+  constructor(credentials: Credentials, answer: Answer, { out }: SetupContext) {
     this.#credentials = credentials;
     this.#answer = answer;
     this.#out = out;

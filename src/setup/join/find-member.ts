@@ -1,18 +1,19 @@
 import { DEFAULT_BIND_PORT } from '../../agent/config/validate/address.ts';
 import { hostPort } from '../../base/address.ts';
 import { formatDuration } from '../../base/duration.ts';
-import { messageOf } from '../../base/errors.ts';
+import { failure, messageOf } from '../../base/errors.ts';
 import type { Address } from '../../base/machine.ts';
 import { shuffle } from '../../base/random.ts';
-import { type AgentClient, type CommandContext, failure } from '../../cli/command.ts';
-import { givesAdvice } from '../../cli/likely-mistake.ts';
-import { printable } from '../../cli/style.ts';
+import { printable } from '../../base/terminal-escape.ts';
 import { withoutSecrets } from '../../features/discovery/discovery.ts';
 import { expandSources } from '../../features/discovery/sources.ts';
 import { hostAddresses, routableAmong } from '../../runtime/network/interfaces.ts';
 import { resolveJoinEntries } from '../../runtime/network/resolve.ts';
 import { systemRandom } from '../../runtime/system.ts';
+import { givesAdvice } from '../../servers/rpc/client/advice.ts';
+import type { AgentClient } from '../../servers/rpc/client/client.ts';
 import { sleep } from '../../system/timers.ts';
+import type { SetupContext } from '../context.ts';
 import { type AgentState, addressOf, connectTo, type Host, readHost, stateOf } from '../host/host.ts';
 import { type Answer, type Miss, missTexts, type OwnCredentials, probe } from './probe.ts';
 import type { JoinToken } from './token.ts';
@@ -37,7 +38,7 @@ export interface Search {
   readonly timeoutMs: number;
 }
 
-export async function findMember(search: Search, context: CommandContext): Promise<Answer> {
+export async function findMember(search: Search, context: SetupContext): Promise<Answer> {
   const giveUpAt = performance.now() + search.timeoutMs;
   for (let isFirst = true; ; isFirst = false) {
     const result = await attempt(search, context);
@@ -58,7 +59,7 @@ export async function joinOtherAddresses(
   client: AgentClient,
   { credentials, entries, directory }: Search,
   answer: Answer,
-  context: CommandContext,
+  context: SetupContext,
 ): Promise<boolean> {
   const all = await resolved(entries, await readHost(directory, context), [], context);
   const live = async (): Promise<Address[]> =>
@@ -90,7 +91,7 @@ export async function joinOtherAddresses(
 }
 
 /** Without this check, a misspelt name would go unnoticed until the other hosts are gone. Runs no commands. */
-export async function warnOfBadEntries(all: readonly string[], context: CommandContext): Promise<void> {
+export async function warnOfBadEntries(all: readonly string[], context: SetupContext): Promise<void> {
   const problems: string[] = [];
   const entries = all.filter((entry) => !entry.startsWith('exec:'));
   await resolved(entries, undefined, problems, context);
@@ -101,7 +102,7 @@ export async function warnOfBadEntries(all: readonly string[], context: CommandC
 }
 
 /** Returns an answer, or the reasons why there is none. */
-async function attempt(search: Search, context: CommandContext): Promise<Answer | string[]> {
+async function attempt(search: Search, context: SetupContext): Promise<Answer | string[]> {
   const { credentials, entries, directory } = search;
   const hasToken = 'key' in credentials;
   const given = hasToken ? credentials.addresses : [];
@@ -181,7 +182,7 @@ async function overClusterNetwork(
   answer: Answer,
   credentials: Search['credentials'],
   self: string | undefined,
-  context: CommandContext,
+  context: SetupContext,
 ): Promise<Answer> {
   const members = [...answer.members]
     .filter(([, { address, state }]) => state === 'alive' && hostPort(address) !== self)
@@ -214,7 +215,7 @@ async function resolved(
   entries: readonly string[],
   host: Host | undefined,
   problems: string[],
-  { env }: CommandContext,
+  { env }: SetupContext,
 ): Promise<readonly Address[]> {
   const { signal } = new AbortController();
   try {

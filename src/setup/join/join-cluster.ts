@@ -1,11 +1,11 @@
 import { createReadStream } from 'node:fs';
 import { resolve } from 'node:path';
 import { parseDuration } from '../../base/duration.ts';
-import { messageOf } from '../../base/errors.ts';
+import { failure, messageOf, usageError } from '../../base/errors.ts';
+import { readTags } from '../../base/go-values.ts';
 import { holdsToken } from '../../base/token-text.ts';
-import { type CommandContext, failure, readTags, usageError } from '../../cli/command.ts';
-import type { SetupFlags } from '../../cli/commands/setup-flags.ts';
 import { systemText } from '../../system/errors.ts';
+import type { SetupContext, SetupFlags } from '../context.ts';
 import { configuredKeys, connectTo, type Host, readHost } from '../host/host.ts';
 import { type Setup, setUp } from '../set-up.ts';
 import { Admission } from './admission.ts';
@@ -24,7 +24,7 @@ type JoinFlags = SetupFlags &
 export async function joinWithToken(
   args: readonly string[],
   flags: JoinFlags,
-  context: CommandContext,
+  context: SetupContext,
 ): Promise<boolean> {
   try {
     const { source, entries } = splitArguments(args, flags['token-file']);
@@ -41,7 +41,7 @@ export async function joinWithAddresses(
   args: readonly string[],
   host: Host,
   flags: JoinFlags,
-  context: CommandContext,
+  context: SetupContext,
 ): Promise<boolean> {
   const entries = joinEntries(args);
   if (entries.length === 0)
@@ -63,7 +63,7 @@ export async function joinWithAddresses(
 }
 
 /** Keeps a running agent from reporting that it is a healthy cluster of one. */
-async function notifyOfFailure(directory: string, context: CommandContext): Promise<void> {
+async function notifyOfFailure(directory: string, context: SetupContext): Promise<void> {
   const client = await connectTo(await readHost(directory, context));
   await client?.call('join-failed').finally(() => client.close());
 }
@@ -72,7 +72,7 @@ async function join(
   readCredentials: () => Promise<Search['credentials']>,
   entries: readonly string[],
   flags: JoinFlags,
-  context: CommandContext,
+  context: SetupContext,
 ): Promise<boolean> {
   const tags = readTags(flags.tag);
   const timeoutMs = readTimeout(flags.timeout);
@@ -135,11 +135,11 @@ function joinEntries(words: readonly string[]): string[] {
 }
 
 /** Reads the token from `word`, from standard input if the word is `-`, or from `file`. */
-export async function readToken(word: string, file: string, context: CommandContext): Promise<JoinToken> {
+export async function readToken(word: string, file: string, context: SetupContext): Promise<JoinToken> {
   return decodeToken(await tokenText(word, file, context));
 }
 
-async function tokenText(word: string, file: string, context: CommandContext): Promise<string> {
+async function tokenText(word: string, file: string, context: SetupContext): Promise<string> {
   if (holdsToken(file) && !file.includes('/'))
     throw usageError('-token-file takes the path of a file, not the token.');
   const source = file || word;

@@ -2,9 +2,10 @@ import { lookup } from 'node:dns/promises';
 import { hostPort, ipBytes, ipText } from '../../base/address.ts';
 import { splitHostPort } from '../../base/host-port.ts';
 import type { Address } from '../../base/machine.ts';
-import type { AgentClient, CommandContext } from '../../cli/command.ts';
-import { printable } from '../../cli/style.ts';
+import { printable } from '../../base/terminal-escape.ts';
+import type { AgentClient } from '../../servers/rpc/client/client.ts';
 import { within } from '../../system/timers.ts';
+import type { SetupContext } from '../context.ts';
 import type { Candidate } from './unreachable-member.ts';
 
 const MAX_LOOKUP_MS = 1_000;
@@ -20,7 +21,7 @@ export async function checkJoin(
   client: AgentClient,
   entries: readonly string[],
   count: number,
-  context: CommandContext,
+  context: SetupContext,
 ): Promise<void> {
   const members = (await client.members())
     .filter(({ status }) => status === 'alive' || status === 'failed')
@@ -64,7 +65,7 @@ export async function checkJoin(
 export function warnOfSharedAddress(
   own: Candidate,
   alive: readonly Candidate[],
-  out: CommandContext['out'],
+  out: SetupContext['out'],
 ): void {
   const place = hostPort(own.address);
   const twin = alive.find(({ name, address }) => name !== own.name && hostPort(address) === place);
@@ -78,7 +79,7 @@ async function checkAdvertised(
   ownIp: string,
   contacted: readonly Address[],
   members: readonly Candidate[],
-  context: CommandContext,
+  context: SetupContext,
 ): Promise<boolean> {
   const { isOnThisHost, warnOfUnreachableMember } = await import('./unreachable-member.ts');
   // What this host can reach says nothing about an agent on another host.

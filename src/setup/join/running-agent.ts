@@ -1,8 +1,8 @@
-import { messageOf } from '../../base/errors.ts';
-import { type AgentClient, type CommandContext, explained, failure } from '../../cli/command.ts';
-import type { GivenFlag } from '../../cli/flags.ts';
-import { givesAdvice } from '../../cli/likely-mistake.ts';
+import { failure, messageOf } from '../../base/errors.ts';
+import { explained, givesAdvice } from '../../servers/rpc/client/advice.ts';
+import type { AgentClient } from '../../servers/rpc/client/client.ts';
 import { joinAdvice } from '../../servers/rpc/client/join-advice.ts';
+import type { GivenFlag, SetupContext } from '../context.ts';
 import { checkJoin } from './running-agent-warnings.ts';
 
 interface AgentJoin {
@@ -17,7 +17,7 @@ interface AgentJoin {
 export async function joinRunningAgent(
   client: AgentClient,
   { args, replay, json, lateFlags }: AgentJoin,
-  context: CommandContext,
+  context: SetupContext,
 ): Promise<boolean> {
   const { out } = context;
   const alive = async () =>

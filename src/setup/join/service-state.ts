@@ -2,13 +2,12 @@ import { readdirSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { FRAGMENT_NAME } from '../../agent/config/saved-join.ts';
 import { tryOr } from '../../base/try-or.ts';
-import type { CommandContext } from '../../cli/command.ts';
-import { DEFAULT_CONFIG_DIR } from '../../cli/commands/recipe/flags.ts';
-import type { SetupFlags } from '../../cli/commands/setup-flags.ts';
-import { isUnreachable } from '../../cli/connect.ts';
+import { isUnreachable } from '../../servers/rpc/client/advice.ts';
 import { codeOf } from '../../system/errors.ts';
+import { DEFAULT_CONFIG_DIR } from '../../system/systemd/installed-unit.ts';
 import { unitProperties } from '../../system/systemd/systemctl.ts';
 import { sleep } from '../../system/timers.ts';
+import type { SetupContext, SetupFlags } from '../context.ts';
 import { refuseAfterLeave } from '../former-cluster/former-cluster.ts';
 import { readFragment } from '../host/facts.ts';
 import { type Host, readHost } from '../host/host.ts';
@@ -27,7 +26,7 @@ const STARTED_BY = ['WantedBy', 'RequiredBy', 'BoundBy', 'UpheldBy', 'TriggeredB
  * Returns the host if it is new, or if its service is running. Any other agent was stopped for a reason that this command
  * does not know. Throws if the host has left its cluster.
  */
-export async function hostToSetUp(flags: SetupFlags, context: CommandContext): Promise<Host | undefined> {
+export async function hostToSetUp(flags: SetupFlags, context: SetupContext): Promise<Host | undefined> {
   const unit = await unitProperties('LoadState', 'ActiveState', 'Job').catch(() => undefined);
   if (unit?.LoadState !== 'loaded') return undefined;
   const host = await readHost(resolve(flags['config-dir']), context);
@@ -74,14 +73,14 @@ export function savedAddresses(directory: string): readonly unknown[] {
 }
 
 /** Warns that a leave lasts only until the next start, if `join` has saved an address. */
-export function warnOfSavedAddresses({ out }: CommandContext, directory = DEFAULT_CONFIG_DIR): void {
+export function warnOfSavedAddresses({ out }: SetupContext, directory = DEFAULT_CONFIG_DIR): void {
   if (savedAddresses(directory).length === 0) return;
   out.error(
     `Warning: ${join(directory, FRAGMENT_NAME)} sets 'retry_join', so the agent rejoins at its next start. To keep this host out of the cluster, run 'sudo systemctl disable reeve', or remove that key. To return to this cluster, run 'sudo systemctl enable --now reeve'. To move to another cluster, run 'sudo reeve join -new-cluster' with its token or a member's address.`,
   );
 }
 
-export async function warnUnlessStartedAtBoot({ out }: CommandContext): Promise<void> {
+export async function warnUnlessStartedAtBoot({ out }: SetupContext): Promise<void> {
   const unit = await unitProperties('ActiveState', 'UnitFileState', ...STARTED_BY).catch(() => undefined);
   if (unit?.ActiveState !== 'active' || unit.UnitFileState === 'enabled') return;
   // A link in /run is gone after a reboot.

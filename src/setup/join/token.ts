@@ -3,8 +3,10 @@ import type { JoinInfo } from '../../api/join-info.ts';
 import { ipBytes, ipText, parseHostPort } from '../../base/address.ts';
 import { decodeBase64 } from '../../base/base64.ts';
 import { bytesOfText, textOfBytes } from '../../base/bytes.ts';
+import { failure } from '../../base/errors.ts';
 import type { Address } from '../../base/machine.ts';
-import { type AgentClient, explained, failure } from '../../cli/command.ts';
+import { explained } from '../../servers/rpc/client/advice.ts';
+import type { AgentClient } from '../../servers/rpc/client/client.ts';
 import { ifSupported } from '../../servers/rpc/client/if-supported.ts';
 
 /**

@@ -1,10 +1,10 @@
 import { setMaxListeners } from 'node:events';
 import { hostPort } from '../../base/address.ts';
 import type { Address } from '../../base/machine.ts';
-import type { CommandContext } from '../../cli/command.ts';
-import { printable } from '../../cli/style.ts';
+import { printable } from '../../base/terminal-escape.ts';
 import { hostAddresses } from '../../runtime/network/interfaces.ts';
 import { startTimer, within } from '../../system/timers.ts';
+import type { SetupContext } from '../context.ts';
 import { type Credentials, ping, probe } from './probe.ts';
 
 const MAX_MEMBERS = 64;
@@ -28,7 +28,7 @@ export async function warnOfUnreachableMember(
   contacted: readonly Address[],
   members: readonly Candidate[],
   credentials: Credentials,
-  { out }: CommandContext,
+  { out }: SetupContext,
 ): Promise<boolean> {
   const candidates = await withoutDead(contacted, members, credentials);
   const done = new AbortController();

@@ -1,11 +1,10 @@
 import { isDeepStrictEqual } from 'node:util';
-import { failure } from '../../cli/command.ts';
-import type { SetupFlags } from '../../cli/commands/setup-flags.ts';
-import type { GivenFlag } from '../../cli/flags.ts';
+import { failure } from '../../base/errors.ts';
 import { ephemeralTags } from '../../events/ephemeral.ts';
+import type { GivenFlag, SetupFlags } from '../context.ts';
 import type { Facts } from '../host/facts.ts';
 import { type AgentState, addressOf, type Host } from '../host/host.ts';
-import type { Wish } from '../request.ts';
+import type { SetupRequest } from '../request.ts';
 import { seedWarnings, withSeeds } from './join-addresses.ts';
 import { type KeyPlan, planKeys } from './keys.ts';
 
@@ -28,35 +27,38 @@ export interface Decision extends KeyPlan {
  * True if the host already belongs to the answering cluster, so that a repeated `join -new-cluster` has nothing to drop.
  * One saved peer is no proof, because that peer may have moved there while this host was stopped.
  */
-export function hasMoved({ host, agent, savedPeers }: Facts, wish: Wish): boolean {
-  if (wish.mode === 'init') return false;
+export function hasMoved({ host, agent, savedPeers }: Facts, request: SetupRequest): boolean {
+  if (request.mode === 'init') return false;
   const isListed = ({ name, ip }: Facts['savedPeers'][number]): boolean =>
-    wish.answer.addresses.get(name)?.ip === ip;
+    request.answer.addresses.get(name)?.ip === ip;
   const live = agent?.peers.filter(({ status }) => status === 'alive') ?? [];
-  if (!wish.answer.addresses.has(agent?.name ?? host.config.nodeName)) return false;
+  if (!request.answer.addresses.has(agent?.name ?? host.config.nodeName)) return false;
   if (live.length === 0) return savedPeers.length > 0 && savedPeers.every(isListed);
   return live.some(
     (one) =>
-      wish.answer.members.get(one.name)?.state === 'alive' && isListed({ name: one.name, ...addressOf(one) }),
+      request.answer.members.get(one.name)?.state === 'alive' &&
+      isListed({ name: one.name, ...addressOf(one) }),
   );
 }
 
-export function decide(facts: Facts, wish: Wish): Decision {
+export function decide(facts: Facts, request: SetupRequest): Decision {
   const { host, keyringPath, fragment: before, fragmentPath: path } = facts;
-  const keys = planKeys(facts, wish);
-  const after = withSeeds(facts, wish, keys.replacesKeys);
-  const addressFlags = setAddressKeys(after, host, path, wish.flags);
+  const keys = planKeys(facts, request);
+  const after = withSeeds(facts, request, keys.replacesKeys);
+  const addressFlags = setAddressKeys(after, host, path, request.flags);
   if (keyringPath !== undefined && host.config.values.keyring_file === '')
     after['keyring_file'] = keyringPath;
-  if (wish.mode === 'token' && wish.token.label !== host.config.label) after['label'] = wish.token.label;
-  if (wish.newCluster && after['label'] === '') delete after['label'];
-  if (wish.tags.size > 0) after['tags'] = { ...(before['tags'] as object), ...Object.fromEntries(wish.tags) };
-  if (wish.ephemeral) after['ephemeral'] = true;
+  if (request.mode === 'token' && request.token.label !== host.config.label)
+    after['label'] = request.token.label;
+  if (request.newCluster && after['label'] === '') delete after['label'];
+  if (request.tags.size > 0)
+    after['tags'] = { ...(before['tags'] as object), ...Object.fromEntries(request.tags) };
+  if (request.ephemeral) after['ephemeral'] = true;
   const text = `${JSON.stringify(after, null, 2)}\n`;
   return {
     ...keys,
     addressFlags,
-    warnings: seedWarnings(facts, wish),
+    warnings: seedWarnings(facts, request),
     fragment: isDeepStrictEqual(before, after) ? undefined : { path, text },
   };
 }
@@ -92,15 +94,15 @@ export type Step = 'start' | 'restart' | 'reload';
 /** @param ip the address that the host will advertise */
 export function stepFor(
   agent: AgentState | undefined,
-  wish: Wish,
+  request: SetupRequest,
   plan: Decision,
   ip: string | undefined,
 ): Step | undefined {
-  const { tags, ephemeral } = wish;
-  if (agent === undefined || wish.newCluster) return 'start';
+  const { tags, ephemeral } = request;
+  if (agent === undefined || request.newCluster) return 'start';
   // A reload changes neither the keys nor the address.
   const moves = ip !== undefined && agent.self !== undefined && addressOf(agent.self).ip !== ip;
-  if ((agent.keys.length === 0 && wish.mode !== 'address') || plan.replacesKeys || moves) return 'restart';
+  if ((agent.keys.length === 0 && request.mode !== 'address') || plan.replacesKeys || moves) return 'restart';
   const lacksTag = [...tags, ...ephemeralTags(ephemeral)].some(
     ([name, value]) => agent.self?.tags.get(name) !== value,
   );

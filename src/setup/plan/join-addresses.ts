@@ -1,7 +1,7 @@
 import { hostPort, parseHostPort } from '../../base/address.ts';
 import type { Facts } from '../host/facts.ts';
 import type { Host } from '../host/host.ts';
-import type { Joining, Wish } from '../request.ts';
+import type { Joining, SetupRequest } from '../request.ts';
 
 /** Decides which join addresses (seeds) a host saves. The functions are pure. */
 
@@ -9,52 +9,56 @@ import type { Joining, Wish } from '../request.ts';
 export const JOIN_KEYS = ['retry_join', 'start_join', 'anchors', 'discover'] as const;
 
 /** Returns the fragment with the join addresses that the host needs. */
-export function withSeeds(facts: Facts, wish: Wish, replacesKeys: boolean): Record<string, unknown> {
+export function withSeeds(
+  facts: Facts,
+  request: SetupRequest,
+  replacesKeys: boolean,
+): Record<string, unknown> {
   const fragment = { ...facts.fragment };
-  if (wish.newCluster) for (const key of JOIN_KEYS) delete fragment[key];
-  const stale = staleSeeds(facts, wish);
+  if (request.newCluster) for (const key of JOIN_KEYS) delete fragment[key];
+  const stale = staleSeeds(facts, request);
   for (const key of JOIN_KEYS) {
     const saved = entriesOf(fragment[key]);
     if (saved.some((entry) => stale.includes(entry)))
       fragment[key] = saved.filter((entry) => !stale.includes(entry));
   }
-  const configured = wish.newCluster ? [] : facts.host.config.values.retry_join;
-  const seeds = newSeeds(facts, wish, replacesKeys);
+  const configured = request.newCluster ? [] : facts.host.config.values.retry_join;
+  const seeds = newSeeds(facts, request, replacesKeys);
   if (seeds.some((seed) => !configured.includes(seed)))
     fragment['retry_join'] = [...new Set([...seeds, ...entriesOf(fragment['retry_join'])])];
   return fragment;
 }
 
-function newSeeds({ host, agent }: Facts, wish: Wish, replacesKeys: boolean): readonly string[] {
+function newSeeds({ host, agent }: Facts, request: SetupRequest, replacesKeys: boolean): readonly string[] {
   const remembersPeers = host.launch.isService && host.config.values.state_dir !== '';
-  switch (wish.mode) {
+  switch (request.mode) {
     case 'init':
       return [];
     case 'address':
       // A running service would report a new join address as a change that needs a restart.
-      return agent !== undefined && remembersPeers && !wish.newCluster ? [] : wish.entries;
+      return agent !== undefined && remembersPeers && !request.newCluster ? [] : request.entries;
     case 'token':
       // The command itself joins the service. The token's seeds would undo a later `reeve leave`.
-      if (remembersPeers) return wish.entries;
+      if (remembersPeers) return request.entries;
       // A member needs no seeds either. The agent tries its seeds in turn, and a dead seed takes ten seconds.
-      if (agent !== undefined && agent.keys.length > 0 && !replacesKeys) return wish.entries;
-      return [hostPort(wish.answer.address), ...wish.entries, ...wish.token.addresses.map(hostPort)];
+      if (agent !== undefined && agent.keys.length > 0 && !replacesKeys) return request.entries;
+      return [hostPort(request.answer.address), ...request.entries, ...request.token.addresses.map(hostPort)];
   }
 }
 
 /** A purge or an image can leave another cluster's addresses on a new host. Its agent would merge the two clusters. */
-function staleSeeds({ host, agent, fragment }: Facts, wish: Wish): string[] {
-  if (wish.mode !== 'address' || agent !== undefined) return [];
+function staleSeeds({ host, agent, fragment }: Facts, request: SetupRequest): string[] {
+  if (request.mode !== 'address' || agent !== undefined) return [];
   return JOIN_KEYS.flatMap((key) => entriesOf(fragment[key])).filter(
-    (entry) => literalAddress(entry, host) !== undefined && !leadsToCluster(entry, host, wish),
+    (entry) => literalAddress(entry, host) !== undefined && !leadsToCluster(entry, host, request),
   );
 }
 
 /** Names the join addresses that a new host drops, and those that it keeps although they may lead to another cluster. */
-export function seedWarnings(facts: Facts, wish: Wish): string[] {
+export function seedWarnings(facts: Facts, request: SetupRequest): string[] {
   const { host, agent, fragmentPath } = facts;
-  if (wish.mode !== 'address' || wish.newCluster || agent !== undefined) return [];
-  const stale = staleSeeds(facts, wish);
+  if (request.mode !== 'address' || request.newCluster || agent !== undefined) return [];
+  const stale = staleSeeds(facts, request);
   const kept = JOIN_KEYS.flatMap((key) => {
     const saved = entriesOf(facts.fragment[key]);
     const inFiles = fileEntries(host, key).flatMap(({ path, value }) =>
@@ -65,7 +69,7 @@ export function seedWarnings(facts: Facts, wish: Wish): string[] {
       .map((entry) => ({ entry, path: "the agent's flags or environment" }));
     return [...inFiles, ...others]
       .filter(({ entry, path }) => !(path === fragmentPath && stale.includes(entry)))
-      .filter(({ entry }) => !leadsToCluster(entry, host, wish))
+      .filter(({ entry }) => !leadsToCluster(entry, host, request))
       .map(({ entry, path }) => `${entry} ('${key}' in ${path})`);
   });
   return [

@@ -1,9 +1,9 @@
 import { equalBytes } from '../../base/bytes.ts';
-import { failure } from '../../cli/command.ts';
+import { failure } from '../../base/errors.ts';
 import type { Facts } from '../host/facts.ts';
 import type { AgentState, Host } from '../host/host.ts';
 import { type JoinToken, MIGRATION } from '../join/token.ts';
-import type { TokenWish, Wish } from '../request.ts';
+import type { SetupRequest, TokenRequest } from '../request.ts';
 import { entriesOf, fileEntries } from './join-addresses.ts';
 import { mustReplaceKeys } from './replace-key.ts';
 
@@ -15,27 +15,27 @@ export interface KeyPlan {
   readonly replacesKeys: boolean;
 }
 
-export function planKeys(facts: Facts, wish: Wish): KeyPlan {
-  switch (wish.mode) {
+export function planKeys(facts: Facts, request: SetupRequest): KeyPlan {
+  switch (request.mode) {
     case 'address':
       return { keyring: undefined, replacesKeys: false };
     case 'init':
       if (facts.agent !== undefined) refuseOtherCluster(facts.agent, undefined);
-      return withKey(facts, facts.randomKey, wish.newCluster);
+      return withKey(facts, facts.randomKey, request.newCluster);
     case 'token':
-      return withToken(facts, wish);
+      return withToken(facts, request);
   }
 }
 
-function withToken(facts: Facts, wish: TokenWish): KeyPlan {
+function withToken(facts: Facts, request: TokenRequest): KeyPlan {
   const { host, agent, savedKeys, keyringPath = '' } = facts;
   const { encryptKey, label } = host.config;
-  const { token } = wish;
-  const replacesKeys = wish.newCluster || (wish.force && mustReplaceKeys(facts, wish));
+  const { token } = request;
+  const replacesKeys = request.newCluster || (request.force && mustReplaceKeys(facts, request));
   if (agent !== undefined) refuseOtherCluster(agent, replacesKeys ? undefined : token);
   if (savedKeys !== undefined && !replacesKeys) refuseOtherKey(savedKeys, token, keyringPath);
   if (encryptKey !== undefined) refuseOtherKey([encryptKey], token, keySource(host));
-  const labels = wish.newCluster ? operatorLabels(facts) : [label];
+  const labels = request.newCluster ? operatorLabels(facts) : [label];
   for (const one of labels) if (one !== '') refuseOtherLabel(one, token);
   return withKey(facts, token.key, replacesKeys);
 }

@@ -4,17 +4,17 @@ import { systemHost } from '../../agent/config/host.ts';
 import { readConfiguration } from '../../agent/config/load.ts';
 import { startErrors } from '../../agent/inspect/start-errors.ts';
 import { hostPort } from '../../base/address.ts';
+import { failure } from '../../base/errors.ts';
 import type { Address } from '../../base/machine.ts';
+import { printable } from '../../base/terminal-escape.ts';
 import { tryOr } from '../../base/try-or.ts';
-import { failure } from '../../cli/command.ts';
-import type { GivenFlag } from '../../cli/flags.ts';
-import { printable } from '../../cli/style.ts';
 import { writableByOthers } from '../../system/files/safe-path.ts';
 import { ownerOfPort } from '../../system/programs/processes.ts';
-import { launchOf } from '../host/agent-command-line.ts';
+import type { GivenFlag } from '../context.ts';
+import { agentProcessOf } from '../host/agent-command-line.ts';
 import type { Facts } from '../host/facts.ts';
 import { type Host, invalidConfig } from '../host/host.ts';
-import type { Wish } from '../request.ts';
+import type { SetupRequest } from '../request.ts';
 import { type AddressPlan, planAddress } from './advertise-address.ts';
 import { type Decision, decide, type Step, stepFor } from './decide.ts';
 
@@ -25,22 +25,22 @@ export interface Plan extends Decision {
   readonly step: Step | undefined;
 }
 
-export async function planSetup(facts: Facts, wish: Wish): Promise<Plan> {
+export async function planSetup(facts: Facts, request: SetupRequest): Promise<Plan> {
   const { host, agent, fragmentPath } = facts;
-  const decision = decide(facts, wish);
+  const decision = decide(facts, request);
   const { keyring, addressFlags } = decision;
   if (keyring !== undefined) refuseForeignKeyring(host, keyring.path);
-  const next = await refuseUnusable(host, fragmentPath, wish.tags, keyring !== undefined, addressFlags);
+  const next = await refuseUnusable(host, fragmentPath, request.tags, keyring !== undefined, addressFlags);
   if (agent === undefined && host.launch.isService) refuseBusyPort(host, next.bind);
-  const address = planAddress(next, agent, wish.mode === 'init' ? undefined : wish.answer);
-  return { ...decision, address, step: stepFor(agent, wish, decision, address.ip) };
+  const address = planAddress(next, agent, request.mode === 'init' ? undefined : request.answer);
+  return { ...decision, address, step: stepFor(agent, request, decision, address.ip) };
 }
 
 /** Otherwise, the service would restart indefinitely, and only its journal would show the cause. */
-export function refuseBusyPort({ directory, launch }: Host, bind: Address): void {
+export function refuseBusyPort({ directory }: Host, bind: Address): void {
   const owner = ownerOfPort(bind, ['tcp', 'udp']);
   // The service itself may have started in the meantime.
-  if (owner === undefined || launchOf(directory, launch.env).pid !== undefined) return;
+  if (owner === undefined || agentProcessOf(directory) !== undefined) return;
   throw failure(
     `The gossip port ${bind.port} is already in use by ${printable(owner)}, so the agent cannot start. Nothing was changed. Stop that program, or set another port in a file in ${directory}, such as { "bind": "${hostPort({ ...bind, port: bind.port + 1 })}" }, and repeat this command. If the members use different ports, give join addresses as HOST:PORT.`,
   );
@@ -64,7 +64,7 @@ function refuseForeignKeyring({ config, directory, launch: { user } }: Host, pat
 export async function refuseUnusable(
   host: Host,
   path: string,
-  tags: Wish['tags'],
+  tags: SetupRequest['tags'],
   isKeyringNew: boolean,
   more: readonly GivenFlag[],
 ) {
@@ -90,8 +90,8 @@ export async function refuseUnusable(
 function refuseOverriddenTags(
   { directory, files }: Host,
   path: string,
-  tags: Wish['tags'],
-  effective: Wish['tags'],
+  tags: SetupRequest['tags'],
+  effective: SetupRequest['tags'],
 ): void {
   const later = files
     .filter((file) => dirname(file.path) === directory && file.path > path)

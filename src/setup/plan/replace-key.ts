@@ -1,13 +1,13 @@
 import { hostPort } from '../../base/address.ts';
 import { equalBytes } from '../../base/bytes.ts';
-import { failure } from '../../cli/command.ts';
+import { failure } from '../../base/errors.ts';
 import type { Facts } from '../host/facts.ts';
 import { addressOf, type Host } from '../host/host.ts';
 import type { Answer } from '../join/probe.ts';
-import type { TokenWish } from '../request.ts';
+import type { TokenRequest } from '../request.ts';
 
 /** Decides whether `join -force` replaces this host's keys. Throws if the keys differ but must not be replaced. */
-export function mustReplaceKeys(facts: Facts, { token, answer }: TokenWish): boolean {
+export function mustReplaceKeys(facts: Facts, { token, answer }: TokenRequest): boolean {
   const { host, agent, savedKeys: saved } = facts;
   const { encryptKey } = host.config;
   const keys = [...(saved ?? []), ...(agent?.keys ?? []), ...(encryptKey ? [encryptKey] : [])];

@@ -10,10 +10,9 @@ import {
 } from 'node:fs';
 import { resolve } from 'node:path';
 import { shellWord } from '../../base/text.ts';
-import { DEFAULT_CONFIG_DIR } from '../../cli/commands/recipe/flags.ts';
 import { codeOf } from '../errors.ts';
 import { APPLY_DROP_INS, pendingDropIns } from '../systemd/drop-ins.ts';
-import { hasServiceUnit } from '../systemd/installed-unit.ts';
+import { DEFAULT_CONFIG_DIR, hasServiceUnit } from '../systemd/installed-unit.ts';
 import { readServiceRecord } from '../systemd/service-record.ts';
 import { startedAt } from './processes.ts';
 

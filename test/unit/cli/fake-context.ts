@@ -99,6 +99,8 @@ export function fakeContext(world: FakeWorld = {}) {
     screen: { ...PIPE, ...world.screen },
     stdin: () => world.stdin ?? Readable.from([]),
     connect: world.connect ?? (async () => client),
+    parseAgentFlags: async (words) =>
+      (await import('../../../src/cli/commands/run.ts')).parseAgentFlags(words),
     complete: (shell, typed) => answerShell(shell, typed, context),
     interrupted: () => world.interrupted ?? new AbortController().signal,
   };

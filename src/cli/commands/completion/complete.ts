@@ -1,4 +1,5 @@
 import { networkInterfaces } from 'node:os';
+import { DEFAULT_CONFIG_DIR } from '../../../system/systemd/installed-unit.ts';
 import { within } from '../../../system/timers.ts';
 import { flagOf, splitLine } from '../../argv.ts';
 import type { AgentClient, Command, CommandContext } from '../../command.ts';
@@ -7,7 +8,6 @@ import type { Flag, GivenFlag, Offer, SourceName } from '../../flags.ts';
 import { completions } from '../../program.ts';
 import { printable } from '../../style.ts';
 import { commandsBelow, loadCommand, nameOf } from '../index.ts';
-import { DEFAULT_CONFIG_DIR } from '../recipe/flags.ts';
 import type { Shell } from './scripts.ts';
 
 export type Completion =

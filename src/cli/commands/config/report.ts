@@ -2,12 +2,11 @@ import { type Diagnostic, excerpt, positionText, withHint } from '../../../agent
 import type { SourceFile } from '../../../agent/config/read/file.ts';
 import { flagsForPaths } from '../../../agent/config/read/flags.ts';
 import type { Inspection } from '../../../agent/inspect/inspect.ts';
-import { hasServiceUnit } from '../../../system/systemd/installed-unit.ts';
+import { DEFAULT_CONFIG_DIR, hasServiceUnit } from '../../../system/systemd/installed-unit.ts';
 import type { CommandContext } from '../../command.ts';
 import type { FlagTable, GivenFlag } from '../../flags.ts';
 import { wantsColours } from '../../screen.ts';
 import { type Palette, palette } from '../../style.ts';
-import { DEFAULT_CONFIG_DIR } from '../recipe/flags.ts';
 import { runFlags } from '../run.ts';
 
 interface Terminal {

@@ -1,5 +1,6 @@
 import { messageOf } from '../../../base/errors.ts';
 import type { KeyReport, KeyRequest } from '../../../base/requests.ts';
+import { givesAdvice } from '../../../servers/rpc/client/advice.ts';
 import {
   type AgentClient,
   type CommandContext,
@@ -13,7 +14,6 @@ import {
 import { FORMAT_FLAGS, outputFormat, RPC_FLAGS } from '../../flags.ts';
 import { goJson, type Json, sortedByBytes } from '../../format.ts';
 import { serfTable } from '../../layout.ts';
-import { givesAdvice } from '../../likely-mistake.ts';
 import { reportChange } from '../../report-change.ts';
 import { nameText } from '../../style.ts';
 import { saveRequest } from './drift.ts';

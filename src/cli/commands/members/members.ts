@@ -1,4 +1,5 @@
 import { listed } from '../../../base/format.ts';
+import { readTags } from '../../../base/go-values.ts';
 import { shellWord } from '../../../base/text.ts';
 import { MEMBER_STATUSES, type MemberInfo } from '../../../events/event.ts';
 import {
@@ -7,7 +8,6 @@ import {
   defineCommand,
   EXIT,
   explained,
-  readTags,
   withAgent,
 } from '../../command.ts';
 import { FORMAT_FLAGS, outputFormat, RPC_FLAGS } from '../../flags.ts';

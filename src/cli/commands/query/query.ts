@@ -1,8 +1,10 @@
 import { parseDuration } from '../../../base/duration.ts';
+import { readTags } from '../../../base/go-values.ts';
 import type { QueryUntil } from '../../../base/requests.ts';
 import { nearest } from '../../../base/suggest.ts';
 import { plural } from '../../../base/text.ts';
 import type { MemberInfo } from '../../../events/event.ts';
+import { givesAdvice } from '../../../servers/rpc/client/advice.ts';
 import { PING_QUERY } from '../../../servers/rpc/protocol.ts';
 import {
   type AgentClient,
@@ -11,14 +13,12 @@ import {
   EXIT,
   explained,
   failure,
-  readTags,
   usageError,
   withAgent,
 } from '../../command.ts';
 import { FORMAT_FLAGS, RPC_FLAGS } from '../../flags.ts';
 import { flagAsPayload, refuseExtraArguments } from '../../late-flag.ts';
 import {
-  givesAdvice,
   hostAsArgument,
   isOperatorCall,
   mayAddNotes,

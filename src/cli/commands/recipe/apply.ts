@@ -6,12 +6,11 @@ import { agentArguments, unixListenerOf } from '../../../system/programs/process
 import { APPLY_DROP_INS } from '../../../system/systemd/drop-ins.ts';
 import { readServiceRecord } from '../../../system/systemd/service-record.ts';
 import { SERVICE_UNIT, systemctl } from '../../../system/systemd/systemctl.ts';
-import { splitLine } from '../../argv.ts';
 import { type CommandContext, failure } from '../../command.ts';
 import type { FlagValues, RPC_FLAGS } from '../../flags.ts';
 import { requestReload, showReload } from '../reload/request.ts';
 import { reloadService } from '../reload/service.ts';
-import { runFlags } from '../run.ts';
+import { parseAgentFlags } from '../run.ts';
 import { restartService } from '../service-restart/launch.ts';
 import type { EarlierFile } from '../service-restart/task.ts';
 
@@ -78,7 +77,7 @@ export function serviceAgent(): readonly AgentFlags[] {
 export async function processAgent(pid: number, { env }: CommandContext): Promise<AgentFlags | undefined> {
   const socket = unixListenerOf(pid);
   if (socket === undefined) return undefined;
-  const { given } = splitLine(agentArguments(pid), runFlags(), false);
+  const given = parseAgentFlags(agentArguments(pid));
   const { config } = await readConfiguration(given, env, systemHost);
   return { 'rpc-addr': `unix:${socket}`, 'rpc-auth': config?.rpcAuth ?? '' };
 }

@@ -1,6 +1,5 @@
+import { DEFAULT_CONFIG_DIR } from '../../../system/systemd/installed-unit.ts';
 import { type FlagTable, FORMAT_FLAGS } from '../../flags.ts';
-
-export const DEFAULT_CONFIG_DIR = '/etc/reeve';
 
 export const RECIPE_FLAGS = {
   'config-dir': {

@@ -1,5 +1,5 @@
+import { readTags } from '../../../base/go-values.ts';
 import { shellWord } from '../../../base/text.ts';
-import { readTags } from '../../command.ts';
 import type { Mistake } from '../../likely-mistake.ts';
 
 /** Detects `-tag role=web -tag role=api`, where only the last value of the key selects members. */

@@ -1,5 +1,6 @@
 import type { PreviewRecord, RenderRunRecord } from '../../../api/renderers.ts';
 import { messageOf } from '../../../base/errors.ts';
+import { readPairs } from '../../../base/go-values.ts';
 import {
   type AgentClient,
   type CommandContext,
@@ -7,7 +8,6 @@ import {
   EXIT,
   explained,
   failure,
-  readPairs,
   usageError,
   withAgent,
 } from '../../command.ts';

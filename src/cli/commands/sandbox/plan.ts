@@ -4,12 +4,12 @@ import { accessWithoutRecipes, type DropIn, dropInOf, dropInPath } from '../../.
 import { findRecipe } from '../../../recipes/find.ts';
 import { type PlannedFile, planExtra, planRecord } from '../../../recipes/install.ts';
 import { digest, type Installed, installedIn } from '../../../recipes/record.ts';
+import { DEFAULT_CONFIG_DIR } from '../../../system/systemd/installed-unit.ts';
 import { SANDBOX_DROP_IN, SANDBOX_TEXT } from '../../../system/systemd/sandbox-drop-in.ts';
 import { UnitAccess } from '../../../system/systemd/unit-access.ts';
 import { readDropIns } from '../../../system/systemd/unit-files.ts';
 import { failure } from '../../command.ts';
 import { recipeDirectory } from '../../entry.ts';
-import { DEFAULT_CONFIG_DIR } from '../recipe/flags.ts';
 
 export interface SwitchPlan {
   /** The sandbox's drop-in, and the recipes' drop-ins and install records. */

@@ -5,12 +5,12 @@ import { systemHost } from '../../../../src/agent/config/host.ts';
 import { readConfiguration } from '../../../../src/agent/config/load.ts';
 import { ipBytes } from '../../../../src/base/address.ts';
 import { encodeBase64 } from '../../../../src/base/base64.ts';
-import type { SetupFlags } from '../../../../src/cli/commands/setup-flags.ts';
+import type { SetupFlags } from '../../../../src/setup/context.ts';
 import { type Facts, gatherFacts } from '../../../../src/setup/host/facts.ts';
 import type { AgentState } from '../../../../src/setup/host/host.ts';
 import type { Answer } from '../../../../src/setup/join/probe.ts';
 import { type Decision, decide, hasMoved, stepFor } from '../../../../src/setup/plan/decide.ts';
-import type { Wish } from '../../../../src/setup/request.ts';
+import type { SetupRequest } from '../../../../src/setup/request.ts';
 import { folderOfTest } from '../../../support/folder.ts';
 import { member } from '../../cli/fake-context.ts';
 
@@ -34,7 +34,7 @@ const COMMON = {
   newCluster: false,
 };
 const JOINING = { ...COMMON, answer: answerOf({ staging: NEW }) };
-const WISHES = {
+const REQUESTS = {
   init: { ...COMMON, mode: 'init' },
   address: { ...JOINING, mode: 'address', entries: [NEW] },
   token: {
@@ -44,7 +44,7 @@ const WISHES = {
     force: false,
     token: { key: KEYS.token, label: '', addresses: [] },
   },
-} satisfies Record<string, Wish>;
+} satisfies Record<string, SetupRequest>;
 
 interface State {
   readonly files: Record<string, unknown>;
@@ -70,7 +70,7 @@ const STATES = {
   image: { files: { 'cluster.json': { retry_join: [DNS] } } },
 } satisfies Record<string, State>;
 
-async function factsOf({ files: contents, agent }: State, { mode }: Wish): Promise<Facts> {
+async function factsOf({ files: contents, agent }: State, { mode }: SetupRequest): Promise<Facts> {
   const directory = folderOfTest();
   mkdirSync(join(directory, 'state'), { recursive: true });
   for (const [name, content] of Object.entries(contents))
@@ -97,16 +97,16 @@ async function factsOf({ files: contents, agent }: State, { mode }: Wish): Promi
   };
 }
 
-async function outcome(state: State, wish: Wish) {
-  const facts = await factsOf(state, wish);
-  const decision = decide(facts, wish);
+async function outcome(state: State, request: SetupRequest) {
+  const facts = await factsOf(state, request);
+  const decision = decide(facts, request);
   const fragment = decision.fragment ? JSON.parse(decision.fragment.text) : facts.fragment;
   const [key = 'kept'] = Object.entries(KEYS).find(([, one]) => one === decision.keyring?.keys[0]) ?? [];
   return {
     key,
     fragment,
     seeds: fragment.retry_join ?? [],
-    step: stepFor(facts.agent, wish, decision, SELF),
+    step: stepFor(facts.agent, request, decision, SELF),
   };
 }
 
@@ -124,14 +124,14 @@ it.each([
   ['address', 'purged', 'kept', [NEW], 'start'],
   ['address', 'image', 'kept', [NEW, DNS], 'start'],
 ] as const)('mode %s, host %s: key %s, seeds %j, step %s', async (mode, state, key, seeds, step) => {
-  expect(await outcome(STATES[state], WISHES[mode])).toMatchObject({ key, seeds, step });
+  expect(await outcome(STATES[state], REQUESTS[mode])).toMatchObject({ key, seeds, step });
 });
 
 it.each(['running', 'stopped', 'left', 'purged'] as const)(
   "refuses another cluster's token on a %s host",
   async (state) => {
-    await expect(outcome(STATES[state], WISHES.token)).rejects.toThrow('different gossip key');
-    await expect(outcome(STATES[state], { ...WISHES.token, force: true })).rejects.toThrow(
+    await expect(outcome(STATES[state], REQUESTS.token)).rejects.toThrow('different gossip key');
+    await expect(outcome(STATES[state], { ...REQUESTS.token, force: true })).rejects.toThrow(
       'belongs to another cluster',
     );
   },
@@ -147,7 +147,7 @@ it.each([
     agent: { ...AGENT, peers: [] },
   };
   for (const state of [STATES.new, STATES.left, STATES.purged, STATES.image, alone])
-    expect(await outcome(state, { ...WISHES[mode], newCluster: true })).toMatchObject({
+    expect(await outcome(state, { ...REQUESTS[mode], newCluster: true })).toMatchObject({
       key,
       seeds,
       step: 'start',
@@ -155,13 +155,13 @@ it.each([
 });
 
 it("keeps the tags in a move, and replaces the saved label but not the operator's", async () => {
-  const wish: Wish = { ...WISHES.token, newCluster: true };
+  const request: SetupRequest = { ...REQUESTS.token, newCluster: true };
   const files = { 'cluster.json': { label: 'old', tags: { role: 'web' } } };
-  expect((await outcome({ files }, wish)).fragment).toEqual({
+  expect((await outcome({ files }, request)).fragment).toEqual({
     keyring_file: expect.any(String),
     tags: { role: 'web' },
   });
-  await expect(outcome({ files: { ...files, 'a.json': { label: 'old' } } }, wish)).rejects.toThrow(
+  await expect(outcome({ files: { ...files, 'a.json': { label: 'old' } } }, request)).rejects.toThrow(
     "label 'old'",
   );
 });
@@ -171,8 +171,8 @@ it("drops only the fragment's IP addresses outside the cluster, and names what s
   const state: State = {
     files: { 'cluster.json': { retry_join: saved }, 'own.json': { retry_join: [OLD] } },
   };
-  expect((await outcome(state, WISHES.address)).seeds).toEqual([NEW, `${NEW}:7946`, DNS]);
-  expect(decide(await factsOf(state, WISHES.address), WISHES.address).warnings).toEqual([
+  expect((await outcome(state, REQUESTS.address)).seeds).toEqual([NEW, `${NEW}:7946`, DNS]);
+  expect(decide(await factsOf(state, REQUESTS.address), REQUESTS.address).warnings).toEqual([
     ...saved.slice(0, 3).map((entry) => expect.stringContaining(`dropped the saved join address ${entry} `)),
     expect.stringContaining(`also joins ${DNS}`),
     expect.stringMatching(/also joins 10.0.0.1 .*own.json/),
@@ -186,8 +186,8 @@ it.each([
   ['stopped', { db: OLD }, false],
   ['left', { db: OLD, web1: SELF }, false],
 ] as const)('takes a %s host as already moved to the cluster %j: %s', async (state, members, expected) => {
-  const wish: Wish = { ...WISHES.address, answer: answerOf(members) };
-  expect(hasMoved(await factsOf(STATES[state], wish), wish)).toBe(expected);
+  const request: SetupRequest = { ...REQUESTS.address, answer: answerOf(members) };
+  expect(hasMoved(await factsOf(STATES[state], request), request)).toBe(expected);
 });
 
 it.each([
@@ -196,11 +196,18 @@ it.each([
   ['only one of its failed peers is there', 'failed', 'alive', false],
 ] as const)('decides whether a host with two peers has moved if %s', async (_, status, state, expected) => {
   const members = new Map([['db', { address: { ip: OLD, port: 7946 }, state }]]);
-  const wish: Wish = { ...WISHES.address, answer: { ...answerOf({ db: OLD, web1: SELF }), members } };
+  const request: SetupRequest = {
+    ...REQUESTS.address,
+    answer: { ...answerOf({ db: OLD, web1: SELF }), members },
+  };
   const savedPeers = ['other', 'db'].map((name) => ({ name, ip: OLD }));
   const peers = savedPeers.map(({ name }) => member(name, { addr: ipBytes(OLD)!, status }));
-  const facts: Facts = { ...(await factsOf(STATES.running, wish)), agent: { ...AGENT, peers }, savedPeers };
-  expect([hasMoved(facts, wish), hasMoved(facts, WISHES.init)]).toEqual([expected, false]);
+  const facts: Facts = {
+    ...(await factsOf(STATES.running, request)),
+    agent: { ...AGENT, peers },
+    savedPeers,
+  };
+  expect([hasMoved(facts, request), hasMoved(facts, REQUESTS.init)]).toEqual([expected, false]);
 });
 
 it.each([
@@ -210,26 +217,26 @@ it.each([
   ['own.json', { interface: 'lo' }, 'advertise', OLD, false],
   ['own.json', { interface: 'lo' }, 'iface', 'eth9', true],
 ])('if %s has %j, -%s=%s is a conflict: %s', async (file, content, name, value, isConflict) => {
-  const wish: Wish = { ...WISHES.init, flags: { ...COMMON.flags, [name]: value } };
-  const facts = await factsOf({ files: { [file]: content } }, wish);
-  if (isConflict) expect(() => decide(facts, wish)).toThrow(file);
-  else expect(decide(facts, wish).addressFlags).toEqual([{ name, value }]);
+  const request: SetupRequest = { ...REQUESTS.init, flags: { ...COMMON.flags, [name]: value } };
+  const facts = await factsOf({ files: { [file]: content } }, request);
+  if (isConflict) expect(() => decide(facts, request)).toThrow(file);
+  else expect(decide(facts, request).addressFlags).toEqual([{ name, value }]);
 });
 
 it.each([
-  ['a keyless agent that joins by address', { keys: [] }, WISHES.address, SELF, undefined],
-  ['a keyless agent that gets a key', { keys: [] }, WISHES.token, SELF, 'restart'],
-  ['a new address', {}, WISHES.address, NEW, 'restart'],
-  ['an unknown address', {}, WISHES.address, undefined, undefined],
-  ['a tag that the agent has', {}, { ...WISHES.init, tags: new Map([['role', 'web']]) }, SELF, undefined],
+  ['a keyless agent that joins by address', { keys: [] }, REQUESTS.address, SELF, undefined],
+  ['a keyless agent that gets a key', { keys: [] }, REQUESTS.token, SELF, 'restart'],
+  ['a new address', {}, REQUESTS.address, NEW, 'restart'],
+  ['an unknown address', {}, REQUESTS.address, undefined, undefined],
+  ['a tag that the agent has', {}, { ...REQUESTS.init, tags: new Map([['role', 'web']]) }, SELF, undefined],
   [
     'one new tag of two',
     {},
-    { ...WISHES.init, tags: new Map([['role', 'web']]), ephemeral: true },
+    { ...REQUESTS.init, tags: new Map([['role', 'web']]), ephemeral: true },
     SELF,
     'reload',
   ],
-])('chooses the step for %s if the files are correct', (_, agent, wish, ip, step) => {
+])('chooses the step for %s if the files are correct', (_, agent, request, ip, step) => {
   const self = member('web1', { addr: ipBytes(SELF)!, tags: new Map([['role', 'web']]) });
-  expect(stepFor({ ...AGENT, self, ...agent }, wish, { replacesKeys: false } as Decision, ip)).toBe(step);
+  expect(stepFor({ ...AGENT, self, ...agent }, request, { replacesKeys: false } as Decision, ip)).toBe(step);
 });

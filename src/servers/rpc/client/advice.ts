@@ -1,0 +1,50 @@
+import { CodedError, failure, messageOf } from '../../../base/errors.ts';
+
+/** The advice that commands add to the errors of their requests. */
+
+/**
+ * Awaits `work`. If `work` fails, the error message gets the prefix that Serf uses for this command, and a
+ * suggested fix is appended.
+ * @param steps suggested fixes, keyed by error message
+ */
+export async function explained<T>(
+  prefix: string,
+  work: Promise<T>,
+  steps: Readonly<Record<string, string>> = {},
+): Promise<T> {
+  try {
+    return await work;
+  } catch (error) {
+    const text = messageOf(error);
+    const step = Object.hasOwn(steps, text) ? steps[text] : commonStep(text);
+    throw failure(`${prefix}: ${text}${step === undefined ? '' : `; ${step}`}`, error);
+  }
+}
+
+/** The messages are Serf's, and RPC carries no error codes. */
+function commonStep(text: string): string | undefined {
+  if (/^(?:encoded )?user event exceeds /.test(text)) return payloadAdvice('event');
+  return text.startsWith('query exceeds limit') ? payloadAdvice('query') : STEPS[text];
+}
+
+/** The suggested fix for a payload that is too large. */
+export function payloadAdvice(kind: 'event' | 'query'): string {
+  const key = kind === 'event' ? 'user_event_size_limit' : 'query_size_limit';
+  return `the agent's '${key}' sets the limit, and jobs accept up to 1 MiB of input (reeve job run)`;
+}
+
+/** Suggested fixes for errors that any command can get. */
+const STEPS: Readonly<Record<string, string>> = {
+  'Authentication required': 'this agent has an RPC auth key: give the key with -rpc-auth or SERF_RPC_AUTH',
+  'client closed': 'the agent closed the connection: check the agent log',
+  'Unsupported command': 'this command needs a newer reeve agent; this agent is Serf or an older reeve',
+};
+
+export function isUnreachable(error: unknown): boolean {
+  return error instanceof CodedError && error.code === 'ERR_RPC_CONNECT';
+}
+
+/** False if the program is invoked as `serf`, where it keeps Serf's parsing and output. */
+export function givesAdvice({ program }: { readonly program: string }): boolean {
+  return program !== 'serf';
+}
