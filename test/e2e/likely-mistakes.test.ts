@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { symlinkSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { shellWord } from '../../src/base/text.ts';
 import {
   AGENT,
@@ -59,6 +59,9 @@ it.each([
 });
 
 describe('through pipes', () => {
+  // A maintenance that an earlier test has started would cause a note about its replacement.
+  beforeEach(() => piped('maint off'));
+
   it.each([
     ['query q -node=web1', 'query -node=web1 q', 'query -- q -node=web1', "from 'lb': ran"],
     ['query q web1', 'query -node=web1 q', 'query -- q web1', "from 'lb': ran"],
