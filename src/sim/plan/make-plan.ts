@@ -62,11 +62,11 @@ export function makePlan(flags: PlanFlags, file: ScenarioFile, own: OwnConfig | 
   const profile = typed.profile ?? file.profile ?? own?.profile ?? 'lan';
   const timings = { ...PROFILES[profile], ...file.timings };
   const faults = stepsOfFlags(flags.faults, timings, nodes);
-  const stated = [...(file.steps ?? []), ...faults];
+  const declared = [...(file.steps ?? []), ...faults];
   // The sort is stable, so simultaneous steps keep their given order.
-  const steps = [...eventSteps(typed.events, file.steps ?? []), ...stated].sort((a, b) => a.at - b.at);
+  const steps = [...eventSteps(typed.events, file.steps ?? []), ...declared].sort((a, b) => a.at - b.at);
   checkSteps(nodes, steps);
-  checkEnd(stated, durationMs);
+  checkEnd(declared, durationMs);
   const isEncrypted = flags.isEncrypted || file.isEncrypted === true;
   return {
     seed,

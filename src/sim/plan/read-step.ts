@@ -95,8 +95,8 @@ export function actionOf(
   before: string,
 ): PlanAction {
   const readers: Readers<Record<string, unknown>> = KINDS[kind];
-  const stated = readKnown<Record<string, unknown>>(fields, before, readers);
-  return { type: kind, ...DEFAULTS[kind], ...stated } as PlanAction;
+  const decoded = readKnown<Record<string, unknown>>(fields, before, readers);
+  return { type: kind, ...DEFAULTS[kind], ...decoded } as PlanAction;
 }
 
 /** Reads a node selector: 3, "3", "20%", "n4" or ["n4", "n5"]. */
