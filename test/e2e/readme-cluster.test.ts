@@ -160,6 +160,13 @@ onEachSystem("the README's cluster on $name", { timeout: MAX_TEST_MS }, ({ image
     for (const host of all) expect(host.succeed('cat /var/log/cluster.log')).toContain('user\nv42\n');
   });
 
+  it("shows a handler's response to a query", async () => {
+    const [, ask = ''] = blocksUnder('README.md', '## Send an event', 'sh');
+    const [, output = ''] = blocksUnder('README.md', '## Send an event', 'text');
+    const withoutTime = (text: string): string => text.replace(/: up .*/, ': up');
+    expect(withoutTime(await lab.hosts.web1.admin.succeedAsync(ask))).toContain(withoutTime(output));
+  });
+
   // The hosts have no Node.js, so first-handlers.test.ts runs the TypeScript example.
   it.each(['shell', 'python'])(
     'shows the error of a deploy in %s that fails on one host',
