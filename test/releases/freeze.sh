@@ -163,6 +163,14 @@ if has_roster; then
   install -D -m 644 joined/route "$here/$2/conf/route"
 fi
 
+# A host with that route, but with no join address and a new state directory, has no way back to its cluster.
+if grep -rq stateLost "$1/src/agent"; then
+  install -D -t routed joined/route
+  node "$program" run -node=lost -bind=10.0.0.1:7949 -rpc-addr=none -config-dir=routed -state-dir=/mnt/lost >lost.log 2>&1 &
+  await grep stateLost lost/peers.json
+  install -D -m 644 -t "$here/$2/lost" lost/peers.json
+fi
+
 # Records an adopted backend. The member app2 has a backup line, which stays outside the markers.
 if has_adoption; then
   mkdir -p adopted/conf

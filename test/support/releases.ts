@@ -18,6 +18,7 @@ export const RELEASES = [
   '753285d3',
   '0862bf21',
   'f8b4fb69',
+  'be7fa6d5',
 ] as const;
 
 export function releasesSince(first: (typeof RELEASES)[number]): readonly string[] {

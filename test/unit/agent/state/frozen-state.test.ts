@@ -173,3 +173,13 @@ describe.each(releasesSince('fd83e406'))('the state of release %s', (release) =>
     await expect.poll(digests).toEqual([retired, expect.any(String)]);
   });
 });
+
+it.each(releasesSince('be7fa6d5'))(
+  'a host keeps the loss of its peers that release %s recorded',
+  (release) => {
+    const warnings = [];
+    const host = { clock: SYSTEM_CLOCK, stores: testStores(frozenState(release, 'lost'), warnings) };
+    const file = new PeerFile(host, false, [], { isOnlyWayBack: true });
+    expect([file.hasLostPeers, warnings]).toEqual([true, []]);
+  },
+);
