@@ -10,7 +10,7 @@ import { Load } from '../support/lab/load.ts';
 
 /** A load balancer with installed recipes changes its package. Each test continues with the cluster of the one before. */
 
-const PREVIOUS = { commit: 'f8b4fb69', version: '0.12.0' };
+const PREVIOUS = { commit: 'be7fa6d5', version: '0.13.0' };
 const MAX_BUILD_MS = 300_000;
 const WHAT = 'an upgrade with installed recipes';
 const NGINX = '/usr/sbin/nginx';
