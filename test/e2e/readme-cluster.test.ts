@@ -161,8 +161,8 @@ onEachSystem("the README's cluster on $name", { timeout: MAX_TEST_MS }, ({ image
   });
 
   it("shows a handler's response to a query", async () => {
-    const [, ask = ''] = blocksUnder('README.md', '## Send an event', 'sh');
-    const [, output = ''] = blocksUnder('README.md', '## Send an event', 'text');
+    const [ask] = blocksUnder('README.md', '## Send a query', 'sh');
+    const [output] = blocksUnder('README.md', '## Send a query', 'text');
     const withoutTime = (text: string): string => text.replace(/: up .*/, ': up');
     expect(withoutTime(await lab.hosts.web1.admin.succeedAsync(ask))).toContain(withoutTime(output));
   });
