@@ -53,7 +53,8 @@ async function compile(program: string): Promise<string> {
   symlinkSync(ROOT, join(folder, 'node_modules/reeve'));
   writeFileSync(source, program);
   const compiler = [process.execPath, join(ROOT, 'node_modules/typescript/bin/tsc')];
-  const options = '--strict --exactOptionalPropertyTypes --skipLibCheck --module nodenext --target es2022';
+  const options =
+    '--strict --declaration --exactOptionalPropertyTypes --skipLibCheck --module nodenext --target es2022';
   const types = ['--typeRoots', join(ROOT, 'node_modules/@types'), '--types', 'node'];
   const compiled = await runProgram([...compiler, ...options.split(' '), ...types, source], {
     timeoutMs: 80_000,
@@ -62,10 +63,11 @@ async function compile(program: string): Promise<string> {
   return folder;
 }
 
-it("an iterator's type has dropped, which a mock may omit", () =>
+it("an iterator's type has a public name, and has dropped, which a mock may omit", () =>
   compile(`import type { Cluster, ClusterEvent } from 'reeve';
     async function* none(): AsyncIterableIterator<ClusterEvent> {}
     const mock: Pick<Cluster, 'events' | 'subscribe'> = { events: none, subscribe: none };
+    export const inferred = (cluster: Cluster) => cluster.events();
     export const dropped: number = mock.events().dropped ?? 0;`));
 
 describe.each(RELEASES.map((release, index) => [release, `127.228.${index}`]))(
