@@ -173,13 +173,12 @@ export class GuardEvaluator {
     const primaries = primaryStates(unlisted, facts);
     // A former primary (`"fallback": false`) is never kept beside another instance, because both would receive writes.
     const missing = unlisted.filter(
-      ({ name, instance }) =>
-        primaries.get(name) !== 'replaced' && !(instance?.fallback === false && served.has(instance.name)),
+      ({ instance }) => !(instance?.fallback === false && served.has(instance.name)),
     );
     const absent = [...this.#live.observe(this.#time, selection.members), ...missing];
     const withdrawn = new Set(
       absent
-        .filter((one) => primaries.get(one.name) === 'unfit' || absences.isWithdrawn(one, selection))
+        .filter((one) => primaries.get(one.name) === 'withdrawn' || absences.isWithdrawn(one, selection))
         .map(({ name }) => name),
     );
     this.#live.forget(

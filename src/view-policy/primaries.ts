@@ -4,12 +4,11 @@ import type { ClusterFacts } from './types.ts';
 /**
  * The state of a primary (`"fallback": false`) that has a standby and is no longer selected.
  *
- * - `replaced`: another instance of the service is healthy.
- * - `unfit`: its own last report was a failing check or maintenance.
+ * - `withdrawn`: another instance of the service is healthy, or its own last report was a failing check or maintenance.
  * - `unselected`: it is healthy, and its member is alive.
  * - `away`: only its agent is absent, so it may still serve.
  */
-export type PrimaryState = 'replaced' | 'unfit' | 'unselected' | 'away';
+export type PrimaryState = 'withdrawn' | 'unselected' | 'away';
 
 /** Returns the states of the primaries among `missing`, by entry name. All members count, whatever the filter selects. */
 export function primaryStates(
@@ -28,8 +27,8 @@ export function primaryStates(
     // An absent member that was healthy is neither a standby nor a successor.
     const standbys = instances.filter((one) => one !== own && (!one.healthy || alive.has(one.node)));
     if (standbys.length === 0) continue;
-    if (standbys.some(({ healthy }) => healthy)) states.set(entry.name, 'replaced');
-    else if (own?.healthy === false) states.set(entry.name, 'unfit');
+    if (standbys.some(({ healthy }) => healthy) || own?.healthy === false)
+      states.set(entry.name, 'withdrawn');
     else states.set(entry.name, own !== undefined && alive.has(own.node) ? 'unselected' : 'away');
   }
   return states;

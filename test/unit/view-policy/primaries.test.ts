@@ -122,6 +122,13 @@ describe('a primary', () => {
     expect(watch.sees('-a b', 2 * MINUTE, offering(PAIR)).file).toBe('a/db');
   });
 
+  it('stays for min_members only if the healthy instance is outside the filter', () => {
+    const sites = offering('a/db c/db');
+    const watch = serving('db', 'a/db', { minMembers: 1 }).sees('a b c', MINUTE, sites);
+    expect(watch.sees('=a b c', 2 * MINUTE, sites).file).toBe('a/db');
+    expect(watch.sees('=a b c', AT_ONCE, offering('a/db b/db c/db')).file).toBe('b/db');
+  });
+
   it('without a standby is treated like any other instance', () => {
     const lone = 'a/db b/web';
     expect(serving('db', lone).sees('=a b', 2 * MINUTE, offering(lone)).file).toBe('a/db');
