@@ -5,7 +5,7 @@ import { until } from '../../../support/until.ts';
 const MINUTE = 60_000;
 
 /** Runs one agent's discovery in virtual time, in which each contact is instant. Returns when each address was contacted. */
-async function discover(retry_join: string[], live: number, minutes: number) {
+async function discover(retry_join: string[], live: number, minutes: number, join?) {
   const stop = new AbortController();
   const contacts = new Map<string, number[]>();
   const warnings: string[] = [];
@@ -20,6 +20,7 @@ async function discover(retry_join: string[], live: number, minutes: number) {
     joinSourceCounts: new Map(),
     peerHealth: () => ({ live }),
     joinFailures: () => [],
+    join,
     reach: async (addresses: string[]) => ({ missing: [], contacted: contact(addresses) }),
   };
   const values = { start_join: [], retry_join, retry_interval: 30_000, anchors: [], discover: '' };
@@ -28,7 +29,7 @@ async function discover(retry_join: string[], live: number, minutes: number) {
     config: { values },
     random: { float: () => 0.5 },
     mdnsPeers: () => [],
-    join: async (all) => contact(all),
+    join: join ?? (async (all) => contact(all)),
   };
   const sleep = (ms: number) => new Promise<void>((wake) => sleepers.push({ at: now + ms, wake }));
   const log = { write: (level, _source, text) => level === 'WARN' && warnings.push(text) };
@@ -58,4 +59,12 @@ it('an agent without a live peer runs a join command at least every retry_interv
 it('a join command that prints nothing is logged once, without its arguments', async () => {
   const { warnings } = await discover(['exec:true addrs key=SECRET'], 1, 2);
   expect(warnings).toEqual([expect.stringContaining('exec:true addrs ... returned no address')]);
+});
+
+it('a join command that prints nothing does not end the retries of an owed join', async () => {
+  const join = (addresses) =>
+    addresses.length === 0 ? Promise.resolve(0) : Promise.reject(new Error('down'));
+  const { times } = await discover(['exec:true', '10.0.0.2'], 2, 5, join);
+  // A contact other than a join would run a Serf cluster's past events.
+  expect(times('10.0.0.2')).toEqual([]);
 });
