@@ -1,4 +1,5 @@
 import type { RenderRunRecord } from '../../../api/renderers.ts';
+import { ancestorVariable } from '../../../system/programs/processes.ts';
 import { sleep } from '../../../system/timers.ts';
 import type { AgentClient, CommandContext } from '../../command.ts';
 
@@ -13,7 +14,8 @@ export async function runAfterStartup(
 ): Promise<RenderRunRecord> {
   const first = await client.runRenderer(name);
   // A script that the agent runs would delay the events or the render behind it, and could exceed its timeout.
-  if (!isStarting(first) || (env['SERF_SELF_NAME'] ?? env['REEVE_SELF_NAME']) !== undefined) return first;
+  const isInherited = (key: string): boolean => (env[key] ?? ancestorVariable(key)) !== undefined;
+  if (!isStarting(first) || ['SERF_SELF_NAME', 'REEVE_SELF_NAME'].some(isInherited)) return first;
   if (screen.showsErrors)
     out.error(`Waiting up to ${MAX_WAIT_MS / 1_000} s for the agent to get the cluster's state...`);
   const until = performance.now() + MAX_WAIT_MS;

@@ -3,8 +3,14 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import type { PreviewRecord, RendererRecord, RenderRunRecord } from '../../../../src/api/renderers.ts';
 import { readMembers } from '../../../../src/features/render/template/listed-members.ts';
+import { ancestorVariable } from '../../../../src/system/programs/processes.ts';
 import { folderOfTest } from '../../../support/folder.ts';
 import { run } from '../fake-context.ts';
+
+vi.mock('../../../../src/system/programs/processes.ts', async (original) => ({
+  ...(await original()),
+  ancestorVariable: vi.fn(),
+}));
 
 let directory = '';
 beforeEach(() => {
@@ -218,6 +224,11 @@ describe('render', () => {
     it('does not wait for another hold that follows', async () => {
       const after = { holds: [{ guard: 'min_members', text: 'too few' }] };
       expect(await timed(500, {}, after)).toMatchObject({ code: 1, ms: 500 });
+    });
+
+    it('does not wait in a script that calls it through sudo', async () => {
+      vi.mocked(ancestorVariable).mockReturnValueOnce('web1');
+      expect(await timed(500)).toMatchObject({ code: 1, stdout: BLOCKED, ms: 0 });
     });
 
     it.each(['SERF_SELF_NAME', 'REEVE_SELF_NAME'])('does not wait in a script with %s', async (key) => {
