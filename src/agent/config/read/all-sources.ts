@@ -1,6 +1,7 @@
 import { readdirSync, realpathSync } from 'node:fs';
-import { join } from 'node:path';
+import { join, resolve } from 'node:path';
 import type { KeyTable, ValuesOf } from '../../../base/config-spec.ts';
+import { agentsAmong, processesHere } from '../../../system/programs/local-agents.ts';
 import type { Environment } from '../../../system/programs/programs.ts';
 import { yieldToEventLoop } from '../../../system/time-slices.ts';
 import type { ReadConfig } from './decode.ts';
@@ -95,7 +96,8 @@ function ignoredDropInNotes(paths: readonly string[], files: readonly SourceFile
     if (names.length === 0 || paths.some((other) => realPath(other) === realPath(directory))) return [];
     const loaded = new Set(files.map((file) => realPath(file.path)));
     const ignored = names.filter((name) => !loaded.has(realPath(join(directory, name))));
-    if (ignored.length === 0) return [];
+    // `config check` does not have the flags of a running agent, which may load the directory.
+    if (ignored.length === 0 || agentsAmong(processesHere(), resolve(directory)).length > 0) return [];
     return [
       `Warning: ignoring ${nameList(ignored)} in '${directory}', because subdirectories are not read; move the configuration to '${path}', or add -config-dir=${directory}`,
     ];

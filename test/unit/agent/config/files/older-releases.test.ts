@@ -1,11 +1,14 @@
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
 import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished } from 'vitest';
 import { systemHost } from '../../../../../src/agent/config/host.ts';
 import { loadConfig } from '../../../../../src/agent/config/load.ts';
 import { flagsForPaths } from '../../../../../src/agent/config/read/flags.ts';
 import { withoutCountFlags } from '../../../../../src/api/duties.ts';
 import { folderOfTest } from '../../../../support/folder.ts';
+import { needs } from '../../../../support/machine.ts';
 import { run } from '../../../cli/fake-context.ts';
 
 /** Writes the files in Latin-1. In their text, `DIR` stands for the directory. */
@@ -123,6 +126,14 @@ describe('a conf.d in the configuration directory', () => {
     const warnings = [expect.stringContaining(`ignoring "${name}" in '${folder}/conf.d'`)];
     expect(await notesOf(folder)).toEqual(warnings);
     expect(await check(folder)).toMatchObject({ ok: true, warnings });
+  });
+
+  it('causes no warning while a running agent loads it', needs('/proc'), async () => {
+    const folder = withDropIn('a.json');
+    const agent = spawn('sh', ['-c', 'echo; read line', 'run', `-config-dir=${folder}/conf.d`]);
+    onTestFinished(() => void agent.kill());
+    await once(agent.stdout, 'data');
+    expect(await check(folder)).toMatchObject({ ok: true, warnings: [] });
   });
 
   it('causes no warning if a flag or a symlink loads its files, or if it has no configuration', async () => {
