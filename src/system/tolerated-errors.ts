@@ -17,11 +17,14 @@ const files = new Map<string, Report>();
 const LEAKS_SCOPE = Number.parseInt(process.versions.node, 10) >= 24;
 let isWatching = false;
 
+/** A user's code that listens for uncaught errors decides what they mean. */
+const hasUserListener = (): boolean => process.listenerCount('uncaughtException') > 0;
+
 /** Node.js calls this before it looks for a handler, so every other uncaught error still ends the process as usual. */
 function onUncaught(error: Error): void {
   const stack = error instanceof Error ? String(error.stack) : '';
-  const report =
-    tolerated.get(error) ?? scope.getStore() ?? [...files].find(([url]) => stack.includes(url))?.[1];
+  const ofCreator = scope.getStore() ?? [...files].find(([url]) => stack.includes(url))?.[1];
+  const report = tolerated.get(error) ?? (hasUserListener() ? undefined : ofCreator);
   if (LEAKS_SCOPE) scope.enterWith(undefined);
   if (report !== undefined) process.once('uncaughtException', () => asOwnCode(() => report(error)));
 }
@@ -36,7 +39,7 @@ function onAccepted(message: unknown): void {
     try {
       return scope.run(report, () => emit(name, ...values));
     } catch (error) {
-      if (error instanceof Error && !tolerated.has(error)) tolerate(error, report);
+      if (error instanceof Error && !tolerated.has(error) && !hasUserListener()) tolerate(error, report);
       throw error;
     }
   };

@@ -161,6 +161,23 @@ describe("a module's uncaught error", () => {
     expect(agent.logs().match(/aborted \w+/g)).toEqual(['aborted bad']);
   });
 
+  it("is left to the module's own listener", async () => {
+    const file = join(folderOfTest(), 'listening.mjs');
+    writeFileSync(
+      file,
+      `export const handle = () => new Promise((resolve) => {
+        process.on('uncaughtException', () => setTimeout(resolve, 50));
+        setTimeout(() => missing());
+      });`,
+    );
+    const agent = await startReeve({
+      name: 'one',
+      ip: '127.28.6.6',
+      args: [`-event-handler=user,module=${file}`],
+    });
+    expect((await agent.cli(['event', '-wait', '-timeout=60s', 'go'])).code).toBe(0);
+  });
+
   it('does not keep an error outside the modules from ending the agent', async () => {
     const folder = folderOfTest();
     writeFileSync(
