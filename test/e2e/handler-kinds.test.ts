@@ -151,7 +151,7 @@ describe("a module's uncaught error", () => {
     );
     const agent = await startReeve({
       name: 'one',
-      ip: '127.28.6.6',
+      ip: '127.28.6.9',
       args: [`-event-handler=user,module=${file}`],
     });
     const codes = [];

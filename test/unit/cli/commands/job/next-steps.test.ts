@@ -20,3 +20,10 @@ it('offers to resume or cancel an interrupted run', () => {
     'Cancel the run: reeve job cancel 1',
   ]);
 });
+
+it('offers to overwrite a later run that a target has refused for', () => {
+  const reason = 'the run stopped because web1 has executed the later run 2';
+  const targets = [{ node: 'web1', state: 'not-started', cause: 'later-run' }];
+  const status = { id: '1', state: 'failed', reason, targets, plan: { rollout: {} } };
+  expect(nextSteps(status, 'reeve', { 'rpc-addr': '' })).toEqual([expect.stringContaining('-overwrite')]);
+});

@@ -219,6 +219,14 @@ describe('the members that a run omits', () => {
     return agent;
   }
 
+  it('are not called stopped if this agent has only not seen them', async () => {
+    const agent = omitting('succeeded');
+    agent.absent = [{ node: 'web3', stopped: false }];
+    expect((await job(['run', 'deploy'], agent)).stderr).toContain(
+      'web3 has not returned since this agent started',
+    );
+  });
+
   it('are named in the summary, with a command that keeps the rules of the run', async () => {
     const rules = '-service=api -batch=1 -max-failures=1 -min-healthy=2 -drain-timeout=5m -expires=2h';
     const words = ['run', '-key=ops', '-tag=role=web', ...rules.split(' '), 'deploy', 'v 42', '-x'];

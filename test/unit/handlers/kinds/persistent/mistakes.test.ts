@@ -93,6 +93,14 @@ test('the record of a process that exits after one event says that it must keep 
   expect(runner.history.of('h').at(-1).exit).toMatch(/^exit status 0; .*must keep reading stdin/);
 });
 
+test('a process that exits at the end of its input is not told to keep running', async () => {
+  const { runner, handler, received } = persistent('true', { acknowledge: false });
+  deliver(runner, user('deploy', 1));
+  await received(1);
+  await handler.finish();
+  expect(runner.history.last('h').exit).toBe('exit status 0');
+});
+
 test('a rerun starts the next process without a backoff or a warning', async () => {
   const { runner, handler, context, received } = persistent('true', {
     retry: { ...retry, backoffMs: 600_000, maxBackoffMs: 600_000 },
