@@ -61,7 +61,7 @@ describe('reeve job in a shell', () => {
   it('detaches when the terminal closes, and follows the run again from another member', async () => {
     // Standard input is an idle socket, as it is for most programs that Node.js starts.
     const child = spawnReeve(['job', 'run', `-rpc-addr=${NET}.1:7373`, 'hold'], { stdio: 'pipe' });
-    const id = await until('the ID of the run', () => /^Run (\S+):/.exec(child.output())?.[1]);
+    const id = await until('the ID of the run', () => /^Run (\S+):/m.exec(child.output())?.[1]);
     child.kill('SIGHUP');
     expect(await once(child, 'close')).toEqual([2, null]);
     expect(child.output()).toContain(`reeve job status -follow ${id}`);
