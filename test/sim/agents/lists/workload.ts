@@ -50,6 +50,8 @@ export class ListWorkload implements Workload {
   readonly #entryLists: readonly List[];
   readonly #hasFaultyScripts: boolean;
   #mayMissEdit = false;
+  /** True from a clean stop until the next start. A new boot in that time is a reboot, which syncs the scripts' edits. */
+  #isStopped = false;
 
   constructor(stage: Stage, forms: readonly Form[], hasFaultyScripts = true, mode?: EntryMode) {
     const { random, hosts } = stage;
@@ -67,6 +69,7 @@ export class ListWorkload implements Workload {
     this.host.machine.disk.onLoss.push((what) => {
       for (const list of this.#lists) {
         if (what === 'any') this.#forget(list.names);
+        else if (this.#isStopped) list.file.sync();
         else if (list.file.losePower(stage.world.now, writeback)) {
           stage.count("power cut that undoes a script's edit");
           this.host.note?.(`the list of ${[...list.handlers.keys()]} is ${list.names} again`);
@@ -103,7 +106,9 @@ export class ListWorkload implements Workload {
   }
 
   onStart({ host, features }: Agent): void {
-    if (host === this.host && features.host.stores.isRestarted) this.#restartProcesses();
+    if (host !== this.host) return;
+    this.#isStopped = false;
+    if (features.host.stores.isRestarted) this.#restartProcesses();
   }
 
   onMemberEvent({ host }: Agent, event: MemberEvent): void {
@@ -112,6 +117,7 @@ export class ListWorkload implements Workload {
 
   onEnd({ host, memberStore }: Agent, how: AgentEnd): void {
     if (host !== this.host) return;
+    this.#isStopped = how === 'exit';
     this.#scripts.onEnd(how);
     for (const list of this.#lists) list.kind.onEnd?.(how);
     if (how === 'restart') this.#mayMissEdit = true;
@@ -174,7 +180,6 @@ export class ListWorkload implements Workload {
   /** Reboots the host gracefully. Its agent must have exited. */
   reboot(): void {
     this.host.note?.('REBOOTS');
-    for (const { file } of this.#lists) file.sync();
     this.host.machine.reboot();
   }
 
