@@ -2,7 +2,7 @@ import type { CodedError } from '../../base/errors.ts';
 import type { Environment } from '../../system/programs/programs.ts';
 import type { AgentConfig, CheckedConfig } from './config.ts';
 import type { ConfigHost } from './host.ts';
-import { readAllSources } from './read/all-sources.ts';
+import { type IsLoaded, readAllSources } from './read/all-sources.ts';
 import type { Diagnostic } from './read/diagnostic.ts';
 import type { SourceFile } from './read/file.ts';
 import { configPaths, type GivenFlag } from './read/flags.ts';
@@ -40,8 +40,9 @@ export async function readConfiguration(
   flags: readonly GivenFlag[],
   env: Environment,
   host: ConfigHost,
+  isLoaded?: IsLoaded,
 ): Promise<ReadConfiguration> {
-  const sources = await readAllSources(CONFIG_TABLE, flags, env);
+  const sources = await readAllSources(CONFIG_TABLE, flags, env, isLoaded);
   const sourceNotes = [...sources.notes];
   const route = readRoute(
     flags.flatMap(({ name, value }) => (name === 'config-dir' ? [value] : [])),

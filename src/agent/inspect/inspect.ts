@@ -4,6 +4,7 @@ import { jobWarnings } from '../../features/jobs/inspect/warnings.ts';
 import { oldRedisRecipeProblems } from '../../features/render/old-redis-recipe.ts';
 import { prepareRenderer } from '../../features/render/prepare.ts';
 import type { RendererSpec } from '../../features/render/spec.ts';
+import { agentsAmong, processesHere } from '../../system/programs/local-agents.ts';
 import type { Environment } from '../../system/programs/programs.ts';
 import type { AgentConfig } from '../config/config.ts';
 import type { ConfigHost } from '../config/host.ts';
@@ -31,7 +32,9 @@ export async function inspectSources(
   env: Environment,
   host: ConfigHost,
 ): Promise<Inspection> {
-  const read = await readConfiguration(flags, env, host);
+  const isLoaded = (directory: string): boolean =>
+    agentsAmong(processesHere(), resolve(directory)).length > 0;
+  const read = await readConfiguration(flags, env, host, isLoaded);
   const { config, files } = read;
   const startNotes: string[] = [];
   const found = [...read.faults, ...(config === undefined ? [] : startDiagnostics(config, startNotes))];

@@ -1,7 +1,6 @@
 import { readdirSync, realpathSync } from 'node:fs';
-import { join, resolve } from 'node:path';
+import { join } from 'node:path';
 import type { KeyTable, ValuesOf } from '../../../base/config-spec.ts';
-import { agentsAmong, processesHere } from '../../../system/programs/local-agents.ts';
 import type { Environment } from '../../../system/programs/programs.ts';
 import { yieldToEventLoop } from '../../../system/time-slices.ts';
 import type { ReadConfig } from './decode.ts';
@@ -37,11 +36,15 @@ interface MergedSources<V> {
   readonly refusals: readonly Refusal[];
 }
 
+/** Returns true if a running agent loads the directory, through a flag that the caller does not have. */
+export type IsLoaded = (directory: string) => boolean;
+
 /** Reads all sources (files, environment, flags), continuing after errors. */
 export async function readAllSources<T extends KeyTable>(
   table: T,
   flags: readonly GivenFlag[],
   env: Environment,
+  isLoaded: IsLoaded = () => false,
 ): Promise<ReadSources<ValuesOf<T>>> {
   const saved = flags.filter(({ isDefault }) => isDefault);
   const typed = flags.filter(({ isDefault }) => !isDefault);
@@ -60,7 +63,11 @@ export async function readAllSources<T extends KeyTable>(
     return { merged: mergeLayers(table, [layerFromFlags(table, saved), ...layers]), refusals };
   };
   const fixed = [fromEnvironment, fromFlags].flatMap((read) => ('error' in read ? [] : read.layer));
-  const notes = [...ownerNotes(paths), ...ignoredFileNotes(paths), ...ignoredDropInNotes(paths, files)];
+  const notes = [
+    ...ownerNotes(paths),
+    ...ignoredFileNotes(paths),
+    ...ignoredDropInNotes(paths, files, isLoaded),
+  ];
   return { files, fixed, merge, notes };
 }
 
@@ -89,15 +96,18 @@ function ignoredFileNotes(paths: readonly string[]): readonly string[] {
 }
 
 /** Returns a warning for each `conf.d` in `paths` with configuration that neither a flag nor a symlink loads. */
-function ignoredDropInNotes(paths: readonly string[], files: readonly SourceFile[]): readonly string[] {
+function ignoredDropInNotes(
+  paths: readonly string[],
+  files: readonly SourceFile[],
+  isLoaded: IsLoaded,
+): readonly string[] {
   return paths.flatMap((path) => {
     const directory = join(path, 'conf.d');
     const names = visibleFilesIn(directory).filter(hasConfigExtension);
     if (names.length === 0 || paths.some((other) => realPath(other) === realPath(directory))) return [];
     const loaded = new Set(files.map((file) => realPath(file.path)));
     const ignored = names.filter((name) => !loaded.has(realPath(join(directory, name))));
-    // `config check` does not have the flags of a running agent, which may load the directory.
-    if (ignored.length === 0 || agentsAmong(processesHere(), resolve(directory)).length > 0) return [];
+    if (ignored.length === 0 || isLoaded(directory)) return [];
     return [
       `Warning: ignoring ${nameList(ignored)} in '${directory}', because subdirectories are not read; move the configuration to '${path}', or add -config-dir=${directory}`,
     ];

@@ -128,12 +128,13 @@ describe('a conf.d in the configuration directory', () => {
     expect(await check(folder)).toMatchObject({ ok: true, warnings });
   });
 
-  it('causes no warning while a running agent loads it', needs('/proc'), async () => {
+  it('causes a warning only in other agents while a running agent loads it', needs('/proc'), async () => {
     const folder = withDropIn('a.json');
     const agent = spawn('sh', ['-c', 'echo; read line', 'run', `-config-dir=${folder}/conf.d`]);
     onTestFinished(() => void agent.kill());
     await once(agent.stdout, 'data');
     expect(await check(folder)).toMatchObject({ ok: true, warnings: [] });
+    expect(await notesOf(folder)).toHaveLength(1);
   });
 
   it('causes no warning if a flag or a symlink loads its files, or if it has no configuration', async () => {
