@@ -3,8 +3,8 @@ import { statsOf } from '../../../system/programs/script-diagnostics.ts';
 import { filesRun } from '../../../system/programs/script-files.ts';
 import type { ProgramSpec } from '../../../system/scripts/spec.ts';
 
-/** Finds a script behind a wrapper such as `env` or `tsx`. Other arguments may be files that the process writes. */
-const SCRIPT_NAME = /[^\s'";&|<>=]+\.(?:py|sh|[cm]?[jt]s|rb|pl|php)(?![^\s'";&|<>])/g;
+/** Finds a script behind a wrapper such as `env` or `tsx`. Skips its arguments, which may be files that it writes. */
+const SCRIPT_NAME = /([^\s'";&|<>=]+\.(?:py|sh|[cm]?[jt]s|rb|pl|php))(?![^\s'";&|<>])[^;&|\n]*/g;
 const REDIRECTION = />\s*\S+/g;
 
 /** Returns a function that names a script of the command that has been edited or replaced since this call. */
@@ -13,10 +13,8 @@ export function watchScripts({ command, directory = '.' }: ProgramSpec): () => s
     const stats = statsOf(isAbsolute(file) ? file : `${directory}/${file}`);
     return `${stats?.ino} ${stats?.size} ${stats?.mtimeMs}`;
   };
-  const files = [
-    ...(command.join(' ').replace(REDIRECTION, '').match(SCRIPT_NAME) ?? []),
-    ...filesRun(command),
-  ];
+  const scripts = command.join(' ').replace(REDIRECTION, '').matchAll(SCRIPT_NAME);
+  const files = [...Array.from(scripts, ([, file = '']) => file), ...filesRun(command)];
   const versions = files.map(versionOf);
   return () => files.find((file, at) => versionOf(file) !== versions[at]);
 }

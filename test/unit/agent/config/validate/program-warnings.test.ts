@@ -77,6 +77,7 @@ it.each([
   { command: ['sh', '-c', 'true && true'] },
   { command: ['sh', '-c', 'eval "$@"', 'sh', 'true', '&&', 'true'] },
   { command: ['grep', '-F', '&&'] },
+  { command: [file('tcpdump', '#!/bin/sh\n'), 'udp', '&&', 'port', '7946'] },
   { command: ['tool'], environment: { set: { PATH: folder } } },
 ])('does not warn about %j', async (handler) => {
   expect(await warnings(handler)).toEqual(['', '']);

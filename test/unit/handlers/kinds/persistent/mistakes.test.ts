@@ -226,14 +226,14 @@ test('reload names a script that is newer than its process, until a rerun', asyn
   writeFileSync(`${directory}/feed.sh`, 'exec cat');
   const feed = {
     kind: 'persistent',
-    command: ['sh', 'feed.sh', `${directory}/out.log`],
+    command: ['sh', 'feed.sh', `${directory}/members.js`],
     directory,
     events: ['user'],
   };
   const { reeve, reaches } = await startAgent({ handlers: { feed } });
   const notes = async () => JSON.stringify(await reeve('reload'));
   await reaches({ state: 'running' });
-  writeFileSync(`${directory}/out.log`, 'data');
+  writeFileSync(`${directory}/members.js`, 'data');
   expect(await notes()).not.toContain('rerun');
   writeFileSync(`${directory}/feed.sh`, 'exec cat -');
   expect(await notes()).toMatch(/'feed.sh', which is newer than its process.*handlers rerun feed/);
