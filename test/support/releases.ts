@@ -19,6 +19,7 @@ export const RELEASES = [
   '0862bf21',
   'f8b4fb69',
   'be7fa6d5',
+  '0decb70d',
 ] as const;
 
 export function releasesSince(first: (typeof RELEASES)[number]): readonly string[] {
