@@ -39,26 +39,37 @@ describe.each([
   const restarted = (before: Watch) =>
     balancer({}, parseState(JSON.parse(JSON.stringify(stateJson(before.subject.savedState()!, 0))), 0));
 
-  it.each(['=a b', '-a b', '-a -b', '=a =b'])('stays for the quorum window among %s', (hosts) => {
-    const watch = sees(serving(), hosts, 58 * SECOND);
-    expect(watch.written.every((file) => file === listed)).toBe(true);
-    expect(watch.subject.status).toMatchObject({ state: 'held', kept: ['a/db'] });
-    expect(sees(watch, hosts, 2 * AT_ONCE)).toMatchObject({ file: rest, held: '' });
-  });
+  /** If the filter hides the standby, the primary is the file's last entry, which stays until approval. */
+  const isLast = selected.name === 'a';
+  const released = isLast ? { file: listed, held: 'allow_empty' } : { file: rest, held: '' };
+
+  it.each(['=a b', '-a b', '-a -b', '=a =b'])(
+    'stays for the quorum window among %s, and then only as the last entry',
+    (hosts) => {
+      const watch = sees(serving(), hosts, 58 * SECOND);
+      expect(watch.written.every((file) => file === listed)).toBe(true);
+      expect(watch.subject.status).toMatchObject({ state: 'held', kept: ['a/db'] });
+      if (isLast || (rest === '' && !hosts.endsWith(' b'))) {
+        expect(sees(watch, hosts, 2 * MINUTE)).toMatchObject({ file: listed, held: 'allow_empty' });
+        expect(watch.subject.approve()).toBe(true);
+      }
+      expect(sees(watch, hosts, 2 * AT_ONCE)).toMatchObject({ file: rest, held: '' });
+    },
+  );
 
   it('ends the hold when its agent returns', () => {
     expect(sees(holding(), 'a b', 0)).toMatchObject({ file: listed, held: '' });
   });
 
-  it('is removed when the standby is promoted, and is never listed beside it', () => {
+  it('is replaced when a selected standby is promoted, and is never listed beside it', () => {
     const watch = sees(holding(), '=a b', AT_ONCE, 'a/db b/db');
-    const after = selected.name === 'a' ? '' : `b/db ${rest}`.trim();
-    expect([...new Set(watch.written), watch.held]).toEqual([listed, after, '']);
+    const after = isLast ? ['allow_empty'] : [`b/db ${rest}`.trim(), ''];
+    expect([...new Set(watch.written), watch.held]).toEqual([listed, ...after]);
   });
 
-  it('is removed when a third instance is healthy, whether it is selected or not', () => {
-    const watch = sees(holding(), '=a b c', AT_ONCE, `${PAIR} c/db:warning`);
-    expect(watch).toMatchObject({ file: selected.name ? rest : 'c/db', held: '' });
+  it('is released when a third instance is healthy, whether it is selected or not', () => {
+    const watch = sees(holding(), '=a b c', selected.name ? 20 * SECOND : AT_ONCE, `${PAIR} c/db:warning`);
+    expect(watch).toMatchObject(selected.name ? released : { file: 'c/db', held: '' });
   });
 
   it.each([
@@ -66,19 +77,19 @@ describe.each([
     ['a', 'maintenance'],
     ['=a', 'failing'],
     ['-a', 'maintenance'],
-  ])('is removed at once if %s has last reported %s', (host, status) => {
+  ])('is released at once if %s has last reported %s', (host, status) => {
     const watch = sees(serving(), `${host} b`, AT_ONCE, `a/db:${status} b/db:failing`);
-    expect(watch).toMatchObject({ file: rest, held: '' });
+    expect(watch).toMatchObject(host === 'a' && status === 'failing' ? { file: rest, held: '' } : released);
   });
 
-  it('is removed at once after the drain before a shutdown', () => {
+  it('is released at once after the drain before a shutdown', () => {
     const drained = [member('a', 'left', { [MAINT_TAG]: 'shutdown' }), ...members('b me w')];
-    expect(sees(serving(), '', AT_ONCE, PAIR, { members: drained })).toMatchObject({ file: rest, held: '' });
+    expect(sees(serving(), '', AT_ONCE, PAIR, { members: drained })).toMatchObject(released);
   });
 
-  it.each([serving, holding])('is removed at once by leave or force-leave (%#)', (start) => {
+  it.each([serving, holding])('is released at once by leave or force-leave (%#)', (start) => {
     const departureOf = (name: string) => (name === 'a' ? 'gone' : undefined);
-    expect(sees(start(), '=a b', AT_ONCE, PAIR, { departureOf })).toMatchObject({ file: rest, held: '' });
+    expect(sees(start(), '=a b', AT_ONCE, PAIR, { departureOf })).toMatchObject(released);
   });
 
   it('is removed at once with allow_empty, or on approval', () => {
@@ -91,13 +102,13 @@ describe.each([
   it("stays for the rest of the window after a restart of the balancer's agent", () => {
     const watch = restarted(sees(holding(), '=a b', 28 * SECOND));
     expect(sees(watch, 'b', 29 * SECOND).file).toBe(listed);
-    expect(sees(watch, 'b', 2 * AT_ONCE)).toMatchObject({ file: rest, held: '' });
+    expect(sees(watch, 'b', 2 * AT_ONCE)).toMatchObject(released);
   });
 
-  it("is not listed after a restart of the balancer's agent if it was replaced meanwhile", () => {
+  it("is released after a restart of the balancer's agent if it was replaced meanwhile", () => {
     const watch = sees(restarted(holding()), 'b', AT_ONCE, 'b/db');
-    expect(watch.written.join()).not.toContain('a/db');
-    expect(watch.held).toBe('');
+    expect(watch.written.join().includes('a/db')).toBe(isLast);
+    expect(watch.held).toBe(released.held);
   });
 });
 
@@ -122,12 +133,15 @@ describe('a primary', () => {
     expect(watch.sees('-a b', 2 * MINUTE, offering(PAIR)).file).toBe('a/db');
   });
 
-  it('stays for min_members only if the healthy instance is outside the filter', () => {
-    const sites = offering('a/db c/db');
-    const watch = serving('db', 'a/db', { minMembers: 1 }).sees('a b c', MINUTE, sites);
-    expect(watch.sees('=a b c', 2 * MINUTE, sites).file).toBe('a/db');
-    expect(watch.sees('=a b c', AT_ONCE, offering('a/db b/db c/db')).file).toBe('b/db');
-  });
+  it.each([{}, { minMembers: 1 }])(
+    'stays with the guards %j if the healthy instance is outside the filter',
+    (guards) => {
+      const sites = offering('a/db c/db');
+      const watch = serving('db', 'a/db', guards).sees('a b c', MINUTE, sites);
+      expect(watch.sees('=a b c', 2 * MINUTE, sites).file).toBe('a/db');
+      expect(watch.sees('=a b c', AT_ONCE, offering('a/db b/db c/db')).file).toBe('b/db');
+    },
+  );
 
   it('without a standby is treated like any other instance', () => {
     const lone = 'a/db b/web';
