@@ -64,7 +64,10 @@ describe('share_output', () => {
     [' \n', 'first\nstdout\n', ': stdout'],
     ['', '', ''],
     ['Error: no disk\n    at main (/a.js:1:1)\n', '', ': Error: no disk'],
-    ['a\x1b[2J\rb\u202e', '', ': a\\x1b[2J\\x0db\\u202e'],
+    ['a\x1b\rb\u202e', '', ': a\\x1b\\x0db\\u202e'],
+    ['\x1b[31mno disk\n\x1b[0m', '', ': no disk'],
+    ['  File "a", line 1\nOSError: down\npassword=secret\n', '', ': OSError: down'],
+    ['', '  File "a", line 1\nOSError: down\npassword=secret\n', ': OSError: down'],
   ])('appends the escaped error line of stderr %j or stdout %j', (stderr, stdout, suffix) => {
     expect(reasonOf(stderr, stdout)).toBe(`handler 'h': exit status 3${suffix}`);
   });
