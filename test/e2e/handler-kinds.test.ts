@@ -138,6 +138,26 @@ describe("a module's uncaught error", () => {
     expect(await health()).not.toMatch(/uncaught|forgetful|serving/);
   });
 
+  it('sets reeve_last_run_ok to 0 until the restart', async () => {
+    const folder = folderOfTest();
+    writeFileSync(join(folder, 'late.mjs'), MODULES.forgetful);
+    const agent = await startReeve({
+      name: 'one',
+      ip: '127.28.6.10',
+      args: [
+        `-event-handler=user,module=${folder}/late.mjs`,
+        `-state-dir=${folder}/state`,
+        '-http-addr=127.28.6.10:7380',
+      ],
+    });
+    const metric = async () =>
+      /^reeve_last_run_ok.* (\d)$/m.exec(await (await fetch('http://127.28.6.10:7380/metrics')).text())?.[1];
+    await agent.cli(['event', '-wait', 'forgetful']);
+    await expect.poll(metric).toBe('0');
+    await agent.cli(['restart']);
+    await expect.poll(metric).toBe('1');
+  });
+
   it('in work that the import has started fails the current run, and aborts its signal', async () => {
     const file = join(folderOfTest(), 'queue.mjs');
     writeFileSync(

@@ -5,6 +5,9 @@ import { tryOr } from '../../base/try-or.ts';
 /** A timer may throw every millisecond, so only one error per module is logged and recorded in this time. */
 const REPORT_INTERVAL_MS: Millis = 60_000;
 
+/** The `event` of an uncaught error's record in the run history. */
+export const UNCAUGHT_ERROR = 'uncaught error';
+
 /** An error that no run has reported. Its message is not kept, because it may quote a secret, and `health` is public. */
 export interface UncaughtError {
   /** The name of the `event_handlers` entry that has started the failed work. */

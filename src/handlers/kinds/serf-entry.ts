@@ -13,6 +13,7 @@ import { addsAndRemoves } from '../member-events/ledger/roles.ts';
 import { answering, startInOrder } from '../queries/response.ts';
 import { keptBytes, workOf } from './classic.ts';
 import { failure, runModuleHandler, versionedUrl } from './module.ts';
+import { UNCAUGHT_ERROR } from './module-errors.ts';
 import { type EventWork, PerEventHandler } from './per-event-queue.ts';
 
 /**
@@ -93,7 +94,7 @@ async function start(
   const onUncaught = (error: unknown): void => {
     if (!parts.moduleErrors.add(context.clock.now(), command, text, error)) return;
     // The error has its own warning, which a restart must end. The stored record therefore causes none.
-    const start = { handler: text, about: 'uncaught error', dismissed: true } as const;
+    const start = { handler: text, about: UNCAUGHT_ERROR, dismissed: true } as const;
     parts.history.note(start, failure({ path: command, context }, error));
   };
   if (kind === 'module')

@@ -80,3 +80,21 @@ it.each([
   await reeve('event -wait page');
   expect((await reeve('health -json')).stdout).toContain('list may be wrong');
 });
+
+it("warns if a sync repeats a removal with a live member's address, unless the handler takes joins", async () => {
+  const fixed = `${folderOfTest()}/fixed`;
+  const run = `test $SERF_EVENT = member-join -o -e ${fixed}`;
+  const handlers = { h: { run, events: ['member-leave'] }, both: { run, events: ['*'] } };
+  const { reeve, json, reaches } = await startAgent({ profile: 'local', handlers });
+  const other = await startAgent({ profile: 'local', node_name: 'web2' });
+  await reeve(`join ${(await other.json('members')).members[0].addr}`);
+  await reeve('handlers wait');
+  await other.reeve('leave');
+  await reaches({ failures: 1, state: 'idle' });
+  expect((await json('handlers sync h')).warning).toContain('belongs to web1');
+  expect(await json('handlers sync both')).not.toHaveProperty('warning');
+  writeFileSync(fixed, '');
+  const stderr = expect.stringContaining('-event member-join=web1 -run');
+  expect(await reeve('handlers sync h')).toMatchObject({ code: 0, stderr });
+  expect(await reeve('handlers sync h')).toMatchObject({ code: 0, stderr: '' });
+});
