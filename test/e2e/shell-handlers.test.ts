@@ -107,6 +107,16 @@ describe.each(['gawk', 'mawk', 'original-awk', 'busybox'])('with %s', (awk) => {
         );
       });
 
+      it('names an unmarked line only for a member that it would otherwise add', () => {
+        const handle = handlerFor('haproxy.sh', config());
+        expect(handle('member-join', web('same', '10.0.0.5')).stderr).toMatch(
+          /server fixed 10.0.0.5:80.* same /,
+        );
+        expect(handle('member-failed', web('fixed', '10.0.0.5')).stderr).toBe('');
+        expect(handle('member-join', 'fixed\t10.0.0.5\tdb\trole=db\n').stderr).toBe('');
+        expect(handle('member-join', web('web1', '10.0.0.1')).stderr).not.toContain('HAPROXY_PORT');
+      });
+
       const WITH_WEB1 = config('    server web1 10.0.0.1:80 check # member\n');
 
       it.each(['false', 'kill $PPID'])(
@@ -186,7 +196,7 @@ describe.each(['gawk', 'mawk', 'original-awk', 'busybox'])('with %s', (awk) => {
       'backend web|NEW|.if A|traces|.endif|OLD',
     ])('is right in "%s", also after a repeated join and a leave', (layout) => {
       const { handle, stderr, empty } = joined(layout);
-      expect(stderr).toBe('');
+      expect(stderr).toMatch(layout.includes('server web1 x') ? /^The line 'server web1 x' .*\n$/ : /^$/);
       expect(handle('member-join', input)).toMatchObject({ status: 0, isReloaded: false });
       expect(handle('member-leave', input).text).toBe(empty);
     });

@@ -37,6 +37,12 @@ export function replacementNotes(before: readonly MaintRecord[], request: MaintR
     );
 }
 
+/** `node` is the value of `-node`. */
+export function drainedServiceNote({ service }: MaintRecord, node: string): string {
+  const command = `reeve maint off ${node && `-node=${node} `}-service=${service}`;
+  return printable(`Note: service ${service} stays in maintenance. To end that too, run: ${command}`);
+}
+
 /** False if the request only renews the maintenance. Of another member, only the tag `REASON (BY)` is known. */
 function isOthers({ on, by, reason }: MaintRecord, request: MaintRequest): boolean {
   if (!on || reason === undefined) return false;

@@ -15,6 +15,7 @@ it.each([
   const path = join(folderOfTest(), 'keyring');
   await writeKeyringFile(path, saved.map(key));
   expect(keyringDrift(path, cluster)[0]?.text).toContain(text);
+  expect(keyringDrift(path, cluster)[0]?.next).toMatch(/keys -save.*keys -rotate -stdin/);
   await writeKeyringFile(path, [2, 1].map(key));
   expect(keyringDrift(path, cluster)).toEqual([]);
 });

@@ -174,6 +174,11 @@ describe('maint -own', () => {
     expect([code, stderr]).toEqual([1, expect.stringContaining('-own')]);
   });
 
+  it.each(['', ' ', '\t\u200b'])('refuses the blank reason %j', async (reason) => {
+    const { code, stderr } = await run(['maint', 'off', `-own=${reason}`]);
+    expect([code, stderr]).toEqual([1, expect.stringContaining('-own is empty')]);
+  });
+
   it('refuses an older agent', async () => {
     const client = { call: () => Promise.reject(new Error(RPC_ERRORS.unsupportedCommand)) };
     const { code, stderr } = await run(['maint', 'off', '-own=app'], { client });
@@ -197,3 +202,19 @@ it('maint on -node says that a failed member has failed', async () => {
   const { code, stderr } = await run(['maint', 'on', '-node=web2'], { client });
   expect([code, stderr]).toEqual([1, expect.stringContaining('it has failed')]);
 });
+
+it.each(['off', 'off -own=app'])(
+  'maint %s names a service only while it stays in maintenance',
+  async (words) => {
+    const services = [{ id: 'api', name: 'api', maintenance: { ...ON, service: 'api' } }];
+    const replies = { 'local-services': { node: 'web1', services }, services: { services: [] } };
+    const call = async (command) => replies[command] ?? { node: 'web1', on: false, notes: [] };
+    const off = () => run(['maint', ...words.split(' ')], { client: { call, members: async () => [] } });
+    expect(await off()).toMatchObject({
+      code: 0,
+      stderr: expect.stringMatching(/maint off -service=api\n$/),
+    });
+    services.pop();
+    expect(await off()).toMatchObject({ code: 0, stdout: 'web1 is in service\n', stderr: '' });
+  },
+);

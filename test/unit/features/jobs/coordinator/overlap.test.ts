@@ -19,9 +19,10 @@ it.each([
   expect(await admitted.catch((error) => error.code)).toBe(expected);
 });
 
-it('names cancel -kill when it refuses a run, and admits the run once the active one has ended', async () => {
+it('ends a refusal with a plain cancel, names -kill only during a reboot, and admits the run once the active one has ended', async () => {
   const plan = (id: string) => ({ request: { id, job: 'reboot', targets: ['web1'] } });
   let state = 'running';
+  const targets = [{ state: 'running' }];
   const peers = {
     members: new Map(),
     clusterFor: () => ({}),
@@ -29,11 +30,13 @@ it('names cancel -kill when it refuses a run, and admits the run once the active
     ask: async (_member, topic) =>
       topic === 'job-survey'
         ? { open: [{ id: 'first', coordinator: 'lb' }], latest: [], stored: [] }
-        : { page: { state, run: { plan: plan('first') } } },
+        : { page: { state, targets, run: { plan: plan('first') } } },
   };
   const guard = new OverlapGuard({ self: 'lb', clock: { now: () => 0 } }, peers, { summaries: () => [] });
   const admit = () => guard.admit(plan('second'), async () => 'started');
-  await expect(admit()).rejects.toThrow(/reeve job cancel -kill first$/);
+  await expect(admit()).rejects.toThrow(/^(?!.*-kill).*reeve job cancel first$/);
+  targets.push({ state: 'rebooting' });
+  await expect(admit()).rejects.toThrow(/-kill.*reeve job cancel first$/);
   state = 'cancelled';
   expect(await admit()).toBe('started');
 });
