@@ -5,19 +5,21 @@ import { compareWithStaticFile } from '../support/static-file/compare.ts';
 import { FAULTS, type FaultName } from '../support/static-file/faults.ts';
 import { SETUPS, type SetupName } from '../support/static-file/setups.ts';
 
+const OPTIONS = {
+  timeout: 900_000,
+  ...needs(
+    { program: 'haproxy' },
+    { program: 'nginx' },
+    { program: 'caddy' },
+    { program: 'perl' },
+    '127.0.0.0/8',
+    '/proc',
+  ),
+};
+
 it(
   "in every fault, each shipped setup is no worse than its static file, or 'recipe add' or the manual has warned of it",
-  {
-    timeout: 900_000,
-    ...needs(
-      { program: 'haproxy' },
-      { program: 'nginx' },
-      { program: 'caddy' },
-      { program: 'perl' },
-      '127.0.0.0/8',
-      '/proc',
-    ),
-  },
+  OPTIONS,
   () =>
     compareWithStaticFile({
       net: '127.113.172',
@@ -25,4 +27,15 @@ it(
       setups: Object.keys(SETUPS) as SetupName[],
       faults: Object.keys(FAULTS) as FaultName[],
     }),
+);
+
+it('the HAProxy, nginx and Caddy recipes are no worse than static files for POSTs', OPTIONS, () =>
+  compareWithStaticFile({
+    net: '127.113.175',
+    method: 'POST',
+    backends: ['plain'],
+    // Before 2.11.2, Caddy cannot retry a POST, so its README recommends the health check.
+    setups: ['caddy-checked', 'nginx'],
+    faults: ['application crash', 'power loss', 'rolling deploy'],
+  }),
 );

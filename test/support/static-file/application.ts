@@ -31,7 +31,10 @@ export class Application {
   async start({ isCold = false } = {}): Promise<void> {
     this.#coldRequests = isCold ? new Map() : undefined;
     this.#listeners = this.addresses.flatMap((address) => [
-      createServer((request, response) => this.#answer(request, response)).listen(this.#ports.http, address),
+      createServer((request, response) => {
+        // Closing a connection with an unread body would reset it.
+        request.resume().on('end', () => this.#answer(request, response));
+      }).listen(this.#ports.http, address),
       createTcpServer((socket) => {
         socket.on('error', () => socket.destroy()).end(this.isStarting ? 'down\n' : 'up ready\n');
       }).listen(this.#ports.agent, address),

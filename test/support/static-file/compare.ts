@@ -1,7 +1,7 @@
 import { expect } from 'vitest';
 import type { BackendName } from './backends.ts';
 import { CHECK_INTERVAL_MS } from './balancer.ts';
-import { type Listener, servedBy } from './client.ts';
+import { type Listener, type Method, servedBy } from './client.ts';
 import { FAULTS, type FaultName, type Measure } from './faults.ts';
 import { SETUPS, type SetupName } from './setups.ts';
 import { Site } from './site.ts';
@@ -19,6 +19,8 @@ export interface Comparison {
   readonly setups: readonly SetupName[];
   readonly faults: readonly FaultName[];
   readonly agentOutageMs?: number;
+  /** The method of the requests that are counted. */
+  readonly method?: Method;
 }
 
 /** A shipped setup beside its static file. */
@@ -42,6 +44,7 @@ export async function compareWithStaticFile({
   setups,
   faults,
   agentOutageMs,
+  method = 'GET',
 }: Comparison): Promise<void> {
   const site = new Site();
   if (agentOutageMs !== undefined) site.agentOutageMs = agentOutageMs;
@@ -60,7 +63,7 @@ export async function compareWithStaticFile({
     await Promise.all(
       site.pairs.flatMap((pair) => [pair.static.openSession('web2'), pair.adopted.openSession('web2')]),
     );
-    await FAULTS[fault](site, measurer(site, contests, fault));
+    await FAULTS[fault](site, measurer(site, contests, fault, method));
   }
   // The tolerances of the phases must not add up. The other backends lose requests on both sides, so their sums vary by chance.
   for (const { name, total } of contests.filter(({ name }) => name === 'plain' || name in SETUPS))
@@ -89,21 +92,26 @@ function contestsOf({ pairs, setups }: Site): Contest[] {
 }
 
 /** Sends requests until `play` has finished, and returns the number that failed. */
-async function countFailures(listener: Listener, path: string, play: Promise<void>): Promise<number> {
+async function countFailures(
+  listener: Listener,
+  method: Method,
+  path: string,
+  play: Promise<void>,
+): Promise<number> {
   const requests: Promise<string | undefined>[] = [];
-  const timer = setInterval(() => requests.push(servedBy(listener, path)), REQUEST_INTERVAL_MS);
+  const timer = setInterval(() => requests.push(servedBy(listener, path, { method })), REQUEST_INTERVAL_MS);
   await play.finally(() => clearInterval(timer));
   return (await Promise.all(requests)).filter((host) => host === undefined).length;
 }
 
-function measurer({ pairs }: Site, contests: readonly Contest[], fault: FaultName): Measure {
+function measurer({ pairs }: Site, contests: readonly Contest[], fault: FaultName, method: Method): Measure {
   return async (phase, play, session) => {
     const playing = play();
     const step = `${fault} (${phase})`;
     const results = await Promise.all(
       contests.map(async ({ name, path, listeners, excused, lossless, total }) => {
         const [before = 0, after = 0] = await Promise.all(
-          listeners.map((one) => countFailures(one, path, playing)),
+          listeners.map((one) => countFailures(one, method, path, playing)),
         );
         if (!excused.includes(fault) && !excused.includes(step)) {
           // A new member needs a reload on both sides, which the static one may survive by chance.

@@ -13,6 +13,8 @@ export type Measure = (
 ) => Promise<void>;
 
 const DRAIN_WAIT_MS = 2_000;
+/** Long enough that losing every request, instead of half of them, exceeds the tolerance. */
+const CRASH_MS = 20_000;
 /** The client of a bad request gives up after this time. */
 const BAD_REQUEST_TIMEOUT_MS = 2_000;
 
@@ -89,7 +91,7 @@ function badRequest(path: string): (site: Site, measure: Measure) => Promise<voi
           ...site.setups.flatMap((pair) => [pair.static, pair.shipped]),
         ];
         await Promise.all([
-          ...balancers.map(({ listener }) => servedBy(listener, path, BAD_REQUEST_TIMEOUT_MS)),
+          ...balancers.map(({ listener }) => servedBy(listener, path, { timeoutMs: BAD_REQUEST_TIMEOUT_MS })),
           twoChecks(),
         ]);
       },
@@ -137,6 +139,13 @@ export const FAULTS = {
   'status 500': badRequest('/error'),
   hang: badRequest('/hang'),
   abort: badRequest('/abort'),
+  // The agent stays alive and has no check, so the refusing server stays listed.
+  'application crash': (site, measure) =>
+    measure('and start', async () => {
+      site.apps.web2.stop();
+      await sleep(CRASH_MS);
+      await site.apps.web2.start();
+    }),
   async reboot(site, measure) {
     const shutDown = async (): Promise<void> => {
       site.apps.web2.stop();

@@ -2,6 +2,12 @@ import { blocksUnder } from '../guides.ts';
 
 export const DNS_PORT = 8600;
 
+const [CADDY_HEALTH_CHECK] = blocksUnder(
+  'handlers-examples/caddy/README.md',
+  '## Health checks',
+  'caddyfile',
+);
+
 /** What a configuration refers to. Addresses include the port. */
 export interface Place {
   readonly listen: string;
@@ -53,6 +59,11 @@ export const SETUPS = {
     program: 'caddy',
     hasRecipe: true,
     config: ({ listen, target }) => caddySite(listen, `import ${target}`),
+  },
+  'caddy-checked': {
+    program: 'caddy',
+    hasRecipe: true,
+    config: ({ listen, target }) => caddySite(listen, `import ${target}\n${CADDY_HEALTH_CHECK}`),
   },
   nginx: {
     program: 'nginx',

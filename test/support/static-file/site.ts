@@ -111,6 +111,7 @@ export class Site {
     if (setup.hasRecipe) {
       await this.#addRecipe(
         setup.program,
+        `-name=${name}`,
         `-target=${target}`,
         `-set=port=${this.#appPort}`,
         `-set=reload=${pair.shipped.reloadCommand}`,
