@@ -109,7 +109,8 @@ function valueFor(name: string, value: string, flag: Flag | undefined): string {
       return String(number);
     }
     default:
-      if (value === '' && flag?.ifEmpty !== undefined) throw failure(flag.ifEmpty);
+      if (value === '' && flag?.ifEmpty !== undefined)
+        throw typeof flag.ifEmpty === 'string' ? failure(flag.ifEmpty) : flag.ifEmpty();
       return value;
   }
 }

@@ -1,12 +1,13 @@
 import type { Socket } from 'node:net';
 import { CodedError, messageOf } from '../base/errors.ts';
 import { MAX_PORT, splitHostPort } from '../base/host-port.ts';
+import { FixableError } from '../base/message.ts';
 import { isUnreachable } from '../servers/rpc/client/advice.ts';
 import type { RpcAddress } from '../servers/rpc/protocol.ts';
 import type { Environment } from '../system/programs/programs.ts';
-import { hasServiceUnit } from '../system/systemd/installed-unit.ts';
 import { sleep } from '../system/timers.ts';
 import { type AgentClient, failure } from './command.ts';
+import { cannotConnect, unreachableError } from './connect-errors.ts';
 import { namedAddress } from './flags.ts';
 
 /** The timeout for connecting and for completing the handshake. Serf's client uses the same timeout. */
@@ -14,8 +15,6 @@ const CONNECT_TIMEOUT_MS = 10_000;
 
 /** In a restart, nothing listens for a few milliseconds while the addresses pass to the new process. */
 const REBIND_MS = 200;
-
-const PREFIX = 'Error connecting to Serf agent';
 
 /** The calling user and environment, which determine the default address. */
 export interface Caller {
@@ -30,12 +29,15 @@ export interface Caller {
  * @throws CodedError `ERR_COMMAND` with Serf's text
  */
 export async function connectToAgent(address: string, authKey: string, caller: Caller): Promise<AgentClient> {
+  const connect = (): Promise<AgentClient> => connectOnce(address, authKey, caller);
   try {
-    return await connectOnce(address, authKey, caller);
+    return await connect().catch((error: unknown) =>
+      isUnreachable(error) || isReset(error) ? sleep(REBIND_MS).then(connect) : Promise.reject(error),
+    );
   } catch (error) {
-    if (!(error instanceof CodedError && (isUnreachable(error.cause) || isReset(error.cause)))) throw error;
-    await sleep(REBIND_MS);
-    return connectOnce(address, authKey, caller);
+    if (error instanceof FixableError) throw error;
+    if (isUnreachable(error)) throw await unreachableError(error, address, caller.env);
+    throw cannotConnect(error, ...(await refusalFixes(error)));
   }
 }
 
@@ -57,11 +59,11 @@ async function connectOnce(address: string, authKey: string, caller: Caller): Pr
           : {}),
       });
     } catch (error) {
-      if (!isUnreachable(error)) throw connectFailure(error, await refusalStep(error));
+      if (!isUnreachable(error)) throw error;
       last = error;
     }
   }
-  throw (named === '' ? await closedAgent(env) : undefined) ?? connectFailure(last, nextStep(address, env));
+  throw last;
 }
 
 async function defaultTargets({ env, uid }: Caller): Promise<RpcAddress[]> {
@@ -87,55 +89,19 @@ async function refuseUntrustedListener(socket: Socket, { uid }: Caller): Promise
   );
 }
 
-/**
- * Returns an error if the agent of the installed service is running but the current user cannot access that
- * agent.
- */
-async function closedAgent(env: Environment): Promise<CodedError | undefined> {
-  const { closedToThisUser } = await import('../servers/rpc/socket-path.ts');
-  const group = closedToThisUser();
-  if (group === undefined) return undefined;
-  const user = firstText(env['USER'], env['LOGNAME'], '$USER');
-  const [who, join] =
-    group === ''
-      ? ['root', '']
-      : [
-          `root and the group ${group}`,
-          `. An administrator can instead join the group with 'sudo usermod -aG ${group} ${user}' and log in again, but that gives the gossip key, and root on every host that has an unsigned job`,
-        ];
-  return failure(
-    `${PREFIX}: an agent is running, but only ${who} may connect to the agent; run the command with sudo${join}`,
-  );
-}
-
-/** The suggested fix when no agent is reachable. */
-function nextStep(address: string, env: Environment): string {
-  if (address !== '') return '; is an agent running there?';
-  const variable = ['REEVE_RPC_ADDR', 'SERF_RPC_ADDR'].find((name) => firstText(env[name]) !== '');
-  if (variable !== undefined) return `; the address comes from the environment variable ${variable}`;
-  const start = hasServiceUnit()
-    ? "'sudo systemctl enable --now reeve' ('journalctl -u reeve' shows why the agent stopped; a new host needs 'sudo reeve init' or 'sudo reeve join')"
-    : "'reeve run'";
-  return `; start an agent with ${start}, or give the address of a running agent with -rpc-addr`;
-}
-
 /** The suggested fix when the agent rejects the connection. */
-async function refusalStep(error: unknown): Promise<string> {
+async function refusalFixes(error: unknown): Promise<readonly string[]> {
   // Import lazily. A static import would build the API's schemas at the start of every command, including commands that
   // need no agent.
   const { RPC_ERRORS } = await import('../servers/rpc/protocol.ts');
   return messageOf(error) === RPC_ERRORS.invalidToken
-    ? "; compare your key with rpc_auth in the agent's configuration"
-    : '';
+    ? ["Compare your key with rpc_auth in the agent's configuration"]
+    : [];
 }
 
 /** A listener that closes resets the connections that it has not accepted yet. */
 function isReset(error: unknown): boolean {
   return error instanceof CodedError && error.code === 'ERR_RPC_CLOSED' && error.cause !== undefined;
-}
-
-function connectFailure(error: unknown, hint: string): CodedError {
-  return failure(`${PREFIX}: ${messageOf(error)}${hint}`, error);
 }
 
 function firstText(...texts: readonly (string | undefined)[]): string {
@@ -154,6 +120,6 @@ export function parseRpcAddress(text: string): RpcAddress {
     if (!(number <= MAX_PORT)) throw new CodedError('ERR_ADDRESS', `address ${text}: invalid port`);
     return { host: host === '' ? '127.0.0.1' : host, port: number };
   } catch (error) {
-    throw failure(`${PREFIX}: dial tcp: ${messageOf(error)}`, error);
+    throw cannotConnect(failure(`dial tcp: ${messageOf(error)}`, error));
   }
 }

@@ -1,6 +1,7 @@
 import type { Options } from 'yargs';
 import { CodedError } from '../base/errors.ts';
 import type { Environment } from '../system/programs/programs.ts';
+import { cannotConnect } from './connect-errors.ts';
 
 export interface Flag extends Pick<Options, 'coerce' | 'default' | 'group'> {
   readonly type: 'string' | 'boolean' | 'number' | 'array';
@@ -8,8 +9,8 @@ export interface Flag extends Pick<Options, 'coerce' | 'default' | 'group'> {
   /** Placeholder for the value in help, such as `key=value`. */
   readonly value?: string;
   readonly range?: readonly [least: number, most: number];
-  /** The error message for an empty value. If this field is absent, the flag accepts an empty value. */
-  readonly ifEmpty?: string;
+  /** The error, or its message, for an empty value. If this field is absent, the flag accepts an empty value. */
+  readonly ifEmpty?: string | (() => Error);
   /** Shell completions for the flag's value. The command may also accept values that are not offered. */
   readonly offer?: Offer;
 }
@@ -61,7 +62,7 @@ export const RPC_FLAGS = {
     group: 'Agent:',
     // Reject an empty address. Otherwise, if the address came from an unset shell variable, a command such as `leave`
     // would go to the local agent.
-    ifEmpty: 'Error connecting to Serf agent: dial tcp: missing address; the value of -rpc-addr is empty',
+    ifEmpty: () => cannotConnect('dial tcp: missing address; the value of -rpc-addr is empty'),
     value: 'address',
     describe:
       'RPC address of the agent: host:port or unix:path. Default: REEVE_RPC_ADDR, SERF_RPC_ADDR, the local socket, then 127.0.0.1:7373.',

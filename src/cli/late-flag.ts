@@ -1,5 +1,5 @@
+import { givesAdvice } from '../base/message.ts';
 import type { MemberInfo } from '../events/event.ts';
-import { givesAdvice } from '../servers/rpc/client/advice.ts';
 import { flagOf, splitLine } from './argv.ts';
 import { type CommandContext, failure, usageError, withAgent } from './command.ts';
 import { type FlagTable, type FlagValues, RPC_FLAGS } from './flags.ts';

@@ -39,17 +39,20 @@ export function nextColumnAt(rows: Rows): number {
   return columnWidths(rows, cells).reduce((sum, width) => sum + width + GAP.length, 0);
 }
 
-/** Wraps text at its spaces into lines of at most `width` cells. */
-export function wrap(text: string, width: number): string[] {
-  return wrapWords(text.split(' '), width, cells);
+/** Matches a word, a quoted phrase, or the command after a colon. */
+const UNBREAKABLE = /(?<=: )(?:sudo|reeve|\w+ctl) .*|(?<=(?:run|see): ).+|\(?'[^']*'[^ ]*|[^ ]+/g;
+
+/** Wraps text at its spaces into lines of at most `width` cells. With `keepsCommands`, a command may exceed that width. */
+export function wrap(text: string, width: number, keepsCommands = false): string[] {
+  return wrapWords(keepsCommands ? (text.match(UNBREAKABLE) ?? []) : text.split(' '), width, cells);
 }
 
 /** Wraps a line that is wider than `width`, and indents its continuation lines. */
-export function wrapHanging(line: string, width: number): string[] {
+export function wrapHanging(line: string, width: number, keepsCommands = false): string[] {
   if (cells(line) <= width) return [line];
   const [start = ''] = /^ *(?:[-|] )?/.exec(line) ?? [];
   const indent = start.replace('-', ' ') || GAP;
-  return wrap(line.slice(start.length), width - indent.length).map(
+  return wrap(line.slice(start.length), width - indent.length, keepsCommands).map(
     (part, at) => (at === 0 ? start : indent) + part,
   );
 }

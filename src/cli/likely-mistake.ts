@@ -1,7 +1,7 @@
 import { listed } from '../base/format.ts';
+import { givesAdvice } from '../base/message.ts';
 import { shellWord } from '../base/text.ts';
 import type { MemberInfo } from '../events/event.ts';
-import { givesAdvice } from '../servers/rpc/client/advice.ts';
 import { sleep } from '../system/timers.ts';
 import type { CommandContext } from './command.ts';
 import { type GivenFlag, RPC_FLAGS } from './flags.ts';

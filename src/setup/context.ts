@@ -1,12 +1,9 @@
 import type { Readable } from 'node:stream';
+import type { Reader } from '../base/message.ts';
 import type { AgentClient } from '../servers/rpc/client/client.ts';
-import type { Environment } from '../system/programs/programs.ts';
 
 /** What the set-up needs from the command that runs it. */
-export interface SetupContext {
-  readonly program: string;
-  readonly env: Environment;
-  readonly out: { line(text: string): void; error(text: string): void };
+export interface SetupContext extends Reader {
   stdin(): Readable & { readonly isTTY?: boolean };
   connect(flags: Pick<SetupFlags, 'rpc-addr' | 'rpc-auth'>): Promise<AgentClient>;
   /** Parses the words after `run` in an agent's command line. */

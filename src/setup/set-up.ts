@@ -3,8 +3,8 @@ import { join, resolve } from 'node:path';
 import { writeKeyringFile } from '../agent/config/files/keyring-file.ts';
 import { systemHost } from '../agent/config/host.ts';
 import { ROUTE_FILE } from '../agent/config/route-file.ts';
-import { failure, messageOf } from '../base/errors.ts';
-import { printable } from '../base/terminal-escape.ts';
+import { messageOf } from '../base/errors.ts';
+import { fixable, isForPerson, layOut, partsOf, warn } from '../base/message.ts';
 import { shellWord } from '../base/text.ts';
 import type { MemberInfo } from '../events/event.ts';
 import type { AgentClient } from '../servers/rpc/client/client.ts';
@@ -102,9 +102,9 @@ async function applyToFiles(
   if (request.newCluster) await forgetCluster(host, context);
   const warning =
     request.mode === 'init' && !request.newCluster ? formerKeyWarning(host, request, context) : undefined;
-  const hasWritten = await write(plan, host, context);
-  if (warning !== undefined) context.out.error(warning);
-  for (const text of plan.warnings) context.out.error(printable(`Warning: ${text}`));
+  const hasWritten = await write(plan, host, request, context);
+  if (warning !== undefined) warn(context, ...warning);
+  for (const text of plan.warnings) warn(context, ...partsOf(text));
   return hasWritten;
 }
 
@@ -126,7 +126,8 @@ async function applyToAgent(
     if (step !== 'reload') return undefined;
   }
   const client = await connectTo(await readHost(host.directory, context));
-  if (client === undefined) throw failure("The agent has stopped; 'journalctl -u reeve' shows why.");
+  if (client === undefined)
+    throw fixable('The agent has stopped.', "To see why, run 'sudo journalctl -u reeve -e'.");
   return client;
 }
 
@@ -140,8 +141,10 @@ async function hasGainedPeer(
 
 async function controlService(verb: Step | 'enable' | 'stop'): Promise<void> {
   await systemctl([verb, SERVICE_UNIT], MAX_SERVICE_STEP_MS).catch((error: unknown) => {
-    throw failure(
-      `${messageOf(error)}\nThe configuration is saved. Fix the cause that 'journalctl -u reeve' shows, and repeat this command.`,
+    throw fixable(
+      `The configuration is saved, but ${messageOf(error).replaceAll('\n', ' ').replace(/\.$/, '')}.`,
+      "To see the cause, run 'sudo journalctl -u reeve -e'.",
+      'Fix the cause, and repeat this command.',
     );
   });
 }
@@ -153,16 +156,18 @@ export async function lockDirectory(directory: string): Promise<Lock | undefined
     accessSync(directory, constants.W_OK);
   } catch (error) {
     const fix = codeOf(error) === 'EACCES' ? 'Run the command with sudo, or choose' : 'Choose';
-    throw failure(
-      `Cannot write to ${directory}: ${systemText(error)}. ${fix} another directory with -config-dir.`,
+    throw fixable(
+      `Cannot write to ${directory}: ${systemText(error)}.`,
+      `${fix} another directory with -config-dir.`,
     );
   }
   // Like the agent, work without a lock on a system that lacks flock.
   if (!hasFlock()) return undefined;
   const lock = await lockFile(join(directory, LOCK_NAME), directory, MAX_LOCK_WAIT_MS);
   if (lock !== undefined) return lock;
-  throw failure(
-    `Another 'init' or 'join' is still changing ${directory}. Repeat this command when it has ended.`,
+  throw fixable(
+    `Another 'init' or 'join' is still changing ${directory}.`,
+    'Repeat this command when it has ended.',
   );
 }
 
@@ -181,8 +186,9 @@ async function checkOtherAgent(
   if (other === undefined) return;
   refuseOtherCluster(other, token);
   if (token !== undefined || other.keys.length === 0) return;
-  throw failure(
-    `The agent '${other.name}' already has a gossip key, but does not read ${directory}. Nothing was changed. '${context.program} token' prints the join command of its cluster.`,
+  throw fixable(
+    `The agent '${other.name}' already has a gossip key, but does not read ${directory}. Nothing was changed.`,
+    `For the join command of its cluster, run '${context.program} token'.`,
   );
 }
 
@@ -190,8 +196,12 @@ async function checkOtherAgent(
 async function write(
   { keyring, fragment, address: { route, note } }: Plan,
   { launch, directory }: Host,
-  { out }: SetupContext,
+  { mode }: SetupRequest,
+  context: SetupContext,
 ): Promise<boolean> {
+  const { out } = context;
+  // Playbooks recognize a change by these lines.
+  const listsFiles = mode === 'init' || !isForPerson(context, 'stdout');
   if (keyring !== undefined) {
     await writeKeyringFile(keyring.path, keyring.keys);
     const owner = launch.user === '' ? undefined : systemHost.user(launch.user);
@@ -199,19 +209,19 @@ async function write(
     const place = locate(keyring.path);
     if (owner !== undefined) lchownSync(place.at(), owner.uid, owner.gid);
     place.close();
-    out.line(`Wrote ${keyring.path}`);
+    if (listsFiles) out.line(`Wrote ${keyring.path}`);
   }
   const routeFile = route && { path: join(directory, ROUTE_FILE), text: `${JSON.stringify(route)}\n` };
   const files = [routeFile, fragment].filter((file) => file !== undefined);
   for (const { path, text } of files) {
     await replaceFile(path, text, 0o644).catch((error: unknown) => {
-      throw failure(`Cannot write ${path}: ${systemText(error)}. Fix the cause, and repeat this command.`);
+      throw fixable(`Cannot write ${path}: ${systemText(error)}.`, 'Fix the cause, and repeat this command.');
     });
-    out.line(`Wrote ${path}`);
+    if (listsFiles) out.line(`Wrote ${path}`);
   }
   const hasWritten = keyring !== undefined || files.length > 0;
   if (!hasWritten) out.line('The configuration is already up to date.');
-  if (note !== undefined) out.line(note);
+  if (note !== undefined) out.line(layOut(note, isForPerson(context, 'stdout')));
   return hasWritten;
 }
 

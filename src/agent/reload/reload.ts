@@ -8,6 +8,7 @@ import { runInSlices, type Steps, yieldToEventLoop } from '../../system/time-sli
 import { within } from '../../system/timers.ts';
 import type { AgentConfig, CheckedConfig } from '../config/config.ts';
 import { CONFIG_KEYS, type ConfigKey, type ConfigValues, specOf } from '../config/table/table.ts';
+import { NO_KEY_WARNING, openGossipNotes } from '../config/validate/values.ts';
 import { keepsIdentity } from '../restart/messages.ts';
 import type { RunningAgent } from '../running.ts';
 import type { ReloadOutcome } from './requests.ts';
@@ -108,7 +109,10 @@ export async function reload({ agent, started, log, ui, load }: ReloadOptions): 
     return new CodedError('ERR_RELOAD', reason + outcome);
   }
   checked.onAccepted?.();
-  for (const note of checked.notes) ui.heading(note);
+  // A plain cluster may be a deliberate choice, and the same warning at every reload would bury the others.
+  const known = openGossipNotes(agent.config).filter((note) => note.startsWith(NO_KEY_WARNING));
+  const warnings = checked.notes.filter((note) => !known.includes(note));
+  for (const note of warnings) ui.heading(note);
   const { config } = checked;
   const plan = await planReload(startedValues(started, config), agent.config.values, config.values);
   const needsRestart = [...new Set([...plan.needsRestart, ...changedSecrets(started, config)])];
@@ -116,7 +120,7 @@ export async function reload({ agent, started, log, ui, load }: ReloadOptions): 
     applied: plan.applied,
     needs_restart: needsRestart,
     ...(needsRestart.length > 0 && !keepsIdentity(started, config) && { needs_stop: true }),
-    warnings: checked.notes,
+    warnings,
   };
   try {
     const notes = await agent.apply(config, needsRestart);

@@ -1,5 +1,5 @@
 import { SERVICES_TAG } from '../../api/services.ts';
-import { CodedError, messageOf } from '../../base/errors.ts';
+import { CodedError } from '../../base/errors.ts';
 import { ephemeralTags } from '../../events/ephemeral.ts';
 import { virtualIpsOf } from '../../features/duties/virtual-ips.ts';
 import { requireStateDirectory } from '../../features/jobs/config.ts';
@@ -11,11 +11,10 @@ import { type PeerStore, serfConfigErrors } from '../../serf/config.ts';
 import { encodeTags } from '../../serf/members/tags.ts';
 import { incarnationAt } from '../../swim/members/incarnation.ts';
 import { codeOf } from '../../system/errors.ts';
-import { ownerOfPort } from '../../system/programs/processes.ts';
 import type { AgentConfig } from '../config/config.ts';
 import { readKeyringFile } from '../config/files/keyring-file.ts';
 import { readTagsFile } from '../config/files/tags-file.ts';
-import { busyPortHint } from './busy-port.ts';
+import { busyPortError, startError } from './start-error.ts';
 
 /** Starts a node from a validated configuration, reporting failures with Serf's messages (agent.md 9.3). */
 
@@ -54,9 +53,7 @@ export function readStartState(
       keys: keys ?? (config.encryptKey === undefined ? [] : [config.encryptKey]),
     };
   } catch (error) {
-    throw new CodedError('ERR_SETUP', `Failed to setup the Serf agent: ${messageOf(error)}`, {
-      cause: error,
-    });
+    throw startError('ERR_SETUP', 'Failed to setup the Serf agent', error);
   }
 }
 
@@ -102,13 +99,7 @@ export async function startCluster(
       ...hooks,
     });
   } catch (error) {
-    throw new CodedError(
-      'ERR_START',
-      `Failed to start the Serf agent: Error creating Serf: ${why(config, error)}`,
-      {
-        cause: error,
-      },
-    );
+    throw nodeError(config, error);
   }
 }
 
@@ -188,20 +179,14 @@ function snapshotOf({ values, snapshotPath: path }: AgentConfig): SnapshotOption
   return { path, rejoinAfterLeave: values.rejoin_after_leave };
 }
 
-/** Returns the error's message, prefixed with the name of the layer that failed, as in Serf. */
-function why(config: AgentConfig, error: unknown): string {
-  const text = messageOf(error);
-  if (!(error instanceof CodedError)) return text;
-  if (error.code === 'ERR_KEY_SIZE') return `Failed to create memberlist: ${text}`;
-  if (error.code !== 'ERR_BIND') return text;
-  const hint = bindHint(config, codeOf(error.cause));
-  return `Failed to create memberlist: Could not set up network transport: failed to obtain an address: ${text}${hint}`;
-}
-
-/** Returns a hint for a failed bind. The hint names the process that uses the address, or suggests another fix. */
-function bindHint({ bind }: AgentConfig, code: string): string {
-  if (code === 'EADDRNOTAVAIL') {
-    return `; no network interface of this host has ${bind.ip}: set -bind to an address of this host`;
-  }
-  return code === 'EADDRINUSE' ? busyPortHint(ownerOfPort(bind, ['tcp', 'udp'])) : '';
+/** Serf's text names each layer that the error has passed. */
+function nodeError({ bind }: AgentConfig, error: unknown): Error {
+  const serf = 'Failed to start the Serf agent: Error creating Serf';
+  const memberlist = `${serf}: Failed to create memberlist`;
+  if (!(error instanceof CodedError) || error.code !== 'ERR_BIND')
+    return startError('ERR_START', codeOf(error) === 'ERR_KEY_SIZE' ? memberlist : serf, error);
+  const transport = `${memberlist}: Could not set up network transport: failed to obtain an address`;
+  if (codeOf(error.cause) === 'EADDRINUSE') return busyPortError('ERR_START', transport, error, bind);
+  const fix = `No network interface of this host has ${bind.ip}: set -bind to an address of this host`;
+  return startError('ERR_START', transport, error, ...(codeOf(error.cause) === 'EADDRNOTAVAIL' ? [fix] : []));
 }

@@ -14,11 +14,11 @@ import {
   shareSocket,
 } from '../../servers/rpc/socket-path.ts';
 import { makePrivateDirectory } from '../../system/files/files.ts';
-import { ownerOfPort, userOfPort } from '../../system/programs/processes.ts';
+import { userOfPort } from '../../system/programs/processes.ts';
 import { sleep } from '../../system/timers.ts';
 import { NO_PORT } from '../config/validate/address.ts';
 import type { AgentContext } from '../process-host.ts';
-import { busyPortHint } from './busy-port.ts';
+import { busyPortError, startError } from './start-error.ts';
 
 /** Interval between attempts to open the unix socket. */
 const RETRY_MS = 60_000;
@@ -47,11 +47,9 @@ export async function startRpc(context: AgentContext, backend: RpcBackend): Prom
       return listenAt(context, backend, undefined);
     });
   } catch (error) {
-    const owner = isInUse(error) && tcp && ownerOfPort({ ip: tcp.host, port: tcp.port }, ['tcp']);
-    const by = owner === false ? '' : busyPortHint(owner);
-    throw new CodedError('ERR_START_RPC', `Error starting RPC listener: ${messageOf(error)}${by}`, {
-      cause: error,
-    });
+    const prefix = 'Error starting RPC listener';
+    if (!isInUse(error) || tcp === undefined) throw startError('ERR_START_RPC', prefix, error);
+    throw busyPortError('ERR_START_RPC', prefix, error, { ip: tcp.host, port: tcp.port });
   }
 }
 

@@ -45,7 +45,7 @@ export async function startServers(
   const server = await startRpc(context, backend);
   servers.push(server);
   cleanups.push(() => server.close());
-  ui.heading('Starting Serf agent RPC...');
+  ui.heading(`Starting ${ui.product} agent RPC...`);
   const http = startHttp(context, {
     operations,
     history: host.history.journal,

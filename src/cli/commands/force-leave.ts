@@ -1,6 +1,6 @@
+import { givesAdvice } from '../../base/message.ts';
 import { nearest } from '../../base/suggest.ts';
 import type { MemberInfo } from '../../events/event.ts';
-import { givesAdvice } from '../../servers/rpc/client/advice.ts';
 import { type CommandContext, defineCommand, EXIT, explained, usageError, withAgent } from '../command.ts';
 import { RPC_FLAGS } from '../flags.ts';
 import { nameText } from '../style.ts';

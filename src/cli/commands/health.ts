@@ -1,6 +1,6 @@
 import type { HealthRecord } from '../../api/health.ts';
 import { bySeverity } from '../../api/severity.ts';
-import { messageOf } from '../../base/errors.ts';
+import { errorText, fixLine, isForPerson } from '../../base/message.ts';
 import { type AgentClient, defineCommand, EXIT, explained, withAgent } from '../command.ts';
 import { FORMAT_FLAGS, outputFormat, RPC_FLAGS } from '../flags.ts';
 import { goJson, type Json } from '../format.ts';
@@ -50,10 +50,11 @@ export const command = defineCommand({
   handler: async (flags, context) => {
     const format = outputFormat(flags);
     const { out, screen } = context;
+    const style = { paint: palette(screen.colours), hasLayout: isForPerson(context, 'stdout') };
     const wrapped = (text: string): string =>
       text
         .split('\n')
-        .flatMap((line) => wrapHanging(line, wrapWidth(screen)))
+        .flatMap((line) => wrapHanging(line, wrapWidth(screen), true))
         .join('\n');
     try {
       if (flags.all && (flags.live || flags.ready || flags.reachable))
@@ -61,8 +62,7 @@ export const command = defineCommand({
           '-live, -ready and -reachable check only this agent, so they cannot be combined with -all',
         );
       return await withAgent(context, flags, async (client) => {
-        const paint = palette(screen.colours);
-        const report = flags.all ? clusterReport(client, paint) : localReport(client, flags, paint);
+        const report = flags.all ? clusterReport(client, style) : localReport(client, flags, style);
         const { status, record, text } = await explained('Error querying agent', report);
         out.line(format === 'json' ? goJson(record as Json) : wrapped(text));
         return EXITS[status];
@@ -70,8 +70,8 @@ export const command = defineCommand({
     } catch (error) {
       // Use the exit code that means "critical", because monitoring systems treat exit code 1 as only a warning. In
       // text format, print the error on stdout, because monitoring systems read stdout.
-      if (format === 'json') out.error(messageOf(error));
-      else out.line(wrapped(`CRITICAL: ${messageOf(error)}`));
+      if (format === 'json') out.error(errorText(error, isForPerson(context)));
+      else out.line(wrapped(`CRITICAL: ${errorText(error, style.hasLayout, '')}`));
       return EXITS.critical;
     }
   },
@@ -83,17 +83,18 @@ interface Report {
   readonly text: string;
 }
 
+type Style = { readonly paint: Palette; readonly hasLayout: boolean };
 type Probes = Readonly<Record<'live' | 'ready' | 'reachable', boolean>>;
 
-async function localReport(client: AgentClient, asked: Probes, paint: Palette): Promise<Report> {
+async function localReport(client: AgentClient, asked: Probes, style: Style): Promise<Report> {
   const record = await client.call('health');
   const { node, ready, problems } = record;
   const status = statusAsked(record, asked);
   const state = problems.length === 0 ? 'a healthy member' : ready ? 'ready' : 'live';
-  return { status, record, text: healthText({ status, problems }, `${node} is ${state}`, paint) };
+  return { status, record, text: healthText({ status, problems }, `${node} is ${state}`, style) };
 }
 
-async function clusterReport(client: AgentClient, paint: Palette): Promise<Report> {
+async function clusterReport(client: AgentClient, style: Style): Promise<Report> {
   const cluster = await collectStatus(client);
   const { node, problems, silent, not_asked, skipped } = cluster;
   if (silent === undefined)
@@ -102,7 +103,7 @@ async function clusterReport(client: AgentClient, paint: Palette): Promise<Repor
     );
   const status = problems[0]?.severity ?? 'ok';
   const located = problems.map((problem) => withMembers(problem, node));
-  const text = healthText({ status, problems: located }, 'no member reports a problem', paint);
+  const text = healthText({ status, problems: located }, 'no member reports a problem', style);
   return {
     status,
     record: { node, status, problems, silent, not_asked, ...(skipped && { skipped }) },
@@ -124,16 +125,21 @@ function statusAsked(health: HealthRecord, asked: Probes): HealthRecord['status'
 function healthText(
   { status, problems }: Pick<HealthRecord, 'status' | 'problems'>,
   okText: string,
-  paint: Palette,
+  { paint, hasLayout }: Style,
 ): string {
   const head = paint[PAINTS[status]](status.toUpperCase());
   const [worst] = [...problems].sort(bySeverity);
   if (worst === undefined) return `${head}: ${printable(okText)}`;
   const more = problems.length === 1 ? '' : ` (and ${problems.length - 1} more)`;
   const first = status === 'ok' ? okText : `${worst.text}${more}`;
-  const lines = problems.flatMap(({ text, next }) => [
-    `- ${printable(text)}`,
-    `  ${paint.dim(printable(next))}`,
-  ]);
-  return [`${head}: ${printable(first)}`, '', ...lines].join('\n');
+  // A semicolon separates the fixes, unless it is in a quoted phrase or in parentheses.
+  const fixes = (next: string): readonly string[] =>
+    hasLayout
+      ? (printable(next).match(/(?! )(?:\B'[^']*'|\([^)]*\)|[^;]|;(?! ))+/g) ?? []).map(fixLine)
+      : [`  ${paint.dim(printable(next))}`];
+  const lines =
+    hasLayout && first === worst.text
+      ? fixes(worst.next)
+      : ['', ...problems.flatMap(({ text, next }) => [`- ${printable(text)}`, ...fixes(next)])];
+  return [`${head}: ${printable(first)}`, ...lines].join('\n');
 }

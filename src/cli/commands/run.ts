@@ -5,6 +5,7 @@ import { CONFIG_KEYS, groupOf, specOf } from '../../agent/config/table/table.ts'
 import { currentProcess } from '../../agent/process-host.ts';
 import { AgentProcesses } from '../../agent/restart/processes.ts';
 import type { KeySpec } from '../../base/config-spec.ts';
+import { isForPerson } from '../../base/message.ts';
 import { TRACE_LEVELS } from '../../base/trace.ts';
 import { MAX_FLUSH_MS } from '../../system/log/background-file.ts';
 import { exitProcess, prepareExit } from '../../system/stalled-exit.ts';
@@ -47,7 +48,9 @@ export const command = defineCommand({
     const { runAgent } = await import('../../agent/agent.ts');
     const processes = new AgentProcesses(isSingleExecutable());
     await processes.findRelay();
-    const code = await processes.exitCode(await runAgent(flags, currentProcess(pageFiles, processes)));
+    const forPerson = { out: isForPerson(context, 'stdout'), err: isForPerson(context) };
+    const host = { ...currentProcess(pageFiles, processes), forPerson };
+    const code = await processes.exitCode(await runAgent(flags, host));
     await prepareExit(code);
     // `main` would wait indefinitely for a stalled reader to take this command's own warnings.
     const flushed = context.out.flush().then(() => true);

@@ -214,7 +214,7 @@ function nextSteps(cause: Cause, { node }: WhyContext, { address, tags }: KnownM
       ];
     case 'together':
       return [
-        `Check what the failed members have in common: the link to their site, a switch, a rack or a hypervisor`,
+        'Check what the failed members have in common: the link to their site, a switch, a rack or a hypervisor',
         `ping ${host} from this host, and from another host near ${host}`,
         back,
       ];

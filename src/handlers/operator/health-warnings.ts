@@ -133,9 +133,9 @@ function lossProblems(name: string, { kind }: HandlerRecord, losses: readonly Lo
   });
 }
 
-/** Reports how many earlier events were also lost. It does not advise a rerun, because an old deploy would undo a new one. */
+/** Gives no advice to rerun the earlier events, because an old deploy would undo a new one. */
 export function earlierText(count: number): string {
-  return `${plural(count, 'earlier event')} of that name ${count === 1 ? 'was' : 'were'} also lost`;
+  return `did not complete ${plural(count, 'earlier one')}`;
 }
 
 function repairStep(name: string, { kind }: HandlerRecord, { keepsList }: MemberReport): string {

@@ -52,7 +52,8 @@ export async function refusalOf(request: IncomingMessage, rules: AccessRules): P
   // The `Host` check prevents DNS rebinding. The check is unnecessary if a token is required, because an
   // attacker's site does not have the token. A request without the header, which HTTP/1.0 allows, is not from a browser.
   if (rules.token === '' && headers.host && !isOwnName(headers.host, rules.hosts)) {
-    const error = `the name in the Host header is not allowed: use the IP address of the agent, or add the name to http_hosts`;
+    const error =
+      'the name in the Host header is not allowed: use the IP address of the agent, or add the name to http_hosts';
     return { reason: 'host', status: 421, error };
   }
   return OPEN_PATHS.test(url) || (await isReader(request, rules)) ? undefined : unauthorized(rules);

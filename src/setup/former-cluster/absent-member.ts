@@ -1,7 +1,7 @@
 import { DEFAULT_BIND_PORT } from '../../agent/config/validate/address.ts';
 import { PEERS_FILE } from '../../agent/state/saved-peers.ts';
 import { parseHostPort } from '../../base/address.ts';
-import { failure } from '../../base/errors.ts';
+import { fixable } from '../../base/message.ts';
 import type { AgentState, Host } from '../host/host.ts';
 import { hasSavedPeers, statePath } from '../host/saved-state.ts';
 import { probe } from '../join/probe.ts';
@@ -22,8 +22,10 @@ export async function refuseAbsentMember(host: Host, agent: AgentState | undefin
   // An agent that lists its peers gets the refusal in plan/keys.ts, whose fix is 'reeve leave'.
   if (hasKey || (agent?.peers.length ?? 0) > 0) return;
   const refuse = (evidence: string, fix: string): never => {
-    throw failure(
-      `This host is a member of a cluster without a gossip key: ${evidence}. Nothing was changed. To encrypt that cluster, ${MIGRATION} To take this host out of it instead, stop the agent and ${fix}.`,
+    throw fixable(
+      `This host is a member of a cluster without a gossip key: ${evidence}. Nothing was changed.`,
+      `To take this host out of it, stop the agent and ${fix}.`,
+      MIGRATION,
     );
   };
   if (hasSavedPeers(host))
@@ -39,7 +41,7 @@ export async function refuseAbsentMember(host: Host, agent: AgentState | undefin
   if (seed !== undefined) {
     refuse(
       `its configuration joins ${seed.address.ip}, which has no key`,
-      "remove that address from the configuration; 'reeve init -new-cluster' and 'reeve join -new-cluster' do so",
+      'remove that address, or add -new-cluster',
     );
   }
 }

@@ -4,8 +4,8 @@ import { systemHost } from '../../agent/config/host.ts';
 import { FRAGMENT_NAME } from '../../agent/config/saved-join.ts';
 import { PEERS_FILE } from '../../agent/state/saved-peers.ts';
 import { equalBytes } from '../../base/bytes.ts';
-import { failure } from '../../base/errors.ts';
 import { listed } from '../../base/format.ts';
+import { fixable, type Message, warn } from '../../base/message.ts';
 import { printable } from '../../base/terminal-escape.ts';
 import { shellWord } from '../../base/text.ts';
 import { tryOr } from '../../base/try-or.ts';
@@ -13,7 +13,7 @@ import { SETTINGS_FILE } from '../../features/settings/store.ts';
 import { explained } from '../../servers/rpc/client/advice.ts';
 import { systemText } from '../../system/errors.ts';
 import { removeFile } from '../../system/files/files.ts';
-import { DEFAULT_CONFIG_DIR } from '../../system/systemd/installed-unit.ts';
+import { DEFAULT_CONFIG_DIR, START_SERVICE } from '../../system/systemd/installed-unit.ts';
 import type { SetupContext } from '../context.ts';
 import { type AgentState, awaitExit, connectTo, type Host } from '../host/host.ts';
 import {
@@ -36,7 +36,7 @@ export function formerKeyWarning(
   host: Host,
   request: SetupRequest,
   { program }: SetupContext,
-): string | undefined {
+): Message | undefined {
   const { config, launch, directory } = host;
   const hasKey = config.encryptKey !== undefined || config.values.keyring_file !== '' || launch.hasHiddenKey;
   if (!hasKey || !hasFormerCluster(host)) return undefined;
@@ -44,24 +44,28 @@ export function formerKeyWarning(
   const rejoins = JOIN_KEYS.some((key) => config.values[key].length > 0);
   const blockers = foreignSettings(host, request);
   const first = [
-    ...(rejoins ? [`run '${reeve} leave' if the host has rejoined through its join addresses`] : []),
-    ...(blockers.length > 0 ? [`remove ${blockers.join(' and ')}`] : []),
+    ...(rejoins ? [`If the host has rejoined through its join addresses, first run '${reeve} leave'.`] : []),
+    ...(blockers.length > 0
+      ? [`Before you start a separate cluster, remove ${blockers.join(' and ')}.`]
+      : []),
   ];
   const where = directory === DEFAULT_CONFIG_DIR ? '' : ` -config-dir=${shellWord(directory)}`;
   return [
-    "Warning: this host has left a cluster, by a leave or a new name, but keeps that cluster's gossip key. Clusters with the same key merge when any two of their hosts meet, and then overwrite each other's settings.",
-    `To start a separate cluster, with a new key and without the old peers, join addresses and settings, ${first.map((step) => `${step}, `).join('')}${first.length > 0 ? 'and then ' : ''}run:`,
-    `  ${reeve} init -new-cluster${where}`,
-  ].join('\n');
+    "this host has left a cluster, by a leave or a new name, but keeps that cluster's gossip key. Clusters with one key can merge, and then overwrite each other's settings.",
+    ...first,
+    `To start a separate cluster with a new key and no old settings, run: ${reeve} init -new-cluster${where}`,
+  ];
 }
 
 /** Throws if `-new-cluster` would take a member out of its cluster, or could not separate the host from it. */
 export function refuseNewCluster(host: Host, agent: AgentState | undefined, request: SetupRequest): void {
   const peers = [...(agent?.peers ?? []), ...(hasSavedPeers(host) ? savedPeers(host) : [])];
   if (peers.length > 0) {
-    const start = agent === undefined ? 'start its agent, ' : '';
-    throw failure(
-      `This host is still a member of a cluster with ${printable(listed([...new Set(peers.map(({ name }) => name))]))}, so nothing was changed. To take it out of that cluster, ${start}run 'reeve leave', and repeat this command.`,
+    const start = agent === undefined ? 'start its agent and ' : '';
+    throw fixable(
+      `This host is still a member of a cluster with ${printable(listed([...new Set(peers.map(({ name }) => name))]))}, so nothing was changed.`,
+      `To take it out of that cluster, ${start}run 'sudo reeve leave'.`,
+      'Then repeat this command.',
     );
   }
   // A service's own user may be able to edit the configuration, and must not choose what root deletes.
@@ -69,13 +73,16 @@ export function refuseNewCluster(host: Host, agent: AgentState | undefined, requ
   const uid = user === '' ? 0 : systemHost.user(user)?.uid;
   const foreign = uid && clusterFiles(host).find((path) => lstatSync(path).uid !== uid);
   if (foreign)
-    throw failure(
-      `${printable(foreign)} does not belong to the service's user '${user}', so nothing was changed. If it is the agent's file, delete it; otherwise correct 'snapshot_path' or 'state_dir'. Then repeat this command.`,
+    throw fixable(
+      `${printable(foreign)} does not belong to the service's user '${user}', so nothing was changed.`,
+      "If it is the agent's file, delete it, and repeat this command.",
+      "Otherwise, correct 'snapshot_path' or 'state_dir'.",
     );
   const blockers = foreignSettings(host, request);
   if (blockers.length === 0) return;
-  throw failure(
-    `The configuration still has the key or the join addresses of the former cluster, so nothing was changed. Remove ${blockers.join(' and ')}, and repeat this command.`,
+  throw fixable(
+    "The configuration still has the former cluster's key or addresses, so nothing was changed.",
+    `Remove ${blockers.join(' and ')}, and repeat this command.`,
   );
 }
 
@@ -103,12 +110,10 @@ function hasForeignKey({ config: { encryptKey }, launch }: Host, request: SetupR
 /** Throws if a stopped agent has left. An address alone does not say whether the host returns or moves. */
 export function refuseAfterLeave(host: Host): void {
   if (!hasLeft(host)) return;
-  throw failure(
-    [
-      'This host has left its cluster, and its agent is stopped. Nothing was changed.',
-      "To return to the old cluster, run 'sudo systemctl enable --now reeve', and then 'sudo reeve join ADDRESS' with a member of that cluster.",
-      'To move to another cluster without the old join addresses and settings, repeat this command with -new-cluster.',
-    ].join('\n'),
+  throw fixable(
+    'This host has left its cluster, and its agent is stopped. Nothing was changed.',
+    `To return to the old cluster, run '${START_SERVICE} && sudo reeve join ADDRESS'.`,
+    'To move to another cluster and drop the old settings, repeat this command with -new-cluster.',
   );
 }
 
@@ -134,12 +139,17 @@ export async function forgetCluster(host: Host, context: SetupContext): Promise<
   await releaseFormerServers(host, context);
   for (const path of clusterFiles(host)) {
     await removeFile(path).catch((error: unknown) => {
-      throw failure(`Cannot delete ${path}: ${systemText(error)}. Fix the cause, and repeat this command.`);
+      throw fixable(
+        `Cannot delete ${path}: ${systemText(error)}.`,
+        'Fix the cause, and repeat this command.',
+      );
     });
     out.line(`Deleted ${path}`);
   }
   if (host.config.values.state_dir === '')
-    out.error(
-      `Warning: the configuration names no state directory. If you start the agent with -state-dir, first delete ${SETTINGS_FILE} there, or the new cluster gets the old settings.`,
+    warn(
+      context,
+      'the configuration names no state directory, so the new cluster may get the old settings.',
+      `If you start the agent with -state-dir, first delete ${SETTINGS_FILE} there.`,
     );
 }

@@ -1,8 +1,7 @@
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { failure } from '../../base/errors.ts';
 import { listed } from '../../base/format.ts';
-import { printable } from '../../base/terminal-escape.ts';
+import { fixable, warn } from '../../base/message.ts';
 import { tryOr } from '../../base/try-or.ts';
 import { parseState } from '../../feature-api/guard-state.ts';
 import { systemText } from '../../system/errors.ts';
@@ -16,7 +15,7 @@ import { stateJson, statePath } from '../host/saved-state.ts';
  * Makes the guards of a stopped agent forget when they saw the former cluster, which would otherwise look like a
  * partition. The last list stays, so that `allow_empty` still applies.
  */
-export async function releaseFormerServers(host: Host, { out }: SetupContext): Promise<void> {
+export async function releaseFormerServers(host: Host, context: SetupContext): Promise<void> {
   const folder = statePath(host, 'guards');
   if (folder === undefined) return;
   const lists: string[] = [];
@@ -26,8 +25,9 @@ export async function releaseFormerServers(host: Host, { out }: SetupContext): P
     if (nodes === undefined) continue;
     await replaceFile(join(folder, file), JSON.stringify({ ...saved, seen: [], live: [] })).catch(
       (error: unknown) => {
-        throw failure(
-          `Cannot update ${join(folder, file)}: ${systemText(error)}. Fix the cause, and repeat this command.`,
+        throw fixable(
+          `Cannot update ${join(folder, file)}: ${systemText(error)}.`,
+          'Fix the cause, and repeat this command.',
         );
       },
     );
@@ -36,9 +36,9 @@ export async function releaseFormerServers(host: Host, { out }: SetupContext): P
       lists.push(file.replace(/-(.*)\.json$/, " '$1'"));
   }
   if (lists.length > 0)
-    out.error(
-      printable(
-        `Warning: the former cluster's servers stay listed by ${listed(lists)}, and may get requests, until the new cluster has a server. To empty a list sooner, run 'reeve handlers approve NAME'.`,
-      ),
+    warn(
+      context,
+      `the former cluster's servers stay listed by ${listed(lists)}, and may get requests, until the new cluster has a server.`,
+      "To empty a list sooner, run 'sudo reeve handlers approve NAME'.",
     );
 }

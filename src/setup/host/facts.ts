@@ -3,7 +3,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { readKeyringFile } from '../../agent/config/files/keyring-file.ts';
 import { FRAGMENT_NAME } from '../../agent/config/saved-join.ts';
-import { failure } from '../../base/errors.ts';
+import { fixable } from '../../base/message.ts';
 import { hostAddresses } from '../../runtime/network/interfaces.ts';
 import { decodeText } from '../../system/files/decode-text.ts';
 import type { SetupRequest } from '../request.ts';
@@ -56,8 +56,9 @@ export function readFragment(path: string): Record<string, unknown> {
   try {
     return { ...JSON.parse(decodeText(readFileSync(path))) };
   } catch {
-    throw failure(
-      `${path} is not plain JSON, and an update would lose its comments. Nothing was changed. Give the file another name that ends in .json, and repeat this command.`,
+    throw fixable(
+      `${path} is not plain JSON, and an update would lose its comments. Nothing was changed.`,
+      'Give the file another name that ends in .json, and repeat this command.',
     );
   }
 }

@@ -10,6 +10,7 @@ import { ipText } from '../../base/address.ts';
 import { decodeBase64 } from '../../base/base64.ts';
 import { failure, messageOf } from '../../base/errors.ts';
 import type { Address } from '../../base/machine.ts';
+import { fixable } from '../../base/message.ts';
 import type { MemberInfo } from '../../events/event.ts';
 import { explained } from '../../servers/rpc/client/advice.ts';
 import type { AgentClient } from '../../servers/rpc/client/client.ts';
@@ -98,8 +99,9 @@ export async function connectTo({ launch, config }: Host): Promise<AgentClient |
       return await RpcClient.connect({ address: { path } });
     } catch (error) {
       if (performance.now() > giveUpAt) {
-        throw failure(
-          `The agent (process ${pid}) does not answer: ${messageOf(error)}. Stop the agent, and repeat this command.`,
+        throw fixable(
+          `The agent (process ${pid}) does not answer: ${messageOf(error)}.`,
+          'Stop the agent, and repeat this command.',
         );
       }
     }
@@ -112,8 +114,9 @@ export async function awaitExit({ launch: { pid } }: Host): Promise<void> {
   const giveUpAt = performance.now() + MAX_EXIT_MS;
   while (existsSync(`/proc/${pid}/root`)) {
     if (performance.now() > giveUpAt)
-      throw failure(
-        `The agent (process ${pid}) has left, but does not exit, so no file was changed. Stop it, and repeat this command.`,
+      throw fixable(
+        `The agent (process ${pid}) has left, but does not exit, so no file was changed.`,
+        'Stop it, and repeat this command.',
       );
     await sleep(POLL_MS);
   }

@@ -1,6 +1,7 @@
 import { hostPort } from '../../base/address.ts';
-import { failure, messageOf } from '../../base/errors.ts';
+import { messageOf } from '../../base/errors.ts';
 import type { Address } from '../../base/machine.ts';
+import { fixable, warn } from '../../base/message.ts';
 import { plural } from '../../base/text.ts';
 import { explained } from '../../servers/rpc/client/advice.ts';
 import type { AgentClient } from '../../servers/rpc/client/client.ts';
@@ -23,17 +24,19 @@ const MAX_RESERVED_MS = 120_000;
 const SLOW_POLL_MS = 1_000;
 /** TCP may just have been faster, so UDP gets this long before it counts as blocked. */
 const MAX_UDP_DELAY_MS = 3_000;
+const OPEN_PORT = "Open the gossip port for TCP and UDP in this host's firewall.";
+const OTHER_ADDRESS = 'To use another address, repeat this command with -iface NAME or -advertise ADDRESS.';
 
 export class Admission {
   readonly #credentials: Credentials;
-  readonly #out: SetupContext['out'];
+  readonly #context: SetupContext;
   #answer: Answer;
   #reservedSince: number | undefined;
 
-  constructor(credentials: Credentials, answer: Answer, { out }: SetupContext) {
+  constructor(credentials: Credentials, answer: Answer, context: SetupContext) {
     this.#credentials = credentials;
     this.#answer = answer;
-    this.#out = out;
+    this.#context = context;
   }
 
   /** Reports another running agent that has this host's name or address, which is common among cloned machines. */
@@ -47,18 +50,19 @@ export class Admission {
     const alive = [...this.#answer.members].flatMap(([name, one]) =>
       one.state === 'alive' ? { name, ...one } : [],
     );
-    if (ip !== undefined) warnOfSharedAddress({ name, address: { ip, port } }, alive, this.#out);
+    if (ip !== undefined) warnOfSharedAddress({ name, address: { ip, port } }, alive, this.#context);
     for (;;) {
       const { address, state } = this.#answer.members.get(name) ?? {};
       if (address === undefined || state === 'failed' || hostPort(address) === self) return;
       if (await this.#answers(address)) {
         const problem = `The member at ${hostPort(address)} already has the name '${name}', and names must be unique`;
         if (launch.isService)
-          throw failure(
-            `${problem}. Nothing was changed. Change the host name or set node_name, and repeat this command.`,
+          throw fixable(
+            `${problem}. Nothing was changed.`,
+            'Change the host name or set node_name, and repeat this command.',
           );
         // An operator who starts the agent by hand can still pass another name.
-        this.#out.error(`Warning: ${problem}. Start this agent with -node=NAME.`);
+        warn(this.#context, `${problem}.`, 'Start this agent with -node=NAME.');
         return;
       }
       if (!launch.isService || address.ip === ip) return;
@@ -86,20 +90,25 @@ export class Admission {
         // Until its next state sync, the agent's health would still report the reserved name.
         if (this.#reservedSince !== undefined) await this.#join(client, name, timeoutMs);
         await this.#warnIfBlocked(client, own);
-        this.#out.line(`Joined the cluster as '${name}'. It has ${plural(live.length, 'live member')}.`);
+        this.#context.out.line(
+          `Joined the cluster as '${name}'. It has ${plural(live.length, 'live member')}.`,
+        );
         return;
       }
       if (listed !== undefined && !isHere) {
         if (listed.state === 'alive' && (await this.#answers(listed.address)) && round > 2)
-          throw failure(
-            `The agent is running, but has not joined: the name '${name}' is already used by ${hostPort(listed.address)}. Start this agent under another name, or stop the other agent.`,
+          throw fixable(
+            `The agent is running, but has not joined: the name '${name}' is already used by ${hostPort(listed.address)}.`,
+            'Start this agent under another name, or stop the other agent.',
           );
         await this.#waitForName(name, listed.address);
         giveUpAt = performance.now() + MAX_JOIN_MS;
         if (listed.state !== 'failed') continue;
       } else if (performance.now() > giveUpAt) {
-        throw failure(
-          `The agent is running, but has not joined: the member at ${hostPort(address)} does not list its advertised address ${own}. Check 'cidrs_allowed' on that member, or repeat this command with -iface NAME or -advertise ADDRESS.`,
+        throw fixable(
+          `The agent is running, but has not joined: the member at ${hostPort(address)} does not list its advertised address ${own}.`,
+          "Check 'cidrs_allowed' on that member.",
+          OTHER_ADDRESS,
         );
       } else if (round > 0) await sleep(round < 3 ? POLL_MS : SLOW_POLL_MS);
       giveUpAt += await this.#join(client, name, timeoutMs);
@@ -124,9 +133,9 @@ export class Admission {
         return lostMs;
       } catch (error) {
         if (lostMs > Math.max(MAX_JOIN_MS, timeoutMs))
-          throw failure(
-            `Error joining the cluster: ${messageOf(error).trim()}\nThe agent is running, but has not joined. Repeat this command when a member is reachable.`,
-            error,
+          throw fixable(
+            `The agent is running, but has not joined: ${messageOf(error).trim().replace(/\s+/g, ' ')}.`,
+            'Repeat this command when a member is reachable.',
           );
       }
       // Fails if the local agent has stopped, in which case no retry can help.
@@ -144,14 +153,18 @@ export class Admission {
       if (reachedOver.includes('udp')) return;
       const waitedMs = performance.now() - began;
       if (reachedOver.includes('tcp') && waitedMs > MAX_UDP_DELAY_MS) {
-        this.#out.error(
-          `Warning: the members reach ${own} only over TCP, so gossip is slow. Open the gossip port for UDP in both directions.`,
+        warn(
+          this.#context,
+          `the members reach ${own} only over TCP, so gossip is slow.`,
+          'Open the gossip port for UDP in both directions.',
         );
         return;
       }
       if (waitedMs > MAX_JOIN_MS)
-        throw failure(
-          `The agent is running, but no member can reach its advertised address ${own}, so the cluster treats this host as failed. Repeat this command with -iface NAME or -advertise ADDRESS, or open the gossip port for TCP and UDP on this host.`,
+        throw fixable(
+          `The agent is running, but no member can reach its advertised address ${own}, so the cluster treats this host as failed.`,
+          OPEN_PORT,
+          OTHER_ADDRESS,
         );
       await sleep(POLL_MS);
     }
@@ -159,19 +172,25 @@ export class Admission {
 
   async #warnIfBlocked(client: AgentClient, own: string): Promise<void> {
     if (!(await ifSupported(client.call('dial-back')))?.isBlocked) return;
-    this.#out.error(
-      `Warning: no member can open a connection to ${own}, so jobs, drains and health reports do not reach this host. Open the gossip port for TCP and UDP in this host's firewall.`,
+    warn(
+      this.#context,
+      `no member can open a connection to ${own}, so jobs, drains and health reports do not reach this host.`,
+      OPEN_PORT,
     );
   }
 
   async #waitForName(name: string, address: Address): Promise<void> {
     const problem = `The name '${name}' is still reserved for ${hostPort(address)}`;
     if (this.#reservedSince === undefined)
-      this.#out.line(`${problem}. Waiting until the cluster releases it, which usually takes 30 seconds.`);
+      this.#context.out.line(
+        `${problem}. Waiting until the cluster releases it, which usually takes 30 seconds.`,
+      );
     this.#reservedSince ??= performance.now();
     if (performance.now() - this.#reservedSince > MAX_RESERVED_MS)
-      throw failure(
-        `${problem}, so this host has not joined. Check on a member with 'reeve why ${name}' that the former host is down, and repeat this command.`,
+      throw fixable(
+        `${problem}, so this host has not joined.`,
+        `To check on a member that the former host is down, run 'reeve why ${name}'.`,
+        'Then repeat this command.',
       );
     await sleep(SLOW_POLL_MS);
   }

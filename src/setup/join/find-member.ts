@@ -1,8 +1,9 @@
 import { DEFAULT_BIND_PORT } from '../../agent/config/validate/address.ts';
 import { hostPort } from '../../base/address.ts';
 import { formatDuration } from '../../base/duration.ts';
-import { failure, messageOf } from '../../base/errors.ts';
+import { messageOf } from '../../base/errors.ts';
 import type { Address } from '../../base/machine.ts';
+import { fixable, givesAdvice, type Message, uncapitalized, warn } from '../../base/message.ts';
 import { shuffle } from '../../base/random.ts';
 import { printable } from '../../base/terminal-escape.ts';
 import { withoutSecrets } from '../../features/discovery/discovery.ts';
@@ -10,12 +11,13 @@ import { expandSources } from '../../features/discovery/sources.ts';
 import { hostAddresses, routableAmong } from '../../runtime/network/interfaces.ts';
 import { resolveJoinEntries } from '../../runtime/network/resolve.ts';
 import { systemRandom } from '../../runtime/system.ts';
-import { givesAdvice } from '../../servers/rpc/client/advice.ts';
 import type { AgentClient } from '../../servers/rpc/client/client.ts';
+import { joinAdvice } from '../../servers/rpc/client/join-advice.ts';
 import { sleep } from '../../system/timers.ts';
 import type { SetupContext } from '../context.ts';
 import { type AgentState, addressOf, connectTo, type Host, readHost, stateOf } from '../host/host.ts';
-import { type Answer, type Miss, missTexts, type OwnCredentials, probe } from './probe.ts';
+import { missMessages } from './miss-messages.ts';
+import { type Answer, type Miss, type OwnCredentials, probe } from './probe.ts';
 import type { JoinToken } from './token.ts';
 import { warnOfUnreachableMember } from './unreachable-member.ts';
 
@@ -25,6 +27,7 @@ import { warnOfUnreachableMember } from './unreachable-member.ts';
 const MAX_PROBED = 64;
 const MAX_OWN_PEERS = 4;
 const MAX_ADVERTISED = 4;
+const MAX_FIXES = 3;
 const RETRY_MS = 2_000;
 
 export interface Search {
@@ -44,9 +47,15 @@ export async function findMember(search: Search, context: SetupContext): Promise
     const result = await attempt(search, context);
     if (!Array.isArray(result)) return result;
     const leftMs = giveUpAt - performance.now();
-    if (leftMs <= 0) throw failure([...result, 'Nothing was changed.'].join('\n'));
+    const problem = result.map(([text]) => text).join(' ');
+    const fixes = [...new Set(result.flatMap(([, ...own]) => own))].slice(0, MAX_FIXES);
+    if (leftMs <= 0) throw fixable(`${problem} Nothing was changed.`, ...fixes);
     if (isFirst)
-      context.out.error([...result, `Retrying for up to ${formatDuration(search.timeoutMs)}.`].join('\n'));
+      warn(
+        context,
+        `${uncapitalized(problem)} Retrying for up to ${formatDuration(search.timeoutMs)}.`,
+        ...fixes,
+      );
     await sleep(Math.min(RETRY_MS, leftMs));
   }
 }
@@ -76,7 +85,7 @@ export async function joinOtherAddresses(
     .flat()
     .filter((one) => !('reason' in one) || ['stalled', 'left'].includes(one.reason));
   if (reachable.length === 0) return false;
-  const warn = (problem: unknown): void =>
+  const warnOfFailure = (problem: unknown): void =>
     context.out.error(
       `Warning: a join address has failed, so its agent may stay in a separate cluster until you repeat this command: ${printable(messageOf(problem).trim())}`,
     );
@@ -84,9 +93,9 @@ export async function joinOtherAddresses(
     .join(
       reachable.map(({ address }) => hostPort(address)),
       false,
-      warn,
+      warnOfFailure,
     )
-    .catch(warn);
+    .catch(warnOfFailure);
   return (await live()).length > before.length;
 }
 
@@ -96,13 +105,15 @@ export async function warnOfBadEntries(all: readonly string[], context: SetupCon
   const entries = all.filter((entry) => !entry.startsWith('exec:'));
   await resolved(entries, undefined, problems, context);
   for (const problem of problems)
-    context.out.error(
-      `Warning: ${printable(problem)}. Correct this join address, or it cannot help when the other hosts are gone.`,
+    warn(
+      context,
+      `${problem}.`,
+      'Correct this join address, or it cannot help when the other hosts are gone.',
     );
 }
 
 /** Returns an answer, or the reasons why there is none. */
-async function attempt(search: Search, context: SetupContext): Promise<Answer | string[]> {
+async function attempt(search: Search, context: SetupContext): Promise<Answer | Message[]> {
   const { credentials, entries, directory } = search;
   const hasToken = 'key' in credentials;
   const given = hasToken ? credentials.addresses : [];
@@ -146,7 +157,10 @@ async function attempt(search: Search, context: SetupContext): Promise<Answer | 
   // Only the agent's own address is skipped without a reason.
   if (all.length + problems.length === 0 && agent?.self)
     all.push({ address: addressOf(agent.self), reason: 'own' });
-  return [...missTexts(all, hasToken), ...problems.map(printable)];
+  return [
+    ...missMessages(all, hasToken),
+    ...problems.map((text): Message => [printable(text.replace(/\.?$/, '.')), ...joinAdvice(text)]),
+  ];
 }
 
 async function agentOf(host: Host | undefined): Promise<AgentState | undefined> {

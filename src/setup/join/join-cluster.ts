@@ -3,6 +3,7 @@ import { resolve } from 'node:path';
 import { parseDuration } from '../../base/duration.ts';
 import { failure, messageOf, usageError } from '../../base/errors.ts';
 import { readTags } from '../../base/go-values.ts';
+import { fixable, warn } from '../../base/message.ts';
 import { holdsToken } from '../../base/token-text.ts';
 import { systemText } from '../../system/errors.ts';
 import type { SetupContext, SetupFlags } from '../context.ts';
@@ -45,19 +46,24 @@ export async function joinWithAddresses(
 ): Promise<boolean> {
   const entries = joinEntries(args);
   if (entries.length === 0)
-    throw failure("The address is empty, so nothing was changed. Give a member's address.");
+    throw fixable('The address is empty, so nothing was changed.', "Give a member's address.");
   const { label, values } = host.config;
   const { gossip_verify_incoming: verifyIncoming, gossip_verify_outgoing: verifyOutgoing } = values;
   const keys = await configuredKeys(host, flags['new-cluster']);
   const credentials = { keys, label, verifyIncoming, verifyOutgoing };
   const changed = await join(async () => credentials, entries, flags, context);
   if (keys.length === 0 && flags['new-cluster'])
-    context.out.error(
-      "Warning: other hosts of the former cluster may have saved this host's address. Without a gossip key, they can merge the two clusters when they contact it. Remove the address from 'retry_join' on those hosts, usually in /etc/reeve/cluster.json, and restart their agents.",
+    warn(
+      context,
+      'without a gossip key, former peers that have saved this address can merge the two clusters.',
+      "On those hosts, remove the address from 'retry_join', usually in /etc/reeve/cluster.json.",
+      'Then restart their agents.',
     );
   if (keys.length === 0)
-    context.out.error(
-      `Warning: this cluster has no gossip key, so any host that can reach the gossip port can join it, read its traffic, and send events that run its handlers. To encrypt the cluster, ${MIGRATION}`,
+    warn(
+      context,
+      'this cluster has no gossip key, so any host that reaches it can join and run its handlers.',
+      MIGRATION,
     );
   return changed;
 }

@@ -1,6 +1,5 @@
 import { setMaxListeners } from 'node:events';
 import { connect } from 'node:net';
-import { hostPort } from '../../base/address.ts';
 import { bytesOfText, equalBytes, NO_BYTES } from '../../base/bytes.ts';
 import { WireError } from '../../base/errors.ts';
 import type { Address } from '../../base/machine.ts';
@@ -12,7 +11,7 @@ import { codeOf } from '../../system/errors.ts';
 import { startTimer } from '../../system/timers.ts';
 import { type EnvelopeConfig, labelHeader, sealStream } from '../../wire/envelope.ts';
 import { Keyring } from '../../wire/keyring.ts';
-import { type JoinToken, MIGRATION } from './token.ts';
+import type { JoinToken } from './token.ts';
 
 /** Asks members for their member list with an empty push/pull, which adds no member to the cluster. */
 
@@ -42,46 +41,18 @@ export interface Answer {
   >;
 }
 
-/** The reasons why a probe fails, most specific first. */
-const REASONS = {
-  key: "A member (%) rejected the token's key. The key has been rotated, or the token belongs to another cluster. Get a new token with 'reeve token' on a member.",
-  plaintext: `A member (%) does not encrypt its gossip, so a token cannot join its cluster. To encrypt that cluster, ${MIGRATION}`,
-  label:
-    "A member (%) closed the connection without an answer. Its cluster label differs from the token's label, or the port is not a gossip port. Get a new token with 'reeve token' on a member.",
-  left: "The agent at % has left its cluster. Give the address of a current member after the token, or get a new token with 'reeve token' on a member.",
-  garbage:
-    "The program at % is not a gossip agent. Use the gossip port (7946 by default), or get a new token with 'reeve token' on a member.",
-  stalled:
-    'A member (%) accepted the connection, but its answer did not arrive. The path probably drops large packets: lower the MTU of the interface on both hosts. Otherwise, check whether that agent hangs.',
-  own: "The address % is this host's own. If hosts share it, as behind the NAT of a hypervisor, the member advertises the wrong address: run 'reeve init -iface NAME' there, and use the new token. If this host replaces that member, give the address of another member after the token.",
-  refused:
-    'Cannot reach %: connection refused, so the gossip port is closed. Start the agent on that host, or open the port for TCP and UDP. If that host is gone, give the address of a current member after the token.',
-  silent:
-    'Cannot reach %: no answer. Check that the host is up, and that firewalls allow TCP and UDP to the gossip port. If that host is gone, give the address of a current member after the token.',
-} as const;
-
-const NEEDS_TOKEN =
-  "An encrypted cluster needs a token: 'sudo reeve token' on a member prints the command that joins it.";
-
-/** The same reasons, for a host that has no token. */
-const ADDRESS_REASONS: Readonly<Record<Miss['reason'], string>> = {
-  key: `A member (%) encrypts its gossip with a key that this host does not have. ${NEEDS_TOKEN}`,
-  plaintext: `A member (%) does not encrypt its gossip, but this host has a key. Remove the key from this host's configuration. To encrypt that cluster instead, ${MIGRATION}`,
-  label: `A member (%) closed the connection without an answer. Its cluster label differs from this host's 'label', or the port is not a gossip port. ${NEEDS_TOKEN}`,
-  left: "The agent at % has left its cluster. Give the address of a current member. To start a cluster with that agent, run 'sudo systemctl enable --now reeve' here, and repeat this command without flags.",
-  garbage:
-    'The program at % is not a gossip agent. Check the address, and use the gossip port (7946 by default).',
-  stalled: REASONS.stalled,
-  own: "The address % is this host's own. Give the address of another host. To make this host the first member, run 'sudo reeve init', or 'sudo systemctl enable --now reeve' for a cluster without encryption.",
-  refused:
-    "Cannot reach %: connection refused, so the gossip port is closed. Start the agent on that host with 'sudo systemctl enable --now reeve', or open the port for TCP and UDP.",
-  silent:
-    'Cannot reach %: no answer. Check that the host is up, and that firewalls allow TCP and UDP to the gossip port.',
-};
-
 export interface Miss {
   readonly address: Address;
-  readonly reason: keyof typeof REASONS;
+  readonly reason:
+    | 'key'
+    | 'plaintext'
+    | 'label'
+    | 'left'
+    | 'garbage'
+    | 'stalled'
+    | 'own'
+    | 'refused'
+    | 'silent';
 }
 
 /** Probes all addresses at once. Returns the first answer, or the reason for each failure. */
@@ -116,13 +87,6 @@ export async function ping(
 ): Promise<boolean> {
   const request = encodePing({ seqNo: 1, node, sourceAddr: NO_BYTES, sourcePort: 0, sourceNode: '' });
   return (await ask(address, credentials, request, signal, ([type]) => type)) === MessageType.ack;
-}
-
-export function missTexts(misses: readonly Miss[], hasToken = true): string[] {
-  return Object.entries(hasToken ? REASONS : ADDRESS_REASONS).flatMap(([reason, text]) => {
-    const places = misses.filter((one) => one.reason === reason).map(({ address }) => hostPort(address));
-    return places.length === 0 ? [] : [text.replace('%', places.join(', '))];
-  });
 }
 
 type Result = Omit<Answer, 'address'> | Miss['reason'];

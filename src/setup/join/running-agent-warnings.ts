@@ -2,7 +2,7 @@ import { lookup } from 'node:dns/promises';
 import { hostPort, ipBytes, ipText } from '../../base/address.ts';
 import { splitHostPort } from '../../base/host-port.ts';
 import type { Address } from '../../base/machine.ts';
-import { printable } from '../../base/terminal-escape.ts';
+import { warn } from '../../base/message.ts';
 import type { AgentClient } from '../../servers/rpc/client/client.ts';
 import { within } from '../../system/timers.ts';
 import type { SetupContext } from '../context.ts';
@@ -34,7 +34,7 @@ export async function checkJoin(
   const name = alive.length === 1 ? alive[0]?.name : (await client.stats()).get('agent')?.get('name');
   const own = alive.find((member) => member.name === name);
   if (own === undefined) return;
-  warnOfSharedAddress(own, alive, context.out);
+  warnOfSharedAddress(own, alive, context);
   const { ip, port } = own.address;
   const others = members.filter((member) => member !== own);
   const resolved =
@@ -56,8 +56,11 @@ export async function checkJoin(
   // One name, such as `localhost`, may resolve to several addresses.
   const ownEntries = resolved.filter((all) => all.length > 0 && all.every(isOwn));
   if (alive.length === 1 || ownEntries.length >= Math.min(count, entries.length))
-    context.out.error(
-      `Warning: the agent reached only itself, on port ${port}, so it joined no other member. An address without a port uses the agent's own gossip port. Give another agent's address as HOST:PORT, or select the joining agent with -rpc-addr.`,
+    warn(
+      context,
+      `the agent reached only itself, on port ${port}, so it joined no other member.`,
+      "Give another agent's address as HOST:PORT. The default is the agent's own gossip port.",
+      'To select another joining agent, use -rpc-addr.',
     );
 }
 
@@ -65,13 +68,16 @@ export async function checkJoin(
 export function warnOfSharedAddress(
   own: Candidate,
   alive: readonly Candidate[],
-  out: SetupContext['out'],
+  context: SetupContext,
 ): void {
   const place = hostPort(own.address);
   const twin = alive.find(({ name, address }) => name !== own.name && hostPort(address) === place);
   if (twin === undefined) return;
-  const text = `${twin.name} is alive at ${place}, which is also the address of ${own.name}. Two hosts with one address are reported as failed in turn. Unless ${own.name} has just replaced ${twin.name}, give one of them another address.`;
-  out.error(printable(`Warning: ${text}`));
+  warn(
+    context,
+    `${twin.name} is alive at ${place}, which is also the address of ${own.name}. Two hosts with one address are reported as failed in turn.`,
+    `Unless ${own.name} has just replaced ${twin.name}, give one of them another address.`,
+  );
 }
 
 async function checkAdvertised(

@@ -1,5 +1,6 @@
 import { failure, messageOf } from '../../base/errors.ts';
-import { explained, givesAdvice } from '../../servers/rpc/client/advice.ts';
+import { FixableError, givesAdvice } from '../../base/message.ts';
+import { explained } from '../../servers/rpc/client/advice.ts';
 import type { AgentClient } from '../../servers/rpc/client/client.ts';
 import { joinAdvice } from '../../servers/rpc/client/join-advice.ts';
 import type { GivenFlag, SetupContext } from '../context.ts';
@@ -25,7 +26,7 @@ export async function joinRunningAgent(
   const before = new Set(await alive());
   const warnings: string[] = [];
   const joining = client.join(args, replay, (text) => warnings.push(text));
-  const count = await explained('Error joining the cluster', joining.catch(advised));
+  const count = await explained('Error joining the cluster', joining).catch(advised);
   if (warnings.length > 0)
     throw failure(`Error joining the cluster: contacted ${count} nodes, but ${warnings.join('; ')}.`);
   out.line(`Successfully joined cluster by contacting ${count} nodes.`);
@@ -42,5 +43,8 @@ function advised(error: unknown): never {
   const text = messageOf(error);
   const advice = joinAdvice(text);
   if (advice.length === 0) throw error;
-  throw failure([text.trimEnd(), ...advice].join('\n'), error);
+  const reasons = text.match(/(?<=\* ).+/g) ?? [text.trim()];
+  const problem = reasons.join('\n').replace(/dial tcp \S+ (?:connect: )?/g, '');
+  const piped = [text.trimEnd(), ...advice].join('\n');
+  throw new FixableError('ERR_COMMAND', [problem, ...advice], { piped, cause: error });
 }

@@ -3,8 +3,8 @@ import type { JoinInfo } from '../../api/join-info.ts';
 import { ipBytes, ipText, parseHostPort } from '../../base/address.ts';
 import { decodeBase64 } from '../../base/base64.ts';
 import { bytesOfText, textOfBytes } from '../../base/bytes.ts';
-import { failure } from '../../base/errors.ts';
 import type { Address } from '../../base/machine.ts';
+import { fixable } from '../../base/message.ts';
 import { explained } from '../../servers/rpc/client/advice.ts';
 import type { AgentClient } from '../../servers/rpc/client/client.ts';
 import { ifSupported } from '../../servers/rpc/client/if-supported.ts';
@@ -34,8 +34,10 @@ export function encodeToken({ key, label, addresses }: JoinToken): string {
 /** Returns the token for an agent's cluster. Throws if the cluster has no key. */
 export function tokenOf({ keys: [primary], label, addresses }: JoinInfo): string {
   if (primary === undefined) {
-    throw failure(
-      `This agent has no gossip key, so there is no join token. If the agent is alone, run 'reeve init'. Otherwise, ${MIGRATION}`,
+    throw fixable(
+      'This agent has no gossip key, so there is no join token.',
+      "If the agent is alone, run 'sudo reeve init'.",
+      MIGRATION,
     );
   }
   const parsed = addresses.flatMap((text) => parseHostPort(text) ?? []);
@@ -54,8 +56,8 @@ export async function issueToken(client: AgentClient, { keepHold = false } = {})
   return token;
 }
 
-export const MIGRATION =
-  'follow the migration in docs/encryption.md ("From a plaintext to an encrypted cluster").';
+export const MIGRATION = 'To encrypt the cluster, see docs/encryption.md';
+export const NEW_TOKEN = "To get a token on a member, run 'sudo reeve token'.";
 
 export function joinCommand(program: string, token: string): string {
   return `sudo ${program} join ${token}`;
@@ -65,18 +67,22 @@ export function joinCommand(program: string, token: string): string {
  * Finds and decodes the token in `text`, which may be a whole command line. No error message contains any of `text`.
  */
 export function decodeToken(text: string): JoinToken {
-  const again = "Nothing was changed. Copy the whole token from 'reeve token' on a member.";
   const found = [...text.matchAll(/(?<![\w-])reeve(\d+)-([\w-]*)/g)];
-  if (found.length === 0) throw failure(`This is not a join token, which starts with '${PREFIX}'. ${again}`);
+  if (found.length === 0)
+    throw fixable(`This is not a join token, which starts with '${PREFIX}'. Nothing was changed.`, NEW_TOKEN);
   const current = found.filter(([, version]) => version === '1');
   if (current.length === 0) {
-    throw failure(
-      'This version of reeve does not know the format of the join token. Upgrade reeve on this host.',
+    throw fixable(
+      'This version of reeve does not know the format of the join token.',
+      'Upgrade reeve on this host.',
     );
   }
   const token = current.map(([, , payload = '']) => readPayload(payload)).find((one) => one !== undefined);
   if (token !== undefined) return token;
-  throw failure(`The join token is incomplete or mistyped: its checksum does not match. ${again}`);
+  throw fixable(
+    'The join token is incomplete or mistyped: its checksum does not match. Nothing was changed.',
+    NEW_TOKEN,
+  );
 }
 
 function readPayload(payload: string): JoinToken | undefined {

@@ -1,7 +1,7 @@
 import { setMaxListeners } from 'node:events';
 import { hostPort } from '../../base/address.ts';
 import type { Address } from '../../base/machine.ts';
-import { printable } from '../../base/terminal-escape.ts';
+import { warn } from '../../base/message.ts';
 import { hostAddresses } from '../../runtime/network/interfaces.ts';
 import { startTimer, within } from '../../system/timers.ts';
 import type { SetupContext } from '../context.ts';
@@ -28,7 +28,7 @@ export async function warnOfUnreachableMember(
   contacted: readonly Address[],
   members: readonly Candidate[],
   credentials: Credentials,
-  { out }: SetupContext,
+  context: SetupContext,
 ): Promise<boolean> {
   const candidates = await withoutDead(contacted, members, credentials);
   const done = new AbortController();
@@ -42,10 +42,11 @@ export async function warnOfUnreachableMember(
     const answers = await Promise.all(contacted.map(answersAt));
     const found = contacted.find((_, at) => answers[at]);
     if (found === undefined || (await isReachable)) return false;
-    out.error(
-      printable(
-        `Warning: ${name} answers at ${hostPort(found)}, but advertises ${hostPort(address)}, which this host cannot reach. It may therefore be reported as failed again and again. On ${name}, set "advertise" to an address that all members can reach, such as "${hostPort(found)}", and restart its service, for example with 'sudo systemctl restart reeve'.`,
-      ),
+    warn(
+      context,
+      `${name} answers at ${hostPort(found)}, but advertises ${hostPort(address)}, which this host cannot reach. It may therefore be reported as failed again and again.`,
+      `On ${name}, set "advertise" to an address that all members can reach, such as "${hostPort(found)}".`,
+      "To apply that there, run 'sudo systemctl restart reeve'.",
     );
     return true;
   });

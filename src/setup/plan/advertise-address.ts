@@ -1,6 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { AgentConfig } from '../../agent/config/config.ts';
 import { addressOptions } from '../../agent/start/node.ts';
+import type { Message } from '../../base/message.ts';
 import { automaticAddress, isAutomatic } from '../../runtime/cluster-options.ts';
 import {
   defaultInterface,
@@ -21,7 +22,7 @@ export interface AddressPlan {
   readonly ip: string | undefined;
   readonly port: number;
   /** Explains the choice, unless it was obvious. */
-  readonly note: string | undefined;
+  readonly note: Message | undefined;
 }
 
 /** @param answer absent for `init` */
@@ -52,13 +53,14 @@ export function planAddress(
   if (chosen === undefined) return { route, ip, port, note: undefined };
   const others = all.filter((one) => one !== chosen).map((one) => `${one.ip} (${one.name})`);
   const isPublic = !isPrivate(chosen.ip);
+  const choice = `This host advertises ${isPublic ? 'the public address ' : ''}${ip} (${chosen.name}).`;
   const sentences = [
-    `This host advertises ${isPublic ? 'the public address ' : ''}${ip} (${chosen.name}).`,
     isPublic && 'That choice is saved. In your firewall, allow the gossip port only from the other members.',
+    others.length > 0 && `It also has ${others.join(', ')};`,
     others.length > 0 &&
-      `It also has ${others.join(', ')}; to choose another address, repeat this command with -iface NAME or -advertise ADDRESS.`,
+      'to choose another address, repeat this command with -iface NAME or -advertise ADDRESS.',
   ].filter((one) => one !== false);
-  return { route, ip, port, note: sentences.length > 1 ? sentences.join(' ') : undefined };
+  return { route, ip, port, note: sentences.length > 0 ? [choice, ...sentences] : undefined };
 }
 
 function addressWith(config: AgentConfig, route: Route | undefined): string | undefined {

@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
-import { failure } from '../../base/errors.ts';
+import { fixable } from '../../base/message.ts';
 import { ephemeralTags } from '../../events/ephemeral.ts';
 import type { GivenFlag, SetupFlags } from '../context.ts';
 import type { Facts } from '../host/facts.ts';
@@ -80,8 +80,9 @@ function setAddressKeys(
     const where = config.merged.origins.get(key)?.at(-1)?.at;
     const isForeign = current !== '' && current !== fragment[key];
     if (isForeign && value !== current && (value !== '' || key === 'advertise'))
-      throw failure(
-        `${where} sets '${key}' to ${current}, which conflicts with ${path}, so nothing was changed. Change the key there.`,
+      throw fixable(
+        `${where} sets '${key}' to ${current}, which conflicts with ${path}, so nothing was changed.`,
+        'Change the key there.',
       );
     delete fragment[key];
     if (value !== '') fragment[key] = value;

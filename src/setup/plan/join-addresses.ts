@@ -79,7 +79,7 @@ export function seedWarnings(facts: Facts, request: SetupRequest): string[] {
     ),
     ...kept.map(
       (source) =>
-        `the agent also joins ${source}. If that leads to another cluster, the two clusters merge; remove it in that case.`,
+        `the agent also joins ${source}. If that leads to another cluster, the two clusters merge. To prevent that, remove the address.`,
     ),
   ];
 }

@@ -1,5 +1,5 @@
 import { equalBytes } from '../../base/bytes.ts';
-import { failure } from '../../base/errors.ts';
+import { fixable } from '../../base/message.ts';
 import type { Facts } from '../host/facts.ts';
 import type { AgentState, Host } from '../host/host.ts';
 import { type JoinToken, MIGRATION } from '../join/token.ts';
@@ -8,6 +8,8 @@ import { entriesOf, fileEntries } from './join-addresses.ts';
 import { mustReplaceKeys } from './replace-key.ts';
 
 /** Decides which gossip keys a host gets, or why it must keep its keys. The functions are pure. */
+
+const MOVE = "To move it to another cluster, add -new-cluster. On a member, first run 'sudo reeve leave'.";
 
 export interface KeyPlan {
   /** Undefined if no keyring needs to be written. */
@@ -68,22 +70,28 @@ export function refuseOtherCluster({ keys, peers, label }: AgentState, token: Jo
 }
 
 function plaintextMember(): Error {
-  return failure(
-    `This host is a member of a cluster without a gossip key, and a key would cut it off from that cluster. Nothing was changed. To encrypt the cluster, ${MIGRATION} To take this host out of the cluster instead, run 'reeve leave' first.`,
+  return fixable(
+    'This host is a member of a cluster without a gossip key, and a key would cut it off. Nothing was changed.',
+    "To take this host out of the cluster first, run 'sudo reeve leave'.",
+    MIGRATION,
   );
 }
 
 function refuseOtherKey(keys: readonly Uint8Array[], token: JoinToken, where: string): void {
   if (keys.some((key) => equalBytes(key, token.key))) return;
-  throw failure(
-    `This host already has a different gossip key (in ${where}). Nothing was changed. If the host missed a key rotation, repeat this command with -force. If it moves to another cluster, run 'reeve leave' if it is still a member, and repeat this command with -new-cluster.`,
+  throw fixable(
+    `This host already has a different gossip key (in ${where}). Nothing was changed.`,
+    'If the host missed a key rotation, repeat this command with -force.',
+    MOVE,
   );
 }
 
 function refuseOtherLabel(label: string, token: JoinToken): void {
   if (label === token.label) return;
-  throw failure(
-    `This host has the cluster label '${label}', but the token's cluster has the label '${token.label}'. Nothing was changed. To move the host, run 'reeve leave', remove 'label' if your own configuration sets it, and repeat this command with -new-cluster.`,
+  throw fixable(
+    `This host has the cluster label '${label}', but the token's cluster has the label '${token.label}'. Nothing was changed.`,
+    MOVE,
+    "If your own configuration sets 'label', remove that key too.",
   );
 }
 

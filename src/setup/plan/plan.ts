@@ -4,8 +4,8 @@ import { systemHost } from '../../agent/config/host.ts';
 import { readConfiguration } from '../../agent/config/load.ts';
 import { startErrors } from '../../agent/inspect/start-errors.ts';
 import { hostPort } from '../../base/address.ts';
-import { failure } from '../../base/errors.ts';
 import type { Address } from '../../base/machine.ts';
+import { fixable } from '../../base/message.ts';
 import { printable } from '../../base/terminal-escape.ts';
 import { tryOr } from '../../base/try-or.ts';
 import { writableByOthers } from '../../system/files/safe-path.ts';
@@ -41,8 +41,11 @@ export function refuseBusyPort({ directory }: Host, bind: Address): void {
   const owner = ownerOfPort(bind, ['tcp', 'udp']);
   // The service itself may have started in the meantime.
   if (owner === undefined || agentProcessOf(directory) !== undefined) return;
-  throw failure(
-    `The gossip port ${bind.port} is already in use by ${printable(owner)}, so the agent cannot start. Nothing was changed. Stop that program, or set another port in a file in ${directory}, such as { "bind": "${hostPort({ ...bind, port: bind.port + 1 })}" }, and repeat this command. If the members use different ports, give join addresses as HOST:PORT.`,
+  throw fixable(
+    `The gossip port ${bind.port} is already in use by ${printable(owner)}. Nothing was changed.`,
+    'Stop that program, and repeat this command.',
+    `Or set another port in a file in ${directory}, such as { "bind": "${hostPort({ ...bind, port: bind.port + 1 })}" }.`,
+    'If the members use different ports, give join addresses as HOST:PORT.',
   );
 }
 
@@ -53,10 +56,11 @@ function refuseForeignKeyring({ config, directory, launch: { user } }: Host, pat
   if (!uid || origin?.source !== 'file' || dirname(path) === directory) return;
   if ([path, dirname(path)].some((one) => tryOr(() => lstatSync(one).uid === uid, false))) return;
   if (tryOr(() => writableByOthers(origin.at.replace(/:\d+$/, '')) === undefined, false)) return;
-  throw failure(
+  throw fixable(
     printable(
-      `${origin.at} puts the keyring in ${dirname(path)}, which does not belong to the service's user '${user}', and users other than root can edit that setting. Nothing was changed. Remove 'keyring_file', or choose a directory of that user, and repeat this command.`,
+      `${origin.at} puts the keyring in ${dirname(path)}, which does not belong to the service's user '${user}', and users other than root can edit that setting. Nothing was changed.`,
     ),
+    "Remove 'keyring_file', or choose a directory of that user, and repeat this command.",
   );
 }
 
@@ -103,6 +107,9 @@ function refuseOverriddenTags(
     const inFile = entry?.value instanceof Map ? entry.value.get(name) : wanted;
     if (inFile === wanted && effective.get(name) === wanted) continue;
     const where = inFile === wanted ? "The agent's flags or its 'role' key" : entry?.origin.at;
-    throw failure(`${where} would override the tag '${name}', so nothing was changed. Change the tag there.`);
+    throw fixable(
+      `${where} would override the tag '${name}', so nothing was changed.`,
+      'Change the tag there.',
+    );
   }
 }

@@ -1,6 +1,6 @@
 import { hostPort } from '../../base/address.ts';
 import { equalBytes } from '../../base/bytes.ts';
-import { failure } from '../../base/errors.ts';
+import { fixable } from '../../base/message.ts';
 import type { Facts } from '../host/facts.ts';
 import { addressOf, type Host } from '../host/host.ts';
 import type { Answer } from '../join/probe.ts';
@@ -14,13 +14,16 @@ export function mustReplaceKeys(facts: Facts, { token, answer }: TokenRequest): 
   const isCurrent = (key: Uint8Array): boolean => equalBytes(key, token.key);
   if (keys.every(isCurrent)) return false;
   if (host.launch.hasHiddenKey || (encryptKey !== undefined && !isCurrent(encryptKey))) {
-    throw failure(
-      `This host's gossip key is not in a keyring file, so -force cannot replace it. Nothing was changed. Remove ${keySetting(host)}, stop the agent, and repeat this command.`,
+    throw fixable(
+      "This host's gossip key is not in a keyring file, so -force cannot replace it. Nothing was changed.",
+      `Remove ${keySetting(host)}, stop the agent, and repeat this command.`,
     );
   }
   if (isSameCluster(facts, answer)) return true;
-  throw failure(
-    `The member at ${hostPort(answer.address)} lists neither this host nor any of its saved peers, so the token probably belongs to another cluster. Nothing was changed. To move the host to that cluster, run 'reeve leave', and repeat this command with -new-cluster instead of -force.`,
+  throw fixable(
+    `The member at ${hostPort(answer.address)} lists neither this host nor any of its saved peers, so the token probably belongs to another cluster. Nothing was changed.`,
+    "To move the host to that cluster, first run 'sudo reeve leave'.",
+    'Then repeat this command with -new-cluster instead of -force.',
   );
 }
 

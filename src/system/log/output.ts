@@ -151,6 +151,8 @@ export function writerAfter(first: LineWriter, writer: LineWriter): LineWriter {
 
 /** The agent's announcements in Serf's format: `==> ` before a heading, four spaces before a detail. */
 export interface Announcer {
+  /** The name in the banner. Scripts wait for Serf's. */
+  readonly product: 'Serf' | 'reeve';
   heading(text: string): void;
   /** Prints an indented detail line. An empty string prints an empty line, without indentation. */
   detail(text: string): void;
@@ -158,8 +160,9 @@ export interface Announcer {
   error(text: string): void;
 }
 
-export function announcer(out: LineWriter, err: LineWriter): Announcer {
+export function announcer(out: LineWriter, err: LineWriter, isForPerson = false): Announcer {
   return {
+    product: isForPerson ? 'reeve' : 'Serf',
     heading: (text) => void out.line(`==> ${text}`),
     detail: (text) => void out.line(text === '' ? '' : `    ${text}`),
     error: (text) => void err.line(`==> ${text}`),

@@ -1,6 +1,7 @@
 import { existsSync } from 'node:fs';
 
 export const DEFAULT_CONFIG_DIR = '/etc/reeve';
+export const START_SERVICE = 'sudo systemctl enable --now reeve';
 
 /** Paths where a package or an administrator may have installed reeve's systemd unit. */
 const UNITS = [

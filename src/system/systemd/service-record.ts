@@ -1,4 +1,4 @@
-import { readFileSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { tryOr } from '../../base/try-or.ts';
 import { replaceFile } from '../files/files.ts';
@@ -42,4 +42,9 @@ export async function writeServiceRecord(directories: string, record: ServiceRec
 /** True if the process belongs to reeve.service. */
 export function isInService(pid: number | 'self' = 'self'): boolean {
   return tryOr(() => readFileSync(`/proc/${pid}/cgroup`, 'utf8'), '').includes(`/${SERVICE_UNIT}`);
+}
+
+/** Works for every user, because systemd removes the runtime directory when the service stops. */
+export function isServiceRunning(): boolean {
+  return existsSync(RUNTIME_DIRECTORY);
 }

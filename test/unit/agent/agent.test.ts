@@ -88,9 +88,9 @@ it('warns of plaintext until the migration to encryption is finished', async () 
   const plain = { rpc_others: 'read', event_handlers: ['user:a=true'] };
   const encrypted = { ...plain, encrypt_key: Buffer.alloc(32).toString('base64') };
   const { reeve, configure } = await startAgent(plain);
-  expect((await reeve('reload')).stderr).toMatch(/without a gossip key.*migration/);
   configure({ ...encrypted, gossip_verify_incoming: false });
-  expect((await reeve('reload')).stderr).toMatch(/plaintext is still accepted.*handlers.*migration/);
+  for (const _ of [1, 2])
+    expect((await reeve('reload')).stderr).toMatch(/plaintext is still accepted.*handlers.*migration/);
   configure(encrypted);
   expect((await reeve('reload')).stderr).not.toContain('migration');
 });
@@ -116,4 +116,16 @@ it('stops although its log is not read', async () => {
   const stopped = stop();
   await (await flushing).expire();
   await expect(stopped).resolves.toBeUndefined();
+});
+
+it('repeats the warning about a missing key at a reload only if its text has changed', async () => {
+  const base = { rpc_others: 'read', state_dir: folderOfTest() };
+  const handler = { ...base, event_handlers: ['user:a=true'] };
+  const { reeve, configure, file } = await startAgent(base);
+  for (const config of [handler, { ...handler, jobs: { upgrade: { run: 'true' } } }]) {
+    configure(config);
+    expect((await reeve('reload')).stderr).toContain('without a gossip key');
+    expect((await reeve('reload')).stderr).not.toContain('gossip key');
+    expect((await reeve(`config check ${file}`)).stderr).toContain('without a gossip key');
+  }
 });

@@ -11,8 +11,8 @@ vi.mock('node:dns/promises', () => ({ lookup: () => Promise.reject(new Error('EN
 it.each([
   ['join reeve1-db', 1, 'not a valid join token, and no such host'],
   ['start', 127, "'reeve run'"],
-  ['log', 127, "'reeve monitor'? For past events, use 'reeve history'"],
-  ['events', 127, "'reeve event'? For past events, use 'reeve history'"],
+  ['log', 127, "'reeve monitor'? For past events, run 'reeve history'"],
+  ['events', 127, "'reeve event'? For past events, run 'reeve history'"],
   ['force-leave a b', 1, 'takes one name'],
   ['job stop', 127, "'reeve job cancel'"],
   ['run --name a', 1, 'did you mean -node?'],

@@ -32,7 +32,7 @@ describe('the command line', () => {
       code: 127,
       stdout: '',
       stderr:
-        "Unknown command 'membrs'. Did you mean 'reeve members'? Run 'reeve --help' for the list of commands.\n",
+        "Unknown command 'membrs'. Did you mean 'reeve members'? For the list of commands, run 'reeve --help'.\n",
     });
   });
 
@@ -49,7 +49,7 @@ describe('the command line', () => {
       const outcome = await run([word]);
       expect(outcome).toMatchObject({ code: 127, stdout: '' });
       expect(outcome.stderr).toBe(
-        `Unknown command '${word}'. Run 'reeve --help' for the list of commands.\n`,
+        `Unknown command '${word}'. For the list of commands, run 'reeve --help'.\n`,
       );
     }
   });
@@ -167,7 +167,7 @@ describe('commands of two words', () => {
       code: 127,
       stdout: '',
       stderr:
-        "Unknown command 'config chek'. Did you mean 'reeve config check'? Run 'reeve config --help' for the list of commands.\n",
+        "Unknown command 'config chek'. Did you mean 'reeve config check'? For the list of commands, run 'reeve config --help'.\n",
     });
   });
 });

@@ -132,7 +132,7 @@ describe('init', () => {
     const host = new FakeHost();
     host.agent.hasPeer = true;
     await host.startAgent();
-    expect(await host.refuse('init')).toContain('a key would cut it off from that cluster');
+    expect(await host.refuse('init')).toContain('a key would cut it off');
   });
 
   it('refuses if the agent at -rpc-addr has a key from another directory', async () => {
@@ -239,7 +239,7 @@ describe('join TOKEN', () => {
     await host.startAgent();
     host.missAt = () => 'refused';
     expect(await host.refuse('join', '-timeout=5s', TOKEN)).toMatch(
-      /Retrying for up to 5s.\nCannot reach 10.0.0.1:7946: connection refused.*\nNothing was changed/,
+      /Retrying for up to 5s.*\nCannot reach 10.0.0.1:7946: connection refused. Nothing was changed/,
     );
     expect(performance.now() / 1_000).toBeCloseTo(5, 0);
     expect(host.calls).toEqual(['join-failed']);
@@ -363,7 +363,7 @@ describe('with a systemd unit', () => {
     const host = new FakeHost();
     host.installUnit();
     host.listed.set('web1', { ip: '10.0.0.9', state: 'alive' });
-    expect(await host.refuse('join', TOKEN)).toContain("Check on a member with 'reeve why web1'");
+    expect(await host.refuse('join', TOKEN)).toContain("host is down, run 'reeve why web1'");
     expect(performance.now() / 60_000).toBeCloseTo(2, 1);
   });
 });
@@ -411,7 +411,10 @@ describe('with a systemd unit, as root', needs('root'), () => {
     host.installUnit();
     vi.mocked(systemctl).mockRejectedValueOnce(new Error('the unit is masked'));
     const { code, stderr } = await host.run('init');
-    expect([code, stderr]).toEqual([1, expect.stringContaining('masked\nThe configuration is saved')]);
+    expect([code, stderr]).toEqual([
+      1,
+      expect.stringContaining('The configuration is saved, but the unit is masked.'),
+    ]);
     expect(await host.succeed('init')).toContain('up to date.\nThe reeve service is enabled and running.');
   });
 
@@ -421,7 +424,7 @@ describe('with a systemd unit, as root', needs('root'), () => {
     vi.mocked(systemctl).mockResolvedValue('');
     expect(await host.run('init')).toMatchObject({
       code: 1,
-      stderr: "The agent has stopped; 'journalctl -u reeve' shows why.\n",
+      stderr: "The agent has stopped. To see why, run 'sudo journalctl -u reeve -e'.\n",
     });
   });
 });

@@ -198,6 +198,8 @@ const OPEN_TO: Readonly<Record<string, string>> = {
   all: 'read keys, stop this agent and do everything else that Serf allows',
 };
 
+export const NO_KEY_WARNING = 'Warning: without a gossip key';
+
 /**
  * Warns if `rpc_others` stops clients from triggering handlers through the RPC port, but handlers can still be
  * triggered through unencrypted gossip. An unfinished migration to encryption always gets the warning.
@@ -213,19 +215,16 @@ export function openGossipNotes({
   const hasKey = encryptKey !== undefined || values.keyring_file !== '';
   const unsigned = jobs.filter(({ signers }) => signers === undefined).map(({ name }) => name);
   const risks = [
-    ...(isStrict && serfEntries.length + namedHandlers.length > 0 ? ["trigger this node's handlers"] : []),
-    ...(unsigned.length > 0 ? [`run this node's unsigned jobs (${unsigned.join(', ')})`] : []),
+    ...(isStrict && serfEntries.length + namedHandlers.length > 0 ? ['its handlers'] : []),
+    ...(unsigned.length > 0 ? [`its unsigned jobs (${unsigned.join(', ')})`] : []),
   ];
-  const exposure = `any host that can reach this node, and any local user, can ${['join the cluster', ...risks].join(' and ')}`;
-  const migration = 'the migration in docs/encryption.md ("From a plaintext to an encrypted cluster")';
+  const exposure = `any local user or host that reaches this node can ${risks.length === 0 ? 'join the cluster' : `run ${risks.join(' and ')}`}`;
   if (hasKey && !values.gossip_verify_incoming)
     return [
-      `Warning: gossip_verify_incoming is off, so plaintext is still accepted: even without the gossip key, ${exposure}. Finish ${migration}`,
+      `Warning: gossip_verify_incoming is off, so plaintext is still accepted: even without the gossip key, ${exposure}. To finish the migration, see docs/encryption.md`,
     ];
   if (hasKey || risks.length === 0) return [];
-  return [
-    `Warning: without a gossip key, ${exposure}. To encrypt this cluster, generate a key with 'reeve keygen' and follow ${migration}. For a new cluster, run 'reeve init'`,
-  ];
+  return [`${NO_KEY_WARNING}, ${exposure}. To encrypt the cluster, see docs/encryption.md`];
 }
 
 async function secretOf(

@@ -11,6 +11,7 @@ import {
   isServiceFile,
   UNIT_STATE_DIR_NOTE,
 } from '../../../agent/inspect/inspect.ts';
+import { isForPerson, layOut, partsOf } from '../../../base/message.ts';
 import { plural } from '../../../base/text.ts';
 import { dropInsInEffect } from '../../../system/systemd/confinement.ts';
 import { describePendingDropIn, pendingDropIns } from '../../../system/systemd/drop-ins.ts';
@@ -126,7 +127,10 @@ function show(inspection: Inspection, context: CommandContext): void {
   const { out, env } = context;
   const paint = palette(wantsColours(env, diagnostics.length === 0 ? process.stdout : process.stderr));
   showDiagnostics(inspection, context);
-  for (const note of notes) out.error(`${paint.yellow('warning')}: ${note.replace(/^Warning: /, '')}`);
+  for (const note of notes)
+    out.error(
+      `${paint.yellow('warning')}: ${layOut(partsOf(note.replace(/^Warning: /, '')), isForPerson(context))}`,
+    );
   if (diagnostics.length === 0) {
     out.line(`${paint.green('ok')}: an agent would start with ${sourcesText(merged, files.length)}`);
     return;

@@ -132,7 +132,7 @@ export function inputHint(runs: readonly RunRecord[], testCommand: string): stri
   if (moduleOf(run.handler).module)
     return "A module's event has bytes and Maps; context.json has the same as text and objects.";
   const event = run.content === undefined ? '' : ` -event run:${run.id}`;
-  return `To see the stdin and the variables of a run, which gets no arguments: ${printable(testCommand)}${event}`;
+  return `A run gets no arguments. To see its stdin and variables: ${printable(testCommand)}${event}`;
 }
 
 function runText(run: RunRecord, paint: Palette, now: number): string {

@@ -1,6 +1,6 @@
 import { messageOf } from '../../../base/errors.ts';
+import { givesAdvice } from '../../../base/message.ts';
 import type { KeyReport, KeyRequest } from '../../../base/requests.ts';
-import { givesAdvice } from '../../../servers/rpc/client/advice.ts';
 import {
   type AgentClient,
   type CommandContext,

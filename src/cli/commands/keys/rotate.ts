@@ -93,7 +93,7 @@ export class Rotation {
 
   async #list(): Promise<void> {
     const own = await ifSupported(this.#client.call('join-info'));
-    if (own?.keys.length === 0) throw failure(`this agent has no gossip key. To add a key, ${MIGRATION}`);
+    if (own?.keys.length === 0) throw failure(`this agent has no gossip key. ${MIGRATION}`);
     if (own !== undefined && own.keys.length > MAX_OLD_KEYS)
       throw failure(
         `more than ${MAX_OLD_KEYS} keys are installed, which is too many to verify. Remove unused keys with -remove.`,

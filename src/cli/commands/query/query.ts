@@ -1,10 +1,10 @@
 import { parseDuration } from '../../../base/duration.ts';
 import { readTags } from '../../../base/go-values.ts';
+import { givesAdvice } from '../../../base/message.ts';
 import type { QueryUntil } from '../../../base/requests.ts';
 import { nearest } from '../../../base/suggest.ts';
 import { plural } from '../../../base/text.ts';
 import type { MemberInfo } from '../../../events/event.ts';
-import { givesAdvice } from '../../../servers/rpc/client/advice.ts';
 import { PING_QUERY } from '../../../servers/rpc/protocol.ts';
 import {
   type AgentClient,

@@ -16,8 +16,10 @@ import { startQuery } from './outcome.ts';
 
 const DUPLICATES = `Duplicate responses means there is a misconfiguration. Verify that
 node names are unique.`;
-const TOO_MANY = `This could mean Serf is detecting false-failures due to a misconfiguration or network issue.`;
-const TOO_FEW = `This could mean Serf gossip packets are being lost due to a misconfiguration or network issue.`;
+const TOO_MANY =
+  'This could mean Serf is detecting false-failures due to a misconfiguration or network issue.';
+const TOO_FEW =
+  'This could mean Serf gossip packets are being lost due to a misconfiguration or network issue.';
 const TIPS = `
 Troubleshooting tips:
 * Check that each member's bind address is reachable from all other members.

@@ -1,5 +1,6 @@
 import { RELOAD_DURING_RESTART, type ReloadRecord, STOP_AND_START } from '../../../api/reload.ts';
 import { CodedError, messageOf } from '../../../base/errors.ts';
+import { isForPerson, layOut, partsOf } from '../../../base/message.ts';
 import { ifSupported } from '../../../servers/rpc/client/if-supported.ts';
 import { sleep, within } from '../../../system/timers.ts';
 import { type CommandContext, explained, failure, withAgent } from '../../command.ts';
@@ -51,9 +52,11 @@ export async function requestReload(
   }
 }
 
-export function showReload(record: ReloadRecord, { out, program }: CommandContext): void {
+export function showReload(record: ReloadRecord, context: CommandContext): void {
+  const { out, program } = context;
   const { applied, needs_restart: keys, warnings } = record;
-  for (const warning of warnings) out.error(`Warning: ${warning.replace(/^Warning: /, '')}`);
+  for (const warning of warnings)
+    out.error(layOut(partsOf(`Warning: ${warning.replace(/^Warning: /, '')}`), isForPerson(context)));
   out.line(`Configuration reloaded: ${applied.length === 0 ? 'no key' : applied.join(', ')} changed`);
   for (const note of record.notes ?? []) out.line(note);
   if (keys.length === 0) return;

@@ -29,6 +29,8 @@ export interface DutyOwners {
 /** The record that `reeve status -json` prints. */
 export interface ClusterStatus {
   readonly node: string;
+  /** Absent if the agent has a gossip key, because it may still accept plaintext. */
+  readonly encrypted?: false;
   readonly members: Readonly<Record<'total' | 'alive' | 'failed' | 'leaving' | 'left', number>>;
   /** The members that have left and are expected back. Absent if there are none. */
   readonly stopped?: readonly string[];
@@ -47,7 +49,8 @@ export interface ClusterStatus {
 }
 
 export async function collectStatus(client: AgentClient): Promise<ClusterStatus> {
-  const node = (await client.stats()).get('agent')?.get('name') ?? '';
+  const stats = await client.stats();
+  const node = stats.get('agent')?.get('name') ?? '';
   const members = await client.membersFiltered({ absent: true });
   const unsupported: string[] = [];
   // An agent closes the connection after an unsupported request. The requests are therefore sent in the order in which
@@ -83,6 +86,7 @@ export async function collectStatus(client: AgentClient): Promise<ClusterStatus>
   const count = (wanted: string): number => members.filter(({ status }) => status === wanted).length;
   return {
     node,
+    ...(stats.get('serf')?.get('encrypted') === 'false' && { encrypted: false }),
     members: {
       total: members.length,
       alive: count('alive'),

@@ -61,18 +61,20 @@ export function statusLines(
       ? []
       : [GAP + paint.yellow(clip(`Stopped and expected back: ${printable(listed(status.stopped))}`, width))]),
     ...coverageNotes(status).map((note) => GAP + paint.dim(clip(note, width))),
+    ...(status.encrypted === false ? [`${paint.bold('Gossip:')} not encrypted`] : []),
   ];
   const countOf = (list: readonly unknown[], request: string): string =>
     unsupported.includes(request) && list.length === 0 ? 'unknown' : `${list.length || 'none'}`;
+  const dutySection: Section = {
+    title: `${paint.bold('Duties:')} ${countOf(duties, 'duties')}`,
+    lines: (rows) => grid(dutyEntries(duties, paint), width, rows, 'reeve duty'),
+  };
   const sections: readonly Section[] = [
     {
       title: `${paint.bold('Services:')} ${services.length === 0 ? 'none' : `${services.length} (healthy/total instances)`}`,
       lines: (rows) => grid(serviceEntries(services, paint), width, rows, 'reeve services'),
     },
-    {
-      title: `${paint.bold('Duties:')} ${countOf(duties, 'duties')}`,
-      lines: (rows) => grid(dutyEntries(duties, paint), width, rows, 'reeve duty'),
-    },
+    ...(isTerminal && duties.length === 0 ? [] : [dutySection]),
     ...(runs.length === 0 ? [] : [runSection(runs, paint, width)]),
     {
       title: `${paint.bold('Problems:')} ${countOf(problems, 'health')}`,

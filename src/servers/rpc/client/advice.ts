@@ -1,4 +1,6 @@
 import { CodedError, failure, messageOf } from '../../../base/errors.ts';
+import { capital } from '../../../base/format.ts';
+import { FixableError } from '../../../base/message.ts';
 
 /** The advice that commands add to the errors of their requests. */
 
@@ -17,7 +19,12 @@ export async function explained<T>(
   } catch (error) {
     const text = messageOf(error);
     const step = Object.hasOwn(steps, text) ? steps[text] : commonStep(text);
-    throw failure(`${prefix}: ${text}${step === undefined ? '' : `; ${step}`}`, error);
+    const problem = `${prefix}: ${text}`;
+    if (step === undefined) throw failure(problem, error);
+    throw new FixableError('ERR_COMMAND', [problem, capital(step)], {
+      piped: `${problem}; ${step}`,
+      cause: error,
+    });
   }
 }
 
@@ -42,9 +49,4 @@ const STEPS: Readonly<Record<string, string>> = {
 
 export function isUnreachable(error: unknown): boolean {
   return error instanceof CodedError && error.code === 'ERR_RPC_CONNECT';
-}
-
-/** False if the program is invoked as `serf`, where it keeps Serf's parsing and output. */
-export function givesAdvice({ program }: { readonly program: string }): boolean {
-  return program !== 'serf';
 }

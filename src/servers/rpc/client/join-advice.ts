@@ -5,11 +5,11 @@
 const ADVICE: readonly (readonly [text: string, advice: string])[] = [
   [
     'connection refused',
-    'Nothing listens on that port: start the agent on the target host, or specify the gossip port of that agent (host:port).',
+    'Nothing listens on that port: start the agent there, or give its gossip port as HOST:PORT.',
   ],
   [
     'i/o timeout',
-    'The target host does not answer: check that the host is up, and that all firewalls allow TCP to the gossip port.',
+    'The target host does not answer: check that it is up, and that firewalls allow its gossip port.',
   ],
   [
     'no route to host',
@@ -26,7 +26,7 @@ const ADVICE: readonly (readonly [text: string, advice: string])[] = [
   ],
   [
     'the peer has an encrypt key and this node has none',
-    'Start this agent with the key of the target cluster: -encrypt, encrypt_key_file or -keyring-file.',
+    "Start this agent with the key of the target cluster, or join with the token from 'reeve token'.",
   ],
   [
     'this node has an encrypt key and the peer has none',

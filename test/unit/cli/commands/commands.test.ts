@@ -214,7 +214,7 @@ describe('join, leave, force-leave, tags, info', () => {
     const client = { join: () => remote('1 error occurred:\n\t* a: connection refused\n\n') };
     expect((await run(['join', 'a'], { client })).stderr).toBe(
       'Error joining the cluster: 1 error occurred:\n\t* a: connection refused\n' +
-        'Nothing listens on that port: start the agent on the target host, or specify the gossip port of that agent (host:port).\n',
+        'Nothing listens on that port: start the agent there, or give its gossip port as HOST:PORT.\n',
     );
   });
 
@@ -242,7 +242,7 @@ describe('join, leave, force-leave, tags, info', () => {
   });
 
   it.each([
-    [['failed'], /no member receives the leave.*'reeve force-leave self' on another/],
+    [['failed'], /no member receives the leave.*On another.*reeve force-leave self/],
     [['failed', 'alive'], /^$/],
     [['left'], /^$/],
     [['stopped'], /cannot reach stopped and has no live peer/],

@@ -83,7 +83,7 @@ describe('run', () => {
       code: 1,
       stdout: '',
       stderr:
-        "flags provided but not defined: -nodee, bnd; did you mean -node, -bind?\nRun 'reeve run --help' for examples and options.\n",
+        'flags provided but not defined: -nodee, bnd; did you mean -node, -bind?\n  For examples and options: reeve run --help\n',
     });
   });
 });

@@ -10,8 +10,8 @@ it('counts the earlier lost events in health and in a rerun, which adds none', a
   const { reeve, reaches } = await start('false', 'user:flush');
   for (const page of 'abc') await reeve(`event -coalesce=false flush ${page}`);
   await reaches({ failures: 3, state: 'idle' });
-  expect((await reeve('handlers rerun h')).stderr).toContain('2 earlier events');
-  expect((await reeve('health -json')).stdout).toContain('2 earlier events');
+  expect((await reeve('handlers rerun h')).stderr).toContain('did not complete 2 earlier');
+  expect((await reeve('health -json')).stdout).toContain('did not complete 2 earlier');
 });
 
 it.each(['handlers rerun h', 'handlers test h -event member-join=web1 -run'])(

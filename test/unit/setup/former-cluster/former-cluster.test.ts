@@ -34,7 +34,7 @@ describe('init on a host that has left', () => {
     const { code, stderr } = await host.run('init');
     expect([code, host.json('keyring')]).toEqual([0, [KEY]]);
     expect(stderr).toMatch(/keeps that cluster's gossip key.* merge/);
-    expect(stderr).toContain(`settings, run:\n  reeve init -new-cluster -config-dir=${host.directory}\n`);
+    expect(stderr).toContain(`settings, run: reeve init -new-cluster -config-dir=${host.directory}\n`);
   });
 
   it('names the steps without which that command would refuse', async () => {

@@ -53,7 +53,7 @@ it.each([1, 2])('joins through n%i if no member answers for a few seconds', asyn
 });
 
 it('gives up during a long outage, unless -timeout covers it', async () => {
-  expect(await join(1, 60_000)).toMatch(/connection refused\n.*has not joined. Repeat this command/);
+  expect(await join(1, 60_000)).toMatch(/has not joined: connection refused. Repeat this command/);
   expect(await join(1, 60_000, 90_000)).toContain('Joined the cluster');
 });
 

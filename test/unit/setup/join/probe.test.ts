@@ -4,7 +4,8 @@ import { beforeEach, expect, it, onTestFinished } from 'vitest';
 import { NO_BYTES } from '../../../../src/base/bytes.ts';
 import type { Address } from '../../../../src/base/machine.ts';
 import { systemRandom } from '../../../../src/runtime/system.ts';
-import { type Answer, type Miss, missTexts, probe } from '../../../../src/setup/join/probe.ts';
+import { missMessages } from '../../../../src/setup/join/miss-messages.ts';
+import { type Answer, type Miss, probe } from '../../../../src/setup/join/probe.ts';
 import { DETACHED_ERROR, STATE_NUMBERS } from '../../../../src/swim/exchange/state-codec.ts';
 import { encodeErrorReply, encodePushPull } from '../../../../src/swim/messages/messages.ts';
 import { type EnvelopeConfig, sealStream } from '../../../../src/wire/envelope.ts';
@@ -55,6 +56,8 @@ async function listen(onRequest: (socket: Socket, request: Buffer) => void): Pro
   return { ip: '127.0.0.1', port: (server.address() as AddressInfo).port };
 }
 
+const missTexts = (...args) => missMessages(...args).map((parts) => parts.join(' '));
+
 async function errorsFor(address: Address): Promise<string[]> {
   return missTexts((await probe({ key: KEY, label: '', addresses: [address] })) as Miss[]);
 }
@@ -74,12 +77,12 @@ it('returns the first member list without waiting for a member that hangs', asyn
 it.each([
   ['has another key', sealed(STATE, new Uint8Array(32)), "rejected the token's key"],
   ['has no key', STATE, 'does not encrypt its gossip'],
-  ['closes the connection', NO_BYTES, 'Its cluster label differs'],
+  ['closes the connection', NO_BYTES, 'its cluster label differs'],
   ['has left', sealed(encodeErrorReply({ error: DETACHED_ERROR })), 'has left its cluster'],
   [
     'is a web server',
     Buffer.from('HTTP/1.1 400 Bad Request\r\n\r\n'),
-    'is not a gossip agent. Use the gossip port',
+    'is not a gossip agent.* use the gossip port',
   ],
 ])('names the address and the cause if the peer %s', async (_, reply, cause) => {
   const address = await listen((socket) => socket.end(reply));

@@ -129,7 +129,7 @@ describe('settings', () => {
 
   it('warn if the RPC port is restricted but the open gossip port can still trigger handlers', async () => {
     const strict = ['-rpc-others=read', '-event-handler=user=true'];
-    expect((await load(strict)).notes).toEqual([expect.stringContaining("'reeve keygen'")]);
+    expect((await load(strict)).notes).toEqual([expect.stringContaining('docs/encryption.md')]);
     for (const flags of [
       [...strict, '-encrypt=MDEyMzQ1Njc4OWFiY2RlZg=='],
       [...strict, '-keyring-file=/k'],

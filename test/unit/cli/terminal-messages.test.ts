@@ -1,0 +1,76 @@
+import { describe, expect, it } from 'vitest';
+import { runAgent } from '../../../src/agent/agent.ts';
+import { fixable } from '../../../src/base/message.ts';
+import { processHost } from '../../support/process-host.ts';
+import { memoryWriter } from '../agent/fakes.ts';
+import { startAgent } from '../handlers/lone-agent.ts';
+import { run } from './fake-context.ts';
+
+const screen = { interactive: true, showsErrors: true };
+const SCRIPTS = [
+  {},
+  { screen: { interactive: true } },
+  { screen, program: 'serf' },
+  { screen, env: { TERM: 'dumb' } },
+];
+
+describe('an error with fixes', () => {
+  const connect = () => Promise.reject(fixable('It is down.', "To start it, run 'up -x'.", 'Or wait.'));
+
+  it('has each fix on its own line on a terminal', async () => {
+    const stderr = 'Error: it is down.\n  To start it: up -x\n  Or wait.\n';
+    expect(await run(['members'], { connect, screen })).toMatchObject({ code: 1, stderr });
+  });
+
+  it.each(SCRIPTS)('is one line for %j', async (world) => {
+    const stderr = "It is down. To start it, run 'up -x'. Or wait.\n";
+    expect(await run(['members'], { connect, ...world })).toMatchObject({ code: 1, stderr });
+  });
+});
+
+describe('event', () => {
+  const client = { event: async () => {} };
+
+  it('points to the results of the same agent on a terminal, without its key', async () => {
+    const words = ['event', '-rpc-addr=a:1', '-rpc-auth=secret', '--', '-a b', 'v1'];
+    expect((await run(words, { client, screen, env: { SUDO_USER: 'sre' } })).stdout).toMatch(
+      /^Sent .*\n.*: sudo reeve event -rpc-addr=a:1 -rpc-auth=KEY -results -- '-a b'\n$/,
+    );
+  });
+
+  it.each([...SCRIPTS, { screen: { showsErrors: true } }])("prints Serf's line for %j", async (world) => {
+    expect((await run(['event', 'a'], { client, ...world })).stdout).toBe(
+      "Event 'a' dispatched! Coalescing enabled: true\n",
+    );
+  });
+});
+
+it('health prints a single problem once on a terminal, and keeps commands whole', async () => {
+  const next = "see 'reeve handlers log record'; run 'reeve handlers rerun \"a; b\"' and wait";
+  const problems = [{ severity: 'warning', text: 'it failed', next }];
+  const client = { call: async () => ({ status: 'warning', problems }) };
+  const narrow = { ...screen, size: () => ({ columns: 24, rows: 24 }) };
+  expect((await run(['health'], { client, screen: narrow })).stdout).toBe(
+    'WARNING: it failed\n  see:\n  reeve handlers log record\n  run\n  \'reeve handlers rerun "a; b"\'\n  and wait\n',
+  );
+  expect((await run(['health'], { client })).stdout).toBe(`WARNING: it failed\n\n- it failed\n  ${next}\n`);
+});
+
+it('status mentions encryption only without a key, and omits empty duties on a terminal', async () => {
+  const plain = await startAgent({});
+  expect((await plain.reeve('status')).stdout).toMatch(/Gossip: not encrypted.*Duties: none/s);
+  const { connect } = await startAgent({ encrypt_key: Buffer.alloc(32).toString('base64') });
+  expect((await run(['status'], { connect, screen })).stdout).toMatch(/^(?!.*(?:encrypt|Duties)).*Members/s);
+});
+
+it.each([true, false])(
+  'a failed start names Serf only on the stream that no person reads (%s)',
+  async (isOut) => {
+    const { members } = await (await startAgent({})).json('members');
+    const [out, err] = [memoryWriter(), memoryWriter()];
+    const host = processHost({ env: {}, out, err, forPerson: { out: isOut, err: !isOut } });
+    expect(await runAgent([{ name: 'bind', value: members[0].addr }], host)).toBe(1);
+    expect([out, err].map(({ lines }) => lines.join().includes('Serf'))).toEqual([!isOut, isOut]);
+    expect(err.lines.join()).toMatch(RegExp(`port ${members[0].port}.*second agent`, 's'));
+  },
+);
