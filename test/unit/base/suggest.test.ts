@@ -16,6 +16,10 @@ describe('the nearest word', () => {
     expect(nearest(word, WORDS)).toBe(expected);
   });
 
+  it('is one edit away, rather than a longer word with the same start', () => {
+    expect(nearest('handler', ['handler_timeout', 'handlers'])).toBe('handlers');
+  });
+
   it.each(['xyzzy', '', 'm', 'restart', 'x'.repeat(10_000)])('to %j is not found', (word) => {
     expect(nearest(word, WORDS)).toBeUndefined();
   });
