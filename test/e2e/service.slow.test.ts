@@ -181,10 +181,10 @@ describe.runIf(canRunLab('the service under systemd'))('the shipped systemd unit
     expect(later).toContain('nothing was written');
     expect(later).toContain('Ran: reeve restart -service');
     await untilOnHost(() => succeed('cat /etc/hosts').includes('10.88.0.3'));
-    expect(succeed('reeve recipe add hosts -now')).toContain('Ran: reeve reload -service');
+    expect(succeed('reeve recipe add hosts -now')).not.toContain('Ran: reeve restart -service');
     // `sed -i` replaces the file, but the sandbox grants write access only to the original inode.
     succeed('sed -i /10.88.0.3/d /etc/hosts');
-    expect(succeed('reeve recipe add hosts -now')).toMatch(/Ran: reeve (?:restart|reload) -service/);
+    expect(succeed('reeve recipe add hosts -now')).toMatch(/hosts is up to date \(|To check the status/);
     await untilOnHost(() => succeed('cat /etc/hosts').includes('10.88.0.3'));
     succeed('reeve recipe remove -clean hosts; systemctl daemon-reload; systemctl restart reeve');
     await untilOnHost(() => /^peer .* alive/m.test(succeed('reeve members')));

@@ -63,6 +63,7 @@ export interface AdoptRequest {
   readonly copies?: readonly string[] | undefined;
   /** Returns undefined if no agent is running. */
   readonly candidates: () => Promise<readonly Candidate[] | undefined>;
+  readonly untagged?: () => Promise<readonly Candidate[]>;
   readonly force?: boolean;
   readonly resolve: Resolver;
 }
@@ -106,9 +107,11 @@ export async function planAdoption(request: AdoptRequest): Promise<Adoption | un
   const below = text.length - after.length;
   const endMarker = text.lastIndexOf('\n', below - 2) + 1;
   const loopback = loopbackFindings(found, sorted, port, originalLines(request));
+  const untagged = (await request.untagged?.()) ?? [];
   const details = lineNotes(
     found,
     sorted,
+    await Promise.all(kept.map((one) => keptText(one, untagged, text))),
     (one) => isListedIn(others, one, port) || loopback.skipped.includes(one),
   );
   return {
@@ -130,7 +133,7 @@ export async function planAdoption(request: AdoptRequest): Promise<Adoption | un
       ...notes,
       ...loopback.notes,
       ...backupWarnings(sorted, request.program),
-      `If configuration management writes ${path}, put the markers '${markers.begin}' and '${markers.end}' around these servers in its template.`,
+      'If configuration management writes this file, add both markers to its template.',
     ],
   };
 }
@@ -179,6 +182,7 @@ function learn(
 function lineNotes(
   { all, isMarked, known, candidates }: FoundLines,
   { taken, moved, kept }: SortedLines,
+  keptNotes: readonly string[],
   isStatic: (server: Candidate) => boolean,
 ): readonly string[] {
   const listed = new Set(
@@ -196,7 +200,7 @@ function lineNotes(
       ({ line }) =>
         `  moves ${quoted(line)} below the markers as a static line, because it matches no member`,
     ),
-    ...kept.map(({ line }) => `  keeps ${quoted(line)}`),
+    ...keptNotes,
     ...rest.map((one) =>
       isStatic(one)
         ? `  skips ${one.name}, which has a line outside the markers${isReserve(one) ? '' : '; its drain fails while that line is active'}`
@@ -220,9 +224,15 @@ function refuseDuplicate(taken: readonly Match[], others: ReadonlySet<string>, p
   }
 }
 
+async function keptText(kept: Match, untagged: readonly Candidate[], text: string): Promise<string> {
+  const { line, server } = await matchLine(kept.line, untagged, async () => kept.addresses);
+  if (!server || kept.server || line.isReserve || ownerAt(text, line.at)) return `  keeps ${quoted(line)}`;
+  return `  keeps ${quoted(line)} as a static line: ${server.name} lacks the tag ${server.missingTag}`;
+}
+
 function takenText({ line, server }: Match): string {
   if (server === undefined) return `  replaces ${quoted(line)}, which is between the markers`;
-  return `  adopts ${quoted(line)} as ${server.name} (${server.address})${server.isAlive ? '' : ', which is listed again when it returns'}`;
+  return `  adopts ${quoted(line)} as ${server.name}${line.host === server.address ? '' : ` (${server.address})`}${server.isAlive ? '' : ', which is listed again when it returns'}`;
 }
 
 /** Finds the operator's section, and checks that any markers, which start at `marker`, enclose only its server lines. */

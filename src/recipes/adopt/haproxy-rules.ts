@@ -1,4 +1,5 @@
 import { isWildcardIp } from '../../base/address.ts';
+import { listed } from '../../base/format.ts';
 import { defaultsOf, haproxyAddress, haproxySections } from '../../features/render/adopted/haproxy.ts';
 import { type Findings, quoted, refusal, type Section } from '../../features/render/adopted/section.ts';
 import { changeCosts } from './haproxy-costs.ts';
@@ -90,10 +91,7 @@ export function backendFindings(takeover: Takeover): Findings {
       : []),
     ...(setting(directives, 'timeout connect') === '' ? ["'timeout connect 5s'"] : []),
   ];
-  if (advice.length > 0)
-    notes.push(
-      `To send every retry of a failed connection to another server, add to the section: ${advice.join(', ')}.`,
-    );
+  if (advice.length > 0) notes.push(`To retry failed connections on another server, add ${listed(advice)}.`);
   return { vars, notes };
 }
 

@@ -7,6 +7,8 @@ import { isNamed, type Server } from '../../features/render/adopted/servers.ts';
 /** A selected member or service instance, whatever its health. */
 export interface Candidate extends Server {
   readonly isAlive: boolean;
+  /** Set only for a member that is not selected: the tag that it needs, as `key=pattern`. */
+  readonly missingTag?: string;
 }
 
 export interface Match {

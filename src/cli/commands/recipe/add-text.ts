@@ -1,21 +1,14 @@
+import { basename, dirname } from 'node:path';
+import { listed } from '../../../base/format.ts';
 import { unifiedDiff } from '../../../features/render/diff.ts';
 import type { InstallPlan, PlannedFile } from '../../../recipes/install.ts';
 import type { Choice } from '../../../recipes/options.ts';
 import { notesOf } from '../../../recipes/options.ts';
 import type { NextStep } from '../../../system/programs/local-agents.ts';
 import { goJson, type Json } from '../../format.ts';
-import { GAP, tableLines } from '../../layout.ts';
 import { printable } from '../../style.ts';
 import { type Fit, needsMarkers } from './adopt.ts';
 import { changeLines, type TargetChange } from './target-change.ts';
-
-const STATE_LABELS = {
-  new: 'new',
-  same: 'unchanged',
-  ours: 'changed',
-  edited: 'overwritten',
-  foreign: 'overwritten',
-} as const;
 
 export interface AddReport {
   readonly plan: InstallPlan;
@@ -36,40 +29,22 @@ export interface AddReport {
   readonly next: NextStep;
 }
 
-export function addText({
-  plan,
-  choice,
-  written,
-  change,
-  fit,
-  missing,
-  isSandboxed,
-  sandbox,
-}: AddReport): string {
+export function addText(report: AddReport, isNow: boolean): string {
+  const { plan, choice, written, change, fit, missing, isSandboxed, sandbox } = report;
   const { recipe, target } = plan;
   if (written.length === 0 && !needsMarkers(fit)) {
     return `${plan.name} is already installed in ${plan.directory} and up to date; nothing was written.`;
   }
-  const files = written.map(({ path, what, standing, bytes }) => {
-    const kept =
-      standing === 'edited' || standing === 'foreign' ? `; the previous version is saved as ${path}.old` : '';
-    return [
-      path,
-      `${what}, ${bytes === undefined ? 'removed because the unit does not need it' : STATE_LABELS[standing]}${kept}`,
-    ];
-  });
-  if (needsMarkers(fit)) files.push([target, 'markers added']);
-  const rows = tableLines(files).map((line) => GAP + line);
   const lists = recipe.lists.statuses.join(', ');
   const keeps =
-    target === ''
+    target === '' || (isNow && recipe.renderer !== undefined)
       ? []
       : [`The recipe manages ${target}${lists === '' ? '' : ` and lists members that are ${lists}`}.`];
   return [
-    'Wrote',
-    ...rows,
+    ...fileLines(report),
+    ...(needsMarkers(fit) && change.diff === '' ? [`Added the markers to ${target}.`] : []),
     ...changeLines(change),
-    '',
+    ...(change.diff !== '' && change.copy === undefined ? [''] : []),
     ...keeps,
     ...fit.notes.map(printable),
     ...notesOf(recipe, choice).map((note) => `One-time setup: ${note}`),
@@ -91,6 +66,21 @@ export function addText({
   ].join('\n');
 }
 
+/** The recipe's own files share one line. Each drop-in and each overwritten file gets a line of its own. */
+function fileLines({ plan: { directory }, written }: AddReport): readonly string[] {
+  const own: string[] = [];
+  const others: string[] = [];
+  for (const { path, what, standing, bytes } of written) {
+    const isSaved = standing === 'edited' || standing === 'foreign';
+    const saved = isSaved ? `; the previous version is saved as ${path}.old` : '';
+    if (bytes === undefined)
+      others.push(`Removed the ${what} ${path}, which the unit does not need${saved}.`);
+    else if (!isSaved && dirname(path) === directory) own.push(basename(path));
+    else others.push(`${isSaved ? 'Overwrote' : 'Wrote'} the ${what} ${path}${saved}.`);
+  }
+  return own.length === 0 ? others : [`Wrote ${listed(own)} in ${directory}.`, ...others];
+}
+
 export function keptLines({ kept }: AddReport): readonly string[] {
   return kept.length === 0
     ? []
@@ -107,13 +97,8 @@ export function nextLines({ plan, written, next }: AddReport, program: string): 
   ];
 }
 
-/** Formats the message shown after `-now` has run its command. */
-export function doneText({ plan }: AddReport, command: string, program: string): string {
-  return `\nRan: ${command}\n      (check the status with '${program} ${showing(plan)}')`;
-}
-
 /** Returns the subcommand that shows the status of the installed recipe. */
-function showing({ recipe }: InstallPlan): string {
+export function showing({ recipe }: InstallPlan): string {
   if (recipe.duty !== undefined || 'recipe_duties' in recipe.additions) return 'duty';
   return recipe.renderer === undefined ? 'handlers' : 'render -list';
 }

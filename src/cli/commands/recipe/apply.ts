@@ -25,6 +25,7 @@ type AgentFlags = FlagValues<typeof RPC_FLAGS>;
 export interface Applied {
   /** The command that describes what was done. */
   readonly command: string;
+  readonly isRestart?: boolean;
   /** The RPC address and key of each agent that has confirmed the change. */
   readonly agents: readonly AgentFlags[];
 }
@@ -46,7 +47,7 @@ export async function applyStep(
     const undo = (change.written ?? []).map(earlierFile);
     if (isStart) await systemctl(['enable', SERVICE_UNIT]);
     await restartService(context, { undo, dropIn: change.dropIn });
-    return { command, agents: serviceAgent() };
+    return { command, isRestart: true, agents: serviceAgent() };
   }
   if (command === 'systemctl reload reeve') {
     // A drop-in that was removed and added again is still in effect, but systemd would omit it at the next start.

@@ -37,3 +37,17 @@ it.each(['check', 'reload'])(
     expect(text.match(/advice on \w+/g)).toEqual(failed === 'check' ? ['advice on check'] : null);
   },
 );
+
+it.each([
+  [{}, 2],
+  [{ state: 'held' }, undefined],
+  [{ state: 'waiting' }, undefined],
+  [{ holds: [{ guard: 'min', text: 'too few', partial: true }] }, undefined],
+  [{ attempts: [] }, undefined],
+  [{ attempts: [{ code: 'ERR_RENDER_LOADING', error: 'loading', commands: [] }] }, undefined],
+])('confirms only a file that is up to date: %j gives %s', async (change, expected) => {
+  const idle = { name: 'lb', state: 'idle', members: 2, holds: [], leftOut: [], damped: [] };
+  const record = { ...idle, attempts: [{ commands: [] }], ...change };
+  const { context } = fakeContext({ client: { renderers: async () => [record] } });
+  expect(await awaitRender('lb', {}, context)).toBe(expected);
+});

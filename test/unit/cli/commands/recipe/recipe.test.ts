@@ -45,7 +45,7 @@ describe('recipe add', () => {
   it('prints the written files, the managed target and the next command', async () => {
     const { code, stdout } = await add();
     expect(code).toBe(0);
-    expect(stdout).toContain(`${files.path('conf/hosts.json')}    configuration, new`);
+    expect(stdout).toContain(`Wrote hosts.liquid, hosts.recipe and hosts.json in ${files.path('conf')}.\n`);
     expect(stdout).toContain(
       `The recipe manages ${files.path('hosts')} and lists members that are alive, leaving, failed.`,
     );
@@ -164,7 +164,7 @@ describe('recipe add', () => {
         const { code, stdout } = await add('-now');
         expect(code).toBe(0);
         expect(stdout).toMatch(
-          /nothing was written\.\n\nRan: kill -HUP \d+\n {6}\(check the status with 'reeve render -list'/,
+          /nothing was written\.\nRan: kill -HUP \d+\n {2}To check the status: reeve render -list\n$/,
         );
         expect(String(await told)).toBe('reloads\n');
         expect(stdout).not.toContain('Next:');
@@ -185,7 +185,7 @@ describe('recipe add', () => {
     expect(refused.stderr).toContain('was edited since it was written');
     expect(files.text('conf/hosts.liquid')).toBe('mine\n');
     expect((await add('-force')).stdout).toContain(
-      `the previous version is saved as ${files.path('conf/hosts.liquid.old')}`,
+      `Overwrote the template ${files.path('conf/hosts.liquid')}; the previous version is saved as ${files.path('conf/hosts.liquid.old')}`,
     );
     expect(files.text('conf/hosts.liquid.old')).toBe('mine\n');
   });
