@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { runAgent } from '../../../src/agent/agent.ts';
+import { SignalQueue } from '../../../src/agent/signals.ts';
 import { fixable } from '../../../src/base/message.ts';
 import { processHost } from '../../support/process-host.ts';
 import { memoryWriter } from '../agent/fakes.ts';
@@ -68,7 +69,13 @@ it.each([true, false])(
   async (isOut) => {
     const { members } = await (await startAgent({})).json('members');
     const [out, err] = [memoryWriter(), memoryWriter()];
-    const host = processHost({ env: {}, out, err, forPerson: { out: isOut, err: !isOut } });
+    const host = processHost({
+      env: {},
+      signals: () => new SignalQueue(),
+      out,
+      err,
+      forPerson: { out: isOut, err: !isOut },
+    });
     expect(await runAgent([{ name: 'bind', value: members[0].addr }], host)).toBe(1);
     expect([out, err].map(({ lines }) => lines.join().includes('Serf'))).toEqual([!isOut, isOut]);
     expect(err.lines.join()).toMatch(RegExp(`port ${members[0].port}.*second agent`, 's'));

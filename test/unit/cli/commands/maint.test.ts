@@ -203,18 +203,16 @@ it('maint on -node says that a failed member has failed', async () => {
   expect([code, stderr]).toEqual([1, expect.stringContaining('it has failed')]);
 });
 
-it.each(['off', 'off -own=app'])(
-  'maint %s names a service only while it stays in maintenance',
-  async (words) => {
-    const services = [{ id: 'api', name: 'api', maintenance: { ...ON, service: 'api' } }];
-    const replies = { 'local-services': { node: 'web1', services }, services: { services: [] } };
-    const call = async (command) => replies[command] ?? { node: 'web1', on: false, notes: [] };
-    const off = () => run(['maint', ...words.split(' ')], { client: { call, members: async () => [] } });
-    expect(await off()).toMatchObject({
-      code: 0,
-      stderr: expect.stringMatching(/maint off -service=api\n$/),
-    });
-    services.pop();
-    expect(await off()).toMatchObject({ code: 0, stdout: 'web1 is in service\n', stderr: '' });
-  },
-);
+it('maint off names a service while it stays in maintenance, but not with -own', async () => {
+  const services = [{ id: 'api', name: 'api', maintenance: { ...ON, service: 'api' } }];
+  const replies = { 'local-services': { node: 'web1', services }, services: { services: [] } };
+  const call = async (command) => replies[command] ?? { node: 'web1', on: false, notes: [] };
+  const off = (...flags) => run(['maint', 'off', ...flags], { client: { call, members: async () => [] } });
+  expect(await off()).toMatchObject({
+    code: 0,
+    stderr: expect.stringMatching(/maint off -service=api\n$/),
+  });
+  expect((await off('-own=app')).stderr).toBe('');
+  services.pop();
+  expect(await off()).toMatchObject({ code: 0, stdout: 'web1 is in service\n', stderr: '' });
+});
