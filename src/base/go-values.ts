@@ -1,4 +1,4 @@
-import { failure } from './errors.ts';
+import { FixableError } from './message.ts';
 
 /** Parses booleans and integers like Go's `strconv`, which Serf uses for flags, and `key=value` words. See also duration.ts. */
 
@@ -24,7 +24,15 @@ export function parseInteger(text: string): number | undefined {
 
 /** Reads `key=value` words into a map, as Serf does. */
 export function readTags(args: readonly string[]): Map<string, string> {
-  return readPairs(args, (word) => failure(`Error: Invalid tag: '${word}'`));
+  return readPairs(
+    args,
+    (word) =>
+      new FixableError(
+        'ERR_COMMAND',
+        [`Invalid tag: '${word}'`, 'Write it as KEY=VALUE, such as role=web.'],
+        { piped: `Error: Invalid tag: '${word}'` },
+      ),
+  );
 }
 
 /**

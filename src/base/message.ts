@@ -52,6 +52,11 @@ export function fixLine(fix: string): string {
   return `  ${unquoted.replace(/^((?:to|for) [^:]*), run:/i, '$1:')}`;
 }
 
+/** Returns the prefix that a suggested command needs if this command was run with sudo. */
+export function sudoOf({ env }: Reader): string {
+  return env['SUDO_USER'] ? 'sudo ' : '';
+}
+
 /** Splits a warning that the agent has written as one line. */
 export function partsOf(line: string): Message {
   const [problem = '', ...fixes] = line.split(/(?<=\.) (?=To )/);

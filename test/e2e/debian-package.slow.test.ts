@@ -74,8 +74,8 @@ describe.runIf(canRunLab('the Debian package on a clean system'))('the Debian pa
     expect(others.text).toContain(
       'an agent is running, but only root and the group reeve may connect to the agent',
     );
-    expect(others.text).toContain("'sudo usermod -aG reeve eve'");
-    expect(others.text).toContain('gives the gossip key');
+    expect(others.text).toContain('only root and the group reeve');
+    expect(others.text).toContain('with sudo');
     succeed('useradd --groups reeve ops');
     const ask = 'setpriv --reuid=ops --regid=ops --init-groups reeve members';
     expect(succeed(ask)).toMatch(/^peer .*alive/m);

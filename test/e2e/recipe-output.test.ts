@@ -40,7 +40,7 @@ it('recipe add -now ends with its result, and both it and why explain a static l
     "reeve manages only the server lines of 'backend app' (default port 80):",
     `  adopts 'server web1 ${ONE}:80' as web1`,
     `  keeps 'server web2 ${TWO}:80' as a static line: web2 lacks the tag role=web`,
-    "To retry failed connections on another server, add 'retries 3' and 'option redispatch 1'.",
+    "To retry failed connections elsewhere, add 'retries 3' and 'option redispatch 1' to the backend.",
     'If configuration management writes this file, add both markers to its template.',
     `${cfg} is up to date (1 member).`,
   ]);

@@ -243,9 +243,9 @@ export function testStoredState(
     const args = [`-config-file=${file}`, `-state-dir=${state}`];
     const agent = await startReeve({ name: 'web1', ip: `${block}.61`, args });
     const ask = (command, ...words) => agent.cli([command, `-rpc-addr=unix:${state}/rpc.sock`, ...words]);
-    expect((await ask('health')).stdout).toContain('1 earlier event of that name');
+    expect((await ask('health')).stdout).toContain('did not complete 1 earlier');
     await ask('event', '-coalesce=false', 'migrate', 'v8');
-    await expect.poll(async () => (await ask('health')).stdout).toContain('2 earlier events of that name');
+    await expect.poll(async () => (await ask('health')).stdout).toContain('did not complete 2 earlier');
   });
 
   it.each(since('0862bf21'))(

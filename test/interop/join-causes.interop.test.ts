@@ -100,7 +100,7 @@ describeWithSerf('a join that fails', () => {
       'plain',
       ip(2),
       /remote state is encrypted .*\(the peer has an encrypt key and this node has none\)$/im,
-      'Start this agent with the key of the target cluster: -encrypt',
+      'start this agent with -encrypt',
     ],
     [
       'a key here alone',
@@ -137,7 +137,7 @@ describeWithSerf('a join that fails', () => {
       'plain',
       ip(5),
       /i\/o timeout$/m,
-      'The target host does not answer: check that the host is up, and that all firewalls',
+      'The target host does not answer: check that it is up, and that firewalls',
     ],
     ['a name without an address', 'plain', NAMELESS, /nowhere\.\.invalid/, ''],
   ])('%s: the command says why and what to do, and so does the log, at start too', async (...row) => {

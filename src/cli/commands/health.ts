@@ -1,6 +1,6 @@
 import type { HealthRecord } from '../../api/health.ts';
 import { bySeverity } from '../../api/severity.ts';
-import { errorText, fixLine, isForPerson } from '../../base/message.ts';
+import { errorText, fixLine, isForPerson, sudoOf } from '../../base/message.ts';
 import { type AgentClient, defineCommand, EXIT, explained, withAgent } from '../command.ts';
 import { FORMAT_FLAGS, outputFormat, RPC_FLAGS } from '../flags.ts';
 import { goJson, type Json } from '../format.ts';
@@ -50,7 +50,11 @@ export const command = defineCommand({
   handler: async (flags, context) => {
     const format = outputFormat(flags);
     const { out, screen } = context;
-    const style = { paint: palette(screen.colours), hasLayout: isForPerson(context, 'stdout') };
+    const style = {
+      paint: palette(screen.colours),
+      hasLayout: isForPerson(context, 'stdout'),
+      sudo: sudoOf(context),
+    };
     const wrapped = (text: string): string =>
       text
         .split('\n')
@@ -83,7 +87,7 @@ interface Report {
   readonly text: string;
 }
 
-type Style = { readonly paint: Palette; readonly hasLayout: boolean };
+type Style = { readonly paint: Palette; readonly hasLayout: boolean; readonly sudo: string };
 type Probes = Readonly<Record<'live' | 'ready' | 'reachable', boolean>>;
 
 async function localReport(client: AgentClient, asked: Probes, style: Style): Promise<Report> {
@@ -125,7 +129,7 @@ function statusAsked(health: HealthRecord, asked: Probes): HealthRecord['status'
 function healthText(
   { status, problems }: Pick<HealthRecord, 'status' | 'problems'>,
   okText: string,
-  { paint, hasLayout }: Style,
+  { paint, hasLayout, sudo }: Style,
 ): string {
   const head = paint[PAINTS[status]](status.toUpperCase());
   const [worst] = [...problems].sort(bySeverity);
@@ -135,7 +139,9 @@ function healthText(
   // A semicolon separates the fixes, unless it is in a quoted phrase or in parentheses.
   const fixes = (next: string): readonly string[] =>
     hasLayout
-      ? (printable(next).match(/(?! )(?:\B'[^']*'|\([^)]*\)|[^;]|;(?! ))+/g) ?? []).map(fixLine)
+      ? (printable(next).match(/(?! )(?:\B'[^']*'|\([^)]*\)|[^;]|;(?! ))+/g) ?? []).map((fix) =>
+          fixLine(fix).replace(': reeve ', `: ${sudo}reeve `),
+        )
       : [`  ${paint.dim(printable(next))}`];
   const lines =
     hasLayout && first === worst.text

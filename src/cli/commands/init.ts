@@ -17,7 +17,7 @@ export const command = defineCommand({
     'Makes this host the first member of an encrypted cluster. Creates a gossip key, enables and starts the reeve service, and prints the command that joins other hosts. That command contains the key, so keep it secret.',
     'Without -new-cluster, the command is idempotent and never replaces a key. It refuses to run on a member of a cluster without a key. If no systemd unit uses the configuration directory, it only writes the files and prints the command that starts the agent.',
   ].join('\n\n'),
-  stray: (_args, program) => `to join an existing cluster, use '${program} join TOKEN'`,
+  stray: (_args, program) => `to join an existing cluster, run '${program} join TOKEN'`,
   builder: {
     'new-cluster': {
       type: 'boolean',

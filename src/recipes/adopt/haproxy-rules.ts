@@ -91,7 +91,8 @@ export function backendFindings(takeover: Takeover): Findings {
       : []),
     ...(setting(directives, 'timeout connect') === '' ? ["'timeout connect 5s'"] : []),
   ];
-  if (advice.length > 0) notes.push(`To retry failed connections on another server, add ${listed(advice)}.`);
+  if (advice.length > 0)
+    notes.push(`To retry failed connections elsewhere, add ${listed(advice)} to the backend.`);
   return { vars, notes };
 }
 

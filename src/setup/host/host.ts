@@ -12,7 +12,7 @@ import { failure, messageOf } from '../../base/errors.ts';
 import type { Address } from '../../base/machine.ts';
 import { fixable } from '../../base/message.ts';
 import type { MemberInfo } from '../../events/event.ts';
-import { explained } from '../../servers/rpc/client/advice.ts';
+import { briefConfigError, explained } from '../../servers/rpc/client/advice.ts';
 import type { AgentClient } from '../../servers/rpc/client/client.ts';
 import { RpcClient } from '../../servers/rpc/client/client.ts';
 import { DEFAULT_RPC_ADDRESS, defaultSocketPath } from '../../servers/rpc/socket-path.ts';
@@ -59,10 +59,8 @@ export async function readHost(directory: string, context: SetupContext): Promis
 }
 
 export function invalidConfig(directory: string, error: unknown): Error {
-  return failure(
-    `An agent would not start with the configuration in ${directory}, so nothing was changed: ${messageOf(error)}`,
-    error,
-  );
+  const text = `An agent would not start with the configuration in ${directory}, so nothing was changed: ${messageOf(error)}`;
+  return briefConfigError(failure(text, error), 'nothing was changed');
 }
 
 /** The keys with which the agent runs or would start, primary key first. */

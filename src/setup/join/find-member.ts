@@ -27,7 +27,6 @@ import { warnOfUnreachableMember } from './unreachable-member.ts';
 const MAX_PROBED = 64;
 const MAX_OWN_PEERS = 4;
 const MAX_ADVERTISED = 4;
-const MAX_FIXES = 3;
 const RETRY_MS = 2_000;
 
 export interface Search {
@@ -48,7 +47,8 @@ export async function findMember(search: Search, context: SetupContext): Promise
     if (!Array.isArray(result)) return result;
     const leftMs = giveUpAt - performance.now();
     const problem = result.map(([text]) => text).join(' ');
-    const fixes = [...new Set(result.flatMap(([, ...own]) => own))].slice(0, MAX_FIXES);
+    // Each of several problems gets only its likely fix.
+    const fixes = new Set(result.flatMap(([, ...own]) => (result.length > 1 ? own.slice(0, 1) : own)));
     if (leftMs <= 0) throw fixable(`${problem} Nothing was changed.`, ...fixes);
     if (isFirst)
       warn(

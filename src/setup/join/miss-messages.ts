@@ -12,7 +12,7 @@ const GOSSIP_PORT = 'Check the address, and use the gossip port (7946 by default
 
 /** The most specific reason comes first. */
 const WITH_ADDRESS: Readonly<Record<Miss['reason'], Message>> = {
-  key: ['A member (%) encrypts its gossip with an unknown key.', NEEDS_TOKEN],
+  key: ['A member (%) encrypts its gossip with a key that this host lacks.', NEEDS_TOKEN],
   plaintext: [
     'A member (%) does not encrypt its gossip, but this host has a key.',
     "Remove the key from this host's configuration.",
@@ -59,7 +59,11 @@ const WITH_TOKEN: typeof WITH_ADDRESS = {
     'The key has been rotated, or the token belongs to another cluster.',
     NEW_TOKEN,
   ],
-  plaintext: ['A member (%) does not encrypt its gossip, so a token cannot join its cluster.', MIGRATION],
+  plaintext: [
+    'A member (%) does not encrypt its gossip, so a token cannot join its cluster.',
+    "To join it without encryption, run 'sudo reeve join ADDRESS'.",
+    MIGRATION,
+  ],
   label: [
     'A member (%) closed the connection, probably because its cluster label differs.',
     NEW_TOKEN,

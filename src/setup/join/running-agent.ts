@@ -1,5 +1,5 @@
 import { failure, messageOf } from '../../base/errors.ts';
-import { FixableError, givesAdvice } from '../../base/message.ts';
+import { FixableError, givesAdvice, uncapitalized } from '../../base/message.ts';
 import { explained } from '../../servers/rpc/client/advice.ts';
 import type { AgentClient } from '../../servers/rpc/client/client.ts';
 import { joinAdvice } from '../../servers/rpc/client/join-advice.ts';
@@ -44,7 +44,10 @@ function advised(error: unknown): never {
   const advice = joinAdvice(text);
   if (advice.length === 0) throw error;
   const reasons = text.match(/(?<=\* ).+/g) ?? [text.trim()];
-  const problem = reasons.join('\n').replace(/dial tcp \S+ (?:connect: )?/g, '');
+  const problem = reasons
+    .map(uncapitalized)
+    .join('; ')
+    .replace(/dial tcp \S+ (?:connect: )?/g, '');
   const piped = [text.trimEnd(), ...advice].join('\n');
   throw new FixableError('ERR_COMMAND', [problem, ...advice], { piped, cause: error });
 }

@@ -1,3 +1,4 @@
+import { writeFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import { runAgent } from '../../../src/agent/agent.ts';
 import { SignalQueue } from '../../../src/agent/signals.ts';
@@ -81,3 +82,26 @@ it.each([true, false])(
     expect(err.lines.join()).toMatch(RegExp(`port ${members[0].port}.*second agent`, 's'));
   },
 );
+
+it.each([
+  ['{ "handler": {} }', "did you mean 'handlers'"],
+  ['{ "handlers": { "a": { "run": "true", "evnts": [] } } }', 'evnts'],
+  ['{ "tags": {\n', 'not closed'],
+])('a reload that refuses %j needs two lines on a terminal', async (text, reason) => {
+  const { file, connect, reeve } = await startAgent({});
+  writeFileSync(file, text);
+  expect((await run(['reload'], { connect, screen })).stderr).toMatch(
+    RegExp(`^Error: ${file} .*keeps.*\n  .*${reason}.*\n$`),
+  );
+  expect((await reeve('reload')).stderr).toContain('Error reloading: Error decoding');
+});
+
+it.each([
+  ['tags -set web', /KEY=VALUE/],
+  ['join', /address, or a join token/],
+  ['leave web2', /\n {2}To remove web2 .*: reeve force-leave web2\n/],
+  ['event user:deploy', /prefix 'user:'/],
+])("explains '%s' on a terminal", async (line, text) => {
+  const { stdout, stderr } = await run(line.split(' '), { screen, client: { event: async () => {} } });
+  expect(stdout + stderr).toMatch(text);
+});

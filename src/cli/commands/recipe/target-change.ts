@@ -87,7 +87,7 @@ export async function protectTarget(request: TargetRequest, context: CommandCont
 }
 
 export function changeLines({ diff, caveat, copy }: TargetChange): readonly string[] {
-  const saved = copy && `The original is saved as ${copy}.`;
+  const saved = copy && `The old file is saved as ${copy}.`;
   return [diff, caveat, saved].flatMap((text) => (text ? ['', text] : []));
 }
 

@@ -1,6 +1,7 @@
 import { RELOAD_DURING_RESTART, type ReloadRecord, STOP_AND_START } from '../../../api/reload.ts';
 import { CodedError, messageOf } from '../../../base/errors.ts';
 import { isForPerson, layOut, partsOf } from '../../../base/message.ts';
+import { briefConfigError } from '../../../servers/rpc/client/advice.ts';
 import { ifSupported } from '../../../servers/rpc/client/if-supported.ts';
 import { sleep, within } from '../../../system/timers.ts';
 import { type CommandContext, explained, failure, withAgent } from '../../command.ts';
@@ -45,7 +46,8 @@ export async function requestReload(
       const isAnnounced = messageOf(cause) === RELOAD_DURING_RESTART;
       isRestarting ||= isAnnounced;
       const isAway = isAnnounced || code === 'ERR_RPC_CONNECT' || code === 'ERR_RPC_CLOSED';
-      if (!isAway || elapsed() > MAX_RELOAD_MS) throw error;
+      if (!isAway || elapsed() > MAX_RELOAD_MS)
+        throw briefConfigError(error, 'the agent keeps its previous configuration');
       if (!isRestarting && elapsed() > MAX_ABSENT_MS && (await isStarting?.()) !== true) throw error;
     }
     await sleep(RETRY_MS);

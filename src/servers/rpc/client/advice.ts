@@ -50,3 +50,15 @@ const STEPS: Readonly<Record<string, string>> = {
 export function isUnreachable(error: unknown): boolean {
   return error instanceof CodedError && error.code === 'ERR_RPC_CONNECT';
 }
+
+/** Gives a person the reasons of a configuration error, without Serf's wrapping and the excerpt. Other errors stay as they are. */
+export function briefConfigError<T>(error: T, consequence: string): T | FixableError {
+  const piped = messageOf(error);
+  const [, path, details] = /Error decoding '(.+?)': (.*)/s.exec(piped) ?? [];
+  if (path === undefined || details === undefined) return error;
+  const isWrapping = /^$|error\(s\) decoding:$|'' has invalid keys:|^ +\d* \||^The agent keeps/;
+  const reasons = details
+    .split('\n')
+    .flatMap((line) => (isWrapping.test(line) ? [] : line.replace(/^[* ]+/, '')));
+  return new FixableError('ERR_COMMAND', [`${path} is invalid, so ${consequence}.`, ...reasons], { piped });
+}

@@ -26,7 +26,7 @@ const ADVICE: readonly (readonly [text: string, advice: string])[] = [
   ],
   [
     'the peer has an encrypt key and this node has none',
-    "Start this agent with the key of the target cluster, or join with the token from 'reeve token'.",
+    "Join with the token that 'reeve token' prints there, or start this agent with -encrypt=KEY.",
   ],
   [
     'this node has an encrypt key and the peer has none',

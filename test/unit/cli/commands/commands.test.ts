@@ -320,7 +320,7 @@ describe('join, leave, force-leave, tags, info', () => {
   });
 
   it.each([
-    [['leave', 'web1'], "To remove the failed member web1, use 'reeve force-leave web1'"],
+    [['leave', 'web1'], "to remove web1 after it has failed, run 'reeve force-leave web1'"],
     [['tags', '-set', 'a=1', 'b=2'], 'but got: b=2; write -set or -delete before each tag'],
     [['keys', '-list', 'x'], "'keys' takes no arguments"],
   ])('%j is rejected, because an argument would be ignored', async (words, message) => {
