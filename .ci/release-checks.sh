@@ -34,7 +34,7 @@ REEVE_REQUIRE_INTEROP=1 check_tests slow npm test -- --project=slow
 section 'Options of the role on the current Ansible'
 # Ansible 2.19 changed how templates are evaluated, and Debian 12 has 2.14.
 if from_conda ansible 'ansible-core>=2.19'; then
-  PATH="$work/ansible/bin:$PATH" check_tests ansible npx vitest run test/e2e/ansible-options.slow.test.ts
+  PATH="$work/ansible/bin:$PATH" check_tests ansible npx vitest run test/e2e/install/ansible-options.slow.test.ts
 fi
 
 section 'Smoke tests on the Node.js of the released packages'

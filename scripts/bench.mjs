@@ -171,13 +171,13 @@ const BENCHMARKS = {
   render: {
     summary: 'Integrity of a file over 1,000 rewrites while the agent is killed repeatedly',
     file: 'scripts/test.mjs',
-    args: ['test/e2e/render-hosts.test.ts'],
+    args: ['test/e2e/recipes/render-hosts.test.ts'],
     env: { REEVE_RENDER_REWRITES: '1000' },
   },
   container: {
     summary: 'Zombie processes in a container after 10,000 handler runs',
     file: 'scripts/test.mjs',
-    args: ['test/e2e/container-entry.test.ts'],
+    args: ['test/e2e/install/container-entry.test.ts'],
     env: { REEVE_CONTAINER_RUNS: '10000' },
   },
   silent: {

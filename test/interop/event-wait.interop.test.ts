@@ -16,9 +16,10 @@ import { folderOfTest } from '../support/folder.ts';
 import { earlierProgram, hasCommit } from '../support/host/earlier-release.ts';
 import { NO_NAMESPACES, namespaceNetwork } from '../support/host/network.ts';
 import { describeWithSerf } from '../support/interop.ts';
+import { COMMITS } from '../support/releases.ts';
 import { until } from '../support/until.ts';
 
-const RELEASE_0_6_0 = 'a5a380d7';
+const RELEASE_0_6_0 = COMMITS['0.6.0'];
 const WEB = ['healthy', 'rebooting', 'partitioned', 'crashing', 'stopping', 'failing'];
 const HOSTS = ['lb', ...WEB, 'new', 'serf', 'old'];
 const MAX_WAIT_MS = 40_000;

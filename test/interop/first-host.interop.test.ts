@@ -5,8 +5,9 @@ import { LAN, startReeve, startSerf, stopAll, waitForMember } from '../support/a
 import { folderOfTest } from '../support/folder.ts';
 import { earlierProgram, hasCommit } from '../support/host/earlier-release.ts';
 import { describeWithSerf } from '../support/interop.ts';
+import { COMMITS } from '../support/releases.ts';
 
-const RELEASE_0_10_0 = '753285d3';
+const RELEASE_0_10_0 = COMMITS['0.10.0'];
 const [FIRST, CURRENT, SERF, OLD] = [1, 2, 3, 4].map((host) => `127.141.14.${host}`);
 
 afterEach(stopAll);

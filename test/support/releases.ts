@@ -3,26 +3,28 @@ import { cpSync, existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { folderOfTest } from './folder.ts';
 
-/** The commits of earlier releases. Each has a frozen state directory and a frozen program in test/releases. */
-export const RELEASES = [
-  '8a06eae',
-  '316f3049',
-  'e3e6a95d',
-  'af3b0a62',
-  '5403d9bd',
-  '6567635e',
-  'a5a380d7',
-  'fd83e406',
-  '839ac7f3',
-  '9d4c87dc',
-  '753285d3',
-  '0862bf21',
-  'f8b4fb69',
-  'be7fa6d5',
-  '0decb70d',
-] as const;
+/** The commit of each release, oldest first. Each has a frozen state directory and a frozen program in test/releases. */
+export const COMMITS = {
+  '0.1.0-first': '8a06eae',
+  '0.1.0': '316f3049',
+  '0.2.0': 'e3e6a95d',
+  '0.3.0': 'af3b0a62',
+  '0.4.0': '5403d9bd',
+  '0.5.0': '6567635e',
+  '0.6.0': 'a5a380d7',
+  '0.7.0': 'fd83e406',
+  '0.8.0': '839ac7f3',
+  '0.9.0': '9d4c87dc',
+  '0.10.0': '753285d3',
+  '0.11.0': '0862bf21',
+  '0.12.0': 'f8b4fb69',
+  '0.13.0': 'be7fa6d5',
+  '0.14.0': '0decb70d',
+};
 
-export function releasesSince(first: (typeof RELEASES)[number]): readonly string[] {
+export const RELEASES = Object.keys(COMMITS);
+
+export function releasesSince(first: keyof typeof COMMITS): readonly string[] {
   return RELEASES.slice(RELEASES.indexOf(first));
 }
 

@@ -9,7 +9,7 @@ it.each([
   [[], true],
   [['test'], true],
   [['-t', 'test/unit'], true],
-  [['test/unit', 'test/e2e/rename.test.ts'], true],
+  [['test/unit', 'test/e2e/membership/rename.test.ts'], true],
   [['test/unit', 'rename'], true],
   [['--project=smoke'], true],
   [['--project=fast'], false],

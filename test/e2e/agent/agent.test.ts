@@ -1,13 +1,13 @@
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { runAgent } from '../../src/agent/agent.ts';
-import { SignalQueue } from '../../src/agent/signals.ts';
-import { RpcClient } from '../../src/servers/rpc/client/client.ts';
-import { folderOfTest } from '../support/folder.ts';
-import { givenFlags } from '../support/given-flags.ts';
-import { processHost } from '../support/process-host.ts';
-import { until } from '../support/until.ts';
+import { runAgent } from '../../../src/agent/agent.ts';
+import { SignalQueue } from '../../../src/agent/signals.ts';
+import { RpcClient } from '../../../src/servers/rpc/client/client.ts';
+import { folderOfTest } from '../../support/folder.ts';
+import { givenFlags } from '../../support/given-flags.ts';
+import { processHost } from '../../support/process-host.ts';
+import { until } from '../../support/until.ts';
 
 const A = '127.86.0.1';
 const B = '127.86.0.2';

@@ -1,9 +1,9 @@
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { NO_LAB } from '../bench/chaos/lab.ts';
-import { runProgram } from '../support/agents.ts';
+import { NO_LAB } from '../../bench/chaos/lab.ts';
+import { runProgram } from '../../support/agents.ts';
 
-const BENCH = join(import.meta.dirname, '../../scripts/bench.mjs');
+const BENCH = join(import.meta.dirname, '../../../scripts/bench.mjs');
 /** A minute of faults, and the limits for starting and recovering. */
 const MAX_RUN_MS = 600_000;
 

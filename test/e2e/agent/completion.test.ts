@@ -3,8 +3,8 @@ import { mkdtempSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { AGENT, startReeve, stopAll } from '../support/agents.ts';
-import { removeFolder } from '../support/remove-folder.ts';
+import { AGENT, startReeve, stopAll } from '../../support/agents.ts';
+import { removeFolder } from '../../support/remove-folder.ts';
 
 const IP = '127.112.1.1';
 const RPC = `${IP}:7373`;

@@ -2,11 +2,11 @@ import { spawnSync } from 'node:child_process';
 import { existsSync, readFileSync, statSync, truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { AGENT, type Daemon, reeveCli, startReeve, stopAll, waitForMember } from '../support/agents.ts';
-import { folderOfTest } from '../support/folder.ts';
-import { DnsServer } from '../support/host/dns-server.ts';
-import { MountSpace, NO_MOUNTS } from '../support/host/mounts.ts';
-import { until } from '../support/until.ts';
+import { AGENT, type Daemon, reeveCli, startReeve, stopAll, waitForMember } from '../../support/agents.ts';
+import { folderOfTest } from '../../support/folder.ts';
+import { DnsServer } from '../../support/host/dns-server.ts';
+import { MountSpace, NO_MOUNTS } from '../../support/host/mounts.ts';
+import { until } from '../../support/until.ts';
 
 /** What an agent does at its start and after a restart although something around it is missing. */
 

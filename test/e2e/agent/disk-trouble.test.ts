@@ -2,10 +2,10 @@ import { spawnSync } from 'node:child_process';
 import { existsSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, describe, expect, it, onTestFinished } from 'vitest';
-import { type Daemon, startReeve, stopAll } from '../support/agents.ts';
-import { BadDisk, skipsBadDisk } from '../support/bad-disk.ts';
-import { folderOfTest } from '../support/folder.ts';
-import { until } from '../support/until.ts';
+import { type Daemon, startReeve, stopAll } from '../../support/agents.ts';
+import { BadDisk, skipsBadDisk } from '../../support/bad-disk.ts';
+import { folderOfTest } from '../../support/folder.ts';
+import { until } from '../../support/until.ts';
 
 /** The history, rendered files, tags, keys and the log of a real agent whose disk or clock misbehaves. */
 

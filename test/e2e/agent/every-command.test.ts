@@ -1,13 +1,13 @@
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
-import { type COMMANDS, loadCommand } from '../../src/cli/commands/index.ts';
-import { connectToAgent } from '../../src/cli/connect.ts';
-import { main } from '../../src/cli/main.ts';
-import { type Daemon, startReeve, stopAll } from '../support/agents.ts';
-import { OWN_UID } from '../support/machine.ts';
-import { fakeContext } from '../unit/cli/fake-context.ts';
+import { type COMMANDS, loadCommand } from '../../../src/cli/commands/index.ts';
+import { connectToAgent } from '../../../src/cli/connect.ts';
+import { main } from '../../../src/cli/main.ts';
+import { type Daemon, startReeve, stopAll } from '../../support/agents.ts';
+import { OWN_UID } from '../../support/machine.ts';
+import { fakeContext } from '../../unit/cli/fake-context.ts';
 
 // The address variables must take precedence over the record of an installed service.
-vi.mock('../../src/system/systemd/service-record.ts', async (original) => ({
+vi.mock('../../../src/system/systemd/service-record.ts', async (original) => ({
   ...(await original<object>()),
   readServiceRecord: () => ({ rpcAddress: 'unix:/nonexistent/service.sock', rpcAuth: '' }),
 }));

@@ -1,8 +1,8 @@
 import { spawnSync } from 'node:child_process';
 import { closeSync, fstatSync, openSync, readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
-import { reeveCommand } from '../support/agents.ts';
-import { folderOfTest } from '../support/folder.ts';
+import { reeveCommand } from '../../support/agents.ts';
+import { folderOfTest } from '../../support/folder.ts';
 
 it.each(['-config-file=missing.json', '-no-such-flag'])(
   'reports %s with the priority of an error only in the journal',

@@ -1,7 +1,7 @@
 import { afterAll, describe, expect, it } from 'vitest';
-import { connect, startAgent, statuses, stopAll, usage } from '../bench/fleet.ts';
-import { hostileConnections, hostilePackets } from '../fuzz/hostile.ts';
-import { until } from '../support/until.ts';
+import { connect, startAgent, statuses, stopAll, usage } from '../../bench/fleet.ts';
+import { hostileConnections, hostilePackets } from '../../fuzz/hostile.ts';
+import { until } from '../../support/until.ts';
 
 /** Rounds, of which the first half warms the heap; together 100,000 packets and streams. */
 const ROUNDS = 4;

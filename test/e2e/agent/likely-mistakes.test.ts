@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
-import { shellWord } from '../../src/base/text.ts';
+import { shellWord } from '../../../src/base/text.ts';
 import {
   AGENT,
   type Daemon,
@@ -11,10 +11,10 @@ import {
   startProgram,
   startReeve,
   stopAll,
-} from '../support/agents.ts';
-import { folderOfTest } from '../support/folder.ts';
-import { needs } from '../support/machine.ts';
-import { until } from '../support/until.ts';
+} from '../../support/agents.ts';
+import { folderOfTest } from '../../support/folder.ts';
+import { needs } from '../../support/machine.ts';
+import { until } from '../../support/until.ts';
 
 let lb: Daemon;
 let web: Daemon;

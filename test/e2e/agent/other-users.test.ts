@@ -12,15 +12,15 @@ import {
 import { tmpdir } from 'node:os';
 import { join, relative } from 'node:path';
 import { afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
-import { AGENT, type Running, runProgram, spawnReeve, stopAll, track } from '../support/agents.ts';
-import { folderOfTest } from '../support/folder.ts';
-import { NO_MOUNTS } from '../support/host/mounts.ts';
-import { removeFolder } from '../support/remove-folder.ts';
-import { until } from '../support/until.ts';
+import { AGENT, type Running, runProgram, spawnReeve, stopAll, track } from '../../support/agents.ts';
+import { folderOfTest } from '../../support/folder.ts';
+import { NO_MOUNTS } from '../../support/host/mounts.ts';
+import { removeFolder } from '../../support/remove-folder.ts';
+import { until } from '../../support/until.ts';
 
 /** Who may drive an agent of root: its own command line, run by other users of the host. */
 
-const ROOT = join(import.meta.dirname, '../..');
+const ROOT = join(import.meta.dirname, '../../..');
 const NOBODY = 65_534;
 /** A group that `nobody` is given for one test; every system has it. */
 const GROUP = { name: 'daemon', gid: 1 };

@@ -1,17 +1,17 @@
 import { mkdtempSync, writeFileSync } from 'node:fs';
 import { inspect } from 'node:util';
 import { afterAll, describe, expect, it, vi } from 'vitest';
-import { OPERATION_LIST } from '../../src/api/operations.ts';
-import { ENDPOINTS } from '../../src/features/consul/endpoints.ts';
-import { openApiDocument } from '../../src/servers/http/openapi.ts';
-import { RpcClient } from '../../src/servers/rpc/client/client.ts';
-import { COMMANDS, OTHERS_MAY } from '../../src/servers/rpc/protocol.ts';
-import { isOpenToAll } from '../../src/servers/rpc/server/permissions.ts';
-import { startProgram, startReeve, stopAll } from '../support/agents.ts';
-import { folderOfFile } from '../support/folder.ts';
-import { FOREIGN_UID, needs } from '../support/machine.ts';
-import { until } from '../support/until.ts';
-import { RawClient } from '../unit/servers/rpc/harness.ts';
+import { OPERATION_LIST } from '../../../src/api/operations.ts';
+import { ENDPOINTS } from '../../../src/features/consul/endpoints.ts';
+import { openApiDocument } from '../../../src/servers/http/openapi.ts';
+import { RpcClient } from '../../../src/servers/rpc/client/client.ts';
+import { COMMANDS, OTHERS_MAY } from '../../../src/servers/rpc/protocol.ts';
+import { isOpenToAll } from '../../../src/servers/rpc/server/permissions.ts';
+import { startProgram, startReeve, stopAll } from '../../support/agents.ts';
+import { folderOfFile } from '../../support/folder.ts';
+import { FOREIGN_UID, needs } from '../../support/machine.ts';
+import { until } from '../../support/until.ts';
+import { RawClient } from '../../unit/servers/rpc/harness.ts';
 
 /** Plants a secret in the output of each kind of program, and searches everything that an unprivileged client can read. */
 

@@ -1,7 +1,7 @@
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import { describe, expect, it } from 'vitest';
-import { AGENT, spawnReeve } from '../support/agents.ts';
+import { AGENT, spawnReeve } from '../../support/agents.ts';
 
 const WORDS = [
   'sim',

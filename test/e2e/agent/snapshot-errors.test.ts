@@ -11,7 +11,7 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
-import { RpcClient } from '../../src/index.ts';
+import { RpcClient } from '../../../src/index.ts';
 import {
   type Daemon,
   LAN,
@@ -20,10 +20,10 @@ import {
   startReeve,
   stopAll,
   waitForMember,
-} from '../support/agents.ts';
-import { MountSpace, NO_MOUNTS } from '../support/host/mounts.ts';
-import { removeFolder } from '../support/remove-folder.ts';
-import { until } from '../support/until.ts';
+} from '../../support/agents.ts';
+import { MountSpace, NO_MOUNTS } from '../../support/host/mounts.ts';
+import { removeFolder } from '../../support/remove-folder.ts';
+import { until } from '../../support/until.ts';
 
 /** What becomes of an agent whose snapshot cannot be written: nothing, but for the log and a count. */
 

@@ -2,9 +2,9 @@ import { spawn, spawnSync } from 'node:child_process';
 import { existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { Syslog } from '../../src/system/log/syslog.ts';
-import { folderOfFile } from '../support/folder.ts';
-import { until } from '../support/until.ts';
+import { Syslog } from '../../../src/system/log/syslog.ts';
+import { folderOfFile } from '../../support/folder.ts';
+import { until } from '../../support/until.ts';
 
 /** The real `logger`, and a socket that stands for the syslog daemon's; perl can listen on one, Node.js cannot. */
 

@@ -1,10 +1,10 @@
 import { existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, describe, expect, it, onTestFinished } from 'vitest';
-import { type Daemon, LAN, startReeve, stopAll, waitForMember } from '../support/agents.ts';
-import { BadDisk, skipsBadDisk } from '../support/bad-disk.ts';
-import { folderOfTest } from '../support/folder.ts';
-import { until } from '../support/until.ts';
+import { type Daemon, LAN, startReeve, stopAll, waitForMember } from '../../support/agents.ts';
+import { BadDisk, skipsBadDisk } from '../../support/bad-disk.ts';
+import { folderOfTest } from '../../support/folder.ts';
+import { until } from '../../support/until.ts';
 
 /** Maintenance, registrations and settings that change while the state directory cannot be written. */
 

@@ -3,16 +3,16 @@ import { symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { findProgram } from '../../src/recipes/checker.ts';
-import { reeveCommand } from '../support/agents.ts';
-import { folderOfTest } from '../support/folder.ts';
-import { type Lan, lan } from '../support/host/lan.ts';
-import { NO_NAMESPACES } from '../support/host/network.ts';
-import { until } from '../support/until.ts';
+import { findProgram } from '../../../src/recipes/checker.ts';
+import { reeveCommand } from '../../support/agents.ts';
+import { folderOfTest } from '../../support/folder.ts';
+import { type Lan, lan } from '../../support/host/lan.ts';
+import { NO_NAMESPACES } from '../../support/host/network.ts';
+import { until } from '../../support/until.ts';
 
 /** The script of the address recipe, against the real kernel. */
 
-const SCRIPT = fileURLToPath(new URL('../../handlers-examples/address/address.sh', import.meta.url));
+const SCRIPT = fileURLToPath(new URL('../../../handlers-examples/address/address.sh', import.meta.url));
 const [V4, V6] = ['10.78.0.100', 'fd78::100'];
 const STALE_MAC = '02:00:00:00:00:01';
 

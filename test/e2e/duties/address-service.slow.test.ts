@@ -1,7 +1,7 @@
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { installBuild } from '../support/lab/install.ts';
-import { canRunLab, MAX_LAB_START_MS, startLab } from '../support/lab/lab.ts';
-import { until } from '../support/until.ts';
+import { installBuild } from '../../support/lab/install.ts';
+import { canRunLab, MAX_LAB_START_MS, startLab } from '../../support/lab/lab.ts';
+import { until } from '../../support/until.ts';
 
 const STALE_MAC = '02:00:00:00:ff:ff';
 const ADDRESSES = { v4: '10.0.0.100', v6: 'fd88::100' };

@@ -2,11 +2,11 @@ import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { afterEach, expect, it, onTestFinished } from 'vitest';
-import { RpcClient } from '../../src/servers/rpc/client/client.ts';
-import { type Daemon, startReeve, stopAll } from '../support/agents.ts';
-import { BadDisk, skipsBadDisk } from '../support/bad-disk.ts';
-import { folderOfTest } from '../support/folder.ts';
-import { until } from '../support/until.ts';
+import { RpcClient } from '../../../src/servers/rpc/client/client.ts';
+import { type Daemon, startReeve, stopAll } from '../../support/agents.ts';
+import { BadDisk, skipsBadDisk } from '../../support/bad-disk.ts';
+import { folderOfTest } from '../../support/folder.ts';
+import { until } from '../../support/until.ts';
 
 /** The lease is long enough for an owner that stalls on a busy machine. */
 const DUTY = { lease: '5s', voters: ['n1', 'n2', 'n3'] };

@@ -3,10 +3,10 @@ import { mkdirSync, mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { reeveCommand, spawnReeve, stopAll } from '../support/agents.ts';
-import { type HostNetwork, NO_NAMESPACES, namespaceNetwork } from '../support/host/network.ts';
-import { removeFolder } from '../support/remove-folder.ts';
-import { until } from '../support/until.ts';
+import { reeveCommand, spawnReeve, stopAll } from '../../support/agents.ts';
+import { type HostNetwork, NO_NAMESPACES, namespaceNetwork } from '../../support/host/network.ts';
+import { removeFolder } from '../../support/remove-folder.ts';
+import { until } from '../../support/until.ts';
 
 /** The address recipe without a lease, on hosts in separate network namespaces. */
 

@@ -1,9 +1,9 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { NO_NAMESPACES } from '../support/host/network.ts';
-import { RedisCluster } from '../support/redis/cluster.ts';
-import { FAULTS } from '../support/redis/faults.ts';
-import { NO_REDIS } from '../support/redis/server.ts';
-import { until } from '../support/until.ts';
+import { NO_NAMESPACES } from '../../support/host/network.ts';
+import { RedisCluster } from '../../support/redis/cluster.ts';
+import { FAULTS } from '../../support/redis/faults.ts';
+import { NO_REDIS } from '../../support/redis/server.ts';
+import { until } from '../../support/until.ts';
 
 /** The redis recipe with real agents and servers. `npm run bench -- redis-faults` is the long version of this test. */
 

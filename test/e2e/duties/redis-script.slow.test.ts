@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { DETACHED, ScriptedServers } from '../support/redis/script.ts';
-import { NO_REDIS, REDIS_PORT, type RedisServer } from '../support/redis/server.ts';
-import { until } from '../support/until.ts';
+import { DETACHED, ScriptedServers } from '../../support/redis/script.ts';
+import { NO_REDIS, REDIS_PORT, type RedisServer } from '../../support/redis/server.ts';
+import { until } from '../../support/until.ts';
 
 /** The script of the redis recipe against real servers, without agents. */
 

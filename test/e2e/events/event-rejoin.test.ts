@@ -1,8 +1,8 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, expect, it } from 'vitest';
-import { startReeve, stopAll } from '../support/agents.ts';
-import { folderOfTest } from '../support/folder.ts';
+import { startReeve, stopAll } from '../../support/agents.ts';
+import { folderOfTest } from '../../support/folder.ts';
 
 afterEach(stopAll);
 

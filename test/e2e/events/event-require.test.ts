@@ -1,7 +1,7 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { shellWord } from '../../src/base/text.ts';
+import { shellWord } from '../../../src/base/text.ts';
 import {
   type Daemon,
   LAN,
@@ -10,10 +10,10 @@ import {
   startReeve,
   stopAll,
   waitForMember,
-} from '../support/agents.ts';
-import { folderOfFile } from '../support/folder.ts';
-import { blocksUnder } from '../support/guides.ts';
-import { needs } from '../support/machine.ts';
+} from '../../support/agents.ts';
+import { folderOfFile } from '../../support/folder.ts';
+import { blocksUnder } from '../../support/guides.ts';
+import { needs } from '../../support/machine.ts';
 
 /** Two web hosts handle `user:deploy`, and the sender has no handler. The last test kills a web host. */
 

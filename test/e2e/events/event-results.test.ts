@@ -1,10 +1,10 @@
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, expect, it, onTestFinished } from 'vitest';
-import { reeveCli, spawnReeve, stopAll } from '../support/agents.ts';
-import { folderOfTest } from '../support/folder.ts';
-import { NO_NAMESPACES, namespaceNetwork } from '../support/host/network.ts';
-import { until } from '../support/until.ts';
+import { reeveCli, spawnReeve, stopAll } from '../../support/agents.ts';
+import { folderOfTest } from '../../support/folder.ts';
+import { NO_NAMESPACES, namespaceNetwork } from '../../support/host/network.ts';
+import { until } from '../../support/until.ts';
 
 const HOSTS = ['ci', 'db1', 'db2'];
 const MAX_WAIT_MS = 60_000;

@@ -1,9 +1,9 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { type Daemon, LAN, startReeve, stopAll, waitForMember } from '../support/agents.ts';
-import { folderOfFile } from '../support/folder.ts';
-import { until } from '../support/until.ts';
+import { type Daemon, LAN, startReeve, stopAll, waitForMember } from '../../support/agents.ts';
+import { folderOfFile } from '../../support/folder.ts';
+import { until } from '../../support/until.ts';
 
 /** The error line of a handler with `share_output` reaches the sender of an event, and no reader with less access. */
 

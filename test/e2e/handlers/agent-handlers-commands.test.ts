@@ -1,14 +1,14 @@
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { runAgent } from '../../src/agent/agent.ts';
-import { SignalQueue } from '../../src/agent/signals.ts';
-import { RpcClient } from '../../src/servers/rpc/client/client.ts';
-import type { RpcAddress } from '../../src/servers/rpc/protocol.ts';
-import { folderOfTest } from '../support/folder.ts';
-import { givenFlags } from '../support/given-flags.ts';
-import { processHost } from '../support/process-host.ts';
-import { until } from '../support/until.ts';
+import { runAgent } from '../../../src/agent/agent.ts';
+import { SignalQueue } from '../../../src/agent/signals.ts';
+import { RpcClient } from '../../../src/servers/rpc/client/client.ts';
+import type { RpcAddress } from '../../../src/servers/rpc/protocol.ts';
+import { folderOfTest } from '../../support/folder.ts';
+import { givenFlags } from '../../support/given-flags.ts';
+import { processHost } from '../../support/process-host.ts';
+import { until } from '../../support/until.ts';
 
 /** What operators can see and do about handlers, through a running agent. */
 

@@ -4,17 +4,17 @@ import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
-import { runAgent } from '../../src/agent/agent.ts';
-import { SignalQueue } from '../../src/agent/signals.ts';
-import { folderOfTest } from '../support/folder.ts';
-import { givenFlags } from '../support/given-flags.ts';
-import { processHost } from '../support/process-host.ts';
-import { until } from '../support/until.ts';
+import { runAgent } from '../../../src/agent/agent.ts';
+import { SignalQueue } from '../../../src/agent/signals.ts';
+import { folderOfTest } from '../../support/folder.ts';
+import { givenFlags } from '../../support/given-flags.ts';
+import { processHost } from '../../support/process-host.ts';
+import { until } from '../../support/until.ts';
 
 /** What becomes of handlers when the agent that runs them ends. */
 
 // A graceful stop waits an hour for handlers here, so an agent that waits when it must not makes its test time out.
-vi.mock(import('../../src/handlers/context.ts'), async (original) => {
+vi.mock(import('../../../src/handlers/context.ts'), async (original) => {
   const context = await original();
   return { ...context, DEFAULT_HANDLER_LIMITS: { ...context.DEFAULT_HANDLER_LIMITS, stopWaitMs: 3_600_000 } };
 });

@@ -1,10 +1,10 @@
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { afterEach, expect, it } from 'vitest';
-import { type Daemon, reeveCommand, startReeve, stopAll } from '../support/agents.ts';
-import { folderOfTest } from '../support/folder.ts';
-import { blocksUnder } from '../support/guides.ts';
-import { until } from '../support/until.ts';
+import { type Daemon, reeveCommand, startReeve, stopAll } from '../../support/agents.ts';
+import { folderOfTest } from '../../support/folder.ts';
+import { blocksUnder } from '../../support/guides.ts';
+import { until } from '../../support/until.ts';
 
 afterEach(stopAll);
 

@@ -1,11 +1,11 @@
 import { cpSync, mkdirSync, readFileSync, readlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, expect, it } from 'vitest';
-import { reeveCommand, startReeve, stopAll } from '../support/agents.ts';
-import { folderOfTest } from '../support/folder.ts';
-import { skipWithout } from '../support/machine.ts';
+import { reeveCommand, startReeve, stopAll } from '../../support/agents.ts';
+import { folderOfTest } from '../../support/folder.ts';
+import { skipWithout } from '../../support/machine.ts';
 
-const ROOT = join(import.meta.dirname, '../..');
+const ROOT = join(import.meta.dirname, '../../..');
 const TSX = process.features.typescript ? '' : `node --import ${ROOT}/node_modules/tsx/dist/loader.mjs `;
 
 afterEach(stopAll);

@@ -1,10 +1,10 @@
 import { chmodSync, existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { startReeve, stopAll } from '../support/agents.ts';
-import { folderOfTest } from '../support/folder.ts';
-import { NO_MOUNTS } from '../support/host/mounts.ts';
-import { until } from '../support/until.ts';
+import { startReeve, stopAll } from '../../support/agents.ts';
+import { folderOfTest } from '../../support/folder.ts';
+import { NO_MOUNTS } from '../../support/host/mounts.ts';
+import { until } from '../../support/until.ts';
 
 /** Handlers that run as another user, on a host whose user has groups beside the first: a mount namespace with an own list. */
 

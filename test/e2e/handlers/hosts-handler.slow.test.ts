@@ -1,9 +1,9 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { blocksUnder } from '../support/guides.ts';
-import { SERF_BIN } from '../support/interop.ts';
-import type { Host } from '../support/lab/host.ts';
-import { installBuild } from '../support/lab/install.ts';
-import { canRunLab, type Lab, MAX_LAB_START_MS, startLab } from '../support/lab/lab.ts';
+import { blocksUnder } from '../../support/guides.ts';
+import { SERF_BIN } from '../../support/interop.ts';
+import type { Host } from '../../support/lab/host.ts';
+import { installBuild } from '../../support/lab/install.ts';
+import { canRunLab, type Lab, MAX_LAB_START_MS, startLab } from '../../support/lab/lab.ts';
 
 /** Pastes the manual's handler into a running cluster, and reboots its host while two other hosts depart. */
 

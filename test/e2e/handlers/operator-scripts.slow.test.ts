@@ -1,10 +1,10 @@
 import { execSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { blocksUnder } from '../support/guides.ts';
-import type { Host } from '../support/lab/host.ts';
-import { copyDebianPackage } from '../support/lab/install.ts';
-import { canRunLab, type Lab, MAX_LAB_START_MS, startLab } from '../support/lab/lab.ts';
+import { blocksUnder } from '../../support/guides.ts';
+import type { Host } from '../../support/lab/host.ts';
+import { copyDebianPackage } from '../../support/lab/install.ts';
+import { canRunLab, type Lab, MAX_LAB_START_MS, startLab } from '../../support/lab/lab.ts';
 
 /** Runs ordinary root scripts as handlers of the packaged service, and migrates a host from Debian's Serf service. */
 

@@ -1,10 +1,10 @@
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, describe, expect, it } from 'vitest';
-import { reeveCommand, startReeve, stopAll } from '../support/agents.ts';
-import { folderOfTest } from '../support/folder.ts';
-import { needs } from '../support/machine.ts';
-import { until } from '../support/until.ts';
+import { reeveCommand, startReeve, stopAll } from '../../support/agents.ts';
+import { folderOfTest } from '../../support/folder.ts';
+import { needs } from '../../support/machine.ts';
+import { until } from '../../support/until.ts';
 
 afterEach(stopAll);
 
@@ -95,7 +95,7 @@ describe("a command in a handler's run", needs('/proc'), () => {
   });
 
   it('schedules the restart for a command of 0.7.0, which does not identify its run', async () => {
-    const request = `const { RpcClient } = await import('${join(import.meta.dirname, '../../dist/src/index.js')}');
+    const request = `const { RpcClient } = await import('${join(import.meta.dirname, '../../../dist/src/index.js')}');
       const client = await RpcClient.connect({ address: { host: '127.138.207.4', port: 7373 } });
       await client.call('restart').catch((error) => console.log(error.message)); process.exit()`;
     const { agent, send, printed, output } = await start('127.138.207.4', {

@@ -1,12 +1,13 @@
 import { readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, expect, it } from 'vitest';
-import { AGENT, LAN, reeveCli, spawnReeve, startReeve, stopAll } from '../support/agents.ts';
-import { folderOfTest } from '../support/folder.ts';
-import { earlierProgram, hasCommit } from '../support/host/earlier-release.ts';
-import { until } from '../support/until.ts';
+import { AGENT, LAN, reeveCli, spawnReeve, startReeve, stopAll } from '../../support/agents.ts';
+import { folderOfTest } from '../../support/folder.ts';
+import { earlierProgram, hasCommit } from '../../support/host/earlier-release.ts';
+import { COMMITS } from '../../support/releases.ts';
+import { until } from '../../support/until.ts';
 
-const RELEASE_0_7_0 = 'fd83e406';
+const RELEASE_0_7_0 = COMMITS['0.7.0'];
 const IP = '127.138.94.1';
 
 afterEach(stopAll);

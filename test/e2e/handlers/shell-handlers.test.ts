@@ -2,12 +2,12 @@ import { spawnSync } from 'node:child_process';
 import { readdirSync, readFileSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeEach, describe, expect, it } from 'vitest';
-import { haproxySections } from '../../src/features/render/adopted/haproxy.ts';
-import { findProgram } from '../../src/recipes/checker.ts';
-import { folderOfTest } from '../support/folder.ts';
-import { needs, skipWithout } from '../support/machine.ts';
+import { haproxySections } from '../../../src/features/render/adopted/haproxy.ts';
+import { findProgram } from '../../../src/recipes/checker.ts';
+import { folderOfTest } from '../../support/folder.ts';
+import { needs, skipWithout } from '../../support/machine.ts';
 
-const SCRIPTS = join(import.meta.dirname, '../../handlers-examples/scripts');
+const SCRIPTS = join(import.meta.dirname, '../../../handlers-examples/scripts');
 const SYSTEM_PATH = `${process.env['PATH']}:/usr/sbin`;
 /** Starts with a folder that has the awk under test. */
 let path = SYSTEM_PATH;

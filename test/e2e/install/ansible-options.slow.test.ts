@@ -1,9 +1,9 @@
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { folderOfTest } from '../support/folder.ts';
-import { runPlaybook } from '../support/lab/ansible.ts';
-import { needs } from '../support/machine.ts';
+import { folderOfTest } from '../../support/folder.ts';
+import { runPlaybook } from '../../support/lab/ansible.ts';
+import { needs } from '../../support/machine.ts';
 
 /** Runs single task files of the role against stubs. CI repeats these tests with the current Ansible. */
 

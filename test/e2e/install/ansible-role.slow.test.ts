@@ -2,14 +2,14 @@ import { randomBytes } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { folderOfFile } from '../support/folder.ts';
-import { blocksUnder } from '../support/guides.ts';
-import { connectionTo, runPlaybook } from '../support/lab/ansible.ts';
-import type { Host } from '../support/lab/host.ts';
-import { debianPackage } from '../support/lab/install.ts';
-import { canRunLab, type Lab, MAX_LAB_START_MS, startLab } from '../support/lab/lab.ts';
-import { Load } from '../support/lab/load.ts';
-import { needs } from '../support/machine.ts';
+import { folderOfFile } from '../../support/folder.ts';
+import { blocksUnder } from '../../support/guides.ts';
+import { connectionTo, runPlaybook } from '../../support/lab/ansible.ts';
+import type { Host } from '../../support/lab/host.ts';
+import { debianPackage } from '../../support/lab/install.ts';
+import { canRunLab, type Lab, MAX_LAB_START_MS, startLab } from '../../support/lab/lab.ts';
+import { Load } from '../../support/lab/load.ts';
+import { needs } from '../../support/machine.ts';
 
 /** Applies the role to a running site, while clients send requests to both load balancers. */
 

@@ -2,11 +2,11 @@ import { execFileSync } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import type { DutyRecord } from '../../src/api/duties.ts';
-import { folderOfTest } from '../support/folder.ts';
-import { needs } from '../support/machine.ts';
+import type { DutyRecord } from '../../../src/api/duties.ts';
+import { folderOfTest } from '../../support/folder.ts';
+import { needs } from '../../support/machine.ts';
 
-const LIBRARY = join(import.meta.dirname, '../../packaging/ansible/roles/reeve/library');
+const LIBRARY = join(import.meta.dirname, '../../../packaging/ansible/roles/reeve/library');
 
 /** Runs both steps of the role's module in virtual time. */
 const DRIVER = `

@@ -1,12 +1,12 @@
 import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { folderOfFile } from '../support/folder.ts';
-import { blocksUnder } from '../support/guides.ts';
-import { debianTree } from '../support/host/debian.ts';
-import type { Host } from '../support/lab/host.ts';
-import { copyDebianPackage } from '../support/lab/install.ts';
-import { canRunLab, type Lab, MAX_LAB_START_MS, startLab } from '../support/lab/lab.ts';
+import { folderOfFile } from '../../support/folder.ts';
+import { blocksUnder } from '../../support/guides.ts';
+import { debianTree } from '../../support/host/debian.ts';
+import type { Host } from '../../support/lab/host.ts';
+import { copyDebianPackage } from '../../support/lab/install.ts';
+import { canRunLab, type Lab, MAX_LAB_START_MS, startLab } from '../../support/lab/lab.ts';
 
 /** Boots the manual's user data with Debian's cloud-init. */
 

@@ -3,15 +3,15 @@ import { chmodSync, existsSync, readdirSync, readFileSync, rmSync, statSync, wri
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { RpcClient } from '../../src/servers/rpc/client/client.ts';
-import { AGENT } from '../support/agents.ts';
-import { folderOfTest } from '../support/folder.ts';
-import { hasRootTo } from '../support/host/root.ts';
-import { until } from '../support/until.ts';
+import { RpcClient } from '../../../src/servers/rpc/client/client.ts';
+import { AGENT } from '../../support/agents.ts';
+import { folderOfTest } from '../../support/folder.ts';
+import { hasRootTo } from '../../support/host/root.ts';
+import { until } from '../../support/until.ts';
 
 /** The entry point of a container as process 1 of a namespace, with an agent that leaves orphans behind. */
 
-const ENTRY = fileURLToPath(new URL('../../packaging/container-entry', import.meta.url));
+const ENTRY = fileURLToPath(new URL('../../../packaging/container-entry', import.meta.url));
 const ORPHANS = 40;
 /** Runs of a handler that orphans a child each time; ten thousand in `npm run bench -- container`. */
 const RUNS = Number(process.env['REEVE_CONTAINER_RUNS'] ?? 60);

@@ -3,13 +3,13 @@ import { mkdtempSync, readFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { debianTree, NO_DEBIAN } from '../support/host/debian.ts';
-import { makeRelease } from '../support/host/release.ts';
-import { removeFolder } from '../support/remove-folder.ts';
+import { debianTree, NO_DEBIAN } from '../../support/host/debian.ts';
+import { makeRelease } from '../../support/host/release.ts';
+import { removeFolder } from '../../support/remove-folder.ts';
 
 /** The steps of packaging/Dockerfile, carried out in a tree of their own as a container engine would, and what comes of them. */
 
-const ROOT = join(import.meta.dirname, '../..');
+const ROOT = join(import.meta.dirname, '../../..');
 const PREPARE_MS = 400_000;
 
 /** Makes the image, then starts it as a container: `$IMAGE` and `$CONTAINER` are scripts made from the file. */

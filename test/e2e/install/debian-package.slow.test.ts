@@ -1,8 +1,8 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { debianTree } from '../support/host/debian.ts';
-import type { Host } from '../support/lab/host.ts';
-import { copyDebianPackage } from '../support/lab/install.ts';
-import { canRunLab, type Lab, MAX_LAB_START_MS, startLab } from '../support/lab/lab.ts';
+import { debianTree } from '../../support/host/debian.ts';
+import type { Host } from '../../support/lab/host.ts';
+import { copyDebianPackage } from '../../support/lab/install.ts';
+import { canRunLab, type Lab, MAX_LAB_START_MS, startLab } from '../../support/lab/lab.ts';
 
 /** Tests the package on a clean Debian 12 host that runs systemd and has neither Node.js nor internet access. */
 

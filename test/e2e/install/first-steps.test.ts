@@ -3,13 +3,13 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { expect, it } from 'vitest';
-import { folderOfTest } from '../support/folder.ts';
-import { blocksUnder } from '../support/guides.ts';
-import { hasRootTo } from '../support/host/root.ts';
+import { folderOfTest } from '../../support/folder.ts';
+import { blocksUnder } from '../../support/guides.ts';
+import { hasRootTo } from '../../support/host/root.ts';
 
 /** Follows the README's first section in a copy of the sources that has never been built, in private namespaces. */
 
-const ROOT = join(import.meta.dirname, '../..');
+const ROOT = join(import.meta.dirname, '../../..');
 
 const FIRST_STEPS = `
 ip link set lo up

@@ -12,15 +12,15 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { AGENT, reeveOutput } from '../support/agents.ts';
-import { makeRelease } from '../support/host/release.ts';
-import { hasRootTo } from '../support/host/root.ts';
-import { removeFolder } from '../support/remove-folder.ts';
-import { until } from '../support/until.ts';
+import { AGENT, reeveOutput } from '../../support/agents.ts';
+import { makeRelease } from '../../support/host/release.ts';
+import { hasRootTo } from '../../support/host/root.ts';
+import { removeFolder } from '../../support/remove-folder.ts';
+import { until } from '../../support/until.ts';
 
 /** Debian's own init script for serf drives our agent, changed as docs/coming-from-serf.md says. */
 
-const ROOT = join(import.meta.dirname, '../..');
+const ROOT = join(import.meta.dirname, '../../..');
 const SCRIPT = '/etc/init.d/serf';
 const IP = '127.20.9.9';
 const canRun = hasRootTo('run an init script') && existsSync(SCRIPT);

@@ -2,10 +2,10 @@ import { execFileSync } from 'node:child_process';
 import { cpSync, existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeAll, describe, expect, it } from 'vitest';
-import { folderOfFile } from '../support/folder.ts';
-import { skipTypeCheck } from '../support/host/skip-type-check.ts';
+import { folderOfFile } from '../../support/folder.ts';
+import { skipTypeCheck } from '../../support/host/skip-type-check.ts';
 
-const ROOT = join(import.meta.dirname, '../..');
+const ROOT = join(import.meta.dirname, '../../..');
 /** npm installs the build tools and compiles the sources. */
 const INSTALL_MS = 300_000;
 

@@ -2,11 +2,11 @@ import { spawnSync } from 'node:child_process';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { folderOfTest } from '../support/folder.ts';
+import { folderOfTest } from '../../support/folder.ts';
 
 /** The post-install script of the Debian and RPM packages, with the real `useradd` in a private mount namespace. */
 
-const POSTINST = join(import.meta.dirname, '../../packaging/debian/postinst');
+const POSTINST = join(import.meta.dirname, '../../../packaging/debian/postinst');
 /** Runs the script twice, as an upgrade does. The empty /run hides the host's systemd. */
 const INSTALL = `set -e; PATH=$PATH:/usr/sbin
 mount -t tmpfs none /run; mount -t tmpfs none /var/log; mount --bind "$0" /etc

@@ -2,13 +2,13 @@ import { execFileSync } from 'node:child_process';
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { expect, it } from 'vitest';
-import { maintainerScript } from '../../scripts/package/maintainer-script.ts';
-import { SANDBOX_DROP_IN, SANDBOX_TEXT } from '../../src/system/systemd/sandbox-drop-in.ts';
-import { folderOfTest } from '../support/folder.ts';
+import { maintainerScript } from '../../../scripts/package/maintainer-script.ts';
+import { SANDBOX_DROP_IN, SANDBOX_TEXT } from '../../../src/system/systemd/sandbox-drop-in.ts';
+import { folderOfTest } from '../../support/folder.ts';
 
 /** The pre-install script of the Debian and RPM packages, with systemd's directories moved into a temporary folder. */
 
-const OPEN = readFileSync(join(import.meta.dirname, '../../packaging/reeve.service'), 'utf8');
+const OPEN = readFileSync(join(import.meta.dirname, '../../../packaging/reeve.service'), 'utf8');
 const OLD = OPEN + SANDBOX_TEXT;
 const UNIT = '/lib/systemd/system/reeve.service';
 const RECIPE = {

@@ -1,17 +1,17 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { folderOfTest } from '../support/folder.ts';
-import { blocksUnder } from '../support/guides.ts';
-import type { Host } from '../support/lab/host.ts';
-import { SYSTEMS } from '../support/lab/image.ts';
-import { copyDebianPackage } from '../support/lab/install.ts';
-import { canRunLab, type Lab, MAX_LAB_START_MS, startLab } from '../support/lab/lab.ts';
-import { Load } from '../support/lab/load.ts';
+import { folderOfTest } from '../../support/folder.ts';
+import { blocksUnder } from '../../support/guides.ts';
+import type { Host } from '../../support/lab/host.ts';
+import { SYSTEMS } from '../../support/lab/image.ts';
+import { copyDebianPackage } from '../../support/lab/install.ts';
+import { canRunLab, type Lab, MAX_LAB_START_MS, startLab } from '../../support/lab/lab.ts';
+import { Load } from '../../support/lab/load.ts';
 
 /** Pastes the README and the guides to DNS and failover on three hosts, and checks that they recover from faults without a command. */
 
-const README = readFileSync(join(import.meta.dirname, '../../README.md'), 'utf8');
+const README = readFileSync(join(import.meta.dirname, '../../../README.md'), 'utf8');
 const TOKEN_PLACEHOLDER = 'reeve1-…';
 const MAX_RECOVERY_MS = 60_000;
 const MAX_TEST_MS = 240_000;

@@ -2,13 +2,13 @@ import { spawnSync } from 'node:child_process';
 import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { AGENT } from '../support/agents.ts';
-import { folderOfTest } from '../support/folder.ts';
-import { blocksUnder } from '../support/guides.ts';
+import { AGENT } from '../../support/agents.ts';
+import { folderOfTest } from '../../support/folder.ts';
+import { blocksUnder } from '../../support/guides.ts';
 
 /** Runs the commands of the HAProxy tutorial on this test's own addresses, and checks the Ansible playbook. */
 
-const ROOT = join(import.meta.dirname, '../..');
+const ROOT = join(import.meta.dirname, '../../..');
 const NET = '127.150';
 const BALANCER = `${NET}.0.1:8080`;
 const PATH = `${process.env['PATH']}:/usr/sbin`;

@@ -3,9 +3,9 @@ import { mkdtempSync, readdirSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, it } from 'vitest';
-import { debianTree, NO_DEBIAN } from '../support/host/debian.ts';
-import { makeRelease } from '../support/host/release.ts';
-import { removeFolder } from '../support/remove-folder.ts';
+import { debianTree, NO_DEBIAN } from '../../support/host/debian.ts';
+import { makeRelease } from '../../support/host/release.ts';
+import { removeFolder } from '../../support/remove-folder.ts';
 
 /** The RPM in a root of its own. That is Debian's smallest tree, so what the package asks of Fedora's cannot be checked. */
 

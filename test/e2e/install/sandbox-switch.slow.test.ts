@@ -2,15 +2,16 @@ import { mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { earlierDebianPackage, hasCommit } from '../support/host/earlier-release.ts';
-import type { Host } from '../support/lab/host.ts';
-import { copyDebianPackage, installBuild } from '../support/lab/install.ts';
-import { canRunLab, type Lab, MAX_LAB_START_MS, startLab } from '../support/lab/lab.ts';
-import { Load } from '../support/lab/load.ts';
-import { removeFolder } from '../support/remove-folder.ts';
+import { earlierDebianPackage, hasCommit } from '../../support/host/earlier-release.ts';
+import type { Host } from '../../support/lab/host.ts';
+import { copyDebianPackage, installBuild } from '../../support/lab/install.ts';
+import { canRunLab, type Lab, MAX_LAB_START_MS, startLab } from '../../support/lab/lab.ts';
+import { Load } from '../../support/lab/load.ts';
+import { COMMITS } from '../../support/releases.ts';
+import { removeFolder } from '../../support/remove-folder.ts';
 
 /** The commit of 0.4.0, the last release whose unit has the sandbox built in. */
-const RELEASE = '5403d9bd';
+const RELEASE = COMMITS['0.4.0'];
 const MAX_BUILD_MS = 300_000;
 const DROP_INS = '/etc/systemd/system/reeve.service.d';
 const VIRTUAL_IP = '10.0.0.100';

@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import type { Host } from '../support/lab/host.ts';
-import { installBuild } from '../support/lab/install.ts';
-import { canRunLab, type Lab, MAX_LAB_START_MS, startLab } from '../support/lab/lab.ts';
+import type { Host } from '../../support/lab/host.ts';
+import { installBuild } from '../../support/lab/install.ts';
+import { canRunLab, type Lab, MAX_LAB_START_MS, startLab } from '../../support/lab/lab.ts';
 
 const DROP_INS = '/etc/systemd/system/reeve.service.d';
 /** The agent of `web` cannot be reached at a default address, or without its key. */

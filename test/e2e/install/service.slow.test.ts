@@ -1,14 +1,14 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import type { Host } from '../support/lab/host.ts';
-import { installBuild } from '../support/lab/install.ts';
-import { canRunLab, type Lab, MAX_LAB_START_MS, startLab } from '../support/lab/lab.ts';
-import type { CommandOutput } from '../support/lab/shell.ts';
+import type { Host } from '../../support/lab/host.ts';
+import { installBuild } from '../../support/lab/install.ts';
+import { canRunLab, type Lab, MAX_LAB_START_MS, startLab } from '../../support/lab/lab.ts';
+import type { CommandOutput } from '../../support/lab/shell.ts';
 
 /** Tests the shipped unit under a real systemd, including the permissions of an unprivileged user on the host. */
 
-const ROOT = join(import.meta.dirname, '../..');
+const ROOT = join(import.meta.dirname, '../../..');
 const NOBODY = 65_534;
 /** The RPC address of a second agent, which reports the membership from a peer's point of view. */
 const PEER = '-rpc-addr=127.0.0.1:7374';

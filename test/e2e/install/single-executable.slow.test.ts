@@ -12,14 +12,14 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { startReeve, stopAll } from '../support/agents.ts';
-import { makeRelease } from '../support/host/release.ts';
-import { removeFolder } from '../support/remove-folder.ts';
-import { until } from '../support/until.ts';
+import { startReeve, stopAll } from '../../support/agents.ts';
+import { makeRelease } from '../../support/host/release.ts';
+import { removeFolder } from '../../support/remove-folder.ts';
+import { until } from '../../support/until.ts';
 
 /** The program as one file, which brings its own Node.js: whatever the installed package does, it does. */
 
-const ROOT = join(import.meta.dirname, '../..');
+const ROOT = join(import.meta.dirname, '../../..');
 /** A build may be due first. */
 const PACKAGE_MS = 180_000;
 

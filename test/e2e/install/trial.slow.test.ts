@@ -2,14 +2,14 @@ import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { appendFileSync, chmodSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { folderOfFile } from '../support/folder.ts';
-import { blocksUnder } from '../support/guides.ts';
-import { hasRootTo } from '../support/host/root.ts';
-import { until } from '../support/until.ts';
+import { folderOfFile } from '../../support/folder.ts';
+import { blocksUnder } from '../../support/guides.ts';
+import { hasRootTo } from '../../support/host/root.ts';
+import { until } from '../../support/until.ts';
 
 /** Runs the README's trial with `npm start` as an ordinary user, in a copy of this checkout and in private namespaces. */
 
-const ROOT = join(import.meta.dirname, '../..');
+const ROOT = join(import.meta.dirname, '../../..');
 const MAX_WAIT_MS = 40_000;
 
 /** Another user may be unable to enter the folders of this checkout and of Node.js, so they are mounted elsewhere. */

@@ -1,10 +1,10 @@
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { type Daemon, LAN, startReeve, stopAll, waitForMember } from '../support/agents.ts';
-import { folderOfFile } from '../support/folder.ts';
-import { needs } from '../support/machine.ts';
-import { until } from '../support/until.ts';
+import { type Daemon, LAN, startReeve, stopAll, waitForMember } from '../../support/agents.ts';
+import { folderOfFile } from '../../support/folder.ts';
+import { needs } from '../../support/machine.ts';
+import { until } from '../../support/until.ts';
 
 /** A balancer's files list a host in places that reeve does not manage. */
 

@@ -1,9 +1,9 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { type Daemon, LAN, startReeve, stopAll, waitForMember } from '../support/agents.ts';
-import { folderOfFile } from '../support/folder.ts';
-import { start as startLibraryNode } from '../support/library-clusters.ts';
+import { type Daemon, LAN, startReeve, stopAll, waitForMember } from '../../support/agents.ts';
+import { folderOfFile } from '../../support/folder.ts';
+import { start as startLibraryNode } from '../../support/library-clusters.ts';
 
 /** Drains hosts whose balancer has no jobs, and uses a state handler, DNS and a renderer with a missing template. */
 

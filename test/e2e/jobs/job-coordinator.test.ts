@@ -3,12 +3,12 @@ import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { afterEach, describe, expect, it } from 'vitest';
-import type { RunStatus } from '../../src/api/jobs.ts';
-import type { ReplyOf, RequestOf, RpcOperationName } from '../../src/api/operations.ts';
-import { RpcClient } from '../../src/index.ts';
-import { type Daemon, LAN, startReeve, stopAll } from '../support/agents.ts';
-import { folderOfTest } from '../support/folder.ts';
-import { until } from '../support/until.ts';
+import type { RunStatus } from '../../../src/api/jobs.ts';
+import type { ReplyOf, RequestOf, RpcOperationName } from '../../../src/api/operations.ts';
+import { RpcClient } from '../../../src/index.ts';
+import { type Daemon, LAN, startReeve, stopAll } from '../../support/agents.ts';
+import { folderOfTest } from '../../support/folder.ts';
+import { until } from '../../support/until.ts';
 
 afterEach(stopAll);
 

@@ -1,11 +1,11 @@
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, describe, expect, it, onTestFinished } from 'vitest';
-import type { RunStatus } from '../../src/api/jobs.ts';
-import { type Daemon, LAN, startReeve, stopAll, waitForMember } from '../support/agents.ts';
-import { BadDisk, skipsBadDisk } from '../support/bad-disk.ts';
-import { folderOfTest } from '../support/folder.ts';
-import { until } from '../support/until.ts';
+import type { RunStatus } from '../../../src/api/jobs.ts';
+import { type Daemon, LAN, startReeve, stopAll, waitForMember } from '../../support/agents.ts';
+import { BadDisk, skipsBadDisk } from '../../support/bad-disk.ts';
+import { folderOfTest } from '../../support/folder.ts';
+import { until } from '../../support/until.ts';
 
 afterEach(stopAll);
 

@@ -3,10 +3,10 @@ import { mkdtempSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { shellWord } from '../../src/base/text.ts';
-import { LAN, reeveCommand, runProgram, spawnReeve, startReeve, stopAll } from '../support/agents.ts';
-import { removeFolder } from '../support/remove-folder.ts';
-import { until } from '../support/until.ts';
+import { shellWord } from '../../../src/base/text.ts';
+import { LAN, reeveCommand, runProgram, spawnReeve, startReeve, stopAll } from '../../support/agents.ts';
+import { removeFolder } from '../../support/remove-folder.ts';
+import { until } from '../../support/until.ts';
 
 /** Tests how `reeve job` behaves in a real shell, with three agents. */
 

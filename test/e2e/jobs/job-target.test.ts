@@ -1,8 +1,8 @@
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import type { TargetRecord } from '../../src/api/jobs.ts';
-import { shellWord } from '../../src/base/text.ts';
+import type { TargetRecord } from '../../../src/api/jobs.ts';
+import { shellWord } from '../../../src/base/text.ts';
 import {
   type Daemon,
   LAN,
@@ -11,10 +11,10 @@ import {
   startReeve,
   stopAll,
   waitForMember,
-} from '../support/agents.ts';
-import { folderOfFile } from '../support/folder.ts';
-import { MountSpace, NO_MOUNTS } from '../support/host/mounts.ts';
-import { until } from '../support/until.ts';
+} from '../../support/agents.ts';
+import { folderOfFile } from '../../support/folder.ts';
+import { MountSpace, NO_MOUNTS } from '../../support/host/mounts.ts';
+import { until } from '../../support/until.ts';
 
 const folder = folderOfFile();
 const path = (name: string): string => join(folder, name);

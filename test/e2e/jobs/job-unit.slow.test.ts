@@ -1,8 +1,8 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import type { Host } from '../support/lab/host.ts';
-import { SYSTEMS } from '../support/lab/image.ts';
-import { installBuild } from '../support/lab/install.ts';
-import { canRunLab, type Lab, MAX_LAB_START_MS, startLab } from '../support/lab/lab.ts';
+import type { Host } from '../../support/lab/host.ts';
+import { SYSTEMS } from '../../support/lab/image.ts';
+import { installBuild } from '../../support/lab/install.ts';
+import { canRunLab, type Lab, MAX_LAB_START_MS, startLab } from '../../support/lab/lab.ts';
 
 const SECRET = `s3cret $HOME %n 'é'\n`;
 const ESCAPING =

@@ -3,12 +3,12 @@ import { mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { blocksUnder } from '../support/guides.ts';
-import type { Host } from '../support/lab/host.ts';
-import { debianPackage } from '../support/lab/install.ts';
-import { canRunLab, type Lab, MAX_LAB_START_MS, startLab } from '../support/lab/lab.ts';
-import { Load } from '../support/lab/load.ts';
-import { removeFolder } from '../support/remove-folder.ts';
+import { blocksUnder } from '../../support/guides.ts';
+import type { Host } from '../../support/lab/host.ts';
+import { debianPackage } from '../../support/lab/install.ts';
+import { canRunLab, type Lab, MAX_LAB_START_MS, startLab } from '../../support/lab/lab.ts';
+import { Load } from '../../support/lab/load.ts';
+import { removeFolder } from '../../support/remove-folder.ts';
 
 /**
  * Follows the guides for deploys, reboots and upgrades on systemd hosts with the Debian package, while a client sends

@@ -2,16 +2,16 @@ import { createHash } from 'node:crypto';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { isResult, type JobPlan, type JobRequest, type TargetRecord } from '../../src/api/jobs.ts';
-import { JOB_MESSAGES, type JobTopic } from '../../src/features/jobs/core/messages.ts';
-import { signRequest } from '../../src/features/jobs/signing/sign.ts';
-import { Cluster } from '../../src/index.ts';
-import { type MessageOf, Topics } from '../../src/system/platform/topics.ts';
-import { type Daemon, LAN, startReeve, stopAll, waitForMember } from '../support/agents.ts';
-import { folderOfFile, folderOfTest } from '../support/folder.ts';
-import { needs } from '../support/machine.ts';
-import { createSshKey, SSH_ENV, type SshKey, startSshAgent } from '../support/ssh.ts';
-import { until } from '../support/until.ts';
+import { isResult, type JobPlan, type JobRequest, type TargetRecord } from '../../../src/api/jobs.ts';
+import { JOB_MESSAGES, type JobTopic } from '../../../src/features/jobs/core/messages.ts';
+import { signRequest } from '../../../src/features/jobs/signing/sign.ts';
+import { Cluster } from '../../../src/index.ts';
+import { type MessageOf, Topics } from '../../../src/system/platform/topics.ts';
+import { type Daemon, LAN, startReeve, stopAll, waitForMember } from '../../support/agents.ts';
+import { folderOfFile, folderOfTest } from '../../support/folder.ts';
+import { needs } from '../../support/machine.ts';
+import { createSshKey, SSH_ENV, type SshKey, startSshAgent } from '../../support/ssh.ts';
+import { until } from '../../support/until.ts';
 
 /** An operator signs with the real OpenSSH programs, and a member that has no operator's key sends its own requests. */
 

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import type { Cluster, ClusterOptions } from '../../src/index.ts';
-import { start } from '../support/library-clusters.ts';
-import { until } from '../support/until.ts';
+import type { Cluster, ClusterOptions } from '../../../src/index.ts';
+import { start } from '../../support/library-clusters.ts';
+import { until } from '../../support/until.ts';
 
 const names = (cluster: Cluster): string[] => cluster.members().map(({ name }) => name);
 

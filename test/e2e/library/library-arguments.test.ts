@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { Cluster, type ClusterOptions, type ConnectOptions, RpcClient } from '../../src/index.ts';
+import { Cluster, type ClusterOptions, type ConnectOptions, RpcClient } from '../../../src/index.ts';
 
 /** What plain JavaScript may hand over: nothing has looked at its types. */
 interface Untyped {

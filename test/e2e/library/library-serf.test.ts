@@ -1,9 +1,9 @@
 import { type ChildProcess, execFile, spawn } from 'node:child_process';
 import { promisify } from 'node:util';
 import { afterEach, expect, it } from 'vitest';
-import { Cluster, type ClusterEvent, type ClusterOptions, RpcClient } from '../../src/index.ts';
-import { describeWithSerf, SERF_BIN } from '../support/interop.ts';
-import { until } from '../support/until.ts';
+import { Cluster, type ClusterEvent, type ClusterOptions, RpcClient } from '../../../src/index.ts';
+import { describeWithSerf, SERF_BIN } from '../../support/interop.ts';
+import { until } from '../../support/until.ts';
 
 const run = promisify(execFile);
 const SERF = SERF_BIN ?? 'serf';

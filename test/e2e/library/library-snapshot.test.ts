@@ -2,10 +2,10 @@ import { mkdtempSync, readFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
-import type { Cluster } from '../../src/index.ts';
-import { start } from '../support/library-clusters.ts';
-import { removeFolder } from '../support/remove-folder.ts';
-import { until } from '../support/until.ts';
+import type { Cluster } from '../../../src/index.ts';
+import { start } from '../../support/library-clusters.ts';
+import { removeFolder } from '../../support/remove-folder.ts';
+import { until } from '../../support/until.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'library-snapshot-'));
 afterAll(() => removeFolder(folder));

@@ -5,12 +5,12 @@ import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import type { Cluster, ClusterEvent } from '../../src/index.ts';
-import { start } from '../support/library-clusters.ts';
-import { removeFolder } from '../support/remove-folder.ts';
-import { until } from '../support/until.ts';
+import type { Cluster, ClusterEvent } from '../../../src/index.ts';
+import { start } from '../../support/library-clusters.ts';
+import { removeFolder } from '../../support/remove-folder.ts';
+import { until } from '../../support/until.ts';
 
-const ROOT = join(import.meta.dirname, '../..');
+const ROOT = join(import.meta.dirname, '../../..');
 /** Everything a node tells, as short lines. */
 function watch(cluster: Cluster): string[] {
   const lines: string[] = [];

@@ -1,11 +1,11 @@
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { folderOfFile } from '../support/folder.ts';
-import { blocksUnder } from '../support/guides.ts';
-import type { Host } from '../support/lab/host.ts';
-import { installBuild } from '../support/lab/install.ts';
-import { canRunLab, type Lab, MAX_LAB_START_MS, startLab } from '../support/lab/lab.ts';
-import { Load } from '../support/lab/load.ts';
+import { folderOfFile } from '../../support/folder.ts';
+import { blocksUnder } from '../../support/guides.ts';
+import type { Host } from '../../support/lab/host.ts';
+import { installBuild } from '../../support/lab/install.ts';
+import { canRunLab, type Lab, MAX_LAB_START_MS, startLab } from '../../support/lab/lab.ts';
+import { Load } from '../../support/lab/load.ts';
 
 /** Runs the blocks of docs/autoscaling.md under 100 requests per second, through an HAProxy that does not retry. */
 

@@ -2,10 +2,10 @@ import { execSync } from 'node:child_process';
 import { cpSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, describe, expect, it } from 'vitest';
-import { startReeve, stopAll } from '../support/agents.ts';
-import { folderOfTest } from '../support/folder.ts';
-import { blocksUnder } from '../support/guides.ts';
-import { until } from '../support/until.ts';
+import { startReeve, stopAll } from '../../support/agents.ts';
+import { folderOfTest } from '../../support/folder.ts';
+import { blocksUnder } from '../../support/guides.ts';
+import { until } from '../../support/until.ts';
 
 afterEach(stopAll);
 
@@ -42,7 +42,7 @@ describe('a host from a machine image that was prepared as docs/hosts.md describ
     const folder = folderOfTest();
     const [hosts, state] = [join(folder, 'hosts'), join(folder, 'state')];
     const script = join(folder, 'hosts.sh');
-    cpSync(join(import.meta.dirname, '../../handlers-examples/scripts/hosts.sh'), script);
+    cpSync(join(import.meta.dirname, '../../../handlers-examples/scripts/hosts.sh'), script);
     writeFileSync(hosts, '');
     const lists = (names: string) =>
       until(

@@ -1,8 +1,8 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { blocksUnder } from '../support/guides.ts';
-import type { Host } from '../support/lab/host.ts';
-import { copyDebianPackage } from '../support/lab/install.ts';
-import { canRunLab, type Lab, MAX_LAB_START_MS, startLab } from '../support/lab/lab.ts';
+import { blocksUnder } from '../../support/guides.ts';
+import type { Host } from '../../support/lab/host.ts';
+import { copyDebianPackage } from '../../support/lab/install.ts';
+import { canRunLab, type Lab, MAX_LAB_START_MS, startLab } from '../../support/lab/lab.ts';
 
 /** Pastes the guide to a host's life on hosts with the Debian package. Each test continues with the cluster of the previous one. */
 

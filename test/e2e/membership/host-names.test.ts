@@ -2,9 +2,9 @@ import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, describe, expect, it } from 'vitest';
-import { reeveCli, runProgram, spawnReeve, stopAll } from '../support/agents.ts';
-import { folderOfTest } from '../support/folder.ts';
-import { NO_NAMESPACES } from '../support/host/network.ts';
+import { reeveCli, runProgram, spawnReeve, stopAll } from '../../support/agents.ts';
+import { folderOfTest } from '../../support/folder.ts';
+import { NO_NAMESPACES } from '../../support/host/network.ts';
 
 const POLL = { timeout: 20_000, interval: 100 };
 const HAS_EXECVE = 'execve' in process;

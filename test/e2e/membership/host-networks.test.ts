@@ -1,9 +1,9 @@
 import { join } from 'node:path';
 import { afterEach, describe, expect, it, onTestFinished } from 'vitest';
-import { reeveCli, spawnReeve, stopAll } from '../support/agents.ts';
-import { folderOfTest } from '../support/folder.ts';
-import { lan } from '../support/host/lan.ts';
-import { NO_NAMESPACES, namespaceNetwork } from '../support/host/network.ts';
+import { reeveCli, spawnReeve, stopAll } from '../../support/agents.ts';
+import { folderOfTest } from '../../support/folder.ts';
+import { lan } from '../../support/host/lan.ts';
+import { NO_NAMESPACES, namespaceNetwork } from '../../support/host/network.ts';
 
 const POLL = { timeout: 30_000, interval: 300 };
 

@@ -1,9 +1,9 @@
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { findProgram } from '../../src/recipes/checker.ts';
-import { reeveCommand } from '../support/agents.ts';
-import { lan } from '../support/host/lan.ts';
-import { NO_NAMESPACES } from '../support/host/network.ts';
-import { until } from '../support/until.ts';
+import { findProgram } from '../../../src/recipes/checker.ts';
+import { reeveCommand } from '../../support/agents.ts';
+import { lan } from '../../support/host/lan.ts';
+import { NO_NAMESPACES } from '../../support/host/network.ts';
+import { until } from '../../support/until.ts';
 
 const missing =
   NO_NAMESPACES ?? (findProgram('dig', process.env['PATH']) ? undefined : 'dig is not installed');

@@ -2,11 +2,11 @@ import { existsSync, mkdirSync, readFileSync, statSync, writeFileSync } from 'no
 import { type AddressInfo, createServer } from 'node:net';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import { RpcClient } from '../../src/servers/rpc/client/client.ts';
-import { decodeToken, encodeToken } from '../../src/setup/join/token.ts';
-import { kill, reeveCli, spawnReeve } from '../support/agents.ts';
-import { folderOfTest } from '../support/folder.ts';
-import { until } from '../support/until.ts';
+import { RpcClient } from '../../../src/servers/rpc/client/client.ts';
+import { decodeToken, encodeToken } from '../../../src/setup/join/token.ts';
+import { kill, reeveCli, spawnReeve } from '../../support/agents.ts';
+import { folderOfTest } from '../../support/folder.ts';
+import { until } from '../../support/until.ts';
 
 /** `init`, `token` and `join TOKEN` with real agents, on directories that no systemd unit uses. */
 

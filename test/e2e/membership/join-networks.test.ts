@@ -1,12 +1,12 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { decodeToken, encodeToken } from '../../src/setup/join/token.ts';
-import { kill, reeveCli, spawnReeve } from '../support/agents.ts';
-import { folderOfTest } from '../support/folder.ts';
-import { lan } from '../support/host/lan.ts';
-import { NO_NAMESPACES } from '../support/host/network.ts';
-import { until } from '../support/until.ts';
+import { decodeToken, encodeToken } from '../../../src/setup/join/token.ts';
+import { kill, reeveCli, spawnReeve } from '../../support/agents.ts';
+import { folderOfTest } from '../../support/folder.ts';
+import { lan } from '../../support/host/lan.ts';
+import { NO_NAMESPACES } from '../../support/host/network.ts';
+import { until } from '../../support/until.ts';
 
 /** `init` and `join TOKEN` on hosts with several networks. Only `eth0` connects the hosts. */
 

@@ -1,10 +1,10 @@
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import { folderOfFile } from '../support/folder.ts';
-import type { Host } from '../support/lab/host.ts';
-import { installBuild } from '../support/lab/install.ts';
-import { canRunLab, MAX_LAB_START_MS, startLab } from '../support/lab/lab.ts';
-import { Load } from '../support/lab/load.ts';
+import { folderOfFile } from '../../support/folder.ts';
+import type { Host } from '../../support/lab/host.ts';
+import { installBuild } from '../../support/lab/install.ts';
+import { canRunLab, MAX_LAB_START_MS, startLab } from '../../support/lab/lab.ts';
+import { Load } from '../../support/lab/load.ts';
 
 /** Follows docs/encryption.md behind a real HAProxy that does not retry, under 100 requests per second. */
 

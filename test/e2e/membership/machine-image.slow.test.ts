@@ -1,7 +1,7 @@
 import { expect, it, onTestFinished } from 'vitest';
-import { blocksUnder } from '../support/guides.ts';
-import { installBuild } from '../support/lab/install.ts';
-import { canRunLab, MAX_LAB_START_MS, startLab } from '../support/lab/lab.ts';
+import { blocksUnder } from '../../support/guides.ts';
+import { installBuild } from '../../support/lab/install.ts';
+import { canRunLab, MAX_LAB_START_MS, startLab } from '../../support/lab/lab.ts';
 
 const [REJOINS] = blocksUnder('docs/hosts.md', '### An image that rejoins automatically', 'sh');
 const [RUNS_JOIN] = blocksUnder('docs/hosts.md', '### Machine images and clones', 'sh');

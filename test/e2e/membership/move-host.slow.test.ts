@@ -1,10 +1,10 @@
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import type { Host } from '../support/lab/host.ts';
-import { installBuild } from '../support/lab/install.ts';
-import { canRunLab, MAX_LAB_START_MS, startLab } from '../support/lab/lab.ts';
+import type { Host } from '../../support/lab/host.ts';
+import { installBuild } from '../../support/lab/install.ts';
+import { canRunLab, MAX_LAB_START_MS, startLab } from '../../support/lab/lab.ts';
 
-const POSTRM = join(import.meta.dirname, '../../packaging/debian/postrm');
+const POSTRM = join(import.meta.dirname, '../../../packaging/debian/postrm');
 const MAX_MOVES_MS = 180_000;
 
 const run = (host: Host, script: string): Promise<string> => host.admin.succeedAsync(script);

@@ -1,5 +1,5 @@
 import { expect, it, vi } from 'vitest';
-import { start } from '../support/library-clusters.ts';
+import { start } from '../../support/library-clusters.ts';
 
 it('in a name conflict, peers keep the node they already knew, and the later node reports why it stops', async () => {
   const voters = [

@@ -3,10 +3,10 @@ import { mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
-import { type Running, reeveCli, spawnReeve, stopAll } from '../support/agents.ts';
-import { type HostNetwork, NO_NAMESPACES, namespaceNetwork } from '../support/host/network.ts';
-import { removeFolder } from '../support/remove-folder.ts';
-import { until } from '../support/until.ts';
+import { type Running, reeveCli, spawnReeve, stopAll } from '../../support/agents.ts';
+import { type HostNetwork, NO_NAMESPACES, namespaceNetwork } from '../../support/host/network.ts';
+import { removeFolder } from '../../support/remove-folder.ts';
+import { until } from '../../support/until.ts';
 
 /** What a person is told on a host that is cut off: that it is this host, and not all the others. */
 

@@ -2,11 +2,11 @@ import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node
 import { hostname } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, expect, it } from 'vitest';
-import { RpcClient } from '../../src/servers/rpc/client/client.ts';
-import { issueToken } from '../../src/setup/join/token.ts';
-import { type Daemon, startReeve, stopAll } from '../support/agents.ts';
-import { folderOfTest } from '../support/folder.ts';
-import { until } from '../support/until.ts';
+import { RpcClient } from '../../../src/servers/rpc/client/client.ts';
+import { issueToken } from '../../../src/setup/join/token.ts';
+import { type Daemon, startReeve, stopAll } from '../../support/agents.ts';
+import { folderOfTest } from '../../support/folder.ts';
+import { until } from '../../support/until.ts';
 
 afterEach(stopAll);
 

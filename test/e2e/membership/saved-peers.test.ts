@@ -1,9 +1,9 @@
 import { cpSync, existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, describe, expect, it } from 'vitest';
-import { type Daemon, LAN, reeveOutput, startReeve, stopAll, waitForMember } from '../support/agents.ts';
-import { folderOfTest } from '../support/folder.ts';
-import { until } from '../support/until.ts';
+import { type Daemon, LAN, reeveOutput, startReeve, stopAll, waitForMember } from '../../support/agents.ts';
+import { folderOfTest } from '../../support/folder.ts';
+import { until } from '../../support/until.ts';
 
 afterEach(stopAll);
 

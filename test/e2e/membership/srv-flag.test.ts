@@ -2,11 +2,11 @@ import { mkdtempSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
-import { startReeve, stopAll, waitForMember } from '../support/agents.ts';
-import { DnsServer } from '../support/host/dns-server.ts';
-import { MountSpace, NO_MOUNTS } from '../support/host/mounts.ts';
-import { removeFolder } from '../support/remove-folder.ts';
-import { until } from '../support/until.ts';
+import { startReeve, stopAll, waitForMember } from '../../support/agents.ts';
+import { DnsServer } from '../../support/host/dns-server.ts';
+import { MountSpace, NO_MOUNTS } from '../../support/host/mounts.ts';
+import { removeFolder } from '../../support/remove-folder.ts';
+import { until } from '../../support/until.ts';
 
 const endings: (() => void)[] = [];
 afterAll(async () => {

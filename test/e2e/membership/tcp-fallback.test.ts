@@ -1,13 +1,13 @@
 import { afterEach, expect, it } from 'vitest';
-import { NetTransport } from '../../src/runtime/network/net-transport.ts';
-import type { Transport } from '../../src/runtime/network/transport.ts';
-import { Pump } from '../../src/runtime/pump.ts';
-import { systemClock, systemRandom } from '../../src/runtime/system.ts';
-import { PROFILES } from '../../src/swim/config.ts';
-import type { SwimDelegate } from '../../src/swim/delegate.ts';
-import { Swim } from '../../src/swim/swim.ts';
-import { SILENT_DELEGATE } from '../support/machines/silent-delegate.ts';
-import { swimConfig } from '../support/machines/swim-node.ts';
+import { NetTransport } from '../../../src/runtime/network/net-transport.ts';
+import type { Transport } from '../../../src/runtime/network/transport.ts';
+import { Pump } from '../../../src/runtime/pump.ts';
+import { systemClock, systemRandom } from '../../../src/runtime/system.ts';
+import { PROFILES } from '../../../src/swim/config.ts';
+import type { SwimDelegate } from '../../../src/swim/delegate.ts';
+import { Swim } from '../../../src/swim/swim.ts';
+import { SILENT_DELEGATE } from '../../support/machines/silent-delegate.ts';
+import { swimConfig } from '../../support/machines/swim-node.ts';
 
 /** A real network that can lose every datagram while streams still work, as a firewall does that forgets UDP. */
 function lossyTransport(ip: string) {

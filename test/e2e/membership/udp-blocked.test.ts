@@ -2,10 +2,10 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import type { Server } from 'node:net';
 import { join } from 'node:path';
 import { afterAll, afterEach, expect, it } from 'vitest';
-import { startReeve, stopAll, waitForMember } from '../support/agents.ts';
-import { folderOfTest } from '../support/folder.ts';
-import { proxyTcp } from '../support/host/tcp-proxy.ts';
-import { until } from '../support/until.ts';
+import { startReeve, stopAll, waitForMember } from '../../support/agents.ts';
+import { folderOfTest } from '../../support/folder.ts';
+import { proxyTcp } from '../../support/host/tcp-proxy.ts';
+import { until } from '../../support/until.ts';
 
 const servers: Server[] = [];
 

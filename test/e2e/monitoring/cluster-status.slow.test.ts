@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { installBuild } from '../support/lab/install.ts';
-import { canRunLab, type Lab, MAX_LAB_START_MS, startLab } from '../support/lab/lab.ts';
+import { installBuild } from '../../support/lab/install.ts';
+import { canRunLab, type Lab, MAX_LAB_START_MS, startLab } from '../../support/lab/lab.ts';
 
 const NAMES = ['admin', 'lb', 'web1', 'web2', 'web3'] as const;
 /** A changed file is reported after a minute. */

@@ -1,8 +1,8 @@
 import { connect as open, type Socket } from 'node:net';
 import { afterAll, describe, expect, it } from 'vitest';
-import { connect, startAgent, statuses, stopAll, usage } from '../bench/fleet.ts';
-import { hostileConnections } from '../fuzz/hostile.ts';
-import { until } from '../support/until.ts';
+import { connect, startAgent, statuses, stopAll, usage } from '../../bench/fleet.ts';
+import { hostileConnections } from '../../fuzz/hostile.ts';
+import { until } from '../../support/until.ts';
 
 /** Rounds, of which the first half warms the heap. */
 const ROUNDS = 4;

@@ -1,9 +1,9 @@
 import { createServer, type Server } from 'node:http';
 import { type Browser, chromium, type Page } from 'playwright-core';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { spawnReeve, stopAll } from '../support/agents.ts';
-import { CHROMIUM_BIN, describeWithChromium } from '../support/interop.ts';
-import { until } from '../support/until.ts';
+import { spawnReeve, stopAll } from '../../support/agents.ts';
+import { CHROMIUM_BIN, describeWithChromium } from '../../support/interop.ts';
+import { until } from '../../support/until.ts';
 
 /** What the page of another site can learn from an agent on the host of whoever looks at it: nothing. */
 

@@ -1,10 +1,10 @@
 import type { Browser } from 'playwright-core';
 import { afterAll, afterEach, beforeAll, expect, it } from 'vitest';
-import type { MemberRecord } from '../../src/api/health.ts';
-import { describeWithChromium } from '../support/interop.ts';
-import { barriers, startBrowser, visit } from '../support/page/browser.ts';
-import { type FakeAgent, SUFFIX, startFakeAgent } from '../support/page/fake-agent.ts';
-import { layoutProblems } from '../support/page/layout.ts';
+import type { MemberRecord } from '../../../src/api/health.ts';
+import { describeWithChromium } from '../../support/interop.ts';
+import { barriers, startBrowser, visit } from '../../support/page/browser.ts';
+import { type FakeAgent, SUFFIX, startFakeAgent } from '../../support/page/fake-agent.ts';
+import { layoutProblems } from '../../support/page/layout.ts';
 
 /** The web UI in a real browser, with synthetic clusters. test/smoke/page.test.ts uses real agents. */
 

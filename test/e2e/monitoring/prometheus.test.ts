@@ -2,14 +2,14 @@ import { execFileSync } from 'node:child_process';
 import { copyFileSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { kill, type Running, reeveOutput, spawnReeve, startProgram, stopAll } from '../support/agents.ts';
-import { folderOfFile } from '../support/folder.ts';
-import { describeWithPrometheus, PROMETHEUS_BIN } from '../support/interop.ts';
-import { until } from '../support/until.ts';
+import { kill, type Running, reeveOutput, spawnReeve, startProgram, stopAll } from '../../support/agents.ts';
+import { folderOfFile } from '../../support/folder.ts';
+import { describeWithPrometheus, PROMETHEUS_BIN } from '../../support/interop.ts';
+import { until } from '../../support/until.ts';
 
 /** The real Prometheus with the configuration, the alerts and the dashboard of `packaging/`, and three agents. */
 
-const ROOT = join(import.meta.dirname, '../..');
+const ROOT = join(import.meta.dirname, '../../..');
 const PACKAGING = join(ROOT, 'packaging');
 const NODES = ['one', 'two', 'three'];
 const addressOf = (node: string): string => `127.115.0.${NODES.indexOf(node) + 1}`;

@@ -3,11 +3,11 @@ import { mkdtempSync, readFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import type { HistoryPage } from '../../src/api/history.ts';
-import { kill, reeveOutput, spawnReeve, stopAll } from '../support/agents.ts';
-import { type HostNetwork, NO_NAMESPACES, namespaceNetwork } from '../support/host/network.ts';
-import { removeFolder } from '../support/remove-folder.ts';
-import { until } from '../support/until.ts';
+import type { HistoryPage } from '../../../src/api/history.ts';
+import { kill, reeveOutput, spawnReeve, stopAll } from '../../support/agents.ts';
+import { type HostNetwork, NO_NAMESPACES, namespaceNetwork } from '../../support/host/network.ts';
+import { removeFolder } from '../../support/remove-folder.ts';
+import { until } from '../../support/until.ts';
 
 /** What `reeve why` says of real faults on real hosts. Many more, in virtual time: test/unit/features/why. */
 

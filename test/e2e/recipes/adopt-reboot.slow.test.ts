@@ -1,9 +1,9 @@
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import { folderOfTest } from '../support/folder.ts';
-import { installBuild } from '../support/lab/install.ts';
-import { canRunLab, MAX_LAB_START_MS, startLab } from '../support/lab/lab.ts';
-import { Load } from '../support/lab/load.ts';
+import { folderOfTest } from '../../support/folder.ts';
+import { installBuild } from '../../support/lab/install.ts';
+import { canRunLab, MAX_LAB_START_MS, startLab } from '../../support/lab/lab.ts';
+import { Load } from '../../support/lab/load.ts';
 
 /** The application answers 503 unless /run/ready exists at its start, and a boot removes that file. */
 const APP = `

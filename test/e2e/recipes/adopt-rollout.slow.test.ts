@@ -1,9 +1,9 @@
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import { folderOfTest } from '../support/folder.ts';
-import { installBuild } from '../support/lab/install.ts';
-import { canRunLab, MAX_LAB_START_MS, startLab } from '../support/lab/lab.ts';
-import { Load } from '../support/lab/load.ts';
+import { folderOfTest } from '../../support/folder.ts';
+import { installBuild } from '../../support/lab/install.ts';
+import { canRunLab, MAX_LAB_START_MS, startLab } from '../../support/lab/lab.ts';
+import { Load } from '../../support/lab/load.ts';
 
 /** HAProxy has no health checks or retries here, so a deployment on an undrained host loses requests. */
 

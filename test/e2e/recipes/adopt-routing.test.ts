@@ -4,19 +4,19 @@ import { createServer, get } from 'node:http';
 import { connect } from 'node:net';
 import { text as textOf } from 'node:stream/consumers';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { LOADER } from '../../src/cli/commands/recipe/loader.ts';
-import { recipeDirectory } from '../../src/cli/entry.ts';
-import { compose } from '../../src/features/render/file/compose.ts';
-import { membersOf, placeholderMember } from '../../src/features/render/template/listed-members.ts';
-import { compileTemplate } from '../../src/features/render/template/template.ts';
-import { planAdoption } from '../../src/recipes/adopt/adopt.ts';
-import { findRecipe } from '../../src/recipes/find.ts';
-import { fragmentOf } from '../../src/recipes/options.ts';
-import { templateText } from '../../src/recipes/run-fixture.ts';
-import { nginxMain, startBalancer } from '../support/balancers.ts';
-import { folderOfTest } from '../support/folder.ts';
-import { needs } from '../support/machine.ts';
-import { until } from '../support/until.ts';
+import { LOADER } from '../../../src/cli/commands/recipe/loader.ts';
+import { recipeDirectory } from '../../../src/cli/entry.ts';
+import { compose } from '../../../src/features/render/file/compose.ts';
+import { membersOf, placeholderMember } from '../../../src/features/render/template/listed-members.ts';
+import { compileTemplate } from '../../../src/features/render/template/template.ts';
+import { planAdoption } from '../../../src/recipes/adopt/adopt.ts';
+import { findRecipe } from '../../../src/recipes/find.ts';
+import { fragmentOf } from '../../../src/recipes/options.ts';
+import { templateText } from '../../../src/recipes/run-fixture.ts';
+import { nginxMain, startBalancer } from '../../support/balancers.ts';
+import { folderOfTest } from '../../support/folder.ts';
+import { needs } from '../../support/machine.ts';
+import { until } from '../../support/until.ts';
 
 /** Compares where real load balancers send requests before and after adoption. */
 

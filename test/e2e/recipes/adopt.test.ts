@@ -6,10 +6,10 @@ import { get as getSecurely } from 'node:https';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { expect, onTestFinished, test } from 'vitest';
-import { daemonPath, findProgram } from '../../src/recipes/checker.ts';
-import { kill, reeveCli, spawnReeve } from '../support/agents.ts';
-import { folderOfTest } from '../support/folder.ts';
-import { until } from '../support/until.ts';
+import { daemonPath, findProgram } from '../../../src/recipes/checker.ts';
+import { kill, reeveCli, spawnReeve } from '../../support/agents.ts';
+import { folderOfTest } from '../../support/folder.ts';
+import { until } from '../../support/until.ts';
 
 const NET = '127.113.161';
 const LB = `${NET}.9`;

@@ -2,9 +2,9 @@ import { spawnSync } from 'node:child_process';
 import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { AGENT } from '../support/agents.ts';
-import { folderOfTest } from '../support/folder.ts';
-import { blocksUnder } from '../support/guides.ts';
+import { AGENT } from '../../support/agents.ts';
+import { folderOfTest } from '../../support/folder.ts';
+import { blocksUnder } from '../../support/guides.ts';
 
 /** Runs the commands of the blue/green guide in docs/load-balancers.md on this test's own addresses. */
 

@@ -1,12 +1,12 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { folderOfTest } from '../support/folder.ts';
-import { blocksUnder } from '../support/guides.ts';
-import type { Host } from '../support/lab/host.ts';
-import { installBuild, NPM_PACKAGE } from '../support/lab/install.ts';
-import { canRunLab, type Lab, MAX_LAB_START_MS, startLab } from '../support/lab/lab.ts';
-import { Load } from '../support/lab/load.ts';
+import { folderOfTest } from '../../support/folder.ts';
+import { blocksUnder } from '../../support/guides.ts';
+import type { Host } from '../../support/lab/host.ts';
+import { installBuild, NPM_PACKAGE } from '../../support/lab/install.ts';
+import { canRunLab, type Lab, MAX_LAB_START_MS, startLab } from '../../support/lab/lab.ts';
+import { Load } from '../../support/lab/load.ts';
 
 /** Follows the pages of two recipes under the packaged unit. The tests share one cluster, which grows and then shrinks. */
 

@@ -3,13 +3,13 @@ import { readFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import { join } from 'node:path';
 import { afterEach, expect, it, onTestFinished } from 'vitest';
-import { stopAll } from '../support/agents.ts';
-import { folderOfTest } from '../support/folder.ts';
-import { needs } from '../support/machine.ts';
-import { SiteProxy } from '../support/static-file/proxy.ts';
+import { stopAll } from '../../support/agents.ts';
+import { folderOfTest } from '../../support/folder.ts';
+import { needs } from '../../support/machine.ts';
+import { SiteProxy } from '../../support/static-file/proxy.ts';
 
 const HOST = '127.113.174.1';
-const RECIPE_OUTPUT = join(import.meta.dirname, '../../handlers-examples/caddy/fixtures/one.expected');
+const RECIPE_OUTPUT = join(import.meta.dirname, '../../../handlers-examples/caddy/fixtures/one.expected');
 
 afterEach(stopAll);
 

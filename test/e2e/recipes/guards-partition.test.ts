@@ -1,11 +1,11 @@
 import { existsSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { RpcClient } from '../../src/servers/rpc/client/client.ts';
-import { kill, type Running, reeveOutput, spawnReeve, stopAll } from '../support/agents.ts';
-import { folderOfTest } from '../support/folder.ts';
-import { type HostNetwork, NO_NAMESPACES, namespaceNetwork } from '../support/host/network.ts';
-import { until } from '../support/until.ts';
+import { RpcClient } from '../../../src/servers/rpc/client/client.ts';
+import { kill, type Running, reeveOutput, spawnReeve, stopAll } from '../../support/agents.ts';
+import { folderOfTest } from '../../support/folder.ts';
+import { type HostNetwork, NO_NAMESPACES, namespaceNetwork } from '../../support/host/network.ts';
+import { until } from '../../support/until.ts';
 
 /** Guards when the network really breaks: six hosts in namespaces, one of them with a renderer and a handler per guard. */
 

@@ -1,8 +1,8 @@
 import { readFileSync, statSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, expect, it } from 'vitest';
-import { reeveOutput } from '../support/agents.ts';
-import { describeWithHaproxy, HAPROXY_BIN } from '../support/interop.ts';
+import { reeveOutput } from '../../support/agents.ts';
+import { describeWithHaproxy, HAPROXY_BIN } from '../../support/interop.ts';
 import {
   BLUE,
   changeRole,
@@ -17,9 +17,9 @@ import {
   report,
   WEBS,
   without,
-} from '../support/load-balancer/phases.ts';
-import { BALANCER, MAX_CHANGE_MS, Site } from '../support/load-balancer/site.ts';
-import { until } from '../support/until.ts';
+} from '../../support/load-balancer/phases.ts';
+import { BALANCER, MAX_CHANGE_MS, Site } from '../../support/load-balancer/site.ts';
+import { until } from '../../support/until.ts';
 
 /**
  * The promise of the haproxy recipe, kept before a client that counts: ten web servers, each with an agent, a balancer

@@ -2,14 +2,14 @@ import { execFileSync, spawnSync } from 'node:child_process';
 import { existsSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { folderOfTest } from '../support/folder.ts';
-import { describeWithHaproxy, HAPROXY_BIN } from '../support/interop.ts';
-import { programPath, skipWithout } from '../support/machine.ts';
-import { until } from '../support/until.ts';
+import { folderOfTest } from '../../support/folder.ts';
+import { describeWithHaproxy, HAPROXY_BIN } from '../../support/interop.ts';
+import { programPath, skipWithout } from '../../support/machine.ts';
+import { until } from '../../support/until.ts';
 
 /** The recipe's script that tells a running haproxy of its servers, with the real one. */
 
-const SCRIPT = join(import.meta.dirname, '../../handlers-examples/haproxy/haproxy-runtime.sh');
+const SCRIPT = join(import.meta.dirname, '../../../handlers-examples/haproxy/haproxy-runtime.sh');
 
 let folder = '';
 /** The backend's lines above its servers. */

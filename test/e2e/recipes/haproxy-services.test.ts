@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest';
-import { describeWithHaproxy, HAPROXY_BIN } from '../support/interop.ts';
-import { MAX_CHANGE_MS } from '../support/load-balancer/site.ts';
-import { openSocketSite, serving, startHost } from '../support/load-balancer/socket-site.ts';
-import { until } from '../support/until.ts';
+import { describeWithHaproxy, HAPROXY_BIN } from '../../support/interop.ts';
+import { MAX_CHANGE_MS } from '../../support/load-balancer/site.ts';
+import { openSocketSite, serving, startHost } from '../../support/load-balancer/socket-site.ts';
+import { until } from '../../support/until.ts';
 
 describeWithHaproxy('the haproxy recipe with one backend per service', () => {
   it('takes a killed host out of every backend and puts it back, without a reload', {

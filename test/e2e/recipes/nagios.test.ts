@@ -3,14 +3,14 @@ import { existsSync, mkdirSync, mkdtempSync, readFileSync, writeFileSync } from 
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, describe, expect, it } from 'vitest';
-import { findProgram } from '../../src/recipes/checker.ts';
-import { reeveCli, startReeve, stopAll } from '../support/agents.ts';
-import { removeFolder } from '../support/remove-folder.ts';
-import { until } from '../support/until.ts';
+import { findProgram } from '../../../src/recipes/checker.ts';
+import { reeveCli, startReeve, stopAll } from '../../support/agents.ts';
+import { removeFolder } from '../../support/remove-folder.ts';
+import { until } from '../../support/until.ts';
 
 /** The recipes `nagios` and `nagios-downtime` with a Nagios that runs: of whom it tells, and who has downtime. */
 
-const RECIPES = join(import.meta.dirname, '../../handlers-examples');
+const RECIPES = join(import.meta.dirname, '../../../handlers-examples');
 const RECIPE = join(RECIPES, 'nagios');
 const missing = findProgram('nagios4', process.env['PATH']) === undefined || process.getuid?.() !== 0;
 if (missing) console.warn('Skipped: a running Nagios, for want of root or of nagios4 (nagios4-core).');

@@ -1,8 +1,8 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, expect, it } from 'vitest';
-import { reeveCli, startReeve, stopAll } from '../support/agents.ts';
-import { folderOfTest } from '../support/folder.ts';
+import { reeveCli, startReeve, stopAll } from '../../support/agents.ts';
+import { folderOfTest } from '../../support/folder.ts';
 
 const [ONE, TWO] = ['127.85.7.1', '127.85.7.2'];
 

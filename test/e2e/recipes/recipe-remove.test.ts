@@ -1,10 +1,10 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, expect, it } from 'vitest';
-import { reeveCli, startReeve, stopAll } from '../support/agents.ts';
-import { folderOfTest } from '../support/folder.ts';
-import { needs } from '../support/machine.ts';
-import { until } from '../support/until.ts';
+import { reeveCli, startReeve, stopAll } from '../../support/agents.ts';
+import { folderOfTest } from '../../support/folder.ts';
+import { needs } from '../../support/machine.ts';
+import { until } from '../../support/until.ts';
 
 afterEach(stopAll);
 

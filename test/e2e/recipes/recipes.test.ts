@@ -2,10 +2,10 @@ import { execFileSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { reeveCli, startReeve, startSerf, stopAll } from '../support/agents.ts';
-import { folderOfTest } from '../support/folder.ts';
-import { describeWithSerf } from '../support/interop.ts';
-import { until } from '../support/until.ts';
+import { reeveCli, startReeve, startSerf, stopAll } from '../../support/agents.ts';
+import { folderOfTest } from '../../support/folder.ts';
+import { describeWithSerf } from '../../support/interop.ts';
+import { until } from '../../support/until.ts';
 
 /** Installs recipes as an operator would, and checks that their files stay in sync with a real cluster. */
 

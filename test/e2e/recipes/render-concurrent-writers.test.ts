@@ -3,11 +3,11 @@ import { open } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
-import type { RenderAttempt } from '../../src/api/renderers.ts';
-import { RpcClient } from '../../src/index.ts';
-import { spawnReeve, stopAll } from '../support/agents.ts';
-import { removeFolder } from '../support/remove-folder.ts';
-import { until } from '../support/until.ts';
+import type { RenderAttempt } from '../../../src/api/renderers.ts';
+import { RpcClient } from '../../../src/index.ts';
+import { spawnReeve, stopAll } from '../../support/agents.ts';
+import { removeFolder } from '../../support/remove-folder.ts';
+import { until } from '../../support/until.ts';
 
 /** A hosts file that another program writes too. */
 

@@ -2,11 +2,11 @@ import { type ChildProcess, execFileSync, spawnSync } from 'node:child_process';
 import { chmodSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { RpcClient } from '../../src/index.ts';
-import { kill, reeveOutput, spawnReeve, stopAll } from '../support/agents.ts';
-import { folderOfTest } from '../support/folder.ts';
-import { churn } from '../support/render-churn.ts';
-import { until } from '../support/until.ts';
+import { RpcClient } from '../../../src/index.ts';
+import { kill, reeveOutput, spawnReeve, stopAll } from '../../support/agents.ts';
+import { folderOfTest } from '../../support/folder.ts';
+import { churn } from '../../support/render-churn.ts';
+import { until } from '../../support/until.ts';
 
 /** `/etc/hosts` kept by agents: hosts with an `/etc` of their own, and agents that are killed while they write. */
 

@@ -1,6 +1,6 @@
 import { it } from 'vitest';
-import { needs } from '../support/machine.ts';
-import { compareWithStaticFile } from '../support/static-file/compare.ts';
+import { needs } from '../../support/machine.ts';
+import { compareWithStaticFile } from '../../support/static-file/compare.ts';
 
 it(
   'the Caddy, nginx and DNS setups are no worse than static files if the agent stops or a request is aborted',

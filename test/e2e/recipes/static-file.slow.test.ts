@@ -1,9 +1,9 @@
 import { it } from 'vitest';
-import { needs } from '../support/machine.ts';
-import { BACKENDS, type BackendName } from '../support/static-file/backends.ts';
-import { compareWithStaticFile } from '../support/static-file/compare.ts';
-import { FAULTS, type FaultName } from '../support/static-file/faults.ts';
-import { SETUPS, type SetupName } from '../support/static-file/setups.ts';
+import { needs } from '../../support/machine.ts';
+import { BACKENDS, type BackendName } from '../../support/static-file/backends.ts';
+import { compareWithStaticFile } from '../../support/static-file/compare.ts';
+import { FAULTS, type FaultName } from '../../support/static-file/faults.ts';
+import { SETUPS, type SetupName } from '../../support/static-file/setups.ts';
 
 const OPTIONS = {
   timeout: 900_000,

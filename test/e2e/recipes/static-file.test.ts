@@ -1,6 +1,6 @@
 import { it } from 'vitest';
-import { needs } from '../support/machine.ts';
-import { compareWithStaticFile } from '../support/static-file/compare.ts';
+import { needs } from '../../support/machine.ts';
+import { compareWithStaticFile } from '../../support/static-file/compare.ts';
 
 it(
   'a sample of adopted backends is no worse than their static files',

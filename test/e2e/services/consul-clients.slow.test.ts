@@ -3,9 +3,9 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import Consul from 'consul';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { type Daemon, LAN, runProgram, startReeve, stopAll } from '../support/agents.ts';
-import { conda } from '../support/consul.ts';
-import { folderOfFile } from '../support/folder.ts';
+import { type Daemon, LAN, runProgram, startReeve, stopAll } from '../../support/agents.ts';
+import { conda } from '../../support/consul.ts';
+import { folderOfFile } from '../../support/folder.ts';
 import {
   FRONT_PORT,
   startProgram,
@@ -14,8 +14,8 @@ import {
   TRAEFIK_TAGS,
   traefikBackends,
   WEB_PORT,
-} from '../support/load-balancer/traefik.ts';
-import { until } from '../support/until.ts';
+} from '../../support/load-balancer/traefik.ts';
+import { until } from '../../support/until.ts';
 
 /** Real clients of Consul read a cluster of three agents. They keep running while the third agent is killed. */
 

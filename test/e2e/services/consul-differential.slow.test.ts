@@ -4,11 +4,11 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
-import { type Daemon, LAN, startReeve, stopAll, waitForMember } from '../support/agents.ts';
-import { conda } from '../support/consul.ts';
-import { DIFFERENCES, differencesOf } from '../support/consul-differences.ts';
-import { folderOfFile } from '../support/folder.ts';
-import { until } from '../support/until.ts';
+import { type Daemon, LAN, startReeve, stopAll, waitForMember } from '../../support/agents.ts';
+import { conda } from '../../support/consul.ts';
+import { DIFFERENCES, differencesOf } from '../../support/consul-differences.ts';
+import { folderOfFile } from '../../support/folder.ts';
+import { until } from '../../support/until.ts';
 
 const CONSUL = conda('consul');
 const folder = folderOfFile();
@@ -261,7 +261,7 @@ describe.skipIf(CONSUL === undefined)('next to Consul 1.7.3', () => {
 });
 
 it('lists the same differences as the guide', () => {
-  const guide = readFileSync(join(import.meta.dirname, '../../docs/coming-from-consul.md'), 'utf8');
+  const guide = readFileSync(join(import.meta.dirname, '../../../docs/coming-from-consul.md'), 'utf8');
   const [, section = ''] = /^## Differences\n(.*)/ms.exec(guide) ?? [];
   const names = [...section.matchAll(/^\| (.+?) \|/gm)].map(([, name]) => name);
   expect(names.slice(1)).toEqual(Object.keys(DIFFERENCES));

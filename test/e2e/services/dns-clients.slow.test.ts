@@ -1,13 +1,13 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
-import { findProgram } from '../../src/recipes/checker.ts';
-import { reeveCommand, stopAll } from '../support/agents.ts';
-import { folderOfFile } from '../support/folder.ts';
-import { DnsHost, UPSTREAM_IP } from '../support/host/dns-host.ts';
-import { NO_MOUNTS } from '../support/host/mounts.ts';
-import { NO_NAMESPACES } from '../support/host/network.ts';
-import { until } from '../support/until.ts';
+import { findProgram } from '../../../src/recipes/checker.ts';
+import { reeveCommand, stopAll } from '../../support/agents.ts';
+import { folderOfFile } from '../../support/folder.ts';
+import { DnsHost, UPSTREAM_IP } from '../../support/host/dns-host.ts';
+import { NO_MOUNTS } from '../../support/host/mounts.ts';
+import { NO_NAMESPACES } from '../../support/host/network.ts';
+import { until } from '../../support/until.ts';
 
 /** Real DNS clients and resolvers query a cluster of four agents. The service `big` has 500 instances. */
 
@@ -41,7 +41,7 @@ const lacks = (...names: string[]): boolean =>
 
 /** The example in the manual that has this language, so that the tests run the configuration that users copy. */
 function example(language: string): string {
-  const page = readFileSync(new URL('../../docs/dns.md', import.meta.url), 'utf8');
+  const page = readFileSync(new URL('../../../docs/dns.md', import.meta.url), 'utf8');
   return page.split(`\`\`\`${language}\n`)[1]?.split('```')[0] ?? expect.fail(`no ${language} example`);
 }
 

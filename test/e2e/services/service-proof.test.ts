@@ -2,8 +2,8 @@ import { randomUUID } from 'node:crypto';
 import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, expect, it } from 'vitest';
-import type { MaintRecord } from '../../src/api/maintenance.ts';
-import { describeWithHaproxy, HAPROXY_BIN, SERF_BIN } from '../support/interop.ts';
+import type { MaintRecord } from '../../../src/api/maintenance.ts';
+import { describeWithHaproxy, HAPROXY_BIN, SERF_BIN } from '../../support/interop.ts';
 import {
   invalidVersions,
   listed,
@@ -11,9 +11,9 @@ import {
   type Phase,
   phase,
   report,
-} from '../support/load-balancer/phases.ts';
-import { BALANCER, MAX_CHANGE_MS, Site } from '../support/load-balancer/site.ts';
-import { until } from '../support/until.ts';
+} from '../../support/load-balancer/phases.ts';
+import { BALANCER, MAX_CHANGE_MS, Site } from '../../support/load-balancer/site.ts';
+import { until } from '../../support/until.ts';
 
 /**
  * What an operator does to hosts in service, before a client that counts: no request may be lost to a check that fails, to a

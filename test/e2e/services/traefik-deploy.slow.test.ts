@@ -2,9 +2,9 @@ import { execFileSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
-import { LAN, startReeve, stopAll } from '../support/agents.ts';
-import { conda } from '../support/consul.ts';
-import { folderOfFile } from '../support/folder.ts';
+import { LAN, startReeve, stopAll } from '../../support/agents.ts';
+import { conda } from '../../support/consul.ts';
+import { folderOfFile } from '../../support/folder.ts';
 import {
   FRONT_PORT,
   startProgram,
@@ -13,8 +13,8 @@ import {
   TRAEFIK_TAGS,
   traefikBackends,
   WEB_PORT,
-} from '../support/load-balancer/traefik.ts';
-import { until } from '../support/until.ts';
+} from '../../support/load-balancer/traefik.ts';
+import { until } from '../../support/until.ts';
 
 /** A rolling job restarts three web servers behind Traefik, which finds them through the Consul API. */
 
@@ -70,7 +70,7 @@ function certificateFlag(): string {
 
 /** Starts the client. The result returns the outcome of each request, in the order in which the requests began. */
 function startLoad(): () => (string | undefined)[] {
-  const script = join(import.meta.dirname, '../support/load-balancer/load.mjs');
+  const script = join(import.meta.dirname, '../../support/load-balancer/load.mjs');
   const url = `http://${BALANCER}:${FRONT_PORT}/`;
   const load = startProgram([process.execPath, script, url, `${REQUESTS_PER_SECOND}`]);
   return () => {

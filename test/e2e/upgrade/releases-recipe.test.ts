@@ -1,10 +1,10 @@
 import { mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { afterEach, expect, it } from 'vitest';
-import { digest } from '../../src/recipes/record.ts';
-import { startReeve, stopAll, waitForMember } from '../support/agents.ts';
-import { folderOfTest } from '../support/folder.ts';
-import { frozenPath } from '../support/releases.ts';
+import { digest } from '../../../src/recipes/record.ts';
+import { startReeve, stopAll, waitForMember } from '../../support/agents.ts';
+import { folderOfTest } from '../../support/folder.ts';
+import { frozenPath } from '../../support/releases.ts';
 
 const NET = '127.28.68.3';
 
@@ -27,8 +27,8 @@ function frozenAdoption(release: string): string {
   return folder;
 }
 
-it('a backend that release 6567635e adopted keeps its options and its static line when it is rendered and added again', async () => {
-  const folder = frozenAdoption('6567635e');
+it('a backend that release 0.5.0 adopted keeps its options and its static line when it is rendered and added again', async () => {
+  const folder = frozenAdoption('0.5.0');
   const text = (): string => readFileSync(join(folder, 'haproxy.cfg'), 'utf8');
   const expected = text().replace('# END', `server app3 ${NET}7:8080 check inter 3s cookie app3\n    # END`);
   const start = (name: string, host: number, ...flags: string[]) =>

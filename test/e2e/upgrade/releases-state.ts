@@ -2,15 +2,15 @@ import { execFileSync } from 'node:child_process';
 import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { afterEach, describe, expect, it, onTestFinished } from 'vitest';
-import { parseState } from '../../src/feature-api/guard-state.ts';
-import type { SavedMember } from '../../src/handlers/member-events/ledger-file.ts';
-import { RpcClient } from '../../src/index.ts';
-import { startReeve, stopAll } from '../support/agents.ts';
-import { BadDisk, skipsBadDisk } from '../support/bad-disk.ts';
-import { folderOfTest } from '../support/folder.ts';
-import { frozenPath, frozenState, moveAddresses, recordsIn, releasesSince } from '../support/releases.ts';
+import { parseState } from '../../../src/feature-api/guard-state.ts';
+import type { SavedMember } from '../../../src/handlers/member-events/ledger-file.ts';
+import { RpcClient } from '../../../src/index.ts';
+import { startReeve, stopAll } from '../../support/agents.ts';
+import { BadDisk, skipsBadDisk } from '../../support/bad-disk.ts';
+import { folderOfTest } from '../../support/folder.ts';
+import { frozenPath, frozenState, moveAddresses, recordsIn, releasesSince } from '../../support/releases.ts';
 
-/** Checks that the agent reads all state stored by releases since e3e6a95d. releases.test.ts covers keys, tags and runs. */
+/** Checks that the agent reads all state stored by releases since 0.2.0. releases.test.ts covers keys, tags and runs. */
 
 function withoutPeers(state: string): string {
   rmSync(join(state, 'peers.json'), { force: true });
@@ -45,7 +45,7 @@ export function testStoredState(
   const since = (first) => choose(releasesSince(first));
   afterEach(stopAll);
 
-  describe.each(since('e3e6a95d'))('the state directory of release %s', (release) => {
+  describe.each(since('0.2.0'))('the state directory of release %s', (release) => {
     const frozen = (name: string): string => frozenPath(release, `state/${name}`);
     const stored = (name: string) => JSON.parse(readFileSync(frozen(name), 'utf8'));
 
@@ -119,7 +119,7 @@ export function testStoredState(
     );
   });
 
-  describe.each(since('af3b0a62'))('the peers and job units of release %s', (release) => {
+  describe.each(since('0.3.0'))('the peers and job units of release %s', (release) => {
     it('let the agent rejoin through its saved peers, without a snapshot', async () => {
       const state = frozenState(release);
       moveAddresses(state, `${block}.1`);
@@ -148,7 +148,7 @@ export function testStoredState(
     });
   });
 
-  describe.each(since('5403d9bd'))('the roster of release %s', (release) => {
+  describe.each(since('0.4.0'))('the roster of release %s', (release) => {
     it('restores the absent members with their tags', async () => {
       const state = frozenState(release);
       moveAddresses(state, `${block}.2`);
@@ -165,7 +165,7 @@ export function testStoredState(
     });
   });
 
-  describe.each(since('a5a380d7'))("the handlers' record of release %s", (release) => {
+  describe.each(since('0.6.0'))("the handlers' record of release %s", (release) => {
     it('still belongs to the same handlers when their configuration is unchanged', async () => {
       const state = withoutPeers(frozenState(release));
       const [file, ip] = [join(dirname(state), 'agent.json'), `${block}.31`];
@@ -188,7 +188,7 @@ export function testStoredState(
     });
   });
 
-  it.each(since('fd83e406'))(
+  it.each(since('0.7.0'))(
     'a container of release %s keeps the key and the label of its token',
     async (release) => {
       const key = Buffer.from('1'.repeat(32)).toString('base64');
@@ -203,7 +203,7 @@ export function testStoredState(
     },
   );
 
-  it.each(since('839ac7f3'))(
+  it.each(since('0.8.0'))(
     'an event that was dismissed under release %s causes no warning',
     async (release) => {
       const state = withoutPeers(frozenState(release));
@@ -228,7 +228,7 @@ export function testStoredState(
     },
   );
 
-  it.each(since('753285d3'))('the count of lost events of release %s continues', async (release) => {
+  it.each(since('0.10.0'))('the count of lost events of release %s continues', async (release) => {
     const state = withoutPeers(frozenState(release));
     // The warnings expire, so the loss and its run in the copy get the current time.
     const [losses, runs] = ['lost-events.json', 'handler-runs.jsonl'].map((name) => join(state, name));
@@ -248,7 +248,7 @@ export function testStoredState(
     await expect.poll(async () => (await ask('health')).stdout).toContain('did not complete 2 earlier');
   });
 
-  it.each(since('0862bf21'))(
+  it.each(since('0.11.0'))(
     'the switch of release %s keeps its side and its idle members',
     async (release) => {
       const state = frozenState(release, 'switch');

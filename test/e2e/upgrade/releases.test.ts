@@ -1,16 +1,16 @@
 import { chmodSync, mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { afterEach, describe, expect, it } from 'vitest';
-import type { RunRecord } from '../../src/api/handlers.ts';
-import type { HealthRecord } from '../../src/api/health.ts';
-import { type Daemon, runProgram, startReeve, stopAll, waitForMember } from '../support/agents.ts';
-import { folderOfTest } from '../support/folder.ts';
-import { frozenPath, frozenState, moveAddresses, RELEASES, recordsIn } from '../support/releases.ts';
-import { until } from '../support/until.ts';
+import type { RunRecord } from '../../../src/api/handlers.ts';
+import type { HealthRecord } from '../../../src/api/health.ts';
+import { type Daemon, runProgram, startReeve, stopAll, waitForMember } from '../../support/agents.ts';
+import { folderOfTest } from '../../support/folder.ts';
+import { frozenPath, frozenState, moveAddresses, RELEASES, recordsIn } from '../../support/releases.ts';
+import { until } from '../../support/until.ts';
 
 /** The two promises to users of an earlier release: their programs keep working, and their stored state keeps opening. */
 
-const ROOT = join(import.meta.dirname, '../..');
+const ROOT = join(import.meta.dirname, '../../..');
 const KEYS = ['1', '2'].map((digit) => Buffer.from(digit.repeat(32)).toString('base64'));
 
 afterEach(stopAll);
@@ -113,7 +113,7 @@ describe.each(RELEASES.map((release, index) => [release, `127.228.${index}`]))(
       expect(Object.values(runs).flat()).toContainEqual(expect.objectContaining(stored[0]));
       expect((await ask(agent, state, ['handlers', `-id=${stored[0].id}`, 'rerun', 'deploy'])).code).toBe(0);
       const maintenance = (await ask(agent, state, ['maint'])).stdout;
-      expect(maintenance.includes('new disk')).toBe(release !== '8a06eae');
+      expect(maintenance.includes('new disk')).toBe(release !== '0.1.0-first');
       const warnings = agent
         .logs()
         .split('\n')
@@ -125,7 +125,7 @@ describe.each(RELEASES.map((release, index) => [release, `127.228.${index}`]))(
 
 describe('state files with a newer format version', () => {
   it('stay untouched while the agent works, and are reported in the log and in health', async () => {
-    const state = frozenState('316f3049');
+    const state = frozenState('0.1.0');
     const names = readdirSync(state, { recursive: true, encoding: 'utf8' });
     const paths = names.filter((name) => /\.jsonl?$/.test(name)).map((name) => join(state, name));
     expect(paths).toHaveLength(7);

@@ -1,18 +1,19 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { folderOfFile } from '../support/folder.ts';
-import { earlierDebianPackage, hasCommit } from '../support/host/earlier-release.ts';
-import { canRunLab, MAX_LAB_START_MS, startLab } from '../support/lab/lab.ts';
+import { folderOfFile } from '../../support/folder.ts';
+import { earlierDebianPackage, hasCommit } from '../../support/host/earlier-release.ts';
+import { canRunLab, MAX_LAB_START_MS, startLab } from '../../support/lab/lab.ts';
 import {
   formCluster,
   installByEvent,
   MAX_TEST_MS,
   type UpgradeLab,
-} from '../support/lab/upgrade-by-event.ts';
+} from '../../support/lab/upgrade-by-event.ts';
+import { COMMITS } from '../../support/releases.ts';
 
 /** A handler installs the package of 0.7.0, and then the current one. The second test continues with the cluster of the first. */
 
 /** The commit of 0.7.0. */
-const RELEASE = 'fd83e406';
+const RELEASE = COMMITS['0.7.0'];
 const MAX_BUILD_MS = 300_000;
 const WHAT = 'a rollback by event';
 

@@ -1,8 +1,8 @@
 import { cpSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, expect, it } from 'vitest';
-import { VERSION } from '../../src/base/release.ts';
-import { describeWithHaproxy, HAPROXY_BIN } from '../support/interop.ts';
+import { VERSION } from '../../../src/base/release.ts';
+import { describeWithHaproxy, HAPROXY_BIN } from '../../support/interop.ts';
 import {
   invalidVersions,
   listed,
@@ -10,17 +10,17 @@ import {
   type Phase,
   phase,
   report,
-} from '../support/load-balancer/phases.ts';
-import { BALANCER, MAX_CHANGE_MS, Site } from '../support/load-balancer/site.ts';
-import { removeFolder } from '../support/remove-folder.ts';
-import { until } from '../support/until.ts';
+} from '../../support/load-balancer/phases.ts';
+import { BALANCER, MAX_CHANGE_MS, Site } from '../../support/load-balancer/site.ts';
+import { removeFolder } from '../../support/remove-folder.ts';
+import { until } from '../../support/until.ts';
 
 /**
  * Ten hosts get a new release, one after another, while clients send 100 requests per second. As in the Debian package,
  * the program on disk is replaced and each agent restarts itself. No member and no client may notice.
  */
 
-const ROOT = join(import.meta.dirname, '../..');
+const ROOT = join(import.meta.dirname, '../../..');
 const WEBS = Array.from({ length: 9 }, (_, at) => `web${at}`);
 const HOSTS = [...WEBS, BALANCER];
 const OLD_VERSION = '0.0.9';

@@ -1,12 +1,12 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { canRunLab, MAX_LAB_START_MS, startLab } from '../support/lab/lab.ts';
+import { canRunLab, MAX_LAB_START_MS, startLab } from '../../support/lab/lab.ts';
 import {
   formCluster,
   installByEvent,
   MAX_CHANGE_MS,
   MAX_TEST_MS,
   type UpgradeLab,
-} from '../support/lab/upgrade-by-event.ts';
+} from '../../support/lab/upgrade-by-event.ts';
 
 /** A handler installs the Debian package through sudo and apt. Each test continues with the cluster of the previous one. */
 

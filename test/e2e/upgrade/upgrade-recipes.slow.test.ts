@@ -1,16 +1,17 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { VERSION } from '../../src/base/release.ts';
-import { folderOfFile } from '../support/folder.ts';
-import { earlierDebianPackage, hasCommit } from '../support/host/earlier-release.ts';
-import { copyDebianPackage } from '../support/lab/install.ts';
-import { canRunLab, type Lab, MAX_LAB_START_MS, startLab } from '../support/lab/lab.ts';
-import { Load } from '../support/lab/load.ts';
+import { VERSION } from '../../../src/base/release.ts';
+import { folderOfFile } from '../../support/folder.ts';
+import { earlierDebianPackage, hasCommit } from '../../support/host/earlier-release.ts';
+import { copyDebianPackage } from '../../support/lab/install.ts';
+import { canRunLab, type Lab, MAX_LAB_START_MS, startLab } from '../../support/lab/lab.ts';
+import { Load } from '../../support/lab/load.ts';
+import { COMMITS } from '../../support/releases.ts';
 
 /** A load balancer with installed recipes changes its package. Each test continues with the cluster of the one before. */
 
-const PREVIOUS = { commit: 'be7fa6d5', version: '0.13.0' };
+const PREVIOUS = { commit: COMMITS['0.13.0'], version: '0.13.0' };
 const MAX_BUILD_MS = 300_000;
 const WHAT = 'an upgrade with installed recipes';
 const NGINX = '/usr/sbin/nginx';

@@ -1,9 +1,9 @@
 import { join } from 'node:path';
 import { buildSync } from 'esbuild';
 import { expect, it, onTestFinished } from 'vitest';
-import { folderOfTest } from '../support/folder.ts';
-import { copyDebianPackage } from '../support/lab/install.ts';
-import { canRunLab, MAX_LAB_START_MS, startLab } from '../support/lab/lab.ts';
+import { folderOfTest } from '../../support/folder.ts';
+import { copyDebianPackage } from '../../support/lab/install.ts';
+import { canRunLab, MAX_LAB_START_MS, startLab } from '../../support/lab/lab.ts';
 
 const CONFIG = JSON.stringify({ rpc_addr: '127.0.0.1:7373', event_handlers: ['user:count=cat >>/srv/ran'] });
 const SEND = `for round in $(seq 500); do
@@ -18,7 +18,7 @@ it.runIf(canRunLab('a Serf client during upgrades'))(
     onTestFinished(() => lab.close());
     const { web1 } = lab.hosts;
     const outfile = join(folderOfTest(), 'sender.cjs');
-    const entryPoints = [join(import.meta.dirname, '../support/event-sender.cjs')];
+    const entryPoints = [join(import.meta.dirname, '../../support/event-sender.cjs')];
     buildSync({ entryPoints, outfile, bundle: true, platform: 'node', external: ['serf-rpc'] });
     for (const file of [outfile, process.execPath]) web1.copy(file, '/srv');
     copyDebianPackage([web1], '/opt');

@@ -16,7 +16,7 @@ import { testStores } from '../../../support/platform.ts';
 import { realStores } from '../../../support/real-stores.ts';
 import { frozenPath, frozenState, RELEASES, recordsIn, releasesSince } from '../../../support/releases.ts';
 
-/** State that expires is read here with a stopped clock. test/e2e/releases.test.ts starts an agent on the same files. */
+/** State that expires is read here with a stopped clock. test/e2e/upgrade/releases.test.ts starts an agent on the same files. */
 
 function rig(release: string) {
   const directory = frozenState(release);
@@ -45,7 +45,7 @@ describe.each(RELEASES)('the state directory of release %s', (release) => {
   });
 });
 
-describe.each(RELEASES.slice(0, RELEASES.indexOf('5403d9bd')))(
+describe.each(RELEASES.slice(0, RELEASES.indexOf('0.4.0')))(
   'release %s, whose guards saved only names',
   (release) => {
     it.each([
@@ -69,9 +69,9 @@ describe.each(RELEASES.slice(0, RELEASES.indexOf('5403d9bd')))(
   },
 );
 
-describe('the files that release 316f3049 added', () => {
+describe('the files that release 0.1.0 added', () => {
   it('yield the whole history', async () => {
-    const { directory, warnings, warn, values, open } = rig('316f3049');
+    const { directory, warnings, warn, values, open } = rig('0.1.0');
     const stored = recordsIn(join(directory, 'history.jsonl'));
     const recorder = new HistoryRecorder({
       nodeName: 'web1',
@@ -85,7 +85,7 @@ describe('the files that release 316f3049 added', () => {
   });
 
   it('yield the duty with its epoch', () => {
-    const { directory, warnings, open } = rig('316f3049');
+    const { directory, warnings, open } = rig('0.1.0');
     const { content, now } = open('duties.json');
     const held = new Map([['nightly', content.held.nightly]]);
     const clock = { ...SYSTEM_CLOCK, wall: () => now().getTime() };
@@ -94,7 +94,7 @@ describe('the files that release 316f3049 added', () => {
   });
 
   it('yield the last result of the check', () => {
-    const { open } = rig('316f3049');
+    const { open } = rig('0.1.0');
     const announced: ReadonlyMap<string, string>[] = [];
     const tags = { keep: (_part: string, kept: ReadonlyMap<string, string>) => announced.push(kept) };
     const specs = [{ name: 'service', tag: { name: 'health' } }];
@@ -104,7 +104,7 @@ describe('the files that release 316f3049 added', () => {
   });
 });
 
-describe.each(releasesSince('5403d9bd'))('the state of release %s', (release) => {
+describe.each(releasesSince('0.4.0'))('the state of release %s', (release) => {
   it.each([
     ['renderer', 'hosts', undefined],
     ['handler', 'view', undefined],
@@ -131,7 +131,7 @@ describe.each(releasesSince('5403d9bd'))('the state of release %s', (release) =>
   });
 });
 
-describe.each(releasesSince('a5a380d7'))("the handlers' record of release %s", (release) => {
+describe.each(releasesSince('0.6.0'))("the handlers' record of release %s", (release) => {
   it('yields every member with its status, its tags and the handlers that list it', () => {
     const { directory, warnings, warn } = rig(release);
     const path = join(directory, 'handler-members.jsonl');
@@ -156,7 +156,7 @@ describe.each(releasesSince('a5a380d7'))("the handlers' record of release %s", (
   });
 });
 
-describe.each(releasesSince('fd83e406'))('the state of release %s', (release) => {
+describe.each(releasesSince('0.7.0'))('the state of release %s', (release) => {
   const read = (directory: string, name: string) => JSON.parse(readFileSync(join(directory, name), 'utf8'));
 
   it('yields the lost user event', () => {
@@ -174,12 +174,9 @@ describe.each(releasesSince('fd83e406'))('the state of release %s', (release) =>
   });
 });
 
-it.each(releasesSince('be7fa6d5'))(
-  'a host keeps the loss of its peers that release %s recorded',
-  (release) => {
-    const warnings = [];
-    const host = { clock: SYSTEM_CLOCK, stores: testStores(frozenState(release, 'lost'), warnings) };
-    const file = new PeerFile(host, false, [], { isOnlyWayBack: true });
-    expect([file.hasLostPeers, warnings]).toEqual([true, []]);
-  },
-);
+it.each(releasesSince('0.13.0'))('a host keeps the loss of its peers that release %s recorded', (release) => {
+  const warnings = [];
+  const host = { clock: SYSTEM_CLOCK, stores: testStores(frozenState(release, 'lost'), warnings) };
+  const file = new PeerFile(host, false, [], { isOnlyWayBack: true });
+  expect([file.hasLostPeers, warnings]).toEqual([true, []]);
+});

@@ -5,7 +5,7 @@ import { decodePushPull } from '../../../../src/serf/members/push-pull.ts';
 import { bench } from '../../../support/machines/serf-parts.ts';
 import { frozenPath, releasesSince } from '../../../support/releases.ts';
 
-it.each(releasesSince('f8b4fb69'))('an event keeps its age in a restart from release %s', (release) => {
+it.each(releasesSince('0.12.0'))('an event keeps its age in a restart from release %s', (release) => {
   const { pushPull } = JSON.parse(readFileSync(frozenPath(release, 'resume.json'), 'utf8'));
   const [slot] = decodePushPull(Buffer.from(pushPull, 'base64'), expect.unreachable).events;
   const on = bench();

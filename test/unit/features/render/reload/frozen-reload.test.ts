@@ -12,7 +12,7 @@ vi.mock('../../../../../src/features/render/reload/masters.ts', async (original)
   isLoaded,
 }));
 
-it.each(releasesSince('9d4c87dc'))(
+it.each(releasesSince('0.9.0'))(
   'a reload that release %s left unconfirmed is awaited, and not repeated',
   async (release) => {
     const folder = frozenState(release, 'unconfirmed');

@@ -17,7 +17,7 @@ function nodesOf(size: number) {
     errors: new Map<string, 'ERR_DIRECT_TOPIC' | 'ERR_DIRECT_TIMEOUT'>(),
     /** The copy on the disk of each member whose disk is stuck. */
     stuck: new Map<string, Copy>(),
-    /** The members whose requests lack the field `writer`, as those of release e3e6a95d do. */
+    /** The members whose requests lack the field `writer`, as those of release 0.2.0 do. */
     older: new Set<string>(),
   };
   const answer = (from: string, to: string, payload: Uint8Array): Uint8Array | CodedError => {
