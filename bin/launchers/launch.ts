@@ -1,4 +1,10 @@
 #!/usr/bin/env node
+// Entry point of the npm package. Runs the bundles in this directory from a V8 code cache, because compiling the
+// bundles takes a third of the startup time. The package includes a cache for the Node.js binary that was
+// used to build the package. For any other Node.js binary, the cache is written when a command exits. The
+// cache is written only if the process runs as the owner of the installation, because the cache is trusted
+// like the program itself.
+
 import {
   closeSync,
   fstatSync,
@@ -18,14 +24,6 @@ import { lendImport, linker, tune, use } from './start.ts';
 
 /** File names of the program bundles. */
 declare const PROGRAM: readonly string[];
-
-/**
- * Entry point of the npm package. Runs the bundles in this directory from a V8 code cache, because compiling the
- * bundles takes a third of the startup time. The package includes a cache for the Node.js binary that was
- * used to build the package. For any other Node.js binary, the cache is written when a command exits. The
- * cache is written only if the process runs as the owner of the installation, because the cache is trusted
- * like the program itself.
- */
 
 tune();
 lendImport((url) => import(url));

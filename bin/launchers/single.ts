@@ -1,11 +1,9 @@
+// Entry point of the single executable, which includes Node.js. The program and its V8 code cache are embedded, so the
+// kernel maps them into memory and reads only the pages that are used.
+
 import { getRawAsset } from 'node:sea';
 import { constants, Script } from 'node:vm';
 import { lendImport, linker, tune, use } from './start.ts';
-
-/**
- * Entry point of the single executable, which includes Node.js. The program and its V8 code cache are embedded, so the
- * kernel maps them into memory and reads only the pages that are used.
- */
 
 tune();
 

@@ -1,12 +1,10 @@
+// Links the program's chunks and starts the program. The caller supplies the chunks, from files or from the single
+// executable.
+
 import { stat } from 'node:fs';
 import { setFlagsFromString } from 'node:v8';
 import type { Script } from 'node:vm';
 import { disableDebuggerSignal } from '../../src/cli/no-debugger.ts';
-
-/**
- * Links the program's chunks and starts the program. The caller supplies the chunks, from files or from the single
- * executable.
- */
 
 /** A chunk of the program. It loads other chunks by name and returns its exports. */
 type Chunk = (

@@ -1,8 +1,8 @@
+// Signal handling and agent shutdown (agent.md 10.2).
+
 import { messageOf } from '../base/errors.ts';
 import type { Announcer } from '../system/log/output.ts';
 import { GO_SIGNAL_NAMES } from '../system/programs/programs.ts';
-
-/** Signal handling and agent shutdown (agent.md 10.2). */
 
 const GRACEFUL_TIMEOUT_MS = 3_000;
 

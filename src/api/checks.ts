@@ -1,7 +1,7 @@
+// The health check records that `reeve checks -json` prints.
+
 import * as s from './schema.ts';
 import { VERDICTS } from './service.ts';
-
-/** The health check records that `reeve checks -json` prints. */
 
 export const CHECK_KINDS = ['command', 'http', 'tcp', 'unit'] as const;
 export type CheckKind = (typeof CHECK_KINDS)[number];

@@ -1,9 +1,9 @@
+// Defines the tags that members use to announce duties. Also defines the records that `reeve duty list -json` prints.
+
 import { FNV_OFFSET, hashName } from '../base/name-hash.ts';
 import type { MemberInfo } from '../events/event.ts';
 import { HEALTH_PROBLEM } from './health.ts';
 import * as s from './schema.ts';
-
-/** Defines the tags that members use to announce duties. Also defines the records that `reeve duty list -json` prints. */
 
 /**
  * The tag that lists a member's duties as `name:weight:flags:voters:address`, such as `nightly,vip:3:l:1x8f2k`. Trailing parts

@@ -1,7 +1,7 @@
+// The results that `reeve event -wait` and `-results` show.
+
 import { CALLERS } from './handlers.ts';
 import * as s from './schema.ts';
-
-/** The results that `reeve event -wait` and `-results` show. */
 
 export const EVENT_RESULTS = [
   'succeeded',

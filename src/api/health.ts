@@ -1,7 +1,7 @@
+// The health and member records that `reeve health -json` and the HTTP server return.
+
 import { type MemberStatus, VIEW_STATUSES } from '../events/event.ts';
 import * as s from './schema.ts';
-
-/** The health and member records that `reeve health -json` and the HTTP server return. */
 
 const PROBLEM_FIELDS = {
   /** A short machine-readable category of the problem, such as `peers` or `renderer`. */

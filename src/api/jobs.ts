@@ -1,6 +1,6 @@
-import * as s from './schema.ts';
+// Jobs, their runs, and the records that `reeve job -json` prints (docs/protocol/jobs.md).
 
-/** Jobs, their runs, and the records that `reeve job -json` prints (docs/protocol/jobs.md). */
+import * as s from './schema.ts';
 
 /** The tag that lists the jobs that a member declares. */
 export const JOBS_TAG = 'reeve.jobs';

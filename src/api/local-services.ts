@@ -1,7 +1,7 @@
+// Requests and records for the services of the agent's own host: registration and maintenance.
+
 import { MAINT_RECORD } from './maintenance.ts';
 import * as s from './schema.ts';
-
-/** Requests and records for the services of the agent's own host: registration and maintenance. */
 
 /** A request to register a service at run time. An absent field has the same default as in the configuration. */
 export const REGISTER_REQUEST = s.request({

@@ -1,6 +1,6 @@
-import * as s from './schema.ts';
+// Maintenance requests and records. `reeve maint -json` prints the record.
 
-/** Maintenance requests and records. `reeve maint -json` prints the record. */
+import * as s from './schema.ts';
 
 /** The query that asks another member to start or end maintenance. The query's payload is a `MaintRequest` as JSON. */
 export const MAINT_QUERY = 'reeve:maint';

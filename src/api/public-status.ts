@@ -1,14 +1,12 @@
+// The public status of checks, handlers, renderers and job runs. The HTTP server shows this status to any client that
+// may list members. Commands and their output are omitted, because they may contain passwords.
+
 import { CHECK_KINDS, type CheckRecord } from './checks.ts';
 import { type HandlerRecord, moduleOf, shortNames } from './handlers.ts';
 import { ROLLOUT, type RunStatus, SUMMARY_FIELDS, TARGET_RECORD } from './jobs.ts';
 import { LEFT_OUT, REJECTED, type RendererRecord, withoutOutput } from './renderers.ts';
 import * as s from './schema.ts';
 import { VERDICTS } from './service.ts';
-
-/**
- * The public status of checks, handlers, renderers and job runs. The HTTP server shows this status to any client that
- * may list members. Commands and their output are omitted, because they may contain passwords.
- */
 
 /** The last run of a handler or renderer. */
 export const LAST_RUN = s.object({ at: s.time, ok: s.flag, duration_ms: s.optional(s.number) });

@@ -1,9 +1,7 @@
-import * as v from 'valibot';
+// The valibot schemas that declare the API. This module defines its own types for the schemas, because the published
+// .d.ts files must not import valibot. Users do not have valibot installed, because reeve bundles it.
 
-/**
- * The valibot schemas that declare the API. This module defines its own types for the schemas, because the published
- * .d.ts files must not import valibot. Users do not have valibot installed, because reeve bundles it.
- */
+import * as v from 'valibot';
 
 export interface Schema<T = unknown, Kind extends string = string> {
   readonly type: Kind;

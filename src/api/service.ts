@@ -1,9 +1,7 @@
-import type { MemberInfo } from '../events/event.ts';
+// Members announce their service status with these tags. The tags are ordinary tags, so any node, including a Serf
+// agent, can set them.
 
-/**
- * Members announce their service status with these tags. The tags are ordinary tags, so any node, including a Serf
- * agent, can set them.
- */
+import type { MemberInfo } from '../events/event.ts';
 
 /** The tag whose value is a `Verdict`. Only `failing` takes a member out of service. */
 export const HEALTH_TAG = 'health';

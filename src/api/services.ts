@@ -1,11 +1,11 @@
+// Services, their instances, and the records that `reeve services -json` prints (docs/protocol/services.md).
+
 import { ipBytes } from '../base/address.ts';
 import type { MemberInfo } from '../events/event.ts';
 import { isDutyTag } from './duties.ts';
 import { JOBS_TAG } from './jobs.ts';
 import * as s from './schema.ts';
 import { NEVER_PASSED_TAG } from './service.ts';
-
-/** Services, their instances, and the records that `reeve services -json` prints (docs/protocol/services.md). */
 
 /** The tag that holds the digest of a member's service definitions and the health of each service. */
 export const SERVICES_TAG = 'reeve.services';

@@ -1,6 +1,6 @@
-import * as s from './schema.ts';
+// Cluster settings, and the records that `reeve setting -json` prints (docs/settings.md).
 
-/** Cluster settings, and the records that `reeve setting -json` prints (docs/settings.md). */
+import * as s from './schema.ts';
 
 export const MAX_SETTINGS = 1_024;
 /** The maximum total size of all keys and values, in bytes of UTF-8. */

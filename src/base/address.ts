@@ -1,6 +1,6 @@
-import type { Address } from './machine.ts';
+// Converts IP addresses between raw bytes, as peers gossip them, and canonical text.
 
-/** Converts IP addresses between raw bytes, as peers gossip them, and canonical text. */
+import type { Address } from './machine.ts';
 
 const MAPPED_PREFIX = 12;
 const MAX_PORT = 65_535;

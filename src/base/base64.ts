@@ -1,6 +1,6 @@
-import { CodedError } from './errors.ts';
+// Strict base64 with Go's error messages, so that keys are accepted and rejected exactly as in Serf.
 
-/** Strict base64 with Go's error messages, so that keys are accepted and rejected exactly as in Serf. */
+import { CodedError } from './errors.ts';
 
 const ALPHABET = 'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/';
 const PAD = '=';

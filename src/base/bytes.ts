@@ -1,4 +1,4 @@
-/** Byte helpers, including lossless conversion of invalid UTF-8 to strings and back. */
+// Byte helpers, including lossless conversion of invalid UTF-8 to strings and back.
 
 /** A shared empty array; never written to. */
 export const NO_BYTES = new Uint8Array(0);

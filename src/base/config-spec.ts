@@ -1,6 +1,6 @@
-import { parseDuration } from './duration.ts';
+// Types that describe configuration keys and the fields of named blocks, such as handlers.
 
-/** Types that describe configuration keys and the fields of named blocks, such as handlers. */
+import { parseDuration } from './duration.ts';
 
 /** The type of a value. Numbers outside `min` and `max`, and strings not in `choices`, are rejected. */
 export type ValueType =

@@ -1,6 +1,6 @@
-import { CodedError } from './errors.ts';
+// The types and limits of the direct channel between two reeve agents (docs/protocol/direct.md).
 
-/** The types and limits of the direct channel between two reeve agents (docs/protocol/direct.md). */
+import { CodedError } from './errors.ts';
 
 /** The maximum payload size for `send`. A payload of this size and its headers fit in one datagram. */
 export const MAX_DIRECT_MESSAGE_BYTES = 1_024;

@@ -1,9 +1,7 @@
-import { CodedError } from './errors.ts';
+// Durations in Go's format (`300ms`, `1m30s`, `1.5h`), which Serf's flags and files use. The internal unit is
+// milliseconds.
 
-/**
- * Durations in Go's format (`300ms`, `1m30s`, `1.5h`), which Serf's flags and files use. The internal unit is
- * milliseconds.
- */
+import { CodedError } from './errors.ts';
 
 const UNIT_MS = {
   ns: 1e-6,

@@ -1,6 +1,6 @@
-import { plural } from './text.ts';
+// Human-readable durations and lists.
 
-/** Human-readable durations and lists. */
+import { plural } from './text.ts';
 
 const SECOND = 1_000;
 const MINUTE = 60 * SECOND;

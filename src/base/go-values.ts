@@ -1,6 +1,6 @@
-import { FixableError } from './message.ts';
+// Parses booleans and integers like Go's `strconv`, which Serf uses for flags, and `key=value` words. See also duration.ts.
 
-/** Parses booleans and integers like Go's `strconv`, which Serf uses for flags, and `key=value` words. See also duration.ts. */
+import { FixableError } from './message.ts';
 
 /** Parses `1`, `t`, `true` and Go's other booleans. Returns undefined for anything else. */
 export function parseBool(text: string): boolean | undefined {

@@ -1,6 +1,6 @@
-import { CodedError } from './errors.ts';
+// Parses `host:port` with the rules and error messages of Go's `net` package.
 
-/** Parses `host:port` with the rules and error messages of Go's `net` package. */
+import { CodedError } from './errors.ts';
 
 export const MAX_PORT = 65_535;
 

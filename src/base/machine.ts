@@ -1,4 +1,4 @@
-/** The contract between the synchronous protocol core and the host that provides its I/O and clock. */
+// The contract between the synchronous protocol core and the host that provides its I/O and clock.
 
 /** Fractional milliseconds on a monotonic clock. Times from different nodes are not comparable. */
 export type Millis = number;

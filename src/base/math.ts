@@ -1,9 +1,7 @@
-/**
- * Deterministic transcendental functions for the core. JavaScript leaves the last bits of `Math.log` and similar
- * functions to the engine, so one seed could produce different runs on different Node.js versions. These functions use
- * only IEEE 754 addition, subtraction, multiplication and division, which give the same bits everywhere. The logarithm
- * of an integer power of its base is an exact integer.
- */
+// Deterministic transcendental functions for the core. JavaScript leaves the last bits of `Math.log` and similar
+// functions to the engine, so one seed could produce different runs on different Node.js versions. These functions use
+// only IEEE 754 addition, subtraction, multiplication and division, which give the same bits everywhere. The logarithm
+// of an integer power of its base is an exact integer.
 
 const LN2_HIGH = 0.6931471803691238;
 const LN2_LOW = 1.9082149292705877e-10;

@@ -1,4 +1,4 @@
-/** The layout of errors and warnings: the problem with its consequence, and then each fix. See CONTRIBUTING.md. */
+// The layout of errors and warnings: the problem with its consequence, and then each fix. See CONTRIBUTING.md.
 
 import { CodedError, messageOf } from './errors.ts';
 import { printable } from './terminal-escape.ts';

@@ -1,4 +1,4 @@
-/** Name hashing for large tables: FNV-1a with the MurmurHash3 finalizer, both public domain. */
+// Name hashing for large tables: FNV-1a with the MurmurHash3 finalizer, both public domain.
 
 /** The FNV-1a offset basis, for use as a fixed seed. */
 export const FNV_OFFSET = 0x811c_9dc5;

@@ -1,4 +1,4 @@
-/** Requests that applications, RPC clients and the agent make to a cluster. */
+// Requests that applications, RPC clients and the agent make to a cluster.
 
 /**
  * The conditions that can end a query: its deadline, acknowledgements from all targets, or responses from all targets.

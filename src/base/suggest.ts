@@ -1,4 +1,4 @@
-/** Suggests the closest known word for a mistyped one. */
+// Suggests the closest known word for a mistyped one.
 
 /**
  * Words longer than this limit are not compared. The cost of a comparison is quadratic, and such long words are

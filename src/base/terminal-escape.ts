@@ -1,8 +1,6 @@
-/**
- * Makes text from peers (names, tags, responses, errors) safe for a terminal. Control characters can change the window
- * title, clear the screen or hide lines. Bidirectional marks can reverse text. Both kinds of character are shown as
- * escape sequences.
- */
+// Makes text from peers (names, tags, responses, errors) safe for a terminal. Control characters can change the window
+// title, clear the screen or hide lines. Bidirectional marks can reverse text. Both kinds of character are shown as
+// escape sequences.
 
 // The regular expressions are created inside the functions, because compiling their Unicode classes at load time would
 // slow down every start.

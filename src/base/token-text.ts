@@ -1,4 +1,4 @@
-/** Recognizes join tokens in free text, so that no message or log shows one, even if it is cut or mistyped. */
+// Recognizes join tokens in free text, so that no message or log shows one, even if it is cut or mistyped.
 
 /** A word with a token's prefix, or a word that is long enough to hold most of a key. */
 const CANDIDATES = /reeve\d+-[\w-]{8,}|[\w-]{40,}/gi;

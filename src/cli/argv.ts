@@ -1,12 +1,10 @@
+// Translates Serf-style command lines for yargs. Go's `flag` package treats `-name x`, `-name=x` and `--name x` alike.
+// yargs would read `-name x` as four single-letter flags and an argument.
+
 import parser from 'yargs-parser';
 import { parseBool, parseInteger } from '../base/go-values.ts';
 import { type Arguments, failure, usageError } from './command.ts';
 import type { Flag, FlagTable, GivenFlag } from './flags.ts';
-
-/**
- * Translates Serf-style command lines for yargs. Go's `flag` package treats `-name x`, `-name=x` and `--name x` alike.
- * yargs would read `-name x` as four single-letter flags and an argument.
- */
 
 /** A command line, split into flags and arguments. Neither the flag values nor the arguments are validated yet. */
 export interface SplitLine {

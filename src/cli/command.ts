@@ -1,3 +1,5 @@
+// The `Command` interface and helpers shared by all commands.
+
 import type { Readable } from 'node:stream';
 import type { AgentClient } from '../servers/rpc/client/client.ts';
 import type { Environment } from '../system/programs/programs.ts';
@@ -9,8 +11,6 @@ import type { Screen } from './screen.ts';
 export { failure, usageError } from '../base/errors.ts';
 export { explained } from '../servers/rpc/client/advice.ts';
 export type { AgentClient };
-
-/** The `Command` interface and helpers shared by all commands. */
 
 /** A yargs command module with examples. The module's handler also gets a `CommandContext`. */
 export interface Command<F extends FlagTable = FlagTable> {

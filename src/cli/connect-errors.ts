@@ -1,4 +1,4 @@
-/** Explains why a command cannot connect to its agent. */
+// Explains why a command cannot connect to its agent.
 
 import { messageOf } from '../base/errors.ts';
 import { FixableError, type Message, uncapitalized } from '../base/message.ts';

@@ -1,7 +1,7 @@
+// Formats JSON so that the output matches Serf's byte for byte (agent.md 15.3).
+
 import { isUtf8 } from 'node:buffer';
 import { asBuffer, bytesOfText, textOfBytes } from '../base/bytes.ts';
-
-/** Formats JSON so that the output matches Serf's byte for byte (agent.md 15.3). */
 
 /** A value to print as JSON. As in Go, objects (structs) keep their field order, and maps are sorted by key. */
 export type Json =

@@ -1,7 +1,7 @@
+// Decides whether a word such as `-h` or `-v` asks for information, or is a value that only looks like a flag.
+
 import { splitLine } from './argv.ts';
 import { type Command, usageError } from './command.ts';
-
-/** Decides whether a word such as `-h` or `-v` asks for information, or is a value that only looks like a flag. */
 
 export const HELP_ARGS = ['-h', '-help', '--help'];
 export const VERSION_ARGS = ['-v', '--version'];

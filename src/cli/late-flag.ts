@@ -1,3 +1,5 @@
+// Detects a flag after the name of an event or a query, where Serf's syntax makes it the payload.
+
 import { givesAdvice } from '../base/message.ts';
 import type { MemberInfo } from '../events/event.ts';
 import { flagOf, splitLine } from './argv.ts';
@@ -5,8 +7,6 @@ import { type CommandContext, failure, usageError, withAgent } from './command.t
 import { type FlagTable, type FlagValues, RPC_FLAGS } from './flags.ts';
 import { type Mistake, retyped, shownWords, type TypedLine, warnOfMistakes } from './likely-mistake.ts';
 import { printable } from './style.ts';
-
-/** Detects a flag after the name of an event or a query, where Serf's syntax makes it the payload. */
 
 const FILTERS = ['node', 'tag'];
 

@@ -1,9 +1,9 @@
+// Tables and wrapped text. Cells and words may be coloured.
+
 import { wrapWords } from '../base/wrap.ts';
 import type { Screen } from './screen.ts';
 import type { Palette } from './style.ts';
 import { cells, unbroken } from './style.ts';
-
-/** Tables and wrapped text. Cells and words may be coloured. */
 
 /** The space between two columns. */
 export const GAP = '  ';

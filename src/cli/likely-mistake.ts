@@ -1,3 +1,5 @@
+// The rule for a valid command line that probably means something else. Scripts rely on it, so it is never refused.
+
 import { listed } from '../base/format.ts';
 import { givesAdvice } from '../base/message.ts';
 import { shellWord } from '../base/text.ts';
@@ -6,8 +8,6 @@ import { sleep } from '../system/timers.ts';
 import type { CommandContext } from './command.ts';
 import { type GivenFlag, RPC_FLAGS } from './flags.ts';
 import { printable } from './style.ts';
-
-/** The rule for a valid command line that probably means something else. Scripts rely on it, so it is never refused. */
 
 const COUNTDOWN_SECONDS = 10;
 

@@ -1,6 +1,6 @@
-import type { LamportTime } from '../base/lamport-time.ts';
+// The events that a node delivers to handlers, RPC streams and library users.
 
-/** The events that a node delivers to handlers, RPC streams and library users. */
+import type { LamportTime } from '../base/lamport-time.ts';
 
 /** The possible member statuses. The index of a status in this list is the number that Serf uses for that status. */
 export const MEMBER_STATUSES = ['none', 'alive', 'leaving', 'left', 'failed'] as const;

@@ -1,11 +1,11 @@
+// The JSON form of the applied entries in the saved guard state. Service instances are grouped by member.
+
 import * as s from '../api/schema.ts';
 import { SERVICE_INSTANCE, type ServiceInstance } from '../api/services.ts';
 import { ipBytes, ipText } from '../base/address.ts';
 import { NO_BYTES } from '../base/bytes.ts';
 import { MEMBER_STATUSES } from '../events/event.ts';
 import { instanceEntry, nodeOf, type ViewEntry } from '../view-policy/entries.ts';
-
-/** The JSON form of the applied entries in the saved guard state. Service instances are grouped by member. */
 
 export const SAVED_HOST = s.object({
   /** Set if the member itself is the entry. 0.3.0 ignores such a host, because it has no instances. */

@@ -1,11 +1,11 @@
+// Validates a rendered file by running the program that normally reads the file.
+
 import { accessSync, constants, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { delimiter, isAbsolute, join } from 'node:path';
 import { runCommand } from '../features/render/file/command.ts';
 import { recipeText } from './files.ts';
 import type { Recipe } from './recipe.ts';
-
-/** Validates a rendered file by running the program that normally reads the file. */
 
 const CHECK_TIMEOUT_MS = 30_000;
 

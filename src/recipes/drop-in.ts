@@ -1,3 +1,5 @@
+// Builds the systemd drop-in that grants the access that a recipe needs and the unit lacks.
+
 import { statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { UnitAccess } from '../system/systemd/unit-access.ts';
@@ -6,8 +8,6 @@ import { DROP_IN_DIRECTORY, directiveLines } from '../system/systemd/unit-sandbo
 import { type Choice, optionValues, serviceDirectives } from './options.ts';
 import { realTarget } from './real-target.ts';
 import type { Recipe } from './recipe.ts';
-
-/** Builds the systemd drop-in that grants the access that a recipe needs and the unit lacks. */
 
 const HEADER = '# The recipe ';
 

@@ -1,3 +1,6 @@
+// A recipe's test cases. Each case is a file `fixtures/NAME.json`, with `NAME.before` and `NAME.expected` in the same
+// directory.
+
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { SettingValues } from '../api/settings.ts';
@@ -11,11 +14,6 @@ import { isSidecarFile } from '../system/files/read-text.ts';
 import type { InstanceSource } from '../view-policy/view.ts';
 import type { Choice } from './options.ts';
 import type { Recipe } from './recipe.ts';
-
-/**
- * A recipe's test cases. Each case is a file `fixtures/NAME.json`, with `NAME.before` and `NAME.expected` in the same
- * directory.
- */
 
 /** The fixtures that every recipe except a duty recipe must have. */
 export const REQUIRED_FIXTURES: readonly string[] = [

@@ -1,3 +1,5 @@
+// Installs a recipe in a configuration directory.
+
 import { existsSync, mkdirSync, readFileSync, rmSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { CodedError, messageOf } from '../base/errors.ts';
@@ -9,8 +11,6 @@ import { recipeFile } from './files.ts';
 import { type Choice, fragmentOf, installedPath, optionValues } from './options.ts';
 import type { JsonObject, JsonValue, Recipe } from './recipe.ts';
 import { digest, type Installed, readRecord, recordPath, recordText } from './record.ts';
-
-/** Installs a recipe in a configuration directory. */
 
 export type InstallState =
   | 'new'

@@ -1,10 +1,10 @@
+// Turns an operator's choices into the configuration of a recipe.
+
 import { extname, join, resolve } from 'node:path';
 import { CodedError } from '../base/errors.ts';
 import { nearest } from '../base/suggest.ts';
 import { GRAMMARS, type Grammar, grammarOf } from '../features/render/template/grammar.ts';
 import type { JsonObject, JsonValue, Recipe, RecipeOption, RequiredProgram } from './recipe.ts';
-
-/** Turns an operator's choices into the configuration of a recipe. */
 
 /** An operator's choices: the option values, and the member tags to use instead of the recipe's default tags. */
 export interface Choice {

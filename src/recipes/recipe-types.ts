@@ -1,6 +1,6 @@
-import type { MemberStatus } from '../events/event.ts';
+// The parsed form of a recipe's `recipe.json`.
 
-/** The parsed form of a recipe's `recipe.json`. */
+import type { MemberStatus } from '../events/event.ts';
 
 export type JsonValue =
   | string

@@ -1,3 +1,5 @@
+// A recipe is a folder of plain files that sets up one renderer, handler or duty.
+
 import { basename, extname, join } from 'node:path';
 import { CodedError, messageOf } from '../base/errors.ts';
 import { nearest } from '../base/suggest.ts';
@@ -14,8 +16,6 @@ import type {
 } from './recipe-types.ts';
 
 export type * from './recipe-types.ts';
-
-/** A recipe is a folder of plain files that sets up one renderer, handler or duty. */
 
 /** The file that makes a folder a recipe. */
 export const RECIPE_FILE = 'recipe.json';

@@ -1,3 +1,5 @@
+// The record of a `recipe add`: the recipe, the chosen options, and the hashes of the written files.
+
 import { createHash } from 'node:crypto';
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -7,8 +9,6 @@ import { decodeText } from '../system/files/decode-text.ts';
 import { isSidecarFile } from '../system/files/read-text.ts';
 import { STATE_VERSION, versionOf } from '../system/files/state-file.ts';
 import type { Choice } from './options.ts';
-
-/** The record of a `recipe add`: the recipe, the chosen options, and the hashes of the written files. */
 
 /**
  * The file extension of install records. The extension differs from `.json`, so that the agent does not load the

@@ -1,3 +1,5 @@
+// Removes a recipe from a configuration directory.
+
 import { existsSync, readFileSync, unlinkSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { join } from 'node:path';
@@ -26,8 +28,6 @@ import type { Environment } from '../system/programs/programs.ts';
 import { findProgram } from './checker.ts';
 import { writeError } from './install.ts';
 import { editedFiles, type Installed, recordPath } from './record.ts';
-
-/** Removes a recipe from a configuration directory. */
 
 export interface RemovalPlan {
   /** The files in the order in which they are removed. The configuration file is removed first. */

@@ -1,10 +1,8 @@
+// Validates the library's arguments at run time, because callers in plain JavaScript have no type checks. If a value of
+// the wrong type reached the state machine, the value would look like a broken invariant and the node would shut down.
+
 import { CodedError } from '../base/errors.ts';
 import { KEY_ACTIONS, type KeyRequest, plainQuery, QUERY_ENDS, type QueryParams } from '../base/requests.ts';
-
-/**
- * Validates the library's arguments at run time, because callers in plain JavaScript have no type checks. If a value of
- * the wrong type reached the state machine, the value would look like a broken invariant and the node would shut down.
- */
 
 /** @throws CodedError `ERR_ARGUMENT` if `value` is not a string */
 export function text(what: string, value: string): string {

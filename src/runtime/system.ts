@@ -1,8 +1,8 @@
+// The real clock and source of randomness.
+
 import { randomFillSync } from 'node:crypto';
 import type { Millis } from '../base/machine.ts';
 import type { Random } from '../base/random.ts';
-
-/** The real clock and source of randomness. */
 
 export type Clock = () => Millis;
 

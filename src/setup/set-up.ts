@@ -1,3 +1,5 @@
+// The steps that `init` and `join` share: gather the facts, plan, write the files, and start the service.
+
 import { accessSync, constants, lchownSync, mkdirSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { writeKeyringFile } from '../agent/config/files/keyring-file.ts';
@@ -30,8 +32,6 @@ import { hasMoved, type Step } from './plan/decide.ts';
 import { refuseOtherCluster } from './plan/keys.ts';
 import { type Plan, planSetup } from './plan/plan.ts';
 import type { SetupRequest } from './request.ts';
-
-/** The steps that `init` and `join` share: gather the facts, plan, write the files, and start the service. */
 
 const LOCK_NAME = '.setup.lock';
 const MAX_LOCK_WAIT_MS = 60_000;

@@ -1,6 +1,6 @@
-import type { Millis } from '../base/machine.ts';
+// Observations about the health of members, recorded so that `reeve why` can explain failures.
 
-/** Observations about the health of members, recorded so that `reeve why` can explain failures. */
+import type { Millis } from '../base/machine.ts';
 
 /** The details of a failed probe. */
 export interface Unanswered {

@@ -1,3 +1,5 @@
+// Timeouts and limits that scale with the cluster size N, which includes this node and dead and left members.
+
 import { log2, log10 } from '../base/math.ts';
 import { type SwimConfig, usesEagerPush } from './config.ts';
 
@@ -6,8 +8,6 @@ import { type SwimConfig, usesEagerPush } from './config.ts';
  * transmissions.
  */
 const KEPT_FOR_ROUNDS = 2;
-
-/** Timeouts and limits that scale with the cluster size N, which includes this node and dead and left members. */
 
 /** Returns how many times one node sends a broadcast: mult · ⌈log10(N+1)⌉ (memberlist.md 4.6). */
 export function retransmitLimit(mult: number, n: number): number {

@@ -1,6 +1,6 @@
-import type { DirectMessages } from '../base/direct.ts';
+// The asynchronous interface through which features use the direct channel (docs/protocol/direct.md).
 
-/** The asynchronous interface through which features use the direct channel (docs/protocol/direct.md). */
+import type { DirectMessages } from '../base/direct.ts';
 
 export interface DirectCallOptions {
   /** The timeout, at most 10 minutes. Time spent waiting for a connection slot counts towards the timeout. */

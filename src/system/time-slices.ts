@@ -1,4 +1,4 @@
-/** Cooperative scheduling for long computations, so that gossip continues while such a computation runs. */
+// Cooperative scheduling for long computations, so that gossip continues while such a computation runs.
 
 /** A computation that yields wherever it may be interrupted. */
 export type Steps<T> = Generator<void, T, void>;

@@ -1,10 +1,8 @@
-import * as waits from './waits.ts';
+// All of the agent's timers are created here. Node.js stores a timer's milliseconds in 31 bits, so a timer longer than
+// 24.8 days fires after one millisecond. Operators can configure longer durations, such as `720h`, for any key. This
+// module therefore splits waits that exceed the Node.js limit into equal parts.
 
-/**
- * All of the agent's timers are created here. Node.js stores a timer's milliseconds in 31 bits, so a timer longer than
- * 24.8 days fires after one millisecond. Operators can configure longer durations, such as `720h`, for any key. This
- * module therefore splits waits that exceed the Node.js limit into equal parts.
- */
+import * as waits from './waits.ts';
 
 /** The longest delay that a single Node.js timer supports. */
 const MAX_TIMER_MS = 2 ** 31 - 1;

@@ -1,10 +1,10 @@
+// The fields that control when `state` handlers and renderers act.
+
 import type { BlockFields, Decoded } from '../base/config-spec.ts';
 import { CodedError } from '../base/errors.ts';
 import type { Amount } from './config.ts';
 import type { ActingRules } from './types.ts';
 import { SELF_RULES, SERVICE_RULES } from './view.ts';
-
-/** The fields that control when `state` handlers and renderers act. */
 
 const FLAP_FIELDS = {
   threshold: {

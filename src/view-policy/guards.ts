@@ -1,8 +1,8 @@
+// The conditions of the guards. `GuardEvaluator` decides which entries a violated condition keeps.
+
 import { plural } from '../base/text.ts';
 import type { Amount, GuardConfig } from './config.ts';
 import type { Selection } from './view.ts';
-
-/** The conditions of the guards. `GuardEvaluator` decides which entries a violated condition keeps. */
 
 /** The names of the guards. Each name is the guard's configuration key. */
 export type GuardName =

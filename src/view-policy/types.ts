@@ -1,3 +1,5 @@
+// The input and output types of `UpdateScheduler`.
+
 import type { LeftOut } from '../api/renderers.ts';
 import type { ServiceCatalog } from '../api/services.ts';
 import type { SettingsSource } from '../api/settings.ts';
@@ -10,8 +12,6 @@ import type { Hold } from './guards.ts';
 import type { Span } from './presence.ts';
 import type { ReachabilitySweep } from './reachability.ts';
 import type { View, ViewChange, ViewFilter } from './view.ts';
-
-/** The input and output types of `UpdateScheduler`. */
 
 export type ActionReason = 'start' | 'change' | 'reload' | 'resync' | 'retry' | 'approve';
 

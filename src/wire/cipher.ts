@@ -1,12 +1,10 @@
+// Encrypts and decrypts AES-GCM blocks. A block consists of a version, a nonce, the ciphertext and a tag (memberlist.md
+// 1.8).
+
 import { createCipheriv, createDecipheriv } from 'node:crypto';
 import { assert } from '../base/assert.ts';
 import { WireError } from '../base/errors.ts';
 import type { Random } from '../base/random.ts';
-
-/**
- * Encrypts and decrypts AES-GCM blocks. A block consists of a version, a nonce, the ciphertext and a tag (memberlist.md
- * 1.8).
- */
 
 /**
  * The encryption format. Version 0 pads the plaintext (PKCS#7) and version 1 does not. This node can always decrypt

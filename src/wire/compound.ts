@@ -1,8 +1,8 @@
+// Compound messages, which pack several messages into one datagram (memberlist.md 1.5).
+
 import { assert } from '../base/assert.ts';
 import { WireError } from '../base/errors.ts';
 import { MessageType } from './message-type.ts';
-
-/** Compound messages, which pack several messages into one datagram (memberlist.md 1.5). */
 
 /**
  * The maximum number of parts that this node sends in one compound message. Versions of memberlist before 0.2.4 misread

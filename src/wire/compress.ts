@@ -1,10 +1,10 @@
+// The `compress` message, which wraps another message in LZW compression (memberlist.md 1.6).
+
 import { NO_BYTES } from '../base/bytes.ts';
 import { WireError } from '../base/errors.ts';
 import { lzwDecode, lzwEncode } from './lzw.ts';
 import { MessageType } from './message-type.ts';
 import { bytes, decode, encode, structOf, u8 } from './msgpack.ts';
-
-/** The `compress` message, which wraps another message in LZW compression (memberlist.md 1.6). */
 
 /** The maximum decompressed size of a datagram. The limit is far above the size that any peer sends. */
 export const MAX_PACKET_PLAINTEXT = 1024 * 1024;

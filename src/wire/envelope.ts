@@ -1,3 +1,5 @@
+// The optional layers around a message: label(encrypt(crc(compress(message)))) (memberlist.md 1.10).
+
 import { crc32 } from 'node:zlib';
 import { copyBytes, equalBytes } from '../base/bytes.ts';
 import { WireError } from '../base/errors.ts';
@@ -14,8 +16,6 @@ import { compressMessage } from './compress.ts';
 import type { Keyring } from './keyring.ts';
 import { encodeLabelHeader, findLabel, labelOverhead } from './label.ts';
 import { MessageType } from './message-type.ts';
-
-/** The optional layers around a message: label(encrypt(crc(compress(message)))) (memberlist.md 1.10). */
 
 /**
  * The options for wrapping outgoing messages and for validating incoming messages. The keyring is read again for every

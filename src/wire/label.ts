@@ -1,12 +1,10 @@
+// Encodes and parses the cluster label. The label is a plaintext prefix that separates the traffic of different
+// clusters (memberlist.md 1.9).
+
 import { assert } from '../base/assert.ts';
 import { NO_BYTES } from '../base/bytes.ts';
 import { WireError } from '../base/errors.ts';
 import { MessageType } from './message-type.ts';
-
-/**
- * Encodes and parses the cluster label. The label is a plaintext prefix that separates the traffic of different
- * clusters (memberlist.md 1.9).
- */
 
 /** The label's length must fit in one byte. */
 export const MAX_LABEL_BYTES = 255;

@@ -1,10 +1,8 @@
-import { WireError } from '../base/errors.ts';
+// Implements the LZW variant of Go's compress/lzw (memberlist.md 1.6). Codes are packed with the least significant bit
+// first, literals have eight bits, and the "early change" of the code width is not used. The encoder's output is
+// bit-identical to Go's.
 
-/**
- * Implements the LZW variant of Go's compress/lzw (memberlist.md 1.6). Codes are packed with the least significant bit
- * first, literals have eight bits, and the "early change" of the code width is not used. The encoder's output is
- * bit-identical to Go's.
- */
+import { WireError } from '../base/errors.ts';
 
 const CLEAR = 256;
 const END = 257;

@@ -1,18 +1,16 @@
+// Encodes and decodes the msgpack dialect that gossip uses. Each message is defined by a `struct` table, which gives
+// each field's key on the wire and the field's kind. The encoder and the decoder use the same table (memberlist.md
+// 1.2-1.4, serf.md 1).
+//
+//     const join = struct<JoinIntent>({ ltime: ['LTime', u64], node: ['Node', text] });
+//     encode(join, { ltime: 3, node: 'a' }, MessageType.join);
+//     decode(join, bytes, 1);
+
 import { equalBytes, NO_BYTES } from '../base/bytes.ts';
 import { WireError } from '../base/errors.ts';
 import type { LamportTime } from '../base/lamport-time.ts';
 import { Reader } from './msgpack-reader.ts';
 import { Writer } from './msgpack-writer.ts';
-
-/**
- * Encodes and decodes the msgpack dialect that gossip uses. Each message is defined by a `struct` table, which gives
- * each field's key on the wire and the field's kind. The encoder and the decoder use the same table (memberlist.md
- * 1.2-1.4, serf.md 1).
- *
- *     const join = struct<JoinIntent>({ ltime: ['LTime', u64], node: ['Node', text] });
- *     encode(join, { ltime: 3, node: 'a' }, MessageType.join);
- *     decode(join, bytes, 1);
- */
 
 export interface Kind<T> {
   /** The value of an absent or nil field. */

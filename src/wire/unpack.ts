@@ -1,9 +1,9 @@
+// Unpacks compound and compressed datagrams into plain messages (memberlist.md 1.5, 1.6, 1.10).
+
 import { WireError } from '../base/errors.ts';
 import { decodeCompound } from './compound.ts';
 import { decompressMessage, MAX_PACKET_PLAINTEXT } from './compress.ts';
 import { MessageType } from './message-type.ts';
-
-/** Unpacks compound and compressed datagrams into plain messages (memberlist.md 1.5, 1.6, 1.10). */
 
 /**
  * The maximum nesting depth. The deepest nesting that peers produce is a compound message inside a `compress` message.

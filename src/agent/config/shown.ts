@@ -1,3 +1,5 @@
+// Formats configuration values as they would appear in a file, with secrets masked.
+
 import {
   type Block,
   type BlockField,
@@ -9,8 +11,6 @@ import { formatDuration } from '../../base/duration.ts';
 import { maskedUrl } from '../../features/checks/config-http.ts';
 import type { ConfigValue } from './read/merge.ts';
 import { type ConfigKey, specOf } from './table/table.ts';
-
-/** Formats configuration values as they would appear in a file, with secrets masked. */
 
 export type ShownValue =
   | string

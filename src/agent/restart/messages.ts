@@ -1,3 +1,7 @@
+// The messages between the old and the new process, in this order: `validated`, `start`, `binding`, `released` and
+// `running`. The two processes may be different releases, so fields may be added but never changed.
+// If they have agreed on it with `claimsRpc` and `holdsRpc`, `binding-rpc` and a second `released` precede `running`.
+
 import type { RestartRecord } from '../../api/restart.ts';
 import { hostPort } from '../../base/address.ts';
 import type { Address } from '../../base/machine.ts';
@@ -5,12 +9,6 @@ import type { NextConfig } from '../../feature-api/feature.ts';
 import type { ResumeState } from '../../serf/config.ts';
 import type { RestartState } from '../../system/platform/stores.ts';
 import type { AgentConfig } from '../config/config.ts';
-
-/**
- * The messages between the old and the new process, in this order: `validated`, `start`, `binding`, `released` and
- * `running`. The two processes may be different releases, so fields may be added but never changed.
- * If they have agreed on it with `claimsRpc` and `holdsRpc`, `binding-rpc` and a second `released` precede `running`.
- */
 
 export type FromSuccessor =
   /** The new process has accepted the configuration, and has not opened anything yet. */

@@ -1,3 +1,5 @@
+// The steps that the new process performs during a restart.
+
 import { CodedError, messageOf } from '../../base/errors.ts';
 import { VERSION } from '../../base/release.ts';
 import { placementOf } from '../../features/duties/virtual-ips.ts';
@@ -5,8 +7,6 @@ import { type Clock, within } from '../../system/platform/clock.ts';
 import type { AgentConfig } from '../config/config.ts';
 import { type FromPredecessor, type FromSuccessor, type Handover, identityOf } from './messages.ts';
 import type { Partner } from './processes.ts';
-
-/** The steps that the new process performs during a restart. */
 
 /** How long to wait for the old process to release a port. If the old process crashed, the port is free. */
 const MAX_RELEASE_MS = 2_000;

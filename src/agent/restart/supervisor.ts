@@ -1,17 +1,15 @@
+// Node.js 20 cannot replace the program of a running process (exec). The PID must not change, because a terminal, a
+// service manager or a container watches that PID. The original process therefore stays as the supervisor. The
+// supervisor starts every later agent process as its own child, so repeated restarts do not build a chain of processes.
+//
+// The supervisor keeps running its old code after an upgrade. The messages below must therefore never change.
+
 import type { ChildProcess } from 'node:child_process';
 import { constants } from 'node:os';
 import { messageOf } from '../../base/errors.ts';
 import { signalChild } from '../../system/programs/groups.ts';
 import { exitOf, exitText, type ProgramExit } from '../../system/programs/programs.ts';
 import { within } from '../../system/timers.ts';
-
-/**
- * Node.js 20 cannot replace the program of a running process (exec). The PID must not change, because a terminal, a
- * service manager or a container watches that PID. The original process therefore stays as the supervisor. The
- * supervisor starts every later agent process as its own child, so repeated restarts do not build a chain of processes.
- *
- * The supervisor keeps running its old code after an upgrade. The messages below must therefore never change.
- */
 
 export type ToSupervisor =
   /** Starts a new agent process to replace the sender. Each of the two processes is then the other's partner. */

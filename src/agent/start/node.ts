@@ -1,3 +1,5 @@
+// Starts a node from a validated configuration, reporting failures with Serf's messages (agent.md 9.3).
+
 import { SERVICES_TAG } from '../../api/services.ts';
 import { CodedError } from '../../base/errors.ts';
 import { ephemeralTags } from '../../events/ephemeral.ts';
@@ -15,8 +17,6 @@ import type { AgentConfig } from '../config/config.ts';
 import { readKeyringFile } from '../config/files/keyring-file.ts';
 import { readTagsFile } from '../config/files/tags-file.ts';
 import { busyPortError, startError } from './start-error.ts';
-
-/** Starts a node from a validated configuration, reporting failures with Serf's messages (agent.md 9.3). */
 
 /** Event coalescing periods, the same as in every Serf agent (serf.md 15.3). */
 const COALESCE = {

@@ -1,4 +1,4 @@
-/** The errors of a failed start. Scripts and the journal get them in Serf's words, which begin with `prefix`. */
+// The errors of a failed start. Scripts and the journal get them in Serf's words, which begin with `prefix`.
 
 import { messageOf } from '../../base/errors.ts';
 import type { Address } from '../../base/machine.ts';

@@ -1,3 +1,5 @@
+// Keeps Serf's tags file and keyring file up to date. Neither is in the state directory, and each has Serf's format.
+
 import * as s from '../../api/schema.ts';
 import { decodeBase64, encodeBase64 } from '../../base/base64.ts';
 import type { Millis } from '../../base/machine.ts';
@@ -6,8 +8,6 @@ import type { Unsaved, WriteReport } from '../../system/platform/writer.ts';
 import { within } from '../../system/timers.ts';
 import { readKeyringFile, writeKeyringFile } from '../config/files/keyring-file.ts';
 import { readTagsFile, writeTagsFile } from '../config/files/tags-file.ts';
-
-/** Keeps Serf's tags file and keyring file up to date. Neither is in the state directory, and each has Serf's format. */
 
 type Tags = ReadonlyMap<string, string>;
 type Keys = readonly Uint8Array[];

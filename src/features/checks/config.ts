@@ -1,3 +1,5 @@
+// The `checks` configuration key: health checks for the services on this node.
+
 import { CHECK_KINDS, type CheckKind } from '../../api/checks.ts';
 import { isDutyTag } from '../../api/duties.ts';
 import { HEALTH_TAG, MAINT_TAG } from '../../api/service.ts';
@@ -18,8 +20,6 @@ import type { NamedProgram } from '../../system/scripts/spec.ts';
 import { HTTP_FIELDS, httpError, httpOptions, maskedUrl } from './config-http.ts';
 import type { CheckSpec, CheckTag } from './spec.ts';
 import { tagsOf } from './status.ts';
-
-/** The `checks` configuration key: health checks for the services on this node. */
 
 /**
  * The maximum number of checks. This limit also bounds the number of open sockets, because each HTTP or TCP check uses

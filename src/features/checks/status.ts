@@ -1,8 +1,8 @@
+// Derives verdicts and tags from individual probe results.
+
 import { VERDICTS, type Verdict } from '../../api/service.ts';
 import type { Millis } from '../../base/machine.ts';
 import type { CheckSpec, CheckTag } from './spec.ts';
-
-/** Derives verdicts and tags from individual probe results. */
 
 /**
  * A service counts as flapping if it fails again within this time. A flapping service needs more passing probes to

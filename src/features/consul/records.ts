@@ -1,10 +1,10 @@
+// The JSON objects of Consul's API, with the fields of Consul 1.7.
+
 import { HEALTH_TAG, MAINT_TAG } from '../../api/service.ts';
 import type { InstanceStatus } from '../../api/services.ts';
 import { hostPort } from '../../base/address.ts';
 import type { MemberInfo, MemberStatus } from '../../events/event.ts';
 import { type CatalogNode, type Entry, nodeOf } from './snapshot.ts';
-
-/** The JSON objects of Consul's API, with the fields of Consul 1.7. */
 
 /** reeve has no Raft log. Clients detect changes through the header X-Consul-Index. */
 const RAFT_INDEXES = { CreateIndex: 1, ModifyIndex: 1 } as const;

@@ -1,8 +1,8 @@
+// The resolver's search list, as in resolv.conf(5). Node.js applies the list to host names, but not to SRV queries.
+
 import { readFile } from 'node:fs/promises';
 import { hostname } from 'node:os';
 import type { Environment } from '../../system/programs/programs.ts';
-
-/** The resolver's search list, as in resolv.conf(5). Node.js applies the list to host names, but not to SRV queries. */
 
 /** Maximum number of search domains tried, the same limit as in Kubernetes. */
 const MAX_SEARCH_DOMAINS = 32;

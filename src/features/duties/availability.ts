@@ -1,7 +1,7 @@
+// Finds out which members keep a duty available, so that a run of a job can spare them.
+
 import type { DutyAnswer, DutyAvailability } from '../../api/duties.ts';
 import type { DutySurvey } from './core/report/survey.ts';
-
-/** Finds out which members keep a duty available, so that a run of a job can spare them. */
 
 /** A run needs only one ready candidate, so it asks at most this many for each duty. */
 const MAX_ASKED_CANDIDATES = 4;

@@ -1,9 +1,9 @@
+// The fields of a duty in the configuration.
+
 import { MAX_WEIGHT } from '../../api/duties.ts';
 import type { BlockFields } from '../../base/config-spec.ts';
 import { PROGRAM_FIELDS } from '../../system/scripts/config.ts';
 import { POLL_INTERVAL_MS } from './core/duties.ts';
-
-/** The fields of a duty in the configuration. */
 
 const { run } = PROGRAM_FIELDS;
 

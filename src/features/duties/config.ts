@@ -1,3 +1,5 @@
+// The configuration keys `duties` and `recipe_duties`: singleton jobs that fail over between members.
+
 import { dutyTags, MAX_EPOCH_LENGTH, withoutCountFlags } from '../../api/duties.ts';
 import {
   BLOCKS,
@@ -18,8 +20,6 @@ import type { NamedProgram } from '../../system/scripts/spec.ts';
 import { DEFAULT_LEASE_MS, DUTY_FIELDS, MAX_LEASE_MS, MAX_VOTERS } from './config-keys.ts';
 import { type DutyRule, statusOfRule } from './core/ownership.ts';
 import { virtualIpOf } from './virtual-ips.ts';
-
-/** The configuration keys `duties` and `recipe_duties`: singleton jobs that fail over between members. */
 
 /** The default timeout of `verify` and `rank`. The timeout is short, because a hanging command would delay a failover. */
 const PROBE_TIMEOUT_MS = 10_000;

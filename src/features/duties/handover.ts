@@ -1,10 +1,10 @@
+// Reports how far the handover of a duty has progressed after this node has entered maintenance mode.
+
 import { type DutyAnswer, type DutyStatus, dutyStatusesOf, ownedBy } from '../../api/duties.ts';
 import { listed } from '../../base/format.ts';
 import type { MemberInfo } from '../../events/event.ts';
 import type { Duty } from './core/duty.ts';
 import { fitFor } from './core/ownership.ts';
-
-/** Reports how far the handover of a duty has progressed after this node has entered maintenance mode. */
 
 export interface HandoverParts {
   /** All members except this node. */

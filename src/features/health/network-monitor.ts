@@ -1,3 +1,6 @@
+// Detects problems with this node's own network. An isolated node first keeps its last member list, and then marks all
+// other members as failed. Without a warning, an operator would wrongly investigate those members.
+
 import { ipBytes, ipText, sameIp } from '../../base/address.ts';
 import { NO_BYTES } from '../../base/bytes.ts';
 import { isAbsentEphemeral } from '../../events/ephemeral.ts';
@@ -9,11 +12,6 @@ import { repeat } from '../../system/platform/clock.ts';
 import { incompatiblePeers } from '../discovery/incompatible-peers.ts';
 import { bridgeProblems } from './bridge-address.ts';
 import type { HealthConfig } from './config.ts';
-
-/**
- * Detects problems with this node's own network. An isolated node first keeps its last member list, and then marks all
- * other members as failed. Without a warning, an operator would wrongly investigate those members.
- */
 
 /** How often the network is checked in the background. API requests always trigger a fresh check. */
 const POLL_INTERVAL_MS = 5_000;

@@ -1,3 +1,5 @@
+// The `jobs` configuration key: the programs that operators may run on this member with `reeve job run`.
+
 import { type DeclaredJob, JOBS_TAG } from '../../api/jobs.ts';
 import { BLOCKS, type Block, type BlockFields, decoded, type KeySpec } from '../../base/config-spec.ts';
 import { CodedError, messageOf } from '../../base/errors.ts';
@@ -12,8 +14,6 @@ import {
 import type { ProgramSpec } from '../../system/scripts/spec.ts';
 import { encodeJobsTag, MAX_JOBS } from './core/tag.ts';
 import { shellCommand } from './shell-line.ts';
-
-/** The `jobs` configuration key: the programs that operators may run on this member with `reeve job run`. */
 
 const { run, command, user, directory, environment, timeout, stop_grace } = PROGRAM_FIELDS;
 

@@ -1,6 +1,6 @@
-import { filesRun } from '../../system/programs/script-files.ts';
+// Decides how the arguments of a run reach a job's `run` command. The arguments never become part of the shell code.
 
-/** Decides how the arguments of a run reach a job's `run` command. The arguments never become part of the shell code. */
+import { filesRun } from '../../system/programs/script-files.ts';
 
 const QUOTED = /'[^']*'|"[^"]*"/g;
 /** Matches `$1`, `${2:-default}`, `$@`, `$*`, `$#`, and the shell commands that read the arguments implicitly. */

@@ -1,3 +1,5 @@
+// Reports lines outside the block of a hosts file that keep a member's name from following the cluster.
+
 import { isIP } from 'node:net';
 import { networkInterfaces } from 'node:os';
 import type { HealthProblem } from '../../api/health.ts';
@@ -6,8 +8,6 @@ import type { OutsideNames } from '../../view-policy/types.ts';
 import type { ComposedBlock } from './file/compose.ts';
 import type { OutsideHost } from './file/host-lines.ts';
 import type { RendererSpec } from './spec.ts';
-
-/** Reports lines outside the block of a hosts file that keep a member's name from following the cluster. */
 
 const MAX_NAMED = 5;
 

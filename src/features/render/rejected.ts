@@ -1,10 +1,8 @@
+// Finds the members whose lines make a renderer's `check` command fail, so that the file can be written with the
+// remaining members.
+
 import { type LeftOut, REJECTED } from '../../api/renderers.ts';
 import { nodeOf, type ViewEntry } from '../../view-policy/entries.ts';
-
-/**
- * Finds the members whose lines make a renderer's `check` command fail, so that the file can be written with the
- * remaining members.
- */
 
 /**
  * The maximum number of members that can be left out because the check rejects them. If the check rejects more members,

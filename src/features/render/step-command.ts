@@ -1,3 +1,5 @@
+// Runs a renderer's check, reload and verify commands, and describes their results.
+
 import { existsSync } from 'node:fs';
 import type { CommandRecord } from '../../api/renderers.ts';
 import { CodedError } from '../../base/errors.ts';
@@ -7,8 +9,6 @@ import { runCommand } from './file/command.ts';
 import type { SharedBlock } from './file/shared-file.ts';
 import type { Target } from './file/target.ts';
 import { fillArguments, type RendererSpec, type Step, VARIABLES } from './spec.ts';
-
-/** Runs a renderer's check, reload and verify commands, and describes their results. */
 
 interface StepContext {
   readonly spec: RendererSpec;

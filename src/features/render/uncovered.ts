@@ -1,3 +1,5 @@
+// Finds the parts of an HAProxy or nginx file that may send requests to a drained host, because no renderer manages them.
+
 import { dirname } from 'node:path';
 import { listed } from '../../base/format.ts';
 import { shellWord } from '../../base/text.ts';
@@ -11,8 +13,6 @@ import { onHostOf, type Server, serverOf } from './adopted/servers.ts';
 import type { RenderContext } from './context.ts';
 import { readTarget, withTarget } from './file/target.ts';
 import type { RendererSpec } from './spec.ts';
-
-/** Finds the parts of an HAProxy or nginx file that may send requests to a drained host, because no renderer manages them. */
 
 /** The number of sections that get a warning with a command. Further sections are only named. */
 const MAX_COMMANDS = 2;

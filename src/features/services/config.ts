@@ -1,3 +1,5 @@
+// The `services` configuration key: the services that this member provides.
+
 import { definitionProblem, MAX_SERVICE_WEIGHT, MAX_SERVICES, SERVICES_TAG } from '../../api/services.ts';
 import { ipBytes, ipText } from '../../base/address.ts';
 import { NO_BYTES } from '../../base/bytes.ts';
@@ -8,8 +10,6 @@ import { encodeDocument } from '../../runtime/catalog/document.ts';
 import { tagValue } from '../../runtime/catalog/tag.ts';
 import { encodeTags, FIRST_PROTOCOL_WITH_TAGS } from '../../serf/members/tags.ts';
 import type { ServiceSpec } from './local/spec.ts';
-
-/** The `services` configuration key: the services that this member provides. */
 
 export const DEFAULT_WEIGHT = 1;
 

@@ -1,3 +1,5 @@
+// Builds the API records and the log lines for cluster settings.
+
 import type { MissingReason, SettingChange, SettingRecord } from '../../api/settings.ts';
 import { compareText, plural } from '../../base/text.ts';
 import { isEphemeral } from '../../events/ephemeral.ts';
@@ -5,8 +7,6 @@ import type { MemberInfo } from '../../events/event.ts';
 import type { Confirmations } from './core/confirmation.ts';
 import type { Copy, Entry } from './core/copy.ts';
 import type { CopyChange } from './core/replica.ts';
-
-/** Builds the API records and the log lines for cluster settings. */
 
 /** The maximum number of keys or members that one line names. */
 const MAX_NAMED = 10;

@@ -1,11 +1,11 @@
+// Explanations for members that left and for names that are not members.
+
 import type { Explanation } from '../../api/history.ts';
 import { span } from '../../base/format.ts';
 import { nearest } from '../../base/suggest.ts';
 import { shellWord } from '../../base/text.ts';
 import { clock } from '../../system/local-time.ts';
 import { askThere, hostOf, type KnownMember, timeOf, type WhyContext } from './facts.ts';
-
-/** Explanations for members that left and for names that are not members. */
 
 export function explainLeft(facts: WhyContext, { address }: KnownMember): Explanation {
   const { node, self, now, history, members } = facts;

@@ -1,7 +1,7 @@
+// Finds the common properties of members that failed at the same time.
+
 import { byName } from '../../base/text.ts';
 import { hostOf, type KnownMember, timeOf, type WhyContext } from './facts.ts';
-
-/** Finds the common properties of members that failed at the same time. */
 
 /** Two failures that are at most this far apart in time are assumed to have the same cause. */
 const TOGETHER_MS = 30_000;

@@ -1,9 +1,9 @@
+// The fields of one entry of `handlers`; docs/handlers.md explains them with examples.
+
 import type { BlockFields } from '../../base/config-spec.ts';
 import { PROGRAM_FIELDS } from '../../system/scripts/config.ts';
 import { MEMBER_FIELDS, POLICY_FIELDS } from '../../view-policy/config-keys.ts';
 import { HANDLER_KINDS, type HandlerKind, OVERFLOW_RULES } from './named-handler.ts';
-
-/** The fields of one entry of `handlers`; docs/handlers.md explains them with examples. */
 
 /** Adds to each field the kinds of handler that accept it. The other kinds reject the field, because it would have no effect. */
 type WithKinds<F> = { readonly [K in keyof F]: F[K] & { readonly kinds: readonly HandlerKind[] } };

@@ -1,10 +1,10 @@
+// A named handler, as defined by the configuration key `handlers`.
+
 import type { EventFilter } from '../../events/filter.ts';
 import type { RetryRule } from '../../system/scripts/retry.ts';
 import type { NamedProgram } from '../../system/scripts/spec.ts';
 import type { ActingRules } from '../../view-policy/types.ts';
 import type { ViewFilter } from '../../view-policy/view.ts';
-
-/** A named handler, as defined by the configuration key `handlers`. */
 
 export const HANDLER_KINDS = ['classic', 'persistent', 'state'] as const;
 export type HandlerKind = (typeof HANDLER_KINDS)[number];

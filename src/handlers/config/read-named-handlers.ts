@@ -1,3 +1,5 @@
+// Converts the `handlers` blocks to specs: compiles expressions, fills in defaults and looks up users.
+
 import { SETTING_KEY, SETTING_KEY_RULE } from '../../api/settings.ts';
 import { BLOCKS, type Block, type Decoded, decoded, type KeySpec } from '../../base/config-spec.ts';
 import { CodedError, messageOf } from '../../base/errors.ts';
@@ -8,8 +10,6 @@ import { policyOf } from '../../view-policy/config-keys.ts';
 import { viewFilter } from '../../view-policy/view.ts';
 import { HANDLER_FIELDS, type HandlerFields } from './keys.ts';
 import type { NamedHandlerSpec } from './named-handler.ts';
-
-/** Converts the `handlers` blocks to specs: compiles expressions, fills in defaults and looks up users. */
 
 type Handler = Decoded<typeof HANDLER_FIELDS>;
 

@@ -1,3 +1,5 @@
+// Reads the JSON form of events and members, as the run history, a restart and `handlers test` provide it.
+
 import type { RunRecord } from '../../api/handlers.ts';
 import * as s from '../../api/schema.ts';
 import { ipBytes } from '../../base/address.ts';
@@ -9,8 +11,6 @@ import {
   MEMBER_STATUSES,
   type MemberInfo,
 } from '../../events/event.ts';
-
-/** Reads the JSON form of events and members, as the run history, a restart and `handlers test` provide it. */
 
 const COUNT = s.or(s.where(s.count, Number.isSafeInteger), 0);
 const MESSAGE = s.object({

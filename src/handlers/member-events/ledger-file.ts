@@ -1,3 +1,5 @@
+// The format of the ledger's records in the state directory. It must stay compatible, because other releases read it.
+
 import * as s from '../../api/schema.ts';
 import type { Millis } from '../../base/machine.ts';
 import { MEMBER_EVENT_TYPES } from '../../events/event.ts';
@@ -7,8 +9,6 @@ import { RecordFile, type RecordStore, type RecordStores } from '../../system/pl
 import { MEMBER, memberOfJson } from '../input/event-json.ts';
 import { afterReboot } from './ledger/records.ts';
 import type { LedgerRecord } from './ledger/types.ts';
-
-/** The format of the ledger's records in the state directory. It must stay compatible, because other releases read it. */
 
 const SAVED_MEMBER = s.object({
   id: s.count,

@@ -1,3 +1,6 @@
+// After a query's deadline, its sender asks each missing member for its response, or for the reason why it has none
+// (docs/protocol/query-follow-up.md). The question never runs a handler.
+
 import * as s from '../../api/schema.ts';
 import { bytesOfText, textOfBytes } from '../../base/bytes.ts';
 import { isUnsupported, MAX_DIRECT_MESSAGE_BYTES } from '../../base/direct.ts';
@@ -9,11 +12,6 @@ import type { QueryReplies } from '../../runtime/node.ts';
 import { sleep } from '../../system/platform/clock.ts';
 import { TEXT } from '../../system/platform/topics.ts';
 import type { QueryDelivery } from './delivery.ts';
-
-/**
- * After a query's deadline, its sender asks each missing member for its response, or for the reason why it has none
- * (docs/protocol/query-follow-up.md). The question never runs a handler.
- */
 
 const QUESTION = s.object({
   ltime: s.where(s.text, (text) => /^\d{1,20}$/.test(text)),

@@ -1,3 +1,7 @@
+// The format in which `reeve restart` passes on the ledger and the queues. Times are on the host's monotonic clock. Version
+// 0.6.0 has the same format without the fields `record`, so a restart works in both directions. Other releases read these
+// field names, so they must not follow a rename in the ledger.
+
 import * as s from '../../api/schema.ts';
 import { MEMBER_EVENT_TYPES, type MemberInfo } from '../../events/event.ts';
 import { eventJson, memberJson } from '../../events/json.ts';
@@ -13,12 +17,6 @@ import {
   MEMBER_STATES,
   type Row,
 } from '../member-events/ledger/types.ts';
-
-/**
- * The format in which `reeve restart` passes on the ledger and the queues. Times are on the host's monotonic clock. Version
- * 0.6.0 has the same format without the fields `record`, so a restart works in both directions. Other releases read these
- * field names, so they must not follow a rename in the ledger.
- */
 
 export interface CarriedWork {
   readonly ledger: LedgerState;

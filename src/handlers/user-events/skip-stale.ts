@@ -1,7 +1,7 @@
+// The rule and the messages of `skip_stale`.
+
 import { type ClusterEvent, exactTimeOf, type UserEvent } from '../../events/event.ts';
 import type { NamedHandlerSpec } from '../config/named-handler.ts';
-
-/** The rule and the messages of `skip_stale`. */
 
 export const SKIPPED_AS_STALE = 'the event is stale, and the handler sets skip_stale';
 

@@ -1,3 +1,5 @@
+// Plans how a recipe takes over the server lines of an existing section. Writes nothing.
+
 import { haproxyBackends } from '../../features/render/adopted/haproxy.ts';
 import { ownerAt } from '../../features/render/adopted/lines.ts';
 import { nginxUpstreams } from '../../features/render/adopted/nginx.ts';
@@ -25,8 +27,6 @@ import {
   sortLines,
 } from './sort-lines.ts';
 import { backupWarnings, loopbackFindings } from './static-lines.ts';
-
-/** Plans how a recipe takes over the server lines of an existing section. Writes nothing. */
 
 export const PROGRAMS = {
   haproxy: {

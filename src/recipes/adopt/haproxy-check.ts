@@ -1,3 +1,5 @@
+// HAProxy's service may load more files and variables than the recipe's `check` command does.
+
 import { existsSync, readdirSync, readFileSync, realpathSync, statSync } from 'node:fs';
 import { basename, join, resolve } from 'node:path';
 import { refusal } from '../../features/render/adopted/section.ts';
@@ -5,8 +7,6 @@ import { runCommand } from '../../features/render/file/command.ts';
 import { MAX_FILE_BYTES } from '../../features/render/file/target.ts';
 import { fillArguments, type RendererSpec } from '../../features/render/spec.ts';
 import { daemonPath, findProgram } from '../checker.ts';
-
-/** HAProxy's service may load more files and variables than the recipe's `check` command does. */
 
 /**
  * Names the usual reasons why a file that HAProxy runs with fails the check.

@@ -1,9 +1,9 @@
+// Finds HAProxy configuration that depends on which host a server line stands for.
+
 import { quoted, type Section, type Statement } from '../../features/render/adopted/section.ts';
 import { directivesOf, frontendDirectives, optionValue } from './haproxy-scope.ts';
 import type { Match } from './match.ts';
 import type { RoutingChange } from './routing.ts';
-
-/** Finds HAProxy configuration that depends on which host a server line stands for. */
 
 const HOST_OPTIONS = ['addr', 'agent-addr', 'sni', 'check-sni', 'verifyhost', 'redir'];
 

@@ -1,3 +1,5 @@
+// The directives around an HAProxy server list that affect how the list may be written.
+
 import { isWildcardIp } from '../../base/address.ts';
 import { listed } from '../../base/format.ts';
 import { defaultsOf, haproxyAddress, haproxySections } from '../../features/render/adopted/haproxy.ts';
@@ -9,8 +11,6 @@ import { copiedHostOptions, optionChanges } from './learn.ts';
 import type { Match } from './match.ts';
 import { addressChanges, refuseOrWarn } from './routing.ts';
 import type { Takeover } from './takeover.ts';
-
-/** The directives around an HAProxy server list that affect how the list may be written. */
 
 /** The template variables of a backend that reeve generates after `before`. */
 export function generatedVars(before: string): Findings['vars'] {

@@ -1,11 +1,11 @@
+// Decides whether an adopted backend is updated through HAProxy's admin socket, because a reload would lose its checks.
+
 import { dirname } from 'node:path';
 import { listed } from '../../base/format.ts';
 import { haproxySections } from '../../features/render/adopted/haproxy.ts';
 import { type Statement, unquoted } from '../../features/render/adopted/section.ts';
 import { loadsState } from './haproxy-costs.ts';
 import { directivesOf, inheritedOptions, optionValue, setting } from './haproxy-scope.ts';
-
-/** Decides whether an adopted backend is updated through HAProxy's admin socket, because a reload would lose its checks. */
 
 const APPLICATION_CHECK = '(?:option (?:httpchk|smtpchk|ssl-hello-chk|[a-z]+-check)|(?:http|tcp)-check)';
 const ROLE = /primary|master|leader|writ|read.?only/i;

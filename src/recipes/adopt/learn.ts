@@ -1,3 +1,5 @@
+// Derives one port and one set of options from the server lines that reeve takes over.
+
 import { ownerAt } from '../../features/render/adopted/lines.ts';
 import {
   joinWords,
@@ -10,8 +12,6 @@ import {
 import type { Match } from './match.ts';
 import type { RoutingChange } from './routing.ts';
 import type { Takeover } from './takeover.ts';
-
-/** Derives one port and one set of options from the server lines that reeve takes over. */
 
 const WEIGHT = /(?:^| )weight[ =]+(\S+)/g;
 const TAG_CONDITION =

@@ -1,7 +1,7 @@
+// Puts markers around server lines, without changing what the file means to its program.
+
 import type { Statement } from '../../features/render/adopted/section.ts';
 import type { BlockSpec } from '../../features/render/file/block.ts';
-
-/** Puts markers around server lines, without changing what the file means to its program. */
 
 function lineStart(text: string, at: number): number {
   return text.lastIndexOf('\n', at) + 1;

@@ -1,8 +1,8 @@
+// Finds the member that a server line points to.
+
 import { hostPort, ipBytes, ipText } from '../../base/address.ts';
 import type { ServerLine } from '../../features/render/adopted/section.ts';
 import { isNamed, type Server } from '../../features/render/adopted/servers.ts';
-
-/** Finds the member that a server line points to. */
 
 /** A selected member or service instance, whatever its health. */
 export interface Candidate extends Server {

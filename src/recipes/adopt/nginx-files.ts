@@ -1,9 +1,9 @@
+// Reads the files of an nginx configuration, and copies them so that a change can be tested before it is made.
+
 import { existsSync, readdirSync, symlinkSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join, resolve } from 'node:path';
 import { realTarget } from '../real-target.ts';
 import { readableText } from './haproxy-check.ts';
-
-/** Reads the files of an nginx configuration, and copies them so that a change can be tested before it is made. */
 
 const MAX_FILES = 20_000;
 /** Also matches comments, strings and other words, so that an `include` inside them is skipped. */

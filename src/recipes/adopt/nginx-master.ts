@@ -1,10 +1,10 @@
+// Finds out how a running nginx was started, and tests a configuration in the same way.
+
 import { readFileSync, readlinkSync, statSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { runCommand } from '../../features/render/file/command.ts';
 import { isSameFile } from '../../system/files/files.ts';
 import { isTrustedUser } from '../../system/files/safe-path.ts';
-
-/** Finds out how a running nginx was started, and tests a configuration in the same way. */
 
 const MAX_RUN_MS = 30_000;
 

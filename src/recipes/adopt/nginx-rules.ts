@@ -1,10 +1,10 @@
+// The directives around an nginx server list that affect how the list may be written.
+
 import { type Findings, quoted, unquoted } from '../../features/render/adopted/section.ts';
 import { copiedHostOptions, optionChanges } from './learn.ts';
 import { hashCosts } from './nginx-costs.ts';
 import { addressChanges, type RoutingChange, refuseOrWarn } from './routing.ts';
 import type { Takeover } from './takeover.ts';
-
-/** The directives around an nginx server list that affect how the list may be written. */
 
 export function upstreamFindings(takeover: Takeover): Findings {
   const { text, section, taken, force } = takeover;

@@ -1,3 +1,5 @@
+// Tests a change against the whole configuration of the running nginx, because a reload by SIGHUP reports no errors.
+
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -6,8 +8,6 @@ import { realTarget } from '../real-target.ts';
 import { readableText } from './haproxy-check.ts';
 import { type NginxFiles, nginxFiles, withOriginalPaths, writeCopies } from './nginx-files.ts';
 import { type NginxMaster, nginxError, nginxMaster, type Process } from './nginx-master.ts';
-
-/** Tests a change against the whole configuration of the running nginx, because a reload by SIGHUP reports no errors. */
 
 export interface NginxChange {
   readonly target: string;

@@ -1,8 +1,8 @@
+// Changes of routing that adoption would cause.
+
 import { isIP } from 'node:net';
 import { quoted, refusal } from '../../features/render/adopted/section.ts';
 import type { Match } from './match.ts';
-
-/** Changes of routing that adoption would cause. */
 
 export interface RoutingChange {
   readonly problem: string;

@@ -1,9 +1,9 @@
+// Decides which server lines reeve takes over, and records what the agent needs to know about the others.
+
 import { isPlaceholder, ownerAt } from '../../features/render/adopted/lines.ts';
 import { quoted, refusal, type Section } from '../../features/render/adopted/section.ts';
 import { endpointOf, isLate, listIn, type Vars } from '../../features/render/adopted/servers.ts';
 import type { Candidate, Match } from './match.ts';
-
-/** Decides which server lines reeve takes over, and records what the agent needs to know about the others. */
 
 export interface FoundLines {
   readonly text: string;

@@ -1,3 +1,5 @@
+// The static lines that stand for selected members: this host as 127.0.0.1, and backups.
+
 import { listed } from '../../base/format.ts';
 import { type Findings, quoted, type ServerLine } from '../../features/render/adopted/section.ts';
 import {
@@ -8,8 +10,6 @@ import {
 } from '../../features/render/adopted/servers.ts';
 import type { Candidate } from './match.ts';
 import type { FoundLines, SortedLines } from './sort-lines.ts';
-
-/** The static lines that stand for selected members: this host as 127.0.0.1, and backups. */
 
 interface Loopback extends Findings {
   /** The servers that a loopback line lists, and the block therefore omits. */

@@ -1,3 +1,5 @@
+// The encoding of a member's service definitions (docs/protocol/services.md).
+
 import * as s from '../../api/schema.ts';
 import { definitionProblem, MAX_SERVICES, type ServiceDefinition } from '../../api/services.ts';
 import { ipBytes, ipText, isWildcardIp } from '../../base/address.ts';
@@ -5,8 +7,6 @@ import { bytesOfText, textOfBytes } from '../../base/bytes.ts';
 import { CodedError } from '../../base/errors.ts';
 import { jsonIn } from '../../base/text.ts';
 import { digestOf } from '../../wire/digest.ts';
-
-/** The encoding of a member's service definitions (docs/protocol/services.md). */
 
 export const MAX_DOCUMENT_BYTES = 64 * 1024;
 

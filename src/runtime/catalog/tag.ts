@@ -1,8 +1,8 @@
+// The value of the services tag, which is `DIGEST.HEALTH[.NEVER_PASSED]` (docs/protocol/services.md).
+
 import { type LocalService, SERVICE_HEALTHS, SERVICES_TAG, type ServiceHealth } from '../../api/services.ts';
 import type { MemberInfo } from '../../events/event.ts';
 import type { ServiceDocument } from './document.ts';
-
-/** The value of the services tag, which is `DIGEST.HEALTH[.NEVER_PASSED]` (docs/protocol/services.md). */
 
 const BASE64URL = 'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_';
 /** One character holds six bits, and the health of a service takes two bits. */

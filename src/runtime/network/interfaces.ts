@@ -1,10 +1,10 @@
+// Chooses the address to advertise when this host listens on all its addresses (memberlist.md 6.1).
+
 import { readFileSync } from 'node:fs';
 import { BlockList, isIP } from 'node:net';
 import { networkInterfaces } from 'node:os';
 import { ipText, isMappedV4 } from '../../base/address.ts';
 import { CodedError } from '../../base/errors.ts';
-
-/** Chooses the address to advertise when this host listens on all its addresses (memberlist.md 6.1). */
 
 export interface InterfaceAddress {
   readonly name: string;

@@ -1,3 +1,5 @@
+// Maps system error codes to protocol failures and to Serf's messages.
+
 import type {
   Address,
   DatagramFailure,
@@ -44,8 +46,6 @@ export interface Transport extends NetworkEffects {
   /** Counts of traffic that this host rejected or dropped, by reason. */
   readonly counters: ReadonlyMap<string, number>;
 }
-
-/** Maps system error codes to protocol failures and to Serf's messages. */
 
 const UNREACHABLE = new Set(['ENETUNREACH', 'EHOSTUNREACH', 'ENETDOWN', 'EHOSTDOWN']);
 

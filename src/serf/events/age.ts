@@ -1,7 +1,7 @@
+// The age of a user event tells a node whether the event is from before its start (docs/protocol/event-repair.md).
+
 import type { Millis } from '../../base/machine.ts';
 import type { SerfContext } from '../context.ts';
-
-/** The age of a user event tells a node whether the event is from before its start (docs/protocol/event-repair.md). */
 
 const MAX_AGE_SECONDS = 0xffff_ffff;
 /** The events that are skipped within this time share one log line. */

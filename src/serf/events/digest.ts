@@ -1,11 +1,11 @@
+// The hashes and messages with which two agents compare their user events (docs/protocol/event-repair.md).
+
 import { bytesOfText, NO_BYTES } from '../../base/bytes.ts';
 import { type LamportTime, laterOf, movedBy, slotOf } from '../../base/lamport-time.ts';
 import type { Millis } from '../../base/machine.ts';
 import { FNV_OFFSET } from '../../base/name-hash.ts';
 import { arrayOf, bytes, decode, encode, structOf, u32, u64 } from '../../wire/msgpack.ts';
 import type { EventBody } from '../messages.ts';
-
-/** The hashes and messages with which two agents compare their user events (docs/protocol/event-repair.md). */
 
 /** The maximum number of Lamport times in a digest or a repair request. The limit bounds the cost of a comparison. */
 export const MAX_DIGEST_TIMES = 1_024;

@@ -1,3 +1,6 @@
+// Stores failed members in the snapshot (serf.md 16.1). The members are written as comment lines, so Serf ignores these
+// lines. Older reeve releases also ignore any kind of comment line that they do not know.
+
 import { hostPort } from '../../base/address.ts';
 import { decodeBase64, encodeBase64 } from '../../base/base64.ts';
 import { NO_BYTES } from '../../base/bytes.ts';
@@ -5,11 +8,6 @@ import type { Address } from '../../base/machine.ts';
 import { MAX_PROTOCOL, type PreviousNode, type RememberedFailure } from '../config.ts';
 import { encodeTags } from '../members/tags.ts';
 import { nodeOf, whole, wholeNumber } from './line-syntax.ts';
-
-/**
- * Stores failed members in the snapshot (serf.md 16.1). The members are written as comment lines, so Serf ignores these
- * lines. Older reeve releases also ignore any kind of comment line that they do not know.
- */
 
 /** The maximum number of failed members in the snapshot. The oldest failure is evicted first. */
 export const MAX_SNAPSHOT_FAILED = 4_096;

@@ -1,3 +1,6 @@
+// The snapshot is an append-only file of lines (serf.md 16), compatible with Serf in both directions. Failed members,
+// which Serf does not record, are stored as comments.
+
 import { hostPort } from '../../base/address.ts';
 import { type LamportTime, movedBy } from '../../base/lamport-time.ts';
 import type { Address } from '../../base/machine.ts';
@@ -9,11 +12,6 @@ import { nodeOf, whole, wholeNumber } from './line-syntax.ts';
 
 export { MAX_SNAPSHOT_FAILED, stamped } from './failed-members.ts';
 export { MAX_SNAPSHOT_LINE_BYTES } from './line-syntax.ts';
-
-/**
- * The snapshot is an append-only file of lines (serf.md 16), compatible with Serf in both directions. Failed members,
- * which Serf does not record, are stored as comments.
- */
 
 /** The limit on remembered live members. Further members are ignored. */
 export const MAX_SNAPSHOT_NODES = 65_536;

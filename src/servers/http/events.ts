@@ -1,3 +1,5 @@
+// Serves the history as a list or as a live stream of server-sent events.
+
 import { once } from 'node:events';
 import type { ServerResponse } from 'node:http';
 import { type EventList, HISTORY_TYPES, type HistoryEntry } from '../../api/history.ts';
@@ -6,8 +8,6 @@ import { CodedError } from '../../base/errors.ts';
 import { jsonText } from '../../base/text.ts';
 import { type History, type HistoryFilter, passes } from '../../runtime/history/reader.ts';
 import { repeat } from '../../system/timers.ts';
-
-/** Serves the history as a list or as a live stream of server-sent events. */
 
 /** The number of entries returned if the request has no limit. */
 const DEFAULT_LIMIT = 1_000;

@@ -1,3 +1,5 @@
+// Determines the path of an agent's unix socket, and the paths that a local client tries.
+
 import {
   accessSync,
   chmodSync,
@@ -14,8 +16,6 @@ import { CodedError } from '../../base/errors.ts';
 import { shellWord } from '../../base/text.ts';
 import { changeSocket } from '../../system/clients/socket-file.ts';
 import { codeOf } from '../../system/errors.ts';
-
-/** Determines the path of an agent's unix socket, and the paths that a local client tries. */
 
 export const DEFAULT_RPC_ADDRESS = '127.0.0.1:7373';
 

@@ -1,3 +1,5 @@
+// Recognizes a member of a cluster without a key whose agent is stopped, or has not found its peers yet.
+
 import { DEFAULT_BIND_PORT } from '../../agent/config/validate/address.ts';
 import { PEERS_FILE } from '../../agent/state/saved-peers.ts';
 import { parseHostPort } from '../../base/address.ts';
@@ -6,8 +8,6 @@ import type { AgentState, Host } from '../host/host.ts';
 import { hasSavedPeers, statePath } from '../host/saved-state.ts';
 import { probe } from '../join/probe.ts';
 import { MIGRATION } from '../join/token.ts';
-
-/** Recognizes a member of a cluster without a key whose agent is stopped, or has not found its peers yet. */
 
 const MAX_SEEDS = 8;
 const MAX_SEED_PROBE_MS = 1_000;

@@ -1,3 +1,5 @@
+// What `init` and `join` do about the cluster that a host has left.
+
 import { lstatSync, statSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { systemHost } from '../../agent/config/host.ts';
@@ -28,8 +30,6 @@ import { entriesOf, fileEntries, JOIN_KEYS, leadsToCluster } from '../plan/join-
 import { keySetting } from '../plan/replace-key.ts';
 import type { SetupRequest } from '../request.ts';
 import { releaseFormerServers } from './former-servers.ts';
-
-/** What `init` and `join` do about the cluster that a host has left. */
 
 /** The warning of a plain `init` on a host that has left an encrypted cluster, or was renamed or cloned. */
 export function formerKeyWarning(

@@ -1,3 +1,5 @@
+// Finds out how the agent of a configuration directory is started. Its flags and environment can also hold a key.
+
 import { spawnSync } from 'node:child_process';
 import { readFileSync, statSync } from 'node:fs';
 import { resolve } from 'node:path';
@@ -11,8 +13,6 @@ import {
 import type { Environment } from '../../system/programs/programs.ts';
 import { hasServiceUnit } from '../../system/systemd/installed-unit.ts';
 import type { GivenFlag, SetupContext } from '../context.ts';
-
-/** Finds out how the agent of a configuration directory is started. Its flags and environment can also hold a key. */
 
 const MAX_SHOW_MS = 5_000;
 

@@ -1,3 +1,5 @@
+// Reads everything that the decisions of `init` and `join` depend on, so that those are pure functions.
+
 import { randomBytes } from 'node:crypto';
 import { existsSync, readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
@@ -9,8 +11,6 @@ import { decodeText } from '../../system/files/decode-text.ts';
 import type { SetupRequest } from '../request.ts';
 import type { AgentState, Host } from './host.ts';
 import { savedPeers } from './saved-state.ts';
-
-/** Reads everything that the decisions of `init` and `join` depend on, so that those are pure functions. */
 
 /** The keyring is in the configuration directory, which the unit may write to and which a purge leaves in place. */
 const KEYRING_NAME = 'keyring';

@@ -1,3 +1,5 @@
+// Reads the configuration of a directory and the state of the agent that uses it. Changes nothing.
+
 import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
 import type { AgentConfig } from '../../agent/config/config.ts';
@@ -19,8 +21,6 @@ import { DEFAULT_RPC_ADDRESS, defaultSocketPath } from '../../servers/rpc/socket
 import { sleep } from '../../system/timers.ts';
 import type { SetupContext } from '../context.ts';
 import { type Launch, launchOf } from './agent-command-line.ts';
-
-/** Reads the configuration of a directory and the state of the agent that uses it. Changes nothing. */
 
 /** How long an agent that is starting or stopping gets to open its socket or to exit. */
 const MAX_CONNECT_MS = 10_000;

@@ -1,11 +1,11 @@
+// Reads what an agent has saved about its cluster. The agent may be stopped.
+
 import { readdirSync, readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { OWNER_FILE, SET_ASIDE } from '../../agent/state/owner.ts';
 import { PEERS_FILE } from '../../agent/state/saved-peers.ts';
 import { tryOr } from '../../base/try-or.ts';
 import type { Host } from './host.ts';
-
-/** Reads what an agent has saved about its cluster. The agent may be stopped. */
 
 /** Returns undefined if the host has no state directory. */
 export function statePath({ config: { values }, launch }: Host, file: string): string | undefined {

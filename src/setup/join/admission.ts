@@ -1,3 +1,5 @@
+// Checks that a joining host can have its name, and waits until the cluster lists and reaches the host.
+
 import { hostPort } from '../../base/address.ts';
 import { messageOf } from '../../base/errors.ts';
 import type { Address } from '../../base/machine.ts';
@@ -12,8 +14,6 @@ import { type AgentState, addressOf, type Host, POLL_MS } from '../host/host.ts'
 import type { AddressPlan } from '../plan/advertise-address.ts';
 import { type Answer, type Credentials, probe } from './probe.ts';
 import { warnOfSharedAddress } from './running-agent-warnings.ts';
-
-/** Checks that a joining host can have its name, and waits until the cluster lists and reaches the host. */
 
 const MAX_JOIN_MS = 15_000;
 const MAX_OTHER_MEMBERS = 4;

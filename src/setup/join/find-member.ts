@@ -1,3 +1,5 @@
+// Finds a member that accepts this host's settings or a token, also after the hosts in the token were replaced.
+
 import { DEFAULT_BIND_PORT } from '../../agent/config/validate/address.ts';
 import { hostPort } from '../../base/address.ts';
 import { formatDuration } from '../../base/duration.ts';
@@ -20,8 +22,6 @@ import { missMessages } from './miss-messages.ts';
 import { type Answer, type Miss, type OwnCredentials, probe } from './probe.ts';
 import type { JoinToken } from './token.ts';
 import { warnOfUnreachableMember } from './unreachable-member.ts';
-
-/** Finds a member that accepts this host's settings or a token, also after the hosts in the token were replaced. */
 
 /** Every member that is probed sends its whole state. */
 const MAX_PROBED = 64;

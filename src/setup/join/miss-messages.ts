@@ -1,4 +1,4 @@
-/** Explains why no member has answered a probe. */
+// Explains why no member has answered a probe.
 
 import { hostPort } from '../../base/address.ts';
 import type { Message } from '../../base/message.ts';

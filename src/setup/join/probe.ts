@@ -1,3 +1,5 @@
+// Asks members for their member list with an empty push/pull, which adds no member to the cluster.
+
 import { setMaxListeners } from 'node:events';
 import { connect } from 'node:net';
 import { bytesOfText, equalBytes, NO_BYTES } from '../../base/bytes.ts';
@@ -12,8 +14,6 @@ import { startTimer } from '../../system/timers.ts';
 import { type EnvelopeConfig, labelHeader, sealStream } from '../../wire/envelope.ts';
 import { Keyring } from '../../wire/keyring.ts';
 import type { JoinToken } from './token.ts';
-
-/** Asks members for their member list with an empty push/pull, which adds no member to the cluster. */
 
 /** Long enough for one lost SYN, which TCP repeats after a second. */
 const MAX_PROBE_MS = 2_500;

@@ -1,3 +1,6 @@
+// The format of a join token: `reeve1-`, then base64url of fields and a checksum. Each field starts with one byte for
+// its length. The fields are the key, the label, and one field for each address (4 or 16 bytes, and a 16-bit port).
+
 import { createHash } from 'node:crypto';
 import type { JoinInfo } from '../../api/join-info.ts';
 import { ipBytes, ipText, parseHostPort } from '../../base/address.ts';
@@ -8,11 +11,6 @@ import { fixable } from '../../base/message.ts';
 import { explained } from '../../servers/rpc/client/advice.ts';
 import type { AgentClient } from '../../servers/rpc/client/client.ts';
 import { ifSupported } from '../../servers/rpc/client/if-supported.ts';
-
-/**
- * The format of a join token: `reeve1-`, then base64url of fields and a checksum. Each field starts with one byte for
- * its length. The fields are the key, the label, and one field for each address (4 or 16 bytes, and a 16-bit port).
- */
 
 const PREFIX = 'reeve1-';
 const CHECKSUM_BYTES = 4;

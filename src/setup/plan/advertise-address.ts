@@ -1,3 +1,5 @@
+// Decides which address a host advertises after `init` or `join`.
+
 import { isDeepStrictEqual } from 'node:util';
 import type { AgentConfig } from '../../agent/config/config.ts';
 import { addressOptions } from '../../agent/start/node.ts';
@@ -12,8 +14,6 @@ import {
 import type { Route } from '../../runtime/network/route.ts';
 import { type AgentState, addressOf } from '../host/host.ts';
 import type { Answer } from '../join/probe.ts';
-
-/** Decides which address a host advertises after `init` or `join`. */
 
 export interface AddressPlan {
   /** Undefined if the saved route stays as it is. */

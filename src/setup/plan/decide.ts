@@ -1,3 +1,5 @@
+// Decides which files `init` and `join` write, and how the agent applies them. The functions are pure.
+
 import { isDeepStrictEqual } from 'node:util';
 import { fixable } from '../../base/message.ts';
 import { ephemeralTags } from '../../events/ephemeral.ts';
@@ -7,8 +9,6 @@ import { type AgentState, addressOf, type Host } from '../host/host.ts';
 import type { SetupRequest } from '../request.ts';
 import { seedWarnings, withSeeds } from './join-addresses.ts';
 import { type KeyPlan, planKeys } from './keys.ts';
-
-/** Decides which files `init` and `join` write, and how the agent applies them. The functions are pure. */
 
 const ADDRESS_KEYS = [
   ['interface', 'iface'],

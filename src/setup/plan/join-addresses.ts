@@ -1,9 +1,9 @@
+// Decides which join addresses (seeds) a host saves. The functions are pure.
+
 import { hostPort, parseHostPort } from '../../base/address.ts';
 import type { Facts } from '../host/facts.ts';
 import type { Host } from '../host/host.ts';
 import type { Joining, SetupRequest } from '../request.ts';
-
-/** Decides which join addresses (seeds) a host saves. The functions are pure. */
 
 /** The keys through which an agent finds a cluster. */
 export const JOIN_KEYS = ['retry_join', 'start_join', 'anchors', 'discover'] as const;

@@ -1,3 +1,5 @@
+// Decides which gossip keys a host gets, or why it must keep its keys. The functions are pure.
+
 import { equalBytes } from '../../base/bytes.ts';
 import { fixable } from '../../base/message.ts';
 import type { Facts } from '../host/facts.ts';
@@ -6,8 +8,6 @@ import { type JoinToken, MIGRATION } from '../join/token.ts';
 import type { SetupRequest, TokenRequest } from '../request.ts';
 import { entriesOf, fileEntries } from './join-addresses.ts';
 import { mustReplaceKeys } from './replace-key.ts';
-
-/** Decides which gossip keys a host gets, or why it must keep its keys. The functions are pure. */
 
 const MOVE = "To move it to another cluster, add -new-cluster. On a member, first run 'sudo reeve leave'.";
 

@@ -1,3 +1,5 @@
+// Checks a decision against the file system and the network interfaces. Changes nothing.
+
 import { lstatSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { systemHost } from '../../agent/config/host.ts';
@@ -17,8 +19,6 @@ import { type Host, invalidConfig } from '../host/host.ts';
 import type { SetupRequest } from '../request.ts';
 import { type AddressPlan, planAddress } from './advertise-address.ts';
 import { type Decision, decide, type Step, stepFor } from './decide.ts';
-
-/** Checks a decision against the file system and the network interfaces. Changes nothing. */
 
 export interface Plan extends Decision {
   readonly address: AddressPlan;

@@ -1,11 +1,11 @@
+// Parses fault flags of the form `WHO[:FOR][@AT]`, such as `3`, `20%:60s` or `5:10s@2m`.
+
 import type { Millis } from '../../base/machine.ts';
 import type { SwimProfile } from '../../swim/config.ts';
 import { suspicionBounds } from '../../swim/members/suspicion-timeout.ts';
 import { throwInvalid, timeOf } from './fields.ts';
 import { type PlanAction, type PlanStep, stepEnd } from './plan.ts';
 import { actionOf } from './read-step.ts';
-
-/** Parses fault flags of the form `WHO[:FOR][@AT]`, such as `3`, `20%:60s` or `5:10s@2m`. */
 
 export type FaultKind = 'kill' | 'leave' | 'join' | 'pause' | 'partition';
 

@@ -1,3 +1,5 @@
+// Readers for scenario fields. Every error is one line that names the field.
+
 import { parseDuration } from '../../base/duration.ts';
 import { CodedError, messageOf } from '../../base/errors.ts';
 import type { Millis } from '../../base/machine.ts';
@@ -5,8 +7,6 @@ import { nearest } from '../../base/suggest.ts';
 import type { SwimProfile } from '../../swim/config.ts';
 import type { NetworkConditions } from '../world/network/conditions.ts';
 import { MAX_TIME_MS } from './plan.ts';
-
-/** Readers for scenario fields. Every error is one line that names the field. */
 
 /** @throws CodedError `ERR_SCENARIO`, always */
 export function throwInvalid(place: string, what: string): never {

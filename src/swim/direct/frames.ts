@@ -1,11 +1,9 @@
+// The frames of the direct channel (direct.md 2). A frame is stored under the extra key `Direct` of a ping or an ack.
+// Serf and older reeve agents silently skip an unknown key, whereas a new message type would make these agents log an
+// error.
+
 import { MessageType } from '../../wire/message-type.ts';
 import { bytes, decode, encode, i64, struct, text, u8, u32 } from '../../wire/msgpack.ts';
-
-/**
- * The frames of the direct channel (direct.md 2). A frame is stored under the extra key `Direct` of a ping or an ack.
- * Serf and older reeve agents silently skip an unknown key, whereas a new message type would make these agents log an
- * error.
- */
 
 export const FrameType = {
   hello: 1,

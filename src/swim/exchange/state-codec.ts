@@ -1,10 +1,10 @@
+// Encodes and decodes a node's state for a push/pull (memberlist.md 2.2).
+
 import type { SwimConfig } from '../config.ts';
 import type { MemberFacts, SwimStatus } from '../delegate.ts';
 import { factsOf } from '../members/claims.ts';
 import type { MemberView } from '../members/table.ts';
 import { decodePushPull, encodePushPull, type PushPullNode } from '../messages/messages.ts';
-
-/** Encodes and decodes a node's state for a push/pull (memberlist.md 2.2). */
 
 /** The number that represents each member state on the wire (memberlist.md 1.2). */
 export const STATE_NUMBERS = { alive: 0, suspect: 1, dead: 2, left: 3 } as const satisfies Record<

@@ -1,3 +1,5 @@
+// The handlers for each kind of inbound and outbound stream.
+
 import { hostPort } from '../../base/address.ts';
 import { NO_BYTES } from '../../base/bytes.ts';
 import { WireError } from '../../base/errors.ts';
@@ -21,8 +23,6 @@ import { type ExchangeFailure, explainStreamError, withCause } from './joins.ts'
 import { EXCHANGES, type StateExchange } from './push-pull.ts';
 import { DETACHED_ERROR, decodeState, type RemoteState } from './state-codec.ts';
 import type { StreamError, StreamHandle, StreamRole } from './streams.ts';
-/** The handlers for each kind of inbound and outbound stream. */
-
 export interface Inbound {
   joined(now: Millis): void;
   /** A member has pinged this node. Returns true if the stream is kept as a liveness connection. */

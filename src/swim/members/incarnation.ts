@@ -1,9 +1,7 @@
-/**
- * Defines the order of incarnations. An incarnation is a 32-bit counter that starts at 1. A suspected member refutes
- * the suspicion with the next number. With a plain comparison, a forged message with the maximum incarnation could
- * never be refuted. The comparison therefore wraps around, so that the lowest values count as later than the highest
- * values.
- */
+// Defines the order of incarnations. An incarnation is a 32-bit counter that starts at 1. A suspected member refutes
+// the suspicion with the next number. With a plain comparison, a forged message with the maximum incarnation could
+// never be refuted. The comparison therefore wraps around, so that the lowest values count as later than the highest
+// values.
 
 const MODULUS = 2 ** 32;
 /** The size of the wraparound zone at each end of the 32-bit range. Normal increments never reach the upper zone. */

@@ -1,12 +1,10 @@
+// Handles a member's version bytes (memberlist.md 3.7). The first three bytes are the minimum, maximum and current
+// protocol version. The next three bytes are the same values for the delegate. reeve appends three more bytes for its
+// release. Serf agents preserve the release bytes in gossip but drop these bytes in push/pulls.
+
 import { equalBytes } from '../../base/bytes.ts';
 import { PROGRAM } from '../../base/release.ts';
 import { SWIM_DEFAULTS, type SwimConfig } from '../config.ts';
-
-/**
- * Handles a member's version bytes (memberlist.md 3.7). The first three bytes are the minimum, maximum and current
- * protocol version. The next three bytes are the same values for the delegate. reeve appends three more bytes for its
- * release. Serf agents preserve the release bytes in gossip but drop these bytes in push/pulls.
- */
 
 /** The length of a complete version field, in bytes. A shorter field is treated as absent. */
 export const VERSION_BYTES = 6;

@@ -1,3 +1,5 @@
+// The types, encoders and decoders of memberlist's messages (memberlist.md 1.1, 1.2).
+
 import { copyBytes, NO_BYTES } from '../../base/bytes.ts';
 import { WireError } from '../../base/errors.ts';
 import { MessageType } from '../../wire/message-type.ts';
@@ -19,8 +21,6 @@ import {
   u32,
 } from '../../wire/msgpack.ts';
 import { Reader } from '../../wire/msgpack-reader.ts';
-
-/** The types, encoders and decoders of memberlist's messages (memberlist.md 1.1, 1.2). */
 
 export { MessageType };
 

@@ -1,15 +1,13 @@
+// A fast codec for pings and acks, which are the only messages that a quiet cluster sends. Every peer encodes these
+// messages with sorted keys and includes every field, so the fields are at known positions. The general codec in
+// `messages.ts` handles any other encoding.
+
 import { ipText, isIpText } from '../../base/address.ts';
 import type { Address } from '../../base/machine.ts';
 import { isAsciiName } from '../../base/name-hash.ts';
 import { encodePooled } from '../../wire/msgpack.ts';
 import type { Ack, Ping } from './messages.ts';
 import * as general from './messages.ts';
-
-/**
- * A fast codec for pings and acks, which are the only messages that a quiet cluster sends. Every peer encodes these
- * messages with sorted keys and includes every field, so the fields are at known positions. The general codec in
- * `messages.ts` handles any other encoding.
- */
 
 const literal = (text: string): Buffer => Buffer.from(text, 'latin1');
 const PING = {

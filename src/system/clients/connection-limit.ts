@@ -1,7 +1,7 @@
+// Enforces a server's connection limit so that no client can lock the others out.
+
 import type { Socket } from 'node:net';
 import type { Millis } from '../../base/machine.ts';
-
-/** Enforces a server's connection limit so that no client can lock the others out. */
 
 /**
  * While the limiter decides which connections to evict, the server may have twice its limit, but at most this many

@@ -1,12 +1,10 @@
+// Finds the user at the other end of a local TCP connection. The kernel lists the owner of every socket in this network
+// namespace in `/proc/net/tcp` and `/proc/net/tcp6`.
+
 import { promises } from 'node:fs';
 import type { Socket } from 'node:net';
 import { endianness } from 'node:os';
 import { ipBytes, isMappedV4 } from '../../base/address.ts';
-
-/**
- * Finds the user at the other end of a local TCP connection. The kernel lists the owner of every socket in this network
- * namespace in `/proc/net/tcp` and `/proc/net/tcp6`.
- */
 
 /** Column indexes in a row of the socket table, counted from the first column after the two addresses. */
 const STATE = 0;

@@ -1,11 +1,11 @@
+// Finds out whether a process has a single file mounted. Such a mount keeps showing the old file after a rename.
+
 import { readFileSync, readlinkSync } from 'node:fs';
 import { readdir } from 'node:fs/promises';
 import { keepNewest } from '../../base/newest.ts';
 import { tryOr } from '../../base/try-or.ts';
 import { codeOf } from '../errors.ts';
 import { runInSlices, type Steps } from '../time-slices.ts';
-
-/** Finds out whether a process has a single file mounted. Such a mount keeps showing the old file after a rename. */
 
 const MAX_SCAN_MS = 1_000;
 const MAX_REMEMBERED_FILES = 1_024;

@@ -1,7 +1,5 @@
-/**
- * Limits how many threads of libuv's pool can wait for the disk. The agent's pool has 32 threads (`bin/launchers/start.ts`), which
- * also resolve host names. Without a limit, a stalled disk would take all of them, and checks and joins would wait.
- */
+// Limits how many threads of libuv's pool can wait for the disk. The agent's pool has 32 threads (`bin/launchers/start.ts`), which
+// also resolve host names. Without a limit, a stalled disk would take all of them, and checks and joins would wait.
 
 const MAX_FILE_WRITES = 14;
 const MAX_RENDER_WRITES = 8;

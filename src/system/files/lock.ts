@@ -1,3 +1,9 @@
+// Kernel file locks. A lock is released whenever the process that holds the lock exits, even after a crash.
+// Locks do not depend on PIDs, which are reused and differ between containers. Node.js cannot take a kernel
+// file lock. The agent therefore passes a descriptor to flock(1), and flock locks that descriptor. The lock
+// persists after flock exits. Only the agent's user can open the lock file, so no other user can hold the
+// lock.
+
 import { constants, existsSync, fstatSync, lstatSync, readFileSync, type Stats, statSync } from 'node:fs';
 import { type FileHandle, open, unlink } from 'node:fs/promises';
 import { CodedError } from '../../base/errors.ts';
@@ -8,14 +14,6 @@ import type { Slots } from './disk-slots.ts';
 import { removeIfThere } from './files.ts';
 import { writeAll } from './new-file.ts';
 import { isTrustedUser } from './safe-path.ts';
-
-/**
- * Kernel file locks. A lock is released whenever the process that holds the lock exits, even after a crash.
- * Locks do not depend on PIDs, which are reused and differ between containers. Node.js cannot take a kernel
- * file lock. The agent therefore passes a descriptor to flock(1), and flock locks that descriptor. The lock
- * persists after flock exits. Only the agent's user can open the lock file, so no other user can hold the
- * lock.
- */
 
 /** The maximum number of retries if another user keeps planting a file at the lock's path. */
 const MAX_REMOVALS = 16;

@@ -1,11 +1,11 @@
+// Creates new files, such as the temporary file that replaces another.
+
 import { randomUUID } from 'node:crypto';
 import { constants, fstatSync } from 'node:fs';
 import { type FileHandle, open, readdir, unlink } from 'node:fs/promises';
 import { codeOf } from '../errors.ts';
 import type { PinnedPath } from './safe-path.ts';
 import { keepLabel } from './selinux.ts';
-
-/** Creates new files, such as the temporary file that replaces another. */
 
 /** Only the owner may read the agent's files, because the files may contain keys. */
 export const PRIVATE_MODE = 0o600;

@@ -1,11 +1,11 @@
+// Detects a full disk, and keeps a file writable on it.
+
 import { accessSync, constants, statfsSync } from 'node:fs';
 import { open } from 'node:fs/promises';
 import { codeOf } from '../errors.ts';
 import { replaceFile, requireOwnContent } from './files.ts';
 import { writeAll } from './new-file.ts';
 import { locate } from './safe-path.ts';
-
-/** Detects a full disk, and keeps a file writable on it. */
 
 /** How much a reserved file can grow while the disk is full. */
 const RESERVE_BYTES = 16_384;

@@ -1,3 +1,9 @@
+// Resolves paths in a way that is safe against symlink attacks. The agent usually runs as root, and its files may be in
+// directories that other users own. Such a user could replace one of the files with a symlink to `/etc/shadow`. A
+// symlink is therefore followed only if no user except root and the agent's user could have created the
+// symlink. The resolved directory is then held open, and the files in that directory are accessed through the
+// descriptor. Renaming a parent directory later cannot redirect that access.
+
 import {
   accessSync,
   closeSync,
@@ -13,14 +19,6 @@ import {
 import { dirname, resolve } from 'node:path';
 import { CodedError } from '../../base/errors.ts';
 import { codeOf, systemText } from '../errors.ts';
-
-/**
- * Resolves paths in a way that is safe against symlink attacks. The agent usually runs as root, and its files may be in
- * directories that other users own. Such a user could replace one of the files with a symlink to `/etc/shadow`. A
- * symlink is therefore followed only if no user except root and the agent's user could have created the
- * symlink. The resolved directory is then held open, and the files in that directory are accessed through the
- * descriptor. Renaming a parent directory later cannot redirect that access.
- */
 
 /**
  * Linux's flag for a descriptor that names a file or directory without opening it for reading or writing.

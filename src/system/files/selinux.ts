@@ -1,8 +1,8 @@
+// A new file gets its directory's SELinux label, which the programs that read the replaced file may be denied.
+
 import { constants, existsSync } from 'node:fs';
 import { type FileHandle, open } from 'node:fs/promises';
 import { type Environment, runProgram } from '../programs/programs.ts';
-
-/** A new file gets its directory's SELinux label, which the programs that read the replaced file may be denied. */
 
 const CHCON_TIMEOUT_MS = 10_000;
 

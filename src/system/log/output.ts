@@ -1,3 +1,5 @@
+// Writers for the agent's standard output and standard error. The writers tolerate a slow or missing reader.
+
 import { fstatSync, type Stats, write, writeSync } from 'node:fs';
 import { promisify } from 'node:util';
 import { hostPort } from '../../base/address.ts';
@@ -5,8 +7,6 @@ import type { Address } from '../../base/machine.ts';
 import { isSameFile } from '../files/files.ts';
 import { BackgroundFile } from './background-file.ts';
 import type { JsonLine } from './json-lines.ts';
-
-/** Writers for the agent's standard output and standard error. The writers tolerate a slow or missing reader. */
 
 /** Maximum bytes buffered for a stalled reader. Further lines are dropped, so that logging cannot exhaust memory. */
 const MAX_BACKLOG_BYTES = 1 << 20;

@@ -1,3 +1,6 @@
+// Copies the log to syslog (agent.md 11). Node.js has no unix datagram sockets, so the agent runs one long-lived
+// `logger` process (util-linux). The agent adds a priority prefix to each line and writes the line to that process.
+
 import { type ChildProcess, spawn } from 'node:child_process';
 import { statSync } from 'node:fs';
 import { backoffMs } from '../../base/backoff.ts';
@@ -10,11 +13,6 @@ import { signalGroup } from '../programs/groups.ts';
 import { startTimer, type Timer, within } from '../timers.ts';
 import { oneLine } from './log-rate-limit.ts';
 import type { LogTap } from './logging.ts';
-
-/**
- * Copies the log to syslog (agent.md 11). Node.js has no unix datagram sockets, so the agent runs one long-lived
- * `logger` process (util-linux). The agent adds a priority prefix to each line and writes the line to that process.
- */
 
 /**
  * Maximum lines queued while `logger` is slow or down. The oldest lines are dropped first, and the loss is reported

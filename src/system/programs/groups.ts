@@ -1,3 +1,6 @@
+// Functions that signal and terminate process groups. A group contains a program and the processes that the program has
+// started.
+
 import type { ChildProcess } from 'node:child_process';
 import { readdirSync, readFileSync } from 'node:fs';
 import { tryOr } from '../../base/try-or.ts';
@@ -5,11 +8,6 @@ import { codeOf } from '../errors.ts';
 import { startTimer } from '../timers.ts';
 import { MAX_PROCESSES, processIds } from './open-files.ts';
 import { statusOf } from './processes.ts';
-
-/**
- * Functions that signal and terminate process groups. A group contains a program and the processes that the program has
- * started.
- */
 
 const POLL_INTERVAL_MS = 20;
 /** How long to wait for a group to exit after SIGKILL. Only a process stuck in the kernel takes longer. */

@@ -1,7 +1,7 @@
+// Finds the run from which a command was called. The environment cannot tell, because `sudo` resets it.
+
 import { processIds } from './open-files.ts';
 import { argumentsOf, statusOf } from './processes.ts';
-
-/** Finds the run from which a command was called. The environment cannot tell, because `sudo` resets it. */
 
 const MAX_ANCESTORS = 64;
 const RESTART_COMMAND = /(?:^|[/\0])(?:reeve|serf|agent\.[jt]s)\0restart\0/;

@@ -1,3 +1,5 @@
+// Inspects the command lines of local processes to find the agents that read a given configuration directory.
+
 import {
   accessSync,
   constants,
@@ -15,8 +17,6 @@ import { APPLY_DROP_INS, pendingDropIns } from '../systemd/drop-ins.ts';
 import { DEFAULT_CONFIG_DIR, hasServiceUnit } from '../systemd/installed-unit.ts';
 import { readServiceRecord } from '../systemd/service-record.ts';
 import { startedAt } from './processes.ts';
-
-/** Inspects the command lines of local processes to find the agents that read a given configuration directory. */
 
 export interface ProcessEntry {
   readonly pid: number;

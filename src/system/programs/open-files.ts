@@ -1,7 +1,7 @@
+// Lists the open files of processes. Works only on Linux, and an ordinary user sees only their own processes.
+
 import { readdirSync, readlinkSync } from 'node:fs';
 import { tryOr } from '../../base/try-or.ts';
-
-/** Lists the open files of processes. Works only on Linux, and an ordinary user sees only their own processes. */
 
 /**
  * The maximum number of processes to scan. Without a limit, another user could slow the scan by starting many

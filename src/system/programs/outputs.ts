@@ -1,7 +1,7 @@
+// Collects the output of child processes.
+
 import { spawn } from 'node:child_process';
 import type { Readable } from 'node:stream';
-
-/** Collects the output of child processes. */
 
 /**
  * How long to keep reading a program's output after the program has exited. All output of the program itself arrives

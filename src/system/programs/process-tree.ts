@@ -1,13 +1,11 @@
+// Terminates a program and every process that the program has started, in any process group or session. Without a
+// control group, the kernel does not record that relation, so this module derives the relation from `/proc`.
+
 import { readFileSync } from 'node:fs';
 import { tryOr } from '../../base/try-or.ts';
 import { type GroupTermination, signalGroup, terminate, terminateGroup } from './groups.ts';
 import { openFiles, processIds } from './open-files.ts';
 import { type ProcessStatus, statusOf } from './processes.ts';
-
-/**
- * Terminates a program and every process that the program has started, in any process group or session. Without a
- * control group, the kernel does not record that relation, so this module derives the relation from `/proc`.
- */
 
 /** What the processes of a program inherit, and keep after their parent has exited. */
 export interface TreeMarks {

@@ -1,3 +1,6 @@
+// Best-effort information about other processes, for use in messages. Most of this information is available only on
+// Linux.
+
 import { readFileSync } from 'node:fs';
 import { basename } from 'node:path';
 import { ipBytes } from '../../base/address.ts';
@@ -5,11 +8,6 @@ import type { Address } from '../../base/machine.ts';
 import { tryOr } from '../../base/try-or.ts';
 import { kernelHex } from '../clients/socket-owner.ts';
 import { openFiles, processIds } from './open-files.ts';
-
-/**
- * Best-effort information about other processes, for use in messages. Most of this information is available only on
- * Linux.
- */
 
 /**
  * Returns the program that a process runs. If the program is an interpreter, the result includes the script. Returns

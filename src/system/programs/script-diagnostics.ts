@@ -1,11 +1,9 @@
+// Explains why an existing script does not run. The system reports "not found" if the script's interpreter is missing.
+// The system reports the same error if the shebang line ends in CRLF, because the line then names an
+// interpreter that does not exist.
+
 import { closeSync, constants, openSync, readSync, type Stats, statSync } from 'node:fs';
 import { isAbsolute, join } from 'node:path';
-
-/**
- * Explains why an existing script does not run. The system reports "not found" if the script's interpreter is missing.
- * The system reports the same error if the shebang line ends in CRLF, because the line then names an
- * interpreter that does not exist.
- */
 
 /** The working directory and PATH that are used to find a program. */
 export interface ProgramSearch {

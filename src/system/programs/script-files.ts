@@ -1,13 +1,11 @@
+// Before a command runs as root, checks whether another user could have changed the files that the command runs. A file
+// is checked again only when it has changed.
+
 import type { Stats } from 'node:fs';
 import { basename, dirname, resolve } from 'node:path';
 import { CodedError } from '../../base/errors.ts';
 import { writableByOthers } from '../files/safe-path.ts';
 import { statsOf } from './script-diagnostics.ts';
-
-/**
- * Before a command runs as root, checks whether another user could have changed the files that the command runs. A file
- * is checked again only when it has changed.
- */
 
 /** Programs whose first argument is a script. */
 export const INTERPRETER = /^(?:(?:ba|da|k|z)?sh|python[\d.]*|perl|ruby|node|php)$/;

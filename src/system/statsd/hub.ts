@@ -1,3 +1,5 @@
+// The statsd and statsite line format, with Serf's keys (agent.md 13).
+
 import type { Metrics } from '../../base/metrics.ts';
 
 export interface MetricsSink {
@@ -72,8 +74,6 @@ export class MetricsHub implements Metrics {
     for (const sink of this.#sinks) sink.line(line);
   }
 }
-
-/** The statsd and statsite line format, with Serf's keys (agent.md 13). */
 
 /** `c` is a counter, `ms` a sample and `g` a gauge. */
 export type LineKind = 'c' | 'ms' | 'g';

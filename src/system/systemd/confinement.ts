@@ -1,11 +1,11 @@
+// Recognizes the sandbox by its effects. Up to 0.4.0 it was part of the unit, and an upgrade does not restart the unit.
+
 import { readFileSync } from 'node:fs';
 import { tryOr } from '../../base/try-or.ts';
 import { type DropIns, dropInsOnDisk, observeDropIns } from './drop-ins.ts';
 import { SANDBOX_DROP_IN, SANDBOX_TEXT } from './sandbox-drop-in.ts';
 import { readServiceRecord } from './service-record.ts';
 import { unitProperties } from './systemctl.ts';
-
-/** Recognizes the sandbox by its effects. Up to 0.4.0 it was part of the unit, and an upgrade does not restart the unit. */
 
 const CAP_SYS_MODULE = 1n << 16n;
 

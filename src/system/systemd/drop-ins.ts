@@ -1,11 +1,11 @@
+// Compares the drop-ins of reeve.service on disk with those that the running service was started with.
+
 import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { tryOr } from '../../base/try-or.ts';
 import { startedAt } from '../programs/processes.ts';
 import { SERVICE_UNIT, unitProperties } from './systemctl.ts';
 import { DROP_IN_DIRECTORY } from './unit-sandbox.ts';
-
-/** Compares the drop-ins of reeve.service on disk with those that the running service was started with. */
 
 /** The command that applies drop-ins without leaving the cluster. */
 export const APPLY_DROP_INS = 'reeve restart -service';

@@ -1,10 +1,8 @@
+// Readiness and watchdog notifications for systemd (sd_notify). Node.js has no unix datagram sockets, so the agent runs
+// `systemd-notify` to send the notifications.
+
 import { runProgram } from '../programs/programs.ts';
 import { repeat, sleep } from '../timers.ts';
-
-/**
- * Readiness and watchdog notifications for systemd (sd_notify). Node.js has no unix datagram sockets, so the agent runs
- * `systemd-notify` to send the notifications.
- */
 
 /**
  * The first systemd version whose `systemd-notify` waits until the message was processed. In older versions, the

@@ -1,6 +1,6 @@
-import { isWithin, UNIT_DIRECTORIES } from './unit-sandbox.ts';
+// Derives from the text of a unit what its processes may do, as systemd.exec(5) describes.
 
-/** Derives from the text of a unit what its processes may do, as systemd.exec(5) describes. */
+import { isWithin, UNIT_DIRECTORIES } from './unit-sandbox.ts';
 
 const TRUE = /^(?:1|yes|true|on)$/i;
 const UNSET = /^(?:0|no|false|off|)$/i;

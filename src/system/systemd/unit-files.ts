@@ -1,10 +1,10 @@
+// Reads reeve.service from disk. Unlike `systemctl show`, this describes the next start, and works without systemd.
+
 import { existsSync, readFileSync } from 'node:fs';
 import { basename } from 'node:path';
 import { tryOr } from '../../base/try-or.ts';
 import { dropInsOnDisk } from './drop-ins.ts';
 import { SERVICE_UNIT } from './systemctl.ts';
-
-/** Reads reeve.service from disk. Unlike `systemctl show`, this describes the next start, and works without systemd. */
 
 /** In order of precedence. */
 const DIRECTORIES = ['/etc', '/run', '/usr/local/lib', '/usr/lib', '/lib'].map(

@@ -1,3 +1,5 @@
+// The bind mounts that make single files writable in the sandbox of this process's systemd unit.
+
 import { readFileSync } from 'node:fs';
 import { access, constants, readFile, stat } from 'node:fs/promises';
 import { tryOr } from '../../base/try-or.ts';
@@ -5,8 +7,6 @@ import { codeOf } from '../errors.ts';
 import { locate } from '../files/safe-path.ts';
 import type { Environment } from '../programs/programs.ts';
 import { systemctl } from './systemctl.ts';
-
-/** The bind mounts that make single files writable in the sandbox of this process's systemd unit. */
 
 const MAX_COMMAND_MS = 10_000;
 

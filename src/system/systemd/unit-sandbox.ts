@@ -1,4 +1,4 @@
-/** The sandbox of the packaged systemd unit (packaging/sandbox.conf), and the drop-ins that extend the sandbox. */
+// The sandbox of the packaged systemd unit (packaging/sandbox.conf), and the drop-ins that extend the sandbox.
 
 export const DROP_IN_DIRECTORY = '/etc/systemd/system/reeve.service.d';
 

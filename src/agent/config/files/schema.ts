@@ -1,8 +1,8 @@
+// Generates the JSON Schema for configuration files from the key table.
+
 import type { BlockFields, KeySpec, KeyTable, ValueType } from '../../../base/config-spec.ts';
 import { NAME } from '../../../base/text.ts';
 import { valueTypeOf } from '../read/value.ts';
-
-/** Generates the JSON Schema for configuration files from the key table. */
 
 export type Schema = { readonly [name: string]: unknown };
 

@@ -1,7 +1,7 @@
+// Configuration errors with their source positions, and the excerpts that display them.
+
 import { lineFinder } from './json.ts';
 import { isYaml } from './syntax.ts';
-
-/** Configuration errors with their source positions, and the excerpts that display them. */
 
 /** A position in a file. Lines and columns start at 1; columns and `length` count characters. */
 export interface SourcePosition {

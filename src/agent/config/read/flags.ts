@@ -1,3 +1,5 @@
+// Reads configuration values from the command line and environment of `reeve run`.
+
 import type { ConfigType, KeySpec, KeyTable } from '../../../base/config-spec.ts';
 import { CodedError } from '../../../base/errors.ts';
 import { parseBool, parseInteger } from '../../../base/go-values.ts';
@@ -5,8 +7,6 @@ import type { Environment } from '../../../system/programs/programs.ts';
 import type { JsonNode } from './json.ts';
 import type { ConfigLayer, LayerEntry, Origin } from './merge.ts';
 import { type DecodeError, decodeValue, isAbsent, valueTypeOf } from './value.ts';
-
-/** Reads configuration values from the command line and environment of `reeve run`. */
 
 /** One flag as it was typed, without its dash; a bare boolean flag has the value `true`. */
 export interface GivenFlag {

@@ -1,11 +1,9 @@
+// Checks who can modify the configuration. An agent running as root runs its handlers as root, so any user who can
+// write to the configuration gains root access at the next reload.
+
 import { statSync } from 'node:fs';
 import { CodedError } from '../../../base/errors.ts';
 import { isOpenToWriters, writableByOthers } from '../../../system/files/safe-path.ts';
-
-/**
- * Checks who can modify the configuration. An agent running as root runs its handlers as root, so any user who can
- * write to the configuration gains root access at the next reload.
- */
 
 /**
  * Rejects a configuration file or directory that other users can write to. Applies only if the agent runs as root.

@@ -1,3 +1,5 @@
+// Decodes configuration values from files, flags and the environment.
+
 import { assert, unreachable } from '../../../base/assert.ts';
 import type { KeySpec } from '../../../base/config-spec.ts';
 import {
@@ -14,8 +16,6 @@ import { nearest } from '../../../base/suggest.ts';
 import { NAME } from '../../../base/text.ts';
 import { runAtOnce, type Steps } from '../../../system/time-slices.ts';
 import type { JsonEntry, JsonNode } from './json.ts';
-
-/** Decodes configuration values from files, flags and the environment. */
 
 export interface DecodeError {
   readonly code: 'ERR_CONFIG_DECODE' | 'ERR_DURATION';

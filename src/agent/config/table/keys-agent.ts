@@ -1,8 +1,8 @@
+// Configuration keys for event handlers, RPC, logs and the agent's files.
+
 import { type KeySpec, LIST, SWITCH, TEXT } from '../../../base/config-spec.ts';
 import { TRACE_LEVELS } from '../../../base/trace.ts';
 import { OTHERS_MAY } from '../../../servers/rpc/protocol.ts';
-
-/** Configuration keys for event handlers, RPC, logs and the agent's files. */
 
 const SECOND = 1_000;
 const MINUTE = 60 * SECOND;

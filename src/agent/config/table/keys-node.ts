@@ -1,6 +1,6 @@
-import { type KeySpec, LIST, NUMBER, PERIOD, SWITCH, SWITCHED_ON, TEXT } from '../../../base/config-spec.ts';
+// Configuration keys for this node's identity and for the gossip protocol.
 
-/** Configuration keys for this node's identity and for the gossip protocol. */
+import { type KeySpec, LIST, NUMBER, PERIOD, SWITCH, SWITCHED_ON, TEXT } from '../../../base/config-spec.ts';
 
 const NO_MAP: ReadonlyMap<string, string> = new Map();
 const SECOND = 1_000;

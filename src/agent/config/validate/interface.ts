@@ -1,9 +1,9 @@
+// Choosing network interfaces, for the bind address and for multicast DNS (agent.md 9.3).
+
 import { isLinkLocal } from '../../../base/address.ts';
 import { CodedError } from '../../../base/errors.ts';
 import type { ConfigHost } from '../host.ts';
 import type { ConfigValues } from '../table/table.ts';
-
-/** Choosing network interfaces, for the bind address and for multicast DNS (agent.md 9.3). */
 
 const NO_SUCH_INTERFACE = 'route ip+net: no such network interface';
 

@@ -1,3 +1,5 @@
+// Parsers for individual configuration values. The parsers reject invalid input with Serf's messages.
+
 import { join } from 'node:path';
 import { strayDutyTags } from '../../../api/duties.ts';
 import { decodeBase64 } from '../../../base/base64.ts';
@@ -18,8 +20,6 @@ import { CONFIG_TABLE, type ConfigKey, type ConfigValues } from '../table/table.
 import { NO_PORT, resolveAddress } from './address.ts';
 import { isLoopback } from './http.ts';
 import { interfaceAddress } from './interface.ts';
-
-/** Parsers for individual configuration values. The parsers reject invalid input with Serf's messages. */
 
 const LOG_FORMATS = ['text', 'json'] as const satisfies readonly LogFormat[];
 

@@ -1,8 +1,6 @@
-/**
- * Shell completion scripts. Each script runs reeve to get the candidates. The scripts never evaluate reeve's output,
- * because member names are untrusted. An output line that starts with a colon asks the shell to complete files or
- * directories.
- */
+// Shell completion scripts. Each script runs reeve to get the candidates. The scripts never evaluate reeve's output,
+// because member names are untrusted. An output line that starts with a colon asks the shell to complete files or
+// directories.
 
 export const SHELLS = ['bash', 'zsh', 'fish'] as const;
 export type Shell = (typeof SHELLS)[number];

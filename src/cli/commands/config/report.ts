@@ -1,3 +1,5 @@
+// `config check` and `config show` both accept every flag of `run`. Both also accept files as arguments.
+
 import { type Diagnostic, excerpt, positionText, withHint } from '../../../agent/config/read/diagnostic.ts';
 import type { SourceFile } from '../../../agent/config/read/file.ts';
 import { flagsForPaths } from '../../../agent/config/read/flags.ts';
@@ -67,8 +69,6 @@ export function diagnosticRecord({
     ...(source !== undefined && { source }),
   };
 }
-
-/** `config check` and `config show` both accept every flag of `run`. Both also accept files as arguments. */
 
 /** The `config` commands accept this flag in addition to those of `run`. */
 export const JSON_FLAG = {

@@ -1,10 +1,10 @@
+// `event -require`: the members on which the event must succeed in a handler whose filter names it.
+
 import { exitCodeOf, type MemberResult } from '../../../api/event-results.ts';
 import { listed } from '../../../base/format.ts';
 import { readTags } from '../../../base/go-values.ts';
 import { isAbsent } from '../../../events/absence.ts';
 import { type AgentClient, explained, failure } from '../../command.ts';
-
-/** `event -require`: the members on which the event must succeed in a handler whose filter names it. */
 
 const NOT_ASKED = {
   result: 'unknown',

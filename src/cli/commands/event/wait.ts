@@ -1,3 +1,5 @@
+// `event -wait` and `event -results`. Both print each member's result, and return the exit code.
+
 import {
   type EventFindRequest,
   type EventReport,
@@ -16,8 +18,6 @@ import { printable } from '../../style.ts';
 import { type FollowOptions, follow } from './follow.ts';
 import { checkRequired, selectRequired } from './required.ts';
 import { absenceAdvice, countUnfiltered, foundLine, resultLines } from './text.ts';
-
-/** `event -wait` and `event -results`. Both print each member's result, and return the exit code. */
 
 /** The flags that a later `-results` repeats. */
 const KEPT_FLAGS = ['rpc-addr', 'rpc-auth', 'require', 'allow-absent', 'timeout', 'format', 'json'];

@@ -1,6 +1,6 @@
-import { parseDuration } from '../../../base/duration.ts';
+// Parses command-line times in the host's time zone.
 
-/** Parses command-line times in the host's time zone. */
+import { parseDuration } from '../../../base/duration.ts';
 
 export const TIME_FORMATS = '2h, 3d, 22:00, yesterday, 2026-12-22 or "2026-12-22 22:00"';
 

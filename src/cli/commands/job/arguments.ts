@@ -1,3 +1,5 @@
+// Validates the positional arguments of the job commands.
+
 import { MAX_JOB_ARGUMENT_BYTES, MAX_JOB_ARGUMENTS, RUN_ID } from '../../../api/jobs.ts';
 import { nearest } from '../../../base/suggest.ts';
 import { shellWord, soundText } from '../../../base/text.ts';
@@ -6,8 +8,6 @@ import { usageError } from '../../command.ts';
 import type { FlagTable } from '../../flags.ts';
 import { FLAG_GUESSES } from '../../guesses.ts';
 import { type Mistake, mayMeanHosts, retyped, type TypedLine } from '../../likely-mistake.ts';
-
-/** Validates the positional arguments of the job commands. */
 
 /**
  * Rejects an option of `job run` that follows the job's name. Otherwise the option would become an argument of the job,

@@ -1,3 +1,5 @@
+// Starts a run, follows the run to its end, and reports the results.
+
 import type { RunStatus } from '../../../api/jobs.ts';
 import { messageOf } from '../../../base/errors.ts';
 import { sleep } from '../../../system/timers.ts';
@@ -9,8 +11,6 @@ import { jobCommand, nextSteps } from './next-steps.ts';
 import { Progress } from './progress.ts';
 import { exitCodeOf, printJson, printOutputs } from './report.ts';
 import { groupLines, omittedLines, planText, verdictText } from './text.ts';
-
-/** Starts a run, follows the run to its end, and reports the results. */
 
 const LONG_POLL_MS = 10_000;
 const COORDINATOR_POLL_MS = 1_000;

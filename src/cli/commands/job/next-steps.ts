@@ -1,3 +1,5 @@
+// Suggests the commands that an operator may want to run next.
+
 import {
   isFailure,
   isResult,
@@ -11,8 +13,6 @@ import { plural, shellWord } from '../../../base/text.ts';
 import { fill, printable } from '../../style.ts';
 import type { AgentFlags } from './agent-link.ts';
 import { hasOutput } from './outputs.ts';
-
-/** Suggests the commands that an operator may want to run next. */
 
 type Step = readonly [purpose: string, command: string];
 

@@ -1,11 +1,11 @@
+// Fetches the output of many targets with bounded memory.
+
 import { createHash } from 'node:crypto';
 import type { TargetRecord } from '../../../api/jobs.ts';
 import { NO_BYTES } from '../../../base/bytes.ts';
 import { messageOf } from '../../../base/errors.ts';
 import { groupBy } from '../../../base/group.ts';
 import type { AgentLink } from './agent-link.ts';
-
-/** Fetches the output of many targets with bounded memory. */
 
 const MAX_PARALLEL_FETCHES = 4;
 /**

@@ -1,3 +1,6 @@
+// Prints the output of a run, as text or as JSON. The output is printed piece by piece while the output is
+// being fetched.
+
 import { isUtf8 } from 'node:buffer';
 import { isFailure, type RunStatus, type TargetRecord } from '../../../api/jobs.ts';
 import { asBuffer } from '../../../base/bytes.ts';
@@ -8,11 +11,6 @@ import { palette, printable } from '../../style.ts';
 import type { AgentLink } from './agent-link.ts';
 import { nodeList } from './node-list.ts';
 import { hasOutput, type JobOutput, outputKey, withOutputs } from './outputs.ts';
-
-/**
- * Prints the output of a run, as text or as JSON. The output is printed piece by piece while the output is
- * being fetched.
- */
 
 const NEWLINE = 0x0a;
 

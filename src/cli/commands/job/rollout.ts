@@ -1,9 +1,9 @@
+// The flags that control how a run proceeds from target to target. `job run` and `job resume` share these flags.
+
 import type { Rollout } from '../../../api/jobs.ts';
 import { usageError } from '../../command.ts';
 import { positiveDuration } from '../../duration-flag.ts';
 import type { FlagTable, FlagValues } from '../../flags.ts';
-
-/** The flags that control how a run proceeds from target to target. `job run` and `job resume` share these flags. */
 
 /** By default, the job starts on all targets at once, and any number of targets may fail. */
 export const DEFAULT_ROLLOUT: Rollout = { batch: 0, drainTimeoutMs: 120_000 };

@@ -1,3 +1,5 @@
+// The flags that control the signature of a request. `job run` and `job resume` share these flags.
+
 import {
   type JobCandidate,
   type JobPlan,
@@ -11,8 +13,6 @@ import { type CommandContext, failure, usageError } from '../../command.ts';
 import { positiveDuration } from '../../duration-flag.ts';
 import type { FlagTable, FlagValues } from '../../flags.ts';
 import { nodeList } from './node-list.ts';
-
-/** The flags that control the signature of a request. `job run` and `job resume` share these flags. */
 
 const DEFAULT_VALIDITY_MS = 3_600_000;
 

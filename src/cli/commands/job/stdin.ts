@@ -1,14 +1,12 @@
+// Reads the standard input of a job. CI runners and parent programs often leave a pipe open without ever writing to the
+// pipe, so the command cannot simply wait for the end of the input.
+
 import { fstatSync, readdirSync, readlinkSync } from 'node:fs';
 import { MAX_JOB_INPUT_BYTES } from '../../../api/jobs.ts';
 import { NO_BYTES } from '../../../base/bytes.ts';
 import { messageOf } from '../../../base/errors.ts';
 import { startTimer, within } from '../../../system/timers.ts';
 import { type CommandContext, failure } from '../../command.ts';
-
-/**
- * Reads the standard input of a job. CI runners and parent programs often leave a pipe open without ever writing to the
- * pipe, so the command cannot simply wait for the end of the input.
- */
 
 /**
  * If no process is known to write to the pipe and no data arrives for this long, the command assumes that there is no

@@ -1,3 +1,5 @@
+// Formats runs and their targets for people.
+
 import {
   isFailure,
   isResult,
@@ -15,8 +17,6 @@ import { plural, shellWord } from '../../../base/text.ts';
 import { GAP, tableLines, titledTable } from '../../layout.ts';
 import { clip, type Paint, type Palette, printable } from '../../style.ts';
 import { nodeList } from './node-list.ts';
-
-/** Formats runs and their targets for people. */
 
 const MAX_COMMAND_WIDTH = 200;
 

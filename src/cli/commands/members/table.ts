@@ -1,3 +1,5 @@
+// Formats the member list as Serf's text (agent.md 15.3), as JSON, or as a table for terminals.
+
 import { outOfService } from '../../../api/service.ts';
 import { isInternalTag } from '../../../api/services.ts';
 import { hostPort, ipText } from '../../../base/address.ts';
@@ -8,8 +10,6 @@ import type { MemberInfo, MemberStatus } from '../../../events/event.ts';
 import { type Json, sortedByBytes } from '../../format.ts';
 import { BELOW, fitColumns, nextColumnAt, serfTable, tableLines } from '../../layout.ts';
 import { cells, clip, fill, type Paint, type Palette, printable } from '../../style.ts';
-
-/** Formats the member list as Serf's text (agent.md 15.3), as JSON, or as a table for terminals. */
 
 /** Formats the members exactly as Serf does. */
 export function membersText(members: readonly MemberInfo[], detailed: boolean): string {

@@ -1,3 +1,5 @@
+// `members --watch`: redraws the list on every change until interrupted, and reconnects if the connection is lost.
+
 import { messageOf } from '../../../base/errors.ts';
 import type { MemberInfo, MemberStatus } from '../../../events/event.ts';
 import type { MemberFilter } from '../../../servers/rpc/protocol.ts';
@@ -8,8 +10,6 @@ import { compactJson, type Json } from '../../format.ts';
 import { untilAborted } from '../../until-aborted.ts';
 import { drawMembers, LiveScreen, type WatchState } from './screen.ts';
 import { membersJson, membersText } from './table.ts';
-
-/** `members --watch`: redraws the list on every change until interrupted, and reconnects if the connection is lost. */
 
 /**
  * The interval between polls of the member list. The list is also fetched immediately when the agent reports a change.

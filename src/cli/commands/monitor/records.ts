@@ -1,3 +1,5 @@
+// Formats values like Go's `%#v`. Serf's `monitor` prints this format, and existing programs parse it.
+
 import { hostPort, ipText } from '../../../base/address.ts';
 import { bytesOfText, textOfBytes } from '../../../base/bytes.ts';
 import type { LamportTime } from '../../../base/lamport-time.ts';
@@ -107,8 +109,6 @@ function goMember(member: MemberInfo): string {
     ['Tags', goMap([...member.tags].map(([tag, value]) => [tag, goText(value)]))],
   ]);
 }
-
-/** Formats values like Go's `%#v`. Serf's `monitor` prints this format, and existing programs parse it. */
 
 const SHORT: Readonly<Record<string, string>> = {
   '"': '\\"',

@@ -1,3 +1,5 @@
+// Previews and protects the target file before `recipe add` hands it to the agent.
+
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { CodedError, messageOf } from '../../../base/errors.ts';
@@ -15,8 +17,6 @@ import { inputEntries, select } from '../../../view-policy/view.ts';
 import type { CommandContext } from '../../command.ts';
 import { type ClusterState, clusterOf } from './cluster.ts';
 import { LOADER } from './loader.ts';
-
-/** Previews and protects the target file before `recipe add` hands it to the agent. */
 
 const MAX_QUOTED_LINES = 3;
 const MAX_QUOTED_LENGTH = 80;

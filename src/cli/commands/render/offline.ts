@@ -1,3 +1,5 @@
+// A dry run without an agent: configuration and members come from files.
+
 import { systemHost } from '../../../agent/config/host.ts';
 import { loadConfig } from '../../../agent/config/load.ts';
 import { flagsForPaths } from '../../../agent/config/read/flags.ts';
@@ -5,8 +7,6 @@ import type { PreviewRecord } from '../../../api/renderers.ts';
 import type { SettingValues } from '../../../api/settings.ts';
 import { CodedError } from '../../../base/errors.ts';
 import type { Environment } from '../../../system/programs/programs.ts';
-
-/** A dry run without an agent: configuration and members come from files. */
 
 export interface OfflineRequest {
   readonly name: string;

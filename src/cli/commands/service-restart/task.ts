@@ -1,6 +1,6 @@
-import { RELAY_DIRECTORY } from '../../../system/systemd/service-restart.ts';
+// What `reeve restart -service` and its worker exchange.
 
-/** What `reeve restart -service` and its worker exchange. */
+import { RELAY_DIRECTORY } from '../../../system/systemd/service-restart.ts';
 
 /** Makes `reeve restart -service` act as the worker. The value is the ID of the task. */
 export const TASK_VARIABLE = 'REEVE_RESTART_TASK';

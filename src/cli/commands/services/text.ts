@@ -1,11 +1,11 @@
+// Formats the output of `reeve services`.
+
 import { hostPort } from '../../../base/address.ts';
 import { plural } from '../../../base/text.ts';
 import { clock } from '../../../system/local-time.ts';
 import { GAP, nextColumnAt, tableLines, wrap } from '../../layout.ts';
 import { cells, clip, fill, type Paint, type Palette, printable } from '../../style.ts';
 import type { ExplainedInstance, ExplainedService } from './explain.ts';
-
-/** Formats the output of `reeve services`. */
 
 /** The overview names at most this many unhealthy instances per service, and shows only a count for the rest. */
 const MAX_PROBLEMS = 3;

@@ -1,3 +1,5 @@
+// The text output of `reeve setting`.
+
 import {
   MISSING_REASONS,
   type MissingReason,
@@ -8,8 +10,6 @@ import { plural } from '../../../base/text.ts';
 import { clock } from '../../../system/local-time.ts';
 import { tableLines } from '../../layout.ts';
 import { clip, printable } from '../../style.ts';
-
-/** The text output of `reeve setting`. */
 
 /** The maximum width of a value in the table. `setting get` prints the whole value. */
 const MAX_VALUE_WIDTH = 60;

@@ -1,3 +1,5 @@
+// Reads the simulator's input files: a scenario and an agent configuration.
+
 import { systemHost } from '../../../agent/config/host.ts';
 import { loadConfig } from '../../../agent/config/load.ts';
 import { flagsForPaths } from '../../../agent/config/read/flags.ts';
@@ -7,8 +9,6 @@ import { messageOf } from '../../../base/errors.ts';
 import { readText } from '../../../system/files/read-text.ts';
 import type { Environment } from '../../../system/programs/programs.ts';
 import { failure } from '../../command.ts';
-
-/** Reads the simulator's input files: a scenario and an agent configuration. */
 
 /** Maximum size of a scenario file. A file above this size was probably given by mistake. */
 const MAX_FILE_BYTES = 1 << 20;

@@ -1,6 +1,6 @@
-import type { HttpOptions } from '../spec.ts';
+// Builds the initial request of an HTTP check and the requests that follow redirects.
 
-/** Builds the initial request of an HTTP check and the requests that follow redirects. */
+import type { HttpOptions } from '../spec.ts';
 
 export interface Request {
   readonly url: URL;

@@ -1,3 +1,5 @@
+// HTTP checks. The final response's status determines the result. The body is read only for display.
+
 import { connect, isIP, type Socket } from 'node:net';
 import { checkServerIdentity, connect as connectTls } from 'node:tls';
 import type { CheckResult } from '../../../api/checks.ts';
@@ -8,8 +10,6 @@ import { firstRequest, type Request, redirected, requestText } from './http-requ
 import { ResponseReader } from './http-response.ts';
 import { connectOptions, withTimeout } from './network.ts';
 import type { TrustStore } from './trust-store.ts';
-
-/** HTTP checks. The final response's status determines the result. The body is read only for display. */
 
 const MAX_REDIRECTS = 10;
 /** Reading stops after this many bytes of one response, headers included. */

@@ -1,3 +1,5 @@
+// Implements TCP checks. Also provides the name resolution and the timeout for both TCP and HTTP checks.
+
 import { lookup } from 'node:dns';
 import { connect, isIP, type LookupFunction, type TcpNetConnectOpts } from 'node:net';
 import type { CheckResult } from '../../../api/checks.ts';
@@ -6,8 +8,6 @@ import { readPort, splitHostPort } from '../../../base/host-port.ts';
 import { systemText } from '../../../system/errors.ts';
 import { repeat, startTimeout } from '../../../system/timers.ts';
 import type { CheckSpec } from '../spec.ts';
-
-/** Implements TCP checks. Also provides the name resolution and the timeout for both TCP and HTTP checks. */
 
 export const OUTPUT_BYTES = 2_048;
 

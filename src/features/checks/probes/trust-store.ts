@@ -1,11 +1,11 @@
+// The certificate authorities that HTTPS checks trust. Node.js 20 does not read the host's trust store automatically.
+
 import { readdirSync, readFileSync, type Stats, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { createSecureContext, type SecureContext } from 'node:tls';
 import { systemText } from '../../../system/errors.ts';
 import { readText } from '../../../system/files/read-text.ts';
 import type { Environment } from '../../../system/programs/programs.ts';
-
-/** The certificate authorities that HTTPS checks trust. Node.js 20 does not read the host's trust store automatically. */
 
 export interface StoreLocations {
   /** Possible paths of the host's CA bundle. Only the first file that exists is read. */

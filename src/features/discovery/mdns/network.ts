@@ -1,9 +1,9 @@
+// The sockets of multicast DNS.
+
 import { createSocket, type Socket } from 'node:dgram';
 import { CodedError } from '../../../base/errors.ts';
 import type { Address } from '../../../base/machine.ts';
 import { addressesOf } from '../../../runtime/network/interfaces.ts';
-
-/** The sockets of multicast DNS. */
 
 export type Family = 'IPv4' | 'IPv6';
 

@@ -1,3 +1,6 @@
+// Builds one agent's DNS records and that agent's responses to queries. Also parses the responses of other agents
+// (agent.md 12).
+
 import { ipBytes } from '../../../base/address.ts';
 import { bytesOfText, textOfBytes } from '../../../base/bytes.ts';
 import { CodedError } from '../../../base/errors.ts';
@@ -10,11 +13,6 @@ import {
   nameSize,
 } from '../../dns/core/codec.ts';
 import { MAX_LABEL_BYTES, MAX_NAME_BYTES } from '../../dns/core/reader.ts';
-
-/**
- * Builds one agent's DNS records and that agent's responses to queries. Also parses the responses of other agents
- * (agent.md 12).
- */
 
 /** DNS service browsers query this name first, to get a list of the available services (RFC 6763, 9). */
 const ENUMERATION = '_services._dns-sd._udp.local';

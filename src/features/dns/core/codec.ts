@@ -1,12 +1,10 @@
+// Encodes and decodes the subset of DNS that the DNS server and multicast discovery need (RFC 1035, 6762, 6763).
+// Messages are untrusted, because any host on the network can send messages.
+
 import { ipBytes, ipText, isMappedV4 } from '../../../base/address.ts';
 import { assert } from '../../../base/assert.ts';
 import { bytesOfText, textOfBytes } from '../../../base/bytes.ts';
 import { fail, MAX_LABEL_BYTES, MAX_NAME_BYTES, Reader } from './reader.ts';
-
-/**
- * Encodes and decodes the subset of DNS that the DNS server and multicast discovery need (RFC 1035, 6762, 6763).
- * Messages are untrusted, because any host on the network can send messages.
- */
 
 export const DnsType = {
   a: 1,

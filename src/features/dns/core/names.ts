@@ -1,7 +1,7 @@
+// Converts IP addresses and the names of nodes, services, tags and duties to DNS names.
+
 import { ipBytes, ipText } from '../../../base/address.ts';
 import { MAX_LABEL_BYTES } from './reader.ts';
-
-/** Converts IP addresses and the names of nodes, services, tags and duties to DNS names. */
 
 const UPPER_CASE = /[A-Z]/;
 

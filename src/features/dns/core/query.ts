@@ -1,8 +1,8 @@
+// Decodes the unicast queries that the DNS server receives.
+
 import { DnsType, Flag, HEADER_BYTES, MAX_DNS_ENTRIES } from './codec.ts';
 import { lowerCase } from './names.ts';
 import { fail, POINTER, Reader } from './reader.ts';
-
-/** Decodes the unicast queries that the DNS server receives. */
 
 export interface Question {
   /** The name in lower case, without a trailing dot. */

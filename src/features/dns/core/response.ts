@@ -1,10 +1,10 @@
+// Assembles responses from records that were encoded in advance.
+
 import type { Random } from '../../../base/random.ts';
 import { DnsType, encodeName, encodeRecord, Flag, HEADER_BYTES } from './codec.ts';
 import type { Query } from './query.ts';
 import { POINTER } from './reader.ts';
 import type { ZoneRecord } from './zone.ts';
-
-/** Assembles responses from records that were encoded in advance. */
 
 export const Rcode = {
   noerror: 0,

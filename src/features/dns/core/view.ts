@@ -1,6 +1,6 @@
-import { isFallback, type ServiceInstance } from '../../../api/services.ts';
+// What the DNS zone needs to know about the cluster.
 
-/** What the DNS zone needs to know about the cluster. */
+import { isFallback, type ServiceInstance } from '../../../api/services.ts';
 
 export interface ZoneNode {
   readonly name: string;

@@ -1,8 +1,8 @@
+// The messages with which candidates compare their ranks. See docs/protocol/duties.md.
+
 import * as s from '../../../api/schema.ts';
 import { bytesOfText, textOfBytes } from '../../../base/bytes.ts';
 import { jsonIn } from '../../../base/text.ts';
-
-/** The messages with which candidates compare their ranks. See docs/protocol/duties.md. */
 
 /** The topic of these messages on the direct channel. */
 export const RANK_TOPIC = 'duty-rank';

@@ -1,8 +1,8 @@
+// A target stops reporting once it has a result, so its record does not show that the host has returned to service.
+
 import { isResult, type RunStatus } from '../../../api/jobs.ts';
 import { isInMaintenance } from '../../../view-policy/balancer.ts';
 import type { Peers } from './peers.ts';
-
-/** A target stops reporting once it has a result, so its record does not show that the host has returned to service. */
 
 type Cluster = Pick<Peers, 'members' | 'isAlive' | 'tryAsk'>;
 

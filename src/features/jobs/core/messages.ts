@@ -1,3 +1,5 @@
+// The requests that coordinators and targets exchange over the direct channel (docs/protocol/jobs.md).
+
 import {
   JOB_PLAN,
   OMITTED,
@@ -7,8 +9,6 @@ import {
   TARGET_STATES,
 } from '../../../api/jobs.ts';
 import * as s from '../../../api/schema.ts';
-
-/** The requests that coordinators and targets exchange over the direct channel (docs/protocol/jobs.md). */
 
 /**
  * A term identifies one coordinator of a run, and each resume begins a later term. Terms are ordered by `epoch`, then by

@@ -1,12 +1,10 @@
+// The jobs tag has one entry per job. To build an entry, the job's name is hashed, and the first characters of the
+// digest are followed by one digit for the job's flags. Because the tag is gossiped, a coordinator also knows the jobs
+// of failed members.
+
 import { type DeclaredJob, JOBS_TAG } from '../../../api/jobs.ts';
 import { bytesOfText } from '../../../base/bytes.ts';
 import { digestOf } from '../../../wire/digest.ts';
-
-/**
- * The jobs tag has one entry per job. To build an entry, the job's name is hashed, and the first characters of the
- * digest are followed by one digit for the job's flags. Because the tag is gossiped, a coordinator also knows the jobs
- * of failed members.
- */
 
 const DIGEST_CHARS = 5;
 const ENTRY_CHARS = DIGEST_CHARS + 1;

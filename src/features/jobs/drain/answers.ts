@@ -1,11 +1,11 @@
+// Builds this member's replies to the requests of a drain.
+
 import { MAINT_TAG } from '../../../api/service.ts';
 import type { MemberInfo } from '../../../events/event.ts';
 import type { Balancer } from '../../../view-policy/balancer.ts';
 import type { JobSpec } from '../config.ts';
 import { hasUndeclaredReboot } from '../reboot-command.ts';
 import type { DrainReply } from './messages.ts';
-
-/** Builds this member's replies to the requests of a drain. */
 
 export interface LocalBalancers {
   readonly balancers: readonly Balancer[];

@@ -1,3 +1,5 @@
+// Drains this host before it shuts down, and returns it to service after the boot.
+
 import type { MaintRecord, ShutdownResult } from '../../../api/maintenance.ts';
 import { messageOf } from '../../../base/errors.ts';
 import { listed } from '../../../base/format.ts';
@@ -7,8 +9,6 @@ import { askEach, type SendDrainRequest } from './ask.ts';
 import { collectConfirmations } from './confirmations.ts';
 import { type DrainerParts, SUCCESSOR_GOSSIP_MS } from './drainer.ts';
 import { pollUntilClear } from './poll.ts';
-
-/** Drains this host before it shuts down, and returns it to service after the boot. */
 
 /** reeve-drain.service allows 20 s, which includes the start of the command. */
 const MAX_DRAIN_MS: Millis = 18_000;

@@ -1,14 +1,12 @@
+// Parses the ALLOWED SIGNERS format of ssh-keygen(1). Each line is `PRINCIPALS [OPTIONS] KEY-TYPE KEY [COMMENT]`. A line
+// authorizes its key exactly if `ssh-keygen -Y verify` accepts the key for some identity.
+
 import { decodeBase64 } from '../../../base/base64.ts';
 import { asBuffer } from '../../../base/bytes.ts';
 import { CodedError } from '../../../base/errors.ts';
 import { NAMESPACE } from './message.ts';
 import { matchesAnyName, matchesPatternList } from './patterns.ts';
 import { decodePublicKey, ED25519, malformed, type PublicKey } from './ssh-key.ts';
-
-/**
- * Parses the ALLOWED SIGNERS format of ssh-keygen(1). Each line is `PRINCIPALS [OPTIONS] KEY-TYPE KEY [COMMENT]`. A line
- * authorizes its key exactly if `ssh-keygen -Y verify` accepts the key for some identity.
- */
 
 /** Longer principals are shortened in the name that is reported as the signer. */
 const MAX_NAME_LENGTH = 256;

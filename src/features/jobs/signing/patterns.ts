@@ -1,9 +1,7 @@
-import { malformed } from './ssh-key.ts';
+// Pattern lists as in ssh_config(5). A list matches a name if a pattern matches the name, and no pattern that starts
+// with `!` does. As in OpenSSH, `?` matches one byte.
 
-/**
- * Pattern lists as in ssh_config(5). A list matches a name if a pattern matches the name, and no pattern that starts
- * with `!` does. As in OpenSSH, `?` matches one byte.
- */
+import { malformed } from './ssh-key.ts';
 
 /** In OpenSSH, a list with a longer pattern matches nothing. */
 const MAX_PATTERN_BYTES = 1_022;

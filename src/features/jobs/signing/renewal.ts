@@ -1,13 +1,11 @@
+// Decides whether the request of a stored run may be signed again. The request comes from other members, so a compromised
+// member could have replaced the request in order to obtain the operator's signature for the replacement.
+
 import { createHash } from 'node:crypto';
 import type { JobPlan, JobRequest } from '../../../api/jobs.ts';
 import { CodedError } from '../../../base/errors.ts';
 import { NAMESPACE, signedMessage } from './message.ts';
 import { isValidSignature, parseSignatures } from './sshsig.ts';
-
-/**
- * Decides whether the request of a stored run may be signed again. The request comes from other members, so a compromised
- * member could have replaced the request in order to obtain the operator's signature for the replacement.
- */
 
 /**
  * The number of hexadecimal digits in an approval code. With 128 bits, an attacker cannot forge a request that has the

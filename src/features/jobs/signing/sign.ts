@@ -1,3 +1,5 @@
+// Signs requests with OpenSSH's own programs, so that reeve never decodes a private key or reads a passphrase.
+
 import { spawn } from 'node:child_process';
 import {
   closeSync,
@@ -21,8 +23,6 @@ import { type Environment, exitOf, exitText } from '../../../system/programs/pro
 import { NAMESPACE, signedMessage } from './message.ts';
 import { ED25519 } from './ssh-key.ts';
 import { MAX_SIGNATURES, parseSignatures } from './sshsig.ts';
-
-/** Signs requests with OpenSSH's own programs, so that reeve never decodes a private key or reads a passphrase. */
 
 /**
  * The time limit for one run of an OpenSSH program. The limit includes the time that the operator needs to type a

@@ -1,7 +1,7 @@
+// SSH public keys, and the length-prefixed strings of SSH's binary formats (RFC 4251, section 5).
+
 import { createHash } from 'node:crypto';
 import { CodedError } from '../../../base/errors.ts';
-
-/** SSH public keys, and the length-prefixed strings of SSH's binary formats (RFC 4251, section 5). */
 
 export const ED25519 = 'ssh-ed25519';
 const ED25519_KEY_BYTES = 32;

@@ -1,3 +1,5 @@
+// The signature format of `ssh-keygen -Y sign`, which OpenSSH specifies in PROTOCOL.sshsig.
+
 import { createHash, createPublicKey, verify } from 'node:crypto';
 import { decodeBase64 } from '../../../base/base64.ts';
 import { asBuffer } from '../../../base/bytes.ts';
@@ -11,8 +13,6 @@ import {
   rawEd25519Key,
   takeString,
 } from './ssh-key.ts';
-
-/** The signature format of `ssh-keygen -Y sign`, which OpenSSH specifies in PROTOCOL.sshsig. */
 
 /** A request has one signature for each Ed25519 key in the operator's ssh-agent, up to this number. */
 export const MAX_SIGNATURES = 16;

@@ -1,12 +1,10 @@
+// Provides IDs for the host's current boot and for a process. The IDs stay valid when the agent restarts. Both IDs are
+// available only on Linux.
+
 import { readFileSync } from 'node:fs';
 import { tryOr } from '../../../base/try-or.ts';
 import { statusOf, TICK_MS } from '../../../system/programs/processes.ts';
 import { formatBootId } from '../core/target/boot.ts';
-
-/**
- * Provides IDs for the host's current boot and for a process. The IDs stay valid when the agent restarts. Both IDs are
- * available only on Linux.
- */
 
 const BOOT_ID_PATH = '/proc/sys/kernel/random/boot_id';
 

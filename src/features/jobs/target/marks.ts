@@ -1,8 +1,8 @@
+// Identifies the processes of a job that runs as a child of the agent.
+
 import { JOB_ID_VARIABLE } from '../../../api/jobs.ts';
 import { terminateTree, variablesOf } from '../../../system/programs/process-tree.ts';
 import type { ProgramEnvironment } from '../../../system/scripts/environment.ts';
-
-/** Identifies the processes of a job that runs as a child of the agent. */
 
 /** Several agents on one host can take part in a run, and an earlier round of the run may have left a daemon. */
 const MARK_NAMES = [JOB_ID_VARIABLE, 'REEVE_JOB_ROUND', 'SERF_SELF_NAME'];

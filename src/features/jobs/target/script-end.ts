@@ -1,3 +1,5 @@
+// Describes the end of a script in the same way for a child of the agent and for a transient unit.
+
 import type { JobRequest } from '../../../api/jobs.ts';
 import { NO_BYTES } from '../../../base/bytes.ts';
 import type { ProgramResult } from '../../../system/programs/running-program.ts';
@@ -6,8 +8,6 @@ import { failureText } from '../../../system/scripts/program.ts';
 import type { JobSpec } from '../config.ts';
 import type { ScriptEnd, ScriptOutput } from '../core/target/parts.ts';
 import { NO_REBOOT_EXIT_CODE } from '../core/target/steps.ts';
-
-/** Describes the end of a script in the same way for a child of the agent and for a transient unit. */
 
 const UNUSED_ARGUMENTS = `the arguments were not used; to pass them on, add "$@" to the job's 'run' command`;
 

@@ -1,9 +1,9 @@
+// Finds what a render discards from an adopted block, apart from lines in reeve's own form.
+
 import { shellWord } from '../../../base/text.ts';
 import { blockLines, isPlaceholder, NOTICE } from './lines.ts';
 import { joinWords, optionSet, type ServerLine } from './section.ts';
 import { onHostOf, type Server, type Vars } from './servers.ts';
-
-/** Finds what a render discards from an adopted block, apart from lines in reeve's own form. */
 
 const EMPTY_NOTE = /^# (?:No member is in service|nginx wants one)/;
 

@@ -1,6 +1,6 @@
-import { type Section, type ServerLine, type Statement, splitAddress, unquoted } from './section.ts';
+// Recognises the section headers and server lines in an HAProxy file.
 
-/** Recognises the section headers and server lines in an HAProxy file. */
+import { type Section, type ServerLine, type Statement, splitAddress, unquoted } from './section.ts';
 
 const HEADER =
   /^(?:global|defaults|frontend|backend|listen|peers|resolvers|userlist|mailers|cache|program|ring|http-errors|fcgi-app|log-forward|log-profile|crt-store|traces|acme|healthcheck|namespace_list)$/;

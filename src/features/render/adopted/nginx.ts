@@ -1,6 +1,6 @@
-import { type Section, type ServerLine, type Statement, splitAddress, unquoted } from './section.ts';
+// Recognises the upstreams and their server lines in an nginx file.
 
-/** Recognises the upstreams and their server lines in an nginx file. */
+import { type Section, type ServerLine, type Statement, splitAddress, unquoted } from './section.ts';
 
 const TOKEN = /#[^\n]*|"(?:\\.|[^"\\])*"|'(?:\\.|[^'\\])*'|[;{}]|(?:\\.|\$\{\w+\}|[^ \t\r\n;{])+/gs;
 

@@ -1,6 +1,6 @@
-import { CodedError } from '../../../base/errors.ts';
+// What adoption knows about a load balancer's file. Each character of the file's text represents one byte.
 
-/** What adoption knows about a load balancer's file. Each character of the file's text represents one byte. */
+import { CodedError } from '../../../base/errors.ts';
 
 /** A directive without its comment. `at` and `end` are offsets in the file. */
 export interface Statement {

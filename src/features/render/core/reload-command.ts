@@ -1,4 +1,4 @@
-/** Everything that reeve concludes from the text of a reload command. No other file inspects that text. */
+// Everything that reeve concludes from the text of a reload command. No other file inspects that text.
 
 const RELOAD_VERB = /^(?:try-)?(?:reload|restart|reload-or-restart)$/;
 const UNIT_NAME = /^\w[\w:.@-]*$/;

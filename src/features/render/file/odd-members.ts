@@ -1,12 +1,10 @@
+// Excludes members whose names or tags make a render fail, so that the file can still be written with the remaining
+// members.
+
 import type { LeftOut } from '../../../api/renderers.ts';
 import type { MemberInfo } from '../../../events/event.ts';
 import type { Steps } from '../../../system/time-slices.ts';
 import { BadValueError } from '../template/bad-value.ts';
-
-/**
- * Excludes members whose names or tags make a render fail, so that the file can still be written with the remaining
- * members.
- */
 
 /** Maximum number of trial renders used to find the members that make a render fail. */
 const MAX_TRIAL_RENDERS = 1_024;

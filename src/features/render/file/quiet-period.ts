@@ -1,7 +1,7 @@
+// Determines how long to wait before writing a file that other programs also write.
+
 import type { Millis } from '../../../base/machine.ts';
 import { plural } from '../../../base/text.ts';
-
-/** Determines how long to wait before writing a file that other programs also write. */
 
 /**
  * Another program's write counts as complete once the file has been unchanged for this long. This wait applies if the

@@ -1,13 +1,11 @@
+// Validates member fields before the fields are written to a file, because names and tags come from other
+// hosts. A member with an invalid value is left out of the file. Values are never modified to make them
+// valid.
+
 import { RE2JS } from 're2js';
 import { ipBytes, ipText } from '../../../base/address.ts';
 import { CodedError, messageOf } from '../../../base/errors.ts';
 import { nodeOf, type ViewEntry } from '../../../view-policy/entries.ts';
-
-/**
- * Validates member fields before the fields are written to a file, because names and tags come from other
- * hosts. A member with an invalid value is left out of the file. Values are never modified to make them
- * valid.
- */
 
 /** A value longer than this limit is always invalid. Gossip limits all tags of a member to 512 bytes in total. */
 const MAX_VALUE_LENGTH = 512;

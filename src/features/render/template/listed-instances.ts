@@ -1,3 +1,5 @@
+// Provides service instances from JSON instead of from an agent, for offline previews and recipe fixtures.
+
 import * as s from '../../../api/schema.ts';
 import { outOfService } from '../../../api/service.ts';
 import { INSTANCE_STATUSES, type ServiceInstance } from '../../../api/services.ts';
@@ -6,8 +8,6 @@ import type { CodedError } from '../../../base/errors.ts';
 import type { MemberInfo } from '../../../events/event.ts';
 import { buildInstances, fallbackFields, isListed, NO_SERVICES } from '../../../runtime/catalog/instances.ts';
 import type { InstanceSource } from '../../../view-policy/view.ts';
-
-/** Provides service instances from JSON instead of from an agent, for offline previews and recipe fixtures. */
 
 /** An instance as `services -json` prints it. Fields that have a default in the configuration may be omitted. */
 const LISTED_INSTANCE = s.object({

@@ -1,3 +1,5 @@
+// Reads a member list in the format of `members -format=json`.
+
 import { SERVICES_TAG } from '../../../api/services.ts';
 import { ipBytes } from '../../../base/address.ts';
 import { CodedError, messageOf } from '../../../base/errors.ts';
@@ -6,8 +8,6 @@ import { NO_VERSIONS } from '../../../feature-api/saved-entries.ts';
 import { readText } from '../../../system/files/read-text.ts';
 import type { InstanceSource } from '../../../view-policy/view.ts';
 import { listedInstances } from './listed-instances.ts';
-
-/** Reads a member list in the format of `members -format=json`. */
 
 /** The size limit for a member list. Each member takes a few hundred bytes. */
 const MAX_MEMBERS_BYTES = 64 << 20;

@@ -1,3 +1,7 @@
+// Runs the liquidjs parser in small steps and in linear time. `Liquid.parse` cannot be paused. That method
+// also takes quadratic time, because it removes each token from the front of an array. This module parses the
+// innermost blocks first, so each call into the library is short.
+
 import {
   type CaseTag,
   type Liquid,
@@ -11,12 +15,6 @@ import {
   TypeGuards,
 } from 'liquidjs';
 import type { Steps } from '../../../system/time-slices.ts';
-
-/**
- * Runs the liquidjs parser in small steps and in linear time. `Liquid.parse` cannot be paused. That method
- * also takes quadratic time, because it removes each token from the front of an array. This module parses the
- * innermost blocks first, so each call into the library is short.
- */
 
 /** The limit on nested blocks. Each enclosing loop makes variable lookups slower. */
 export const MAX_NESTING = 5_000;

@@ -1,10 +1,10 @@
+// Derives the health of this host's services from their checks.
+
 import type { CheckRecord } from '../../../api/checks.ts';
 import type { HealthProblem } from '../../../api/health.ts';
 import type { LocalServiceRecord } from '../../../api/local-services.ts';
 import type { Verdict } from '../../../api/service.ts';
 import type { ServiceSpec } from './spec.ts';
-
-/** Derives the health of this host's services from their checks. */
 
 export const NO_ROOM_PROBLEM: HealthProblem = {
   what: 'service',

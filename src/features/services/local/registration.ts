@@ -1,3 +1,5 @@
+// Validates the request of `reeve services register`.
+
 import type { RegisterRequest } from '../../../api/local-services.ts';
 import { definitionProblem } from '../../../api/services.ts';
 import { CodedError } from '../../../base/errors.ts';
@@ -5,8 +7,6 @@ import { networkCheck } from '../../checks/config.ts';
 import type { CheckSpec } from '../../checks/spec.ts';
 import { DEFAULT_WEIGHT } from '../config.ts';
 import type { ServiceSpec } from './spec.ts';
-
-/** Validates the request of `reeve services register`. */
 
 const MIN_TTL_MS = 1_000;
 const MAX_TTL_MS = 365 * 24 * 3_600_000;

@@ -1,13 +1,11 @@
+// One member's copy of the settings, and the rules that merge two copies (docs/protocol/settings.md). A copy is a
+// last-writer-wins map with a version vector. Copies are immutable.
+
 import { MAX_SETTINGS, MAX_SETTINGS_BYTES } from '../../../api/settings.ts';
 import { bytesOfText } from '../../../base/bytes.ts';
 import type { Millis } from '../../../base/machine.ts';
 import { compareText } from '../../../base/text.ts';
 import { digestOf } from '../../../wire/digest.ts';
-
-/**
- * One member's copy of the settings, and the rules that merge two copies (docs/protocol/settings.md). A copy is a
- * last-writer-wins map with a version vector. Copies are immutable.
- */
 
 /**
  * Concurrent writes can exceed the limits that `set` enforces. A merged copy is therefore allowed to reach twice those

@@ -1,3 +1,5 @@
+// The message of the settings protocol, and the validation of everything that comes from a peer or from the disk.
+
 import * as s from '../../../api/schema.ts';
 import { MAX_SETTINGS_BYTES, SETTING_KEY } from '../../../api/settings.ts';
 import { bytesOfText, textOfBytes } from '../../../base/bytes.ts';
@@ -13,8 +15,6 @@ import {
   sizeOf,
   totalSize,
 } from './copy.ts';
-
-/** The message of the settings protocol, and the validation of everything that comes from a peer or from the disk. */
 
 export const SETTINGS_TOPIC = 'settings-sync';
 

@@ -1,7 +1,7 @@
+// Infers the departure events that this host missed while it was down, for the members that it has not seen since its start.
+
 import type { Millis } from '../../../base/machine.ts';
 import type { ClusterView, Row } from './types.ts';
-
-/** Infers the departure events that this host missed while it was down, for the members that it has not seen since its start. */
 
 export type DepartureType = 'member-failed' | 'member-leave' | 'member-reap';
 

@@ -1,3 +1,5 @@
+// Updates the marks, which record the events that a handler was sent and their results. Nothing here sends an event.
+
 import type { Millis } from '../../../base/machine.ts';
 import type { MemberEventType } from '../../../events/event.ts';
 import {
@@ -9,8 +11,6 @@ import {
   type Run,
   type Subscriber,
 } from './types.ts';
-
-/** Updates the marks, which record the events that a handler was sent and their results. Nothing here sends an event. */
 
 export const MAX_FAILURE_AGE_MS: Millis = 24 * 3_600_000;
 /** How long a script's edit may be lost in a power cut. Linux writes dirty pages back after about 30 s. */

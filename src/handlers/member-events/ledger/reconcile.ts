@@ -1,8 +1,8 @@
+// Derives the catch-up events from the record. This is the state table of docs/protocol/handlers.md.
+
 import { hostPort, ipText } from '../../../base/address.ts';
 import type { MemberEventType, MemberInfo } from '../../../events/event.ts';
 import { isPresence, isRemoval, type Mark, type Row, type Run, type Subscriber } from './types.ts';
-
-/** Derives the catch-up events from the record. This is the state table of docs/protocol/handlers.md. */
 
 type Target = Pick<Row, 'member' | 'state' | 'isReaped'>;
 

@@ -1,11 +1,11 @@
+// Converts between the ledger's rows and the records in the state directory.
+
 import type { Millis } from '../../../base/machine.ts';
 import type { MemberEventType } from '../../../events/event.ts';
 import { markOf, recordRun, UNSYNCED_MS } from './marks.ts';
 import { lastDeparture } from './reconcile.ts';
 import type { HandlerRoles } from './roles.ts';
 import { isPresence, type LedgerRecord, type LedgerState, type Notice, type Row } from './types.ts';
-
-/** Converts between the ledger's rows and the records in the state directory. */
 
 export function recordOf(
   row: Row,

@@ -1,7 +1,7 @@
+// Infers from the handlers' event filters which of them maintain a list together.
+
 import type { MemberEventType } from '../../../events/event.ts';
 import { isPresence, isRemoval, type Notice, type Subscriber } from './types.ts';
-
-/** Infers from the handlers' event filters which of them maintain a list together. */
 
 type Types = ReadonlySet<MemberEventType>;
 

@@ -1,8 +1,8 @@
+// Moves the marks of handlers that a reload has edited or removed.
+
 import { markOf, recordRun } from './marks.ts';
 import { lastDeparture } from './reconcile.ts';
 import type { LedgerState, Row, Subscriber } from './types.ts';
-
-/** Moves the marks of handlers that a reload has edited or removed. */
 
 /** @param keys the new key of each edited handler, by its old key */
 export function rekey({ rows, notices }: LedgerState, keys: ReadonlyMap<string, string>): void {

@@ -1,3 +1,5 @@
+// The request with which a sender asks a member what became of an event (docs/protocol/event-results.md).
+
 import { EVENT_OUTCOME, type EventOutcome, type EventResult } from '../../../api/event-results.ts';
 import * as s from '../../../api/schema.ts';
 import { lamportTime } from '../../../base/lamport-time.ts';
@@ -12,8 +14,6 @@ import {
   outcomeOf,
   type TrackedEvent,
 } from './outcomes.ts';
-
-/** The request with which a sender asks a member what became of an event (docs/protocol/event-results.md). */
 
 export const TOPICS = {
   'event.outcome': {

@@ -1,4 +1,4 @@
-/** Projects network coordinates onto a plane, approximately preserving their distances. */
+// Projects network coordinates onto a plane, approximately preserving their distances.
 
 /**
  * The number of times that each call to `draw` adjusts the axes. The number is small so that the picture changes

@@ -1,3 +1,5 @@
+// The metrics that `/metrics` computes for each scrape. These metrics follow Prometheus conventions.
+
 import { readdirSync } from 'node:fs';
 import type { CheckRecord } from '../../../api/checks.ts';
 import type { DutyList, DutyRecord } from '../../../api/duties.ts';
@@ -17,8 +19,6 @@ import { VIEW_STATUSES } from '../../../events/event.ts';
 import type { HttpBackend, NodeMetrics } from '../backend.ts';
 import { counter, gauge, type MetricFamily, type Value } from './family.ts';
 import { jobMetrics } from './jobs.ts';
-
-/** The metrics that `/metrics` computes for each scrape. These metrics follow Prometheus conventions. */
 
 /**
  * The maximum number of members that get their own metric label. A partition can cause thousands of members to be

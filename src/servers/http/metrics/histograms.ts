@@ -1,10 +1,8 @@
+// Histograms for measurements that vary between scrapes. A single value at scrape time could not describe the
+// distribution of those measurements.
+
 import { Histogram } from 'prom-client';
 import type { Metrics } from '../../../base/metrics.ts';
-
-/**
- * Histograms for measurements that vary between scrapes. A single value at scrape time could not describe the
- * distribution of those measurements.
- */
 
 const MS_PER_SECOND = 1_000;
 

@@ -1,8 +1,8 @@
+// The advice that commands add to the errors of their requests.
+
 import { CodedError, failure, messageOf } from '../../../base/errors.ts';
 import { capital } from '../../../base/format.ts';
 import { FixableError } from '../../../base/message.ts';
-
-/** The advice that commands add to the errors of their requests. */
 
 /**
  * Awaits `work`. If `work` fails, the error message gets the prefix that Serf uses for this command, and a

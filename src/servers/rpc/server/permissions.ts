@@ -1,9 +1,7 @@
-import { COMMANDS, type CommandName, OTHERS_MAY, type OthersMay } from '../protocol.ts';
+// Command permissions. Root, the agent's user and clients with the RPC key may run every command. Other clients can
+// connect only to a TCP port that requires no key, and `rpc_others` limits what those clients may run.
 
-/**
- * Command permissions. Root, the agent's user and clients with the RPC key may run every command. Other clients can
- * connect only to a TCP port that requires no key, and `rpc_others` limits what those clients may run.
- */
+import { COMMANDS, type CommandName, OTHERS_MAY, type OthersMay } from '../protocol.ts';
 
 /** True if the access level `others` allows every client to run `command`. */
 export function isOpenToAll(command: CommandName, others: OthersMay): boolean {

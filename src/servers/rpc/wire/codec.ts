@@ -1,3 +1,5 @@
+// Encodes and decodes the RPC protocol with msgpackr. Values that msgpackr cannot express are encoded by hand.
+
 import { isUtf8 } from 'node:buffer';
 import { addExtension, Packr, RESET_BUFFER_MODE } from 'msgpackr/pack';
 import { Unpackr } from 'msgpackr/unpack';
@@ -7,8 +9,6 @@ import type { UserEvent } from '../../../events/event.ts';
 import { exactTimeOf } from '../../../events/event.ts';
 import type { TextSpan } from '../../../wire/scan.ts';
 import type { WireStruct, WireValue } from '../protocol.ts';
-
-/** Encodes and decodes the RPC protocol with msgpackr. Values that msgpackr cannot express are encoded by hand. */
 
 /** Pre-encoded msgpack, which is written unchanged. */
 class Encoded {

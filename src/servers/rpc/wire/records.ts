@@ -1,3 +1,5 @@
+// Decodes an agent's replies and records. Each function throws a WireError that names the invalid field.
+
 import { NO_BYTES } from '../../../base/bytes.ts';
 import { WireError } from '../../../base/errors.ts';
 import { lamportTime } from '../../../base/lamport-time.ts';
@@ -28,8 +30,6 @@ import {
   textsField,
   uint64Field,
 } from './fields.ts';
-
-/** Decodes an agent's replies and records. Each function throws a WireError that names the invalid field. */
 
 export function streamedEvent(fields: Fields): StreamedEvent {
   const type = textField(fields, 'Event');

@@ -1,9 +1,9 @@
+// Encodes and decodes the requests of reeve's own operations. As in Go, an absent field equals its zero value.
+
 import type { Parameter, RequestSchema } from '../../../api/schema.ts';
 import type { WireStruct, WireValue } from '../protocol.ts';
 import { wireInteger, wireText, wireTexts } from './codec.ts';
 import { boolField, counterField, type Fields, textField, textsField } from './fields.ts';
-
-/** Encodes and decodes the requests of reeve's own operations. As in Go, an absent field equals its zero value. */
 
 const CODECS = {
   string: { read: textField, write: (value = '') => wireText(value) },

@@ -1,9 +1,9 @@
+// The messages that the candidates of a leased duty exchange. See docs/protocol/duties.md.
+
 import { DUTY_PHASES, MAX_EPOCH_LENGTH } from '../../../../api/duties.ts';
 import * as s from '../../../../api/schema.ts';
 import { bytesOfText, textOfBytes } from '../../../../base/bytes.ts';
 import { jsonIn } from '../../../../base/text.ts';
-
-/** The messages that the candidates of a leased duty exchange. See docs/protocol/duties.md. */
 
 /** The topic of these messages on the direct channel. */
 export const SIGNAL_TOPIC = 'duty';

@@ -1,11 +1,11 @@
+// Decides what follows each event of a leased duty. `LeasedDuty` applies the decisions.
+
 import type { Millis } from '../../../../base/machine.ts';
 import type { Duty } from '../duty.ts';
 import { HANDOVER, LOST, type Loss } from '../loss.ts';
 import { type Candidates, missingVoters } from './candidates.ts';
 import type { OwnLease } from './own-lease.ts';
 import type { Situation } from './tenure.ts';
-
-/** Decides what follows each event of a leased duty. `LeasedDuty` applies the decisions. */
 
 export interface LeaseState {
   readonly duty: Pick<Duty, 'rule' | 'phase' | 'epoch' | 'whyIneligible'>;

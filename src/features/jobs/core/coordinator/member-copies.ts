@@ -1,11 +1,9 @@
+// Members store a run's cancellation and its final summary. If the coordinator crashes before it has saved either, its
+// next process finds them there, and does not start the job on the targets that were reported as not started.
+
 import type { DrainPeers, JobMessage, JobReply, Run, SavedRun } from '../messages.ts';
 import type { RunContext } from './context.ts';
 import type { TargetSession } from './target-session.ts';
-
-/**
- * Members store a run's cancellation and its final summary. If the coordinator crashes before it has saved either, its
- * next process finds them there, and does not start the job on the targets that were reported as not started.
- */
 
 /** The number of members that store a cancellation. The witnesses are always among them. */
 const MAX_CANCEL_COPIES = 5;

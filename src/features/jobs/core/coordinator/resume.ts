@@ -1,3 +1,5 @@
+// The rules for taking a run over from an earlier coordinator (docs/protocol/jobs.md).
+
 import {
   isFailure,
   isResult,
@@ -14,8 +16,6 @@ import type { ClusterParts } from './parts.ts';
 import { isUntouched, recordFrom, type SavedRun } from './saved-run.ts';
 import { hasSameStore } from './store-ids.ts';
 import { isComplete } from './witnesses.ts';
-
-/** The rules for taking a run over from an earlier coordinator (docs/protocol/jobs.md). */
 
 export interface ResumeRequest {
   /**

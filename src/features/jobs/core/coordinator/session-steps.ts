@@ -1,3 +1,5 @@
+// Decides what each reply of a target means. `TargetSession` sends the requests and applies the steps.
+
 import {
   isFailure,
   isResult,
@@ -16,8 +18,6 @@ import { hasForgottenSuccess } from './resume.ts';
 import { isUntouched, recordFrom } from './saved-run.ts';
 import { lostAt, releasedAt } from './silence.ts';
 import { forgottenRecord, hasSameStore, isReset } from './store-ids.ts';
-
-/** Decides what each reply of a target means. `TargetSession` sends the requests and applies the steps. */
 
 const RETRY_MS = 1_000;
 /** How long an undeliverable `job-start` is retried although the target is alive. Its agent may be restarting. */

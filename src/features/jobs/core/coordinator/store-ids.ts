@@ -1,12 +1,10 @@
+// Each target announces a random ID of its store of runs. A run records these IDs when it begins. If a target has no
+// record of a run, the ID shows whether the target never received the run, or may have lost the record.
+
 import type { JobPlan, TargetRecord } from '../../../../api/jobs.ts';
 import { listed } from '../../../../base/format.ts';
 import type { MemberState, Run } from '../messages.ts';
 import type { ClusterParts } from './parts.ts';
-
-/**
- * Each target announces a random ID of its store of runs. A run records these IDs when it begins. If a target has no
- * record of a run, the ID shows whether the target never received the run, or may have lost the record.
- */
 
 type Cluster = Pick<ClusterParts, 'member'>;
 

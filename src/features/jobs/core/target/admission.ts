@@ -1,3 +1,5 @@
+// The rules that decide whether a member stores a run, and whether the member starts the run's job.
+
 import {
   isFailure,
   isSameWork,
@@ -12,8 +14,6 @@ import { bytesOfText, NO_BYTES } from '../../../../base/bytes.ts';
 import { sha256Hex } from '../../../../wire/digest.ts';
 import { isBefore, type Run, type Term, withOrigin } from '../messages.ts';
 import type { JobRules, StoredRun } from './run-records.ts';
-
-/** The rules that decide whether a member stores a run, and whether the member starts the run's job. */
 
 export const EMPTY_INPUT_DIGEST = sha256Hex(NO_BYTES);
 

@@ -1,9 +1,7 @@
-import type { Attempt } from './run-records.ts';
+// Decides whether the host has rebooted. A boot ID consists of the kernel's boot ID and, if PID 1 is a service manager, the
+// uptime in milliseconds at which PID 1 started. When a container reboots, only the second part changes.
 
-/**
- * Decides whether the host has rebooted. A boot ID consists of the kernel's boot ID and, if PID 1 is a service manager, the
- * uptime in milliseconds at which PID 1 started. When a container reboots, only the second part changes.
- */
+import type { Attempt } from './run-records.ts';
 
 const SEPARATOR = ' init=';
 

@@ -1,11 +1,9 @@
+// The results `refused` and `not-started` promise that the job has not run on the host. A target therefore cannot
+// report those results after the job has failed in an earlier round. If a later round does not start the job, the
+// target keeps reporting the earlier failure.
+
 import { isFailure, type TargetRecord } from '../../../../api/jobs.ts';
 import type { Attempt, StoredRun } from './run-records.ts';
-
-/**
- * The results `refused` and `not-started` promise that the job has not run on the host. A target therefore cannot
- * report those results after the job has failed in an earlier round. If a later round does not start the job, the
- * target keeps reporting the earlier failure.
- */
 
 /** Returns the failure that a new round must remember. */
 export function lastFailure(attempt: Attempt | undefined): Attempt['earlier'] {

@@ -1,9 +1,9 @@
+// The I/O that a `JobTarget` needs.
+
 import type { JobPlan, JobRequest, TargetRecord } from '../../../../api/jobs.ts';
 import type { SendRequest, Settled } from '../link.ts';
 import type { DrainPeers } from '../messages.ts';
 import type { Baseline, EvictedRuns, JobRules, RunFiles, StoredRun } from './run-records.ts';
-
-/** The I/O that a `JobTarget` needs. */
 
 /** Cancels a wait. The target ignores the outcome of a cancelled wait. */
 export type Cancel = () => void;

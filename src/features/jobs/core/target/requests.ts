@@ -1,3 +1,5 @@
+// Handles `job-store` and `job-abort`. The handler of `job-start` also uses the helper functions in this file.
+
 import { RUN_ID } from '../../../../api/jobs.ts';
 import { CodedError } from '../../../../base/errors.ts';
 import type { Millis } from '../../../../base/machine.ts';
@@ -16,8 +18,6 @@ import type { Execution } from './execution.ts';
 import type { TargetParts } from './parts.ts';
 import type { RunFiles, StoredRun } from './run-records.ts';
 import type { RunTable } from './run-table.ts';
-
-/** Handles `job-store` and `job-abort`. The handler of `job-start` also uses the helper functions in this file. */
 
 /** Receives the answer to a request. An error means that the request may or may not have taken effect. */
 export type Reply<T> = (answer: T | CodedError) => void;

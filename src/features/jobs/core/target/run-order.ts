@@ -1,10 +1,8 @@
+// Decides whether this host has executed a later run of a job, without using any clock (docs/protocol/jobs.md). A
+// guarded run carries the IDs of the runs that existed when it began. Every other run counts as later.
+
 import { isBefore, isGuarded, type JobMessage, type JobReply } from '../messages.ts';
 import type { ExecutedRun, StoredRun } from './run-records.ts';
-
-/**
- * Decides whether this host has executed a later run of a job, without using any clock (docs/protocol/jobs.md). A
- * guarded run carries the IDs of the runs that existed when it began. Every other run counts as later.
- */
 
 /** The maximum number of latest runs per job. A job has several only after old runs have been resumed. */
 const MAX_LATEST_RUNS = 64;

@@ -1,8 +1,8 @@
+// What a member keeps on disk about the runs that it takes part in.
+
 import { REFUSAL_CAUSE, RESULTS, RUN_SUMMARY, TARGET_RECORD } from '../../../../api/jobs.ts';
 import * as s from '../../../../api/schema.ts';
 import { CANCEL, DRAIN_PEERS, LEDGER, RUN, TERM } from '../messages.ts';
-
-/** What a member keeps on disk about the runs that it takes part in. */
 
 /** The part of a job's configuration that determines the steps of a run. A `timeoutMs` of 0 means that there is no limit. */
 const JOB_RULES = s.object({

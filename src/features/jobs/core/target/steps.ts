@@ -1,3 +1,5 @@
+// Decides which state follows each event of a run. `Execution` saves the steps and performs them.
+
 import { isResult, type TargetRecord, type TargetState } from '../../../../api/jobs.ts';
 import { encodeBase64 } from '../../../../base/base64.ts';
 import { formatDuration } from '../../../../base/duration.ts';
@@ -7,8 +9,6 @@ import { hasRebooted } from './boot.ts';
 import type { ScriptEnd, StopCause } from './parts.ts';
 import type { Attempt, JobRules, Outcome, RunFiles } from './run-records.ts';
 import { type HostClocks, limitOf } from './time-limits.ts';
-
-/** Decides which state follows each event of a run. `Execution` saves the steps and performs them. */
 
 /** A change to the next state. */
 export interface Step {

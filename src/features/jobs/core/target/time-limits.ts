@@ -1,8 +1,8 @@
+// How long a target can stay in each state of a run.
+
 import type { TargetState } from '../../../../api/jobs.ts';
 import type { TargetParts } from './parts.ts';
 import type { Attempt } from './run-records.ts';
-
-/** How long a target can stay in each state of a run. */
 
 /** Extra time for disk writes, for a restart of the agent, and for the fixed drain wait in a cluster with older agents. */
 const START_MARGIN_MS = 60_000;

@@ -1,13 +1,11 @@
+// The shell code that runs a script inside its unit. It does not use reeve or Node.js, because the job may replace them.
+// `UnitDirectory` describes the files. Results are symlinks, which appear atomically and need no free disk block.
+// The code must work with dash and bash, and with both the GNU and the Rust coreutils.
+
 import { resolve } from 'node:path';
 import { MAX_JOB_OUTPUT_BYTES } from '../../../../api/jobs.ts';
 import { shellQuoted } from '../../../../base/text.ts';
 import type { SpawnSpec } from '../../../../system/scripts/spawn-spec.ts';
-
-/**
- * The shell code that runs a script inside its unit. It does not use reeve or Node.js, because the job may replace them.
- * `UnitDirectory` describes the files. Results are symlinks, which appear atomically and need no free disk block.
- * The code must work with dash and bash, and with both the GNU and the Rust coreutils.
- */
 
 /** The output is stored in numbered files of this size. The first file and the last two files are kept. */
 export const SEGMENT_BYTES = MAX_JOB_OUTPUT_BYTES;

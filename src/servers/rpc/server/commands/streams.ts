@@ -1,3 +1,5 @@
+// The streaming commands. After its reply, such a command sends a stream of records that carry the request's Seq.
+
 import { QUERY_ENDS, type QueryUntil } from '../../../../base/requests.ts';
 import { parseEventFilter } from '../../../../events/filter.ts';
 import { INTERNAL_QUERY_PREFIX, PING_QUERY, RPC_ERRORS } from '../../protocol.ts';
@@ -13,8 +15,6 @@ import {
 import { parseLogLevel } from '../streams/monitor.ts';
 import { MAX_STREAMS } from '../streams/table.ts';
 import { type Command, refusal } from './command.ts';
-
-/** The streaming commands. After its reply, such a command sends a stream of records that carry the request's Seq. */
 
 const NANOSECONDS_PER_MS = 1e6;
 
