@@ -46,7 +46,10 @@ export function unbroken(text: string): string {
   return text.replace(/[\n\r]/g, escapeLineForTerminal);
 }
 
-/** Formats a peer's text as one line in a command that Serf has too. */
+/**
+ * Formats a peer's text, such as its name, for the output of a Serf-compatible command. On a terminal, every control
+ * character is escaped. In a pipe, only line breaks are, so that scripts get the same bytes as from Serf.
+ */
 export function nameText(name: string, { interactive }: { readonly interactive: boolean }): string {
   return interactive ? printable(name) : unbroken(name);
 }

@@ -3,7 +3,7 @@ import type { HealthProblem } from '../../api/health.ts';
 import type { Feature } from '../../feature-api/feature.ts';
 import type { FeatureHost } from '../../feature-api/feature-host.ts';
 import { consulFeature } from '../../features/consul/feature.ts';
-import { viewHost } from '../../features/dns/cluster-access.ts';
+import { clusterAccess } from '../../features/dns/cluster-access.ts';
 import { dnsFeature } from '../../features/dns/feature.ts';
 import { healthFeature } from '../../features/health/feature.ts';
 import { readBootId } from '../../features/jobs/target/host-identity.ts';
@@ -32,7 +32,7 @@ export function createHostFeatures(host: FeatureHost<AgentConfig>, sources: Host
   const renderers = new Renderers(host, runner.history);
   const handlers = add(handlersFeature(host, runner, renderers));
   add(renderers);
-  const view = viewHost(host, sources.ownerReports);
+  const view = clusterAccess(host, sources.ownerReports);
   const dns = add(dnsFeature(host, view));
   const consul = add(consulFeature(host, view));
   const files = add(

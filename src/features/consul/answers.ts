@@ -3,7 +3,7 @@ import type { SettingsSource, SettingValues } from '../../api/settings.ts';
 import { jsonText } from '../../base/text.ts';
 import { repeat } from '../../system/platform/clock.ts';
 import type { ClusterView } from '../dns/core/view.ts';
-import { distanceBetween, LiveView, type ViewHost } from '../dns/server/live-view.ts';
+import { type ClusterAccess, distanceBetween, LiveView } from '../dns/server/live-view.ts';
 import type { Endpoint, Selection, State } from './endpoints.ts';
 import { Indexes } from './indexes.ts';
 import type { Query } from './query.ts';
@@ -20,7 +20,7 @@ const NO_SETTINGS: SettingValues = new Map();
 const NOT_READY = 'this node has not yet received the members and services of its cluster';
 
 export interface AnswerSources {
-  readonly view: ViewHost;
+  readonly view: ClusterAccess;
   readonly settings: SettingsSource | undefined;
   readonly datacenter: () => string;
   readonly wall: () => number;

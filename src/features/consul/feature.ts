@@ -1,11 +1,11 @@
 import type { Feature } from '../../feature-api/feature.ts';
 import type { FeatureHost } from '../../feature-api/feature-host.ts';
-import type { ViewHost } from '../dns/server/live-view.ts';
+import type { ClusterAccess } from '../dns/server/live-view.ts';
 import type { ConsulConfig } from './config.ts';
 import type { ConsulServer } from './server.ts';
 
 /** Serves the Consul API while `consul_addr` is set. The server's code is loaded only when it is first needed. */
-export function consulFeature(host: FeatureHost<ConsulConfig>, viewHost: ViewHost) {
+export function consulFeature(host: FeatureHost<ConsulConfig>, clusterAccess: ClusterAccess) {
   // The RPC access rules change only with a restart.
   const { rpcOthers, rpcAuth } = host.config();
   let server: ConsulServer | undefined;
@@ -20,7 +20,8 @@ export function consulFeature(host: FeatureHost<ConsulConfig>, viewHost: ViewHos
     address = wanted;
     await server?.close();
     server =
-      consul && (await import('./server.ts')).startServer(host, viewHost, { ...consul, rpcOthers, rpcAuth });
+      consul &&
+      (await import('./server.ts')).startServer(host, clusterAccess, { ...consul, rpcOthers, rpcAuth });
   };
   const update = (): Promise<void> => {
     steps = steps.then(apply);

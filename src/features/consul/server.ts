@@ -7,7 +7,7 @@ import { keepListening } from '../../servers/http/keep-listening.ts';
 import { type HttpApi, HttpListener } from '../../servers/http/listener.ts';
 import { type Refusal, send, sendText } from '../../servers/http/reply.ts';
 import { oneLine } from '../../system/log/log-rate-limit.ts';
-import type { ViewHost } from '../dns/server/live-view.ts';
+import type { ClusterAccess } from '../dns/server/live-view.ts';
 import { Answers, type Reply } from './answers.ts';
 import type { ConsulConfig } from './config.ts';
 import { parseQuery, splitUrl } from './query.ts';
@@ -28,20 +28,20 @@ export interface ConsulServer {
 
 export function startServer(
   agent: FeatureHost<ConsulConfig>,
-  viewHost: ViewHost,
+  clusterAccess: ClusterAccess,
   config: NonNullable<ConsulConfig['consul']> & Pick<ConsulConfig, 'rpcOthers' | 'rpcAuth'>,
 ): ConsulServer {
   const { host, port } = config;
   const ended = new AbortController();
   const datacenter = (): string => agent.config().values.dns_datacenter.toLowerCase();
   const sources = {
-    view: viewHost,
+    view: clusterAccess,
     settings: agent.clusterSettings,
     datacenter,
     wall: () => agent.clock.wall(),
   };
   const answers = new Answers(sources, () => watchers.recheck(), ended.signal);
-  const watchers: Watchers = new Watchers(answers, viewHost.clock);
+  const watchers: Watchers = new Watchers(answers, clusterAccess.clock);
   const api = consulApi(watchers, accessRules(config, config));
   const log = (level: 'INFO' | 'WARN', text: string): void => agent.log.write(level, 'agent', oneLine(text));
   const onError = (text: string): void => log('WARN', `Consul API: ${text}`);

@@ -2,19 +2,24 @@ import { type ClusterFactsConfig, hasNoJoinTargets, maxSilenceMs } from '../../f
 import type { FeatureHost } from '../../feature-api/feature-host.ts';
 import type { Journal } from '../../runtime/history/journal.ts';
 import { EXCHANGES } from '../../swim/exchange/push-pull.ts';
-import type { ViewHost } from './server/live-view.ts';
+import type { ClusterAccess } from './server/live-view.ts';
 
 type ViewConfig = ClusterFactsConfig & { readonly values: { readonly disable_coordinates: boolean } };
 
 /** Provides the facts that tell DNS and the Consul API whether this agent has joined, and whether it is isolated. */
-export function viewHost(host: FeatureHost<ViewConfig>, ownerReports: ViewHost['ownerReports']): ViewHost {
+export function clusterAccess(
+  host: FeatureHost<ViewConfig>,
+  ownerReports: ClusterAccess['ownerReports'],
+): ClusterAccess {
   const { cluster, services, config, history } = host;
   // The node keeps its startup configuration even if a reload changes the profile or disables coordinates.
   const started = config();
   const carried = host.stores.carry('retained', () =>
     latest.retained.size > 0 ? [...latest.retained] : undefined,
   );
-  const latest: ViewHost['latest'] = { retained: new Set(Array.isArray(carried) ? carried.map(String) : []) };
+  const latest: ClusterAccess['latest'] = {
+    retained: new Set(Array.isArray(carried) ? carried.map(String) : []),
+  };
   return {
     latest,
     cluster,
@@ -28,7 +33,7 @@ export function viewHost(host: FeatureHost<ViewConfig>, ownerReports: ViewHost['
   };
 }
 
-/** Returns the test for `ViewHost.hasJoined`. */
+/** Returns the test for `ClusterAccess.hasJoined`. */
 export function joinTest(host: FeatureHost<ClusterFactsConfig>): () => boolean {
   const hasExchanged = (): boolean => (host.cluster.counters().get(EXCHANGES) ?? 0) > 0;
   // After `reeve restart`, the new process has the member list of the previous process.

@@ -2,7 +2,7 @@ import type { Feature } from '../../feature-api/feature.ts';
 import type { FeatureHost } from '../../feature-api/feature-host.ts';
 import { oneLine } from '../../system/log/log-rate-limit.ts';
 import type { DnsConfig } from './config.ts';
-import type { ViewHost } from './server/live-view.ts';
+import type { ClusterAccess } from './server/live-view.ts';
 import type { DnsServer } from './server/server.ts';
 
 export interface DnsFeatureConfig {
@@ -14,7 +14,7 @@ export interface DnsFeatureConfig {
 const RESOLVED_CONFIG = /\/resolved\.conf(\.d\/[^/]+)?$/;
 
 /** Runs the DNS server while `dns_addr` is set. The server's code is loaded only when it is first needed. */
-export function dnsFeature(host: FeatureHost<DnsFeatureConfig>, viewHost: ViewHost) {
+export function dnsFeature(host: FeatureHost<DnsFeatureConfig>, clusterAccess: ClusterAccess) {
   let server: DnsServer | undefined;
   let isStopped = false;
   const apply = async ({ dns, renderers }: DnsFeatureConfig): Promise<void> => {
@@ -22,7 +22,7 @@ export function dnsFeature(host: FeatureHost<DnsFeatureConfig>, viewHost: ViewHo
     const module = await import('./server/server.ts');
     if (isStopped) return;
     server ??= new module.DnsServer({
-      ...viewHost,
+      ...clusterAccess,
       log: (level, text) => host.log.write(level, 'agent', oneLine(text)),
     });
     const isGlobalServer = renderers.some(({ target }) => RESOLVED_CONFIG.test(target));

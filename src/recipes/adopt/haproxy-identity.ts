@@ -37,7 +37,7 @@ export function nameChanges(
   ];
 }
 
-/** For lines that join a block without cookies. */
+/** Reports each server line that has a `cookie` option. Call this if the recipe writes its server lines without cookies. */
 export function lostCookies(taken: readonly Match[]): readonly RoutingChange[] {
   return taken
     .filter(({ line }) => line.cookie !== undefined)

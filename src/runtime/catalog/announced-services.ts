@@ -30,7 +30,7 @@ interface Announcer {
 /**
  * Tracks which document each member announces, and stores the documents for as long as a member uses those documents.
  */
-export class Statements {
+export class AnnouncedServices {
   readonly #announcers = new Map<string, Announcer>();
   /**
    * The alive members that have a role but no services tag. If such a member starts to announce services, the instance

@@ -1,6 +1,6 @@
 import type { ServiceCatalog, ServiceInstance } from '../../api/services.ts';
 import type { MemberInfo } from '../../events/event.ts';
-import type { Statements } from './announced-services.ts';
+import type { AnnouncedServices } from './announced-services.ts';
 import { InstanceIndex } from './instance-index.ts';
 import { buildInstances, NO_INSTANCES } from './instances.ts';
 
@@ -13,14 +13,14 @@ export interface MemberSource {
 /** Looks up service instances. The index is built on the first lookup, so an unused catalog needs no memory. */
 export class Catalog implements ServiceCatalog {
   readonly #source: MemberSource;
-  readonly #statements: Statements;
+  readonly #announced: AnnouncedServices;
   readonly #listeners = new Set<() => void>();
   #index: InstanceIndex | undefined;
   #version = 0;
 
-  constructor(source: MemberSource, statements: Statements) {
+  constructor(source: MemberSource, announced: AnnouncedServices) {
     this.#source = source;
-    this.#statements = statements;
+    this.#announced = announced;
   }
 
   get version(): number {
@@ -28,7 +28,7 @@ export class Catalog implements ServiceCatalog {
   }
 
   instancesOf(member: MemberInfo): readonly ServiceInstance[] {
-    const statement = this.#statements.of(member);
+    const statement = this.#announced.of(member);
     // While the member's services are unknown, also omit the instance that is derived from the member's `role` tag,
     // because a service with the same name may replace that instance.
     return statement === undefined ? NO_INSTANCES : buildInstances(member, statement);
@@ -43,7 +43,7 @@ export class Catalog implements ServiceCatalog {
   }
 
   pending(): readonly string[] {
-    return this.#statements.pending();
+    return this.#announced.pending();
   }
 
   onChange(listener: () => void): () => void {

@@ -151,7 +151,11 @@ export class AbsentMembers {
         this.#leavers.delete(name);
   }
 
-  /** Discards the leaves from which a failed member had returned. Returns false if the member is gone. */
+  /**
+   * Merges a peer's report that a member has stopped or failed. A failure that is newer than the member's recorded leave
+   * proves that the member has rejoined in between, so that leave is forgotten.
+   * @returns false if the member is not expected back, in which case the caller ignores the report
+   */
   mergeKind(now: Millis, { node, isStopped, ltime }: SharedAbsence): boolean {
     const departures = this.#parts.departures();
     if (isStopped || ltime <= (this.#removed.get(node)?.ltime ?? -1)) return departures.willReturn(node);

@@ -14,7 +14,7 @@ import { Isolation } from '../core/isolation.ts';
 import { lazy } from '../core/lazy.ts';
 import type { ClusterView } from '../core/view.ts';
 
-export interface ViewHost {
+export interface ClusterAccess {
   readonly cluster: Pick<Cluster, 'members' | 'localMember' | 'peerHealth' | 'coordinate'>;
   readonly services: ServiceCatalog;
   readonly clock: Clock;
@@ -35,7 +35,7 @@ export interface ViewHost {
  * change.
  */
 export class LiveView {
-  readonly #host: ViewHost;
+  readonly #host: ClusterAccess;
   readonly #onChange: () => void;
   readonly #isolation: Isolation;
   #version: number;
@@ -43,7 +43,7 @@ export class LiveView {
   #isReady = false;
   #state: { readonly view: ClusterView; readonly failing: () => readonly string[] };
 
-  constructor(host: ViewHost, onChange: () => void) {
+  constructor(host: ClusterAccess, onChange: () => void) {
     this.#host = host;
     this.#onChange = onChange;
     this.#checkReady = readiness(host);
@@ -142,7 +142,11 @@ export class LiveView {
 }
 
 /** Estimates the round-trip time between two members. Returns `Infinity` if it is unknown. */
-export function distanceBetween({ cluster, hasCoordinates }: ViewHost, from: string, to: string): number {
+export function distanceBetween(
+  { cluster, hasCoordinates }: ClusterAccess,
+  from: string,
+  to: string,
+): number {
   const [a, b] = hasCoordinates ? [cluster.coordinate(from), cluster.coordinate(to)] : [];
   return a === undefined || b === undefined ? Infinity : distance(a, b);
 }

@@ -9,7 +9,7 @@ import { ownerOfPort } from '../../../system/programs/processes.ts';
 import type { DnsConfig } from '../config.ts';
 import { Responder } from '../core/responder.ts';
 import { DnsListener } from './listener.ts';
-import { LiveView, type ViewHost } from './live-view.ts';
+import { type ClusterAccess, LiveView } from './live-view.ts';
 
 /** How often the server checks for problems, and for changes that no event reports. */
 const POLL_INTERVAL_MS: Millis = 1_000;
@@ -19,7 +19,7 @@ const POLL_INTERVAL_MS: Millis = 1_000;
  */
 const BIND_INTERVAL_MS: Millis = 2_000;
 
-export interface ServerHost extends ViewHost {
+export interface ServerHost extends ClusterAccess {
   readonly log: (level: 'INFO' | 'WARN', text: string) => void;
 }
 

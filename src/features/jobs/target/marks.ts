@@ -7,7 +7,7 @@ import type { ProgramEnvironment } from '../../../system/scripts/environment.ts'
 /** Several agents on one host can take part in a run, and an earlier round of the run may have left a daemon. */
 const MARK_NAMES = [JOB_ID_VARIABLE, 'REEVE_JOB_ROUND', 'SERF_SELF_NAME'];
 
-/** Returns the entries of a job's environment that no other execution of a job has in common. */
+/** Returns `NAME=value` entries that together identify one execution of a job. Its child processes inherit them. */
 export function marksOf(environment: ProgramEnvironment): readonly string[] {
   return MARK_NAMES.map((name) => `${name}=${environment[name]}`);
 }

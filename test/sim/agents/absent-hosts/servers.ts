@@ -1,7 +1,7 @@
 import { vi } from 'vitest';
 import { startServers } from '../../../../src/agent/start/servers.ts';
 import { consulFeature } from '../../../../src/features/consul/feature.ts';
-import { viewHost } from '../../../../src/features/dns/cluster-access.ts';
+import { clusterAccess } from '../../../../src/features/dns/cluster-access.ts';
 import { dnsFeature } from '../../../../src/features/dns/feature.ts';
 import type { ListenerOptions } from '../../../../src/features/dns/server/listener.ts';
 import { healthFeature } from '../../../../src/features/health/feature.ts';
@@ -37,7 +37,7 @@ export class Servers implements Workload {
   readonly hostFeatures: NonNullable<Workload['hostFeatures']> = (agent, host, sources) => {
     if (agent.host !== this.#host) return {};
     const { add, ownerReports, problems, refreshProblems } = sources;
-    const view = viewHost(host, ownerReports);
+    const view = clusterAccess(host, ownerReports);
     return {
       dns: add(dnsFeature(host, view)),
       consul: add(consulFeature(host, view)),

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { SET_ASIDE_STEP } from '../../../../src/api/handlers.ts';
-import { viewHost } from '../../../../src/features/dns/cluster-access.ts';
+import { clusterAccess } from '../../../../src/features/dns/cluster-access.ts';
 import { featuresOf, simulatedAgents } from '../simulated.ts';
 
 const CONFIG = { retry_join: [], renderers: { list: { template: '/list.liquid', target: '/list' } } };
@@ -26,7 +26,7 @@ async function renamed(peers = [{}]) {
     return {
       isWarned: features.tokenJoins.problems().some(({ severity }) => severity === 'warning'),
       hasRendered: host.files.has('/list'),
-      answersDns: viewHost({ ...features.host, stores }, undefined).hasJoined(),
+      answersDns: clusterAccess({ ...features.host, stores }, undefined).hasJoined(),
       hasPeersSetAside: (await host.call('join-info', {})).hasPeersSetAside,
     };
   };
