@@ -1,4 +1,4 @@
-// Maps system error codes to protocol failures and to Serf's messages.
+// The transport's interface, and the mapping of system error codes to protocol failures and to Serf's messages.
 
 import type {
   Address,

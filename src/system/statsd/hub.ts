@@ -1,4 +1,4 @@
-// The statsd and statsite line format, with Serf's keys (agent.md 13).
+// Sends metrics to the sinks in the line format of statsd and statsite, with Serf's keys (agent.md 13).
 
 import type { Metrics } from '../../base/metrics.ts';
 

@@ -1,5 +1,3 @@
-// `config check` and `config show` both accept every flag of `run`. Both also accept files as arguments.
-
 import { type Diagnostic, excerpt, positionText, withHint } from '../../../agent/config/read/diagnostic.ts';
 import type { SourceFile } from '../../../agent/config/read/file.ts';
 import { flagsForPaths } from '../../../agent/config/read/flags.ts';
@@ -70,7 +68,7 @@ export function diagnosticRecord({
   };
 }
 
-/** The `config` commands accept this flag in addition to those of `run`. */
+/** The `config` commands accept this flag in addition to those of `run`, and files as arguments. */
 export const JSON_FLAG = {
   json: { type: 'boolean', describe: 'Print JSON.' },
 } as const satisfies FlagTable;

@@ -1,4 +1,4 @@
-// Formats values like Go's `%#v`. Serf's `monitor` prints this format, and existing programs parse it.
+// Formats the records of `monitor`. Serf prints values like Go's `%#v`, and existing programs parse that format.
 
 import { hostPort, ipText } from '../../../base/address.ts';
 import { bytesOfText, textOfBytes } from '../../../base/bytes.ts';
