@@ -45,7 +45,7 @@ if from_conda packaged "nodejs=$PACKAGED"; then
 fi
 
 section 'npm test as an ordinary user, on the current LTS of Node.js'
-REEVE_TEST_REPORT="$work/user.json" check .ci/test-as-user
+REEVE_TEST_REPORT="$work/user.json" check .ci/test-as-user --project={fast,mocking,heavy,smoke}
 # A skipped run writes no report.
 [ ! -e "$work/user.json" ] || reports+=("$work/user.json")
 

@@ -22,6 +22,7 @@ jobs:
       - run: npm ci
       - run: npm run check
       - run: npm test
+      - run: npm test -- --project=heavy
       # The bundled libraries are devDependencies, so the audit must include those.
       - run: npm audit
       - name: Build the packages

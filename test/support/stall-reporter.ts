@@ -6,6 +6,7 @@ import { tryOr } from '../../src/base/try-or.ts';
 const MAX_SILENCE_S: Record<string, number> = {
   fast: 300,
   mocking: 300,
+  heavy: 300,
   smoke: 300,
   waiting: 1_000,
   live: 1_000,

@@ -69,16 +69,23 @@ export class ProgramModel {
   }
 }
 
+const NEVER_NOTIFIED = new Int32Array(new SharedArrayBuffer(4));
+
 /** Advances the fake timers, but never while the code under test waits for the real disk. */
 export async function pass(ms: number, check = () => {}): Promise<void> {
   let isOver = false;
   setTimeout(() => {
     isOver = true;
   }, ms);
-  const isBusy = () =>
-    process.getActiveResourcesInfo().some((name) => /^(?:FSReq|CloseReq|Immediate)/.test(name));
   while (!isOver) {
-    for (let calm = 0; calm < 4; calm = isBusy() ? 0 : calm + 1) await new Promise(setImmediate);
+    for (let calm = 0; calm < 4; ) {
+      await new Promise(setImmediate);
+      const active = process.getActiveResourcesInfo().join();
+      const usesDisk = /FSReq|CloseReq/.test(active);
+      // Spinning would take the CPU from the disk's threads, and the shortest real timer is far too long.
+      if (usesDisk) Atomics.wait(NEVER_NOTIFIED, 0, 0, 0.02);
+      calm = usesDisk || active.includes('Immediate') ? 0 : calm + 1;
+    }
     check();
     vi.advanceTimersToNextTimer();
   }
