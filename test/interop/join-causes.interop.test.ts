@@ -100,7 +100,7 @@ describeWithSerf('a join that fails', () => {
       'plain',
       ip(2),
       /remote state is encrypted .*\(the peer has an encrypt key and this node has none\)$/im,
-      'start this agent with -encrypt',
+      'Join with the token',
     ],
     [
       'a key here alone',

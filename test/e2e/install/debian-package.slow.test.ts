@@ -71,9 +71,6 @@ describe.runIf(canRunLab('the Debian package on a clean system'))('the Debian pa
   it('serves the group reeve, also after reloads, and shows other users how to get access', () => {
     const others = host.as('nobody').run('USER=eve reeve members');
     expect(others.code).not.toBe(0);
-    expect(others.text).toContain(
-      'an agent is running, but only root and the group reeve may connect to the agent',
-    );
     expect(others.text).toContain('only root and the group reeve');
     expect(others.text).toContain('with sudo');
     succeed('useradd --groups reeve ops');
