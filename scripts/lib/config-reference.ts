@@ -76,25 +76,27 @@ existing Serf configuration works unchanged. A file that is empty or has only co
 
 \`\`\`jsonc
 {
-  "node_name": "web-1",
-  "bind": "10.0.0.5", // the address that other members connect to
+  "node_name": "web1",
+  "advertise": "10.0.0.2", // the address that other members connect to
   "tags": { "role": "web" },
-  "start_join": ["10.0.0.1"],
-  "event_handlers": ["member-join,member-leave,member-failed=/etc/reeve/update-hosts"],
-  "encrypt_key_file": "/etc/reeve/key",
+  "retry_join": ["10.0.0.1"],
+  "handlers": {
+    "record": { "run": "/etc/reeve/log.sh", "events": ["member-join", "member-leave", "member-failed"] },
+  },
 }
 \`\`\`
 
 The same in YAML:
 
 \`\`\`yaml
-node_name: web-1
-bind: 10.0.0.5 # the address that other members connect to
+node_name: web1
+advertise: 10.0.0.2 # the address that other members connect to
 tags: { role: web }
-start_join: [10.0.0.1]
-event_handlers:
-  - member-join,member-leave,member-failed=/etc/reeve/update-hosts
-encrypt_key_file: /etc/reeve/key
+retry_join: [10.0.0.1]
+handlers:
+  record:
+    run: /etc/reeve/log.sh
+    events: [member-join, member-leave, member-failed]
 \`\`\`
 
 YAML reads \`80\` as a number and \`true\` as a boolean, so put quotes around tag values that look like numbers or booleans:
