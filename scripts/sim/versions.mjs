@@ -21,5 +21,9 @@ await main(async () => {
     return binary;
   });
   process.env.REEVE_OTHER_NODES = binaries.join(':');
-  return run(process.execPath, [join(ROOT, 'node_modules/vitest/vitest.mjs'), 'run', 'test/e2e/agent/sim.test.ts']);
+  return run(process.execPath, [
+    join(ROOT, 'node_modules/vitest/vitest.mjs'),
+    'run',
+    'test/e2e/agent/sim.test.ts',
+  ]);
 });
