@@ -60,7 +60,7 @@ it('init and join form an encrypted cluster, and reject every token that does no
     );
   expect(await joinWith(b, { label: 'other' })).toEqual(refusal('label differs'));
   expect(await joinWith(b, { addresses: [{ ip: `${NET}.9`, port: 7946 }] })).toEqual(
-    refusal('port is closed'),
+    refusal('connection refused'),
   );
   expect(existsSync(b)).toBe(false);
   expect(await joinWith(b, { addresses: [dead, ...content.addresses] })).toMatchObject({ isOk: true });
