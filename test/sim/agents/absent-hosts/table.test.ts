@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import { runUntil } from '../../platform/run.ts';
+import { pass } from '../trial.ts';
 import { Cluster } from './cluster.ts';
 
 vi.mock('../../../../src/features/dns/server/listener.ts', () => import('./dns-listener.ts'));
@@ -173,7 +174,15 @@ const TABLE: Record<string, Record<Absence, Cell>> = {
         await keepsTargets(cluster);
       },
     ],
-    failed: ['Keeps its targets', keepsTargets],
+    failed: [
+      'Keeps its targets; with `service`, only until this agent is stopped and started',
+      async (cluster) => {
+        await keepsTargets(cluster);
+        cluster.self.stop(1_000);
+        await pass(cluster.stage, 60_000);
+        expect([await cluster.targets(''), await cluster.targets('?service=web')]).toEqual([ALL, WITHOUT_N5]);
+      },
+    ],
     isolated: ['Keeps all targets', keepsTargets],
     minority: ['Keeps all targets', keepsTargets],
   },
