@@ -52,9 +52,9 @@ export function fixLine(fix: string): string {
   return `  ${unquoted.replace(/^((?:to|for) [^:]*), run:/i, '$1:')}`;
 }
 
-/** Returns the prefix that a suggested command needs if this command was run with sudo. */
+/** Returns the prefix that a suggested command needs if this command runs as root through sudo. */
 export function sudoOf({ env }: Reader): string {
-  return env['SUDO_USER'] ? 'sudo ' : '';
+  return env['SUDO_USER'] && env['USER'] === 'root' ? 'sudo ' : '';
 }
 
 /** Splits a warning that the agent has written as one line. */

@@ -32,9 +32,10 @@ export async function unreachableError(cause: unknown, address: string, env: Env
   const variable = ['REEVE_RPC_ADDR', 'SERF_RPC_ADDR'].find((name) => env[name]);
   if (variable) return cannotConnect(cause, `The address comes from the environment variable ${variable}`);
   const group = (await import('../servers/rpc/socket-path.ts')).closedToThisUser();
-  if (group === undefined) return connectError(cause, await absentAgent());
   const problem = `Only root${group && ` and the group ${group}`} may connect to this host's agent.`;
-  return connectError(undefined, [problem, 'Run this command with sudo.']);
+  if (group !== undefined) return connectError(undefined, [problem, 'Run this command with sudo.']);
+  const parts = await absentAgent();
+  return connectError(cause, parts, [...new Set([...parts, OTHER_ADDRESS])]);
 }
 
 async function absentAgent(): Promise<Message> {

@@ -5,6 +5,7 @@ import type { Address } from '../../base/machine.ts';
 import { FixableError, uncapitalized } from '../../base/message.ts';
 import { ownerOfPort } from '../../system/programs/processes.ts';
 import { isInService, isServiceRunning } from '../../system/systemd/service-record.ts';
+import { DEFAULT_BIND_PORT } from '../config/validate/address.ts';
 
 export function startError(code: string, prefix: string, cause: unknown, ...fixes: readonly string[]): Error {
   const piped = [`${prefix}: ${messageOf(cause)}`, ...fixes.map(uncapitalized)].join('; ');
@@ -16,7 +17,9 @@ export function busyPortError(code: string, prefix: string, cause: unknown, addr
   const owner = ownerOfPort(address, code === 'ERR_START_RPC' ? ['tcp'] : ['tcp', 'udp']);
   const pid = Number(owner?.split(' ')[1]);
   // Only root can see which of root's processes has a port.
-  const isService = !isInService() && (owner === undefined ? isServiceRunning() : isInService(pid));
+  const isService =
+    !isInService() &&
+    (owner === undefined ? address.port === DEFAULT_BIND_PORT && isServiceRunning() : isInService(pid));
   const user = isService ? `the reeve service ${owner ? `(process ${pid})` : 'probably'}` : owner;
   const fixes = [
     ...(isService ? ["To check the reeve service, run 'sudo reeve status'."] : []),

@@ -64,7 +64,7 @@ export function refuseNewCluster(host: Host, agent: AgentState | undefined, requ
     const start = agent === undefined ? 'start its agent and ' : '';
     throw fixable(
       `This host is still a member of a cluster with ${printable(listed([...new Set(peers.map(({ name }) => name))]))}, so nothing was changed.`,
-      `To take it out of that cluster, ${start}run 'sudo reeve leave'.`,
+      `To take it out of that cluster, ${start}run 'reeve leave'.`,
       'Then repeat this command.',
     );
   }

@@ -39,6 +39,6 @@ export async function releaseFormerServers(host: Host, context: SetupContext): P
     warn(
       context,
       `the former cluster's servers stay listed by ${listed(lists)}, and may get requests, until the new cluster has a server.`,
-      "To empty a list sooner, run 'sudo reeve handlers approve NAME'.",
+      "To empty a list sooner, run 'reeve handlers approve NAME'.",
     );
 }

@@ -44,7 +44,7 @@ const WITH_ADDRESS: Readonly<Record<Miss['reason'], Message>> = {
   refused: [
     'Cannot reach %: connection refused.',
     `To start the agent on that host, run '${START_SERVICE}'.`,
-    'If it is running, open its gossip port for TCP and UDP.',
+    'If it is running, use its gossip port (7946 by default), and open that for TCP and UDP.',
   ],
   silent: [
     'Cannot reach %: no answer.',

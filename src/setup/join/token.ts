@@ -34,7 +34,7 @@ export function tokenOf({ keys: [primary], label, addresses }: JoinInfo): string
   if (primary === undefined) {
     throw fixable(
       'This agent has no gossip key, so there is no join token.',
-      "If the agent is alone, run 'sudo reeve init'.",
+      "If the agent is alone, run 'reeve init'.",
       MIGRATION,
     );
   }

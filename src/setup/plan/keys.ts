@@ -9,7 +9,7 @@ import type { SetupRequest, TokenRequest } from '../request.ts';
 import { entriesOf, fileEntries } from './join-addresses.ts';
 import { mustReplaceKeys } from './replace-key.ts';
 
-const MOVE = "To move it to another cluster, add -new-cluster. On a member, first run 'sudo reeve leave'.";
+const MOVE = "To move it to another cluster, add -new-cluster. On a member, first run 'reeve leave'.";
 
 export interface KeyPlan {
   /** Undefined if no keyring needs to be written. */
@@ -72,7 +72,7 @@ export function refuseOtherCluster({ keys, peers, label }: AgentState, token: Jo
 function plaintextMember(): Error {
   return fixable(
     'This host is a member of a cluster without a gossip key, and a key would cut it off. Nothing was changed.',
-    "To take this host out of the cluster first, run 'sudo reeve leave'.",
+    "To take this host out of the cluster first, run 'reeve leave'.",
     MIGRATION,
   );
 }

@@ -22,7 +22,7 @@ export function mustReplaceKeys(facts: Facts, { token, answer }: TokenRequest): 
   if (isSameCluster(facts, answer)) return true;
   throw fixable(
     `The member at ${hostPort(answer.address)} lists neither this host nor any of its saved peers, so the token probably belongs to another cluster. Nothing was changed.`,
-    "To move the host to that cluster, first run 'sudo reeve leave'.",
+    "To move the host to that cluster, first run 'reeve leave'.",
     'Then repeat this command with -new-cluster instead of -force.',
   );
 }

@@ -130,7 +130,7 @@ it('init refuses on a member of a cluster without a key, whose unsigned job caus
   await until(() => existsSync(`${b}.state/peers.json`));
   const running = await reeve(['init', '-config-dir', b]);
   expect(running).toEqual(refusal('encryption.md'));
-  expect(running).toEqual(refusal("first, run 'sudo reeve leave'"));
+  expect(running).toEqual(refusal("first, run 'reeve leave'"));
   expect(existsSync(join(b, 'keyring'))).toBe(false);
 
   const stopped = join(folder, 'stopped');

@@ -5,7 +5,7 @@ import { unreachableError } from '../../../src/cli/connect-errors.ts';
 import { closedToThisUser } from '../../../src/servers/rpc/socket-path.ts';
 import { ownerOfPort } from '../../../src/system/programs/processes.ts';
 import { hasServiceUnit } from '../../../src/system/systemd/installed-unit.ts';
-import { isInService } from '../../../src/system/systemd/service-record.ts';
+import { isInService, isServiceRunning } from '../../../src/system/systemd/service-record.ts';
 import { systemctl } from '../../../src/system/systemd/systemctl.ts';
 import { run } from './fake-context.ts';
 
@@ -28,7 +28,9 @@ it.each([
   const error = await unreachableError(REFUSED, '', {});
   expect(errorText(error, true)).toMatch(text);
   expect(errorText(error, true)).not.toMatch(/Serf|7373/);
-  expect(error.message).toMatch(RegExp(`^Error connecting to Serf agent: ${REFUSED.message}; .*$`));
+  expect(error.message).toMatch(
+    RegExp(`^Error connecting to Serf agent: ${REFUSED.message}; .*-rpc-addr.*$`),
+  );
 });
 
 it("advises sudo if the user cannot open the service's socket", async () => {
@@ -46,4 +48,11 @@ it.each([7, 8])('blames the service for a busy port only if process %i belongs t
 it.each(['start', 'stop'])("points from '%s' to systemctl on a host with the service", async (word) => {
   const stderr = expect.stringMatching(/^(?!.*reeve run).*systemctl/);
   expect(await run([word])).toMatchObject({ code: 127, stderr });
+});
+
+it.each([7946, 8099])('suspects the service of an invisible owner only on the default port (%i)', (port) => {
+  vi.mocked(ownerOfPort).mockReturnValue(undefined);
+  vi.mocked(isServiceRunning).mockReturnValue(true);
+  const error = busyPortError('ERR_START', '', new Error(), { ip: '0.0.0.0', port });
+  expect(errorText(error, true).includes('the reeve service')).toBe(port === 7946);
 });

@@ -8,6 +8,9 @@ import { run } from './fake-context.ts';
 
 vi.mock('node:dns/promises', () => ({ lookup: () => Promise.reject(new Error('ENOTFOUND')) }));
 
+// The guesses differ on a machine that has the service.
+vi.mock('../../../src/system/systemd/installed-unit.ts');
+
 it.each([
   ['join reeve1-db', 1, 'not a valid join token, and no such host'],
   ['start', 127, "'reeve run'"],

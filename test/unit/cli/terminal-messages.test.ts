@@ -35,9 +35,14 @@ describe('event', () => {
 
   it('points to the results of the same agent on a terminal, without its key', async () => {
     const words = ['event', '-rpc-addr=a:1', '-rpc-auth=secret', '--', '-a b', 'v1'];
-    expect((await run(words, { client, screen, env: { SUDO_USER: 'sre' } })).stdout).toMatch(
+    expect((await run(words, { client, screen, env: { SUDO_USER: 'sre', USER: 'root' } })).stdout).toMatch(
       /^Sent .*\n.*: sudo reeve event -rpc-addr=a:1 -rpc-auth=KEY -results -- '-a b'\n$/,
     );
+  });
+
+  it("does not suggest sudo for another user's agent", async () => {
+    const env = { SUDO_USER: 'sre', USER: 'app' };
+    expect((await run(['event', 'a'], { client, screen, env })).stdout).toContain(': reeve event -results a');
   });
 
   it.each([...SCRIPTS, { screen: { showsErrors: true } }])("prints Serf's line for %j", async (world) => {
@@ -86,6 +91,7 @@ it.each([true, false])(
 it.each([
   ['{ "handler": {} }', "did you mean 'handlers'"],
   ['{ "handlers": { "a": { "run": "true", "evnts": [] } } }', 'evnts'],
+  ['{ "handlers": { "a": { "command": "true" } } }', "use 'run'"],
   ['{ "tags": {\n', 'not closed'],
 ])('a reload that refuses %j needs two lines on a terminal', async (text, reason) => {
   const { file, connect, reeve } = await startAgent({});
@@ -98,10 +104,16 @@ it.each([
 
 it.each([
   ['tags -set web', /KEY=VALUE/],
+  ['recipe hosts', /reeve recipe add/],
   ['join', /address, or a join token/],
   ['leave web2', /\n {2}To remove web2 .*: reeve force-leave web2\n/],
   ['event user:deploy', /prefix 'user:'/],
 ])("explains '%s' on a terminal", async (line, text) => {
   const { stdout, stderr } = await run(line.split(' '), { screen, client: { event: async () => {} } });
   expect(stdout + stderr).toMatch(text);
+});
+
+it("event -wait explains a name that starts with 'user:'", async () => {
+  const { reeve } = await startAgent({});
+  expect((await reeve('event -wait user:deploy')).stderr).toContain("Omit 'user:'");
 });

@@ -95,7 +95,9 @@ async function report(
   } else out.line(resultLines(members, context, !isDoubtful && unmet === undefined).join('\n'));
   if (members.every(({ result }) => result === 'no handler' || result === 'absent')) {
     const who = members.some(({ result }) => result === 'absent') ? 'live member' : 'member';
-    const fix = `Check the name. If the handler is new, run '${program} reload' on its host.`;
+    const fix = name.startsWith('user:')
+      ? "Omit 'user:', which belongs only in a handler's filter."
+      : `Check the name. If the handler is new, run '${program} reload' on its host.`;
     out.error(printable(`No ${who} has a handler for '${name}', so nothing ran. ${fix}`));
   }
   if (unmet !== undefined) out.error(printable(`-require is not met: ${unmet}.`));
