@@ -29,12 +29,14 @@ it('recipe add -now ends with its result, and both it and why explain a static l
   const ending = (text: string) =>
     text
       .trimEnd()
-      .split(/The original is saved.*\n/)[1]
+      .split(/The old file is saved.*\n/)[1]
       ?.split('\n');
 
   expect(ending(await add('hosts', `-target=${hosts}`))).toEqual([
     `${hosts} is up to date (2 members). Edits between the markers are overwritten.`,
   ]);
+  expect(JSON.parse(await add('hosts', `-target=${hosts}`, '-json'))).toMatchObject({ changed: false });
+  expect(await add('hosts', `-target=${hosts}`, '-dry-run')).not.toMatch(/Ran:|is up to date \(/);
   const options = ['backend=app', 'check=true', 'reload=true'].map((one) => `-set=${one}`);
   expect(ending(await add('haproxy', `-target=${cfg}`, ...options))).toEqual([
     "reeve manages only the server lines of 'backend app' (default port 80):",

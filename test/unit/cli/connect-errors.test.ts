@@ -36,6 +36,8 @@ it.each([
 it("advises sudo if the user cannot open the service's socket", async () => {
   vi.mocked(closedToThisUser).mockReturnValueOnce('reeve');
   expect(errorText(await unreachableError(REFUSED, '', {}), true)).toMatch(/group reeve .*\n.*sudo\.$/);
+  vi.mocked(closedToThisUser).mockReturnValueOnce('');
+  expect(errorText(await unreachableError(REFUSED, '', {}), true)).toContain('only root may');
 });
 
 it.each([7, 8])('blames the service for a busy port only if process %i belongs to it', (owner) => {

@@ -21,7 +21,18 @@ describe('an error with fixes', () => {
 
   it('has each fix on its own line on a terminal', async () => {
     const stderr = 'Error: it is down.\n  To start it: up -x\n  Or wait.\n';
-    expect(await run(['members'], { connect, screen })).toMatchObject({ code: 1, stderr });
+    expect(await run(['members'], { connect, screen: { showsErrors: true } })).toMatchObject({
+      code: 1,
+      stderr,
+    });
+  });
+
+  it("gets no second 'Error' before Serf's", async () => {
+    const client = {
+      leave: () => Promise.reject(new Error('Authentication required')),
+      call: async () => undefined,
+    };
+    expect((await run(['leave'], { client, screen })).stderr).toMatch(/^Error leaving: .*\n .*-rpc-auth/);
   });
 
   it.each(SCRIPTS)('is one line for %j', async (world) => {
@@ -105,6 +116,7 @@ it.each([
 it.each([
   ['tags -set web', /KEY=VALUE/],
   ['recipe hosts', /reeve recipe add/],
+  ['join -force 127.0.0.1', /-force needs a join token\./],
   ['join', /address, or a join token/],
   ['leave web2', /\n {2}To remove web2 .*: reeve force-leave web2\n/],
   ['event user:deploy', /prefix 'user:'/],
@@ -116,4 +128,22 @@ it.each([
 it("event -wait explains a name that starts with 'user:'", async () => {
   const { reeve } = await startAgent({});
   expect((await reeve('event -wait user:deploy')).stderr).toContain("Omit 'user:'");
+});
+
+it.each([
+  ['rpc-addr', '203.0.113.9:1', /Error starting RPC listener: (?!.*second agent)/],
+  ['tag', `a=${'x'.repeat(600)}`, /Error creating Serf: (?!.*transport)/],
+])('does not blame a port if -%s prevents the start', async (name, value, text) => {
+  const err = memoryWriter();
+  const host = processHost({ env: {}, signals: () => new SignalQueue(), out: memoryWriter(), err });
+  expect(
+    await runAgent(
+      [
+        { name: 'bind', value: '127.0.0.1:0' },
+        { name, value },
+      ],
+      host,
+    ),
+  ).toBe(1);
+  expect(err.lines.join()).toMatch(text);
 });

@@ -143,6 +143,11 @@ describe('a primary', () => {
     },
   );
 
+  it('does not keep the other services of its host', () => {
+    const all = `${PAIR} a/web b/web`;
+    expect(serving('*', all).sees('=a b', AT_ONCE, offering(all)).file).toBe('a/db b/web');
+  });
+
   it('without a standby is treated like any other instance', () => {
     const lone = 'a/db b/web';
     expect(serving('db', lone).sees('=a b', 2 * MINUTE, offering(lone)).file).toBe('a/db');
