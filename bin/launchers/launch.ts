@@ -107,7 +107,8 @@ function compile(file: string): Script {
   const script = scriptOf(file, text, cachedData);
   if (cachedData === undefined || script.cachedDataRejected === true) {
     // One listener serves all bundles, because Node.js prints a warning if an event has more than ten listeners.
-    if (uncached.size === 0) process.once('exit', keepUncached);
+    // It runs first, because a cache is valid only for the V8 flags at its creation, which `tune` resets at the exit.
+    if (uncached.size === 0) process.prependOnceListener('exit', keepUncached);
     uncached.set(compiledPath, script);
   }
   return script;

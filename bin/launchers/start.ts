@@ -117,6 +117,9 @@ export function tune(): void {
   // Load these modules now. Otherwise sockets would load the modules lazily, after the V8 flags have changed.
   for (const name of ['cluster', 'dns', 'perf_hooks']) require(name);
   setFlagsFromString(LOW_MEMORY_FLAGS);
+  // With these flags, a compiler thread waits for a garbage collection instead of growing the heap. An exiting process
+  // collects nothing, but waits for that thread, and so would hang (nodejs/node#54918).
+  process.once('exit', () => setFlagsFromString(USUAL));
 }
 
 /**
