@@ -9,7 +9,7 @@ import type { SetupRequest, TokenRequest } from '../request.ts';
 import { entriesOf, fileEntries } from './join-addresses.ts';
 import { mustReplaceKeys } from './replace-key.ts';
 
-const MOVE = "To move it to another cluster, add -new-cluster. On a member, first run 'reeve leave'.";
+const MOVE = "To move it, add -new-cluster. If it is still in its old cluster, first run 'reeve leave'.";
 
 export interface KeyPlan {
   /** Undefined if no keyring needs to be written. */

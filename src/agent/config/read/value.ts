@@ -254,7 +254,7 @@ function wrongType(
     code: 'ERR_CONFIG_DECODE',
     at: node.at,
     text: `'${where}' must be ${wanted}, not ${got}`,
-    ...(where.endsWith('.command') && node.kind === 'string' && { hint: "for a shell command, use 'run'" }),
+    ...(where.endsWith('.command') && node.kind === 'string' && { hint: "so use 'run' for a shell command" }),
     ...(wanted === 'a string' &&
       (node.kind === 'number' || node.kind === 'bool') && { hint: 'put the value in quotes' }),
   };
