@@ -13,14 +13,14 @@ export interface MemberSource {
 /** Looks up service instances. The index is built on the first lookup, so an unused catalog needs no memory. */
 export class Catalog implements ServiceCatalog {
   readonly #source: MemberSource;
-  readonly #announced: AnnouncedServices;
+  readonly #statements: AnnouncedServices;
   readonly #listeners = new Set<() => void>();
   #index: InstanceIndex | undefined;
   #version = 0;
 
-  constructor(source: MemberSource, announced: AnnouncedServices) {
+  constructor(source: MemberSource, statements: AnnouncedServices) {
     this.#source = source;
-    this.#announced = announced;
+    this.#statements = statements;
   }
 
   get version(): number {
@@ -28,7 +28,7 @@ export class Catalog implements ServiceCatalog {
   }
 
   instancesOf(member: MemberInfo): readonly ServiceInstance[] {
-    const statement = this.#announced.of(member);
+    const statement = this.#statements.of(member);
     // While the member's services are unknown, also omit the instance that is derived from the member's `role` tag,
     // because a service with the same name may replace that instance.
     return statement === undefined ? NO_INSTANCES : buildInstances(member, statement);
@@ -43,7 +43,7 @@ export class Catalog implements ServiceCatalog {
   }
 
   pending(): readonly string[] {
-    return this.#announced.pending();
+    return this.#statements.pending();
   }
 
   onChange(listener: () => void): () => void {

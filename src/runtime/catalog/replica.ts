@@ -25,21 +25,21 @@ export interface ReplicaHost extends MemberSource, Pick<FetcherParts, 'memberCou
 /** One node's copy of the services of all members. Real nodes and the simulator both run this state machine. */
 export class ServiceReplica {
   readonly counters = new Counters();
-  readonly announced = new AnnouncedServices();
+  readonly statements = new AnnouncedServices();
   readonly catalog: Catalog;
   readonly #host: ReplicaHost;
   readonly #fetcher: Fetcher;
 
   constructor(host: ReplicaHost) {
     this.#host = host;
-    this.catalog = new Catalog(host, this.announced);
+    this.catalog = new Catalog(host, this.statements);
     this.#fetcher = new Fetcher({
       ...host,
       counters: this.counters,
-      sources: (digest) => this.announced.sources(digest),
+      sources: (digest) => this.statements.sources(digest),
       store: (document) => this.#store(document),
       unsupported: (member, digest) => {
-        if (this.announced.markUnsupported(member, digest)) this.catalog.refresh([member]);
+        if (this.statements.markUnsupported(member, digest)) this.catalog.refresh([member]);
       },
     });
   }
@@ -53,23 +53,23 @@ export class ServiceReplica {
 
   /** Sets this member's service document. Call this method before the services tag announces the document's digest. */
   setOwn(document: ServiceDocument | undefined): void {
-    this.catalog.refresh(this.announced.setOwn(document));
+    this.catalog.refresh(this.statements.setOwn(document));
   }
 
   /** Adds documents from before a restart. A document that no member announces is ignored. */
   restore(documents: readonly ServiceDocument[]): void {
-    this.catalog.refresh(documents.flatMap((document) => this.announced.add(document)));
+    this.catalog.refresh(documents.flatMap((document) => this.statements.add(document)));
   }
 
   /** Answers another member's request. The reply is empty if this node does not have the document. */
   answer(request: Uint8Array): Uint8Array {
     if (request.length !== DIGEST_LENGTH) return NO_BYTES;
-    return this.announced.document(textOfBytes(request))?.bytes ?? NO_BYTES;
+    return this.statements.document(textOfBytes(request))?.bytes ?? NO_BYTES;
   }
 
   /** Returns the alive members whose service document has been missing since `time` or earlier. */
   pendingSince(time: Millis): string[] {
-    return this.#fetcher.missingSince(time).flatMap((digest) => this.announced.sources(digest));
+    return this.#fetcher.missingSince(time).flatMap((digest) => this.statements.sources(digest));
   }
 
   nextDeadline(): Millis {
@@ -84,18 +84,18 @@ export class ServiceReplica {
   #update(now: Millis, name: string): string | undefined {
     const unlisted = this.#host.unlisted?.(name);
     const digest = unlisted && announcementOf(unlisted)?.digest;
-    if (digest !== undefined && this.announced.document(digest) === undefined)
+    if (digest !== undefined && this.statements.document(digest) === undefined)
       this.#fetcher.wantFromPeers(now, digest);
-    return this.announced.update(name, unlisted ?? this.#host.member(name), this.#host.willReturn?.(name));
+    return this.statements.update(name, unlisted ?? this.#host.member(name), this.#host.willReturn?.(name));
   }
 
   #store(document: ServiceDocument): boolean {
-    if (!this.announced.hasCapacityFor(document)) {
+    if (!this.statements.hasCapacityFor(document)) {
       this.counters.add('drop:services-limit');
       return false;
     }
     if (document.problem !== undefined) this.counters.add('drop:services-document');
-    this.catalog.refresh(this.announced.add(document));
+    this.catalog.refresh(this.statements.add(document));
     return true;
   }
 }

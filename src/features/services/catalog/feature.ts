@@ -33,7 +33,7 @@ export function catalogFeature({ clock, cluster, services, stores }: FeatureHost
 
 /** Reports the members whose services are outdated or missing in this node's catalog. */
 export function catalogProblems(now: Millis, replica: ServiceReplica): readonly HealthProblem[] {
-  const { announced } = replica;
+  const { statements } = replica;
   const problems: HealthProblem[] = [];
   const add = (text: string, next: string): void =>
     void problems.push({ what: 'catalog', severity: 'warning', text, next });
@@ -41,12 +41,12 @@ export function catalogProblems(now: Millis, replica: ServiceReplica): readonly 
   if (overdue.length > 0) {
     add(
       `this agent cannot fetch the service definitions of ${listOf(overdue)}, so those services are outdated or missing here`,
-      announced.stored.bytes + MAX_DOCUMENT_BYTES > MAX_STORED_BYTES
+      statements.stored.bytes + MAX_DOCUMENT_BYTES > MAX_STORED_BYTES
         ? `the catalog has reached its limit of ${MAX_STORED_BYTES >> 20} MiB: give the members fewer or shorter service tags`
         : "check that this host can open TCP connections to the other members' gossip port",
     );
   }
-  const invalid = announced.invalid();
+  const invalid = statements.invalid();
   if (invalid.length > 0) {
     add(
       `this agent ignores the services of ${listOf(invalid.map(([name]) => name))}, because the definitions are invalid: ${invalid[0]?.[1]}`,
@@ -69,7 +69,7 @@ function carryDocuments(stores: Pick<Stores, 'carry'>, replica: ServiceReplica):
   const carried = stores.carry('service-documents', () => {
     const texts: string[] = [];
     let size = 0;
-    for (const { bytes, problem } of replica.announced.documents()) {
+    for (const { bytes, problem } of replica.statements.documents()) {
       size += bytes.length;
       if (problem === undefined && size <= MAX_CARRIED_BYTES) texts.push(textOfBytes(bytes));
     }

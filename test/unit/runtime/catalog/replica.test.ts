@@ -50,7 +50,7 @@ describe('the service catalog', () => {
     expect(reply(WEB.document.bytes)).toBe('a');
     expect([listed(), replica.counters.get('drop:services-digest')]).toEqual([['web:8080 warning'], 1]);
     expect(reply(API.document.bytes)).toBe('peer');
-    expect([listed(), replica.announced.stored.documents]).toEqual([['api:8080 warning'], 1]);
+    expect([listed(), replica.statements.stored.documents]).toEqual([['api:8080 warning'], 1]);
   });
 
   it.each([
