@@ -20,6 +20,7 @@ export const COMMITS = {
   '0.12.0': 'f8b4fb69',
   '0.13.0': 'be7fa6d5',
   '0.14.0': '0decb70d',
+  '0.15.0': 'a14a9775',
 };
 
 export const RELEASES = Object.keys(COMMITS);
