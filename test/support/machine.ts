@@ -68,6 +68,8 @@ const FEATURES = {
   // Without SELinux, root can store a label like any other attribute.
   'SELinux labels': () => succeeds('chcon system_u:object_r:net_conf_t:s0 .'),
   'mount namespaces': () => OWN_UID === 0 && succeeds('unshare -m mount --bind . .'),
+  FUSE: () =>
+    succeeds('unshare -m mount -i -t fuse -o fd=7,rootmode=40000,user_id=0,group_id=0 share . 7<>/dev/fuse'),
   // A directory's mode does not prevent root from writing.
   'read-only directories': () => OWN_UID !== 0 || succeeds('chattr +i . && chattr -i .'),
 };

@@ -1,8 +1,10 @@
 import { execFileSync } from 'node:child_process';
 import { existsSync, readFileSync } from 'node:fs';
 import { hostname } from 'node:os';
+import { CodedError } from '../../base/errors.ts';
 import { addressesOf } from '../../runtime/network/interfaces.ts';
 import { resolveHost } from '../../runtime/network/resolve.ts';
+import { codeOf } from '../../system/errors.ts';
 import type { ProgramUser } from '../../system/scripts/spec.ts';
 import type { Lookup } from './validate/address.ts';
 
@@ -60,7 +62,12 @@ function entryOf(database: 'passwd' | 'group', name: string): readonly string[] 
     });
     return found.trimEnd().split(':');
   } catch (error) {
-    if (!(error instanceof Error && 'code' in error && error.code === 'ENOENT')) return [];
+    if (codeOf(error) === 'ETIMEDOUT')
+      throw new CodedError(
+        'ERR_USER_LOOKUP',
+        `the lookup of '${name}' timed out after ${LOOKUP_TIMEOUT_MS / 1_000}s; check the directory service, such as LDAP, and try again`,
+      );
+    if (codeOf(error) !== 'ENOENT') return [];
     const lines = readFileSync(`/etc/${database}`, 'utf8').split('\n');
     return lines.find((line) => line.startsWith(`${name}:`))?.split(':') ?? [];
   }

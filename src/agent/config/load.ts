@@ -92,6 +92,20 @@ export interface LoadedConfig extends CheckedConfig {
 }
 
 /**
+ * Reads the configuration for a comparison with the loaded one. It neither looks up users nor inspects programs, because
+ * a directory service or a share may hang. Returns undefined if the configuration is invalid.
+ */
+export async function peekConfig(
+  flags: readonly GivenFlag[],
+  env: Environment,
+  host: ConfigHost,
+): Promise<AgentConfig | undefined> {
+  const user = (name: string) => ({ name, uid: -1, gid: -1, home: '/' });
+  const { config, error } = await readConfiguration(flags, env, { ...host, user, group: () => -1 });
+  return error === undefined ? config : undefined;
+}
+
+/**
  * Loads the agent's configuration.
  *
  * @throws CodedError for the first error, with the line to print

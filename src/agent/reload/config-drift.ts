@@ -14,7 +14,7 @@ import { type Candidate, planReload, startedValues } from './reload.ts';
 /** The time that an operator has to reload after an edit. */
 const GRACE_MS = 60_000;
 const CACHE_MS = 100;
-/** An invalid configuration is read again, because the fix may be elsewhere, such as a new user or secret file. */
+/** An invalid configuration is read again, because the fix may be elsewhere, such as a new secret file. */
 const RECHECK_MS = 5_000;
 
 /** The reason is omitted, because it may quote the configuration. */
@@ -29,6 +29,7 @@ interface DriftSources {
   readonly clock: Pick<Clock, 'now' | 'wall'>;
   readonly paths: readonly string[];
   readonly load: () => Promise<LoadedConfig>;
+  readonly peek: () => Promise<AgentConfig | undefined>;
 }
 
 interface Comparison {
@@ -102,7 +103,8 @@ export class ConfigDrift {
   }
 
   async #changes({ config: before }: LoadedConfig): Promise<Pick<Comparison, 'keys' | 'config'>> {
-    const { config } = await this.#sources.load();
+    const config = await this.#sources.peek();
+    if (config === undefined) return { keys: undefined, config };
     refuseConflicts(config);
     const { applied, needsRestart } = await planReload(
       startedValues(before, config),

@@ -93,6 +93,10 @@ export class PerEventHandler implements QueuedHandler, SerfEntryQueue {
     return [...this.#running];
   }
 
+  get waitReason(): string | undefined {
+    return this.#parts.history.remark(this.spec.name);
+  }
+
   get status(): HandlerStatus {
     const waitingTurns = this.#awaitedTurn === undefined ? 0 : 1;
     const queued = waitingTurns + this.#waiting.size + (this.#parked?.length ?? 0);

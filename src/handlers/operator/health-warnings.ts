@@ -11,6 +11,7 @@ import type { HealthProblem } from '../../api/health.ts';
 import { listed } from '../../base/format.ts';
 import { escapeLineForTerminal } from '../../base/terminal-escape.ts';
 import { plural, shellWord } from '../../base/text.ts';
+import { SILENCE } from '../../system/programs/shares.ts';
 import { eventNameOf, userEventOf } from '../input/event-json.ts';
 import type { UncaughtError } from '../kinds/module-errors.ts';
 import { GRACE_MS } from '../member-events/ledger/grace.ts';
@@ -19,17 +20,24 @@ import type { Loss } from '../user-events/lost.ts';
 
 type Finding = Pick<HealthProblem, 'text' | 'next'>;
 
-/** Reports the handlers that are held, that have failed, or whose list may be wrong. The three arguments share one order. */
+const SHARE_STEP = "check that share's server and network; the run starts if it answers before the timeout";
+
+/** Reports the handlers that are held, that have failed, or whose list may be wrong. The arguments share one order. */
 export function handlerProblems(
   handlers: readonly HandlerRecord[],
   outstanding: readonly MemberReport[] = [],
   losses: readonly (readonly Loss[])[] = [],
+  remarks: readonly (string | undefined)[] = [],
 ): readonly HealthProblem[] {
   const names = shortNames(handlers);
   return handlers.flatMap((handler, index) => {
     const [name = '', members] = [names[index], outstanding[index]];
     const module = moduleText(moduleOf(handler.name));
+    const [awaited] = SILENCE.exec(remarks[index] ?? '') ?? [];
+    const [missed] = SILENCE.exec(handler.last?.exit ?? '') ?? [];
+    const cause = missed === undefined ? '' : ` (last run: ${missed})`;
     return [
+      ...(awaited ? [{ text: `handler '${name}' cannot start, because ${awaited}`, next: SHARE_STEP }] : []),
       ...(members === undefined ? [] : memberProblems(name, members, repairStep(name, handler, members))),
       ...lossProblems(name, handler, losses[index] ?? []),
       ...runProblems(name, handler, members, losses[index]),
@@ -37,7 +45,7 @@ export function handlerProblems(
       ({ text, next }): HealthProblem => ({
         what: 'handler',
         severity: 'warning',
-        text: text + module,
+        text: text + module + cause,
         next,
       }),
     );

@@ -55,11 +55,11 @@ async function programProbe(
     ['REEVE_CHECK', spec.name],
     ['REEVE_SELF_ADDR', ipText(self().addr) ?? ''],
   ]);
-  const { exit, why, output, errors } = await runner.runQuietly(program, about, until);
+  const { exit, why, output, errors, notStarted } = await runner.runQuietly(program, about, until);
   const printed = Buffer.concat([output, errors]).subarray(-OUTPUT_BYTES).toString('utf8');
   const isStuck = exit.type === 'error' && why !== 'finished';
   const late = why === 'timeout' ? `no result within ${spec.timeoutMs / 1_000}s` : undefined;
-  const text = late ?? exitText(exit) ?? 'exit status 0';
+  const text = notStarted ?? late ?? exitText(exit) ?? 'exit status 0';
   const isWarning = exit.type === 'code' && exit.code === spec.warning;
   const isGood = exit.type === 'code' && exit.code === 0;
   const verdict = late === undefined && (isGood || isWarning) ? (isGood ? 'passing' : 'warning') : 'failing';

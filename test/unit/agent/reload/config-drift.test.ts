@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, it, vi } from 'vitest';
 import { systemHost } from '../../../../src/agent/config/host.ts';
-import { loadConfig } from '../../../../src/agent/config/load.ts';
+import { loadConfig, peekConfig } from '../../../../src/agent/config/load.ts';
 import { flagsForPaths, type GivenFlag } from '../../../../src/agent/config/read/flags.ts';
 import { stampsOf } from '../../../../src/agent/config/read/stamps.ts';
 import { ConfigDrift } from '../../../../src/agent/reload/config-drift.ts';
@@ -20,8 +20,10 @@ async function loaded(flags: readonly GivenFlag[] = [], env: Record<string, stri
   await write('z.json', '{"tags": {"role": "z"}}');
   let now = 0;
   const clock = { now: () => now, wall: () => Date.now() + now };
-  const load = vi.fn(() => loadConfig([...flagsForPaths([folder]), ...flags], env, systemHost));
-  const drift = new ConfigDrift(await load(), { clock, paths: [folder], load });
+  const host = { ...systemHost, user: vi.fn(systemHost.user), group: vi.fn(systemHost.group) };
+  const load = () => loadConfig([...flagsForPaths([folder]), ...flags], env, host);
+  const peek = vi.fn(() => peekConfig([...flagsForPaths([folder]), ...flags], env, host));
+  const drift = new ConfigDrift(await load(), { clock, paths: [folder], load, peek });
   const after = async (seconds: number) => {
     now += seconds * 1_000;
     await drift.refresh();
@@ -30,18 +32,25 @@ async function loaded(flags: readonly GivenFlag[] = [], env: Record<string, stri
       .map(({ text }) => text)
       .join();
   };
-  return { folder, write, load, drift, after };
+  return { folder, write, host, peek, drift, after };
 }
 
 it('reports an edit after a minute and until a reload, and parses it once', async () => {
-  const { write, load, drift, after } = await loaded();
+  const { write, peek, drift, after } = await loaded();
   expect(await after(1)).toBe('');
   await write('b.json', '{"log_level": "debug"}');
   expect(await after(1)).toBe('');
   expect(await after(60)).toContain('was not reloaded (log_level)');
-  expect(load).toHaveBeenCalledTimes(2);
+  expect(peek).toHaveBeenCalledOnce();
   (await drift.load()).onAccepted?.();
   expect(await after(1)).toBe('');
+});
+
+it('compares without looking up a user or a group', async () => {
+  const { write, host, after } = await loaded();
+  await write('b.json', '{"handlers": {"h": {"run": "true", "user": "a"}}, "rpc_socket_group": "b"}');
+  expect(await after(61)).toContain('was not reloaded (handlers');
+  expect([...host.user.mock.calls, ...host.group.mock.calls]).toEqual([]);
 });
 
 it('reports an old removal at the first request', async () => {

@@ -1,6 +1,6 @@
 import { existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
+import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import type { MemberInfo } from '../../../../src/events/event.ts';
 import { attemptRecorder, Renderers } from '../../../../src/features/render/feature.ts';
 import { OwnWrites, SharedFiles } from '../../../../src/features/render/file/siblings.ts';
@@ -95,6 +95,27 @@ describe('a renderer without a valid template', () => {
     expect(renderers.balancers()).toMatchObject([{ label: "renderer 'hosts'" }]);
     await renderers.stop();
   });
+});
+
+it('warns about an invalid template without quoting it, until the renderer starts', async () => {
+  const retry = holdTimers(15_000);
+  writeFileSync(join(folder, 't'), '{% secret %}');
+  const specs = [spec(join(folder, 'f'), { template: join(folder, 't') })];
+  const agent = { env: {}, log: { write() {} }, clock: SYSTEM_CLOCK, stores: realStores() };
+  const renderers = new Renderers(
+    { ...agent, cluster: { localMember: () => host('me', 1) } } as never,
+    open(),
+  );
+  const started = vi.spyOn(RendererRunner.prototype, 'start').mockResolvedValue();
+  onTestFinished(() => started.mockRestore());
+  await renderers.start(specs);
+  expect(renderers.problems()).toMatchObject([{ text: expect.stringContaining("renderer 'hosts'") }]);
+  expect(JSON.stringify(renderers.problems())).not.toContain('secret');
+  writeFileSync(join(folder, 't'), 'text');
+  await retry.expire();
+  await until(() => renderers.has('hosts'));
+  expect(renderers.problems()).toEqual([]);
+  await renderers.stop();
 });
 
 describe('a render attempt', () => {

@@ -1,0 +1,65 @@
+// Finds out whether a path is on a share (a network, FUSE or autofs mount) without accessing that share, which may hang.
+
+import { lstatSync, readFileSync, readlinkSync } from 'node:fs';
+import { isAbsolute, join } from 'node:path';
+import { tryOr } from '../../base/try-or.ts';
+
+const SHARE_TYPE =
+  /^(?:nfs4?|cifs|smb3|ceph|9p|virtiofs|vboxsf|afs|lustre|gpfs|beegfs|ocfs2|gfs2|autofs|fuse.*)$/;
+/** Captures the parent's ID, the mount point and the type. */
+const MOUNT_LINE = /^\d+ (\d+) \S+ [^ ]+ ([^ ]+) .*? - (\S+)/gm;
+/** A host with many containers has thousands of mounts, so the runs of a burst use one reading. */
+const MAX_MOUNTS_AGE_MS = 250;
+const MAX_SYMLINKS = 40;
+
+/** Returns the mount points of the shares in the text of `/proc/self/mountinfo`. */
+export function sharesIn(mountinfo: string): ReadonlySet<string> {
+  const parents = new Map<string, string>();
+  for (const [, parent = '', escaped = '', type = ''] of mountinfo.matchAll(MOUNT_LINE)) {
+    const point = escaped.replace(/\\(\d{3})/g, (_, code) => String.fromCharCode(Number.parseInt(code, 8)));
+    // A later mount covers an earlier one, as a local disk covers its automount.
+    for (const [share, itsParent] of parents)
+      if (share === point || (itsParent === parent && share.startsWith(`${point}/`))) parents.delete(share);
+    // The agent itself depends on the root file system, so no check would help.
+    if (SHARE_TYPE.test(type) && point !== '/') parents.set(point, parent);
+  }
+  return new Set(parents.keys());
+}
+
+/** Follows the symlinks of an absolute path until it reaches a share. A path that cannot be resolved counts as local. */
+export function isOnShare(path: string, shares: ReadonlySet<string>): boolean {
+  const names = path.split('/');
+  for (let at = '/', links = 0; names.length > 0 && links <= MAX_SYMLINKS; ) {
+    const next = join(at, names.shift() ?? '');
+    if (shares.has(next)) return true;
+    const target = tryOr(() => (lstatSync(next).isSymbolicLink() ? readlinkSync(next) : ''), undefined);
+    if (target === undefined) return false;
+    if (target === '') at = next;
+    else {
+      names.unshift(...target.split('/'));
+      links += 1;
+      if (isAbsolute(target)) at = '/';
+    }
+  }
+  return false;
+}
+
+let latest: { readonly at: number; readonly shares: ReadonlySet<string> } | undefined;
+
+/** Returns the absolute paths of those files that are on a share, including the directory to which they are relative. */
+export function filesOnShares(files: readonly string[], directory?: string): readonly string[] {
+  if (files.length === 0 && directory === undefined) return [];
+  if (latest === undefined || performance.now() - latest.at > MAX_MOUNTS_AGE_MS) {
+    const shares = sharesIn(tryOr(() => readFileSync('/proc/self/mountinfo', 'utf8'), ''));
+    latest = { at: performance.now(), shares };
+  }
+  const { shares } = latest;
+  if (shares.size === 0) return [];
+  // The paths are not normalized, because `..` may follow a symlink.
+  const below = (base: string, path: string): string => (isAbsolute(path) ? path : `${base}/${path}`);
+  const cwd = tryOr(() => process.cwd(), '');
+  const base = directory === undefined ? [] : [below(cwd, directory)];
+  return [...base, ...files.map((file) => below(base[0] ?? cwd, file))].filter((one) =>
+    isOnShare(one, shares),
+  );
+}

@@ -1,0 +1,70 @@
+import { once } from 'node:events';
+import { beforeEach, expect, it, vi } from 'vitest';
+import { deliver } from '../../../../src/handlers/dispatch.ts';
+import { runProgram } from '../../../../src/system/programs/programs.ts';
+import { until } from '../../../support/until.ts';
+import { user } from '../../events/samples.ts';
+import { namedHandler, namedRunner } from '../../handlers/harness.ts';
+
+// `/` counts as a share, and the test decides how the shell that opens it ends.
+vi.mock('../../../../src/system/files/share-mounts.ts', () => ({
+  filesOnShares: (files: string[], directory?: string) =>
+    [directory, ...files].filter((path) => path === '/'),
+}));
+vi.mock('../../../../src/system/programs/programs.ts', async (original) => ({
+  ...(await original()),
+  runProgram: vi.fn(),
+}));
+
+const probe = vi.mocked(runProgram);
+const ended = (why: string) => ({ why, exit: { type: 'code', code: 0 }, stdout: '/\n', stderr: '' });
+beforeEach(() => void probe.mockReset());
+
+function start(fields: object) {
+  const { runner, file } = namedRunner([namedHandler('h', { run: 'echo ran >DIR/out', ...fields })]);
+  deliver(runner, user('deploy', 1));
+  const exit = () => until(() => runner.history.last('h')?.exit);
+  return { runner, exit, output: () => file('out') };
+}
+
+it('starts no other process for a local run', async () => {
+  expect(await start({}).exit()).toBe('exit status 0');
+  expect(probe).not.toHaveBeenCalled();
+});
+
+it.each([
+  [9_000, 10_000],
+  [30_000, 30_000],
+  [0, Number.POSITIVE_INFINITY],
+])('gives a run with a timeout of %d ms %d ms for its share, and then starts it', async (ms, timeoutMs) => {
+  probe.mockResolvedValue(ended('finished'));
+  const { exit, output } = start({ directory: '/', timeoutMs: ms });
+  expect([await exit(), output()]).toEqual(['exit status 0', 'ran\n']);
+  expect(probe.mock.calls).toMatchObject([[{ timeoutMs }]]);
+});
+
+it('fails a run with the path and the real wait if the share does not answer', async () => {
+  probe.mockResolvedValue(ended('timeout'));
+  const { exit, output } = start({ directory: '/', timeoutMs: 1_000 });
+  expect(await exit()).toBe(
+    "ended after its timeout of 10s: not started, because the file system of '/' does not answer",
+  );
+  expect(output()).toBe('');
+});
+
+it('ends the wait when the agent stops', async () => {
+  probe.mockImplementation(({ signal }) => once(signal, 'abort').then(() => ended('stopped')));
+  const { runner, exit, output } = start({ directory: '/' });
+  await until(() => probe.mock.calls.length > 0);
+  await runner.abort();
+  expect([await exit(), output()]).toEqual(['terminated because the agent is stopping', '']);
+});
+
+it.each([
+  ['finished', /^exit status 126; .* is not executable/],
+  ['timeout', /^exit status 126$/],
+])('diagnoses a failed command only if the share of an argument answers (%s)', async (why, text) => {
+  probe.mockResolvedValue(ended(why));
+  expect(await start({ run: 'true / /etc/passwd; exit 126' }).exit()).toMatch(text);
+  expect(probe.mock.calls).toMatchObject([[{ timeoutMs: 2_000 }]]);
+});
