@@ -12,6 +12,7 @@ const EPOCH = new Date(2026, 11, 22, 14, 0, 0);
 /** A node that keeps a history, as an agent does. */
 export interface HistoryNode extends SerfNode {
   readonly recorder: HistoryRecorder;
+  readonly now: () => Date;
   /** Returns the output of `reeve why` on this node. */
   why(
     node: string,
@@ -42,6 +43,7 @@ export function addHistoryNode(
   return {
     ...node,
     recorder,
+    now,
     why: (wanted, problems = [], port, rivalPort) =>
       explain({
         node: wanted,
