@@ -52,9 +52,9 @@ export function fixLine(fix: string): string {
   return `  ${unquoted.replace(/^((?:to|for) [^:]*), run:/i, '$1:')}`;
 }
 
-/** Returns the prefix that a suggested command needs if this command runs as root through sudo. */
+/** Returns the prefix that a suggested command needs if this command runs through sudo or npx. */
 export function sudoOf({ env }: Reader): string {
-  return env['SUDO_USER'] && env['USER'] === 'root' ? 'sudo ' : '';
+  return env['SUDO_USER'] && env['USER'] === 'root' ? 'sudo ' : env['npm_command'] === 'exec' ? 'npx ' : '';
 }
 
 /** Splits a warning that the agent has written as one line. */

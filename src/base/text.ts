@@ -63,6 +63,11 @@ export function shellWord(text: string): string {
   return /^[\p{L}\p{N}_@%+=:,./-]+$/u.test(text) ? text : shellQuoted(text);
 }
 
+/** Returns a member's name for a suggested command, or a placeholder if it would need quotes, which a layout may remove. */
+export function nameWord(name = ''): string {
+  return shellWord(name) === name ? name : 'NAME';
+}
+
 /** Quotes a word for the shell, even if it has no special characters. */
 export function shellQuoted(text: string): string {
   return `'${text.replaceAll("'", `'\\''`)}'`;

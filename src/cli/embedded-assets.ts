@@ -32,9 +32,14 @@ export function unpackedRecipes(): string {
   try {
     mkdirSync(parent, { recursive: true, mode: 0o755 });
     const stage = mkdtempSync(join(parent, '.new-'));
+    process.once('exit', () => rmSync(stage, { recursive: true, force: true }));
     write(embeddedFiles('recipes'), stage);
-    const old = readdirSync(parent).filter((name) => name.startsWith('recipes-'));
-    for (const name of old) rmSync(join(parent, name), { recursive: true, force: true });
+    const all = readdirSync(parent).flatMap((name) =>
+      name.startsWith('recipes-') ? join(parent, name) : [],
+    );
+    // A concurrent command may have unpacked this release in the meantime, and be reading it.
+    for (const path of all)
+      if (path !== folder || !isOurs(folder)) rmSync(path, { recursive: true, force: true });
     renameSync(stage, folder);
     if (isOurs(folder)) return folder;
   } catch {

@@ -1,4 +1,4 @@
-import type { CodedError } from '../../base/errors.ts';
+import { CodedError } from '../../base/errors.ts';
 import type { Environment } from '../../system/programs/programs.ts';
 import type { AgentConfig, CheckedConfig } from './config.ts';
 import type { ConfigHost } from './host.ts';
@@ -6,6 +6,7 @@ import { type IsLoaded, readAllSources } from './read/all-sources.ts';
 import type { Diagnostic } from './read/diagnostic.ts';
 import type { SourceFile } from './read/file.ts';
 import { configPaths, type GivenFlag } from './read/flags.ts';
+import { maskedMessage } from './read/masking.ts';
 import type { ConfigLayer, MergedConfig } from './read/merge.ts';
 import { withoutInvalidOptionalFiles } from './read/optional-files.ts';
 import type { FileLayers } from './read/overrides.ts';
@@ -61,8 +62,10 @@ export async function readConfiguration(
         'error' in checked
           ? undefined
           : { ...checked.config, ...(route && { route }), ...(hasOthersFlag && { hasOthersFlag }) },
-      faults: refusals.flatMap(({ faults: diagnostics }) => diagnostics),
-      error: refusals[0]?.error,
+      faults: refusals.flatMap(({ faults }) =>
+        faults.map((one) => ({ ...one, text: maskedMessage(one.text) })),
+      ),
+      error: refusals[0] && maskedError(refusals[0].error),
       notes: [...sourceNotes, ...files.flatMap(({ warning }) => warning ?? []), ...checked.notes],
     };
   };
@@ -72,6 +75,11 @@ export async function readConfiguration(
   );
   const read = await validate(files);
   return { ...read, notes: [...notes, ...read.notes] };
+}
+
+function maskedError(error: CodedError): CodedError {
+  const message = maskedMessage(error.message);
+  return message === error.message ? error : new CodedError(error.code, message);
 }
 
 /** Returns the errors that would stop the agent, including those that are found after validation. */

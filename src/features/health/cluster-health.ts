@@ -3,7 +3,7 @@ import { bySeverity } from '../../api/severity.ts';
 import { bytesOfText, textOfBytes } from '../../base/bytes.ts';
 import { listed } from '../../base/format.ts';
 import { escapeLineForTerminal } from '../../base/terminal-escape.ts';
-import { plural, shellWord, soundText } from '../../base/text.ts';
+import { nameWord, plural, soundText } from '../../base/text.ts';
 import { isEphemeral } from '../../events/ephemeral.ts';
 import type { MemberInfo } from '../../events/event.ts';
 
@@ -84,7 +84,7 @@ function worstOf<P extends HealthProblem>(
 function silenceProblems(names: readonly string[]): readonly HealthProblem[] {
   if (names[0] === undefined) return [];
   const text = `${plural(names.length, 'member')} did not answer, and may have problems: ${listed(names)}`;
-  const next = `check the load, and that TCP is open on the gossip port; for details, run: reeve why ${shellWord(names[0])}`;
+  const next = `check the load, and that TCP is open on the gossip port; for details, run: reeve why ${nameWord(names[0])}`;
   return [{ what: 'silent', severity: 'warning', text, next }];
 }
 

@@ -136,7 +136,7 @@ function lossProblems(name: string, { kind }: HandlerRecord, losses: readonly Lo
       : handlerCommand('rerun', name, flag);
     return {
       text: `handler '${name}' ${LOSS_TEXTS[cause]} the user event '${event.name}'${earlier ? `, and ${earlierText(earlier)}` : ''}`,
-      next: `see ${handlerCommand('log', name)}; if the event should still run here, fix the cause and run ${rerun}; ${dismissStep(event.name)}`,
+      next: `see ${handlerCommand('log', name)}; if the event is still needed, fix the cause and run ${rerun}; ${dismissStep(event.name)}`,
     };
   });
 }

@@ -4,7 +4,7 @@ import { hostPort } from '../../base/address.ts';
 import { messageOf } from '../../base/errors.ts';
 import type { Address } from '../../base/machine.ts';
 import { fixable, warn } from '../../base/message.ts';
-import { plural } from '../../base/text.ts';
+import { nameWord, plural } from '../../base/text.ts';
 import { explained } from '../../servers/rpc/client/advice.ts';
 import type { AgentClient } from '../../servers/rpc/client/client.ts';
 import { ifSupported } from '../../servers/rpc/client/if-supported.ts';
@@ -189,7 +189,7 @@ export class Admission {
     if (performance.now() - this.#reservedSince > MAX_RESERVED_MS)
       throw fixable(
         `${problem}, so this host has not joined.`,
-        `To check on a member that the former host is down, run 'reeve why ${name}'.`,
+        `To check on a member that the former host is down, run 'reeve why ${nameWord(name)}'.`,
         'Then repeat this command.',
       );
     await sleep(SLOW_POLL_MS);

@@ -16,8 +16,8 @@ describe('the nearest word', () => {
     expect(nearest(word, WORDS)).toBe(expected);
   });
 
-  it('is one edit away, rather than a longer word with the same start', () => {
-    expect(nearest('handler', ['handler_timeout', 'handlers'])).toBe('handlers');
+  it('is a full host name with that start, rather than a later host that is one edit away', () => {
+    expect(nearest('web1', ['web1.example.com', 'web2'])).toBe('web1.example.com');
   });
 
   it.each(['xyzzy', '', 'm', 'restart', 'x'.repeat(10_000)])('to %j is not found', (word) => {

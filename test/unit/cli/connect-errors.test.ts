@@ -22,6 +22,7 @@ it.each([
   ['inactive', /is not running\.\n.*enable --now reeve\n/],
   ['failed', /has failed.*\n.*journalctl/],
   ['activating', /keeps failing.*\n.*journalctl/],
+  ['inactive\nJob=566', /keeps failing.*\n.*journalctl/],
   ['active', /is running, but.*\n.*-rpc-addr/],
 ])("explains a service that is %s, and keeps Serf's words for scripts", async (state, text) => {
   vi.mocked(systemctl).mockResolvedValue(`ActiveState=${state}\n`);
@@ -51,6 +52,13 @@ it.each(['start', 'stop'])("points from '%s' to systemctl on a host with the ser
   const stderr = expect.stringMatching(/^(?!.*reeve run).*systemctl/);
   expect(await run([word])).toMatchObject({ code: 127, stderr });
 });
+
+it.each([['-rpc-addr=10.0.0.2:7373'], ['web2']])(
+  "does not lead from 'stop %s' to the service",
+  async (word) => {
+    expect((await run(['stop', word])).stderr).not.toMatch(/systemctl|sudo/);
+  },
+);
 
 it.each([7946, 8099])('suspects the service of an invisible owner only on the default port (%i)', (port) => {
   vi.mocked(ownerOfPort).mockReturnValue(undefined);

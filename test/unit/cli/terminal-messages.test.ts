@@ -51,6 +51,13 @@ describe('event', () => {
     );
   });
 
+  it('repeats npx in the suggested command', async () => {
+    const env = { npm_command: 'exec' };
+    expect((await run(['event', 'a'], { client, screen, env })).stdout).toContain(
+      ': npx reeve event -results a',
+    );
+  });
+
   it("does not suggest sudo for another user's agent", async () => {
     const env = { SUDO_USER: 'sre', USER: 'app' };
     expect((await run(['event', 'a'], { client, screen, env })).stdout).toContain(': reeve event -results a');

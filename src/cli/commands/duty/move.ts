@@ -5,7 +5,7 @@ import {
   type DutyRecord,
   EXCLUSION_TEXTS,
 } from '../../../api/duties.ts';
-import { jsonIn } from '../../../base/text.ts';
+import { jsonIn, nameWord } from '../../../base/text.ts';
 import { sleep } from '../../../system/timers.ts';
 import { type AgentClient, explained, failure } from '../../command.ts';
 import { printable } from '../../style.ts';
@@ -47,7 +47,7 @@ export async function move(
   if (member === node) await explained(prefix, client.call('duty-take', { name }));
   else {
     const answer = await askMember(client, member, { name: DUTY_QUERY, text: name }, signal);
-    if (answer === undefined) throw failed(`the member did not respond; see 'reeve why ${member}'`);
+    if (answer === undefined) throw failed(`the member did not respond; see 'reeve why ${nameWord(member)}'`);
     const { error } = (jsonIn(answer) ?? {}) as { readonly error?: unknown };
     if (error !== '') throw failed(String(error ?? 'its response is invalid'));
   }

@@ -1,5 +1,6 @@
 import { HISTORY_TYPES, type HistoryPage, type HistoryRequest } from '../../../api/history.ts';
 import { nearest } from '../../../base/suggest.ts';
+import { nameWord } from '../../../base/text.ts';
 import { sleep } from '../../../system/timers.ts';
 import {
   type AgentClient,
@@ -33,7 +34,7 @@ export const command = defineCommand({
     'Shows the cluster history that this agent recorded: joins, leaves, failures, suspicions, events, handler runs and agent restarts.',
     "Use 'reeve why NAME' for an explanation of one member's status.",
   ].join('\n\n'),
-  stray: (words) => `To filter by member, use -node=${words[0]}`,
+  stray: (words) => `To filter by member, use -node=${nameWord(words[0])}`,
   builder: {
     since: {
       type: 'string',

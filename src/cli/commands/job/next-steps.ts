@@ -73,7 +73,7 @@ export function nextSteps(status: RunStatus, program: string, flags: Flags): str
   }
   const drained = targets.filter((target) => target.drained && isResult(target.state));
   if (drained.length > 0) {
-    const hosts = printable(listed(drained.map(({ node }) => node)));
+    const hosts = listed(drained.map(({ node }) => pasteable(node)));
     const { job: name, args } = status.plan.request;
     if (args.length > 0) {
       const nodes = drained.map(({ node }) => `-node=${node}`);

@@ -2,7 +2,7 @@ import { randomBytes } from 'node:crypto';
 import type { MemberKeyring } from '../../../api/keyrings.ts';
 import { messageOf } from '../../../base/errors.ts';
 import type { KeyRequest } from '../../../base/requests.ts';
-import { plural, shellWord } from '../../../base/text.ts';
+import { nameWord, plural } from '../../../base/text.ts';
 import { ifSupported } from '../../../servers/rpc/client/if-supported.ts';
 import { joinCommand, MIGRATION, tokenOf } from '../../../setup/join/token.ts';
 import { type AgentClient, type CommandContext, explained, failure } from '../../command.ts';
@@ -221,8 +221,8 @@ function cannotSave(reason: string): string {
 
 function obstacleOf({ name, keys, error, isAbsent, hasFile }: MemberKeyring): string | undefined {
   if (isAbsent)
-    return `is absent and expected back. Start its agent, or run 'reeve force-leave ${shellWord(name)}' if it will not return.`;
+    return `is absent and expected back. Start its agent, or run 'reeve force-leave ${nameWord(name)}' if it will not return.`;
   if (error !== undefined) return `cannot list its keys. Fix this error on that host: ${error}`;
-  if (keys === undefined) return `did not answer. Check it with 'reeve why ${shellWord(name)}'.`;
+  if (keys === undefined) return `did not answer. Check it with 'reeve why ${nameWord(name)}'.`;
   return hasFile === false ? NO_FILE : undefined;
 }

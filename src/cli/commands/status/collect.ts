@@ -4,7 +4,7 @@ import type { RunState, RunSummary } from '../../../api/jobs.ts';
 import { outOfService } from '../../../api/service.ts';
 import { bySeverity } from '../../../api/severity.ts';
 import { listed } from '../../../base/format.ts';
-import { byName, plural, shellWord } from '../../../base/text.ts';
+import { byName, nameWord, plural, shellWord } from '../../../base/text.ts';
 import { isStopped, MAX_REBOOT_MINUTES } from '../../../events/absence.ts';
 import type { MemberInfo } from '../../../events/event.ts';
 import { ifSupported } from '../../../servers/rpc/client/if-supported.ts';
@@ -152,7 +152,7 @@ function overdueProblems(absent: readonly AbsentMember[]): readonly HealthProble
   const names = absent.filter(({ overdue }) => overdue).map(({ name }) => name);
   if (names[0] === undefined) return [];
   const text = `${plural(names.length, 'member')} stopped for more than ${MAX_REBOOT_MINUTES} minutes: ${listed(names)}`;
-  const next = `start the host and its agent; if it is gone permanently, run: reeve force-leave ${shellWord(names[0])}`;
+  const next = `start the host and its agent; if it is gone permanently, run: reeve force-leave ${nameWord(names[0])}`;
   return [{ what: 'member', severity: 'warning', text, next }];
 }
 

@@ -10,10 +10,10 @@ export function withMembers(
   { members, ...problem }: ClusterProblem,
   node: string,
   list = listed,
-): HealthProblem {
+): HealthProblem & { readonly place?: string } {
   if (members === undefined) return problem;
   const place = members.length > 1 ? 'on each: ' : members[0] === node ? '' : `on ${members[0]}: `;
-  return { ...problem, text: `${list(members)}: ${problem.text}`, next: place + problem.next };
+  return { ...problem, text: `${list(members)}: ${problem.text}`, next: place + problem.next, place };
 }
 
 /** Leaves room for the problem on a truncated line. */

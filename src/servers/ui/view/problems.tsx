@@ -48,6 +48,7 @@ export function MemberProblems({ name }: { name: string }): JSX.Element | null {
 }
 
 function Problem({ severity, text, next, members = [] }: ClusterProblem): JSX.Element {
+  const place = members.length === 0 ? '' : `on ${members.length > 1 ? 'each' : members[0]}: `;
   return (
     <li class={severity}>
       <StatusIcon shape="warning" />
@@ -55,7 +56,7 @@ function Problem({ severity, text, next, members = [] }: ClusterProblem): JSX.El
         {members.length > 0 && <b>{listOf(members, MAX_NAMES)}: </b>}
         <Prose text={text} />
         <span class="quiet reason">
-          <Prose text={sentence(next)} />
+          <Prose text={sentence(place + next)} />
         </span>
         {members.length > MAX_NAMES && (
           <details class="quiet reason">

@@ -78,6 +78,25 @@ describe('reeve health', () => {
     });
   });
 
+  it("names another member on each line of that member's advice", async () => {
+    const next = `see 'reeve handlers log a'; ${'if needed, '.repeat(9)}run 'reeve handlers rerun a'`;
+    const all = { problems: [{ ...HELD, next, members: ['web1'] }], silent: [], not_asked: [] };
+    const replies = { health: WELL, duties: { duties: [] }, services: { services: [] }, jobs: { runs: [] } };
+    const client = {
+      stats: async () => new Map([['agent', new Map([['name', 'db1']])]]),
+      membersFiltered: async () => [],
+      call: async (name) => replies[name] ?? all,
+    };
+    const { stdout } = await run(['health', '-all'], {
+      client,
+      screen: { interactive: true, showsErrors: true },
+    });
+    expect(stdout.split('\n').filter((line) => line.includes('handlers'))).toEqual([
+      '  on web1: see: reeve handlers log a',
+      expect.stringMatching(/^ {2}on web1: .*run: reeve handlers rerun a$/),
+    ]);
+  });
+
   it('is JSON for programs', async () => {
     const { stdout } = await health({ problems: [HELD] }, '-json');
     expect(JSON.parse(stdout)).toEqual({ ...WELL, problems: [HELD] });

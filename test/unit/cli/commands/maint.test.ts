@@ -210,7 +210,7 @@ it('maint off names a service while it stays in maintenance, but not with -own',
   const off = (...flags) => run(['maint', 'off', ...flags], { client: { call, members: async () => [] } });
   expect(await off()).toMatchObject({
     code: 0,
-    stderr: expect.stringMatching(/maint off -service=api\n$/),
+    stderr: expect.stringMatching(/repeat this command with -service=api\n$/),
   });
   expect((await off('-own=app')).stderr).toBe('');
   services.pop();

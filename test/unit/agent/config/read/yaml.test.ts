@@ -93,7 +93,7 @@ handlers:
     ],
     ['\tbind: x', '1:1 tabs are not allowed as indentation'],
     ['bind: a\nbind: b', "2:1 'bind' is a duplicate key; remove one of the entries"],
-    ['rpc_auth: !vault abc', '1:11 unresolved tag: !vault'],
+    ['rpc_auth: !vault abc', '1:11 unresolved tag: ***'],
     ['bind: a\n---\nbind: b', '2:1 a configuration must be a single YAML document'],
     ['events: [*]', '1:10 a bare * starts an alias; write "*" in quotes'],
     ['bind: *b', '1:7 the anchor &b is not defined before this alias'],
