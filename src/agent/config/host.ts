@@ -65,7 +65,7 @@ function entryOf(database: 'passwd' | 'group', name: string): readonly string[] 
     if (codeOf(error) === 'ETIMEDOUT')
       throw new CodedError(
         'ERR_USER_LOOKUP',
-        `the lookup of '${name}' timed out after ${LOOKUP_TIMEOUT_MS / 1_000}s; check the directory service, such as LDAP, and try again`,
+        `the lookup of the ${database === 'group' ? 'group' : 'user'} '${name}' timed out after ${LOOKUP_TIMEOUT_MS / 1_000}s; check the directory service, such as LDAP, and try again`,
       );
     if (codeOf(error) !== 'ENOENT') return [];
     const lines = readFileSync(`/etc/${database}`, 'utf8').split('\n');

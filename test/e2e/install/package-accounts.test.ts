@@ -40,6 +40,18 @@ describe.skipIf(!CAN_MOUNT)('the post-install script', () => {
     expect(entries('passwd')).toEqual([user || expect.stringContaining(`:${gid}::/var/lib/reeve:`)]);
   });
 
+  it("names the agent's socket, which a script without a network cannot find", () => {
+    const bin = folderOfTest();
+    const scripts = { getent: '', systemctl: 'echo 7', reeve: 'echo "Restart complete: $1 $REEVE_RPC_ADDR"' };
+    for (const [name, line] of Object.entries(scripts))
+      writeFileSync(join(bin, name), `#!/bin/sh\n${line}\n`, { mode: 0o755 });
+    const listen = `'${process.execPath}' -e 'net.createServer().listen("/run/reeve/rpc.sock", () => process.kill(process.pid, 9))'`;
+    const script = `mount -t tmpfs none /run; mkdir -p /run/systemd/system /run/reeve; ${listen} || true
+      sed s/policy-rc.d/none/ "$1" | PATH=$0:$PATH sh -s configure 1`;
+    const { stderr } = spawnSync('unshare', ['--mount', 'sh', '-ec', script, bin, POSTINST], { encoding: 'utf8' });
+    expect(stderr).toContain('restart unix:/run/reeve/rpc.sock');
+  });
+
   it('does not try to replace an agent in a chroot that shares /run, where systemctl prints nothing', () => {
     const bin = folderOfTest();
     for (const name of ['getent', 'systemctl', 'reeve'])

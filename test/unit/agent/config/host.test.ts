@@ -10,7 +10,7 @@ import { folderOfTest } from '../../../support/folder.ts';
 vi.mock('node:child_process', async (original) => ({ ...(await original()), execFileSync: vi.fn() }));
 
 it.each([
-  [{ code: 'ETIMEDOUT' }, "the lookup of 'deploy' timed out after 5s"],
+  [{ code: 'ETIMEDOUT' }, "the lookup of the user 'deploy' timed out after 5s"],
   [{ status: 2 }, "user 'deploy' does not exist"],
 ])('refuses a user after one lookup that ends with %o', async (fields, text) => {
   vi.mocked(execFileSync)

@@ -175,6 +175,7 @@ describe('the health of an agent', () => {
     expect(problem?.text).toBe(
       `this node is alone: 10.0.0.1 responds, but ${difference} (and 1 more with the same problem)`,
     );
+    if (failure === 'own-key-missing') expect(problem?.next).toMatch(/reeve token.*keyring_file/);
     given.members = [member('self'), member('other')];
     expect(health().status).toBe('ok');
   });
