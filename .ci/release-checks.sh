@@ -31,18 +31,23 @@ fi
 section 'Slow tests with live clusters'
 REEVE_REQUIRE_INTEROP=1 check_tests slow npm test -- --project=slow
 
+section "The README's cluster on Debian 11"
+REEVE_OLDEST_SYSTEM=1 check_tests oldest npm test -- test/e2e/install/readme-cluster.test.ts
+
 section 'Options of the role on the current Ansible'
 # Ansible 2.19 changed how templates are evaluated, and Debian 12 has 2.14.
 if from_conda ansible 'ansible-core>=2.19'; then
   PATH="$work/ansible/bin:$PATH" check_tests ansible npx vitest run test/e2e/install/ansible-options.slow.test.ts
 fi
 
-section 'Smoke tests on the Node.js of the released packages'
-# bin/launchers/start.ts sets V8 flags that are specific to this release, and its libuv starts the handlers.
+# bin/launchers/start.ts sets V8 flags that are specific to the packaged release, and each release's libuv starts the handlers.
 PACKAGED=24
-if from_conda packaged "nodejs=$PACKAGED"; then
-  check_tests packaged "$work/packaged/bin/node" scripts/test.mjs test/smoke
-fi
+for major in 22 "$PACKAGED" 26; do
+  section "Smoke tests on Node.js $major"
+  if from_conda "node$major" "nodejs=$major"; then
+    check_tests "node$major" "$work/node$major/bin/node" scripts/test.mjs test/smoke
+  fi
+done
 
 section 'npm test as an ordinary user, on the current LTS of Node.js'
 REEVE_TEST_REPORT="$work/user.json" check .ci/test-as-user --project={fast,mocking,heavy,smoke}

@@ -48,7 +48,9 @@ describe.skipIf(!CAN_MOUNT)('the post-install script', () => {
     const listen = `'${process.execPath}' -e 'net.createServer().listen("/run/reeve/rpc.sock", () => process.kill(process.pid, 9))'`;
     const script = `mount -t tmpfs none /run; mkdir -p /run/systemd/system /run/reeve; ${listen} || true
       sed s/policy-rc.d/none/ "$1" | PATH=$0:$PATH sh -s configure 1`;
-    const { stderr } = spawnSync('unshare', ['--mount', 'sh', '-ec', script, bin, POSTINST], { encoding: 'utf8' });
+    const { stderr } = spawnSync('unshare', ['--mount', 'sh', '-ec', script, bin, POSTINST], {
+      encoding: 'utf8',
+    });
     expect(stderr).toContain('restart unix:/run/reeve/rpc.sock');
   });
 

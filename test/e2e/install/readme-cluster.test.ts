@@ -4,7 +4,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { folderOfTest } from '../../support/folder.ts';
 import { blocksUnder } from '../../support/guides.ts';
 import type { Host } from '../../support/lab/host.ts';
-import { SYSTEMS } from '../../support/lab/image.ts';
+import { hasOldestSystem, OLDEST_SYSTEM, SYSTEMS } from '../../support/lab/image.ts';
 import { copyDebianPackage } from '../../support/lab/install.ts';
 import { canRunLab, type Lab, MAX_LAB_START_MS, startLab } from '../../support/lab/lab.ts';
 import { Load } from '../../support/lab/load.ts';
@@ -62,7 +62,9 @@ function commandsOf(heading: string, count: number): string[] {
 const captures = (text: string, pattern: RegExp): string[] =>
   [...text.matchAll(pattern)].map((match) => match.slice(1).join(' ')).sort();
 
-const onEachSystem = describe.runIf(canRunLab("the README's cluster")).each(SYSTEMS);
+const isOldest = process.env['REEVE_OLDEST_SYSTEM'] === '1';
+const canRun = canRunLab("the README's cluster") && (!isOldest || hasOldestSystem());
+const onEachSystem = describe.runIf(canRun).each(isOldest ? [OLDEST_SYSTEM] : SYSTEMS);
 
 onEachSystem("the README's cluster on $name", { timeout: MAX_TEST_MS }, ({ image, isRecent }) => {
   let lab: Lab<'lb' | 'web1' | 'web2'>;

@@ -1,4 +1,5 @@
 import { writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { runAgent } from '../../../src/agent/agent.ts';
 import { SignalQueue } from '../../../src/agent/signals.ts';
@@ -105,6 +106,26 @@ it.each([true, false])(
     expect(err.lines.join()).toMatch(RegExp(`port ${members[0].port}.*second agent`, 's'));
   },
 );
+
+it('a start names a busy socket, and not the free RPC port', async () => {
+  const socket = join(dirname((await startAgent({})).file), 'rpc.sock');
+  const [out, err] = [memoryWriter(), memoryWriter()];
+  const host = processHost({
+    env: {},
+    signals: () => new SignalQueue(),
+    out,
+    err,
+    forPerson: { out: true, err: true },
+  });
+  const flags = { bind: '127.0.0.1:0', 'rpc-addr': '127.0.0.1:0', 'rpc-socket': socket };
+  expect(
+    await runAgent(
+      Object.entries(flags).map(([name, value]) => ({ name, value })),
+      host,
+    ),
+  ).toBe(1);
+  expect(err.lines.join()).toContain(socket);
+});
 
 it.each([
   ['{ "handler": {} }', "did you mean 'handlers'"],

@@ -52,7 +52,11 @@ function restartWith(
 describe('Restart', () => {
   it.each([
     ['fails', { type: 'failed', error: 'bad key' }, /bad key.*keeps running/s],
-    ['has another name', { ...VALIDATED, identity: 'db at 10.0.0.1:7946' }, /from web at .* to db at.*node_name.*reeve join/],
+    [
+      'has another name',
+      { ...VALIDATED, identity: 'db at 10.0.0.1:7946' },
+      /from web at .* to db at.*node_name.*reeve join/,
+    ],
     ['has another address', { ...VALIDATED, identity: 'web at 10.0.0.2:7946' }, /address\. Instead, /],
   ])('prepares no feature if the new process %s', async (_condition, first, error) => {
     const { restart, successor, feature } = restartWith([first], never);

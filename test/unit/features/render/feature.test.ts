@@ -15,7 +15,7 @@ import { clusterFacts } from '../../../support/member.ts';
 import { realStores } from '../../../support/real-stores.ts';
 import { stallSync } from '../../../support/stalled-sync.ts';
 import { until } from '../../../support/until.ts';
-import { commands, host, REPLACED, sh, spec, withoutPolling } from './samples.ts';
+import { commands, host, REPLACED, sh, spec, withoutPolling, withoutScanLimit } from './samples.ts';
 
 /** These tests cover how render attempts are recorded in the run history, which handlers also use. */
 
@@ -23,6 +23,7 @@ let folder = '';
 const runners: RendererRunner[] = [];
 const histories: RunHistory[] = [];
 withoutPolling();
+withoutScanLimit();
 beforeEach(() => {
   folder = folderOfTest();
   // An attempt waits only this long for its record to be written, which is too short for a slow disk.

@@ -133,6 +133,17 @@ describe('a renderer in an agent', () => {
     await until(() => text(target) === '10.0.0.3 b\n');
   });
 
+  it('repairs an overwrite that happens during its reload command', async () => {
+    const reload = sh('touch "$REEVE_TARGET.began"; until [ -e "$REEVE_TARGET.go" ]; do sleep 0.02; done');
+    const { runner, target, changed } = await rig({ timeoutMs: 20_000, commands: commands({ reload }) });
+    await runner.start();
+    await until(() => existsSync(`${target}.began`));
+    put(target, 'foreign\n');
+    changed();
+    put(`${target}.go`, '');
+    await until(() => text(target) === '10.0.0.2 a\n');
+  });
+
   it('saves a tag that the file does not use only when it stops, and other changes at once', async () => {
     const { runner, cluster, kept } = await rig();
     await runner.start();

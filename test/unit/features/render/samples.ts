@@ -7,6 +7,7 @@ import type { RendererSpec } from '../../../../src/features/render/spec.ts';
 import { compileTemplate } from '../../../../src/features/render/template/template.ts';
 import { type RenderResult, render, type Transaction } from '../../../../src/features/render/transaction.ts';
 import { SYSTEM_CLOCK } from '../../../../src/runtime/platform.ts';
+import * as bindMounts from '../../../../src/system/files/bind-mounts.ts';
 import { DEFAULT_RETRY } from '../../../../src/view-policy/config.ts';
 import { folderOfTest } from '../../../support/folder.ts';
 import { has } from '../../../support/machine.ts';
@@ -15,10 +16,22 @@ import { ALIVE_ONLY, DEFAULT_GUARDS, member } from '../../view-policy/samples.ts
 /** Creates a separate temporary directory for each test in the calling file. */
 export function scratch(): { readonly path: (name: string) => string } {
   let directory = '';
+  withoutScanLimit();
   beforeEach(() => {
     directory = folderOfTest();
   });
   return { path: (name) => join(directory, name) };
+}
+
+/** As root, a scan for mounts that times out on a busy machine would make the render write its file in place. */
+export function withoutScanLimit(): void {
+  beforeEach(() => {
+    const { isMountSource } = bindMounts;
+    if (vi.isMockFunction(isMountSource)) return;
+    const spy = vi.spyOn(bindMounts, 'isMountSource');
+    spy.mockImplementation((path) => isMountSource(path, '/proc', Number.POSITIVE_INFINITY));
+    onTestFinished(() => spy.mockRestore());
+  });
 }
 
 /**
