@@ -30,6 +30,8 @@ export interface WhyFacts {
   readonly port?: 'accepts' | 'refused' | 'silent' | undefined;
   /** The result of probing the port of a second node with the same name, if such a node was seen recently. */
   readonly rivalPort?: WhyFacts['port'];
+  /** True if the member itself reports a running node with its name, together with the advice. */
+  readonly isNameClaimed?: boolean;
   readonly keys?: KeyEvidence;
   /** True if one of the member's services is not passing, or if `reeve status` has a problem for the member. */
   readonly hasProblems?: boolean;

@@ -19,6 +19,7 @@ export interface HistoryNode extends SerfNode {
     problems?: readonly string[],
     port?: WhyFacts['port'],
     rivalPort?: WhyFacts['port'],
+    isNameClaimed?: boolean,
   ): Explanation;
 }
 
@@ -44,7 +45,7 @@ export function addHistoryNode(
     ...node,
     recorder,
     now,
-    why: (wanted, problems = [], port, rivalPort) =>
+    why: (wanted, problems = [], port, rivalPort, isNameClaimed) =>
       explain({
         node: wanted,
         self: name,
@@ -59,6 +60,7 @@ export function addHistoryNode(
         problems,
         port,
         rivalPort,
+        isNameClaimed,
       }),
   };
 }
