@@ -1,6 +1,7 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
+import { readKeyringFile } from '../../src/agent/config/files/keyring-file.ts';
 import { systemHost } from '../../src/agent/config/host.ts';
 import { readConfiguration } from '../../src/agent/config/load.ts';
 import { readConfig } from '../../src/agent/config/read/decode.ts';
@@ -70,6 +71,7 @@ it.each([
   ['a.json', `{ "log_level": "${TOKEN}" }`],
   ['a.yaml', `rpc_auth: *${AUTH}\n`],
   ['a.yaml', `rpc_auth: !${AUTH}\n`],
+  ['a.yaml', `rpc_auth: !!${PLAIN_AUTH} x\n`],
   ['a.yaml', `rpc_auth: |${AUTH}\n`],
 ])('refuses %s without showing the secret in %s', async (name, text) => {
   const path = join(folderOfTest(), name);
@@ -77,6 +79,21 @@ it.each([
   const { error, faults } = await readConfiguration(flagsForPaths([path]), {}, systemHost);
   const shown = faults.flatMap((one) => [one.text, ...(one.place ? excerpt(text, one.place, 200) : [])]);
   expect([error.message, ...shown].filter(leaks)).toEqual([]);
+});
+
+it.each([
+  ['a.yaml', 'encrypt_key: ""\nnode_nam: a', 'node_nam: a'],
+  ['a.yaml', 'rpc_auth: abc\n# the level\nlog_level info\nbind: a', 'log_level info'],
+  ['a.json', '{ "checks": { "web_auth": { "ru": "true" } } }'],
+  ['a.json', '{ "event_handlers": ["rotate_keys.sh" "/opt/letsencrypt/renew.sh authorized_keys now"] }'],
+  ['a.json', '{ "retry_join": ["reeve1-prod.example.com" "reeve2-prod.example.com"] }'],
+  ['a.json', 'node_name = "web1"'],
+])('does not mask the ordinary text of %s: %s', (name, text, line = text) => {
+  expect(errorsOf(name, text)).toContain(`| ${line}`);
+});
+
+it('does not show a key that is given as the path of the keyring', () => {
+  expect(() => readKeyringFile(KEY)).toThrow(/stat \*\*\*: no such file/);
 });
 
 it('keeps the rest of the file readable', () => {

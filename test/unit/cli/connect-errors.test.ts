@@ -60,6 +60,14 @@ it.each([['-rpc-addr=10.0.0.2:7373'], ['web2']])(
   },
 );
 
+it.each([
+  [['stop'], {}, "'reeve leave'"],
+  [['stop'], { SUDO_USER: 'sre', USER: 'root' }, "'sudo reeve leave'"],
+  [['start', '-d'], {}, 'systemctl enable'],
+])('leads from %j with %j to %s', async (words, env, text) => {
+  expect((await run(words, { env })).stderr).toContain(text);
+});
+
 it.each([7946, 8099])('suspects the service of an invisible owner only on the default port (%i)', (port) => {
   vi.mocked(ownerOfPort).mockReturnValue(undefined);
   vi.mocked(isServiceRunning).mockReturnValue(true);

@@ -6,6 +6,7 @@ import { sha256Hex } from '../../../wire/digest.ts';
 import { validateKey } from '../../../wire/keyring.ts';
 import { fileErrorText } from '../read/file.ts';
 import { type JsonNode, parseWholeJson } from '../read/json.ts';
+import { maskedMessage } from '../read/masking.ts';
 import { openToAll } from './secrets.ts';
 
 /**
@@ -80,5 +81,5 @@ function attempt<T>(what: string, work: () => T): T {
 }
 
 function failure(message: string, cause?: unknown): CodedError {
-  return new CodedError('ERR_KEYRING_FILE', message, { cause });
+  return new CodedError('ERR_KEYRING_FILE', maskedMessage(message), { cause });
 }

@@ -17,20 +17,25 @@ const YAML_SECRET =
  */
 const HEADERS = /("headers"\s*:\s*[{[])((?:"(?:[^"\\\n]|\\.){0,16384}"|[^}]){0,4096})/giu;
 const URL_CREDENTIALS = /(:\/\/)([^\s"/]+)(?=@)/gu;
-/** Matches the name `rpc_auth` or `encrypt_key`, also with a typo. */
-const NAME = /(?:rpc.{0,5}(?:au|th(?!ers))|_auth|encrypt(?!ion|ed)|_key)(?!\w{0,6}_file)/.source;
-const REST_OF_NAME = /(?:[a-z_]{0,16}(?=["']?[ \t]*[:=]))?/.source;
-const NEXT_KEY = /"(?<!:\s*")[\w$.-]+"\s*:|[,\n][ \t-]*'?[\w.-]+'?:(?!\S)/.source;
-/** Matches from a secret's name or a token's prefix to the next key, because the quotes may be the mistake. */
-const LOOSE = new RegExp(`(?:${NAME}${REST_OF_NAME}|reeve\\d-)(.{0,5}.*?)(?=${NEXT_KEY}|${NAME}|$)`, 'gisu');
-/** Matches a file that is a list or a single value, such as a keyring. */
-const WITHOUT_KEYS = /^(\s*\[.*|[^:{]*)$/gsu;
+/** Matches the name `rpc_auth` or `encrypt_key`, also with one typo. */
+const NAME =
+  /(?:rpc.{0,5}(?:au|th(?!ers))|(?:pc|r.{0,2}c|rp.?)_auth|pt_key|(?<![a-z])encry(?:.{0,3}key|pt_))(?!\w{0,6}_file)/
+    .source;
+const REST_OF_NAME = /(?:[a-z_]{0,16}[^:=]?[a-z]{0,3}(?=["']?[ \t]*[:=]))?/.source;
+const NEXT_KEY = /"(?<!:\s*")[\w$.-]+"\s*:|[,\n][ \t-]*'?[\w.-]+'?:(?!\S)|\n[ \t]*(?:#|\/\/) /.source;
+/** Matches from a secret's name to the next key or comment, because the quotes may be the mistake. */
+const LOOSE = new RegExp(`${NAME}${REST_OF_NAME}(.*?)(?=${NEXT_KEY}|${NAME}|$)`, 'gisu');
+const KEYRING = /^\s*\[\s*"(.*)/gs;
 /** Matches a gossip key or a join token by its form. Unlike a path or a host name, it has several capitals. */
 const KEY_OR_TOKEN =
-  /(?<![\w+/-])([\w+/]{22}==|[\w+/]{43}=|(?=(?:[a-z\d_+/-]{0,28}[A-Z]){4})(?:[\w-]{48,}|[A-Za-z\d+/]{32}(?![\w+/.-])))/g;
+  /(?<![\w+/-])([\w+/]{22,}==|[\w+/]{43,}=|reeve\d-[A-Z][\w-]*.?[\w-]*|(?=(?:[a-z\d_+/-]{0,28}[A-Z]){4})(?:[\w-]{38,}|[A-Za-z\d+/]{32,33}(?![\w+/.-])))/gs;
+
+/** Each error of a file needs the masked text. */
+let latest: { readonly path: string; readonly text: string; readonly masked: string } | undefined;
 
 /** Replaces each character of a secret with an asterisk, so that positions do not shift. */
 export function masked(path: string, text: string): string {
+  if (latest?.path === path && latest.text === text) return latest.masked;
   const exact = [
     HEADERS,
     URL_CREDENTIALS,
@@ -39,7 +44,7 @@ export function masked(path: string, text: string): string {
     ...(isYaml(path, text) ? [YAML_SECRET] : []),
   ];
   const units = text.split('');
-  for (const pattern of [...exact, LOOSE, WITHOUT_KEYS])
+  for (const pattern of [...exact, LOOSE, KEYRING])
     for (const match of text.matchAll(pattern)) {
       // The last group is the secret. If its extent is a guess, the punctuation stays, because it shows the mistake.
       const secret = match.at(-1) ?? '';
@@ -47,7 +52,8 @@ export function masked(path: string, text: string): string {
       for (const { index } of secret.matchAll(exact.includes(pattern) ? /\S/g : /[^\s"',:[\]{}]/g))
         units[start + index] = /[\udc00-\udfff]/.test(secret.charAt(index)) ? '' : '*';
     }
-  return units.join('');
+  latest = { path, text, masked: units.join('') };
+  return latest.masked;
 }
 
 /** Masks a key or a token that an error quotes, because it was given as another value. */
@@ -55,8 +61,19 @@ export function maskedMessage(text: string): string {
   return text.replace(KEY_OR_TOKEN, '***');
 }
 
-/** Masks the words that a message quotes from the secrets in some lines of a file. */
-export function maskedQuote(message: string, lines: string, maskedLines: string): string {
-  const isSecret = (word: string): boolean => lines.includes(word) && !maskedLines.includes(word);
-  return message.replace(/[^\s"'&]{3,}/gu, (word) => (isSecret(word) ? '***' : word));
+/** Masks the words that a message quotes from a secret, which a typo can turn into a key, a YAML alias or a YAML tag. */
+export function maskedQuote(
+  message: string,
+  text: string,
+  { path, line }: { path: string; line: number },
+): string {
+  const [plain, hidden] = [text, masked(path, text)].map((all) =>
+    all
+      .split('\n', line + 1)
+      .slice(line - 1)
+      .join(),
+  );
+  return message.replace(/[^\s"'&:]{3,}/gu, (word) =>
+    plain?.includes(word) && !hidden?.includes(word) ? '***' : word,
+  );
 }

@@ -1,6 +1,6 @@
 import type { ClusterProblem, HealthProblem } from '../../../api/health.ts';
 import { listed } from '../../../base/format.ts';
-import { plural } from '../../../base/text.ts';
+import { plural, shellWord } from '../../../base/text.ts';
 import { GAP, wrap } from '../../layout.ts';
 import { clip, type Palette, printable } from '../../style.ts';
 import type { ClusterStatus } from './collect.ts';
@@ -12,7 +12,8 @@ export function withMembers(
   list = listed,
 ): HealthProblem & { readonly place?: string } {
   if (members === undefined) return problem;
-  const place = members.length > 1 ? 'on each: ' : members[0] === node ? '' : `on ${members[0]}: `;
+  const place =
+    members.length > 1 ? 'on each: ' : members[0] === node ? '' : `on ${shellWord(members[0] ?? '')}: `;
   return { ...problem, text: `${list(members)}: ${problem.text}`, next: place + problem.next, place };
 }
 

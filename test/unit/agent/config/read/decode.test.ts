@@ -134,7 +134,7 @@ describe('a configuration file', () => {
   it.each([
     [
       '[1]',
-      'a configuration must be one object: the file must start with { (c.json:1:1)\n\n    1 | [*]\n      | ^',
+      'a configuration must be one object: the file must start with { (c.json:1:1)\n\n    1 | [1]\n      | ^',
     ],
     [
       '{"a":',
