@@ -40,7 +40,7 @@ const FILES = [
 
 function* edits(text: string): Generator<string> {
   for (let at = 0; at <= text.length; at += 1)
-    for (const character of ['', ...'"\'\\,:[]{}*!&|#%x \n'])
+    for (const character of ['', ...'"\'\\,:[]{}*!&|#%x- \n'])
       for (const removed of [0, 1]) yield text.slice(0, at) + character + text.slice(at + removed);
 }
 
@@ -87,9 +87,14 @@ it.each([
   ['a.json', '{ "checks": { "web_auth": { "ru": "true" } } }'],
   ['a.json', '{ "event_handlers": ["rotate_keys.sh" "/opt/letsencrypt/renew.sh authorized_keys now"] }'],
   ['a.json', '{ "retry_join": ["reeve1-prod.example.com" "reeve2-prod.example.com"] }'],
+  ['a.json', '{ "event_handlers": ["/bin/grpc_health_probe -addr=:1" "/opt/rpc/path/x.sh"] }'],
   ['a.json', 'node_name = "web1"'],
 ])('does not mask the ordinary text of %s: %s', (name, text, line = text) => {
   expect(errorsOf(name, text)).toContain(`| ${line}`);
+});
+
+it('keeps the columns after a secret with an emoji', () => {
+  expect(errorsOf('a.json', '{ "rpc_auth": "😀😀" x }')).toContain('"**" x }');
 });
 
 it('does not show a key that is given as the path of the keyring', () => {

@@ -63,6 +63,7 @@ it.each([['-rpc-addr=10.0.0.2:7373'], ['web2']])(
 it.each([
   [['stop'], {}, "'reeve leave'"],
   [['stop'], { SUDO_USER: 'sre', USER: 'root' }, "'sudo reeve leave'"],
+  [['start', 'web1'], {}, 'on the host that you mean'],
   [['start', '-d'], {}, 'systemctl enable'],
 ])('leads from %j with %j to %s', async (words, env, text) => {
   expect((await run(words, { env })).stderr).toContain(text);

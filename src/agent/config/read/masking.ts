@@ -19,7 +19,7 @@ const HEADERS = /("headers"\s*:\s*[{[])((?:"(?:[^"\\\n]|\\.){0,16384}"|[^}]){0,4
 const URL_CREDENTIALS = /(:\/\/)([^\s"/]+)(?=@)/gu;
 /** Matches the name `rpc_auth` or `encrypt_key`, also with one typo. */
 const NAME =
-  /(?:rpc.{0,5}(?:au|th(?!ers))|(?:pc|r.{0,2}c|rp.?)_auth|pt_key|(?<![a-z])encry(?:.{0,3}key|pt_))(?!\w{0,6}_file)/
+  /(?:(?<![a-z/])rpc.{0,5}(?:au|th(?!ers))|(?:pc|r.{0,2}c|rp.?)_auth|pt_key|(?<![a-z])encry(?:.{0,3}key|pt_))(?!\w{0,6}_file)/
     .source;
 const REST_OF_NAME = /(?:[a-z_]{0,16}[^:=]?[a-z]{0,3}(?=["']?[ \t]*[:=]))?/.source;
 const NEXT_KEY = /"(?<!:\s*")[\w$.-]+"\s*:|[,\n][ \t-]*'?[\w.-]+'?:(?!\S)|\n[ \t]*(?:#|\/\/) /.source;
@@ -28,7 +28,7 @@ const LOOSE = new RegExp(`${NAME}${REST_OF_NAME}(.*?)(?=${NEXT_KEY}|${NAME}|$)`,
 const KEYRING = /^\s*\[\s*"(.*)/gs;
 /** Matches a gossip key or a join token by its form. Unlike a path or a host name, it has several capitals. */
 const KEY_OR_TOKEN =
-  /(?<![\w+/-])([\w+/]{22,}==|[\w+/]{43,}=|reeve\d-[A-Z][\w-]*.?[\w-]*|(?=(?:[a-z\d_+/-]{0,28}[A-Z]){4})(?:[\w-]{38,}|[A-Za-z\d+/]{32,33}(?![\w+/.-])))/gs;
+  /(?<![\w+/])([\w+/]{22,}==|[\w+/]{43,}=|reeve\d-[A-Z][\w-]*.?[\w-]*|(?=(?:[a-z\d_+/-]{0,28}[A-Z]){4})(?:[\w-]{38,}|[A-Za-z\d+/]{32,33}(?![\w+/.-])))/gs;
 
 /** Each error of a file needs the masked text. */
 let latest: { readonly path: string; readonly text: string; readonly masked: string } | undefined;

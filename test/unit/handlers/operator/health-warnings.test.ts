@@ -59,3 +59,16 @@ it.each(['a', 'a\r', 'a\nb', '\x1b[0m', 'a\udcff'])('dismisses %j by the name th
 it('advises a sync for a persistent handler without a list, because a rerun only restarts it', () => {
   expect(advice({ kind: 'persistent' }, [], { failed: ['web1'] })[0]).toContain('handlers sync h');
 });
+
+it('names the share that a run waits for, or that has made the last run fail', () => {
+  const silence = "the file system of '/mnt/a' does not answer";
+  const texts = (record: object, remark?: string) =>
+    handlerProblems([{ name: 'h', state: 'idle', holds: [], figures: {}, ...record }], [], [], [remark]).map(
+      ({ text }) => text,
+    );
+  expect(texts({}, silence)).toEqual([`handler 'h' cannot start, because ${silence}`]);
+  expect(texts({}, 'it awaits an acknowledgement')).toEqual([]);
+  expect(texts(failed({ exit: `not started, because ${silence}` }))).toEqual([
+    `the last run of handler 'h' failed (last run: ${silence})`,
+  ]);
+});

@@ -28,7 +28,7 @@ function start(fields: object) {
 }
 
 it('starts no other process for a local run', async () => {
-  expect(await start({}).exit()).toBe('exit status 0');
+  expect(await start({ run: 'true /' }).exit()).toBe('exit status 0');
   expect(probe).not.toHaveBeenCalled();
 });
 
@@ -50,6 +50,16 @@ it('fails a run with the path and the real wait if the share does not answer', a
     "ended after its timeout of 10s: not started, because the file system of '/' does not answer",
   );
   expect(output()).toBe('');
+});
+
+it('does not start the program of a check if its share does not answer', async () => {
+  probe.mockResolvedValue(ended('timeout'));
+  const { runner } = namedRunner([]);
+  const spec = namedHandler('c', { run: 'true', directory: '/' });
+  expect(await runner.runQuietly(spec, new Map(), new AbortController().signal)).toMatchObject({
+    why: 'timeout',
+    notStarted: expect.stringContaining("'/' does not answer"),
+  });
 });
 
 it('ends the wait when the agent stops', async () => {
