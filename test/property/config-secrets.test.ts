@@ -94,7 +94,7 @@ it.each([
 });
 
 it('keeps the columns after a secret with an emoji', () => {
-  expect(errorsOf('a.json', '{ "rpc_auth": "😀😀" x }')).toContain('"**" x }');
+  expect(errorsOf('a.json', '{ "rpc_auth": "😀😀" x }')).toContain('"**" * }');
 });
 
 it('does not show a key that is given as the path of the keyring', () => {
