@@ -2,14 +2,15 @@ import { once } from 'node:events';
 import { beforeEach, expect, it, vi } from 'vitest';
 import { deliver } from '../../../../src/handlers/dispatch.ts';
 import { runProgram } from '../../../../src/system/programs/programs.ts';
+import { holdTimers } from '../../../support/held-timers.ts';
 import { until } from '../../../support/until.ts';
-import { user } from '../../events/samples.ts';
-import { namedHandler, namedRunner } from '../../handlers/harness.ts';
+import { query, user } from '../../events/samples.ts';
+import { namedHandler, namedRunner, realRunner } from '../../handlers/harness.ts';
 
-// `/` counts as a share, and the test decides how the shell that opens it ends.
+// `/` and `/bin/echo` count as shared, and the test decides how the shell that opens it ends.
 vi.mock('../../../../src/system/files/share-mounts.ts', () => ({
   filesOnShares: (files: string[], directory?: string) =>
-    [directory, ...files].filter((path) => path === '/'),
+    [directory, ...files].filter((path) => path === '/' || path === '/bin/echo'),
 }));
 vi.mock('../../../../src/system/programs/programs.ts', async (original) => ({
   ...(await original()),
@@ -60,6 +61,14 @@ it('does not start the program of a check if its share does not answer', async (
     why: 'timeout',
     notStarted: expect.stringContaining("'/' does not answer"),
   });
+});
+
+it("gives a query's first script more time to respond if it is on a share", async () => {
+  holdTimers(750);
+  probe.mockImplementation(() => new Promise((resolve) => setTimeout(resolve, 400, ended('finished'))));
+  const { runner, context } = realRunner(['query=/bin/echo first', 'query=echo second']);
+  deliver(runner, query('q', { id: 1 }));
+  expect(await until(() => context.answers[0]?.text)).toBe('first\n');
 });
 
 it('ends the wait when the agent stops', async () => {
