@@ -93,6 +93,11 @@ it.each([
   expect(errorsOf(name, text)).toContain(`| ${line}`);
 });
 
+// In quadratic time, this would exceed the test's timeout.
+it('refuses a file with a megabyte of dashes after a secret', () => {
+  expect(errorsOf('a.json', `rpc_auth:\n${'-'.repeat(1e6)}`)).toContain('invalid character');
+});
+
 it('keeps the columns after a secret with an emoji', () => {
   expect(errorsOf('a.json', '{ "rpc_auth": "😀😀" x }')).toContain('"**" * }');
 });

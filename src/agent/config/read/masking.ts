@@ -22,7 +22,7 @@ const NAME =
   /(?:(?<![a-z/])rpc.{0,5}(?:au|th(?!ers))|(?:pc|r.{0,2}c|rp.?)_auth|pt_key|(?<![a-z])encry(?:.{0,3}key|pt_))(?!\w{0,6}_file)/
     .source;
 const REST_OF_NAME = /(?:[a-z_]{0,16}[^:=]?[a-z]{0,3}(?=["']?[ \t]*[:=]))?/.source;
-const NEXT_KEY = /"(?<!:\s*")[\w$.-]+"\s*:|[,\n][ \t-]*'?[\w.-]+'?:(?!\S)|\n[ \t]*(?:#|\/\/) /.source;
+const NEXT_KEY = /"(?<!:\s*")[\w$.-]+"\s*:|[,\n][ \t]*(?:- +)?'?[\w.-]+'?:(?!\S)|\n[ \t]*(?:#|\/\/) /.source;
 /** Matches from a secret's name to the next key or comment, because the quotes may be the mistake. */
 const LOOSE = new RegExp(`${NAME}${REST_OF_NAME}(.*?)(?=${NEXT_KEY}|${NAME}|$)`, 'gisu');
 const KEYRING = /^\s*\[\s*"(.*)/gs;
