@@ -67,8 +67,17 @@ it("gives a query's first script more time to respond if it is on a share", asyn
   holdTimers(750);
   probe.mockImplementation(() => new Promise((resolve) => setTimeout(resolve, 400, ended('finished'))));
   const { runner, context } = realRunner(['query=/bin/echo first', 'query=echo second']);
-  deliver(runner, query('q', { id: 1 }));
+  deliver(runner, query('q', { timeoutMs: 3200 }));
   expect(await until(() => context.answers[0]?.text)).toBe('first\n');
+});
+
+it("does not spend a short query's timeout on a first script that waits for its share", async () => {
+  const timers = holdTimers(250);
+  probe.mockImplementation(({ signal }) => once(signal, 'abort').then(() => ended('stopped')));
+  const { runner, context } = realRunner(['query=/bin/echo first', 'query=echo second'], { stopWaitMs: 0 });
+  deliver(runner, query('q', { timeoutMs: 600 }));
+  await timers.expire();
+  expect(await until(() => context.answers[0]?.text)).toBe('second\n');
 });
 
 it('ends the wait when the agent stops', async () => {
