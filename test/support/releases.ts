@@ -21,7 +21,7 @@ export const COMMITS = {
   '0.13.0': 'be7fa6d5',
   '0.14.0': '0decb70d',
   '0.15.0': 'a14a9775',
-  '1.0.0': '97e48be0',
+  '1.0.0': '3126d5f6',
 };
 
 export const RELEASES = Object.keys(COMMITS);
