@@ -73,6 +73,11 @@ class Churn {
   #agent: ChildProcess | undefined;
   #client: RpcClient | undefined;
   #watching = true;
+  /**
+   * The first render after a start may write in place: if the kill left the backup as a hard link, or if the first scan
+   * for mounts times out. The file is therefore checked only before and after that render.
+   */
+  #isStarting = false;
 
   constructor(options: ChurnOptions) {
     this.#options = options;
@@ -96,6 +101,7 @@ class Churn {
 
   async start(): Promise<void> {
     const { address, inPlace } = this.#options;
+    this.#isStarting = true;
     const words = [
       ...['run', '-node=n', `-bind=${address}`, `-rpc-addr=${address}:7373`, '-profile=local'],
       ...[`-rpc-socket=${join(this.directory, 's')}`, `-config-file=${join(this.directory, 'config.json')}`],
@@ -148,6 +154,7 @@ class Churn {
     const rendered = async (): Promise<boolean> =>
       ((await this.#client?.renderers())?.[0]?.attempts.length ?? 0) > 0;
     await until('the first render', rendered, { limitMs: START_WITHIN_MS, failFast: true, pollMs: 5 });
+    this.#isStarting = false;
     this.check(`after start ${this.kills}`);
   }
 
@@ -155,7 +162,7 @@ class Churn {
   async watch(): Promise<void> {
     while (this.#watching) {
       this.checks += 1;
-      if (!this.#options.inPlace) this.check('while it ran');
+      if (!this.#options.inPlace && !this.#isStarting) this.check('while it ran');
       await sleep(CHECK_INTERVAL_MS);
     }
   }
