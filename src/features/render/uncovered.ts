@@ -5,6 +5,7 @@ import { listed } from '../../base/format.ts';
 import { shellWord } from '../../base/text.ts';
 import type { MemberInfo } from '../../events/event.ts';
 import { select } from '../../view-policy/view.ts';
+import { adoptionAdvice } from './adopted/advice.ts';
 import { haproxyBackends } from './adopted/haproxy.ts';
 import { ownerAt } from './adopted/lines.ts';
 import { nginxUpstreams } from './adopted/nginx.ts';
@@ -58,7 +59,7 @@ export function uncoveredWarnings(coverage: Coverage): readonly string[] {
       .slice(0, MAX_COMMANDS)
       .map(
         ({ section, nodes }) =>
-          `${quoted(section)} in ${target} is not adopted, so it sends requests to ${listed(nodes)} even in maintenance; adopt it with '${adoptCommand(coverage, section)}' and any custom ${vars.has('upstream') ? '-set reload' : '-set check or reload'}`,
+          `${quoted(section)} in ${target} is not adopted, so it sends requests to ${listed(nodes)} even in maintenance; ${adoptionAdvice(adoptCommand(coverage, section))} and any custom ${vars.has('upstream') ? '-set reload' : '-set check or reload'}`,
       ),
     ...(rest.length === 0 ? [] : [`the same applies to ${listed(rest)}`]),
   ];
@@ -99,7 +100,6 @@ function adoptCommand(coverage: Coverage, section: Section): string {
     `-set ${option}=${shellWord(title)}`,
     ...selectionFlags(coverage, section),
     ...(dirname(template) === '/etc/reeve' ? [] : [`-config-dir ${shellWord(dirname(template))}`]),
-    '-now',
   ].join(' ');
 }
 

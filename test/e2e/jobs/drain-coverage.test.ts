@@ -71,11 +71,11 @@ it('warns about another backend until the advised command has adopted it', { tim
   expect(await add('haproxy', '-dry-run')).toMatch(/'backend plain' in \S+ is not adopted/);
   const added = await add('haproxy', '-set backend=plain -now');
   expect(added.match(/'[\w ]+'(?= in \S+ is not adopted)/g)).toEqual(["'backend tls'"]);
-  const command = /adopt it with 'reeve (.+?)'/.exec(added)![1]!;
+  const command = /preview that with 'reeve (.+?) -dry-run'/.exec(added)![1]!;
   expect(await drain()).toContain(command);
   expect(await run(web, 'job run deploy')).toContain("'backend tls'");
   await untilListed();
-  expect(await run(lb, `${command} ${COMMANDS.haproxy}`)).not.toContain('not adopted');
+  expect(await run(lb, `${command} -now ${COMMANDS.haproxy}`)).not.toContain('not adopted');
   expect(await drain()).not.toContain('not adopted');
 });
 

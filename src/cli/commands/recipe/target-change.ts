@@ -150,7 +150,9 @@ function lossText({ recipe, target }: InstallPlan, lost: readonly string[]): str
     .slice(0, MAX_QUOTED_LINES)
     .map((line) => `'${line.trim().slice(0, MAX_QUOTED_LENGTH)}'`);
   const adopt =
-    recipe.name === 'nginx' ? 'To adopt an upstream in this file, name it with -set upstream=NAME. ' : '';
+    recipe.name === 'nginx'
+      ? 'If an upstream in this file should list every selected member, preview its adoption with -set upstream=NAME -dry-run. '
+      : '';
   return `the recipe replaces all of ${target}, which would delete configuration such as ${quoted.join(', ')}. ${adopt}${adopt === '' ? 'Choose' : 'Otherwise choose'} a new file with -target, or use -force to replace this file and keep a copy`;
 }
 

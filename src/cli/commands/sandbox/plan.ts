@@ -40,7 +40,7 @@ export function planSwitch(isOn: boolean): SwitchPlan {
       files.push(file, planRecord(DEFAULT_CONFIG_DIR, installed, [file]));
     else if (dropIn !== undefined)
       warnings.push(
-        `${file.path} has your edits and is not regenerated, so the recipe may lack access; '${add} -force -now' replaces it`,
+        `${file.path} has your edits and is not regenerated, so the recipe may lack access; to replace all edited files of the recipe, preview the result with '${add} -force -dry-run', and apply it with -now`,
       );
   }
   return { files, warnings };

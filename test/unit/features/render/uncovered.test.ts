@@ -1,4 +1,6 @@
 import { expect, it } from 'vitest';
+import { requireMarkers } from '../../../../src/features/render/file/block.ts';
+import { missingMarkersProblem } from '../../../../src/features/render/problems.ts';
 import { uncoveredFor, uncoveredWarnings } from '../../../../src/features/render/uncovered.ts';
 import { viewFilter } from '../../../../src/view-policy/view.ts';
 import { featuresOf, simulatedAgents } from '../../agent/simulated.ts';
@@ -19,7 +21,7 @@ const NGINX = { vars: map({ upstream: 'web' }) };
 const backend = (name: string, ...servers: string[]) =>
   `backend ${name}\n${servers.map((one, at) => `  server s${at} ${one}\n`).join('')}`;
 const API = backend('api', '10.0.0.2:80', '10.0.0.2:81');
-const commandIn = (text: string) => /'reeve recipe add (.*) -now'/.exec(text)?.[1];
+const commandIn = (text: string) => /'reeve recipe add (.*) -dry-run'/.exec(text)?.[1];
 
 function warnings(text: string, spec = {}, { port, unselected }: Record<string, unknown> = {}) {
   const servers = [{ name: 'web1', node: 'web1', address: '10.0.0.2', port }];
@@ -49,6 +51,24 @@ it.each([
 ])('for the service %s on port %s, the command selects the service %s', (provides, port, expected) => {
   const [text] = warnings(API, { policy: { filter: { provides } } }, { port });
   expect(/provides=(\S+)/.exec(text)?.[1]).toBe(expected);
+});
+
+it.each([
+  [API, {}],
+  ['upstream api {\n server 10.0.0.2:80;\n}\n', NGINX],
+])('says when an adoption of %j fits, and gives no command that applies it', (text, spec) => {
+  const [warning] = warnings(text, spec);
+  expect(warning).toContain('only if it should list every selected member');
+  expect(warning).not.toContain("-now'");
+});
+
+it.each([
+  ['reeve recipe add haproxy -set backend=app -now', "'reeve recipe add haproxy -set backend=app -dry-run'"],
+  ['run our playbook -now', 'run our playbook -now'],
+])('for lost markers, turns the stored advice %j into %j', (missing, advice) => {
+  const block = { begin: '# B', end: '# E', missing };
+  expect(missingMarkersProblem({ ...SPEC, block }).next).toContain(advice);
+  expect(() => requireMarkers('/lb.cfg', undefined, block)).toThrow(advice);
 });
 
 it('ignores other hosts and reserve servers', () => {
