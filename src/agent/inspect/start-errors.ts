@@ -3,6 +3,7 @@ import { CodedError } from '../../base/errors.ts';
 import { requireStateDirectory } from '../../features/jobs/config.ts';
 import { refuseNoSnapshot } from '../../runtime/snapshot/disk.ts';
 import { checkSocketPath } from '../../servers/rpc/server/listener.ts';
+import { KEY_SIZES } from '../../wire/keyring.ts';
 import type { AgentConfig } from '../config/config.ts';
 import type { ConfigKey } from '../config/table/table.ts';
 import { nodeConfigErrors, readStartState, type StartState } from '../start/node.ts';
@@ -50,6 +51,7 @@ export function startErrors(config: AgentConfig, warn?: (text: string) => void):
   check(() => {
     state = readStartState({ ...config, jobs: [] }, () => undefined, warn);
   });
+  check(() => refuseKeySize(config.encryptKey), ['encrypt_key', 'encrypt_key_file']);
   check(() => refuseNoSnapshot(values.snapshot_path), ['snapshot_path']);
   for (const error of nodeConfigErrors(config, state)) errors.push({ error, keys: KEYS[error.code] ?? [] });
   check(() => rpcPort(values.rpc_addr), ['rpc_addr']);
@@ -60,4 +62,12 @@ export function startErrors(config: AgentConfig, warn?: (text: string) => void):
 function refuseNoDirectory(path: string): void {
   if (path === '' || statSync(path, { throwIfNoEntry: false })?.isDirectory() !== false) return;
   throw new CodedError('ERR_STATE_DIR', `State directory '${path}': not a directory`);
+}
+
+function refuseKeySize(key: Uint8Array | undefined): void {
+  if (key === undefined || key.length === 0 || KEY_SIZES.includes(key.length)) return;
+  throw new CodedError(
+    'ERR_KEY_SIZE',
+    `Invalid encryption key: key size must be 16, 24 or 32 bytes, but this key decodes to ${key.length}, so an agent cannot start with it. Give the cluster's whole key in base64, as 'reeve keygen' prints it`,
+  );
 }

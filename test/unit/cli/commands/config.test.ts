@@ -30,6 +30,21 @@ describe('config check', () => {
     });
   });
 
+  it.each([
+    ['hexadecimal', Buffer.alloc(32, 7).toString('hex')],
+    ['truncated', KEY.slice(0, 40)],
+  ])('refuses a %s gossip key without showing it', async (_, key) => {
+    for (const values of [{ encrypt_key: key }, { encrypt_key_file: file('gossip.key', key) }]) {
+      const { code, stdout, stderr } = await run([
+        'config',
+        'check',
+        file('key.json', JSON.stringify(values)),
+      ]);
+      expect([code, stderr]).toEqual([1, expect.stringMatching(/key\.json:1.*16, 24 or 32 bytes/)]);
+      expect(stdout + stderr).not.toContain(key);
+    }
+  });
+
   it('suggests sudo only to a user who cannot read a file', async () => {
     const path = file('unreadable.json', '{');
     chmodSync(path, 0);
