@@ -3,13 +3,24 @@
 /** A word with a token's prefix, or a word that is long enough to hold most of a key. */
 const CANDIDATES = /reeve\d+-[\w-]{8,}|[\w-]{40,}/gi;
 
+/** Two or more labels with dots between them, such as `internal-Prod-Seeds-1A2B3C.elb.example`. */
+const DOMAIN_NAME = /(?<![\w-])[\w-]+(?:\.[\w-]+)+/g;
+/** The prefix, and enough characters for the shortest key and one address. */
+const WHOLE_TOKEN = /^reeve\d+-[\w-]{39,}$/i;
+
 /** Tokens are in mixed case. Host names, checksums and IDs are not. */
 function isToken(word: string): boolean {
   return /[A-Z].*[A-Z]/.test(word) && /[a-z]/.test(word);
 }
 
 export function holdsToken(text: string): boolean {
-  return (text.match(CANDIDATES) ?? []).some(isToken);
+  return (withoutDomainNames(text).match(CANDIDATES) ?? []).some(isToken);
+}
+
+/** Generated names can be long and in mixed case. A whole token stays, because a script may have appended a domain to it. */
+function withoutDomainNames(text: string): string {
+  const tokensIn = (name: string): string[] => name.split('.').filter((label) => WHOLE_TOKEN.test(label));
+  return text.replace(DOMAIN_NAME, (name) => tokensIn(name).join(' '));
 }
 
 /** Replaces each word that has a token's prefix. Other long words stay, because they may be paths or keys. */

@@ -27,12 +27,25 @@ describe('a join token', () => {
     }
   });
 
+  it('is recognized beside a domain name or a dot', () => {
+    const shortest = encodeToken({
+      key: CONTENT.key.slice(0, 16),
+      label: '',
+      addresses: [CONTENT.addresses[0]],
+    });
+    const texts = [`${shortest}.example`, `${TOKEN.slice(1)}.`, `seed.example ${TOKEN.slice(0, 30)}`];
+    expect(texts.filter(holdsToken)).toEqual(texts);
+  });
+
   it('is not confused with a host name', () => {
     const names = [
       'reeve1-database.example',
       'reeve1-database:7946',
       `${'a'.repeat(63)}.example`,
       'FD00::AB',
+      'internal-Prod-Seeds-1A2B3C4D5E6F7-123456789.elb.example',
+      'seeds.Internal-Prod-Seeds-1A2B3C4D5E6F7-123456789.1st.example:7946',
+      'reeve1-Prod-Seeds-123456789.elb.example',
     ];
     expect(names.filter(holdsToken)).toEqual([]);
   });
