@@ -2,7 +2,7 @@ import type { ClusterProblem, HealthProblem } from '../../../api/health.ts';
 import { listed } from '../../../base/format.ts';
 import { plural, shellWord } from '../../../base/text.ts';
 import { GAP, wrap } from '../../layout.ts';
-import { clip, type Palette, printable } from '../../style.ts';
+import { cells, clip, type Palette, printable } from '../../style.ts';
 import type { ClusterStatus } from './collect.ts';
 
 /** Adds the affected members to a problem's text, and says where to take the next step if that is not on `node`. */
@@ -45,17 +45,20 @@ export function problemLines(
   const room = width - GAP.length;
   const linesOf = (
     problem: ClusterProblem,
-    split: (text: string) => readonly string[],
+    split: (text: string, width: number) => readonly string[],
     list = listed,
   ): string[] => {
-    const { severity, text, next } = withMembers(problem, node, list);
+    const { severity, text, next, place = '' } = withMembers(problem, node, list);
     const colour = severity === 'critical' ? paint.red : paint.yellow;
+    // Every line of the step names its host, because a command that is pasted here would act on this host.
+    const prefix = place === '' ? '' : `${clip(printable(place.trimEnd()), Math.ceil(room / 2))} `;
+    const step = split(printable(next.slice(place.length)), room - cells(prefix));
     return [
-      ...split(printable(text)).map((line, at) => colour((at === 0 ? '- ' : GAP) + clip(line, room))),
-      ...split(printable(next)).map((line) => paint.dim(GAP + clip(line, room))),
+      ...split(printable(text), room).map((line, at) => colour((at === 0 ? '- ' : GAP) + clip(line, room))),
+      ...step.map((line) => paint.dim(GAP + clip(prefix + line, room))),
     ];
   };
-  const complete = problems.map((problem) => linesOf(problem, (text) => wrap(text, room)));
+  const complete = problems.map((problem) => linesOf(problem, wrap));
   if (complete.flat().length <= rows) return complete.flat();
   const shown = problems.slice(0, Math.max(Math.floor((rows - 1) / 2), 0));
   const lines: string[] = [];
