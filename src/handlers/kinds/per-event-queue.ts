@@ -27,6 +27,9 @@ import { isSkipped, SKIPPED_AS_STALE } from '../user-events/skip-stale.ts';
 import { BacklogNotice, pushWithin } from './queue-limit.ts';
 import type { SerfEntryOrder, SerfEntryQueue } from './serf-entry-order.ts';
 
+/** The pause before a run that could not start, because its share hung, is repeated. */
+const HUNG_SHARE_PAUSE_MS = 2_000;
+
 export interface EventWork {
   readonly spec: QueuedHandler['spec'] & Pick<NamedHandlerSpec, 'queue' | 'retry'>;
   readonly run: (job: Job) => ScriptRun | Promise<ScriptRun>;
@@ -314,11 +317,23 @@ export class PerEventHandler implements QueuedHandler, SerfEntryQueue {
       if (turn?.ready !== undefined && !(await this.#awaitTurn(turn))) continue;
       outcome = await this.#attempt(job, attempt);
       turn?.end();
+      if (outcome.isShareHung && this.#outlastsHungShare(job)) {
+        retryAt = clock.hostNow() + HUNG_SHARE_PAUSE_MS;
+        continue;
+      }
       if (outcome.ok || outcome.isFinal || !triesAgain(attempt, this.spec.retry)) break;
       retryAt = clock.hostNow() + backoffAfter(attempt, this.spec.retry, random.float());
       attempt += 1;
     }
     job.settled?.(outcome);
+  }
+
+  /**
+   * A member event is repeated until its script has started, because the script's list would otherwise stay wrong.
+   * A serial entry is not repeated, because it would block all other entries.
+   */
+  #outlastsHungShare({ event, cause }: Job): boolean {
+    return 'members' in event && cause === 'event' && !this.isSerial;
   }
 
   #takeTurn({ event }: Job): Turn | undefined {

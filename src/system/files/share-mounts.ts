@@ -44,16 +44,22 @@ export function isOnShare(path: string, shares: ReadonlySet<string>): boolean {
   return false;
 }
 
-let latest: { readonly at: number; readonly shares: ReadonlySet<string> } | undefined;
+let latest: { readonly at: number; readonly table: string; readonly shares: ReadonlySet<string> } | undefined;
+
+/** Parses the mount table only if it has changed, because that takes much longer than reading it. */
+function currentShares(): ReadonlySet<string> {
+  if (latest === undefined || performance.now() - latest.at > MAX_MOUNTS_AGE_MS) {
+    const table = tryOr(() => readFileSync('/proc/self/mountinfo', 'utf8'), '');
+    const shares = table === latest?.table ? latest.shares : sharesIn(table);
+    latest = { at: performance.now(), table, shares };
+  }
+  return latest.shares;
+}
 
 /** Returns the absolute paths of those files that are on a share, including the directory to which they are relative. */
 export function filesOnShares(files: readonly string[], directory?: string): readonly string[] {
   if (files.length === 0 && directory === undefined) return [];
-  if (latest === undefined || performance.now() - latest.at > MAX_MOUNTS_AGE_MS) {
-    const shares = sharesIn(tryOr(() => readFileSync('/proc/self/mountinfo', 'utf8'), ''));
-    latest = { at: performance.now(), shares };
-  }
-  const { shares } = latest;
+  const shares = currentShares();
   if (shares.size === 0) return [];
   // The paths are not normalized, because `..` may follow a symlink.
   const below = (base: string, path: string): string => (isAbsolute(path) ? path : `${base}/${path}`);

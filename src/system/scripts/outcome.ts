@@ -11,6 +11,8 @@ export interface RunOutcome {
   readonly errors: Uint8Array;
   /** True if the run failed although the program has done its work, which a retry would repeat. */
   readonly isFinal?: boolean;
+  /** True if the program was not started, because its network share did not answer in time. */
+  readonly isShareHung?: boolean;
 }
 
 export const SUCCESS = 'exit status 0';

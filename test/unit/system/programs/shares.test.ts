@@ -1,10 +1,15 @@
+import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
-import { beforeEach, expect, it, vi } from 'vitest';
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { beforeEach, describe, expect, it, vi } from 'vitest';
 import { deliver } from '../../../../src/handlers/dispatch.ts';
 import { runProgram } from '../../../../src/system/programs/programs.ts';
+import { probeShares } from '../../../../src/system/programs/shares.ts';
+import { folderOfTest } from '../../../support/folder.ts';
 import { holdTimers } from '../../../support/held-timers.ts';
 import { until } from '../../../support/until.ts';
-import { query, user } from '../../events/samples.ts';
+import { member, query, user } from '../../events/samples.ts';
 import { namedHandler, namedRunner, realRunner } from '../../handlers/harness.ts';
 
 // `/` and `/bin/echo` count as shared, and the test decides how the shell that opens it ends.
@@ -95,4 +100,79 @@ it.each([
   probe.mockResolvedValue(ended(why));
   expect(await start({ run: 'true / /etc/passwd; exit 126' }).exit()).toMatch(text);
   expect(probe.mock.calls).toMatchObject([[{ timeoutMs: 2_000 }]]);
+});
+
+it('reads a byte of each file, because rclone opens a file without its server', async () => {
+  const folder = folderOfTest();
+  const script = join(folder, 'script');
+  writeFileSync(script, '#!/bin/sh\n');
+  writeFileSync(join(folder, 'head'), `#!/bin/sh\n/bin/cat >'${folder}/read'\n`, { mode: 0o755 });
+  probe.mockResolvedValue(ended('finished'));
+  await probeShares([script], 1_000);
+  const [shell, ...words] = probe.mock.calls[0][0].argv;
+  execFileSync(shell, words, { env: { PATH: folder } });
+  expect(execFileSync('cat', [join(folder, 'read')]).toString()).toBe('#!/bin/sh\n');
+});
+
+describe('a member event whose share hangs', () => {
+  const JOIN = { type: 'member-join', members: [member('web1')] } as const;
+  const LOG = 'echo $SERF_EVENT >>DIR/out';
+
+  /** Shortens the pause between two waits, and returns once the handler has repeated the event. */
+  async function hang() {
+    probe.mockResolvedValue(ended('timeout'));
+    const made = namedRunner([namedHandler('h', { run: LOG, directory: '/' })], {
+      limits: { stopWaitMs: 0 },
+    });
+    const { clock } = made.context;
+    made.context.clock = {
+      ...clock,
+      after: (ms, ...rest) => clock.after(ms > 1_000 && ms <= 2_000 ? 5 : ms, ...rest),
+    };
+    deliver(made.runner, JOIN);
+    deliver(made.runner, user('deploy', 1));
+    await until('a repeat', () => probe.mock.calls.length > 2);
+    return { ...made, handler: made.runner.handlers[0] };
+  }
+
+  it('runs once when the share answers, before the later events', async () => {
+    const { file, handler } = await hang();
+    probe.mockResolvedValue(ended('finished'));
+    await handler.finish();
+    expect(file('out')).toBe('member-join\nuser\n');
+  });
+
+  it('runs the local script that a reload configures', async () => {
+    const { runner, expand, file, handler } = await hang();
+    runner.replace([], [expand(namedHandler('h', { run: `${LOG} # local` }))]);
+    await handler.finish();
+    expect(file('out')).toBe('member-join\nuser\n');
+  });
+
+  it.each([
+    ['a reload removes the handler', (runner) => runner.replace([], [])],
+    ['the agent stops', (runner) => runner.stop()],
+  ])('is no longer repeated after %s', async (_, end) => {
+    const { runner, file, handler } = await hang();
+    await end(runner);
+    await handler.finish();
+    expect(file('out')).toBe('');
+  });
+
+  it('is passed to the next process in a restart', async () => {
+    const { runner, handler } = await hang();
+    runner.setRestarting(true);
+    await handler.finish();
+    expect(handler.takeQueue().map(({ event }) => event.type)).toEqual(['member-join', 'user']);
+  });
+
+  it('does not block the other entries under serial_event_handlers', async () => {
+    probe.mockResolvedValue(ended('timeout'));
+    const { runner, expand, file } = realRunner([]);
+    runner.replace(expand(['member-join=/bin/echo', `user=${LOG}`]), [], true);
+    deliver(runner, JOIN);
+    deliver(runner, user('deploy', 1));
+    await until('the local entry', () => file('out') === 'user\n');
+    expect(probe).toHaveBeenCalledTimes(1);
+  });
 });
