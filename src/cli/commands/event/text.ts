@@ -77,12 +77,17 @@ function detailOf(
   const first = names[0]?.name ?? '';
   if (result === 'failed') {
     const word = /^[\w.-]+ \(\d+\)$/.test(first) ? `"${first}"` : shellWord(first);
-    return `${reason}; on ${name}, see '${program} handlers log ${word}'`;
+    const others = names.length > 1 ? `; ${handlersText(names.slice(1))} also failed` : '';
+    return `${reason}${others}; on ${name}, see '${program} handlers log ${word}'`;
   }
   if (ephemeral && excusesEphemeral) return `${reason}; ephemeral, so it does not change the exit code`;
   if (reason !== undefined || names.length === 0) return reason ?? '';
-  const who = `${names.length > 1 ? 'handlers' : 'handler'} ${listed(names.map((one) => `'${one.name}'${moduleText(one)}`))}`;
-  return ms === undefined ? who : `${span(ms)}  ${who}`;
+  return ms === undefined ? handlersText(names) : `${span(ms)}  ${handlersText(names)}`;
+}
+
+function handlersText(handlers: MemberResult['handlers']): string {
+  const names = handlers.map((handler) => `'${handler.name}'${moduleText(handler)}`);
+  return `${names.length > 1 ? 'handlers' : 'handler'} ${listed(names)}`;
 }
 
 /** The members that count as successes although their handlers may have ignored the event. */

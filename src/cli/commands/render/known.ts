@@ -1,3 +1,4 @@
+import type { HealthProblem } from '../../../api/health.ts';
 import type { RendererRecord } from '../../../api/renderers.ts';
 import type { AgentClient } from '../../command.ts';
 
@@ -8,6 +9,15 @@ import type { AgentClient } from '../../command.ts';
 export async function knownRenderers(client: AgentClient): Promise<readonly RendererRecord[]> {
   try {
     return await client.renderers();
+  } catch {
+    return [];
+  }
+}
+
+/** Lists the agent's problems. Returns an empty list if the agent is too old to report them, or denies the request. */
+export async function knownProblems(client: AgentClient): Promise<readonly HealthProblem[]> {
+  try {
+    return (await client.call('health')).problems;
   } catch {
     return [];
   }

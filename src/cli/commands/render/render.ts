@@ -14,8 +14,9 @@ import {
 import { type FlagValues, FORMAT_FLAGS, outputFormat, RPC_FLAGS } from '../../flags.ts';
 import { goJson, type Json } from '../../format.ts';
 import { wrapWidth } from '../../layout.ts';
+import { knownProblems } from './known.ts';
 import { runAfterStartup } from './startup-hold.ts';
-import { previewText, renderersText, runText } from './text.ts';
+import { noRenderersText, previewText, renderersText, runText } from './text.ts';
 
 /** A dry run exits with this code if a real run would change the file. */
 const WOULD_CHANGE = 2;
@@ -107,7 +108,12 @@ export const command = defineCommand({
       if (name !== undefined) throw usageError('-list takes no name.');
       return await withAgent(context, flags, async (client) => {
         const renderers = await explained(ASKING, client.renderers());
-        print({ renderers }, () => renderersText(renderers, wrapWidth(context.screen)));
+        const width = wrapWidth(context.screen);
+        const text =
+          renderers.length > 0
+            ? renderersText(renderers, width)
+            : noRenderersText(await knownProblems(client), width);
+        print({ renderers }, () => text);
         return EXIT.ok;
       });
     }

@@ -1,3 +1,4 @@
+import type { HealthProblem } from '../../../api/health.ts';
 import type {
   CommandRecord,
   PreviewRecord,
@@ -5,6 +6,7 @@ import type {
   RenderRunRecord,
 } from '../../../api/renderers.ts';
 import { keptText } from '../../../api/renderers.ts';
+import { capital } from '../../../base/format.ts';
 import { plural } from '../../../base/text.ts';
 import { clock } from '../../../system/local-time.ts';
 import { fitColumns, tableLines, wrapHanging } from '../../layout.ts';
@@ -16,9 +18,18 @@ import { printable } from '../../style.ts';
  */
 const LISTED_LINES = 20;
 
-export function renderersText(renderers: readonly RendererRecord[], width: number): string {
-  if (renderers.length === 0)
+/** The text for an agent without a running renderer. Any problem of a renderer then means that it waits for its template. */
+export function noRenderersText(problems: readonly HealthProblem[], width: number): string {
+  const waiting = problems.filter(({ what }) => what === 'renderer');
+  if (waiting.length === 0)
     return "No renderers: add 'renderers' to the configuration, see docs/renderers.md.";
+  return waiting
+    .flatMap(({ text, next }) => [capital(text), `  ${next}`])
+    .flatMap((line) => wrapHanging(printable(line), width, true))
+    .join('\n');
+}
+
+export function renderersText(renderers: readonly RendererRecord[], width: number): string {
   const rows = renderers.map((renderer) => [
     renderer.name,
     renderer.state,

@@ -192,6 +192,15 @@ describe('event -wait', () => {
     expect(stdout).toContain(`handlers log ${word}`);
   });
 
+  it('names every failed handler of a member', async () => {
+    const handlers = [result('deploy', 'failed'), result('migrate', 'failed'), result('log', 'succeeded')];
+    const members = [{ ...result('a', 'failed'), reason: "handler 'deploy': exit status 1", handlers }];
+    const { stdout } = await run(['event', '-wait', 'a'], {
+      client: { call: async () => ({ ...RUNNING, members }) },
+    });
+    expect(stdout).toContain("handler 'deploy': exit status 1; handler 'migrate' also failed; on a, see");
+  });
+
   it.each([true, false])('passes Ctrl-C on to the shell only on a terminal (%s)', async (showsErrors) => {
     const { context } = fakeContext({
       client: { call: async () => RUNNING },

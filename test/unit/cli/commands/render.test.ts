@@ -242,6 +242,16 @@ describe('render', () => {
     expect(stdout).toContain('No renderers');
   });
 
+  it('names a renderer that waits for its template', async () => {
+    const problems = [
+      { what: 'renderer', text: "the template of renderer 'peers' is missing", next: 'fix it' },
+      { what: 'handler', text: 'unrelated', next: '' },
+    ];
+    const client = { renderers: async () => [], call: async () => ({ problems }) };
+    const { stdout } = await run(['render'], { client });
+    expect(stdout).toBe("The template of renderer 'peers' is missing\n  fix it\n");
+  });
+
   it('says what a Serf agent lacks', async () => {
     const client = { runRenderer: () => Promise.reject(new Error('Unsupported command')) };
     const outcome = await run(['render', 'hosts'], { client });

@@ -136,6 +136,7 @@ describe('the outcome of an event', () => {
   it.each([
     ['exit status 127 (secret)', 'exit status 127'],
     ['signal: broken pipe', 'broken pipe'],
+    ['signal: trace/breakpoint trap', 'trace/breakpoint trap'],
     ['ended after its timeout of 1.5s: secret', '1.5s'],
     ['signal: secret/path', ''],
     ['Error: signal: secret', ''],
