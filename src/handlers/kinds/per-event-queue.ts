@@ -27,8 +27,11 @@ import { isSkipped, SKIPPED_AS_STALE } from '../user-events/skip-stale.ts';
 import { BacklogNotice, pushWithin } from './queue-limit.ts';
 import type { SerfEntryOrder, SerfEntryQueue } from './serf-entry-order.ts';
 
-/** The pause before a run that could not start, because its share hung, is repeated. */
-const HUNG_SHARE_PAUSE_MS = 2_000;
+/** The pause before a run that a hung share has kept from starting is repeated. It lasts one or more of these steps. */
+const SHARE_PAUSE_STEP_MS = 2_000;
+/** The pause grows to this fraction of the hang so far, because each run can leave a process that cannot be killed. */
+const SHARE_PAUSE_FRACTION = 0.1;
+const MAX_SHARE_PAUSE_MS = 300_000;
 
 export interface EventWork {
   readonly spec: QueuedHandler['spec'] & Pick<NamedHandlerSpec, 'queue' | 'retry'>;
@@ -293,6 +296,7 @@ export class PerEventHandler implements QueuedHandler, SerfEntryQueue {
     const { clock, random } = this.#parts.context;
     let { attempt = 1, retryAt } = job;
     let outcome: RunOutcome | undefined;
+    const since = clock.now();
     // A user event whose run a restart has terminated is not retried, because its script may have requested the restart.
     while (!this.#isCleared || ('members' in job.event && this.#queueOf(job) === this.#parked)) {
       if (this.#queueOf(job) === this.#parked) {
@@ -315,10 +319,11 @@ export class PerEventHandler implements QueuedHandler, SerfEntryQueue {
         return this.#drop(job, 'filtered');
       const turn = this.#takeTurn(job);
       if (turn?.ready !== undefined && !(await this.#awaitTurn(turn))) continue;
+      const work = this.#work;
       outcome = await this.#attempt(job, attempt);
       turn?.end();
       if (outcome.isShareHung && this.#outlastsHungShare(job)) {
-        retryAt = clock.hostNow() + HUNG_SHARE_PAUSE_MS;
+        await this.#pauseForShare(work, clock.now() - since);
         continue;
       }
       if (outcome.ok || outcome.isFinal || !triesAgain(attempt, this.spec.retry)) break;
@@ -334,6 +339,18 @@ export class PerEventHandler implements QueuedHandler, SerfEntryQueue {
    */
   #outlastsHungShare({ event, cause }: Job): boolean {
     return 'members' in event && cause === 'event' && !this.isSerial;
+  }
+
+  /** Waits before the run of `work` is repeated. An edit, a stop or a restart ends the pause. */
+  async #pauseForShare(work: EventWork, hungMs: number): Promise<void> {
+    const pauseMs = Math.min(
+      Math.max(hungMs * SHARE_PAUSE_FRACTION, SHARE_PAUSE_STEP_MS),
+      MAX_SHARE_PAUSE_MS,
+    );
+    for (let pausedMs = 0; pausedMs < pauseMs; pausedMs += SHARE_PAUSE_STEP_MS) {
+      if (work !== this.#work || this.#isCleared || this.#parked !== undefined) return;
+      await sleep(this.#parts.context.clock, SHARE_PAUSE_STEP_MS, this.#backoffs.signal);
+    }
   }
 
   #takeTurn({ event }: Job): Turn | undefined {

@@ -4,6 +4,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeEach, describe, expect, it, vi } from 'vitest';
 import { deliver } from '../../../../src/handlers/dispatch.ts';
+import { SYSTEM_CLOCK } from '../../../../src/runtime/platform.ts';
 import { runProgram } from '../../../../src/system/programs/programs.ts';
 import { probeShares } from '../../../../src/system/programs/shares.ts';
 import { folderOfTest } from '../../../support/folder.ts';
@@ -138,6 +139,28 @@ describe('a member event whose share hangs', () => {
   it('runs once when the share answers, before the later events', async () => {
     const { file, handler } = await hang();
     probe.mockResolvedValue(ended('finished'));
+    await handler.finish();
+    expect(file('out')).toBe('member-join\nuser\n');
+  });
+
+  it('is repeated less often after a long hang, but at once after an edit', async () => {
+    const { runner, context, expand, file, handler } = await hang();
+    const { clock } = context;
+    const steps: (() => void)[] = [];
+    let startedAt: number | undefined;
+    probe.mockImplementation(async () => {
+      startedAt ??= probe.mock.calls.length;
+      const later = clock.now() + 3_600_000;
+      clock.now = () => later;
+      clock.after = (_, action) => steps.push(action) && (() => undefined);
+      return ended('timeout');
+    });
+    for (let step = 0; step < 10; step += 1) (await until(() => steps.shift()))();
+    expect(probe.mock.calls.length).toBe(startedAt);
+    const last = await until(() => steps.shift());
+    Object.assign(clock, SYSTEM_CLOCK);
+    runner.replace([], [expand(namedHandler('h', { run: `${LOG} # local` }))]);
+    last();
     await handler.finish();
     expect(file('out')).toBe('member-join\nuser\n');
   });
