@@ -159,7 +159,7 @@ onEachSystem("the README's cluster on $name", { timeout: MAX_TEST_MS }, ({ image
     const [results] = blocksUnder('README.md', '## Send an event', 'text');
     const [send] = blocksUnder('README.md', '## Send an event', 'sh');
     expect(linesOf(await lb.admin.succeedAsync(send))).toEqual(linesOf(results));
-    for (const host of all) expect(host.succeed('cat /var/log/cluster.log')).toContain('user\nv42\n');
+    for (const host of all) expect(host.succeed('cat /var/log/cluster.log')).toContain('user\nworld\n');
   });
 
   it("shows a handler's response to a query", async () => {
@@ -173,14 +173,28 @@ onEachSystem("the README's cluster on $name", { timeout: MAX_TEST_MS }, ({ image
   it.each(['shell', 'python'])(
     'shows the error of a deploy in %s that fails on one host',
     async (language) => {
-      const heading = '### Deploy, and see why it failed';
-      await onAll(blocksUnder('README.md', heading, 'sh')[0].replace('shell', language));
+      await onAll(`sudo cp /usr/share/reeve/handlers/${language}/deploy.* /etc/reeve/ && sudo reeve reload`);
       for (const host of [lb, lab.hosts.web1]) host.admin.succeed('sudo mkdir -p /srv/app/releases/v43');
       const { code, text } = lb.admin.run('sudo reeve event -wait deploy v43');
-      expect([code, linesOf(text)]).toEqual([1, linesOf(blocksUnder('README.md', heading, 'text')[0])]);
-      await onAll('sudo rm /etc/reeve/deploy.*; sudo reeve reload');
+      const [session] = blocksUnder('docs/events.md', '### Seeing why a run failed', 'console');
+      expect([code, linesOf(text)]).toEqual([1, linesOf(session.replace(/^\$ .*/, ''))]);
+      await onAll('sudo rm -rf /etc/reeve/deploy.* /srv/app; sudo reeve reload');
     },
   );
+
+  it('shows the error of a rollout that fails on one host, until that host catches up', async () => {
+    const heading = '### Deploy a release';
+    const [install = '', create = '', deploy = ''] = blocksUnder('README.md', heading, 'sh')[0].split('\n');
+    const { web1, web2 } = lab.hosts;
+    for (const host of webs) host.admin.succeed(install);
+    web1.admin.succeed(create);
+    const { code, text } = web1.admin.run(deploy);
+    expect([code, linesOf(text)]).toEqual([1, linesOf(blocksUnder('README.md', heading, 'text')[0])]);
+    web2.admin.succeed(create);
+    await shows(web2, 'readlink /srv/app/current', /^(.+)$/gm, ['releases/v43']);
+    await shows(lb, 'reeve health -all', /^(\w+):/g, ['OK']);
+    for (const host of webs) host.admin.succeed('sudo rm /etc/reeve/rollout.*; sudo reeve reload');
+  });
 
   it('fills /etc/hosts and the HAProxy backend', async () => {
     const [hostsRecipe = '', haproxyRecipe = ''] = commandsOf('/etc/hosts and HAProxy', 2);
