@@ -106,7 +106,7 @@ restore_previous() {
   fi
 }
 
-# Runs when step 1 ends early: after a failure, Ctrl-C or a lost terminal.
+# Undoes step 1 after a failure, Ctrl-C or a lost terminal, and exits.
 cancel_rollout() {
   # Nothing may interrupt the return. A lost terminal sends HUP twice, and makes every write to it fail.
   trap '' HUP INT TERM
@@ -127,8 +127,6 @@ exit_on_signal() {
 }
 
 roll_out() {
-  # Change nothing if the agent is down, because steps 2 and 3 need it.
-  reeve setting list >/dev/null
   lock_app
 
   # Step 1: try the release on this host.
@@ -141,6 +139,8 @@ roll_out() {
   # Step 2: save the release in the setting. Every host follows it, also after a boot, and retries until it succeeds.
   status=0
   reeve setting set -timeout=30s release "$1" || status=$?
+  # Exit code 4 means that the setting is saved, and 1 that it is not, as when the agent is down.
+  [ "$status" != 1 ] || cancel_rollout
   flock -u 9
 
   # Step 3: collect each host's result. The event has no payload, so a host that receives it late cannot load an old release.

@@ -81,10 +81,10 @@ describe.each([['dash'], ['busybox', 'sh']])('rollout.sh in %s', (...shell) => {
     expect([read('loaded'), read('setting')]).toEqual([undefined, undefined]);
   });
 
-  it('changes nothing while the agent is down', async () => {
+  it('restores the previous release if the agent is down', async () => {
     const { start, read, write } = host();
     write('down');
-    expect([(await start('v2').ended).code, read('loaded')]).toEqual([1, undefined]);
+    expect([(await start('v2').ended).code, read('loaded')]).toEqual([1, 'v2\nv1\n']);
   });
 
   it('restores the exact symlink after a failed reload', async () => {
