@@ -17,6 +17,7 @@ fetch_release() { true; }
 
 # Replace 'true' with commands that load the release $1, and fail unless it then works.
 # Ask for the version, because the old release still answers just after a reload:
+#   systemctl reset-failed app || true   # after a crash loop, systemd would refuse to start the previous release
 #   systemctl reload-or-restart app
 #   for _ in $(seq 30); do
 #     sleep 1
@@ -66,7 +67,7 @@ is_active() {
 switch_to() {
   # Any member can change a setting, so check the value before you use it.
   case $1 in
-    '' | [.-]* | *[!A-Za-z0-9._-]*) fail 'Not deployed: the release must be a version, such as v42' ;;
+    '' | [.-]* | *[!A-Za-z0-9._-]*) fail 'Not deployed: the release must be a version such as v42, with only letters, digits and . _ -' ;;
   esac
   if is_active "releases/$1"; then return 0; fi
   [ -L current ] || [ ! -e current ] || fail "Not deployed: $app/current must be a symlink"
@@ -82,7 +83,10 @@ follow_setting() {
   [ -t 0 ] || input=$(cat)
   lock_app
   case $input in
-    *'"settings":{}'*) echo 'No release is set, so this host keeps its release.' ;;
+    *'"settings":{}'*)
+      # No release is set, so this host keeps its release, unless a power cut has interrupted the first rollout.
+      [ ! -e unfinished ] || fail "An interrupted rollout has left $(readlink current) here. Run $0 with the release that you want."
+      ;;
     *)
       release=$(reeve setting get release)
       switch_to "$release"
@@ -154,9 +158,8 @@ roll_out() {
   exit "$status"
 }
 
-[ $# = 1 ] || fail "Usage: $0 VERSION"
-if [ "$1" = --follow ]; then
-  follow_setting
-else
-  roll_out "$1"
-fi
+case $* in
+  --follow) follow_setting ;;
+  '' | -* | *' '*) fail "Usage: $0 VERSION" ;;
+  *) roll_out "$1" ;;
+esac

@@ -75,7 +75,7 @@ describe.each([['dash'], ['busybox', 'sh']])('rollout.sh in %s', (...shell) => {
     expect(statSync(at('rollout.lock')).mode & 0o077).toBe(0);
   });
 
-  it.each(['..', '-x', 'v2/', 'v3'])('changes nothing for the release %j', async (word) => {
+  it.each(['..', 'v2/', 'v3'])('changes nothing for the release %j', async (word) => {
     const { start, read } = host();
     expect(await start(word).ended).toEqual({ code: 1, errors: expect.stringContaining('Not deployed') });
     expect([read('loaded'), read('setting')]).toEqual([undefined, undefined]);
@@ -154,6 +154,15 @@ describe.each([['dash'], ['busybox', 'sh']])('rollout.sh in %s', (...shell) => {
     const { follow, read } = host();
     expect((await follow('state', '{"settings":{}}')).code).toBe(0);
     expect([read('rollout.ready'), read('loaded')]).toEqual(['', undefined]);
+  });
+
+  it('keeps the host out after an interrupted first rollout, until the next rollout', async () => {
+    const { start, follow, read, write } = host();
+    write('unfinished');
+    expect([(await follow('state', '{"settings":{}}')).code, read('rollout.ready')]).toEqual([1, undefined]);
+    await start('v2').ended;
+    await follow('state', '{"settings":{"release":"v2"}}');
+    expect(read('rollout.ready')).toBe('');
   });
 
   it('does not hold the lock while it waits for input', async () => {
