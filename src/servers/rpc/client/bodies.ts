@@ -1,6 +1,6 @@
 import { CodedError } from '../../../base/errors.ts';
 import type { KeyRequest, QueryParams } from '../../../base/requests.ts';
-import type { WireStruct } from '../protocol.ts';
+import type { MemberFilter, WireStruct } from '../protocol.ts';
 import { wireInteger, wireText, wireTextMap, wireTexts } from '../wire/codec.ts';
 import { bytesField } from '../wire/fields.ts';
 
@@ -12,6 +12,41 @@ export type ClientQuery = Pick<QueryParams, 'name'> &
     /** @internal After the deadline, the agent asks each missing member for its response or a reason. */
     readonly followsUp?: boolean;
   };
+
+export interface ClientEventOptions {
+  /** The default is true, unlike that of `Cluster.userEvent`. */
+  readonly coalesce?: boolean | undefined;
+}
+
+export function eventBody(
+  name: string,
+  payload: Uint8Array | null,
+  coalesce: boolean | ClientEventOptions,
+  wantsWarning: boolean,
+): WireStruct {
+  return {
+    Coalesce: isEventOptions(coalesce) ? (coalesce.coalesce ?? true) : coalesce,
+    Name: wireText(name),
+    Payload: checkedPayload(payload),
+    ...(wantsWarning && { Warn: true }),
+  };
+}
+
+function isEventOptions(value: boolean | ClientEventOptions): value is ClientEventOptions {
+  return typeof value === 'object' && value !== null && (value.constructor === Object || 'coalesce' in value);
+}
+
+export function memberFilterBody(filter: MemberFilter, wantsWarnings: boolean): WireStruct {
+  return {
+    ...(filter.agents ? { Agents: true } : {}),
+    ...(filter.absent ? { Absent: true } : {}),
+    ...(filter.since ? { Since: true } : {}),
+    ...(wantsWarnings ? { Warn: true } : {}),
+    Name: wireText(filter.name ?? ''),
+    Status: wireText(filter.status ?? ''),
+    Tags: wireTextMap(filter.tags ?? new Map()),
+  };
+}
 
 export function queryBody(query: ClientQuery): WireStruct {
   const payload = checkedPayload(query.payload ?? null);
@@ -38,7 +73,7 @@ export function keyBody({ key = '', force = false }: KeyRequest): WireStruct {
 }
 
 /**
- * An agent closes the connection if it cannot decode a request, so the client applies the agent's rule first.
+ * Refuses a payload that the agent cannot decode, with advice on how to convert it.
  * @throws CodedError `ERR_ARGUMENT`
  */
 export function checkedPayload(payload: Uint8Array | null): Uint8Array | null {

@@ -2,7 +2,7 @@ import { createConnection, type Socket } from 'node:net';
 import { hostPort } from '../../../base/address.ts';
 import { CodedError } from '../../../base/errors.ts';
 import { systemText } from '../../../system/errors.ts';
-import { startTimer } from '../../../system/timers.ts';
+import { startTimeout } from '../../../system/timers.ts';
 import { addressText, type RpcAddress } from '../protocol.ts';
 
 /**
@@ -12,12 +12,9 @@ import { addressText, type RpcAddress } from '../protocol.ts';
 export function dial(address: RpcAddress, timeoutMs: number, signal?: AbortSignal): Promise<Socket> {
   signal?.throwIfAborted();
   return new Promise((resolve, reject) => {
-    const socket =
-      'path' in address
-        ? createConnection({ path: address.path })
-        : createConnection({ host: address.host, port: address.port, noDelay: true });
+    const socket = openSocket(address);
     const settle = (): void => {
-      clearTimeout(timer);
+      cancelTimeout();
       signal?.removeEventListener('abort', abort);
       socket.removeAllListeners('connect');
       socket.removeAllListeners('error');
@@ -29,7 +26,8 @@ export function dial(address: RpcAddress, timeoutMs: number, signal?: AbortSigna
       reject(error);
     };
     const abort = (): void => fail(signal?.reason);
-    const timer = startTimer(() => fail(connectError(`${target(address)}: i/o timeout`)), timeoutMs);
+    const giveUp = (): void => fail(connectError(`${target(address)}: i/o timeout`));
+    const cancelTimeout = startTimeout(giveUp, timeoutMs, true);
     signal?.addEventListener('abort', abort, { once: true });
     socket.once('error', (error) => fail(dialError(address, error)));
     socket.once('connect', () => {
@@ -37,6 +35,18 @@ export function dial(address: RpcAddress, timeoutMs: number, signal?: AbortSigna
       resolve(socket);
     });
   });
+}
+
+/** @throws CodedError `ERR_ARGUMENT` if Node.js refuses the address */
+function openSocket(address: RpcAddress): Socket {
+  try {
+    return 'path' in address
+      ? createConnection({ path: address.path })
+      : createConnection({ host: address.host, port: address.port, noDelay: true });
+  } catch (cause) {
+    const text = `address must be an object: { host: '127.0.0.1', port: 7373 }, or { path: '/var/lib/reeve/rpc.sock' }`;
+    throw new CodedError('ERR_ARGUMENT', text, { cause });
+  }
 }
 
 function target(address: RpcAddress): string {
