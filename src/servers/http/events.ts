@@ -100,6 +100,8 @@ export async function streamEvents(
   try {
     await send(':\n\n');
     if (seen > last) await send(gapText(seen));
+    // The id lets a client resume from here, even if no entry reaches it before it is disconnected.
+    await send(`id: ${last}\n\n`);
     await catchUp();
     for await (const entry of entries) {
       if (isBehind) await catchUp();

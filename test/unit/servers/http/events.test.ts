@@ -72,6 +72,16 @@ describe('the list of events', () => {
 });
 
 describe('live events', () => {
+  it('give a quiet client an id from which it resumes', async () => {
+    await using rigged = await rig();
+    const id = note(rigged, 'failed', 'a');
+    const first = follow(rigged, '?type=join');
+    await first.has(`id: ${id}\n\n`);
+    first.socket.destroy();
+    note(rigged, 'join', 'b');
+    await follow(rigged, '?type=join', `Last-Event-ID: ${id}\r\n`).has('"node":"b"');
+  });
+
   it('turn off response buffering for the HTTP/1.0 request of a plain nginx proxy_pass', async () => {
     await using rigged = await rig();
     const { socket } = rigged.raw(
