@@ -42,6 +42,18 @@ const OUTCOME_FIELDS = {
 export const EVENT_OUTCOME = s.object(OUTCOME_FIELDS);
 export type EventOutcome = s.Infer<typeof EVENT_OUTCOME>;
 
+/** The request with which a sender asks a member what became of an event (docs/protocol/event-results.md). */
+export const OUTCOME_TOPICS = {
+  'event.outcome': {
+    request: s.object({
+      ltime: s.where(s.text, (text) => /^\d{1,20}$/.test(text)),
+      name: s.text,
+      digest: s.text,
+    }),
+    reply: s.object({ uptimeMs: s.number, ageMs: s.number, outcome: EVENT_OUTCOME }),
+  },
+};
+
 const MEMBER_RESULT = s.object({ name: s.text, ...OUTCOME_FIELDS });
 export type MemberResult = s.Infer<typeof MEMBER_RESULT>;
 

@@ -17,6 +17,10 @@ export function holdsToken(text: string): boolean {
   return (withoutDomainNames(text).match(CANDIDATES) ?? []).some(isToken);
 }
 
+export function holdsWholeToken(text: string): boolean {
+  return text.split(/[^\w-]/).some((word) => WHOLE_TOKEN.test(word) && isToken(word));
+}
+
 /** Generated names can be long and in mixed case. A whole token stays, because a script may have appended a domain to it. */
 function withoutDomainNames(text: string): string {
   const tokensIn = (name: string): string[] => name.split('.').filter((label) => WHOLE_TOKEN.test(label));

@@ -37,6 +37,13 @@ export class EventBus {
     return { published: this.#published, dropped, subscribers: this.#subscriptions.size };
   }
 
+  /** True if a current subscription would receive the event. */
+  takes(event: ClusterEvent): boolean {
+    return [...this.#subscriptions.values()].some(
+      (filter) => filter === undefined || matchesAny(filter, event),
+    );
+  }
+
   /** Offers the event to all subscribers, in subscription order. Does nothing once the bus is closed. */
   publish(event: ClusterEvent): void {
     if (this.#closed) return;

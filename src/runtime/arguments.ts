@@ -1,8 +1,13 @@
 // Validates the library's arguments at run time, because callers in plain JavaScript have no type checks. If a value of
 // the wrong type reached the state machine, the value would look like a broken invariant and the node would shut down.
 
-import { CodedError } from '../base/errors.ts';
+import { checkCallback, checkSignal, refuse } from '../base/arguments.ts';
 import { KEY_ACTIONS, type KeyRequest, plainQuery, QUERY_ENDS, type QueryParams } from '../base/requests.ts';
+import type { SubscribeOptions } from '../events/bus.ts';
+import type { EventFilter } from '../events/filter.ts';
+
+/** The number of events that are buffered for a reader by default. */
+const EVENT_CAPACITY = 1_024;
 
 /** @throws CodedError `ERR_ARGUMENT` if `value` is not a string */
 export function text(what: string, value: string): string {
@@ -44,12 +49,12 @@ export function number(what: string, value: number): number {
 export function query(asked: { readonly name: string } & Partial<QueryParams>): QueryParams {
   if (typeof asked !== 'object' || asked === null) refuse('query', 'an object with a name', asked);
   const plain = plainQuery(text('query.name', asked.name), null);
-  const { payload, until = plain.until } = asked;
+  const { until = plain.until } = asked;
   return {
     ...plain,
-    payload: payload === undefined || payload === null ? null : bytes('query.payload', payload),
-    filterNodes: texts('query.filterNodes', asked.filterNodes ?? plain.filterNodes),
-    filterTags: tags('query.filterTags', asked.filterTags ?? plain.filterTags),
+    payload: payload('query.payload', asked.payload ?? null),
+    filterNodes: [...texts('query.filterNodes', asked.filterNodes ?? plain.filterNodes)],
+    filterTags: new Map(tags('query.filterTags', asked.filterTags ?? plain.filterTags)),
     ...(asked.isUnprivileged === true && { isUnprivileged: true }),
     requestAck: asked.requestAck === true,
     relayFactor: number('query.relayFactor', asked.relayFactor ?? plain.relayFactor),
@@ -69,13 +74,46 @@ export function keyRequest(request: KeyRequest): KeyRequest {
   return request;
 }
 
-export function refuse(what: string, expected: string, value: unknown): never {
-  throw new CodedError('ERR_ARGUMENT', `${what} must be ${expected}, not ${shown(value)}`);
+/** Copies bytes that the caller may reuse. A Buffer stays a Buffer, although its own `slice` makes no copy. */
+export function copyOf(value: Uint8Array): Uint8Array {
+  return Uint8Array.prototype.slice.call(value);
 }
 
-function shown(value: unknown): string {
-  if (value === null || value === undefined || Number.isNaN(value)) return String(value);
-  if (typeof value !== 'object') return `a ${typeof value}`;
-  const { constructor: made } = value as { readonly constructor?: { readonly name?: unknown } };
-  return typeof made?.name === 'string' ? `an object of type ${made.name}` : 'an object';
+/**
+ * Returns a copy of a payload, because the node keeps the payload after the call.
+ * @throws CodedError `ERR_ARGUMENT` if `value` is neither null nor a Uint8Array
+ */
+export function payload(what: string, value: Uint8Array | null): Uint8Array | null {
+  return value === null ? null : copyOf(bytes(what, value));
+}
+
+/**
+ * Validates the options of a subscription, which would otherwise fail only at an event, and fills in the defaults.
+ * @throws CodedError `ERR_ARGUMENT` naming the option
+ */
+export function subscription(options: Partial<SubscribeOptions> | undefined): SubscribeOptions {
+  if (typeof (options ?? {}) !== 'object') refuse('options', 'an object', options);
+  const { capacity, overflow, onDrop, signal, filter } = options ?? {};
+  if (Number.isNaN(Number(capacity ?? 0))) refuse('capacity', 'a number', capacity);
+  checkCallback('onDrop', onDrop);
+  checkSignal('signal', signal);
+  if (overflow && overflow !== 'drop-oldest' && overflow !== 'drop-newest')
+    process.emitWarning(
+      "subscribe drops the oldest events, because 'overflow' is neither drop-oldest nor drop-newest",
+    );
+  return {
+    ...options,
+    capacity: capacity ?? EVENT_CAPACITY,
+    onDrop: onDrop || undefined,
+    filter: filter === undefined || filter === null ? undefined : filters(filter),
+  };
+}
+
+function filters(value: readonly EventFilter[]): readonly EventFilter[] {
+  if (Array.isArray(value) && value.every((entry) => typeof entry?.type === 'string')) return value;
+  return refuse(
+    'filter',
+    "an array such as [{ type: 'user', name: 'deploy' }] (events() takes a string)",
+    value,
+  );
 }

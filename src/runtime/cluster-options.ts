@@ -146,7 +146,7 @@ export function serfConfigOf(
       Math.floor(getHeapStatistics().heap_size_limit / HEAP_BYTES_PER_MEMBER),
     ),
     release: RELEASE,
-    ...options.swim,
+    ...withoutUndefined(options.swim),
     name: nodeName,
     ...announced(options, boundPort),
     bindPort: boundPort,
@@ -157,13 +157,19 @@ export function serfConfigOf(
     ...SERF_DEFAULTS,
     protocolVersion: MAX_PROTOCOL,
     ...(coalesce === undefined ? {} : coalesceConfig(coalesce)),
-    ...options.serf,
+    ...withoutUndefined(options.serf),
     ...earlier,
     peerStore: options.peerStore,
     tags: new Map(tags),
     swim,
   };
   return options.resume === undefined ? config : resumedConfig(config, options.resume);
+}
+
+/** An override that is undefined counts as omitted, and so must not hide the default. */
+function withoutUndefined<T extends object>(overrides: T | undefined): Partial<T> {
+  const given = Object.entries(overrides ?? {}).filter(([, value]) => value !== undefined);
+  return Object.fromEntries(given) as Partial<T>;
 }
 
 /**

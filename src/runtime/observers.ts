@@ -37,7 +37,7 @@ export function isolateObservers(
   return {
     trace: log && { note: log },
     metrics: metrics && measuring(metrics, guarded, clock),
-    onFinding: onFinding && guarded('history', onFinding),
+    onFinding: onFinding ? guarded('history', onFinding) : undefined,
   };
 }
 

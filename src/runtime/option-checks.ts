@@ -1,15 +1,18 @@
+import { checkCallback, checkSignal, refuse } from '../base/arguments.ts';
 import { nearest } from '../base/suggest.ts';
 import { SERF_DEFAULTS } from '../serf/config.ts';
 import { PROFILES, SWIM_DEFAULTS } from '../swim/config.ts';
 import * as argument from './arguments.ts';
 import type { ClusterOptions } from './cluster-options.ts';
 
+const CALLBACKS = ['onEvict', 'onFatal', 'onFinding', 'saveKeyring', 'lookup'] as const;
+
 /**
  * Validates options at run time. An invalid option would otherwise fail much later, or be misinterpreted.
  * @throws CodedError `ERR_ARGUMENT` naming the option
  */
 export function checkOptions(options: ClusterOptions): void {
-  if (typeof options !== 'object' || options === null) argument.refuse('options', 'an object', options);
+  if (typeof options !== 'object' || options === null) refuse('options', 'an object', options);
   const {
     nodeName,
     bind,
@@ -22,38 +25,44 @@ export function checkOptions(options: ClusterOptions): void {
     snapshot,
     trace,
   } = options;
-  if (argument.text('nodeName', nodeName) === '') argument.refuse('nodeName', 'a non-empty string', nodeName);
+  if (argument.text('nodeName', nodeName) === '') refuse('nodeName', 'a non-empty string', nodeName);
   for (const [what, place] of Object.entries({ bind, advertise })) {
     if (place === undefined) continue;
     if (typeof place !== 'object' || place === null)
-      argument.refuse(what, 'an object such as { ip: "10.0.0.1" }', place);
+      refuse(what, 'an object such as { ip: "10.0.0.1" }', place);
     argument.text(`${what}.ip`, place.ip);
     if (place.port !== undefined) argument.number(`${what}.port`, place.port);
   }
   if (!Object.hasOwn(PROFILES, profile)) {
-    argument.refuse('profile', `one of ${Object.keys(PROFILES).join(', ')}`, profile);
+    refuse('profile', `one of ${Object.keys(PROFILES).join(', ')}`, profile);
   }
   if (tags !== undefined) argument.tags('tags', tags);
   if (keys !== undefined) {
-    if (!Array.isArray(keys)) argument.refuse('keys', 'a list of keys', keys);
+    if (!Array.isArray(keys)) refuse('keys', 'a list of keys', keys);
     for (const key of keys)
       if (!(key instanceof Uint8Array))
-        argument.refuse(
+        refuse(
           'each of keys',
           "bytes (decode a key from 'reeve keygen' with Buffer.from(text, 'base64'))",
           key,
         );
   }
   if (trace !== undefined && typeof trace?.note !== 'function') {
-    argument.refuse('trace', 'an object with a note() method', trace);
+    refuse('trace', 'an object with a note() method', trace);
   }
   if (label !== undefined) argument.text('label', label);
   if (snapshot !== undefined) argument.text('snapshot.path', snapshot?.path);
   const periods = ['memberPeriodMs', 'memberQuiescentMs', 'userPeriodMs', 'userQuiescentMs'] as const;
   if (coalesce !== undefined) for (const key of periods) argument.number(`coalesce.${key}`, coalesce?.[key]);
   if (coalesce?.userHoldMs !== undefined) argument.number('coalesce.userHoldMs', coalesce.userHoldMs);
+  for (const name of CALLBACKS) checkCallback(name, options[name]);
+  checkSignal('signal', options.signal);
+  if (options.resume !== undefined) argument.text('resume.self', options.resume?.self);
   checkOverrides('serf', options.serf, SERF_DEFAULTS);
   checkOverrides('swim', options.swim, { ...PROFILES.lan, ...SWIM_DEFAULTS, lastIncarnation: 0 });
+  const ranges = options.swim?.cidrsAllowed ?? [];
+  if (!Array.isArray(ranges) || !ranges.every((range) => range?.addr?.length > 0))
+    refuse('swim.cidrsAllowed', 'an array of { addr, bits }, with each address in bytes', ranges);
 }
 
 /** Checks that each overridden option is known, and that its value has the same type as the option's default value. */
@@ -63,13 +72,14 @@ function checkOverrides(what: string, overrides: object | undefined, defaults: o
     const preset = presets.get(key);
     if (!presets.has(key)) {
       const guess = nearest(key, [...presets.keys()]);
-      argument.refuse(`${what}.${key}`, `a known setting${guess === undefined ? '' : ` (${guess}?)`}`, value);
+      refuse(`${what}.${key}`, `a known setting${guess === undefined ? '' : ` (${guess}?)`}`, value);
     }
+    if (value === undefined) continue;
     if (typeof preset === 'number') argument.number(`${what}.${key}`, value as number);
-    else if (preset === undefined && value !== undefined && typeof value !== 'function') {
-      argument.refuse(`${what}.${key}`, 'a function', value);
-    } else if (preset !== undefined && typeof preset !== typeof value) {
-      argument.refuse(`${what}.${key}`, `a ${typeof preset}`, value);
+    else if (preset === undefined && typeof value !== 'function') {
+      refuse(`${what}.${key}`, 'a function', value);
+    } else if (preset !== undefined && (typeof preset !== typeof value || value === null)) {
+      refuse(`${what}.${key}`, `a ${typeof preset}`, value);
     }
   }
 }

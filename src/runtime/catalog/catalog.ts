@@ -1,4 +1,5 @@
 import type { ServiceCatalog, ServiceInstance } from '../../api/services.ts';
+import { refuse } from '../../base/arguments.ts';
 import type { MemberInfo } from '../../events/event.ts';
 import type { AnnouncedServices } from './announced-services.ts';
 import { InstanceIndex } from './instance-index.ts';
@@ -47,6 +48,7 @@ export class Catalog implements ServiceCatalog {
   }
 
   onChange(listener: () => void): () => void {
+    if (typeof listener !== 'function') refuse('listener', 'a function', listener);
     this.#listeners.add(listener);
     return () => void this.#listeners.delete(listener);
   }

@@ -1,4 +1,9 @@
-import { BACK_WITHOUT_RUN, type EventOutcome, laterResult } from '../../../api/event-results.ts';
+import {
+  BACK_WITHOUT_RUN,
+  type EventOutcome,
+  laterResult,
+  OUTCOME_TOPICS,
+} from '../../../api/event-results.ts';
 import { backoffMs } from '../../../base/backoff.ts';
 import { CodedError } from '../../../base/errors.ts';
 import type { Millis } from '../../../base/machine.ts';
@@ -6,7 +11,7 @@ import type { FeatureHost } from '../../../feature-api/feature-host.ts';
 import { sleep } from '../../../system/platform/clock.ts';
 import type { Requests } from '../../../system/platform/topics.ts';
 import { type EventId, MAX_NAMED_HANDLERS } from './outcomes.ts';
-import { plainResult, TOPICS } from './reply.ts';
+import { plainResult } from './reply.ts';
 
 const FIRST_POLL_MS: Millis = 40;
 /** The longest interval between polls of one member. A large cluster raises it, to stay at 100 requests per second. */
@@ -55,7 +60,7 @@ export function slowPollMs(members: number): Millis {
 
 export class OutcomePoller {
   readonly #host: PollHost;
-  readonly #requests: Requests<typeof TOPICS>;
+  readonly #requests: Requests<typeof OUTCOME_TOPICS>;
   /** The polls that wait for a connection, at most one for each member and event. */
   readonly #waiting: (() => void)[] = [];
   readonly #unprivileged: (() => void)[] = [];
@@ -63,7 +68,7 @@ export class OutcomePoller {
 
   constructor(host: PollHost) {
     this.#host = host;
-    this.#requests = host.topics.requests(TOPICS);
+    this.#requests = host.topics.requests(OUTCOME_TOPICS);
   }
 
   /** Updates the member's result until it is final or the signal aborts. Never rejects. */

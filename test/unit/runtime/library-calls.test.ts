@@ -1,0 +1,67 @@
+import { expect, it, onTestFinished, vi } from 'vitest';
+import { Cluster } from '../../../src/runtime/cluster.ts';
+import { encodeToken } from '../../../src/setup/join/token.ts';
+
+const KEY = Buffer.from('0123456789abcdefghijklmnopqrstuv');
+const TOKEN = encodeToken({ key: KEY, label: '', addresses: [{ ip: '127.0.0.1', port: 1 }] });
+
+async function start(options = {}) {
+  const cluster = await Cluster.start({ nodeName: 'app', bind: { ip: '127.0.0.1', port: 0 }, ...options });
+  onTestFinished(() => cluster.shutdown());
+  return cluster;
+}
+
+it.each([
+  ['subscribe', (cluster) => cluster.subscribe({ filter: 'user' })],
+  ['subscribe', (cluster) => cluster.subscribe({ filter: ['user'] })],
+  ['subscribe', (cluster) => cluster.subscribe({ capacity: 'many' })],
+  ['subscribe', (cluster) => cluster.subscribe({ onDrop: 'log' })],
+  ['events', (cluster) => cluster.events({ signal: new AbortController() })],
+  ['ping', (cluster) => cluster.ping('app', 'done')],
+  ['join', (cluster) => cluster.join([], { onWarning: true })],
+  ['onChange', (cluster) => cluster.services.onChange()],
+  ['start', () => start({ onEvict: true })],
+  ['start', () => start({ saveKeyring: '/etc/keys' })],
+  ['start', () => start({ signal: new AbortController() })],
+  ['start', () => start({ swim: { cidrsAllowed: ['10.0.0.0/8'] } })],
+])('refuses a wrong argument of %s at the call (%#)', async (_, call) => {
+  const cluster = await start();
+  await expect((async () => call(cluster))()).rejects.toMatchObject({ code: 'ERR_ARGUMENT' });
+  expect(cluster.state).toBe('alive');
+});
+
+it('gives omitted options their defaults', async () => {
+  const cluster = await start({ serf: { eventBuffer: undefined }, swim: { probeIntervalMs: undefined } });
+  const events = cluster.subscribe({ filter: [{ type: 'user', name: '' }] });
+  for (const name of ['a', 'b']) cluster.userEvent(name, null, null);
+  expect([(await events.next()).value.name, (await events.next()).value.name]).toEqual(['a', 'b']);
+});
+
+it.each([
+  ['user', (cluster, payload) => cluster.userEvent('e', payload)],
+  ['user', (cluster, payload) => void cluster.pacedUserEvent('e', payload)],
+  ['query', (cluster, payload) => cluster.query({ name: 'e', payload })],
+])('copies the payload of a %s event (%#)', async (filter, send) => {
+  const cluster = await start();
+  const events = cluster.events({ filter });
+  const payload = Buffer.from('first');
+  send(cluster, payload);
+  payload.fill(0);
+  expect((await events.next()).value.payload.toString()).toBe('first');
+});
+
+it('returns copies of its keys', async () => {
+  const cluster = await start({ keys: [KEY] });
+  cluster.installedKeys()[0].fill(0);
+  expect(Buffer.from(cluster.installedKeys()[0])).toEqual(KEY);
+});
+
+it.each([
+  [TOKEN, 0],
+  [TOKEN.slice(3), 1],
+])('keeps a token out of the error of a join (%#)', async (address, lookups) => {
+  const lookup = vi.fn(() => Promise.reject(new Error('no such host')));
+  const error = await (await start({ lookup })).join([address]).catch((thrown) => thrown);
+  expect([error.name, lookup.mock.calls.length]).toEqual(['CodedError', lookups]);
+  expect(`${error.stack} ${error.cause}`).not.toContain(TOKEN.slice(10, 30));
+});
