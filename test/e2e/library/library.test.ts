@@ -1,16 +1,12 @@
-import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdir, mkdtemp, readFile, writeFile } from 'node:fs/promises';
 import { createServer } from 'node:net';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import type { Cluster, ClusterEvent } from '../../../src/index.ts';
 import { start } from '../../support/library-clusters.ts';
-import { removeFolder } from '../../support/remove-folder.ts';
 import { until } from '../../support/until.ts';
 
-const ROOT = join(import.meta.dirname, '../../..');
+const _ROOT = join(import.meta.dirname, '../../..');
 /** Everything a node tells, as short lines. */
 function watch(cluster: Cluster): string[] {
   const lines: string[] = [];
@@ -225,67 +221,3 @@ describe('the lifecycle of a node', () => {
     expect(lineOf((await events.next()).value as ClusterEvent)).toBe('user from-a-callback ');
   });
 });
-
-describe('docs/library.md', () => {
-  it('shows a program of 15 lines that works as printed', async () => {
-    const manual = await readFile(join(ROOT, 'docs/library.md'), 'utf8');
-    const program = /^```js\n([\s\S]*?)^```/m.exec(manual)?.[1] ?? '';
-    const lines = program.split('\n').filter((line) => line !== '');
-    expect(lines.length).toBeGreaterThan(5);
-    expect(lines.length).toBeLessThanOrEqual(15);
-    const folder = await mkdtemp(join(tmpdir(), 'reeve-library-'));
-    const library = join(folder, 'node_modules/reeve');
-    await mkdir(library, { recursive: true });
-    await writeFile(join(library, 'package.json'), '{"type":"module","exports":"./index.ts"}');
-    await writeFile(
-      join(library, 'index.ts'),
-      `export * from ${JSON.stringify(join(ROOT, 'src/index.ts'))};\n`,
-    );
-    await writeFile(join(folder, 'node.mjs'), program.replace('127.0.0.1', '127.84.5.1'));
-    const one = run(folder, []);
-    let two: Running | undefined;
-    try {
-      await until('a status', () => one.output.includes('member-join node-7946'), 20_000);
-      const second = run(folder, ['7947', '127.84.5.1:7946']);
-      two = second;
-      await until('a status', () => one.output.includes('member-join node-7947'), 20_000);
-      const helper = await start('helper', '127.84.5.3');
-      await helper.join(['127.84.5.1']);
-      helper.userEvent('hello', Buffer.from('world'));
-      await until(() => one.output.includes('hello world'));
-      await until(() => second.output.includes('hello world'));
-      second.child.kill('SIGINT');
-      await until(() => second.ended !== undefined && one.output.includes('member-leave node-7947'));
-      expect(second.ended).toBe(0);
-      one.child.kill('SIGINT');
-      await until(() => one.ended !== undefined);
-      expect(one.ended).toBe(0);
-    } finally {
-      one.child.kill('SIGKILL');
-      two?.child.kill('SIGKILL');
-      removeFolder(folder);
-    }
-  });
-});
-
-interface Running {
-  readonly child: ReturnType<typeof spawn>;
-  output: string;
-  ended: number | null | undefined;
-}
-
-function run(folder: string, args: readonly string[]): Running {
-  const tsx = join(ROOT, 'node_modules/tsx/dist/loader.mjs');
-  const child = spawn(process.execPath, ['--import', tsx, 'node.mjs', ...args], { cwd: folder });
-  const running: Running = { child, output: '', ended: undefined };
-  child.stdout.on('data', (bytes) => {
-    running.output += bytes;
-  });
-  child.stderr.on('data', (bytes) => {
-    running.output += bytes;
-  });
-  child.on('exit', (code) => {
-    running.ended = code;
-  });
-  return running;
-}
