@@ -7,6 +7,13 @@ export function checkCallback(what: string, value: unknown): void {
   if (value && typeof value !== 'function') refuse(what, 'a function', value);
 }
 
+/** Accepts an omitted value, and a numeric string, such as an environment variable. */
+export function checkNumeric(what: string, value: unknown): void {
+  if (value === undefined || value === null) return;
+  if (!['number', 'string'].includes(typeof value) || Number.isNaN(Number(value)))
+    refuse(what, 'a number', value);
+}
+
 export function checkSignal(what: string, value: AbortSignal | undefined): void {
   if (value !== undefined && value !== null && typeof value.addEventListener !== 'function')
     refuse(what, "an AbortSignal, such as a controller's signal", value);

@@ -1,6 +1,6 @@
 import { type EventOutcome, OUTCOME_TOPICS } from '../api/event-results.ts';
 import type { EventBus } from '../events/bus.ts';
-import type { ClusterEvent } from '../events/event.ts';
+import type { ClusterEvent, UserEvent } from '../events/event.ts';
 import type { DirectChannel } from '../system/direct-channel.ts';
 import type { Clock } from '../system/platform/clock.ts';
 import { Topics } from '../system/platform/topics.ts';
@@ -12,11 +12,14 @@ export const MAX_READ_NAMES = 1_024;
 /** Delivers events to an application that embeds a member, and tells `reeve event -wait` whether the application reads an event. */
 export class ApplicationEvents {
   readonly #bus: EventBus;
+  readonly #held: () => readonly UserEvent[];
   /** The newest Lamport time that a subscription has taken, by event name. A subscription may end before the sender asks. */
   readonly #readUntil = new Map<string, number>();
   #forgottenUntil = -1;
 
-  constructor(bus: EventBus) {
+  /** @param held returns the events that wait for coalescing */
+  constructor(bus: EventBus, held: () => readonly UserEvent[]) {
+    this.#held = held;
     this.#bus = bus;
   }
 
@@ -45,6 +48,8 @@ export class ApplicationEvents {
       return unknown(
         'it is an application that has subscribed to the event, and the library reports no results',
       );
+    if (this.#held().some((event) => event.name === name))
+      return { ...unknown('it has received the event, and holds it for coalescing'), final: false };
     if (ltime <= this.#forgottenUntil)
       return unknown('it is an application, and no longer remembers whether it has read the event');
     return { result: 'no handler', final: true, handlers: [] };

@@ -136,8 +136,9 @@ export function serfConfigOf(
   options: ClusterOptions,
   boundPort: number,
   earlier?: RestoredConfig,
+  { keys, tags = SERF_DEFAULTS.tags }: Pick<ClusterOptions, 'keys' | 'tags'> = options,
 ): SerfConfig {
-  const { nodeName, profile = 'lan', keys, coalesce, tags = SERF_DEFAULTS.tags } = options;
+  const { nodeName, profile = 'lan', coalesce } = options;
   const swim: SwimConfig = {
     ...PROFILES[profile],
     ...SWIM_DEFAULTS,

@@ -36,7 +36,7 @@ export function isolateObservers(
   const log = trace && guarded('log', (record: Parameters<typeof trace.note>[0]) => trace.note(record));
   return {
     trace: log && { note: log },
-    metrics: metrics && measuring(metrics, guarded, clock),
+    metrics: metrics ? measuring(metrics, guarded, clock) : undefined,
     onFinding: onFinding ? guarded('history', onFinding) : undefined,
   };
 }

@@ -36,7 +36,8 @@ export class Catalog implements ServiceCatalog {
   }
 
   instances(name?: string): readonly ServiceInstance[] {
-    return name === undefined ? this.#indexed().all() : this.#indexed().named(name);
+    if (name === undefined) return this.#indexed().all();
+    return typeof name === 'string' ? this.#indexed().named(name) : refuse('name', 'a string', name);
   }
 
   names(): readonly string[] {

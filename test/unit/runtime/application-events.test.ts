@@ -3,16 +3,24 @@ import { EventBus } from '../../../src/events/bus.ts';
 import { ApplicationEvents, MAX_READ_NAMES } from '../../../src/runtime/application-events.ts';
 import { user } from '../events/samples.ts';
 
-function application(name: string) {
+function application(name: string, held = []) {
   const bus = new EventBus();
   const reader = bus.subscribe({ capacity: 1, filter: [{ type: 'user', name }] });
-  const events = new ApplicationEvents(bus);
+  const events = new ApplicationEvents(bus, () => held);
   return { reader, events, result: (...event) => events.outcomeOf(...event).result };
 }
 
 it('has no handler only for the events that no subscription takes', () => {
   const { result } = application('deploy');
   expect([result('deploy', 1), result('flush', 1)]).toEqual(['unknown', 'no handler']);
+});
+
+it('gives no final answer while it holds the event for coalescing', () => {
+  const held = [user('flush', 1)];
+  const { events } = application('deploy', held);
+  expect(events.outcomeOf('flush', 1)).toMatchObject({ result: 'unknown', final: false });
+  held.pop();
+  expect(events.outcomeOf('flush', 1)).toMatchObject({ result: 'no handler', final: true });
 });
 
 it('remembers an event that was read by a subscription that has ended', async () => {

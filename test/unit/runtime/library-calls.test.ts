@@ -19,6 +19,7 @@ it.each([
   ['events', (cluster) => cluster.events({ signal: new AbortController() })],
   ['ping', (cluster) => cluster.ping('app', 'done')],
   ['join', (cluster) => cluster.join([], { onWarning: true })],
+  ['instances', (cluster) => cluster.services.instances(5)],
   ['onChange', (cluster) => cluster.services.onChange()],
   ['start', () => start({ onEvict: true })],
   ['start', () => start({ saveKeyring: '/etc/keys' })],
@@ -50,8 +51,11 @@ it.each([
   expect((await events.next()).value.payload.toString()).toBe('first');
 });
 
-it('returns copies of its keys', async () => {
-  const cluster = await start({ keys: [KEY] });
+it('takes and returns copies of its keys', async () => {
+  const key = Buffer.from(KEY);
+  const starting = start({ keys: [key] });
+  key.fill(0);
+  const cluster = await starting;
   cluster.installedKeys()[0].fill(0);
   expect(Buffer.from(cluster.installedKeys()[0])).toEqual(KEY);
 });

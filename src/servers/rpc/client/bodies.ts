@@ -32,8 +32,10 @@ export function eventBody(
   };
 }
 
+/** An object that has only other keys is refused later, because a misspelt `coalesce: false` would lose events. */
 function isEventOptions(value: boolean | ClientEventOptions): value is ClientEventOptions {
-  return typeof value === 'object' && value !== null && (value.constructor === Object || 'coalesce' in value);
+  if (typeof value !== 'object' || value === null) return false;
+  return 'coalesce' in value || (value.constructor === Object && Object.keys(value).length === 0);
 }
 
 export function memberFilterBody(filter: MemberFilter, wantsWarnings: boolean): WireStruct {

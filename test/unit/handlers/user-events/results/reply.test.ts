@@ -1,7 +1,8 @@
 import { expect, it, vi } from 'vitest';
+import { OUTCOME_TOPICS } from '../../../../../src/api/event-results.ts';
 import { parse } from '../../../../../src/api/schema.ts';
 import { idOf, Outcomes } from '../../../../../src/handlers/user-events/results/outcomes.ts';
-import { serveOutcomes, TOPICS } from '../../../../../src/handlers/user-events/results/reply.ts';
+import { serveOutcomes } from '../../../../../src/handlers/user-events/results/reply.ts';
 import { user } from '../../../events/samples.ts';
 
 const EVENT = user('deploy', 5);
@@ -52,6 +53,6 @@ it('reports the outcome and the age of exactly the requested event', () => {
 
 it('accepts only a 64-bit decimal number as the Lamport time', () => {
   const times = ['0', '18446744073709551615', '', '-1', '1x', '1'.repeat(21)];
-  const isValid = (ltime) => parse(TOPICS['event.outcome'].request, { ...idOf(EVENT), ltime });
+  const isValid = (ltime) => parse(OUTCOME_TOPICS['event.outcome'].request, { ...idOf(EVENT), ltime });
   expect(times.filter(isValid)).toEqual(times.slice(0, 2));
 });

@@ -9,6 +9,8 @@ const MISTAKES = [
   ['event', 5],
   ['event', 'e', null, 'yes'],
   ['event', 'e', null, []],
+  ['event', 'e', null, { coalesc: false }],
+  ['event', 'e', null, false, 'log'],
   ['event', 'e', null, { coalesce: 'no' }],
   ['event', 'e', Buffer.alloc(9 * 1024 * 1024)],
   ['forceLeave', 'a', { prune: true }],
