@@ -2,7 +2,7 @@
 
 import { messageOf } from '../base/errors.ts';
 import type { Announcer } from '../system/log/output.ts';
-import { GO_SIGNAL_NAMES } from '../system/programs/programs.ts';
+import { GO_SIGNAL_NAMES } from '../system/programs/run-program.ts';
 
 const GRACEFUL_TIMEOUT_MS = 3_000;
 

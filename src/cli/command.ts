@@ -2,7 +2,7 @@
 
 import type { Readable } from 'node:stream';
 import type { AgentClient } from '../servers/rpc/client/client.ts';
-import type { Environment } from '../system/programs/programs.ts';
+import type { Environment } from '../system/programs/run-program.ts';
 import type { Shell } from './commands/completion/scripts.ts';
 import type { FlagTable, FlagValues, GivenFlag, Offer, RPC_FLAGS } from './flags.ts';
 import type { Output } from './output.ts';

@@ -4,7 +4,7 @@ import { MAX_PORT, splitHostPort } from '../base/host-port.ts';
 import { FixableError } from '../base/message.ts';
 import { isUnreachable } from '../servers/rpc/client/advice.ts';
 import type { RpcAddress } from '../servers/rpc/protocol.ts';
-import type { Environment } from '../system/programs/programs.ts';
+import type { Environment } from '../system/programs/run-program.ts';
 import { sleep } from '../system/timers.ts';
 import { type AgentClient, failure } from './command.ts';
 import { cannotConnect, unreachableError } from './connect-errors.ts';

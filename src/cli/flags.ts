@@ -1,6 +1,6 @@
 import type { Options } from 'yargs';
 import { CodedError } from '../base/errors.ts';
-import type { Environment } from '../system/programs/programs.ts';
+import type { Environment } from '../system/programs/run-program.ts';
 import { cannotConnect } from './connect-errors.ts';
 
 export interface Flag extends Pick<Options, 'coerce' | 'default' | 'group'> {

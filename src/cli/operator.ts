@@ -1,5 +1,5 @@
 import { userInfo } from 'node:os';
-import type { Environment } from '../system/programs/programs.ts';
+import type { Environment } from '../system/programs/run-program.ts';
 
 /** Returns the name of the person who runs the command, also under sudo. The name is for display only. */
 export function operatorName(env: Environment): string {

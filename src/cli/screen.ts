@@ -1,4 +1,4 @@
-import type { Environment } from '../system/programs/programs.ts';
+import type { Environment } from '../system/programs/run-program.ts';
 
 /** Describes stdout: a terminal, or a file or pipe that a program reads. */
 export interface Screen {

@@ -7,7 +7,7 @@ import type { AgentLog } from '../system/log/logging.ts';
 import type { Clock } from '../system/platform/clock.ts';
 import type { Stores } from '../system/platform/stores.ts';
 import type { Topics } from '../system/platform/topics.ts';
-import type { Environment } from '../system/programs/programs.ts';
+import type { Environment } from '../system/programs/run-program.ts';
 import type { MetricsHub } from '../system/statsd/hub.ts';
 import type { ReachabilitySweep } from '../view-policy/reachability.ts';
 import type { AgentTags } from './agent-tags.ts';

@@ -24,7 +24,7 @@ import { decodeText } from '../system/files/decode-text.ts';
 import { readState, removeIfThere } from '../system/files/files.ts';
 import { locate, type PinnedPath } from '../system/files/safe-path.ts';
 import { commandEnvironment } from '../system/programs/command-environment.ts';
-import type { Environment } from '../system/programs/programs.ts';
+import type { Environment } from '../system/programs/run-program.ts';
 import { findProgram } from './checker.ts';
 import { writeError } from './install.ts';
 import { editedFiles, type Installed, recordPath } from './record.ts';

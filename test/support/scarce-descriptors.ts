@@ -1,7 +1,7 @@
 import { closeSync, openSync, readdirSync, statSync } from 'node:fs';
 import { setTimeout } from 'node:timers/promises';
 import { Syslog } from '../../src/system/log/syslog.ts';
-import { runProgram } from '../../src/system/programs/programs.ts';
+import { runProgram } from '../../src/system/programs/run-program.ts';
 import { RunningProgram } from '../../src/system/programs/running-program.ts';
 import { ChannelPool } from '../../src/system/scripts/channels.ts';
 

@@ -1,5 +1,5 @@
 import { CodedError } from '../../base/errors.ts';
-import type { Environment } from '../../system/programs/programs.ts';
+import type { Environment } from '../../system/programs/run-program.ts';
 import type { AgentConfig, CheckedConfig } from './config.ts';
 import type { ConfigHost } from './host.ts';
 import { type IsLoaded, readAllSources } from './read/all-sources.ts';

@@ -5,7 +5,7 @@ import { oldRedisRecipeProblems } from '../../features/render/old-redis-recipe.t
 import { prepareRenderer } from '../../features/render/prepare.ts';
 import type { RendererSpec } from '../../features/render/spec.ts';
 import { agentsAmong, processesHere } from '../../system/programs/local-agents.ts';
-import type { Environment } from '../../system/programs/programs.ts';
+import type { Environment } from '../../system/programs/run-program.ts';
 import type { AgentConfig } from '../config/config.ts';
 import type { ConfigHost } from '../config/host.ts';
 import { type ReadConfiguration, readConfiguration } from '../config/load.ts';

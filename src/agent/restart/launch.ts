@@ -2,7 +2,7 @@ import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { realpathSync } from 'node:fs';
 import { delimiter, resolve } from 'node:path';
 import { requireSpawnDescriptors } from '../../system/programs/descriptors.ts';
-import type { Environment } from '../../system/programs/programs.ts';
+import type { Environment } from '../../system/programs/run-program.ts';
 
 /** This environment variable is set in a process that was started by `reeve restart`. */
 export const RESTART_VARIABLE = 'REEVE_RESTARTED';

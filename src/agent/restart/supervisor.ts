@@ -8,7 +8,7 @@ import type { ChildProcess } from 'node:child_process';
 import { constants } from 'node:os';
 import { messageOf } from '../../base/errors.ts';
 import { signalChild } from '../../system/programs/groups.ts';
-import { exitOf, exitText, type ProgramExit } from '../../system/programs/programs.ts';
+import { exitOf, exitText, type ProgramExit } from '../../system/programs/run-program.ts';
 import { within } from '../../system/timers.ts';
 
 export type ToSupervisor =

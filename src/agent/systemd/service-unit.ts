@@ -3,7 +3,7 @@ import type { HealthProblem } from '../../api/health.ts';
 import { hostPort } from '../../base/address.ts';
 import type { Feature } from '../../feature-api/feature.ts';
 import type { RpcAddress } from '../../servers/rpc/protocol.ts';
-import type { Environment } from '../../system/programs/programs.ts';
+import type { Environment } from '../../system/programs/run-program.ts';
 import { withBuiltInSandbox } from '../../system/systemd/confinement.ts';
 import {
   type DropIns,

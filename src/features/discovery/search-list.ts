@@ -2,7 +2,7 @@
 
 import { readFile } from 'node:fs/promises';
 import { hostname } from 'node:os';
-import type { Environment } from '../../system/programs/programs.ts';
+import type { Environment } from '../../system/programs/run-program.ts';
 
 /** Maximum number of search domains tried, the same limit as in Kubernetes. */
 const MAX_SEARCH_DOMAINS = 32;

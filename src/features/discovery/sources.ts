@@ -12,8 +12,8 @@ import {
 } from '../../runtime/network/resolve.ts';
 import { codeOf } from '../../system/errors.ts';
 import { decodeText } from '../../system/files/decode-text.ts';
-import type { Environment } from '../../system/programs/programs.ts';
-import { type ProgramEnd, runProgram } from '../../system/programs/programs.ts';
+import type { Environment } from '../../system/programs/run-program.ts';
+import { type ProgramEnd, runProgram } from '../../system/programs/run-program.ts';
 import { diagnoseCommand } from '../../system/programs/script-diagnostics.ts';
 import { namesToQuery, type SearchList, systemSearchList } from './search-list.ts';
 

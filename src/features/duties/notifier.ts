@@ -1,6 +1,6 @@
 import { type Clock, sleep } from '../../system/platform/clock.ts';
+import { lastLine, type ProgramWork } from '../../system/scripts/handler-run.ts';
 import type { ScriptRun } from '../../system/scripts/outcome.ts';
-import { lastLine, type ProgramWork } from '../../system/scripts/program.ts';
 import { backoffAfter } from '../../system/scripts/retry.ts';
 import type { ProgramRunner } from '../../system/scripts/runner.ts';
 import type { NamedProgram } from '../../system/scripts/spec.ts';

@@ -1,8 +1,8 @@
 import { asBuffer } from '../../base/bytes.ts';
 import { messageOf } from '../../base/errors.ts';
 import { type Clock, dateOf } from '../../system/platform/clock.ts';
+import { failureText, outcomeOf } from '../../system/scripts/handler-run.ts';
 import { plainOutcome, type RunOutcome } from '../../system/scripts/outcome.ts';
-import { failureText, outcomeOf } from '../../system/scripts/program.ts';
 import type { ProgramRunner } from '../../system/scripts/runner.ts';
 import type { NamedProgram } from '../../system/scripts/spec.ts';
 

@@ -1,5 +1,5 @@
 import { type ClusterEvent, describeEvent } from '../../events/event.ts';
-import { type ProgramWork, programVariables, runNamedProgram } from '../../system/scripts/program.ts';
+import { type ProgramWork, programVariables, runNamedProgram } from '../../system/scripts/handler-run.ts';
 import type { NamedHandlerSpec } from '../config/named-handler.ts';
 import type { HandlerParts } from '../handler.ts';
 import { eventVariables } from '../input/environment.ts';

@@ -10,7 +10,7 @@ import {
   type ProcessEntry,
   processesHere,
 } from '../../system/programs/local-agents.ts';
-import type { Environment } from '../../system/programs/programs.ts';
+import type { Environment } from '../../system/programs/run-program.ts';
 import { hasServiceUnit } from '../../system/systemd/installed-unit.ts';
 import type { GivenFlag, SetupContext } from '../context.ts';
 

@@ -8,7 +8,7 @@ import { constants, existsSync, fstatSync, lstatSync, readFileSync, type Stats, 
 import { type FileHandle, open, unlink } from 'node:fs/promises';
 import { CodedError } from '../../base/errors.ts';
 import { codeOf } from '../errors.ts';
-import { runProgram } from '../programs/programs.ts';
+import { runProgram } from '../programs/run-program.ts';
 import { within } from '../timers.ts';
 import type { Slots } from './disk-slots.ts';
 import { removeIfThere } from './files.ts';

@@ -2,7 +2,7 @@
 
 import { constants, existsSync } from 'node:fs';
 import { type FileHandle, open } from 'node:fs/promises';
-import { type Environment, runProgram } from '../programs/programs.ts';
+import { type Environment, runProgram } from '../programs/run-program.ts';
 
 const CHCON_TIMEOUT_MS = 10_000;
 

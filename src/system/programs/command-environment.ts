@@ -1,4 +1,4 @@
-import type { Environment } from './programs.ts';
+import type { Environment } from './run-program.ts';
 
 /** The commands of renderers and checks inherit only these variables from the agent, so that no secret can leak. */
 const INHERITED_VARIABLES = [

@@ -15,7 +15,7 @@ import {
   type Pipe,
   PipePool,
 } from '../programs/pipes.ts';
-import { exitOf } from '../programs/programs.ts';
+import { exitOf } from '../programs/run-program.ts';
 import type { Channels, StartedProgram } from '../programs/running-program.ts';
 import { spawnProgram } from '../programs/spawn.ts';
 import { launchFailure, type SpawnSpec } from './spawn-spec.ts';

@@ -1,7 +1,7 @@
 import { accessSync, constants } from 'node:fs';
 import { userInfo } from 'node:os';
 import { tryOr } from '../../base/try-or.ts';
-import type { Environment } from '../programs/programs.ts';
+import type { Environment } from '../programs/run-program.ts';
 import type { EnvironmentRule, ProgramUser } from './spec.ts';
 
 /** Environment variables that may contain the agent's keys or tokens. Handlers never inherit these variables. */

@@ -1,10 +1,10 @@
 import type { RunCause } from '../../api/handlers.ts';
 import { messageOf } from '../../base/errors.ts';
 import type { ProgramResult } from '../programs/running-program.ts';
+import type { ProgramWork } from './handler-run.ts';
 import type { RunHistory, RunStart } from './history.ts';
 import type { RunOutcome, ScriptRun } from './outcome.ts';
 import { AGENT_STOPPING, plainOutcome } from './outcome.ts';
-import type { ProgramWork } from './program.ts';
 import type { NamedProgram } from './spec.ts';
 
 /** Runs the programs of checks and duties with the agent's pipes, environment and run history. */

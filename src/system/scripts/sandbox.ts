@@ -1,5 +1,5 @@
 import { dirname } from 'node:path';
-import type { Environment } from '../programs/programs.ts';
+import type { Environment } from '../programs/run-program.ts';
 import { hasReadOnlyView } from '../systemd/unit-mounts.ts';
 
 /** Matches the message of an EROFS error. If a path precedes the message, the path is captured. */

@@ -1,7 +1,7 @@
 // Readiness and watchdog notifications for systemd (sd_notify). Node.js has no unix datagram sockets, so the agent runs
 // `systemd-notify` to send the notifications.
 
-import { runProgram } from '../programs/programs.ts';
+import { runProgram } from '../programs/run-program.ts';
 import { repeat, sleep } from '../timers.ts';
 
 /**

@@ -1,5 +1,5 @@
 import { CodedError } from '../../base/errors.ts';
-import { exitText, runProgram } from '../programs/programs.ts';
+import { exitText, runProgram } from '../programs/run-program.ts';
 
 export const SERVICE_UNIT = 'reeve.service';
 

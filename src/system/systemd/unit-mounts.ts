@@ -5,7 +5,7 @@ import { access, constants, readFile, stat } from 'node:fs/promises';
 import { tryOr } from '../../base/try-or.ts';
 import { codeOf } from '../errors.ts';
 import { locate } from '../files/safe-path.ts';
-import type { Environment } from '../programs/programs.ts';
+import type { Environment } from '../programs/run-program.ts';
 import { systemctl } from './systemctl.ts';
 
 const MAX_COMMAND_MS = 10_000;

@@ -1,7 +1,7 @@
 import { readdirSync, realpathSync } from 'node:fs';
 import { join } from 'node:path';
 import type { KeyTable, ValuesOf } from '../../../base/config-spec.ts';
-import type { Environment } from '../../../system/programs/programs.ts';
+import type { Environment } from '../../../system/programs/run-program.ts';
 import { yieldToEventLoop } from '../../../system/time-slices.ts';
 import type { ReadConfig } from './decode.ts';
 import { readSources, refused, type SourceFile } from './file.ts';

@@ -3,7 +3,7 @@
 import type { ConfigType, KeySpec, KeyTable } from '../../../base/config-spec.ts';
 import { CodedError } from '../../../base/errors.ts';
 import { parseBool, parseInteger } from '../../../base/go-values.ts';
-import type { Environment } from '../../../system/programs/programs.ts';
+import type { Environment } from '../../../system/programs/run-program.ts';
 import type { JsonNode } from './json.ts';
 import type { ConfigLayer, LayerEntry, Origin } from './merge.ts';
 import { type DecodeError, decodeValue, isAbsent, valueTypeOf } from './value.ts';

@@ -6,7 +6,7 @@ import { filesOf } from '../../../agent/config/read/file.ts';
 import { flagsForPaths, type GivenFlag } from '../../../agent/config/read/flags.ts';
 import { CONFIG_TABLE } from '../../../agent/config/table/table.ts';
 import { type Inspection, inspectSources } from '../../../agent/inspect/inspect.ts';
-import type { Environment } from '../../../system/programs/programs.ts';
+import type { Environment } from '../../../system/programs/run-program.ts';
 
 /** Lists the configuration files of `destination`'s directory in the order of their merge, with `draft` in its place. */
 export function filesWithDraft(destination: string, draft: string): readonly string[] {

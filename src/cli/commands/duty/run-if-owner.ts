@@ -2,7 +2,7 @@ import { constants } from 'node:os';
 import { parseDuration } from '../../../base/duration.ts';
 import { CodedError, messageOf } from '../../../base/errors.ts';
 import { signalChild } from '../../../system/programs/groups.ts';
-import { exitOf } from '../../../system/programs/programs.ts';
+import { exitOf } from '../../../system/programs/run-program.ts';
 import { spawnProgram } from '../../../system/programs/spawn.ts';
 import { sleep } from '../../../system/timers.ts';
 import { type CommandContext, defineCommand, EXIT, usageError, withAgent } from '../../command.ts';

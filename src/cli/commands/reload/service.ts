@@ -1,5 +1,5 @@
 import { agentArguments } from '../../../system/programs/processes.ts';
-import { exitText, runProgram } from '../../../system/programs/programs.ts';
+import { exitText, runProgram } from '../../../system/programs/run-program.ts';
 import { hasServiceUnit } from '../../../system/systemd/installed-unit.ts';
 import { readServiceRecord } from '../../../system/systemd/service-record.ts';
 import { unitProperties } from '../../../system/systemd/systemctl.ts';

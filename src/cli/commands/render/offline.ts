@@ -6,7 +6,7 @@ import { flagsForPaths } from '../../../agent/config/read/flags.ts';
 import type { PreviewRecord } from '../../../api/renderers.ts';
 import type { SettingValues } from '../../../api/settings.ts';
 import { CodedError } from '../../../base/errors.ts';
-import type { Environment } from '../../../system/programs/programs.ts';
+import type { Environment } from '../../../system/programs/run-program.ts';
 
 export interface OfflineRequest {
   readonly name: string;

@@ -3,7 +3,7 @@ import { chmodSync, mkdirSync, readFileSync, rmSync } from 'node:fs';
 import { tryOr } from '../../../base/try-or.ts';
 import { replaceFile } from '../../../system/files/files.ts';
 import { lineageOf } from '../../../system/programs/lineage.ts';
-import { exitText, runProgram } from '../../../system/programs/programs.ts';
+import { exitText, runProgram } from '../../../system/programs/run-program.ts';
 import { hasServiceUnit } from '../../../system/systemd/installed-unit.ts';
 import { isInService, readServiceRecord } from '../../../system/systemd/service-record.ts';
 import { RELAY_DIRECTORY } from '../../../system/systemd/service-restart.ts';

@@ -1,5 +1,5 @@
 import type { Relay } from '../../../agent/restart/relay.ts';
-import { runProgram } from '../../../system/programs/programs.ts';
+import { runProgram } from '../../../system/programs/run-program.ts';
 import { SERVICE_UNIT, systemctl, unitProperties } from '../../../system/systemd/systemctl.ts';
 import { sleep } from '../../../system/timers.ts';
 

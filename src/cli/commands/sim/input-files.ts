@@ -7,7 +7,7 @@ import { parseWholeJson } from '../../../agent/config/read/json.ts';
 import { protocolOptions, readStartState } from '../../../agent/start/node.ts';
 import { messageOf } from '../../../base/errors.ts';
 import { readText } from '../../../system/files/read-text.ts';
-import type { Environment } from '../../../system/programs/programs.ts';
+import type { Environment } from '../../../system/programs/run-program.ts';
 import { failure } from '../../command.ts';
 
 /** Maximum size of a scenario file. A file above this size was probably given by mistake. */

@@ -2,7 +2,7 @@ import { ipText } from '../../../base/address.ts';
 import { messageOf } from '../../../base/errors.ts';
 import type { MemberInfo } from '../../../events/event.ts';
 import { commandEnvironment } from '../../../system/programs/command-environment.ts';
-import { type Environment, exitText } from '../../../system/programs/programs.ts';
+import { type Environment, exitText } from '../../../system/programs/run-program.ts';
 import type { ProgramRunner } from '../../../system/scripts/runner.ts';
 import type { Probe, Probed } from '../checks.ts';
 import type { CheckConfig } from '../config.ts';

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { createSecureContext, type SecureContext } from 'node:tls';
 import { systemText } from '../../../system/errors.ts';
 import { readText } from '../../../system/files/read-text.ts';
-import type { Environment } from '../../../system/programs/programs.ts';
+import type { Environment } from '../../../system/programs/run-program.ts';
 
 export interface StoreLocations {
   /** Possible paths of the host's CA bundle. Only the first file that exists is read. */

@@ -1,5 +1,5 @@
 import type { CheckResult } from '../../../api/checks.ts';
-import { type Environment, exitText, runProgram } from '../../../system/programs/programs.ts';
+import { type Environment, exitText, runProgram } from '../../../system/programs/run-program.ts';
 import type { CheckSpec } from '../spec.ts';
 import { OUTPUT_BYTES } from './network.ts';
 

@@ -19,7 +19,7 @@ import type { JobRequest } from '../../../api/jobs.ts';
 import { CodedError } from '../../../base/errors.ts';
 import { codeOf, systemText } from '../../../system/errors.ts';
 import { readText } from '../../../system/files/read-text.ts';
-import { type Environment, exitOf, exitText } from '../../../system/programs/programs.ts';
+import { type Environment, exitOf, exitText } from '../../../system/programs/run-program.ts';
 import { NAMESPACE, signedMessage } from './message.ts';
 import { ED25519 } from './ssh-key.ts';
 import { MAX_SIGNATURES, parseSignatures } from './sshsig.ts';

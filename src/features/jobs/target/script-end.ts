@@ -3,8 +3,8 @@
 import type { JobRequest } from '../../../api/jobs.ts';
 import { NO_BYTES } from '../../../base/bytes.ts';
 import type { ProgramResult } from '../../../system/programs/running-program.ts';
+import { failureText } from '../../../system/scripts/handler-run.ts';
 import { type RunOutcome, SUCCESS } from '../../../system/scripts/outcome.ts';
-import { failureText } from '../../../system/scripts/program.ts';
 import type { JobSpec } from '../config.ts';
 import type { ScriptEnd, ScriptOutput } from '../core/target/parts.ts';
 import { NO_REBOOT_EXIT_CODE } from '../core/target/steps.ts';

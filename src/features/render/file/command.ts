@@ -1,5 +1,5 @@
 import type { CommandRecord } from '../../../api/renderers.ts';
-import { type ProgramEnd, type ProgramOptions, runProgram } from '../../../system/programs/programs.ts';
+import { type ProgramEnd, type ProgramOptions, runProgram } from '../../../system/programs/run-program.ts';
 
 /** The number of bytes that are kept from the end of stdout, and also from the end of stderr. */
 export const OUTPUT_TAIL_BYTES = 8_192;

@@ -4,7 +4,7 @@ import { tryOr } from '../../../base/try-or.ts';
 import { SAFE_READ_FLAGS } from '../../../system/files/files.ts';
 import { locate } from '../../../system/files/safe-path.ts';
 import { type OpenFile, openFiles, processIds } from '../../../system/programs/open-files.ts';
-import { runProgram } from '../../../system/programs/programs.ts';
+import { runProgram } from '../../../system/programs/run-program.ts';
 
 /** The number of processes scanned before yielding to the event loop. */
 const SCAN_BATCH = 16;

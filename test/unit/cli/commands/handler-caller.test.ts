@@ -4,7 +4,7 @@ import { callersOfRestartCommands, lineageOf } from '../../../../src/system/prog
 import { processIds } from '../../../../src/system/programs/open-files.ts';
 import { variablesOf } from '../../../../src/system/programs/process-tree.ts';
 import { ancestorVariable, argumentsOf, statusOf } from '../../../../src/system/programs/processes.ts';
-import { runProgram } from '../../../../src/system/programs/programs.ts';
+import { runProgram } from '../../../../src/system/programs/run-program.ts';
 import { hasServiceUnit } from '../../../../src/system/systemd/installed-unit.ts';
 import { isInService, readServiceRecord } from '../../../../src/system/systemd/service-record.ts';
 import { fakeContext, run } from '../fake-context.ts';
@@ -20,7 +20,7 @@ vi.mock(
   '../../../../src/system/programs/processes.ts',
   mocking('ancestorVariable', 'argumentsOf', 'statusOf'),
 );
-vi.mock('../../../../src/system/programs/programs.ts', mocking('runProgram'));
+vi.mock('../../../../src/system/programs/run-program.ts', mocking('runProgram'));
 vi.mock('../../../../src/system/systemd/service-record.ts', mocking('isInService', 'readServiceRecord'));
 
 /** The agent has started a handler's run, which calls the command through sudo. */

@@ -3,8 +3,8 @@ import { Duty } from '../../../../src/features/duties/core/duty.ts';
 import { DutyNotifier } from '../../../../src/features/duties/notifier.ts';
 import { dutyWork } from '../../../../src/features/duties/program-input.ts';
 import type { NamedHandlerSpec } from '../../../../src/handlers/config/named-handler.ts';
+import type { ProgramWork } from '../../../../src/system/scripts/handler-run.ts';
 import { plainOutcome, type RunOutcome } from '../../../../src/system/scripts/outcome.ts';
-import type { ProgramWork } from '../../../../src/system/scripts/program.ts';
 import { deferred } from '../../agent/fakes.ts';
 import { FAKE_CLOCK, host, rule, Subject } from './samples.ts';
 

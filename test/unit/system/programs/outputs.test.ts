@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { OutputTail } from '../../../../src/system/programs/outputs.ts';
-import { exitText } from '../../../../src/system/programs/programs.ts';
+import { exitText } from '../../../../src/system/programs/run-program.ts';
 
 describe('OutputTail', () => {
   test.each([

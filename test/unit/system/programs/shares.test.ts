@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { beforeEach, describe, expect, it, vi } from 'vitest';
 import { deliver } from '../../../../src/handlers/dispatch.ts';
 import { SYSTEM_CLOCK } from '../../../../src/runtime/platform.ts';
-import { runProgram } from '../../../../src/system/programs/programs.ts';
+import { runProgram } from '../../../../src/system/programs/run-program.ts';
 import { probeShares } from '../../../../src/system/programs/shares.ts';
 import { folderOfTest } from '../../../support/folder.ts';
 import { holdTimers } from '../../../support/held-timers.ts';
@@ -18,7 +18,7 @@ vi.mock('../../../../src/system/files/share-mounts.ts', () => ({
   filesOnShares: (files: string[], directory?: string) =>
     [directory, ...files].filter((path) => path === '/' || path === '/bin/echo'),
 }));
-vi.mock('../../../../src/system/programs/programs.ts', async (original) => ({
+vi.mock('../../../../src/system/programs/run-program.ts', async (original) => ({
   ...(await original()),
   runProgram: vi.fn(),
 }));

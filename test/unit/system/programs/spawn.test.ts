@@ -1,7 +1,7 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it, vi } from 'vitest';
-import { runProgram } from '../../../../src/system/programs/programs.ts';
+import { runProgram } from '../../../../src/system/programs/run-program.ts';
 import { RunningProgram } from '../../../../src/system/programs/running-program.ts';
 import { ChannelPool } from '../../../../src/system/scripts/channels.ts';
 import { folderOfTest } from '../../../support/folder.ts';

@@ -5,7 +5,7 @@ import { basename, join } from 'node:path';
 import * as s from '../../../../api/schema.ts';
 import { NO_BYTES } from '../../../../base/bytes.ts';
 import { tryOr } from '../../../../base/try-or.ts';
-import type { ProgramExit } from '../../../../system/programs/programs.ts';
+import type { ProgramExit } from '../../../../system/programs/run-program.ts';
 import type { ScriptOutput } from '../../core/target/parts.ts';
 import { JobOutput } from '../output.ts';
 import { FIRST_SEGMENT, SEGMENT_BYTES, WRAPPER } from './wrapper.ts';

@@ -2,7 +2,7 @@ import { type FSWatcher, watch } from 'node:fs';
 import { dirname } from 'node:path';
 import { messageOf } from '../../../../base/errors.ts';
 import { tryOr } from '../../../../base/try-or.ts';
-import type { ProgramExit } from '../../../../system/programs/programs.ts';
+import type { ProgramExit } from '../../../../system/programs/run-program.ts';
 import { within } from '../../../../system/timers.ts';
 import { type UnitDirectory, type UnitFacts, type UnitFiles, uptimeMs } from './directory.ts';
 import type { UnitManager, UnitState } from './systemd.ts';

@@ -5,7 +5,7 @@ import type { JobRequest } from '../../../../api/jobs.ts';
 import { NO_BYTES } from '../../../../base/bytes.ts';
 import { tryOr } from '../../../../base/try-or.ts';
 import { type WritableByOthers, writableByOthers } from '../../../../system/files/safe-path.ts';
-import type { ProgramExit } from '../../../../system/programs/programs.ts';
+import type { ProgramExit } from '../../../../system/programs/run-program.ts';
 import { statsOf } from '../../../../system/programs/script-diagnostics.ts';
 import { filesRun } from '../../../../system/programs/script-files.ts';
 import { launchFailure, type SpawnSpec } from '../../../../system/scripts/spawn-spec.ts';

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { runProgram } from '../../../../src/system/programs/programs.ts';
+import { runProgram } from '../../../../src/system/programs/run-program.ts';
 import { needs } from '../../../support/machine.ts';
 
 describe('a program with real pipes', () => {
