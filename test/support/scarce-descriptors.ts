@@ -10,7 +10,7 @@ import { ChannelPool } from '../../src/system/scripts/channels.ts';
 const MAX_FREE = 12;
 const COMMAND = { argv: ['/bin/sh', '-c', ':'], env: {}, timeoutMs: 10_000, keepBytes: 100 };
 
-async function script(apart: boolean): Promise<unknown> {
+async function script(hasSeparateStderr: boolean): Promise<unknown> {
   const pool = new ChannelPool(() => {});
   const launch = {
     file: '/bin/sh',
@@ -18,7 +18,7 @@ async function script(apart: boolean): Promise<unknown> {
     environment: {},
     directory: undefined,
     owner: undefined,
-    apart,
+    hasSeparateStderr,
   };
   const channels = await pool.acquire(new Uint8Array(1), launch);
   const { exit } = await new RunningProgram({ channels, timeoutMs: 10_000, termGraceMs: 0 }).done;

@@ -7,11 +7,11 @@ import { askThere, hostOf, type KnownMember, timeOf, WHY_ENDED, type WhyContext 
 import { failedWith, sharedTrait } from './shared.ts';
 
 /** The most likely cause of a member's failure. */
-type Cause = 'process' | 'apart' | 'one-way' | 'this-side' | 'together' | 'host' | 'unknown';
+type Cause = 'process' | 'unresponsive' | 'one-way' | 'this-side' | 'together' | 'host' | 'unknown';
 
 const VERDICTS = {
   process: 'its host is up, but the agent is not running',
-  apart: 'its port accepts connections, but the agent does not answer',
+  unresponsive: 'its port accepts connections, but the agent does not answer',
   'one-way': 'its packets arrive, but the agent does not answer',
   'this-side': 'most other members failed too, so this node may itself be partitioned',
   together: 'other members failed at the same time, so look for a common cause',
@@ -74,7 +74,7 @@ function causeOf(
   // The port was probed just now, so the result of that probe takes precedence over earlier observations.
   if (facts.port === 'refused') return 'process';
   if (describeTrafficAfterDeath(facts, entry).length > 0) return 'one-way';
-  if (facts.port === 'accepts') return 'apart';
+  if (facts.port === 'accepts') return 'unresponsive';
   if (facts.port !== 'silent' && wasRefused(facts, entry)) return 'process';
   const alive = facts.members.filter(({ name, status }) => status === 'alive' && name !== facts.self);
   if (others.length >= MANY && others.length >= alive.length) return 'this-side';
@@ -194,7 +194,7 @@ function nextSteps(cause: Cause, { node }: WhyContext, { address, tags }: KnownM
   switch (cause) {
     case 'process':
       return [`Start the agent on ${host}: systemctl enable --now reeve`, WHY_ENDED, back];
-    case 'apart':
+    case 'unresponsive':
       return [
         askThere(address),
         'If that command gets no answer, the agent is hung: systemctl restart reeve',

@@ -266,8 +266,9 @@ export class Prober {
     const seq = acks.nextSeq();
     const { facts: target, incarnation } = record;
     // Indirect pings, TCP pings and suspicions would add to an overload, so a starved node waits longer for the ack.
-    const patience = 1 + (config.awarenessMaxMultiplier - 1) * awareness.starvation(now);
-    const endsAt = now + Math.max(awareness.scale(config.probeIntervalMs), patience * config.probeIntervalMs);
+    const timeoutFactor = 1 + (config.awarenessMaxMultiplier - 1) * awareness.starvation(now);
+    const endsAt =
+      now + Math.max(awareness.scale(config.probeIntervalMs), timeoutFactor * config.probeIntervalMs);
     if (awareness.score > 0) counters.metrics?.count('memberlist.degraded.probe', 1);
     this.#probe = {
       member: record,
@@ -285,7 +286,7 @@ export class Prober {
       streamContact: false,
       streamRefused: false,
     };
-    this.#deadlines.late.set(now + patience * config.probeTimeoutMs);
+    this.#deadlines.late.set(now + timeoutFactor * config.probeTimeoutMs);
     this.#deadlines.over.set(endsAt);
     const ping = encodePing({
       ...pingFor(config, target.name, seq),

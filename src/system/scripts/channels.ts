@@ -46,7 +46,7 @@ export class ChannelPool {
   async acquire(input: Uint8Array | undefined, launch: SpawnSpec): Promise<Channels> {
     const taken: Pipe[] = [];
     try {
-      while (taken.length < (launch.apart ? 3 : 2)) taken.push(await this.#pipes.take());
+      while (taken.length < (launch.hasSeparateStderr ? 3 : 2)) taken.push(await this.#pipes.take());
       for (const pipe of taken) if (launch.owner !== undefined) giveTo(pipe, launch.owner);
       const [inputPipe, ...outputPipes] = taken as [Pipe, ...Pipe[]];
       return pipeChannels(launch, this.#pipes, inputPipe, openInput(inputPipe, input), outputPipes);
@@ -114,8 +114,8 @@ function socketChannels(launch: SpawnSpec, input: Uint8Array | undefined): Chann
   return {
     spawn() {
       requireSpawnDescriptors();
-      const { file, args, apart } = launch;
-      const child = apart
+      const { file, args, hasSeparateStderr } = launch;
+      const child = hasSeparateStderr
         ? spawnDetached(launch, 'pipe')
         : spawnDetached(
             { ...launch, file: '/bin/sh', args: ['-c', JOINED_OUTPUT, '/bin/sh', file, ...args] },

@@ -7,7 +7,7 @@ import type { Environment } from '../programs/run-program.ts';
 import { exitText } from '../programs/run-program.ts';
 import { MAX_OUTPUT_BYTES, type ProgramResult, RunningProgram } from '../programs/running-program.ts';
 import { diagnoseCommand, wordsOf } from '../programs/script-diagnostics.ts';
-import { awaitShares, probeShares, sharedFilesOf, silenceText } from '../programs/shares.ts';
+import { awaitShares, commandFilesOnShares, hungShareText, probeShares } from '../programs/shares.ts';
 import type { ChannelPool } from './channels.ts';
 import type { ProgramSelf } from './environment.ts';
 import { type ProgramEnvironment, programEnvironment } from './environment.ts';
@@ -35,7 +35,7 @@ export interface ScriptOptions {
   /** The configured command. To explain a failed run, the agent inspects the files that this command names. */
   readonly command: string;
   /** The files on network shares, which must answer before `launch` is called. */
-  readonly shared: readonly string[];
+  readonly onShares: readonly string[];
   /** Called when the run starts. If this function throws, the run fails with the thrown error. */
   readonly launch: () => SpawnSpec;
   readonly input: Uint8Array;
@@ -55,16 +55,16 @@ const SLOW_SHARE_MS = 5_000;
 
 /** Runs a program once and logs the outcome. Never rejects. */
 export function runHandlerProgram(options: ScriptOptions): Promise<ScriptRun> {
-  return options.shared.length === 0 ? start(options) : Promise.resolve(startFromShare(options));
+  return options.onShares.length === 0 ? start(options) : Promise.resolve(startFromShare(options));
 }
 
 function startFromShare(options: ScriptOptions): ScriptRun {
-  const { shared, timeoutMs } = options;
+  const { onShares, timeoutMs } = options;
   const [waiting, since] = [new AbortController(), performance.now()];
   let run: ScriptRun | undefined;
   let stopped: Parameters<ScriptRun['stop']> | undefined;
   return {
-    done: awaitShares(shared, timeoutMs, waiting.signal).then(async (result) => {
+    done: awaitShares(onShares, timeoutMs, waiting.signal).then(async (result) => {
       if (result !== undefined)
         return { ...report(options, result, true, stopped?.[1]), isShareHung: result.why === 'timeout' };
       run = await start(options);
@@ -75,7 +75,7 @@ function startFromShare(options: ScriptOptions): ScriptRun {
       return run?.pid;
     },
     progress() {
-      const remark = performance.now() - since < SLOW_SHARE_MS ? undefined : silenceText(shared);
+      const remark = performance.now() - since < SLOW_SHARE_MS ? undefined : hungShareText(onShares);
       return run?.progress?.() ?? { pid: undefined, timeoutMs, output: NO_BYTES, errors: NO_BYTES, remark };
     },
     stop(graceMs, reason) {
@@ -96,9 +96,14 @@ async function start(options: ScriptOptions): Promise<ScriptRun> {
     let stopReason: string | undefined;
     return {
       done: running.done.then(async (result) => {
-        const shared = diagnosedFiles(options.command, result);
-        const isSilent = shared.length > 0 && (await probeShares(shared, MAX_DIAGNOSIS_WAIT_MS));
-        return report(isSilent ? { ...options, command: '' } : options, result, launch.apart, stopReason);
+        const onShares = diagnosedFiles(options.command, result);
+        const isShareHung = onShares.length > 0 && (await probeShares(onShares, MAX_DIAGNOSIS_WAIT_MS));
+        return report(
+          isShareHung ? { ...options, command: '' } : options,
+          result,
+          launch.hasSeparateStderr,
+          stopReason,
+        );
       }),
       pid: running.group,
       progress: () => running.progress(),
@@ -195,7 +200,7 @@ export function runNamedProgram(
     who,
     failed: `${who} failed on ${subject}`,
     command: spec.shown,
-    shared: sharedFilesOf(spec.command, spec.directory),
+    onShares: commandFilesOnShares(spec.command, spec.directory),
     launch: () => launchOf(spec, about, parts),
     input,
     keepBytes,

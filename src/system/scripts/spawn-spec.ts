@@ -21,7 +21,7 @@ export interface SpawnSpec {
    */
   readonly owner?: PipeOwner | undefined;
   /** True if stdout and stderr are separate streams. Otherwise they share one stream, in order of arrival. */
-  readonly apart: boolean;
+  readonly hasSeparateStderr: boolean;
 }
 
 /** Matches the lone surrogates that stand for non-UTF-8 bytes (base/bytes.ts). The `u` flag excludes valid pairs. */
@@ -39,7 +39,7 @@ export function scriptLaunch(script: string, environment: ProgramEnvironment): S
   // If variables must be exported, a wrapper shell exports them and then replaces itself with `/bin/sh -c`.
   // The script text is passed on unchanged.
   const args = exports === '' ? ['-c', script] : ['-c', `${exports}exec /bin/sh -c "$0"`, script];
-  return { file: '/bin/sh', args, environment, apart: false };
+  return { file: '/bin/sh', args, environment, hasSeparateStderr: false };
 }
 
 /**
@@ -71,7 +71,7 @@ export function namedProgramLaunch(
   const user = spec.user === undefined || isAgent(spec.user) ? undefined : spec.user;
   refuseForeignProgram(command, directory, user?.uid);
   const [file = '', ...args] = user === undefined ? command : [...asUser(user), ...command];
-  return { file, args, directory, environment, owner: user, apart: true };
+  return { file, args, directory, environment, owner: user, hasSeparateStderr: true };
 }
 
 function isAgent(user: ProgramUser): boolean {

@@ -210,7 +210,7 @@ export class JobScripts implements JobSystem {
       about,
     });
     const launch = namedProgramLaunch(spec, environment);
-    return { ...launch, args: [...launch.args, ...args], apart: false };
+    return { ...launch, args: [...launch.args, ...args], hasSeparateStderr: false };
   }
 
   #pidFileOf(id: string): string {

@@ -49,7 +49,7 @@ export function effectOf(types: Types, type: MemberEventType): MemberEventType {
 export class HandlerRoles {
   readonly subscribers = new Map<string, Subscriber>();
   /** For each removed handler with unfinished runs, the handlers whose list those runs may still change. */
-  #heirs = new Map<string, readonly string[]>();
+  #successors = new Map<string, readonly string[]>();
 
   /** Replaces the subscribers. Each one in `added` may be a removed handler after an edit, so its `pending` runs affect them. */
   replace(
@@ -60,18 +60,18 @@ export class HandlerRoles {
     this.subscribers.clear();
     for (const subscriber of subscribers) this.subscribers.set(subscriber.key, subscriber);
     const removed = new Set(pending.map(({ key }) => key).filter((key) => !this.subscribers.has(key)));
-    const heirs = (removed.size === 0 ? [] : subscribers)
+    const successors = (removed.size === 0 ? [] : subscribers)
       .filter((other) => added.some((one) => one === other || isPair(one.types, other.types)))
       .map(({ key }) => key);
-    this.#heirs = new Map(
-      [...removed].map((key) => [key, [...new Set([...(this.#heirs.get(key) ?? []), ...heirs])]]),
+    this.#successors = new Map(
+      [...removed].map((key) => [key, [...new Set([...(this.#successors.get(key) ?? []), ...successors])]]),
     );
   }
 
   /** True if this run may change the list of `subscriber`. */
   affects({ key, type }: Pick<Notice, 'key' | 'type'>, subscriber: Subscriber): boolean {
     const runner = this.subscribers.get(key);
-    if (runner === undefined) return this.#heirs.get(key)?.includes(subscriber.key) === true;
+    if (runner === undefined) return this.#successors.get(key)?.includes(subscriber.key) === true;
     return runner === subscriber || isPartner(runner.types, subscriber.types, type);
   }
 

@@ -51,8 +51,8 @@ export function rawDistance(a: Coordinate, b: Coordinate): number {
   assert(a.vec.length === b.vec.length, 'coordinates of one space');
   let sum = 0;
   for (let i = 0; i < a.vec.length; i += 1) {
-    const apart = at(a.vec, i) - at(b.vec, i);
-    sum += apart * apart;
+    const difference = at(a.vec, i) - at(b.vec, i);
+    sum += difference * difference;
   }
   return Math.sqrt(sum) + a.height + b.height;
 }

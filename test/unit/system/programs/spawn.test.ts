@@ -32,7 +32,13 @@ it('runs a command without #! from the PATH, with its arguments unchanged', asyn
 it('runs a handler without #!', async () => {
   const { folder, output } = scriptWithoutShebang();
   const pool = new ChannelPool(() => {});
-  const launch = { file: './plain', args: ['x'], directory: folder, environment: {}, apart: true };
+  const launch = {
+    file: './plain',
+    args: ['x'],
+    directory: folder,
+    environment: {},
+    hasSeparateStderr: true,
+  };
   const channels = await pool.acquire(new Uint8Array(), launch);
   const { exit } = await new RunningProgram({ channels, timeoutMs: 20_000, termGraceMs: 0 }).done;
   pool.close();

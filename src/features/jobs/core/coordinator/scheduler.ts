@@ -118,8 +118,8 @@ export class Scheduler {
     if (this.#budgetReason(this.#failed) !== undefined) return this.decide(now);
     if (blocked === undefined) return this.#blockedByLost();
     this.#blockedSince ??= now;
-    const reason = `${blocked}; waiting for up to ${formatDuration(this.#patienceMs)}`;
-    return { reserved, reason, retryAt: Math.min(retryAt, this.#blockedSince + this.#patienceMs) };
+    const reason = `${blocked}; waiting for up to ${formatDuration(this.#blockedTimeoutMs)}`;
+    return { reserved, reason, retryAt: Math.min(retryAt, this.#blockedSince + this.#blockedTimeoutMs) };
   }
 
   /**
@@ -137,7 +137,7 @@ export class Scheduler {
    * How long `-min-healthy` may block the run while no target is active. After a success, the wait is longer, because the
    * catalog may not yet show that the target is back in service.
    */
-  get #patienceMs(): number {
+  get #blockedTimeoutMs(): number {
     const { drainTimeoutMs } = this.#plan.rollout;
     return this.#hasCanarySucceeded ? drainTimeoutMs : Math.min(drainTimeoutMs, MAX_INITIAL_WAIT_MS);
   }
@@ -146,7 +146,7 @@ export class Scheduler {
     const { request, rollout } = this.#plan;
     const window =
       rollout.batch === 0 ? Number.POSITIVE_INFINITY : this.#hasCanarySucceeded ? rollout.batch : 1;
-    const hasWaitedEnough = now >= (this.#blockedSince ?? Number.POSITIVE_INFINITY) + this.#patienceMs;
+    const hasWaitedEnough = now >= (this.#blockedSince ?? Number.POSITIVE_INFINITY) + this.#blockedTimeoutMs;
     // A failure counts until its retry has succeeded. Otherwise a broken release would reach one more host in each round.
     const isRetryOnly =
       this.#failed.size + this.#retrying.size > (rollout.maxFailures ?? Number.POSITIVE_INFINITY);

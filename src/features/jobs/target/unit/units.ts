@@ -167,5 +167,8 @@ function executionFailure(
   const error = Object.assign(new Error(message), { code: exit.code === 127 ? 'ENOENT' : 'EACCES' });
   // The wrapper has entered the directory, but the agent's sandbox may hide it.
   const visible = tryOr(() => readdirSync(directory) && directory, undefined);
-  return launchFailure({ file, directory: visible, environment: {}, args: [], apart: false }, error);
+  return launchFailure(
+    { file, directory: visible, environment: {}, args: [], hasSeparateStderr: false },
+    error,
+  );
 }

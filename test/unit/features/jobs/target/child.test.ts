@@ -24,7 +24,7 @@ const isRunning = (pid: number): boolean => statusOf(pid)?.hasExited === false;
 /** Starts a job, and waits until the job has printed the PID of its worker process. */
 async function startJob(line: string, environment = VARIABLES) {
   const pool = new ChannelPool(() => undefined);
-  const launch = { file: '/bin/sh', args: ['-c', line], environment, apart: false };
+  const launch = { file: '/bin/sh', args: ['-c', line], environment, hasSeparateStderr: false };
   const printed = new EventEmitter();
   const script = new RunningProgram({
     channels: await pool.acquire(new Uint8Array(), launch),

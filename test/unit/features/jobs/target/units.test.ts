@@ -60,7 +60,7 @@ function setUp(overrides: Partial<UnitManager> = {}) {
     return units.start(
       spec,
       REQUEST,
-      { file, args, environment, directory, apart: false },
+      { file, args, environment, directory, hasSeparateStderr: false },
       Buffer.from('in'),
     );
   };
@@ -189,7 +189,7 @@ describe('a script in a unit', needs('/proc'), () => {
       chmodSync(file, mode);
       const directory = new UnitDirectory(join(folder, `unit-${mode}`));
       const owner = { uid: OWN_UID, gid: OWN_GID };
-      const spec = { file: '/bin/sh', args: [file], environment: {}, owner, apart: false };
+      const spec = { file: '/bin/sh', args: [file], environment: {}, owner, hasSeparateStderr: false };
       await directory.create({} as never, {
         launch: launchCode(spec, '022', [file]),
         epilogue: '',
