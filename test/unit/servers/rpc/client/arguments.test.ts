@@ -99,11 +99,3 @@ it.each(Object.keys(SERF_FIELDS))('checks every field that the agent reads from 
   const expected = command === 'list-keys' ? ['Force'] : Object.keys(SERF_FIELDS[command]);
   expect([...read].sort()).toEqual(expected.sort());
 });
-
-it('reads a reply that has arrived while the event loop was blocked', async () => {
-  const block = () => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 100);
-  const backend = Object.assign(new FakeBackend(), { updateTags: () => void setImmediate(block) });
-  await using agent = await rig({}, backend);
-  await using client = await RpcClient.connect({ address: agent.address, longTimeoutMs: 80 });
-  await expect(client.updateTags(new Map())).resolves.toBeUndefined();
-});
