@@ -129,9 +129,16 @@ export function hostPort(address: Address): string {
   return address.ip.includes(':') ? `[${address.ip}]:${address.port}` : `${address.ip}:${address.port}`;
 }
 
+/** Captures `::1` in `[::1]`. A zone, as in `[fe80::1%eth0]`, does not match. */
+const IPV6_HOST = String.raw`\[([^\]%]+)\]`;
+/** Captures `10.0.0.1`. */
+const IPV4_HOST = '([^:]+)';
+/** `[::1]:7946` or `10.0.0.1:7946`. The third group is the port. */
+const HOST_AND_PORT = new RegExp(String.raw`^(?:${IPV6_HOST}|${IPV4_HOST}):(\d{1,5})$`);
+
 /** Parses the format that `hostPort` writes. Returns undefined for host names, zones and anything else. */
 export function parseHostPort(text: string): Address | undefined {
-  const [, v6, v4, port] = /^(?:\[([^\]%]+)\]|([^:]+)):(\d{1,5})$/.exec(text) ?? [];
+  const [, v6, v4, port] = HOST_AND_PORT.exec(text) ?? [];
   const bytes = ipBytes(v6 ?? v4 ?? '');
   const number = Number(port);
   if (bytes === undefined || number < 1 || number > MAX_PORT) return undefined;

@@ -17,6 +17,7 @@ const UNIT_MS = {
 /** Go counts nanoseconds in a signed 64-bit integer. */
 const MAX_DURATION_MS = 2 ** 63 / 1e6;
 
+/** Captures the first number and its unit: `1.5` and `h` in `1.5h30m`. */
 const PART = /^(\d+\.?\d*|\.\d+)([^\d.]*)/;
 
 /**

@@ -1,6 +1,7 @@
 // Parses booleans and integers like Go's `strconv`, which Serf uses for flags, and `key=value` words. See also duration.ts.
 
 import { FixableError } from './message.ts';
+import { anyOf } from './regexp.ts';
 
 /** Parses `1`, `t`, `true` and Go's other booleans. Returns undefined for anything else. */
 export function parseBool(text: string): boolean | undefined {
@@ -8,7 +9,14 @@ export function parseBool(text: string): boolean | undefined {
   return /^(0|f|F|FALSE|false|False)$/.test(text) ? false : undefined;
 }
 
-const INTEGER = /^[+-]?(0[xX](_?[0-9a-fA-F])+|0[bB](_?[01])+|0[oO]?(_?[0-7])+|0|[1-9](_?[0-9])*)$/;
+const UNSIGNED_INTEGER = anyOf(
+  '0[xX](_?[0-9a-fA-F])+', // hexadecimal: `0xff_ff`
+  '0[bB](_?[01])+', // binary: `0b101`
+  '0[oO]?(_?[0-7])+', // octal: `0o17`, `017`
+  '0',
+  '[1-9](_?[0-9])*', // decimal: `1_000`
+);
+const INTEGER = new RegExp(`^[+-]?(${UNSIGNED_INTEGER})$`);
 
 /**
  * Parses an integer with any of Go's base prefixes. Returns undefined if the syntax is invalid. Returns NaN if the

@@ -1,12 +1,22 @@
 // Recognizes join tokens in free text, so that no message or log shows one, even if it is cut or mistyped.
 
-/** A word with a token's prefix, or a word that is long enough to hold most of a key. */
-const CANDIDATES = /reeve\d+-[\w-]{8,}|[\w-]{40,}/gi;
-
-/** Two or more labels with dots between them, such as `internal-Prod-Seeds-1A2B3C.elb.example`. */
-const DOMAIN_NAME = /(?<![\w-])[\w-]+(?:\.[\w-]+)+/g;
+/** `reeve1-` */
+const PREFIX = String.raw`reeve\d+-`;
+/** A token or its beginning: `reeve1-AbCdEfGh`. */
+const WORD_WITH_PREFIX = String.raw`${PREFIX}[\w-]{8,}`;
+/** A word that is long enough to hold most of a key: `reve1-AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBka`. */
+const LONG_WORD = String.raw`[\w-]{40,}`;
+const CANDIDATES = new RegExp(`${WORD_WITH_PREFIX}|${LONG_WORD}`, 'gi');
+const WORDS_WITH_PREFIX = new RegExp(WORD_WITH_PREFIX, 'g');
 /** The prefix, and enough characters for the shortest key and one address. */
-const WHOLE_TOKEN = /^reeve\d+-[\w-]{39,}$/i;
+const WHOLE_TOKEN = new RegExp(String.raw`^${PREFIX}[\w-]{39,}$`, 'i');
+
+/** `internal-Prod-Seeds-1A2B3C` or `elb` */
+const LABEL = String.raw`[\w-]+`;
+/** Rejects a start in the middle of a label, such as after `internal-`. */
+const LABEL_START = String.raw`(?<![\w-])`;
+/** Two or more labels with dots between them, such as `internal-Prod-Seeds-1A2B3C.elb.example`. */
+const DOMAIN_NAME = new RegExp(String.raw`${LABEL_START}${LABEL}(?:\.${LABEL})+`, 'g');
 
 /** Tokens are in mixed case. Host names, checksums and IDs are not. */
 function isToken(word: string): boolean {
@@ -29,7 +39,7 @@ function withoutDomainNames(text: string): string {
 
 /** Replaces each word that has a token's prefix. Other long words stay, because they may be paths or keys. */
 export function hideTokens(text: string): string {
-  return text.replace(/reeve\d+-[\w-]{8,}/g, (word) => (isToken(word) ? '<join token>' : word));
+  return text.replace(WORDS_WITH_PREFIX, (word) => (isToken(word) ? '<join token>' : word));
 }
 
 export const TOKEN_AS_ADDRESS =

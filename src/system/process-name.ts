@@ -13,8 +13,13 @@ export function nameProcess(name: string): void {
   }
 }
 
+/** `SECRET` in `\0-encrypt=SECRET` or `\0--rpc-auth\0SECRET` */
+const SECRET_FLAG_VALUE = String.raw`(?<=\0--?(?:encrypt|rpc-auth)[=\0])[^\0]+`;
+/** The 40 or more characters that follow `\0reeve1-` */
+const TOKEN_BODY = String.raw`(?<=\0reeve1-)[\w-]{40,}`;
 /** Matches the value of a secret flag, or a join token, in the kernel's NUL-separated command line. */
-const SECRETS = /(?<=\0--?(?:encrypt|rpc-auth)[=\0])[^\0]+|(?<=\0reeve1-)[\w-]{40,}/g;
+const SECRETS = new RegExp(`${SECRET_FLAG_VALUE}|${TOKEN_BODY}`, 'g');
+
 /**
  * The index of the `/proc/self/stat` field that holds the memory address of the command line. Fields are counted from
  * the first field after the process name.

@@ -8,8 +8,15 @@ const BASE64URL = 'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz012345678
 /** One character holds six bits, and the health of a service takes two bits. */
 const SERVICES_PER_CHAR = 3;
 const FLAGS_PER_CHAR = 6;
+
+/** `AAECAwQFBgcICQoLDA0ODw` */
+const DIGEST_FIELD = String.raw`([\w-]{22})`;
+/** `.A`, for up to three services */
+const HEALTH_FIELD = String.raw`\.([\w-]{1,43})`;
+/** `.B`, or nothing */
+const NEVER_PASSED_FIELD = String.raw`(?:\.([\w-]{1,22}))?`;
 /** Matches the tag's value. Any further fields are reserved for later releases. */
-const TAG_VALUE = /^([\w-]{22})\.([\w-]{1,43})(?:\.([\w-]{1,22}))?(?:\.|$)/;
+const TAG_VALUE = new RegExp(String.raw`^${DIGEST_FIELD}${HEALTH_FIELD}${NEVER_PASSED_FIELD}(?:\.|$)`);
 
 export interface Announcement {
   readonly digest: string;

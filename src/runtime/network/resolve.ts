@@ -23,8 +23,10 @@ const LOOKUP_TIMEOUT_MS = 10_000;
  */
 const TOGETHER_MS = 250;
 
+/** `10`, `010` or `0x7f` */
+const ADDRESS_PART = String.raw`(0x[\da-f]*|\d+)`;
 /** Legacy IPv4 notations that the system resolver accepts: 010.1.2.3 means 8.1.2.3, and 10.1 means 10.0.0.1. */
-const OLD_SPELLING = /^(0x[\da-f]*|\d+)(\.(0x[\da-f]*|\d+)){0,3}$/i;
+const OLD_SPELLING = new RegExp(String.raw`^${ADDRESS_PART}(\.${ADDRESS_PART}){0,3}$`, 'i');
 
 /** A parsed join entry: `[name/]host[:port]`. */
 export interface JoinEntry {

@@ -88,13 +88,18 @@ function isFromOtherSite(headers: IncomingMessage['headers']): boolean {
   return (site === 'cross-site' || site === 'same-site') && headers['sec-fetch-mode'] !== 'navigate';
 }
 
+/** `[::1]` */
+const BRACKETED_ADDRESS = String.raw`\[[^\]]*\]`;
+/** Captures the host without its port: `[::1]` in `[::1]:8080`, or `web-1` in `web-1:8080`. */
+const HOST_HEADER = new RegExp(String.raw`^(${BRACKETED_ADDRESS}|[^:]*)(?::\d*)?$`);
+
 /**
  * True if `Host` is an IP address, `localhost` or a name of this host. This check prevents DNS rebinding, in which an
  * attacker points their own domain at this server to bypass the same-origin policy. IP addresses are safe because the
  * attack needs a domain name.
  */
 function isOwnName(host: string, names: readonly string[]): boolean {
-  const [, name = ''] = /^(\[[^\]]*\]|[^:]*)(?::\d*)?$/.exec(host.toLowerCase()) ?? [];
+  const [, name = ''] = HOST_HEADER.exec(host.toLowerCase()) ?? [];
   const address = name.startsWith('[') ? name.slice(1, -1) : name;
   return isIP(address) !== 0 || name === 'localhost' || names.some((own) => own.toLowerCase() === name);
 }

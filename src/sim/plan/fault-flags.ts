@@ -49,7 +49,10 @@ function settleTimeOf(timings: SwimProfile, nodes: number): Millis {
   return Math.ceil(usual / ROUND_MS) * ROUND_MS;
 }
 
-const FORM = /^([^:@]+)(?::([^:@]+))?(?:@([^:@]+))?$/;
+/** Captures `5%`, `10s` or `30s`. */
+const FIELD = '([^:@]+)';
+/** The members, an optional duration and an optional start: `3`, `5%@30s`, `5%:10s@30s`. */
+const FORM = new RegExp(`^${FIELD}(?::${FIELD})?(?:@${FIELD})?$`);
 
 function readFlag(
   { kind, text }: FaultFlag,

@@ -52,10 +52,15 @@ function* scan(
   return false;
 }
 
+/** Captures a path without a trailing slash: `/srv` in `/srv`, or nothing in `/`. */
+const MOUNT_PATH = String.raw`(\S*?)\/?`;
+/** Captures the device, the root and the mount point: `8:1`, `/srv` and `/mnt` in `36 25 8:1 /srv /mnt rw`. */
+const MOUNT_LINE = new RegExp(String.raw`^\d+ \d+ (\S+) ${MOUNT_PATH} ${MOUNT_PATH} `, 'gm');
+
 /** Names a file as `mountinfo` names the source of a mount: by its device, and its path inside that file system. */
 function sourceOf(path: string, mounts: string): string | undefined {
   const escaped = path.replace(/[ \t\n\\]/g, (one) => `\\${one.charCodeAt(0).toString(8).padStart(3, '0')}`);
-  const holder = [...mounts.matchAll(/^\d+ \d+ (\S+) (\S*?)\/? (\S*?)\/? /gm)]
+  const holder = [...mounts.matchAll(MOUNT_LINE)]
     .map(([, device, root, at = '']) => ({ device, root, at }))
     .filter(({ at }) => escaped.startsWith(`${at}/`))
     .sort((a, b) => a.at.length - b.at.length)

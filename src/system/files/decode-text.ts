@@ -63,14 +63,23 @@ function withoutNul(text: string): string {
   return text;
 }
 
+// These patterns match the first four bytes of a file, in hexadecimal. The examples are a byte order mark and `{`.
+
+/** `fffe0000` or `7b000000` in little-endian order, and `0000feff` or `0000007b` in big-endian order */
+const UTF32_START = /^(?:fffe0000|0000feff|(?!00)..000000|000000(?!00))/;
+/** `fffe` or `7b00` */
+const UTF16_LE_START = /^(?:fffe|(?!00)..00)/;
+/** `feff` or `007b` */
+const UTF16_BE_START = /^(?:feff|00(?!00))/;
+
 /** Decodes UTF-8 or UTF-16. Without a byte order mark, zero bytes identify the encoding (YAML 1.2, section 5.2). */
 function decode(bytes: Buffer): string {
   const head = bytes.toString('hex', 0, 4);
-  if (/^(?:fffe0000|0000feff|(?!00)..000000|000000(?!00))/.test(head)) {
+  if (UTF32_START.test(head)) {
     throw new EncodingError('', 'is UTF-32, which is not supported');
   }
-  if (/^(?:fffe|(?!00)..00)/.test(head)) return decodeUtf16(bytes, 'LE');
-  if (/^(?:feff|00(?!00))/.test(head)) return decodeUtf16(bytes, 'BE');
+  if (UTF16_LE_START.test(head)) return decodeUtf16(bytes, 'LE');
+  if (UTF16_BE_START.test(head)) return decodeUtf16(bytes, 'BE');
   if (isUtf8(bytes)) return bytes.toString('utf8');
   const at = firstInvalidByte(bytes);
   const problem = `is not valid UTF-8: it is probably ${likelyEncoding(bytes, at)}`;

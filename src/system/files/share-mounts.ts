@@ -4,19 +4,36 @@ import { lstatSync, readFileSync, readlinkSync } from 'node:fs';
 import { isAbsolute, join } from 'node:path';
 import { tryOr } from '../../base/try-or.ts';
 
+/** The file system types of shares: `nfs4`, `cifs`, `fuse.sshfs`. */
 const SHARE_TYPE =
   /^(?:nfs4?|cifs|smb3|ceph|9p|virtiofs|vboxsf|afs|lustre|gpfs|beegfs|ocfs2|gfs2|autofs|fuse.*)$/;
+
+/** The fields of a line such as `36 25 0:52 / /mnt/data rw,relatime shared:1 - nfs4 server:/data rw`. */
+const MOUNT_FIELDS = [
+  String.raw`\d+`, // the mount's ID: `36`
+  String.raw`(\d+)`, // the parent's ID: `25`
+  String.raw`\S+`, // the device: `0:52`
+  '[^ ]+', // the root inside the file system: `/`
+  '([^ ]+)', // the mount point: `/mnt/data`
+  '.*?', // the options and any optional fields: `rw,relatime shared:1`
+  '-',
+  String.raw`(\S+)`, // the type: `nfs4`
+];
 /** Captures the parent's ID, the mount point and the type. */
-const MOUNT_LINE = /^\d+ (\d+) \S+ [^ ]+ ([^ ]+) .*? - (\S+)/gm;
+const MOUNT_LINE = new RegExp(`^${MOUNT_FIELDS.join(' ')}`, 'gm');
+
 /** A host with many containers has thousands of mounts, so the runs of a burst use one reading. */
 const MAX_MOUNTS_AGE_MS = 250;
 const MAX_SYMLINKS = 40;
+
+/** `\040`, which stands for a space in a mount point */
+const OCTAL_ESCAPE = /\\(\d{3})/g;
 
 /** Returns the mount points of the shares in the text of `/proc/self/mountinfo`. */
 export function sharesIn(mountinfo: string): ReadonlySet<string> {
   const parents = new Map<string, string>();
   for (const [, parent = '', escaped = '', type = ''] of mountinfo.matchAll(MOUNT_LINE)) {
-    const point = escaped.replace(/\\(\d{3})/g, (_, code) => String.fromCharCode(Number.parseInt(code, 8)));
+    const point = escaped.replace(OCTAL_ESCAPE, (_, code) => String.fromCharCode(Number.parseInt(code, 8)));
     // A later mount covers an earlier one, as a local disk covers its automount.
     for (const [share, itsParent] of parents)
       if (share === point || (itsParent === parent && share.startsWith(`${point}/`))) parents.delete(share);

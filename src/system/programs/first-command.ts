@@ -1,4 +1,5 @@
 import { basename } from 'node:path';
+import { anyOf } from '../../base/regexp.ts';
 
 /** The keywords and builtins of dash, bash and BusyBox that can start a command line. */
 const BUILTINS = new Set(
@@ -7,8 +8,22 @@ const BUILTINS = new Set(
   popd printf pushd pwd read readarray readonly return select set shift shopt source test time times trap true type
   typeset ulimit umask unalias unset until wait while`.split(/\s+/),
 );
-/** Matches consecutive words that the shell does not expand. A number before `<` or `>` is a file descriptor. */
-const LITERAL_WORDS = /[ \t]*(?!\d+[<>])((?:[\p{L}\w./:@%+,=-]|'[^']*'|"[^"$`\\]*")+)(?=[ \t\n;&|<>]|$)/guy;
+
+/** Rejects the `2` of `2>file`, which is a file descriptor and not a word. */
+const NOT_A_DESCRIPTOR = String.raw`(?!\d+[<>])`;
+const LITERAL_PART = anyOf(
+  String.raw`[\p{L}\w./:@%+,=-]`, // a character that the shell does not interpret: `a`, `/`
+  "'[^']*'", // single quotes: `'a $b'`
+  '"[^"$`\\\\]*"', // double quotes without a dollar sign, a backtick or a backslash: `"a b"`
+);
+/** Requires whitespace, an operator such as `;`, or the end, so that `ab` in `ab$c` is not a word. */
+const WORD_END = String.raw`(?=[ \t\n;&|<>]|$)`;
+/** Matches consecutive words that the shell does not expand: `ls` and `'a b'` in `ls 'a b' $HOME c`. */
+const LITERAL_WORDS = new RegExp(
+  String.raw`[ \t]*${NOT_A_DESCRIPTOR}((?:${LITERAL_PART})+)${WORD_END}`,
+  'guy',
+);
+
 /** Matches a fallback, a function definition or a change of PATH. With these, a missing program proves nothing. */
 const UNPREDICTABLE = /\|\||\(\s*\)|\bPATH\+?=/;
 const MAX_LINE_LENGTH = 4096;

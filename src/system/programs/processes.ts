@@ -71,12 +71,18 @@ export function agentArguments(pid: number): readonly string[] {
   return words.slice(words.findIndex((word) => word === 'run' || word === 'agent') + 1);
 }
 
+/** The flags of a listening socket in `/proc/PID/net/unix`. */
+const LISTENING = '00010000';
+/**
+ * Captures the inode and the path in `0000: 00000002 00000000 00010000 0001 01 4711 /run/reeve.sock`. An abstract
+ * socket, whose name starts with `@`, does not match.
+ */
+const LISTENER_LINE = new RegExp(String.raw`^\S+ \S+ \S+ ${LISTENING} \S+ \S+ +(\d+) ([^@].*)$`, 'gm');
+
 /** Returns the path of a unix socket on which a process listens. After `reeve restart`, a child has the socket. */
 export function unixListenerOf(pid: number): string | undefined {
   const family = [pid, ...processIds().filter((other) => statusOf(other)?.parent === pid)];
-  const rows = readOrEmpty(`/proc/${pid}/net/unix`).matchAll(
-    /^\S+ \S+ \S+ 00010000 \S+ \S+ +(\d+) ([^@].*)$/gm,
-  );
+  const rows = readOrEmpty(`/proc/${pid}/net/unix`).matchAll(LISTENER_LINE);
   const paths = new Map([...rows].map(([, inode, path]) => [`socket:[${inode}]`, path]));
   const isAgent = (other: number): boolean => agentArguments(other).join() === agentArguments(pid).join();
   const files = family.filter(isAgent).flatMap(openFiles);

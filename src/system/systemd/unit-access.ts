@@ -1,11 +1,25 @@
 // Derives from the text of a unit what its processes may do, as systemd.exec(5) describes.
 
+import { anyOf } from '../../base/regexp.ts';
 import { isWithin, UNIT_DIRECTORIES } from './unit-sandbox.ts';
 
 const TRUE = /^(?:1|yes|true|on)$/i;
 const UNSET = /^(?:0|no|false|off|)$/i;
-const RESTRICTING =
-  /^(?:(?:Protect|Private|Restrict)\w+|(?:ReadOnly|ReadWrite|Inaccessible|NoExec|BindReadOnly)Paths|CapabilityBoundingSet|NoNewPrivileges|SystemCallFilter|MemoryDenyWriteExecute|TemporaryFileSystem|IPAddressDeny|RootDirectory|(?:Dynamic)?User)$/;
+
+/** The directives that restrict what a service may do. */
+const RESTRICTING_DIRECTIVE = anyOf(
+  String.raw`(?:Protect|Private|Restrict)\w+`, // `ProtectSystem`, `PrivateTmp`
+  '(?:ReadOnly|ReadWrite|Inaccessible|NoExec|BindReadOnly)Paths', // `ReadOnlyPaths`
+  'CapabilityBoundingSet',
+  'NoNewPrivileges',
+  'SystemCallFilter',
+  'MemoryDenyWriteExecute',
+  'TemporaryFileSystem',
+  'IPAddressDeny',
+  'RootDirectory',
+  '(?:Dynamic)?User', // `User`, `DynamicUser`
+);
+const RESTRICTING = new RegExp(`^(?:${RESTRICTING_DIRECTIVE})$`);
 
 export class UnitAccess {
   /** The assigned values of each directive, in order. */

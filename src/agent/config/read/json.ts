@@ -32,8 +32,15 @@ export class JsonError extends CodedError {
 }
 
 const WHITESPACE = /[ \t\r\n]*/y;
-/** Whitespace, line comments and C-style block comments. */
-const COMMENTS = /(?:[ \t\r\n]+|\/\/[^\n]*|\/\*[^*]*\*+(?:[^/*][^*]*\*+)*\/)*/y;
+
+/** `// text`, up to the end of the line */
+const LINE_COMMENT = String.raw`\/\/[^\n]*`;
+// `/* text */` or `/** a * b **/`, up to the first slash that follows an asterisk
+const BLOCK_COMMENT = String.raw`\/\*[^*]*\*+(?:[^/*][^*]*\*+)*\/`;
+/** Any sequence of whitespace and comments. */
+const COMMENTS = new RegExp(String.raw`(?:[ \t\r\n]+|${LINE_COMMENT}|${BLOCK_COMMENT})*`, 'y');
+
+/** A JSON number: `0`, `-12`, `1.5e-3`. */
 const NUMBER = /-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?/y;
 /** Matches a JSON string up to its closing quote. JSON.parse validates the content later. */
 const STRING = /"[^"\\]*(?:\\.[^"\\]*)*"/y;

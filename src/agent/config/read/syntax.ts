@@ -23,11 +23,16 @@ export function hasUpperCaseExtension(name: string): boolean {
   return /\.[a-z]*[A-Z][A-Za-z]*$/.test(name);
 }
 
+/** `bind: ` or `"bind":`, but not `"bind":"x"` */
+const YAML_KEY = String.raw`["']?[\w$]+["']?:(?:\s|$)`;
+/** A line that starts with `---`, `%YAML` or a key. */
+const YAML_FIRST_LINE = new RegExp(String.raw`^\s*(?:---|%YAML|${YAML_KEY})`);
+
 /** Selects the format by the extension, or else by the first line that is not a comment. JSON never starts with a key. */
 export function isYaml(path: string, text: string): boolean {
   if (hasConfigExtension(path)) return /\.ya?ml$/i.test(path);
   const first = text.split('\n').find((line) => !/^\s*(?:#|$)/.test(line)) ?? '';
-  return /^\s*(?:---|%YAML|["']?[\w$]+["']?:(?:\s|$))/.test(first);
+  return YAML_FIRST_LINE.test(first);
 }
 
 /** Anything that is not YAML is JSON, as in Serf. */
