@@ -77,14 +77,8 @@ export function decodeValue(
     case 'bool':
       return node.kind === 'bool' ? node.value : mistyped('true or false');
     case 'int':
-    case 'number': {
-      if (node.kind !== 'number') return mistyped(spec.type === 'int' ? 'a whole number' : 'a number');
-      if (spec.type === 'int' && !Number.isSafeInteger(node.value)) return mistyped('a whole number');
-      const { min = -Infinity, max = Infinity } = spec;
-      if (node.value >= min && node.value <= max) return node.value;
-      const range = max === Infinity ? `at least ${min}` : `between ${min} and ${max}`;
-      return refuse(`is ${node.value}, but must be ${range}`);
-    }
+    case 'number':
+      return decodeNumber(where, spec, node, errors);
     case 'duration':
       if (node.kind !== 'string') return mistyped("a duration such as '30s'");
       return decodeDuration(where, node, spec.min ?? 0, errors);
@@ -113,6 +107,24 @@ function noChoice(text: string, choices: readonly string[]): string {
   const guess = nearest(text, choices);
   const hint = guess === undefined ? '' : `, did you mean '${guess}'?`;
   return `is '${text}', which is not one of ${choices.join(', ')}${hint}`;
+}
+
+function decodeNumber(
+  where: string,
+  spec: Extract<DecodedType, { readonly type: 'int' | 'number' }>,
+  node: JsonNode,
+  errors: DecodeError[],
+): number | undefined {
+  const mustBeWhole = spec.type === 'int';
+  if (node.kind !== 'number' || (mustBeWhole && !Number.isSafeInteger(node.value))) {
+    errors.push(wrongType(where, mustBeWhole ? 'a whole number' : 'a number', node, spec.masked));
+    return undefined;
+  }
+  const { min = -Infinity, max = Infinity } = spec;
+  if (node.value >= min && node.value <= max) return node.value;
+  const range = max === Infinity ? `at least ${min}` : `between ${min} and ${max}`;
+  errors.push(decodeError(node.at, `'${where}' is ${node.value}, but must be ${range}`));
+  return undefined;
 }
 
 function decodeDuration(
