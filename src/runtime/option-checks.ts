@@ -26,41 +26,51 @@ export function checkOptions(options: ClusterOptions): void {
     trace,
   } = options;
   if (argument.text('nodeName', nodeName) === '') refuse('nodeName', 'a non-empty string', nodeName);
-  for (const [what, place] of Object.entries({ bind, advertise })) {
-    if (place === undefined) continue;
-    if (typeof place !== 'object' || place === null)
-      refuse(what, 'an object such as { ip: "10.0.0.1" }', place);
-    argument.text(`${what}.ip`, place.ip);
-    if (place.port !== undefined) argument.number(`${what}.port`, place.port);
-  }
+  if (bind !== undefined) checkAddress('bind', bind);
+  if (advertise !== undefined) checkAddress('advertise', advertise);
   if (!Object.hasOwn(PROFILES, profile)) {
     refuse('profile', `one of ${Object.keys(PROFILES).join(', ')}`, profile);
   }
   if (tags !== undefined) argument.tags('tags', tags);
-  if (keys !== undefined) {
-    if (!Array.isArray(keys)) refuse('keys', 'a list of keys', keys);
-    for (const key of keys)
-      if (!(key instanceof Uint8Array))
-        refuse(
-          'each of keys',
-          "bytes (decode a key from 'reeve keygen' with Buffer.from(text, 'base64'))",
-          key,
-        );
-  }
+  if (keys !== undefined) checkKeys(keys);
   if (trace !== undefined && typeof trace?.note !== 'function') {
     refuse('trace', 'an object with a note() method', trace);
   }
   if (label !== undefined) argument.text('label', label);
   if (snapshot !== undefined) argument.text('snapshot.path', snapshot?.path);
-  const periods = ['memberPeriodMs', 'memberQuiescentMs', 'userPeriodMs', 'userQuiescentMs'] as const;
-  if (coalesce !== undefined) for (const key of periods) argument.number(`coalesce.${key}`, coalesce?.[key]);
-  if (coalesce?.userHoldMs !== undefined) argument.number('coalesce.userHoldMs', coalesce.userHoldMs);
+  if (coalesce !== undefined) checkCoalesce(coalesce);
   for (const name of CALLBACKS) checkCallback(name, options[name]);
   checkSignal('signal', options.signal);
   if (options.resume !== undefined) argument.text('resume.self', options.resume?.self);
   checkOverrides('serf', options.serf, SERF_DEFAULTS);
   checkOverrides('swim', options.swim, { ...PROFILES.lan, ...SWIM_DEFAULTS, lastIncarnation: 0 });
-  const ranges = options.swim?.cidrsAllowed ?? [];
+  checkAllowedRanges(options.swim);
+}
+
+function checkAddress(what: string, address: NonNullable<ClusterOptions['bind']>): void {
+  if (typeof address !== 'object' || address === null)
+    refuse(what, 'an object such as { ip: "10.0.0.1" }', address);
+  argument.text(`${what}.ip`, address.ip);
+  if (address.port !== undefined) argument.number(`${what}.port`, address.port);
+}
+
+function checkKeys(keys: unknown): void {
+  if (!Array.isArray(keys)) refuse('keys', 'a list of keys', keys);
+  for (const key of keys) {
+    if (key instanceof Uint8Array) continue;
+    refuse('each of keys', "bytes (decode a key from 'reeve keygen' with Buffer.from(text, 'base64'))", key);
+  }
+}
+
+/** A JavaScript caller can pass `null`, which is reported as a missing period. */
+function checkCoalesce(coalesce: NonNullable<ClusterOptions['coalesce']>): void {
+  const periods = ['memberPeriodMs', 'memberQuiescentMs', 'userPeriodMs', 'userQuiescentMs'] as const;
+  for (const key of periods) argument.number(`coalesce.${key}`, coalesce?.[key]);
+  if (coalesce?.userHoldMs !== undefined) argument.number('coalesce.userHoldMs', coalesce.userHoldMs);
+}
+
+function checkAllowedRanges(swim: ClusterOptions['swim']): void {
+  const ranges = swim?.cidrsAllowed ?? [];
   if (!Array.isArray(ranges) || !ranges.every((range) => range?.addr?.length > 0))
     refuse('swim.cidrsAllowed', 'an array of { addr, bits }, with each address in bytes', ranges);
 }
