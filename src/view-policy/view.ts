@@ -163,44 +163,11 @@ export function select(
   services?: InstanceSource,
   expectedBack?: readonly MemberInfo[],
 ): Selection {
-  const keepsAbsent = expectedBack !== undefined && UNTIL_GONE.every((status) => filter.statuses.has(status));
-  const source = keepsAbsent && services !== undefined ? withStopped(services, expectedBack) : services;
-  const candidates = byStatus(all, filter, keepsAbsent ? expectedBack : [])
-    .filter((member) => selects(filter, member, self))
-    .flatMap((member) => entriesOf(member, filter, source))
-    .map((entry) => ({
-      entry,
-      service: serviceOf(entry),
-      unfit: filter.inService === true ? unfitness(entry) : undefined,
-      refusal: filter.refuse?.(entry),
-    }));
+  const candidates = candidatesOf(all, filter, self, services, expectedBack);
   const valid = candidates.filter(({ refusal }) => refusal === undefined);
-  const healthy = new Set(valid.filter(({ unfit }) => unfit === undefined).map(({ service }) => service));
   const failingEntries = valid.filter(({ unfit }) => unfit === 'failing');
-  // If every instance of a service fails, a broken check is more likely than an outage of the whole service.
-  const fallbacks = failingEntries.filter(
-    ({ entry, service }) => filter.keepsAllFailing === true && !healthy.has(service) && mayFallBackTo(entry),
-  );
-  const allFailing = new Set(fallbacks.map(({ service }) => service));
-  const members: ViewEntry[] = [];
-  const leftOut: LeftOut[] = [];
-  const inMaintenance = new Set<string>();
-  const excused = new Set<string>();
-  const placeholders = new Map<string, ViewEntry>();
-  let failing = 0;
-  for (const { entry, service, unfit: reported, refusal } of candidates) {
-    const unfit =
-      reported === 'failing' && allFailing.has(service) && mayFallBackTo(entry) ? undefined : reported;
-    if (unfit === 'maintenance' || (unfit === 'failing' && filter.trustsChecks === true))
-      excused.add(entry.name);
-    if (unfit === 'maintenance') inMaintenance.add(entry.name);
-    if (unfit === 'failing') failing += 1;
-    const why = outOfServiceText(unfit, entry) ?? refusal;
-    if (why === undefined) members.push(entry);
-    else leftOut.push({ name: entry.name, why });
-    if (service !== '' && refusal === undefined) placeholders.set(service, entry);
-  }
-  for (const { instance } of members) placeholders.delete(instance?.name ?? '');
+  const allFailing = servicesKeptWhileFailing(valid, filter);
+  const { members, leftOut, inMaintenance, excused, failing } = partition(candidates, allFailing, filter);
   return {
     members: members.sort(byName),
     leftOut,
@@ -213,9 +180,90 @@ export function select(
       failingEntries.some(({ entry }) => entry.instance?.fallback === false) ||
       (members.length === 0 && inMaintenance.size > 0 && filter.hasOtherServers?.() === true),
     excused,
-    placeholders: [...placeholders.values()].map((entry) => ({ ...entry, isPlaceholder: true })),
+    placeholders: placeholdersOf(valid, members),
     warnings: [...allFailing].sort(compareText).map(allFailingText),
   };
+}
+
+/** An entry that the filter selects, with the reasons for which it may still be left out. */
+interface Candidate {
+  readonly entry: ViewEntry;
+  /** Empty if the entry is a member and not a service instance. */
+  readonly service: string;
+  readonly unfit: Unfit;
+  /** Why the filter refuses the entry's values. Undefined if they are valid. */
+  readonly refusal: string | undefined;
+}
+
+function candidatesOf(
+  all: readonly MemberInfo[],
+  filter: ViewFilter,
+  self: string,
+  services: InstanceSource | undefined,
+  expectedBack: readonly MemberInfo[] | undefined,
+): Candidate[] {
+  const keepsAbsent = expectedBack !== undefined && UNTIL_GONE.every((status) => filter.statuses.has(status));
+  const source = keepsAbsent && services !== undefined ? withStopped(services, expectedBack) : services;
+  return byStatus(all, filter, keepsAbsent ? expectedBack : [])
+    .filter((member) => selects(filter, member, self))
+    .flatMap((member) => entriesOf(member, filter, source))
+    .map((entry) => ({
+      entry,
+      service: serviceOf(entry),
+      unfit: filter.inService === true ? unfitness(entry) : undefined,
+      refusal: filter.refuse?.(entry),
+    }));
+}
+
+/**
+ * Returns the services whose failing instances stay in the view. If every instance of a service fails, a broken check
+ * is more likely than an outage of the whole service.
+ */
+function servicesKeptWhileFailing(valid: readonly Candidate[], filter: ViewFilter): ReadonlySet<string> {
+  if (filter.keepsAllFailing !== true) return new Set();
+  const healthy = new Set(valid.filter(({ unfit }) => unfit === undefined).map(({ service }) => service));
+  const fallbacks = valid.filter(
+    ({ entry, service, unfit }) => unfit === 'failing' && !healthy.has(service) && mayFallBackTo(entry),
+  );
+  return new Set(fallbacks.map(({ service }) => service));
+}
+
+interface Partition extends Pick<Selection, 'leftOut' | 'excused' | 'failing'> {
+  readonly members: ViewEntry[];
+  readonly inMaintenance: ReadonlySet<string>;
+}
+
+/** Divides the candidates into the view's members and the entries that are left out. */
+function partition(
+  candidates: readonly Candidate[],
+  allFailing: ReadonlySet<string>,
+  filter: ViewFilter,
+): Partition {
+  const members: ViewEntry[] = [];
+  const leftOut: LeftOut[] = [];
+  const inMaintenance = new Set<string>();
+  const excused = new Set<string>();
+  let failing = 0;
+  for (const { entry, service, unfit: reported, refusal } of candidates) {
+    const isKept = reported === 'failing' && allFailing.has(service) && mayFallBackTo(entry);
+    const unfit = isKept ? undefined : reported;
+    if (unfit === 'maintenance' || (unfit === 'failing' && filter.trustsChecks === true))
+      excused.add(entry.name);
+    if (unfit === 'maintenance') inMaintenance.add(entry.name);
+    if (unfit === 'failing') failing += 1;
+    const why = outOfServiceText(unfit, entry) ?? refusal;
+    if (why === undefined) members.push(entry);
+    else leftOut.push({ name: entry.name, why });
+  }
+  return { members, leftOut, inMaintenance, excused, failing };
+}
+
+/** Returns one entry for each service that has a valid instance, but no instance among `members`. */
+function placeholdersOf(valid: readonly Candidate[], members: readonly ViewEntry[]): ViewEntry[] {
+  const byService = new Map<string, ViewEntry>();
+  for (const { entry, service } of valid) if (service !== '') byService.set(service, entry);
+  for (const { instance } of members) byService.delete(instance?.name ?? '');
+  return [...byService.values()].map((entry) => ({ ...entry, isPlaceholder: true }));
 }
 
 function byStatus(
