@@ -148,17 +148,8 @@ export class RosterExchange {
     for (const shared of absent.slice(0, MAX_SHARED_ABSENCES)) {
       const { node } = shared;
       const own = this.#absent.missing.get(node);
-      if (own === undefined && this.#parts.table.get(node) !== undefined && !this.#absent.omitted.has(node))
-        continue;
-      const read = readAbsence(now, shared);
-      if (read === undefined || !isAllowed(read.facts.addr, config.swim.cidrsAllowed)) {
-        counters.add('drop:roster-entry');
-        continue;
-      }
-      const theirs = isCovered(read, peerSince) ? { ...read, validAt: undefined } : read;
-      if ((own === undefined && this.#isStale(now, theirs)) || !this.#absent.mergeKind(now, shared)) continue;
-      const absence = own === undefined ? theirs : combine(own, theirs);
-      if (absence === own) continue;
+      const absence = this.#mergeEntry(now, shared, own, peerSince);
+      if (absence === undefined) continue;
       const hasExpired =
         !this.#parts.departures().willReturn(node) && now - absence.since > config.reconnectTimeoutMs;
       taken ??= this.#livePlaces();
@@ -172,6 +163,32 @@ export class RosterExchange {
     }
     if (dropped > 0) counters.add('drop:roster-limit', dropped);
     return dropped === 0;
+  }
+
+  /**
+   * Combines a peer's entry with this node's own entry, and records the kind of the absence. Returns undefined if the
+   * peer's entry is about a listed member, is invalid or stale, or adds nothing.
+   */
+  #mergeEntry(
+    now: Millis,
+    shared: SharedAbsence,
+    own: Absence | undefined,
+    peerSince: Millis | undefined,
+  ): Absence | undefined {
+    const { config, counters } = this.#parts.context;
+    const { node } = shared;
+    if (own === undefined && this.#parts.table.get(node) !== undefined && !this.#absent.omitted.has(node))
+      return undefined;
+    const read = readAbsence(now, shared);
+    if (read === undefined || !isAllowed(read.facts.addr, config.swim.cidrsAllowed)) {
+      counters.add('drop:roster-entry');
+      return undefined;
+    }
+    const theirs = isCovered(read, peerSince) ? { ...read, validAt: undefined } : read;
+    if (own === undefined && this.#isStale(now, theirs)) return undefined;
+    if (!this.#absent.mergeKind(now, shared)) return undefined;
+    const absence = own === undefined ? theirs : combine(own, theirs);
+    return absence === own ? undefined : absence;
   }
 
   /** True if this node, which lacks the member, knows better than the saved roster from which the entry comes. */
