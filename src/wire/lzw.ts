@@ -130,6 +130,7 @@ export function lzwEncode(input: Uint8Array, limit = Number.POSITIVE_INFINITY): 
   return encodeWithin(input, limit);
 }
 
+// biome-ignore lint/complexity/noExcessiveCognitiveComplexity: this per-byte loop keeps its bit buffer in local variables
 function encodeWithin(input: Uint8Array, limit: number): Uint8Array | undefined {
   const { length } = input;
   const out = workspace(Math.min(maxOutputBytes(length), Math.max(limit, 0) + 2 * MAX_WIDTH));
@@ -211,6 +212,7 @@ const SHORT_TEXT = 40;
  * `compress-code` if a code is not defined yet, and `compress-too-large` if the output would exceed `cap`. The size is
  * checked during decoding, before more memory is allocated.
  */
+// biome-ignore lint/complexity/noExcessiveCognitiveComplexity: this per-code loop keeps its bit buffer in local variables
 export function lzwDecode(input: Uint8Array, cap: number): Uint8Array {
   let out = workspace(Math.min(cap, 64 + 4 * input.length));
   let available = Math.min(cap, out.length);
