@@ -104,6 +104,7 @@ function eventSteps(typed: number | undefined, steps: readonly PlanStep[]): Plan
 function checkEnd(steps: readonly PlanStep[], durationMs: Millis | undefined): void {
   const late = steps.find(({ at }) => durationMs !== undefined && at >= durationMs);
   if (late === undefined) return;
-  const [at, end] = [late.at, durationMs ?? 0].map(formatDuration);
+  const at = formatDuration(late.at);
+  const end = formatDuration(durationMs ?? 0);
   throwInvalid('', `${late.action.type} at ${at}: the simulation ends after ${end}; increase the duration`);
 }

@@ -9,7 +9,8 @@ const RESTART_COMMAND = /(?:^|[/\0])(?:reeve|serf|agent\.[jt]s)\0restart\0/;
 /** Returns a process, its ancestors and their session leaders. A run's first process leads a session. */
 export function lineageOf(pid: number): readonly number[] {
   const found = new Set<number>();
-  for (let [next, depth] = [pid, 0]; next > 1 && depth < MAX_ANCESTORS; depth += 1) {
+  let next = pid;
+  for (let depth = 0; next > 1 && depth < MAX_ANCESTORS; depth += 1) {
     const status = statusOf(next);
     found.add(next).add(status?.session ?? next);
     next = status?.parent ?? (next === process.pid ? process.ppid : 0);

@@ -63,7 +63,8 @@ export async function runProgram(options: ProgramOptions): Promise<ProgramEnd> {
     },
   });
   const { exit, why, output, errors } = await running.doneOrStopped(signal, KILL_GRACE_MS);
-  const [stdout, stderr] = [asBuffer(output).toString(), asBuffer(errors).toString()];
+  const stdout = asBuffer(output).toString();
+  const stderr = asBuffer(errors).toString();
   return { exit, why: isTooMuch() ? 'too-much' : why, stdout, stderr };
 }
 

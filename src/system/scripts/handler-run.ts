@@ -60,7 +60,8 @@ export function runHandlerProgram(options: ScriptOptions): Promise<ScriptRun> {
 
 function startFromShare(options: ScriptOptions): ScriptRun {
   const { onShares, timeoutMs } = options;
-  const [waiting, since] = [new AbortController(), performance.now()];
+  const waiting = new AbortController();
+  const since = performance.now();
   let run: ScriptRun | undefined;
   let stopped: Parameters<ScriptRun['stop']> | undefined;
   return {
