@@ -81,6 +81,7 @@ export function bytesOfText(text: string): Uint8Array {
 function sequenceLength(bytes: Uint8Array, at: number): number {
   const first = bytes[at] as number;
   if (first < 0x80) return 1;
+  // biome-ignore-start lint/style/noNestedTernary: on the packet path; maps the first byte to a length
   const length =
     first >= 0xc2 && first <= 0xdf
       ? 2
@@ -89,9 +90,12 @@ function sequenceLength(bytes: Uint8Array, at: number): number {
         : first >= 0xf0 && first <= 0xf4
           ? 4
           : 0;
+  // biome-ignore-end lint/style/noNestedTernary: end of the mapping
   if (length === 0 || at + length > bytes.length) return 0;
   const second = bytes[at + 1] as number;
+  // biome-ignore lint/style/noNestedTernary: on the packet path; excludes overlong encodings
   const low = first === 0xe0 ? 0xa0 : first === 0xf0 ? 0x90 : 0x80;
+  // biome-ignore lint/style/noNestedTernary: on the packet path; excludes surrogates and code points above U+10FFFF
   const high = first === 0xed ? 0x9f : first === 0xf4 ? 0x8f : 0xbf;
   if (second < low || second > high) return 0;
   for (let i = 2; i < length; i += 1) if (((bytes[at + i] as number) & 0xc0) !== 0x80) return 0;

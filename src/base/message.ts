@@ -54,7 +54,8 @@ export function fixLine(fix: string): string {
 
 /** Returns the prefix that a suggested command needs if this command runs through sudo or npx. */
 export function sudoOf({ env }: Reader): string {
-  return env['SUDO_USER'] && env['USER'] === 'root' ? 'sudo ' : env['npm_command'] === 'exec' ? 'npx ' : '';
+  if (env['SUDO_USER'] && env['USER'] === 'root') return 'sudo ';
+  return env['npm_command'] === 'exec' ? 'npx ' : '';
 }
 
 /** Splits a warning that the agent has written as one line. */

@@ -8,7 +8,8 @@ export function plural(count: number, noun: string): string {
 
 /** Orders strings by code unit, which is the same on every node regardless of locale. */
 export function compareText(a: string, b: string): number {
-  return a === b ? 0 : a < b ? -1 : 1;
+  if (a === b) return 0;
+  return a < b ? -1 : 1;
 }
 
 export function byName(a: { readonly name: string }, b: { readonly name: string }): number {

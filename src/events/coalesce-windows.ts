@@ -101,12 +101,13 @@ export class UserEventWindows {
     const payload = (discarded.includes(event) ? last : event)?.payload ?? NO_BYTES;
     // One unused release carries over, so that a second lone event in a window need not wait.
     const earned = RELEASES_PER_WINDOW + (last === undefined || last.releases > 0 ? 1 : 0);
+    const holdEnd = isBurst ? quietEnd : now + userEventHoldMs;
     const burst: Burst = {
       periodEnd: open?.periodEnd ?? now + periodMs,
       quietEnd,
       newest: isSuperseded ? open.newest : time,
       payload,
-      releaseAt: isLikeSerf ? NEVER : isBurst ? quietEnd : now + userEventHoldMs,
+      releaseAt: isLikeSerf ? NEVER : holdEnd,
       window: this.#windowStart,
       releases: last?.window === this.#windowStart ? last.releases : earned,
     };

@@ -128,5 +128,6 @@ function joined(associated: AssociatedData): Uint8Array | undefined {
 }
 
 function gcmName(key: Uint8Array): 'aes-128-gcm' | 'aes-192-gcm' | 'aes-256-gcm' {
+  // biome-ignore lint/style/noNestedTernary: on the packet path; maps a key length to a cipher
   return key.length === 16 ? 'aes-128-gcm' : key.length === 24 ? 'aes-192-gcm' : 'aes-256-gcm';
 }

@@ -175,9 +175,11 @@ export class Writer {
 }
 
 function positiveSize(value: number): number {
+  // biome-ignore lint/style/noNestedTernary: on the packet path; maps a range to a size
   return value <= 0xff ? 1 : value <= 0xffff ? 2 : value < WORD ? 4 : 8;
 }
 
 function negativeSize(value: number): number {
+  // biome-ignore lint/style/noNestedTernary: on the packet path; maps a range to a size
   return value >= -0x80 ? 1 : value >= -0x8000 ? 2 : value >= -0x8000_0000 ? 4 : 8;
 }

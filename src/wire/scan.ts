@@ -141,6 +141,7 @@ function byHead(sizes: Readonly<Record<number, readonly number[]>>): Uint8Array 
  */
 function valuesEach(head: number): number {
   if (head >= 0x80 && head <= 0x9f) return head < 0x90 ? 2 : 1;
+  // biome-ignore lint/style/noNestedTernary: on the packet path; maps a type byte to a count
   return head < 0xdc || head > 0xdf ? 0 : head < 0xde ? 1 : 2;
 }
 

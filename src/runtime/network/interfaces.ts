@@ -51,6 +51,12 @@ function isWithin(blocks: readonly string[], ip: string): boolean {
   return list.check(ip, kindOf(ip));
 }
 
+/** Ranks the default interface first, and the host's own bridges last. */
+function interfaceRank(name: string, defaultInterface: string | undefined): number {
+  if (name === defaultInterface) return 0;
+  return OWN_BRIDGE.test(name) ? 2 : 1;
+}
+
 /**
  * Chooses the private address to advertise, if there is one. As in Serf, addresses are ranked by three criteria, in
  * this order. First, an address on the interface of the default route is preferred. Second, IPv4 is preferred, or IPv6
@@ -62,7 +68,7 @@ export function chooseAddress(
   prefer: 4 | 6,
 ): string | undefined {
   const rank = ({ name, ip, prefix }: InterfaceAddress): number[] => [
-    name === defaultInterface ? 0 : OWN_BRIDGE.test(name) ? 2 : 1,
+    interfaceRank(name, defaultInterface),
     ip.includes(':') === (prefer === 6) ? 0 : 1,
     prefix,
   ];

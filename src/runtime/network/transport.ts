@@ -64,5 +64,6 @@ export function datagramFailure(code: string): DatagramFailure {
 export function streamFailure(code: string, wasOpen: boolean): StreamFailure {
   if (wasOpen) return 'reset';
   if (NOTHING_FREE.has(code)) return 'local';
-  return code === 'ECONNREFUSED' ? 'refused' : code === 'ECONNRESET' ? 'reset' : 'unreachable';
+  if (code === 'ECONNREFUSED') return 'refused';
+  return code === 'ECONNRESET' ? 'reset' : 'unreachable';
 }

@@ -77,7 +77,9 @@ export class Departures {
 
   /** Records a leave intent. Returns true if the intent has a kind and is newer than the member's recorded leave. */
   record(now: Millis, { node, ltime, prune, isGone, willReturn }: LeaveIntent): boolean {
-    const kind = prune || isGone ? 'gone' : willReturn ? 'stopped' : undefined;
+    let kind: Departure | undefined;
+    if (prune || isGone) kind = 'gone';
+    else if (willReturn) kind = 'stopped';
     return (
       this.#put(node, { kind, willReturn: willReturn === true && !prune, isPruned: prune, ltime, at: now }) &&
       kind !== undefined

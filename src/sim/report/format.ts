@@ -47,11 +47,15 @@ export function conditionsText(conditions: Partial<NetworkConditions>): string {
   const parts = Object.entries(CONDITION_LABELS).flatMap(([key, [word, kind]]) => {
     const value = conditions[key as keyof NetworkConditions];
     if (value === undefined || !Number.isFinite(value)) return [];
-    return [
-      `${word} ${kind === 'share' ? percent(value) : kind === 'time' ? formatDuration(value) : `${value} B`}`,
-    ];
+    return [`${word} ${conditionValueText(value, kind)}`];
   });
   return parts.length === 0 ? 'calm' : parts.join(', ');
+}
+
+function conditionValueText(value: number, kind: 'time' | 'share' | 'bytes'): string {
+  if (kind === 'share') return percent(value);
+  if (kind === 'time') return formatDuration(value);
+  return `${value} B`;
 }
 
 /** The label and unit of each network condition. */
@@ -102,5 +106,6 @@ export function perSecond(value: number): string {
 function threeDigits(value: number): string {
   if (value === 0) return '0';
   if (value >= 100) return value.toFixed(0);
-  return value >= 10 ? value.toFixed(1) : value >= 0.01 ? value.toFixed(2) : value.toFixed(4);
+  if (value >= 10) return value.toFixed(1);
+  return value >= 0.01 ? value.toFixed(2) : value.toFixed(4);
 }

@@ -95,6 +95,11 @@ function table(
   ].join('\n');
 }
 
+function convergenceText(step: Results['steps'][number]): string {
+  if (!step.asks_agreement) return '';
+  return step.agreed_ms === null ? 'never' : seconds(step.agreed_ms);
+}
+
 function steps({ steps: list }: Results): string {
   return table(
     'Steps',
@@ -103,7 +108,7 @@ function steps({ steps: list }: Results): string {
       step.text,
       seconds(step.at_ms),
       step.until_ms === step.at_ms ? '' : seconds(step.until_ms),
-      step.asks_agreement ? (step.agreed_ms === null ? 'never' : seconds(step.agreed_ms)) : '',
+      convergenceText(step),
     ]),
   );
 }

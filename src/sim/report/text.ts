@@ -63,6 +63,11 @@ function wrapped(text: string): string[] {
   return wrapWords(text.split(' '), WIDTH - 2, (word) => word.length);
 }
 
+function convergenceText(step: Results['steps'][number]): string {
+  if (step.agreed_ms !== null) return after(step.agreed_ms);
+  return step.asks_agreement ? 'never' : '';
+}
+
 function stepLines({ steps }: Results, paint: TextPaint): string[] {
   if (steps.length === 0) return [];
   const shown = steps.slice(0, STEPS_SHOWN);
@@ -71,7 +76,7 @@ function stepLines({ steps }: Results, paint: TextPaint): string[] {
     row(paint.bold('Steps'), 'Steps'.length, ['converged']),
     ...shown.map((step) => {
       const at = seconds(step.at_ms).padStart(11);
-      const agreed = step.agreed_ms === null ? (step.asks_agreement ? 'never' : '') : after(step.agreed_ms);
+      const agreed = convergenceText(step);
       const text = `${at}  ${step.text}`;
       return text.length + agreed.length + 1 <= WIDTH
         ? (text + agreed.padStart(WIDTH - text.length)).trimEnd()

@@ -136,6 +136,7 @@ function takeInteger(message: Uint8Array): number {
     at += 1;
     return head;
   }
+  // biome-ignore lint/style/noNestedTernary: on the packet path; maps a type byte to a size
   const size = head === 0xcc ? 1 : head === 0xcd ? 2 : head === 0xce ? 4 : 0;
   if (size === 0 || at + size >= message.length) return -1;
   let value = 0;

@@ -227,7 +227,8 @@ export class Prober {
     this.#finish(now, probe);
     this.detours.delete(name);
     const { asked, nacks: unreached, sendFailed, stream, streamRefused, incarnation } = probe;
-    const tcp = stream === undefined ? undefined : streamRefused ? 'refused' : 'silent';
+    const streamResult = streamRefused ? 'refused' : 'silent';
+    const tcp = stream === undefined ? undefined : streamResult;
     const unanswered = { sent: !sendFailed, asked, unreached, tcp } as const;
     this.#parts.membership.suspect(now, { name, incarnation, from: config.name, unanswered });
     this.#parts.failed(now, name);

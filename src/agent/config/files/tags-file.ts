@@ -1,4 +1,5 @@
 import { CodedError, messageOf } from '../../../base/errors.ts';
+import { compareText } from '../../../base/text.ts';
 import { decodeText } from '../../../system/files/decode-text.ts';
 import { readFile, replaceFile } from '../../../system/files/files.ts';
 import { fileErrorText } from '../read/file.ts';
@@ -42,7 +43,7 @@ export async function writeTagsFile(
   tags: ReadonlyMap<string, string>,
   signal?: AbortSignal,
 ): Promise<void> {
-  const sorted = [...tags].sort(([a], [b]) => (a < b ? -1 : a > b ? 1 : 0));
+  const sorted = [...tags].sort(([a], [b]) => compareText(a, b));
   try {
     await replaceFile(path, JSON.stringify(Object.fromEntries(sorted), null, 2), undefined, signal);
   } catch (error) {

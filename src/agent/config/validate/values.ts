@@ -71,6 +71,11 @@ const NOT_NEGATIVE: readonly ConfigKey[] = [
  */
 const MAX_VALUES: Readonly<Partial<Record<ConfigKey, number>>> = { history_size: 100_000, event_hold: 1_000 };
 
+function lowestValue(key: ConfigKey): number {
+  if (POSITIVE.includes(key)) return Number.MIN_VALUE;
+  return NOT_NEGATIVE.includes(key) ? 0 : -Infinity;
+}
+
 /**
  * Rejects a number that is out of range for its key.
  *
@@ -78,7 +83,7 @@ const MAX_VALUES: Readonly<Partial<Record<ConfigKey, number>>> = { history_size:
  */
 export function badNumber(key: ConfigKey, { values, origins }: MergedConfig<ConfigValues>): undefined {
   const value = values[key];
-  const lowest = POSITIVE.includes(key) ? Number.MIN_VALUE : NOT_NEGATIVE.includes(key) ? 0 : -Infinity;
+  const lowest = lowestValue(key);
   const highest = MAX_VALUES[key] ?? Number.POSITIVE_INFINITY;
   if (typeof value !== 'number' || (value >= lowest && value <= highest)) return undefined;
   const at = origins.get(key)?.at(-1)?.at ?? '';

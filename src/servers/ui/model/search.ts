@@ -34,7 +34,8 @@ export function finder(text: string): (member: MemberRecord) => boolean {
 
 /** True if the member has the tag with this value. The agent version can be searched like a tag. */
 function isTagged({ tags, agent }: MemberRecord, key: string, value: string): boolean {
-  const tag = Object.hasOwn(tags, key) ? tags[key] : key === 'agent' ? agent : undefined;
+  const impliedTag = key === 'agent' ? agent : undefined;
+  const tag = Object.hasOwn(tags, key) ? tags[key] : impliedTag;
   return tag !== undefined && unquoted(tag) === value;
 }
 

@@ -8,6 +8,10 @@ import { ThemeButton } from './theme.tsx';
 /** A headline with more characters than this uses a smaller font, to leave room for the lists. */
 const LONG = 160;
 
+function noDataText(): string {
+  return link.value.state === 'starting' ? 'Connecting to the agent…' : 'No data yet.';
+}
+
 export function Headline(): JSX.Element {
   const { problem, rest } = headlineOf(
     members.value,
@@ -30,7 +34,7 @@ export function Headline(): JSX.Element {
       <h1 class={`${problem ?? ''}${rest}`.length > LONG ? 'long' : undefined} data-stale={isStale}>
         <span role="status">
           {isKnown && problem !== undefined && <strong>{problem} </strong>}
-          {isKnown ? rest : link.value.state === 'starting' ? 'Connecting to the agent…' : 'No data yet.'}
+          {isKnown ? rest : noDataText()}
         </span>
       </h1>
       <p class="seen">

@@ -122,11 +122,18 @@ function SiteView({ site }: { site: Site }): JSX.Element {
  * members that have left are drawn as rings.
  */
 function pathOf(status: string, dots: readonly Dot[], radius: number): string {
+  const shape = shapeOf(status, radius);
+  return dots.map(({ x, y }) => `M${x.toFixed(1)} ${y.toFixed(1)}${shape}`).join('');
+}
+
+/** Returns the path commands that draw a cross, a ring or a dot around the current point. */
+function shapeOf(status: string, radius: number): string {
   const r = Math.max(2, radius * 0.8);
   const cross = `m${-r} ${-r}l${2 * r} ${2 * r}m0 ${-2 * r}l${-2 * r} ${2 * r}`;
   const ring = `m${-r} 0a${r} ${r} 0 1 0 ${2 * r} 0a${r} ${r} 0 1 0 ${-2 * r} 0`;
-  const shape = status === 'failed' ? cross : status === 'left' || status === 'leaving' ? ring : 'h0';
-  return dots.map(({ x, y }) => `M${x.toFixed(1)} ${y.toFixed(1)}${shape}`).join('');
+  if (status === 'failed') return cross;
+  if (status === 'left' || status === 'leaving') return ring;
+  return 'h0';
 }
 
 function nearest(dots: readonly Dot[], x: number, y: number): Dot | undefined {
