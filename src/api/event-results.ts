@@ -107,7 +107,7 @@ export function mayHaveReachedNobody(members: readonly EventOutcome[]): boolean 
   return (
     members.some(({ ephemeral }) => ephemeral) &&
     successes.length === 1 &&
-    successes.every(({ handlers }) => handlers.length > 0 && handlers.every((one) => one.unfiltered))
+    successes.every(({ handlers }) => handlers.length > 0 && handlers.every((handler) => handler.unfiltered))
   );
 }
 

@@ -136,7 +136,7 @@ export function redactRenderers(renderers: readonly RendererRecord[]): readonly 
       state,
       target,
       members,
-      left_out: leftOut.map((one) => ({ name: one.name, why: withoutOutput(one.why, REJECTED) })),
+      left_out: leftOut.map((entry) => ({ name: entry.name, why: withoutOutput(entry.why, REJECTED) })),
       holds: holds.map(({ text }) => text),
       ...(heldMs !== undefined && { held_ms: heldMs }),
       runs: (counters['acted'] ?? 0) + (counters['failed'] ?? 0),

@@ -66,7 +66,7 @@ export const or = <T, const F>(value: Schema<T>, fallback: F): Schema<T | F> =>
 export const validItems = <T>(item: Schema<T>): Schema<readonly T[]> =>
   v.pipe(
     v.array(toValibot(or(item, undefined))),
-    v.filterItems((one) => one !== undefined),
+    v.filterItems((element) => element !== undefined),
   );
 
 /** Returns a type guard, for callers that keep the fields that the schema does not know. */

@@ -118,7 +118,7 @@ export class UserEventWindows {
       this.#buffering.set(event.name, burst);
     }
     this.#updateDeadline();
-    return discarded.filter((one) => !equalBytes(one.payload ?? NO_BYTES, payload)).length;
+    return discarded.filter((superseded) => !equalBytes(superseded.payload ?? NO_BYTES, payload)).length;
   }
 
   /** Removes and returns the events that are due at `now` and all older ones, ordered by Lamport time. */
@@ -153,9 +153,9 @@ export class UserEventWindows {
     if (burst === undefined || now < burst.quietEnd || userEventHoldMs >= userQuiescentPeriodMs) return [];
     const time = this.#buffered.timeOf(name);
     const names = [...this.#buffering.keys()].filter(
-      (one) => one === name || this.#buffered.timeOf(one) < time,
+      (bufferedName) => bufferedName === name || this.#buffered.timeOf(bufferedName) < time,
     );
-    return names.flatMap((one) => this.#release(one)).sort(compareEvents);
+    return names.flatMap((dueName) => this.#release(dueName)).sort(compareEvents);
   }
 
   /** Removes and returns all buffered events, ordered by Lamport time. */

@@ -16,7 +16,7 @@ export function text(what: string, value: string): string {
 
 /** @throws CodedError `ERR_ARGUMENT` if `value` is not an array of strings */
 export function texts(what: string, value: readonly string[]): readonly string[] {
-  const fits = Array.isArray(value) && value.every((one) => typeof one === 'string');
+  const fits = Array.isArray(value) && value.every((item) => typeof item === 'string');
   return fits ? value : refuse(what, 'an array of strings', value);
 }
 
@@ -31,7 +31,7 @@ export function bytes(what: string, value: Uint8Array): Uint8Array {
 export function tags(what: string, value: ReadonlyMap<string, string>): ReadonlyMap<string, string> {
   const fits =
     value instanceof Map &&
-    [...value].every(([tag, one]) => typeof tag === 'string' && typeof one === 'string');
+    [...value].every(([tag, tagValue]) => typeof tag === 'string' && typeof tagValue === 'string');
   return fits
     ? value
     : refuse(what, 'a Map of strings (convert an object with new Map(Object.entries(tags)))', value);

@@ -123,7 +123,7 @@ const OPTIONS = Object.keys({
 /** An unknown option is not an error, because callers may pass an object that also has fields of their own. */
 export function warnOfUnknownOptions(options: ClusterOptions): void {
   if (typeof options !== 'object' || options === null) return;
-  for (const key of Object.keys(options).filter((one) => !OPTIONS.includes(one))) {
+  for (const key of Object.keys(options).filter((given) => !OPTIONS.includes(given))) {
     const guess = nearest(key, OPTIONS) ?? (/key|encrypt/i.test(key) ? 'keys' : undefined);
     const effect = guess === 'keys' && !options.keys?.length ? ', so gossip is not encrypted' : '';
     const fix = guess === undefined ? 'remove it' : `did you mean '${guess}'?`;

@@ -71,14 +71,16 @@ export class Absences {
     if (instance.source === 'role' && member.tags.get('role') !== entry.tags.get('role')) return false;
     const isOffered = services
       .instancesOf(member)
-      .some((one) => one.id === instance.id && one.name === instance.name);
+      .some((offered) => offered.id === instance.id && offered.name === instance.name);
     return !isOffered && !services.pending().includes(member.name);
   }
 
   #isGone({ node, place }: Host): boolean {
     if (this.#removed.has(node)) return true;
     this.#owners ??= new Map(
-      this.#facts.members.filter(({ status }) => status === 'alive').map((one) => [placeOf(one), one.name]),
+      this.#facts.members
+        .filter(({ status }) => status === 'alive')
+        .map((member) => [placeOf(member), member.name]),
     );
     return this.#facts.departureOf?.(node) === 'gone' || (this.#owners.get(place) ?? node) !== node;
   }

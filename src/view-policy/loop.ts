@@ -211,7 +211,7 @@ export class SchedulerLoop {
   /** Logs each of the view's warnings once, when the warning first appears. */
   #logWarnings(): void {
     const { warnings = [] } = this.scheduler.status.view;
-    for (const text of warnings.filter((one) => !this.#loggedWarnings.has(one))) {
+    for (const text of warnings.filter((warning) => !this.#loggedWarnings.has(warning))) {
       this.#context.log('WARN', `${this.#governed.kind} '${this.#governed.options().name}': ${text}`);
     }
     this.#loggedWarnings = new Set(warnings);

@@ -44,7 +44,9 @@ export class Presence {
       this.#present.set(entry.name, known?.entry === entry ? known : { entry, from: known?.from ?? from });
     }
     const ended = [...before.values()].filter(({ entry }) => !this.#present.has(entry.name));
-    this.#ended = [...this.#ended, ...ended.map((one) => spanOf(one, from, now))].slice(-MAX_ENDED_SPANS);
+    this.#ended = [...this.#ended, ...ended.map((present) => spanOf(present, from, now))].slice(
+      -MAX_ENDED_SPANS,
+    );
     return ended.map(({ entry }) => entry);
   }
 
@@ -83,7 +85,7 @@ export class Presence {
   saved(now: Millis): readonly Span[] {
     return [
       ...this.#ended.map((span) => ({ ...span, endedAt: span.endedAt - now })),
-      ...[...this.#present.values()].map((one) => spanOf(one, this.#observation + 1, 0)),
+      ...[...this.#present.values()].map((present) => spanOf(present, this.#observation + 1, 0)),
     ];
   }
 }

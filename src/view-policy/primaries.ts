@@ -19,7 +19,9 @@ export function absentPrimaries(
     const instances = reported.filter(({ name }) => name === entry.instance?.name);
     const own = instances.find(({ node, id }) => node === nodeOf(entry) && id === entry.instance?.id);
     // An absent member that was healthy is neither a standby nor a successor.
-    const standbys = instances.filter((one) => one !== own && (!one.healthy || alive.has(one.node)));
+    const standbys = instances.filter(
+      (instance) => instance !== own && (!instance.healthy || alive.has(instance.node)),
+    );
     if (standbys.length === 0 || standbys.some(({ healthy }) => healthy)) continue;
     if (own === undefined || (own.healthy && !alive.has(own.node))) absent.add(entry.name);
   }

@@ -56,17 +56,17 @@ export class ReachabilitySweep {
     for (const name of names) {
       if (!this.#targets.has(name)) this.#targets.set(name, { missed: 0 });
     }
-    const absent = [...this.#targets].flatMap(([name, one]) => (isAbsent(one) ? [name] : []));
+    const absent = [...this.#targets].flatMap(([name, target]) => (isAbsent(target) ? [name] : []));
     const others = order.slice(MAX_PINGED_MEMBERS);
     const presumedAbsent = others.slice(
       0,
       Math.round((others.length * absent.length) / Math.max(1, names.size)),
     );
     this.#absent = new Set([...absent, ...presumedAbsent]);
-    for (const [name, one] of this.#targets) {
-      one.missed += 1;
+    for (const [name, target] of this.#targets) {
+      target.missed += 1;
       this.#ping(name, () => {
-        one.missed = 0;
+        target.missed = 0;
       });
     }
     return this.#absent;

@@ -85,9 +85,9 @@ export class SamplePings {
   #startRound(now: Millis): void {
     this.#roundEndsAt = now + PING_INTERVAL_MS;
     this.#pingsInRound = 0;
-    for (const one of this.#unanswered.values()) {
-      if (one.isPinged) one.missed += 1;
-      one.isPinged = false;
+    for (const target of this.#unanswered.values()) {
+      if (target.isPinged) target.missed += 1;
+      target.isPinged = false;
     }
   }
 }

@@ -328,7 +328,7 @@ function contextOf(
   const me = facts.members.find(({ name }) => name === self);
   const own = me && fingerprint({ ...(filter.provides ? withoutServicesTag(me) : me), status: 'alive' });
   const shown = readsDrained
-    ? drained.map((one) => fingerprint(one) + JSON.stringify(one.instance ?? ''))
+    ? drained.map((entry) => fingerprint(entry) + JSON.stringify(entry.instance ?? ''))
     : [];
   return [own, ...placeholders.map(serviceOf).sort(), ...shown].join(' ');
 }

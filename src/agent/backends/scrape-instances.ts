@@ -26,7 +26,9 @@ export function scrapeInstances(host: FeatureHost<ClusterFactsConfig>): HttpBack
     if (member.status === 'alive' || member.status === 'failed') return services.instancesOf(member);
     return services
       .instancesOf({ ...member, status: 'alive' })
-      .map((one) => (one.status === 'maintenance' ? one : { ...one, status: 'failed', healthy: false }));
+      .map((instance) =>
+        instance.status === 'maintenance' ? instance : { ...instance, status: 'failed', healthy: false },
+      );
   };
   return () => (isReady() ? membersWithAbsent(cluster).flatMap(instancesOf) : undefined);
 }

@@ -63,7 +63,7 @@ export async function readConfiguration(
           ? undefined
           : { ...checked.config, ...(route && { route }), ...(hasOthersFlag && { hasOthersFlag }) },
       faults: refusals.flatMap(({ faults }) =>
-        faults.map((one) => ({ ...one, text: maskedMessage(one.text) })),
+        faults.map((fault) => ({ ...fault, text: maskedMessage(fault.text) })),
       ),
       error: refusals[0] && maskedError(refusals[0].error),
       notes: [...sourceNotes, ...files.flatMap(({ warning }) => warning ?? []), ...checked.notes],

@@ -38,7 +38,7 @@ export async function inspectSources(
   const { config, files } = read;
   const startNotes: string[] = [];
   const found = [...read.faults, ...(config === undefined ? [] : startDiagnostics(config, startNotes))];
-  const diagnostics = found.filter((one) => !isSuppliedByUnit(one));
+  const diagnostics = found.filter((diagnostic) => !isSuppliedByUnit(diagnostic));
   const isAgentUser = !files.some(({ path }) => isServiceFile(path));
   const notes = [
     ...read.notes,

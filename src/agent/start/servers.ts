@@ -35,7 +35,7 @@ export async function startServers(
       ...features.dns.counters(),
       ...features.consul.counters(),
       ...features.clusterSettings.counters(),
-      ...servers.flatMap((one) => [...one.counters]),
+      ...servers.flatMap((started) => [...started.counters]),
     ]);
   const backend = agentBackend({ ...host, features, counters, onLeft: () => end(0) });
   const mdns = await startMdns(host, (found, replay) => backend.join(found, replay, false));

@@ -124,7 +124,7 @@ export class PeerFile implements PeerStore {
     if (this.#hasLostPeers) this.#saveSoon();
     const before = this.#store.initial?.keyDigests ?? this.#keyDigests;
     const isRekeyed =
-      before.length + keys.length > 0 && !before.some((one) => this.#keyDigests.includes(one));
+      before.length + keys.length > 0 && !before.some((digest) => this.#keyDigests.includes(digest));
     this.#roster = roster && { ...roster, ...(isRekeyed && { isRekeyed }) };
     this.roster = this.#roster && readRoster(this.#roster, host.clock.wall());
   }
@@ -248,10 +248,10 @@ export function rosterJson({ members, departures, isRekeyed }: SavedRoster, at: 
       vsn: encodeBase64(vsn),
       ...(absentMs !== undefined && { absentMs: Math.round(absentMs) }),
     })),
-    departures: departures.map((one) => ({
-      ...one,
-      ltime: String(one.ltime),
-      willReturn: one.willReturn === true,
+    departures: departures.map((departure) => ({
+      ...departure,
+      ltime: String(departure.ltime),
+      willReturn: departure.willReturn === true,
     })),
   };
 }
@@ -271,10 +271,10 @@ export function readRoster({ at, members, departures, isRekeyed }: RosterJson, n
       })),
     departures: departures
       .filter(({ ltime }) => /^\d{1,19}$/.test(ltime))
-      .map((one) => ({
-        ...one,
-        ltime: lamportTime(BigInt(one.ltime)),
-        ageSeconds: one.ageSeconds + Math.floor(downMs / 1000),
+      .map((departure) => ({
+        ...departure,
+        ltime: lamportTime(BigInt(departure.ltime)),
+        ageSeconds: departure.ageSeconds + Math.floor(downMs / 1000),
       })),
   };
 }

@@ -21,7 +21,7 @@ export class ServiceUnit implements Feature {
   /** Call this method before systemd is told that the agent is ready, because `systemctl reload` reads the record. */
   async publish(env: Environment, listeners: readonly RpcAddress[], rpcAuth: string): Promise<void> {
     const { RUNTIME_DIRECTORY: directory, INVOCATION_ID: invocation = '' } = env;
-    const address = listeners.find((one) => 'path' in one) ?? listeners[0];
+    const address = listeners.find((listener) => 'path' in listener) ?? listeners[0];
     if (directory === undefined || address === undefined) return;
     const earlier = readServiceRecord(directory);
     if (earlier?.invocation === invocation) this.#dropIns = earlier.dropIns;

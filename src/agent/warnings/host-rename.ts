@@ -39,7 +39,8 @@ export function renameFeature(
       return [hostPort({ ip, port }), ...(port === self.port ? [ip] : [])];
     });
     return (
-      discover !== '' || [...start_join, ...retry_join, ...anchors].some((one) => !useless.includes(one))
+      discover !== '' ||
+      [...start_join, ...retry_join, ...anchors].some((address) => !useless.includes(address))
     );
   };
   const problems = (): readonly HealthProblem[] => {

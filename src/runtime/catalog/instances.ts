@@ -72,8 +72,8 @@ export function buildInstances(member: MemberInfo, statement: Statement): readon
     };
   };
   const { definitions, health, neverPassed = '' } = statement;
-  const instances = definitions.map((one, index) =>
-    instance(one, 'service', healthAt(health, index), hasNeverPassedAt(neverPassed, index)),
+  const instances = definitions.map((definition, index) =>
+    instance(definition, 'service', healthAt(health, index), hasNeverPassedAt(neverPassed, index)),
   );
   const role = roleDefinition(member, definitions);
   if (role === undefined) return instances;

@@ -49,7 +49,9 @@ export function neverPassedField(
   { definitions }: ServiceDocument,
   services: readonly LocalService[],
 ): string {
-  const ids = new Set(services.filter((one) => one.hasNeverPassed).map(({ definition }) => definition.id));
+  const ids = new Set(
+    services.filter((service) => service.hasNeverPassed).map(({ definition }) => definition.id),
+  );
   let field = '';
   for (let at = 0; at < definitions.length; at += FLAGS_PER_CHAR) {
     const group = definitions.slice(at, at + FLAGS_PER_CHAR);

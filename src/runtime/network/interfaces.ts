@@ -80,7 +80,8 @@ export function chooseAddress(
 export function routableAmong(addresses: readonly InterfaceAddress[]): readonly InterfaceAddress[] {
   return preferStable(
     addresses.filter(
-      (one) => !LOOPBACK_OR_LINK_LOCAL.test(one.ip) && containerBridgeOf(one.ip, [one]) === undefined,
+      (address) =>
+        !LOOPBACK_OR_LINK_LOCAL.test(address.ip) && containerBridgeOf(address.ip, [address]) === undefined,
     ),
   );
 }
@@ -91,7 +92,7 @@ function preferStable(addresses: readonly InterfaceAddress[]): InterfaceAddress[
     ({ ip, isTemporary }) => !isTemporary && ip.includes(':') && !LOOPBACK_OR_LINK_LOCAL.test(ip),
   );
   return addresses.filter(
-    ({ name, isTemporary }) => !isTemporary || !stable.some((one) => one.name === name),
+    ({ name, isTemporary }) => !isTemporary || !stable.some((address) => address.name === name),
   );
 }
 
@@ -155,7 +156,7 @@ export function hostAddresses(): readonly InterfaceAddress[] {
   // The fifth column holds the flags, whose lowest bit is IFA_F_TEMPORARY.
   const found = readNetTable('if_inet6')?.match(/^\w{32}(?=(?: \w+){3} \w*[13579bdf] )/gm) ?? [];
   const temporary = new Set(found.map((hex) => ipText(Buffer.from(hex, 'hex'))));
-  return all.map((one) => (temporary.has(one.ip) ? { ...one, isTemporary: true } : one));
+  return all.map((address) => (temporary.has(address.ip) ? { ...address, isTemporary: true } : address));
 }
 
 /**

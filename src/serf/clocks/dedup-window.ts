@@ -86,7 +86,8 @@ export class DedupWindow<T extends Timed> {
     const [first] = this.#stretches;
     if (first === undefined || isNear(first.latest, ltime)) return first;
     const found = this.#stretches.find(({ latest }) => isNear(latest, ltime));
-    if (found !== undefined) this.#stretches = [found, ...this.#stretches.filter((one) => one !== found)];
+    if (found !== undefined)
+      this.#stretches = [found, ...this.#stretches.filter((stretch) => stretch !== found)];
     return found;
   }
 

@@ -60,7 +60,7 @@ const MIN_MARK_LETTERS = 5;
  */
 export function lineChart(chart: LineChart): string {
   const { width = 720, height = 400, series, marks = [] } = chart;
-  const points = series.flatMap((one) => one.points);
+  const points = series.flatMap((plotted) => plotted.points);
   const x = scaleOf(
     chart.x,
     points.map(([value]) => value),
@@ -81,9 +81,9 @@ export function lineChart(chart: LineChart): string {
     ...(chart.subtitle === undefined ? [] : [text(20, 48, 'note', chart.subtitle)]),
     `<g transform="translate(20 ${above - legend.height})">${legend.body}</g>`,
     ...frame(plot, chart),
-    ...marks.map((one) => mark(plot, one)),
+    ...marks.map((marker) => mark(plot, marker)),
     ...markLabels(plot, marks),
-    ...series.map((one, i) => curve(plot, one, colorOf(one, i))),
+    ...series.map((plotted, i) => curve(plot, plotted, colorOf(plotted, i))),
     '</svg>',
     '',
   ].join('\n');
@@ -168,17 +168,17 @@ function legendOf(
   const parts: string[] = [];
   let at = 0;
   let line = 0;
-  series.forEach((one, i) => {
-    const wide = 34 + one.label.length * LETTER + 18;
+  series.forEach((plotted, i) => {
+    const wide = 34 + plotted.label.length * LETTER + 18;
     if (at > 0 && at + wide > width - 40) {
       at = 0;
       line += 1;
     }
     const y = line * LEGEND_LINE + 6;
-    const dot = one.style === 'dots' ? `<circle cx="${pixel(at + 13)}" cy="${y}" r="3.5"/>` : '';
-    const className = `curve c${colorOf(one, i)}${one.style === 'dashed' ? ' dashed' : ''}`;
+    const dot = plotted.style === 'dots' ? `<circle cx="${pixel(at + 13)}" cy="${y}" r="3.5"/>` : '';
+    const className = `curve c${colorOf(plotted, i)}${plotted.style === 'dashed' ? ' dashed' : ''}`;
     parts.push(`<g class="${className}"><path d="M${pixel(at)} ${y}h26"/>${dot}</g>`);
-    parts.push(text(pixel(at + 34), y + 4, 'key', one.label));
+    parts.push(text(pixel(at + 34), y + 4, 'key', plotted.label));
     at += wide;
   });
   return { body: parts.join(''), height: series.length === 0 ? 0 : (line + 1) * LEGEND_LINE + 8 };

@@ -118,8 +118,8 @@ function eventResults({ observer, cluster }: Simulation) {
   const nodes = cluster.nodes;
   const reach = sent.map(({ audience, reached }) => {
     const there = [...audience].filter(([node, life]) => {
-      const one = nodes[node];
-      return one?.isRunning === true && one.startCount === life;
+      const simNode = nodes[node];
+      return simNode?.isRunning === true && simNode.startCount === life;
     });
     return { of: there.length, got: there.filter(([node]) => reached.has(node)).length };
   });

@@ -71,7 +71,7 @@ export class StepRunner implements Watcher {
       if (!node.isRunning || node.startCount !== lives || node.isPaused) return;
       const [other] = this.#pick(
         { type: 'count', count: 1 },
-        this.#up().filter((one) => one !== node),
+        this.#up().filter((peer) => peer !== node),
       );
       if (other !== undefined) this.#joins.set(node.join([other]), node);
     });
@@ -141,7 +141,7 @@ export class StepRunner implements Watcher {
     node.boot();
     const [other] = this.#pick(
       { type: 'count', count: 1 },
-      this.#up().filter((one) => one !== node),
+      this.#up().filter((peer) => peer !== node),
     );
     if (other !== undefined) this.#joins.set(node.join([other]), node);
   }

@@ -59,7 +59,10 @@ const MOUNT_LINE = new RegExp(String.raw`^\d+ \d+ (\S+) ${MOUNT_PATH} ${MOUNT_PA
 
 /** Names a file as `mountinfo` names the source of a mount: by its device, and its path inside that file system. */
 function sourceOf(path: string, mounts: string): string | undefined {
-  const escaped = path.replace(/[ \t\n\\]/g, (one) => `\\${one.charCodeAt(0).toString(8).padStart(3, '0')}`);
+  const escaped = path.replace(
+    /[ \t\n\\]/g,
+    (character) => `\\${character.charCodeAt(0).toString(8).padStart(3, '0')}`,
+  );
   const holder = [...mounts.matchAll(MOUNT_LINE)]
     .map(([, device, root, at = '']) => ({ device, root, at }))
     .filter(({ at }) => escaped.startsWith(`${at}/`))

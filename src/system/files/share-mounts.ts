@@ -82,7 +82,7 @@ export function filesOnShares(files: readonly string[], directory?: string): rea
   const below = (base: string, path: string): string => (isAbsolute(path) ? path : `${base}/${path}`);
   const cwd = tryOr(() => process.cwd(), '');
   const base = directory === undefined ? [] : [below(cwd, directory)];
-  return [...base, ...files.map((file) => below(base[0] ?? cwd, file))].filter((one) =>
-    isOnShare(one, shares),
+  return [...base, ...files.map((file) => below(base[0] ?? cwd, file))].filter((path) =>
+    isOnShare(path, shares),
   );
 }

@@ -96,7 +96,7 @@ export function groupsOfDescendants(pid: number): readonly number[] {
     }
   }
   // Without the filter, group 0 would mean the agent's own group, and group 1 every process.
-  return [...family].map((one) => statusOf(one)?.group ?? 0).filter((group) => group > 1);
+  return [...family].map((relative) => statusOf(relative)?.group ?? 0).filter((group) => group > 1);
 }
 
 export interface ProcessSet {

@@ -38,7 +38,9 @@ export function agentsAmong(processes: readonly ProcessEntry[], directory: strin
     return run >= 1 && readsDirectory(words.slice(run + 1), own, directory);
   });
   const isSame = (a: ProcessEntry, b: ProcessEntry): boolean => a.words.join('\0') === b.words.join('\0');
-  const agents = named.filter((one) => !named.some((up) => up.pid === one.parent && isSame(up, one)));
+  const agents = named.filter(
+    (candidate) => !named.some((up) => up.pid === candidate.parent && isSame(up, candidate)),
+  );
   return agents.filter(({ pid }) => !agents.some(({ parent }) => parent === pid));
 }
 

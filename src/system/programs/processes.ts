@@ -100,7 +100,7 @@ export function ancestorVariable(name: string): string | undefined {
   let pid = process.ppid;
   for (let depth = 0; depth < MAX_ANCESTORS && pid > 1; depth += 1) {
     const entries = readOrEmpty(`/proc/${pid}/environ`).split('\0');
-    const entry = entries.find((one) => one.startsWith(`${name}=`));
+    const entry = entries.find((variable) => variable.startsWith(`${name}=`));
     if (entry !== undefined) return entry.slice(name.length + 1);
     pid = statusOf(pid)?.parent ?? 0;
   }

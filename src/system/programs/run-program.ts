@@ -83,7 +83,8 @@ function start(
       detached: true,
     });
     const exited = exitOf(child, (error) => notStarted(program, env['PATH'], error));
-    const outputs = pipes?.map(outputStream) ?? [child.stdout, child.stderr].flatMap((one) => one ?? []);
+    const outputs =
+      pipes?.map(outputStream) ?? [child.stdout, child.stderr].flatMap((stream) => stream ?? []);
     return { exited, group: child.pid, outputs, pipes: [], input: undefined };
   } catch (error) {
     for (const { reader } of pipes ?? []) closeSync(reader);

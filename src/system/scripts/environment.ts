@@ -114,8 +114,8 @@ function tagVariable(tag: string): string {
   let out = '';
   for (const point of tag) {
     const upper = point.toUpperCase();
-    const one = [...upper].length === 1 ? upper : point;
-    out += /^[A-Z0-9_]$/.test(one) ? one : '_';
+    const character = [...upper].length === 1 ? upper : point;
+    out += /^[A-Z0-9_]$/.test(character) ? character : '_';
   }
   return out;
 }

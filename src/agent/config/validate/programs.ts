@@ -22,8 +22,8 @@ export function configuredPrograms(config: AgentConfig): readonly ConfiguredProg
     ...namedHandlers.map((handler) => ({ ...handler, what: `handler '${handler.name}'` })),
     ...checks.flatMap(({ program }) => (program ? [{ ...program, what: `check '${program.name}'` }] : [])),
     ...duties.flatMap(({ rule, program, additionalProgram, verify, rank }) =>
-      [program, additionalProgram, verify?.program, rank].flatMap((one) =>
-        one ? [{ ...one, what: `duty '${rule.name}'` }] : [],
+      [program, additionalProgram, verify?.program, rank].flatMap((command) =>
+        command ? [{ ...command, what: `duty '${rule.name}'` }] : [],
       ),
     ),
     ...jobs.map((job) => ({ ...job, what: `job '${job.name}'`, hasOwnUnit: !job.sandbox })),

@@ -90,9 +90,11 @@ function useWhy(name: string): [MemberDetail | undefined, string] {
 function Why({ answer: { member, why } }: { answer: MemberDetail }): JSX.Element {
   // `MemberProblems` already shows these problems and their steps.
   const shown = (member.status === 'alive' && memberProblems.value.get(member.name)) || [];
-  const sentences = why.sentences.filter((one) => !shown.some(({ text }) => one.endsWith(`: ${text}.`)));
+  const sentences = why.sentences.filter(
+    (sentence) => !shown.some(({ text }) => sentence.endsWith(`: ${text}.`)),
+  );
   const steps = why.next.filter(
-    (one) => !shown.some(({ next }) => one.toLowerCase().endsWith(next.toLowerCase())),
+    (step) => !shown.some(({ next }) => step.toLowerCase().endsWith(next.toLowerCase())),
   );
   return (
     <div class="why">
