@@ -104,7 +104,7 @@ export function checkSpecs(blocks: ReadonlyMap<string, Block>, sources: SpecSour
     return { spec, program: spec.kind === 'command' ? programOf(spec, block, sources) : undefined };
   });
   for (const [index, { spec }] of checks.entries()) {
-    const other = checks.slice(0, index).find((one) => one.spec.tag?.name === spec.tag?.name)?.spec;
+    const other = checks.slice(0, index).find((check) => check.spec.tag?.name === spec.tag?.name)?.spec;
     if (other === undefined || other.tag?.word === spec.tag?.word) continue;
     throw invalid(
       `Checks '${other.name}' and '${spec.name}' set the tag '${spec.tag?.name}' to different values`,

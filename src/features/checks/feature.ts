@@ -188,7 +188,7 @@ function savedChecksIn(json: unknown, clock: Clock): SavedChecks | undefined {
   if (ageMs < -MAX_CLOCK_CORRECTION_MS || ageMs > clock.uptime()) return { verdicts: new Map(), passed: [] };
   const saved = new Map(
     Object.entries(verdicts ?? {}).flatMap(([name, text]): [string, Verdict][] => {
-      const verdict = VERDICTS.find((one) => one === text);
+      const verdict = VERDICTS.find((known) => known === text);
       return verdict === undefined ? [] : [[name, verdict]];
     }),
   );

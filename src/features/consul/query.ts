@@ -42,8 +42,8 @@ export function splitUrl(url: string): { readonly path: string; readonly paramet
 /** @throws RefusalError if the request is invalid or not supported */
 export function parseQuery(url: string): Query {
   const { path, parameters } = splitUrl(url);
-  const endpoint = ENDPOINTS.find((one) =>
-    one.subject === undefined ? path === one.path : `${path}/`.startsWith(`${one.path}/`),
+  const endpoint = ENDPOINTS.find((candidate) =>
+    candidate.subject === undefined ? path === candidate.path : `${path}/`.startsWith(`${candidate.path}/`),
   );
   if (endpoint === undefined) throw unsupported('GET', path);
   for (const [name, value] of parameters) {

@@ -36,7 +36,9 @@ export class Snapshot {
   constructor(view: ClusterView, members: readonly MemberInfo[]) {
     this.#view = view;
     this.members = members.toSorted(byName);
-    this.#byName = new Map(this.members.filter(isListed).map((one) => [one.name, lazy(() => nodeOf(one))]));
+    this.#byName = new Map(
+      this.members.filter(isListed).map((member) => [member.name, lazy(() => nodeOf(member))]),
+    );
   }
 
   nodes(): readonly CatalogNode[] {
@@ -47,13 +49,15 @@ export class Snapshot {
   node(name: string): CatalogNode | undefined {
     const lower = name.toLowerCase();
     return (
-      this.#byName.get(name) ?? [...this.#byName].find(([one]) => one.toLowerCase() === lower)?.[1]
+      this.#byName.get(name) ?? [...this.#byName].find(([nodeName]) => nodeName.toLowerCase() === lower)?.[1]
     )?.();
   }
 
   entriesOf(service: string): readonly Entry[] {
     // The view lists the instance of a retained member twice: as failed, and then in its last state.
-    const instances = new Map(this.#view.instancesOf(service).map((one) => [`${one.id} ${one.node}`, one]));
+    const instances = new Map(
+      this.#view.instancesOf(service).map((instance) => [`${instance.id} ${instance.node}`, instance]),
+    );
     return [...instances.values()].flatMap((instance) => {
       const node = this.#byName.get(instance.node)?.();
       return node === undefined ? [] : [{ node, instance }];

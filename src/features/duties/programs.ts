@@ -56,7 +56,7 @@ export class DutyPrograms {
       handlers,
       leaseMs,
       evaluate,
-      programs: () => [spec()?.program, spec()?.additionalProgram].filter((one) => one !== undefined),
+      programs: () => [spec()?.program, spec()?.additionalProgram].filter((program) => program !== undefined),
       work: (transition) => this.#work(transition),
       logError: (text) => log('ERR', text),
     });
@@ -121,7 +121,7 @@ export class DutyPrograms {
   #noticeReload(): void {
     const { program, additionalProgram, verify, rank } = this.#parts.spec() ?? {};
     const fingerprint = [program, additionalProgram, verify?.program, rank]
-      .map((one) => one?.fingerprint)
+      .map((named) => named?.fingerprint)
       .join();
     if (fingerprint === this.#fingerprint) return;
     this.#fingerprint = fingerprint;
@@ -180,8 +180,11 @@ export class DutyPrograms {
     const self = cluster.localMember();
     const others = cluster
       .members()
-      .filter((one) => one.name !== self.name && one.status === 'alive' && dutyStatusesOf(one).has(name));
-    const successor = others.find((one) => one.name === duty.loss.successor);
+      .filter(
+        (member) =>
+          member.name !== self.name && member.status === 'alive' && dutyStatusesOf(member).has(name),
+      );
+    const successor = others.find((member) => member.name === duty.loss.successor);
     return dutyWork({
       name,
       transition,

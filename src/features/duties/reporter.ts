@@ -128,7 +128,7 @@ export class DutyReporter {
 
   #answer(name: string): DutyAnswer {
     this.#parts.evaluate();
-    const survey = this.#surveys().find((one) => one.name === name);
+    const survey = this.#surveys().find((candidate) => candidate.name === name);
     if (survey?.local === undefined) return { result: 'answered' };
     const { local } = survey;
     const { cluster, hasSettled } = this.#parts;

@@ -151,7 +151,7 @@ export class NetworkMonitor {
     const self = cluster.localMember().name;
     return cluster
       .members()
-      .some((one) => one.name !== self && one.status !== 'left' && !isAbsentEphemeral(one));
+      .some((member) => member.name !== self && member.status !== 'left' && !isAbsentEphemeral(member));
   }
 
   #silence(): string | undefined {

@@ -46,7 +46,7 @@ export class StoppedUnits {
   /** Reports an nginx that serves requests although its unit is stopped. */
   strayProblem(spec: RendererSpec): HealthProblem | undefined {
     const units = nginxUnits(spec);
-    const unit = units.every((one) => this.#stopped.has(one)) && units[0];
+    const unit = units.every((name) => this.#stopped.has(name)) && units[0];
     const pid = unit && this.#strays.find(({ title }) => readsFile(title, spec.target, unit))?.pid;
     if (!pid) return undefined;
     return {

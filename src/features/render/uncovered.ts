@@ -81,7 +81,7 @@ export async function uncoveredFor(
     text: file?.bytes.toString('latin1') ?? '',
     servers: [...own, member].map(serverOf),
     unselected: own.length === 0 ? member : undefined,
-    hasRenderer: (name) => context.specs().some((one) => one.name === name),
+    hasRenderer: (name) => context.specs().some((renderer) => renderer.name === name),
   });
 }
 

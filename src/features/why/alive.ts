@@ -53,8 +53,8 @@ export function explainLiving(facts: WhyContext, member: KnownMember): Explanati
     // If this agent stalled, omit the refuted suspicions. The stall already explains why the agent was suspected.
     stalled === NOTHING ? explainRefutations(facts) : NOTHING,
   ];
-  const sentences = found.flatMap((one) => one.sentences);
-  const next = found.flatMap((one) => one.next);
+  const sentences = found.flatMap((part) => part.sentences);
+  const next = found.flatMap((part) => part.next);
   // Other members do not notice a restart that takes less than a second. Suggest that the user ask the agent on the
   // member's own host.
   const ask = `To see what ${node} itself has recorded: on ${hostOf(member.address)}, reeve why ${shellWord(node)}`;
@@ -123,7 +123,7 @@ function restarts({ node, self, history, now }: WhyContext): PartialExplanation 
   const runs = node === self ? history.entries({ types: ['start', 'stop'] }) : [];
   const last = runs.findLast(({ type }) => type === 'start');
   if (last?.text === undefined || now.getTime() - timeOf(last) > RECENT_MS) return NOTHING;
-  const starts = runs.filter((one) => one.type === 'start' && now.getTime() - timeOf(one) <= RECENT_MS);
+  const starts = runs.filter((run) => run.type === 'start' && now.getTime() - timeOf(run) <= RECENT_MS);
   const often = starts.length === 1 ? '' : ` (${plural(starts.length, 'start')} within the last hour)`;
   const hasStopped = runs[runs.indexOf(last) - 1]?.type === 'stop';
   return {

@@ -111,8 +111,11 @@ function isProcessGone(facts: WhyContext, entry: HistoryEntry): boolean {
 
 function suspicionsBefore({ memberHistory }: WhyContext, entry: HistoryEntry): readonly HistoryEntry[] {
   const from = timeOf(entry) - (entry.tookMs ?? SUSPICION_WINDOW_MS) - 1_000;
-  const isSuspicion = (one: HistoryEntry): boolean => one.type === 'suspect' || one.type === 'confirm';
-  const found = memberHistory.filter((one) => isSuspicion(one) && one.id < entry.id && timeOf(one) >= from);
+  const isSuspicion = (candidate: HistoryEntry): boolean =>
+    candidate.type === 'suspect' || candidate.type === 'confirm';
+  const found = memberHistory.filter(
+    (candidate) => isSuspicion(candidate) && candidate.id < entry.id && timeOf(candidate) >= from,
+  );
   // Keep only the last suspicion and its confirmations; the member refuted the earlier suspicions.
   return found.slice(
     Math.max(

@@ -21,7 +21,7 @@ export function explainLeft(facts: WhyContext, { address }: KnownMember): Explan
   }
   const when = `${clock(entry.at, now)} (${span(now.getTime() - timeOf(entry))} ago)`;
   const isThere =
-    facts.port === 'accepts' && !members.some((one) => one.name !== node && one.address === address);
+    facts.port === 'accepts' && !members.some((other) => other.name !== node && other.address === address);
   const there = isThere
     ? [`A process is listening on the port of ${node} again, but that process is not a member.`]
     : [];

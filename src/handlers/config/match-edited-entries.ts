@@ -23,7 +23,7 @@ export function matchEntries<H extends { readonly entry: SerfEntry }>(
   for (const likeness of LIKENESSES) {
     const taken = new Set(matches);
     const free = new Map<string, H[]>();
-    for (const handler of handlers.filter((one) => !taken.has(one)).reverse()) {
+    for (const handler of handlers.filter((candidate) => !taken.has(candidate)).reverse()) {
       const key = likeness(handler.entry);
       if (free.get(key)?.push(handler) === undefined) free.set(key, [handler]);
     }

@@ -137,7 +137,7 @@ export class QueryFollowUp {
     const live = cluster.members().filter(({ status, agent }) => status === 'alive' && canAnswer(agent));
     const askable = new Set(live.map(({ name }) => name));
     const isFull = (): boolean => this.#open.size >= MAX_OPEN_QUESTIONS;
-    for (const name of missing.filter((one) => askable.has(one))) {
+    for (const name of missing.filter((member) => askable.has(member))) {
       while (isFull() && clock.now() < endsAt - MIN_REPLY_MS) await sleep(clock, SLOT_POLL_MS);
       replies.set(name, isFull() ? REASONS + NOT_ASKED : this.#ask(name, question, endsAt));
     }

@@ -23,7 +23,7 @@ export const JOB_MUTATIONS: readonly Mutation[] = [
     name: 'a target runs one job for two runs at once',
     jobInvariant: 'one-at-a-time',
     file: `${TARGET}/admission.ts`,
-    from: 'one.job === job || ',
+    from: 'occupant.job === job || ',
     to: '',
   },
   {

@@ -123,7 +123,7 @@ function withLoopback(ask: LookupFunction): LookupFunction {
       const known = Array.isArray(found) ? found : [];
       done(null, [
         ...known,
-        ...LOOPBACK.filter((one) => !known.some(({ address }) => address === one.address)),
+        ...LOOPBACK.filter((loopback) => !known.some(({ address }) => address === loopback.address)),
       ]);
     });
   };

@@ -86,10 +86,10 @@ export class DnsListener {
       this.#udp.delete(bound);
       await socket.close();
     }
-    const missing = ips.filter((one) => !this.#udp.has(one));
+    const missing = ips.filter((address) => !this.#udp.has(address));
     const results = await Promise.allSettled([
       this.#bindTcp(),
-      ...missing.map((one) => this.#bindUdp(one, port)),
+      ...missing.map((address) => this.#bindUdp(address, port)),
     ]);
     for (const result of results) {
       // An interface can list an address that is not usable yet, or that has just been removed.

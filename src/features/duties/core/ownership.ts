@@ -123,7 +123,7 @@ export function ownershipOf(rule: DutyRule, cluster: ClusterState, epoch: number
   const fit = fitFor(duty, members);
   const isFit = fit.some(({ name }) => name === self);
   const owners = holders
-    .filter(({ name }) => fit.some((one) => one.name === name))
+    .filter(({ name }) => fit.some((candidate) => candidate.name === name))
     .sort((a, b) => b.epoch - a.epoch || compareText(a.name, b.name))
     .map(({ name }) => name);
   const order = byRendezvous(duty, fit);

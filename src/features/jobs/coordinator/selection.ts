@@ -151,15 +151,15 @@ function serviceTests(
     );
   }
   // The catalog does not list a member that failed before this agent started.
-  const failed = [...members.values()].flatMap((one) =>
-    one.status === 'failed' ? services.instancesOf(one) : [],
+  const failed = [...members.values()].flatMap((member) =>
+    member.status === 'failed' ? services.instancesOf(member) : [],
   );
   const names = new Set<string>();
   for (const name of wanted) {
     const instances =
       name === ''
         ? []
-        : [...services.instances(name), ...failed.filter((one) => one.name === name.toLowerCase())];
+        : [...services.instances(name), ...failed.filter((instance) => instance.name === name.toLowerCase())];
     if (instances.length === 0 && wanted.length === 1 && absent.length > 0) throw absentProblem(absent);
     if (instances.length === 0)
       throw problem(`No member provides the service '${name}'; see 'reeve services'`);

@@ -33,7 +33,7 @@ export async function sharedServicesOf(
     const mayFollowDuty =
       healthy.length < instances.length &&
       healthy.every(ownsDuty) &&
-      !selected.some((one) => one.toLowerCase() === name);
+      !selected.some((selectedName) => selectedName.toLowerCase() === name);
     return [{ name, targets, owners: mayFollowDuty ? healthy.filter((node) => indexes.has(node)) : [] }];
   });
   const unlisted = await unlistedServices([...new Set(found.flatMap(({ owners }) => owners))], request.job);

@@ -255,7 +255,7 @@ export class Drainer implements DrainService {
       (await duties.availability(() => true)).flatMap(({ name, report }) => {
         const isMissing = (voter: string): boolean =>
           report?.not_voting.includes(voter) === true ||
-          !members().some((one) => one.name === voter && one.status === 'alive');
+          !members().some((member) => member.name === voter && member.status === 'alive');
         return lostMajority(self, { name, voters: report?.voters ?? [] }, isMissing) ?? [];
       });
     const problems = await pollUntilClear(clock, read, DUTIES_POLL_MS, options);

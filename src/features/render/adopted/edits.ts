@@ -26,7 +26,7 @@ function modelLine(vars: Vars): ServerLine | undefined {
 }
 
 function hasOwnOptions(line: ServerLine, vars: Vars): boolean {
-  const key = (one: ServerLine | undefined) => one && optionSet(one.options.join(' '));
+  const key = (server: ServerLine | undefined) => server && optionSet(server.options.join(' '));
   const model = modelLine(vars);
   return key(line) === key(model) && (line.cookie === undefined || model?.cookie !== undefined);
 }

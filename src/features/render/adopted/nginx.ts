@@ -20,7 +20,7 @@ export function nginxUpstreams(text: string): readonly Section[] {
     if (token === ';') open?.body.push(statement);
     else if (token === '{' && words[0] === 'upstream') open = { ...statement, body: [] };
     else if (open !== undefined) {
-      const servers = open.body.filter((one) => one.words[0] === 'server').map(serverLine);
+      const servers = open.body.filter((child) => child.words[0] === 'server').map(serverLine);
       found.push({ ...open, end: index, servers });
       open = undefined;
     }

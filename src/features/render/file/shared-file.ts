@@ -66,9 +66,11 @@ export function* restorations(
 ): Steps<readonly Restoration[]> {
   const unchanged: Restoration = { bytes: present, blocks: [] };
   let verified = unchanged;
-  for (const one of siblings) if (one.verified !== undefined) verified = yield* restore(verified, one);
+  for (const sibling of siblings)
+    if (sibling.verified !== undefined) verified = yield* restore(verified, sibling);
   let complete = verified;
-  for (const one of siblings) if (one.verified === undefined) complete = yield* restore(complete, one);
+  for (const sibling of siblings)
+    if (sibling.verified === undefined) complete = yield* restore(complete, sibling);
   return [...new Set([verified, complete, unchanged])];
 }
 

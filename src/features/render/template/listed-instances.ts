@@ -46,10 +46,10 @@ export function listedInstances(value: unknown, wrong: (why: string) => CodedErr
   return {
     instancesOf(member) {
       const own = isListed(member)
-        ? (byNode.get(member.name) ?? []).map((one) => instanceOf(member, one))
+        ? (byNode.get(member.name) ?? []).map((instance) => instanceOf(member, instance))
         : [];
       const role = buildInstances(member, NO_SERVICES);
-      return [...own, ...role.filter(({ name }) => own.every((one) => one.name !== name))];
+      return [...own, ...role.filter(({ name }) => own.every((instance) => instance.name !== name))];
     },
   };
 }

@@ -71,7 +71,7 @@ function memberOf(entry: unknown, wrong: (why: string) => CodedError): MemberInf
   const host = v6 ?? v4 ?? addr;
   const bytes = host === '' ? new Uint8Array(0) : ipBytes(host);
   if (bytes === undefined) throw wrong(`'addr' is ${JSON.stringify(addr)}, which is not an IP address`);
-  const known = MEMBER_STATUSES.find((one) => one === status);
+  const known = MEMBER_STATUSES.find((candidate) => candidate === status);
   if (known === undefined) throw wrong(`'status' must be one of ${MEMBER_STATUSES.join(', ')}`);
   const texts = Object.entries(fieldsOf(tags));
   if (texts.some(([, text]) => typeof text !== 'string')) throw wrong("'tags' must be an object of strings");

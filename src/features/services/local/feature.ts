@@ -297,7 +297,7 @@ export class HostServices implements Feature<ServicesConfig> {
   #withHealth(services: readonly ServiceSpec[]): readonly LocalService[] {
     const verdicts = this.checks.verdicts();
     return services
-      .map((one) => this.#judged(one, verdicts))
+      .map((service) => this.#judged(service, verdicts))
       .map((service) => ({
         definition: service.definition,
         health: this.#registry.maintenanceOf(service.definition.id)

@@ -98,9 +98,9 @@ export class ServiceRegistry {
 
   get saved(): SavedServices {
     return {
-      registrations: [...this.#registrations.values()].map((one) => ({
-        request: one.request,
-        ...expiryOf(one),
+      registrations: [...this.#registrations.values()].map((registration) => ({
+        request: registration.request,
+        ...expiryOf(registration),
       })),
       maintenance: [...this.#maintenance.values()].map(savedMaintenance),
     };

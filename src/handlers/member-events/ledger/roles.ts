@@ -61,7 +61,9 @@ export class HandlerRoles {
     for (const subscriber of subscribers) this.subscribers.set(subscriber.key, subscriber);
     const removed = new Set(pending.map(({ key }) => key).filter((key) => !this.subscribers.has(key)));
     const successors = (removed.size === 0 ? [] : subscribers)
-      .filter((other) => added.some((one) => one === other || isPair(one.types, other.types)))
+      .filter((other) =>
+        added.some((subscriber) => subscriber === other || isPair(subscriber.types, other.types)),
+      )
       .map(({ key }) => key);
     this.#successors = new Map(
       [...removed].map((key) => [key, [...new Set([...(this.#successors.get(key) ?? []), ...successors])]]),

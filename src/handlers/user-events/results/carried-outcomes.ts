@@ -33,20 +33,22 @@ export function carriedOutcomes(
     since: outcomes.since + origin,
     evictedUntil: String(outcomes.evictedUntil()),
     audiences: audiences.save(),
-    outcomes: outcomes.all().map((one) => ({ ...shifted(one, origin), event: eventJson(one.event) })),
+    outcomes: outcomes
+      .all()
+      .map((tracked) => ({ ...shifted(tracked, origin), event: eventJson(tracked.event) })),
   });
   const saved = s.parse(CARRIED, host.stores.carry('event-outcomes', save));
   const audiences = new Audiences(host, saved?.audiences);
   const evictedUntil = saved && lamportTime(BigInt(saved.evictedUntil));
   const outcomes = new Outcomes(saved ? saved.since - origin : host.clock.now(), audiences, evictedUntil);
-  for (const one of saved?.outcomes ?? []) {
-    const event = eventOfJson(one.event);
+  for (const tracked of saved?.outcomes ?? []) {
+    const event = eventOfJson(tracked.event);
     if (event?.type === 'user')
-      outcomes.keep({ ...shifted(one, -origin), event, handlers: [...one.handlers] });
+      outcomes.keep({ ...shifted(tracked, -origin), event, handlers: [...tracked.handlers] });
   }
   return outcomes;
 }
 
-function shifted<T extends Pick<TrackedEvent, 'receivedAt' | 'changedAt'>>(one: T, ms: number): T {
-  return { ...one, receivedAt: one.receivedAt + ms, changedAt: one.changedAt + ms };
+function shifted<T extends Pick<TrackedEvent, 'receivedAt' | 'changedAt'>>(tracked: T, ms: number): T {
+  return { ...tracked, receivedAt: tracked.receivedAt + ms, changedAt: tracked.changedAt + ms };
 }

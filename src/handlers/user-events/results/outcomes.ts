@@ -135,7 +135,7 @@ export class Outcomes {
   evictedUntil(name?: string): LamportTime {
     if (name !== undefined) return this.#names.get(name)?.evictedUntil ?? this.#evictedUntil;
     return [...this.#names.values()].reduce(
-      (time, one) => laterOf(time, one.evictedUntil),
+      (time, named) => laterOf(time, named.evictedUntil),
       this.#evictedUntil,
     );
   }

@@ -125,15 +125,15 @@ function afterAbsence(absence: EventOutcome, outcome: EventOutcome): EventOutcom
 }
 
 function bounded(outcome: EventOutcome): EventOutcome {
-  const clip = <T extends { readonly reason?: string }>(one: T): T =>
-    one.reason === undefined ? one : { ...one, reason: one.reason.slice(0, MAX_TEXT_LENGTH) };
+  const clip = <T extends { readonly reason?: string }>(part: T): T =>
+    part.reason === undefined ? part : { ...part, reason: part.reason.slice(0, MAX_TEXT_LENGTH) };
   const handlers = outcome.handlers.slice(0, MAX_NAMED_HANDLERS);
   return {
     ...clip(outcome),
-    handlers: handlers.map((one) => ({
-      ...clip(one),
-      name: one.name.slice(0, MAX_TEXT_LENGTH),
-      ...(one.module && { module: one.module.slice(0, MAX_TEXT_LENGTH) }),
+    handlers: handlers.map((handler) => ({
+      ...clip(handler),
+      name: handler.name.slice(0, MAX_TEXT_LENGTH),
+      ...(handler.module && { module: handler.module.slice(0, MAX_TEXT_LENGTH) }),
     })),
   };
 }

@@ -48,7 +48,9 @@ export function candidatesOf(rule: DutyRule, cluster: ClusterState, epoch: numbe
     if (name !== self && ownedBy(member).has(rule.name)) tagged.push(name);
     if (!configured.hasLease && name !== self) withoutLease.push(name);
   }
-  const isInMaintenance = members.some((one) => one.name === self && outOfService(one) === 'maintenance');
+  const isInMaintenance = members.some(
+    (member) => member.name === self && outOfService(member) === 'maintenance',
+  );
   return {
     self,
     isInMaintenance,

@@ -52,7 +52,7 @@ export class DutyMonitor {
 
   /** True if a condition is pending, and will become a problem if it lasts long enough. */
   get isWaiting(): boolean {
-    const conditions = [...this.#tracked.values()].flatMap((one) => [...one.conditions.values()]);
+    const conditions = [...this.#tracked.values()].flatMap((tracked) => [...tracked.conditions.values()]);
     return conditions.some(({ isReported }) => !isReported);
   }
 

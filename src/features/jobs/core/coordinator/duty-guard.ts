@@ -115,7 +115,9 @@ export class DutyGuard {
     if (!hasStandby || duty === undefined || !duty.serving.includes(node)) return undefined;
     if (duty.ready.some((other) => other !== node && !this.#busy.has(other) && this.#isAlive(other)))
       return undefined;
-    const reasons = new Map(duty.ineligible.map((one) => [one.node, EXCLUSION_TEXTS[one.reason]]));
+    const reasons = new Map(
+      duty.ineligible.map((excluded) => [excluded.node, EXCLUSION_TEXTS[excluded.reason]]),
+    );
     const others = duty.candidates
       .filter((other) => other !== node)
       .map(

@@ -90,7 +90,7 @@ export class LaterRuns {
     // Without a list of earlier runs, only a run that has followed this run on one target is known to be later.
     const isOrdered = run.earlier !== undefined || states()[targets.indexOf(node)] === 'succeeded';
     const later = (run.earlier ? latest : latest.slice(0, 1)).find(
-      (one) => one !== id && !run.earlier?.includes(one) && !initial.overwrite?.includes(one),
+      (runId) => runId !== id && !run.earlier?.includes(runId) && !initial.overwrite?.includes(runId),
     );
     if (later !== undefined && isOrdered) fail(`the run stopped because ${node} ${SUPERSEDED} ${later}`);
   }

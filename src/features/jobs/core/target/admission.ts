@@ -76,7 +76,9 @@ export interface Occupant {
 /** Returns the reason why the job cannot start while the other runs are active. Release 0.3.0 matches this text. */
 export function conflictOf(job: string, rules: JobRules, others: readonly Occupant[]): string | undefined {
   const takesHost = ({ drain, reboot }: JobRules): boolean => drain || reboot;
-  const other = others.find((one) => one.job === job || (takesHost(rules) && takesHost(one.rules)));
+  const other = others.find(
+    (occupant) => occupant.job === job || (takesHost(rules) && takesHost(occupant.rules)),
+  );
   if (other === undefined) {
     return others.length < MAX_ACTIVE_RUNS
       ? undefined

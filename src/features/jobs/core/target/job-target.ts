@@ -146,7 +146,7 @@ export class JobTarget {
   nextDeadline(): Millis {
     return Math.min(
       this.#quiescing?.checkAt ?? Number.POSITIVE_INFINITY,
-      ...[...this.#executions.values()].map((one) => one.nextDeadline()),
+      ...[...this.#executions.values()].map((execution) => execution.nextDeadline()),
     );
   }
 
@@ -233,7 +233,8 @@ export class JobTarget {
     if (quiescing === undefined) return;
     quiescing.checkAt = now + QUIESCING_POLL_MS;
     // While the agent stops, a run that is waiting for the disk no longer starts its script.
-    const isBusy = (one: Execution): boolean => one.needsAgent && (one.hasScript || !this.#isStopping);
+    const isBusy = (execution: Execution): boolean =>
+      execution.needsAgent && (execution.hasScript || !this.#isStopping);
     if ([...this.#executions.values()].some(isBusy)) {
       quiescing.busyAt = now;
       return;

@@ -42,7 +42,8 @@ export function laterRuns(memory: RunMemory, { run }: JobMessage<'job-start'>): 
   const known = memory.stored.find((stored) => stored.id === id);
   const earlier = known?.run?.earlier ?? run.earlier;
   const latest = latestRuns(memory, job).filter((other) => other.id !== id);
-  if (earlier !== undefined) return latest.map((other) => other.id).filter((one) => !earlier.includes(one));
+  if (earlier !== undefined)
+    return latest.map((other) => other.id).filter((runId) => !earlier.includes(runId));
   // Without a list, two kinds of evidence remain: the lists of other runs, and the order of events on this host.
   const listing = memory.stored.filter((other) => other.run?.earlier?.includes(id) && executedRun(other));
   const knownSince = known === undefined ? Number.POSITIVE_INFINITY : (known.firstOrder ?? known.order);
