@@ -13,7 +13,8 @@ export function recordOf(
   pending: readonly Notice[],
   isStopped: boolean,
 ): LedgerRecord {
-  const [handlers, unsynced]: [string[], string[]] = [[], []];
+  const handlers: string[] = [];
+  const unsynced: string[] = [];
   const told: Record<string, MemberEventType> = {};
   const failingSince: Record<string, Millis> = {};
   for (const [key, mark] of row.marks) {
