@@ -106,24 +106,22 @@ export class PerEventHandler implements QueuedHandler, SerfEntryQueue {
   get status(): HandlerStatus {
     const waitingTurns = this.#awaitedTurn === undefined ? 0 : 1;
     const queued = waitingTurns + this.#waiting.size + (this.#parked?.length ?? 0);
-    const running = this.#running.size;
     return {
-      state:
-        running > 0
-          ? 'running'
-          : this.isActive && waitingTurns === 0
-            ? 'retrying'
-            : queued > 0
-              ? 'waiting'
-              : 'idle',
+      state: this.#stateWith(queued),
       queued,
-      running,
+      running: this.#running.size,
       runs: this.#runs,
       failures: this.#failures,
       dropped: this.#dropped,
       holds: [],
       figures: {},
     };
+  }
+
+  #stateWith(queued: number): HandlerStatus['state'] {
+    if (this.#running.size > 0) return 'running';
+    if (this.isActive && this.#awaitedTurn === undefined) return 'retrying';
+    return queued > 0 ? 'waiting' : 'idle';
   }
 
   /** Applies an edit to the runs that have not started yet. */

@@ -121,14 +121,8 @@ export class StateHandler implements Handler, Scheduled {
     const change = changeBetween(this.#applied, view.members);
     const isSame = isUnchanged(change) && isSameSettings(view.settings ?? NO_SETTINGS, this.#appliedSettings);
     const holds = isPartial ? '' : status.holds.map(({ text }) => text).join('; ');
-    const verdict =
-      holds !== ''
-        ? `is held back: ${holds}`
-        : isSame
-          ? 'would not run: the view has not changed since the last run'
-          : 'would run on this view';
     return {
-      verdict,
+      verdict: dryRunVerdict(holds, isSame),
       runs: holds === '' && !isSame,
       environment: programVariables(this.#spec, STATE_VARIABLES, this.#parts),
       input: this.#input({ reason: 'change', view, change }),
@@ -239,4 +233,9 @@ function leftContent(parts: HandlerParts, handler: string): boolean {
   const last = parts.history.of(handler).find(({ state }) => state === 'ok');
   // Releases up to 0.5.0 recorded the number only at the start of the text.
   return last !== undefined && (last.entries ?? Number.parseInt(last.event, 10)) !== 0;
+}
+
+function dryRunVerdict(holds: string, isSameView: boolean): string {
+  if (holds !== '') return `is held back: ${holds}`;
+  return isSameView ? 'would not run: the view has not changed since the last run' : 'would run on this view';
 }

@@ -3,6 +3,7 @@
 import { connect, isIP, type Socket } from 'node:net';
 import { checkServerIdentity, connect as connectTls } from 'node:tls';
 import type { CheckResult } from '../../../api/checks.ts';
+import type { Verdict } from '../../../api/service.ts';
 import { codeOf } from '../../../system/errors.ts';
 import { startTimeout } from '../../../system/timers.ts';
 import type { CheckSpec, HttpOptions } from '../spec.ts';
@@ -39,8 +40,7 @@ export function httpProbe(spec: HttpSpec, trust: TrustStore, until: AbortSignal)
         const text = output === '' ? 'the connection closed without a response' : 'the response is not HTTP';
         return { verdict: 'failing', text, output };
       }
-      const isGood = status >= 200 && status < 400;
-      const verdict = status === spec.warning ? 'warning' : isGood ? 'passing' : 'failing';
+      const verdict = verdictOf(status, spec);
       if (!isFollowed(status) || location === undefined) return { verdict, text: `HTTP ${status}`, output };
       const next = redirected(request, status, location);
       if (next === undefined)
@@ -49,6 +49,11 @@ export function httpProbe(spec: HttpSpec, trust: TrustStore, until: AbortSignal)
     }
     throw new Error(`more than ${MAX_REDIRECTS} redirects`);
   });
+}
+
+function verdictOf(status: number, { warning }: HttpSpec): Verdict {
+  if (status === warning) return 'warning';
+  return status >= 200 && status < 400 ? 'passing' : 'failing';
 }
 
 function open({ url }: Request, spec: HttpSpec, trust: TrustStore): Socket {

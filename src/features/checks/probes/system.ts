@@ -1,3 +1,4 @@
+import type { Verdict } from '../../../api/service.ts';
 import { ipText } from '../../../base/address.ts';
 import { messageOf } from '../../../base/errors.ts';
 import type { MemberInfo } from '../../../events/event.ts';
@@ -60,8 +61,11 @@ async function programProbe(
   const isStuck = exit.type === 'error' && why !== 'finished';
   const late = why === 'timeout' ? `no result within ${spec.timeoutMs / 1_000}s` : undefined;
   const text = notStarted ?? late ?? exitText(exit) ?? 'exit status 0';
-  const isWarning = exit.type === 'code' && exit.code === spec.warning;
-  const isGood = exit.type === 'code' && exit.code === 0;
-  const verdict = late === undefined && (isGood || isWarning) ? (isGood ? 'passing' : 'warning') : 'failing';
+  const verdict = late === undefined && exit.type === 'code' ? verdictOf(exit.code, spec) : 'failing';
   return { verdict, text, output: printed, isStuck };
+}
+
+function verdictOf(exitCode: number, { warning }: Pick<CheckSpec, 'warning'>): Verdict {
+  if (exitCode === 0) return 'passing';
+  return exitCode === warning ? 'warning' : 'failing';
 }

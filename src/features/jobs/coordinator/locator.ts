@@ -179,11 +179,8 @@ export class Locator {
   async #fromCoordinator(id: string, { term }: KnownRun): Promise<SavedRun | undefined> {
     const own = this.#own.find(id);
     const isOwn = own !== undefined && !isSupersededBy(own.term, term);
-    const saved = isOwn
-      ? own
-      : this.#peers.isAlive(term.coordinator)
-        ? await this.#fetch(term.coordinator, id)
-        : undefined;
+    if (!isOwn && !this.#peers.isAlive(term.coordinator)) return undefined;
+    const saved = isOwn ? own : await this.#fetch(term.coordinator, id);
     if (saved === undefined || isSupersededBy(saved.term, term)) return undefined;
     if (!isOwn) {
       keepNewest(this.#cache, id, { saved, at: this.#clock.now() }, MAX_CACHED_RUNS);

@@ -57,14 +57,15 @@ export async function drainForShutdown(parts: ShutdownParts): Promise<ShutdownRe
     awaitHandovers(parts, held, leftMs()),
   ]);
   const missing = results.filter((text) => text !== undefined).join('; ');
-  const outcome =
-    missing !== ''
-      ? `The drain is incomplete, so requests may be lost. It was still waiting for ${missing}.`
-      : mayHaveTraffic
-        ? 'This host is drained.'
-        : 'No load balancer reports that it lists this host.';
+  const outcome = outcomeText(missing, mayHaveTraffic);
   const note = skipped.length === 0 ? '' : ` These members cannot confirm a drain: ${listed(skipped)}.`;
   return { isComplete: missing === '', text: outcome + note };
+}
+
+function outcomeText(missing: string, mayHaveTraffic: boolean): string {
+  if (missing !== '')
+    return `The drain is incomplete, so requests may be lost. It was still waiting for ${missing}.`;
+  return mayHaveTraffic ? 'This host is drained.' : 'No load balancer reports that it lists this host.';
 }
 
 /** Ends the maintenance of a shutdown when the checks that passed before it pass again. Never rejects. */

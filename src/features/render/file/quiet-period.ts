@@ -67,7 +67,9 @@ export class QuietPeriod {
     const isCut = gone > 0 && !isEdited && !((isNew || isAdopted) && isOpen === false);
     // A script may also move the old file away, and then write the new one in several steps.
     const isComplete = isNew && !(gone > 0 && endsWithWrite);
-    const quietMs = isCut ? CUT_QUIET_MS : isComplete ? 0 : QUIET_MS;
+    let quietMs = QUIET_MS;
+    if (isCut) quietMs = CUT_QUIET_MS;
+    else if (isComplete) quietMs = 0;
     if (now - this.#beganAt >= MAX_WAIT_MS) return undefined;
     if (isOpen !== true && !isGone && now - this.#changedAt >= quietMs) {
       this.#beganAt = undefined;

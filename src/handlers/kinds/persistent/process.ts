@@ -92,11 +92,16 @@ export class PersistentHandler implements QueuedHandler {
     return this.spec.acknowledge && addsAndRemoves(memberTypesOf(this.spec.filters));
   }
 
+  get #state(): HandlerStatus['state'] {
+    if (this.#process !== undefined) return 'running';
+    return this.#cancelBackoff ? 'retrying' : 'waiting';
+  }
+
   get status(): HandlerStatus {
     const { queued, inFlight, counts, stuck } = this.#feed;
     const { delivered, dropped, givenUp } = counts;
     return {
-      state: this.#process !== undefined ? 'running' : this.#cancelBackoff ? 'retrying' : 'waiting',
+      state: this.#state,
       queued,
       running: this.#process === undefined ? 0 : 1,
       runs: this.#starts,

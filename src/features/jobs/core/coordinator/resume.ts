@@ -118,11 +118,8 @@ export function resumedRun(
     return knownRecord(record, entry, run.plan.request.round, !isListed && !untouched.has(record.node));
   });
   const keepsWitnesses = hasLedger || run.witnesses.length === 0;
-  const witnesses = keepsWitnesses
-    ? run.witnesses
-    : cancel === undefined
-      ? chooseWitnesses(plan, cluster)
-      : [];
+  let { witnesses } = run;
+  if (!keepsWitnesses) witnesses = cancel === undefined ? chooseWitnesses(plan, cluster) : [];
   const next = { epoch: term.epoch + 1, coordinator: cluster.self };
   const peers = request.previous?.peers;
   return {

@@ -144,8 +144,8 @@ export class Scheduler {
 
   #reserve(now: Millis): { reserved: TargetSession[]; blocked?: string | undefined; isAsking?: true } {
     const { request, rollout } = this.#plan;
-    const window =
-      rollout.batch === 0 ? Number.POSITIVE_INFINITY : this.#hasCanarySucceeded ? rollout.batch : 1;
+    const batch = this.#hasCanarySucceeded ? rollout.batch : 1;
+    const window = rollout.batch === 0 ? Number.POSITIVE_INFINITY : batch;
     const hasWaitedEnough = now >= (this.#blockedSince ?? Number.POSITIVE_INFINITY) + this.#blockedTimeoutMs;
     // A failure counts until its retry has succeeded. Otherwise a broken release would reach one more host in each round.
     const isRetryOnly =

@@ -190,8 +190,9 @@ class StartRequest {
       ...(rules.drain && peers && { peers }),
       ...(rules.reboot && run.duties && run.plan.rollout.minHealthy !== 0 && { sparesVoters: true }),
     };
+    let state: 'draining' | 'starting' | 'running' = 'draining';
     // A job without a drain needs only one write before it starts.
-    const state = rules.drain ? 'draining' : isPaused() ? 'starting' : 'running';
+    if (!rules.drain) state = isPaused() ? 'starting' : 'running';
     return {
       ...limits,
       record: {
