@@ -13,37 +13,58 @@ const RESUMES_PER_STEP = 512;
  * @param maxCpuMs the time limit. Only CPU time counts, so that pauses and a busy host do not make a template fail.
  */
 export function* evaluate(root: Iterator<unknown>, maxCpuMs: Millis = Infinity): Steps<unknown> {
-  const stack = [root];
-  let value: unknown;
-  let isThrown = false;
+  const stack = new GeneratorStack(root);
   let spentMs = 0;
   for (;;) {
     const began = cpuMs();
     for (let count = 0; count < RESUMES_PER_STEP; count += 1) {
-      const current = stack.at(-1);
-      if (current === undefined && isThrown) throw value;
-      if (current === undefined) return value;
-      try {
-        if (!isThrown && Object.getPrototypeOf(current) === RANGE) checkBound(value);
-        const result = isThrown ? (current as Generator).throw(value) : current.next(value);
-        isThrown = false;
-        value = result.value;
-        if (result.done === true) stack.pop();
-        if (isGenerator(value)) {
-          stack.push(value);
-          value = undefined;
-        }
-      } catch (error) {
-        stack.pop();
-        isThrown = true;
-        value = error;
-      }
+      if (!stack.resume()) return stack.result();
     }
     spentMs += cpuMs() - began;
     if (spentMs > maxCpuMs) {
       throw new Error(`template render limit exceeded: more than ${Math.round(maxCpuMs)} ms of CPU time`);
     }
     yield;
+  }
+}
+
+/** The generators that are in progress. Each waits for the result of the next, as in a call stack. */
+class GeneratorStack {
+  readonly #generators: Iterator<unknown>[];
+  /** The value or the error with which the innermost generator is resumed next. */
+  #value: unknown;
+  #isThrown = false;
+
+  constructor(root: Iterator<unknown>) {
+    this.#generators = [root];
+  }
+
+  /** Resumes the innermost generator once. Returns false if no generator is left. */
+  resume(): boolean {
+    const current = this.#generators.at(-1);
+    if (current === undefined) return false;
+    try {
+      if (!this.#isThrown && Object.getPrototypeOf(current) === RANGE) checkBound(this.#value);
+      const result = this.#isThrown ? (current as Generator).throw(this.#value) : current.next(this.#value);
+      this.#isThrown = false;
+      this.#value = result.value;
+      if (result.done === true) this.#generators.pop();
+      if (isGenerator(this.#value)) {
+        this.#generators.push(this.#value);
+        this.#value = undefined;
+      }
+    } catch (error) {
+      this.#generators.pop();
+      this.#isThrown = true;
+      this.#value = error;
+    }
+    return true;
+  }
+
+  /** Returns the result of the finished root generator, or throws its error. */
+  result(): unknown {
+    if (this.#isThrown) throw this.#value;
+    return this.#value;
   }
 }
 
