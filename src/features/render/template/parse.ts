@@ -98,14 +98,15 @@ class BottomUpParser {
         block.tokens.push(token);
         open.pop();
         add(block.tag, yield* this.#parseInBatches(block));
-      } else if (block !== undefined && this.#isLeftTo(block, tag)) block.tokens.push(token);
-      else if (tag !== undefined && BLOCKS.includes(tag.name)) {
-        if (open.push({ tag, tokens: [] }) > MAX_NESTING) throw tooDeep(tag, MAX_NESTING);
-      } else if (tag?.name === 'liquid') add(tag, yield* this.#parseLiquidTag(tag, depth));
-      else {
-        // Collapse blank lines in an inline comment. The library checks such lines in quadratic time.
-        if (tag?.name === '#' && depth === 0) Object.assign(tag, { args: tag.args.replace(/\n\s+/g, '\n') });
-        add(token, this.#parser.parseToken(token, []));
+      } else if (block !== undefined && this.#isLeftTo(block, tag)) {
+        block.tokens.push(token);
+      } else if (tag !== undefined && BLOCKS.includes(tag.name)) {
+        open.push({ tag, tokens: [] });
+        if (open.length > MAX_NESTING) throw tooDeep(tag, MAX_NESTING);
+      } else if (tag?.name === 'liquid') {
+        add(tag, yield* this.#parseLiquidTag(tag, depth));
+      } else {
+        add(token, this.#parseSingleToken(token, depth));
       }
     }
     // Pass an unclosed block to the library anyway, so that the user gets the library's error message.
@@ -120,6 +121,15 @@ class BottomUpParser {
    */
   #isLeftTo(block: OpenBlock, tag: TagToken | undefined): boolean {
     return VERBATIM.includes(block.tag.name) || (tag !== undefined && !this.#engine.tags[tag.name]);
+  }
+
+  /** Parses text, an output, or a tag that contains no other tags. */
+  #parseSingleToken(token: TopLevelToken, depth: number): Parsed {
+    if (TypeGuards.isTagToken(token) && token.name === '#' && depth === 0) {
+      // Collapse blank lines in an inline comment. The library checks such lines in quadratic time.
+      Object.assign(token, { args: token.args.replace(/\n\s+/g, '\n') });
+    }
+    return this.#parser.parseToken(token, []);
   }
 
   /** Parses a block with many branches as several shorter blocks, and joins their branches. */
