@@ -25,30 +25,42 @@ export function* withoutOddMembers(
   } catch (error) {
     if (!(error instanceof BadValueError) || (yield* failureOf([], render)) instanceof BadValueError)
       throw error;
-    const odd = new Map<MemberInfo, string>();
-    const groups = [members];
-    for (let trials = 0, group = groups.pop(); group !== undefined; trials += 1, group = groups.pop()) {
-      if (trials === MAX_TRIAL_RENDERS) throw error;
-      const failure = yield* failureOf(group, render);
-      const [first] = group;
-      if (failure === undefined || first === undefined) continue;
-      const half = group.length >> 1;
-      if (half > 0) groups.push(group.slice(half), group.slice(0, half));
-      else if (failure instanceof BadValueError) odd.set(first, failure.why);
-      // A template that reads `members[1]` would fail for every list of only one member. Therefore fill the list with
-      // copies of the member.
-      else {
-        const again = yield* failureOf(
-          members.map(() => first),
-          render,
-        );
-        if (again instanceof BadValueError) odd.set(first, again.why);
-      }
-    }
-    if (odd.size === 0 || odd.size === members.length) throw error;
+    const odd = yield* findOddMembers(members, render);
+    if (odd === undefined || odd.size === 0 || odd.size === members.length) throw error;
     const text = yield* render(members.filter((member) => !odd.has(member)));
     return { text, leftOut: [...odd].map(([{ name }, why]) => ({ name, why })) };
   }
+}
+
+/**
+ * Finds the members that make a render fail, by halving each group that fails. Returns the reason for each such member,
+ * or undefined if the search needs too many trial renders.
+ */
+function* findOddMembers(
+  members: readonly MemberInfo[],
+  render: Render,
+): Steps<ReadonlyMap<MemberInfo, string> | undefined> {
+  const odd = new Map<MemberInfo, string>();
+  const groups = [members];
+  for (let trials = 0, group = groups.pop(); group !== undefined; trials += 1, group = groups.pop()) {
+    if (trials === MAX_TRIAL_RENDERS) return undefined;
+    const failure = yield* failureOf(group, render);
+    const [first] = group;
+    if (failure === undefined || first === undefined) continue;
+    const half = group.length >> 1;
+    if (half > 0) {
+      groups.push(group.slice(half), group.slice(0, half));
+    } else if (failure instanceof BadValueError) {
+      odd.set(first, failure.why);
+    } else {
+      // A template that reads `members[1]` would fail for every list of only one member. Therefore fill the list with
+      // copies of the member.
+      const copies = members.map(() => first);
+      const again = yield* failureOf(copies, render);
+      if (again instanceof BadValueError) odd.set(first, again.why);
+    }
+  }
+  return odd;
 }
 
 function* failureOf(members: readonly MemberInfo[], render: Render): Steps<unknown> {
