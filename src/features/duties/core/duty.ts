@@ -263,6 +263,7 @@ export class Duty {
     return isReady && this.#isRanked;
   }
 
+  // biome-ignore lint/complexity/noExcessiveCognitiveComplexity: the order of these transitions is the protocol
   evaluate(cluster: ClusterState, confidence: ViewConfidence): void {
     const { graceMs } = this.#rule;
     const { sleptMs, settledAt } = confidence;

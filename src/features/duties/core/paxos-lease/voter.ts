@@ -180,6 +180,7 @@ export class Voter {
     });
   }
 
+  // biome-ignore lint/complexity/noExcessiveCognitiveComplexity: the Paxos acceptor's rules are safe only as a whole
   #vote(now: Millis, from: string, request: LeaseRequest, record: DutyRecord): Vote {
     if (now < this.#abstainsUntil) return 'abstaining';
     const { type, claim, ballot } = request;

@@ -46,6 +46,7 @@ export function inspectRun(
     if (asked.has(key) || (member !== cluster.self && cluster.member(member)?.status !== 'alive')) return;
     asked.add(key).add(`false ${member}`);
     requests.add(() =>
+      // biome-ignore lint/complexity/noExcessiveCognitiveComplexity: a reply updates term, summary and run together
       requests.send(member, 'job-read', { id, want: isFull ? ['run', 'ledger'] : [] }, (_at, reply) => {
         if (reply instanceof CodedError) return;
         const { output: _output, ...state } = reply.state;

@@ -142,6 +142,7 @@ export class Scheduler {
     return this.#hasCanarySucceeded ? drainTimeoutMs : Math.min(drainTimeoutMs, MAX_INITIAL_WAIT_MS);
   }
 
+  // biome-ignore lint/complexity/noExcessiveCognitiveComplexity: a rollout's guards must apply in this order
   #reserve(now: Millis): { reserved: TargetSession[]; blocked?: string | undefined; isAsking?: true } {
     const { request, rollout } = this.#plan;
     const batch = this.#hasCanarySucceeded ? rollout.batch : 1;
