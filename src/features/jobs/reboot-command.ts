@@ -3,12 +3,27 @@ import type { JobSpec } from './config.ts';
 export const UNDECLARED_REBOOT =
   'the command reboots the host, but the job lacks "reboot": true. A run does not wait for the host to return, so all targets can be down at once, even with -batch. Add that key to the job';
 
-/** Matches a comment, a word or a separator. */
-const TOKEN = /#.*|(?:'[^']*'|"[^"]*"|[^\s;&|()])+|[;&|()\n]/g;
+const { raw } = String;
+
+const TOKEN = new RegExp(
+  [
+    '#.*', // a comment
+    raw`(?:'[^']*'|"[^"]*"|[^\s;&|()])+`, // a word, such as --message="back soon"
+    raw`[;&|()\n]`, // a separator
+  ].join('|'),
+  'g',
+);
 const SEPARATOR = /^[#;&|(){\n]/;
-/** The words that may precede a program: keywords, wrappers, options, durations and variables. */
-const PREFIX =
-  /^(?:if|then|else|do|exec|sudo|doas|env|nohup|setsid|timeout|systemd-run|(?:ba|da)?sh|[-\d].*|\w+=.*)$/;
+
+const PREFIX_WORD = [
+  'if|then|else|do', // a keyword
+  'exec|sudo|doas|env|nohup|setsid|timeout|systemd-run|(?:ba|da)?sh', // a wrapper
+  raw`[-\d].*`, // an option or a duration, such as -n or 30s
+  raw`\w+=.*`, // a variable, such as LANG=C
+].join('|');
+/** The words that may precede a program. */
+const PREFIX = new RegExp(`^(?:${PREFIX_WORD})$`);
+
 const SHELL_OPTION = /^-[a-z]*c$/;
 
 /** True if the job's command line reboots this host without the key `reboot`. Script files are not read. */

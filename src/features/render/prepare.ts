@@ -9,8 +9,14 @@ import type { Template } from './template/template.ts';
 
 const READ_BY_ALL = 0o004;
 
-/** Matches the Liquid code in a template: outputs and tags, except inline comments. */
-const CODE = /\{\{.*?(?:\}\}|$)|\{%(?!-?\s*#).*?(?:%\}|$)/gs;
+const { raw } = String;
+
+/** `{{ member.name }}`. An unclosed output or tag extends to the end of the template. */
+const OUTPUT = raw`\{\{.*?(?:\}\}|$)`;
+/** `{% if member.healthy %}`, but not the inline comment `{% # note %}` */
+const TAG = raw`\{%(?!-?\s*#).*?(?:%\}|$)`;
+/** Matches the Liquid code in a template. */
+const CODE = new RegExp(`${OUTPUT}|${TAG}`, 'gs');
 
 /** Matches the maintenance tag, the `in_service` filter, and the `healthy` field of an instance. */
 const READS_DIRECTLY = /\b(?:maint|in_service|healthy)\b/;

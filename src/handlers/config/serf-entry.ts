@@ -34,8 +34,21 @@ export function parseSerfEntry(text: string): SerfEntry {
   return { text, kind, filters, command };
 }
 
+const { raw } = String;
+
+/** The `2` of `2>log`, with the space before it, or the `&` of `&>log` */
+const STREAM = raw`\s\d|&`;
+/** `>`, `>>`, `>&` or `>|` */
+const OPERATOR = '>[>&|]?';
+const TARGET_PART = [
+  /[^\s'"`;|&<>()\\]/.source, // a plain character
+  raw`\\.`, // an escaped character
+  `'[^']*'`, // 'my log'
+  '"[^"]*"', // "my log"
+  raw`\([^()]*\)`, // the parentheses of $(date) or >(logger)
+].join('|');
 /** A redirection of output at the end of a command, such as `>>log`, `2>&1` or `&>"my log"`. */
-const LAST_REDIRECTION = /(\s\d|&)?>[>&|]?\s*((?:[^\s'"`;|&<>()\\]|\\.|'[^']*'|"[^"]*"|\([^()]*\))+)$/;
+const LAST_REDIRECTION = new RegExp(raw`(${STREAM})?${OPERATOR}\s*((?:${TARGET_PART})+)$`);
 
 /** Returns the command without its trailing output redirections. */
 export function withoutRedirections(command: string): string {

@@ -2,7 +2,20 @@
 
 import { type Section, type ServerLine, type Statement, splitAddress, unquoted } from './section.ts';
 
-const TOKEN = /#[^\n]*|"(?:\\.|[^"\\])*"|'(?:\\.|[^'\\])*'|[;{}]|(?:\\.|\$\{\w+\}|[^ \t\r\n;{])+/gs;
+const { raw } = String;
+
+/** A variable in braces. Its opening brace does not start a block. */
+const BRACED_VARIABLE = raw`\$\{\w+\}`;
+const TOKEN = new RegExp(
+  [
+    raw`#[^\n]*`, // a comment
+    raw`"(?:\\.|[^"\\])*"`, // "a \"b\" c"
+    raw`'(?:\\.|[^'\\])*'`, // 'a \'b\' c'
+    '[;{}]', // the end of a statement, or the start or end of a block
+    raw`(?:\\.|${BRACED_VARIABLE}|[^ \t\r\n;{])+`, // a word, such as weight=2
+  ].join('|'),
+  'gs',
+);
 
 export function nginxUpstreams(text: string): readonly Section[] {
   const found: Section[] = [];

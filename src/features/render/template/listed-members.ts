@@ -12,6 +12,16 @@ import { listedInstances } from './listed-instances.ts';
 /** The size limit for a member list. Each member takes a few hundred bytes. */
 const MAX_MEMBERS_BYTES = 64 << 20;
 
+const { raw } = String;
+
+/** `[fd00::7]` */
+const IPV6_HOST = raw`\[([^\]]*)\]`;
+/** `10.0.0.7` */
+const IPV4_HOST = '([^:]*)';
+/** `:7946` */
+const PORT = raw`:(\d+)`;
+const HOST_AND_PORT = new RegExp(`^(?:${IPV6_HOST}|${IPV4_HOST})(?:${PORT})?$`);
+
 /**
  * Reads the members from a JSON file. The file contains either a member list or an object with the key `members`.
  *
@@ -67,7 +77,7 @@ function memberOf(entry: unknown, wrong: (why: string) => CodedError): MemberInf
   const { name, addr, status = 'alive', tags = {}, port } = fields;
   if (typeof name !== 'string') throw wrong("'name' must be a string");
   if (typeof addr !== 'string') throw wrong("'addr' must be a string, such as 10.0.0.7:7946");
-  const [, v6, v4, suffix] = /^(?:\[([^\]]*)\]|([^:]*))(?::(\d+))?$/.exec(addr) ?? [];
+  const [, v6, v4, suffix] = HOST_AND_PORT.exec(addr) ?? [];
   const host = v6 ?? v4 ?? addr;
   const bytes = host === '' ? new Uint8Array(0) : ipBytes(host);
   if (bytes === undefined) throw wrong(`'addr' is ${JSON.stringify(addr)}, which is not an IP address`);

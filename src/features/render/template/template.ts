@@ -195,11 +195,19 @@ function refuseUnknownNames(name: string, names: readonly NameUse[]): void {
   throw new CodedError('ERR_TEMPLATE', `${name}: ${problem}`);
 }
 
+const { raw } = String;
+
+const LINE_START = raw`(?<![^\n])`;
+const LINE_END = raw`(?=\r?(?:\n|$))`;
+/** Any text within one line that does not contain `%}`. */
+const TAG_CONTENT = raw`(?:(?!%\})[^\n])*?`;
+/** `{% endif %}` or `{% endif -%}`, but not `{%- endif %}`. Captures the content. */
+const TAG = raw`\{%(?!-)(${TAG_CONTENT})-?%\}`;
 /**
  * Matches a line that contains only a tag. The pattern avoids the `m` flag, because that flag would make matching take
  * quadratic time on many carriage returns.
  */
-const TAG_LINE = /(?<![^\n])[ \t]*\{%(?!-)((?:(?!%\})[^\n])*?)-?%\}[ \t]*(?=\r?(?:\n|$))/g;
+const TAG_LINE = new RegExp(raw`${LINE_START}[ \t]*${TAG}[ \t]*${LINE_END}`, 'g');
 
 /** Removes every line that contains only a tag from the template's output. */
 function* withoutTagLines(text: string): Steps<string> {
