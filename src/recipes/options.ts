@@ -55,7 +55,8 @@ export function optionValues(recipe: Recipe, { values }: Choice): ReadonlyMap<st
   const chosen = (name: string): string => values.get(name) ?? recipe.options.get(name)?.default ?? '';
   return new Map(
     [...recipe.options].map(([name, option]) => {
-      const [other = '', text] = [...(option.defaultWith ?? [])].find(([one]) => chosen(one) !== '') ?? [];
+      const [other = '', text] =
+        [...(option.defaultWith ?? [])].find(([otherName]) => chosen(otherName) !== '') ?? [];
       // A default of the form `$other` copies the value of the option `other`, if that value is valid for this option.
       const copy = (): string | undefined => [chosen(other)].find(optionGrammar(name, option.grammar).test);
       const preset = text === `$${other}` ? copy() : text;
@@ -246,8 +247,8 @@ function filled(recipe: Recipe, value: JsonValue, words: ReadonlyMap<string, str
   if (typeof value !== 'object' || value === null) return value;
   if (isList(value)) {
     return value.flatMap((item) => {
-      const one = filled(recipe, item, words);
-      return one === undefined ? [] : isList(one) ? one : [one];
+      const filledItem = filled(recipe, item, words);
+      return filledItem === undefined ? [] : isList(filledItem) ? filledItem : [filledItem];
     });
   }
   const entries = Object.entries(value).map(

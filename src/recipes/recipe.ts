@@ -95,7 +95,7 @@ class Reader {
     const { renderer, handler, duty, checker } = root;
     if (renderer === undefined && handler === undefined && duty === undefined)
       throw this.#error("it has no 'renderer', 'handler' or 'duty'");
-    const writable = WRITABLE.find((one) => one === (root['writable'] ?? 'directory'));
+    const writable = WRITABLE.find((kind) => kind === (root['writable'] ?? 'directory'));
     if (writable === undefined) throw this.#error(`'writable' must be one of ${WRITABLE.join(', ')}`);
     const options = this.#options(root['options'] ?? {});
     return {
@@ -131,7 +131,7 @@ class Reader {
   #lists(value: unknown): Recipe['lists'] {
     const { statuses, why } = this.#object('lists', value);
     const known = this.#texts('lists.statuses', statuses).map((text) => {
-      const status = VIEW_STATUSES.find((one) => one === text);
+      const status = VIEW_STATUSES.find((candidate) => candidate === text);
       if (status === undefined)
         throw this.#error(`'lists.statuses' contains '${text}', which is not a member status`);
       return status;
@@ -238,7 +238,7 @@ class Reader {
   }
 
   #texts(where: string, value: unknown): readonly string[] {
-    if (Array.isArray(value) && value.every((one) => typeof one === 'string')) return value as string[];
+    if (Array.isArray(value) && value.every((item) => typeof item === 'string')) return value as string[];
     throw this.#error(`'${where}' must be a list of strings`);
   }
 

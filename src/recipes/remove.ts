@@ -63,8 +63,8 @@ function dutyFiles(directory: string, { name, files }: Installed): readonly stri
  * @throws CodedError `ERR_RECIPE_EDITED`
  */
 export function refuseEditedRemoval({ edited }: RemovalPlan): void {
-  const [one, ...more] = edited;
-  if (one === undefined) return;
+  const [first, ...more] = edited;
+  if (first === undefined) return;
   const were = more.length === 0 ? 'was edited since it was' : 'were edited since they were';
   throw new CodedError(
     'ERR_RECIPE_EDITED',

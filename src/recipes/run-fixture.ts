@@ -100,7 +100,8 @@ function leftOutProblems({ leftOut: expected }: Fixture, leftOut: readonly LeftO
     }
   }
   for (const name of expected.keys()) {
-    if (!leftOut.some((one) => one.name === name)) problems.push(`${JSON.stringify(name)} is not left out`);
+    if (!leftOut.some((omission) => omission.name === name))
+      problems.push(`${JSON.stringify(name)} is not left out`);
   }
   return problems;
 }

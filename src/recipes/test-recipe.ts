@@ -82,7 +82,7 @@ export async function testRecipe(request: TestRequest): Promise<TestReport> {
   };
   const fixtures = readFixtures(recipe);
   const report = await tested(request, fixtures, run);
-  const lacks = requiredFixtures(recipe).filter((name) => !fixtures.some((one) => one.name === name));
+  const lacks = requiredFixtures(recipe).filter((name) => !fixtures.some((fixture) => fixture.name === name));
   const missing = (request.isOwn === true ? [] : lacks).map((name) => ({
     fixture: name,
     what: 'required of every recipe',
@@ -124,7 +124,7 @@ export async function testInstalled(request: TestRequest, copy: InstalledCopy): 
     const reference = asShipped(request, fixture, { ...copy.choice, tags: undefined }, copy);
     const outcome = asInstalled(request, fixture, copy);
     const name = `${copy.name} (${fixture.name})`;
-    const texts = [reference, outcome].map((one) => masked(fixture, one).bytes.toString());
+    const texts = [reference, outcome].map((result) => masked(fixture, result).bytes.toString());
     const diff = unifiedDiff(name, texts[0], texts[1] ?? '');
     if (diff !== '') differences.push(diff);
     const listed = reference.leftOut.filter(

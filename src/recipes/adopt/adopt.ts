@@ -100,7 +100,7 @@ export async function planAdoption(request: AdoptRequest): Promise<Adoption | un
   if (!hasMarkers && taken.length === 0) throw noMatch(request, section, candidates);
   const { port, vars, notes } = learn(request, section, sorted, known);
   if (known !== undefined && request.force !== true) refuseConditional(taken, section, before.length);
-  const others = new Set([...kept, ...moved].flatMap((one) => identitiesOf(one, port)));
+  const others = new Set([...kept, ...moved].flatMap((match) => identitiesOf(match, port)));
   refuseDuplicate(taken, others, port);
   const first = (taken[0] ?? moved[0])?.line;
   const lines = (hasMarkers && known === undefined ? moved : taken).map(({ line }) => line);
@@ -111,8 +111,8 @@ export async function planAdoption(request: AdoptRequest): Promise<Adoption | un
   const details = lineNotes(
     found,
     sorted,
-    await Promise.all(kept.map((one) => keptText(one, untagged, text))),
-    (one) => isListedIn(others, one, port) || loopback.skipped.includes(one),
+    await Promise.all(kept.map((match) => keptText(match, untagged, text))),
+    (candidate) => isListedIn(others, candidate, port) || loopback.skipped.includes(candidate),
   );
   return {
     text: hasMarkers
@@ -186,11 +186,11 @@ function lineNotes(
   isStatic: (server: Candidate) => boolean,
 ): readonly string[] {
   const listed = new Set(
-    [...taken, ...all.filter(({ line }) => isMarked?.(line.at))].map((one) => one.server),
+    [...taken, ...all.filter(({ line }) => isMarked?.(line.at))].map((match) => match.server),
   );
-  const rest = (candidates ?? []).filter((one) => one.isAlive && !listed.has(one));
-  const isReserve = (one: Candidate): boolean => {
-    const own = kept.filter(({ server }) => server === one);
+  const rest = (candidates ?? []).filter((candidate) => candidate.isAlive && !listed.has(candidate));
+  const isReserve = (candidate: Candidate): boolean => {
+    const own = kept.filter(({ server }) => server === candidate);
     return own.length > 0 && own.every(({ line }) => line.isReserve);
   };
   const isBlind = candidates === undefined && known === undefined && taken.length > 0;
@@ -201,10 +201,10 @@ function lineNotes(
         `  moves ${quoted(line)} below the markers as a static line, because it matches no member`,
     ),
     ...keptNotes,
-    ...rest.map((one) =>
-      isStatic(one)
-        ? `  skips ${one.name}, which has a line outside the markers${isReserve(one) ? '' : '; its drain fails while that line is active'}`
-        : `  adds ${one.name} (${one.address}) while it is in service`,
+    ...rest.map((candidate) =>
+      isStatic(candidate)
+        ? `  skips ${candidate.name}, which has a line outside the markers${isReserve(candidate) ? '' : '; its drain fails while that line is active'}`
+        : `  adds ${candidate.name} (${candidate.address}) while it is in service`,
     ),
     ...(isBlind
       ? [
@@ -215,7 +215,7 @@ function lineNotes(
 }
 
 function refuseDuplicate(taken: readonly Match[], others: ReadonlySet<string>, port: string): void {
-  const twice = taken.find((one) => one.server !== undefined && isListedIn(others, one.server, port));
+  const twice = taken.find((match) => match.server !== undefined && isListedIn(others, match.server, port));
   if (twice !== undefined) {
     throw refusal(
       `another line has the address or the member name of ${quoted(twice.line)}, so that server would be listed twice`,
@@ -246,7 +246,7 @@ function findSection(
   const all = sections(text);
   const named = all.filter(({ words }) => unquoted(words[1]) === request.section);
   const marked = all.find(({ at, end }) => marker !== undefined && at < marker && marker < end);
-  const section = named.find((one) => one === marked) ?? named[0];
+  const section = named.find((candidate) => candidate === marked) ?? named[0];
   if (named.some(({ at }) => isMarked(at))) return undefined;
   if (section === undefined) {
     if (request.earlier === undefined && !marked?.servers.some(({ at }) => isMarked(at))) return undefined;
@@ -300,9 +300,11 @@ function noMatch(
       `Start the agent and join the cluster, use sudo, or ${markerAdvice(name)}`,
     );
   }
-  const names = candidates.slice(0, MAX_NAMED_MEMBERS).map((one) => `${one.name} at ${one.address}`);
+  const names = candidates
+    .slice(0, MAX_NAMED_MEMBERS)
+    .map((candidate) => `${candidate.name} at ${candidate.address}`);
   return refusal(
-    `no active server line of ${quoted(section)} points to a selected member (${candidates.length} selected${names.map((one) => `; ${one}`).join('')})`,
+    `no active server line of ${quoted(section)} points to a selected member (${candidates.length} selected${names.map((member) => `; ${member}`).join('')})`,
     `Start agents on the servers and select them with -tag KEY=VALUE or -set provides=SERVICE, or ${markerAdvice(name)}`,
   );
 }

@@ -20,15 +20,15 @@ export function frontendDirectives(sections: readonly Section[], backend: Sectio
     (unquoted(name) === unquoted(backend.words[1]) || name.includes('%'));
   return sections
     .filter(({ words: [kind] }) => kind === 'frontend' || kind === 'listen')
-    .map((one) => directivesOf(sections, one))
+    .map((frontend) => directivesOf(sections, frontend))
     .filter((directives) => directives.some(leadsHere))
     .flat();
 }
 
 /** The options that `default-server` gives to a server at the offset `at`. */
 export function inheritedOptions(directives: readonly Statement[], at: number): readonly string[] {
-  return directives.flatMap((one) =>
-    one.at < at && one.words[0] === 'default-server' ? one.words.slice(1) : [],
+  return directives.flatMap((directive) =>
+    directive.at < at && directive.words[0] === 'default-server' ? directive.words.slice(1) : [],
   );
 }
 

@@ -146,7 +146,9 @@ function reloadWarning(request: ReloadRequest, costs: string, obstacles: readonl
 /** A check that finds a database's primary leaves one server up, so its removal leaves none to retry. */
 function promotionWarnings(directives: readonly Statement[], has: HasOption): readonly string[] {
   const asksForRole =
-    directives.some((one) => ROLE.test(setting([one], `(?:${APPLICATION_CHECK}|external-check)`))) ||
+    directives.some((directive) =>
+      ROLE.test(setting([directive], `(?:${APPLICATION_CHECK}|external-check)`)),
+    ) ||
     (setting(directives, 'mode') !== 'mode http' && (has('port') || has('on-marked-down')));
   if (!asksForRole) return [];
   return [

@@ -34,7 +34,9 @@ export async function matchLine(
     ...candidates.filter(({ address }) => addresses.includes(address)),
   ].sort((a, b) => Number(b.isAlive) - Number(a.isAlive));
   const server =
-    found.find((one) => one.port === port) ?? found.find((one) => one.port === undefined) ?? found[0];
+    found.find((candidate) => candidate.port === port) ??
+    found.find((candidate) => candidate.port === undefined) ??
+    found[0];
   return { line, addresses, server };
 }
 

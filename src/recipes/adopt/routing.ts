@@ -25,7 +25,7 @@ export function addressChanges(taken: readonly Match[], uses: 'first' | 'all'): 
     if (server === undefined) return [];
     const { address, node } = server;
     const family = /\b(?:ipv|tcp)([46])@/.exec(line.words[2] ?? '')?.[1];
-    const usable = addresses.filter((one) => family === undefined || isIP(one) === Number(family));
+    const usable = addresses.filter((resolved) => family === undefined || isIP(resolved) === Number(family));
     const used = uses === 'first' ? usable.slice(0, 1) : usable;
     const service = `define a service with its own address on each host, such as {"services": {"app": {"address": "${used[0] ?? 'ADDRESS'}", "port": ${line.port}}}} on ${node}, and use -set provides=app`;
     if (used.length === 0) {
@@ -35,7 +35,7 @@ export function addressChanges(taken: readonly Match[], uses: 'first' | 'all'): 
         isTolerated: true,
       };
     }
-    const lost = used.filter((one) => one !== address);
+    const lost = used.filter((other) => other !== address);
     if (lost.length === 0) return [];
     return {
       problem: `the address of ${quoted(line)} would change from ${used.join(' and ')} to ${address}`,
@@ -43,7 +43,7 @@ export function addressChanges(taken: readonly Match[], uses: 'first' | 'all'): 
         ? 'Replace that line with one line for each IP address that should get requests'
         : `For a second network, ${service}`,
       // A host with IPv4 and IPv6 keeps an address that already gets requests.
-      isTolerated: used.includes(address) && lost.every((one) => isIP(one) !== isIP(address)),
+      isTolerated: used.includes(address) && lost.every((other) => isIP(other) !== isIP(address)),
     };
   });
 }

@@ -34,7 +34,7 @@ export function loopbackFindings(
   const servers = own.map(({ server }) => server);
   const hasBoth =
     known?.get('loopback') === 'second' ||
-    servers.some((server) => taken.some((one) => one.server === server)) ||
+    servers.some((server) => taken.some((match) => match.server === server)) ||
     original.some((line) => known && !line.isReserve && serversAt(line, servers, known).length > 0);
   const notes = own.map(
     ({ line, server }) =>

@@ -95,7 +95,7 @@ function foreignSettings(host: Host, request: SetupRequest): string[] {
     const current = fileEntries(host, key).filter(({ value }) => entriesOf(value).every(isCurrent));
     return (host.config.merged.origins.get(key) ?? [])
       .filter(({ source, at }) => source !== 'default' && !at.startsWith(`${fragment}:`))
-      .filter(({ at }) => !current.some((one) => one.at === at))
+      .filter(({ at }) => !current.some((entry) => entry.at === at))
       .map(({ at }) => `the setting '${key}' (${at})`);
   });
   return hasForeignKey(host, request) ? [keySetting(host), ...addresses] : addresses;

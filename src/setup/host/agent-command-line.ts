@@ -31,7 +31,7 @@ export interface Launch {
 }
 
 export function agentProcessOf(directory: string): ProcessEntry | undefined {
-  return agentsAmong(processesHere(), directory).find((one) => isGenuine(one, directory));
+  return agentsAmong(processesHere(), directory).find((agent) => isGenuine(agent, directory));
 }
 
 export async function launchOf(directory: string, context: SetupContext): Promise<Launch> {

@@ -129,9 +129,9 @@ export async function stateOf(client: AgentClient | undefined): Promise<AgentSta
     const info = stats.get('serf')?.get('encrypted') === 'true' ? await client.call('join-info') : undefined;
     return {
       name,
-      self: members.find((one) => one.name === name),
+      self: members.find((member) => member.name === name),
       peers: members.filter(
-        (one) => one.name !== name && (one.status === 'alive' || one.status === 'failed'),
+        (member) => member.name !== name && (member.status === 'alive' || member.status === 'failed'),
       ),
       keys: info?.keys.map(decodeBase64) ?? [],
       label: info?.label,

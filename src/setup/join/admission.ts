@@ -47,8 +47,8 @@ export class Admission {
   ): Promise<void> {
     const name = agent?.name ?? config.nodeName;
     const self = agent?.self && hostPort(addressOf(agent.self));
-    const alive = [...this.#answer.members].flatMap(([name, one]) =>
-      one.state === 'alive' ? { name, ...one } : [],
+    const alive = [...this.#answer.members].flatMap(([name, member]) =>
+      member.state === 'alive' ? { name, ...member } : [],
     );
     if (ip !== undefined) warnOfSharedAddress({ name, address: { ip, port } }, alive, this.#context);
     for (;;) {
@@ -81,7 +81,9 @@ export class Admission {
     let giveUpAt = performance.now() + MAX_JOIN_MS;
     for (let round = 0; ; round += 1) {
       const live = (await client.members()).filter(({ status }) => status === 'alive');
-      const [own = ''] = live.filter((one) => one.name === name).map((one) => hostPort(addressOf(one)));
+      const [own = ''] = live
+        .filter((member) => member.name === name)
+        .map((member) => hostPort(addressOf(member)));
       await this.#refresh(name);
       const { address, members } = this.#answer;
       const listed = members.get(name);
@@ -202,8 +204,8 @@ export class Admission {
   /** Asks the same member again, or others if it has just gone. If none answers, the following join reports that. */
   async #refresh(self: string): Promise<void> {
     const { address, members } = this.#answer;
-    const others = [...members].flatMap(([name, one]) =>
-      name !== self && one.state === 'alive' ? [one.address] : [],
+    const others = [...members].flatMap(([name, member]) =>
+      name !== self && member.state === 'alive' ? [member.address] : [],
     );
     let result = await probe({ ...this.#credentials, addresses: [address] });
     if (Array.isArray(result))

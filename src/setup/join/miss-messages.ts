@@ -83,7 +83,7 @@ const WITH_TOKEN: typeof WITH_ADDRESS = {
 /** Returns one message for each reason, with the addresses that it applies to. */
 export function missMessages(misses: readonly Miss[], hasToken = true): Message[] {
   return Object.entries(hasToken ? WITH_TOKEN : WITH_ADDRESS).flatMap(([reason, [problem, ...fixes]]) => {
-    const places = misses.filter((one) => one.reason === reason).map(({ address }) => hostPort(address));
+    const places = misses.filter((miss) => miss.reason === reason).map(({ address }) => hostPort(address));
     return places.length === 0 ? [] : [[problem.replace('%', places.join(', ')), ...fixes] as const];
   });
 }

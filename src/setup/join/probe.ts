@@ -75,7 +75,7 @@ export async function probe(
     }),
   );
   clearTimeout(timer);
-  return results.find((one): one is Answer => 'members' in one) ?? (results as Miss[]);
+  return results.find((result): result is Answer => 'members' in result) ?? (results as Miss[]);
 }
 
 /** True if the member with this name answers a ping at the address, over TCP. */

@@ -44,7 +44,7 @@ export async function checkJoin(
   const byAddress = new Map(alive.map((member) => [hostPort(member.address), member]));
   const unlisted = resolved
     .flat()
-    .filter((address) => !members.some((one) => hostPort(one.address) === hostPort(address)));
+    .filter((address) => !members.some((member) => hostPort(member.address) === hostPort(address)));
   const hasContactedUnlisted = unlisted.length > 0 && resolved.flat().length - unlisted.length < count;
   if (hasContactedUnlisted && (await checkAdvertised(client, ip, unlisted, others, context))) return;
 

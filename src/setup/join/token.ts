@@ -75,7 +75,9 @@ export function decodeToken(text: string): JoinToken {
       'Upgrade reeve on this host.',
     );
   }
-  const token = current.map(([, , payload = '']) => readPayload(payload)).find((one) => one !== undefined);
+  const token = current
+    .map(([, , payload = '']) => readPayload(payload))
+    .find((decoded) => decoded !== undefined);
   if (token !== undefined) return token;
   throw fixable(
     'The join token is incomplete or mistyped: its checksum does not match. Nothing was changed.',

@@ -35,8 +35,8 @@ export async function warnOfUnreachableMember(
   setMaxListeners(0, done.signal);
   const timer = startTimer(() => done.abort(), MAX_CHECK_MS);
   const checks = candidates.slice(0, MAX_MEMBERS).map(async ({ name, address, isFailed }) => {
-    const answersAt = (one: Address): Promise<boolean> =>
-      ping(credentials, name, one, done.signal).catch(() => false);
+    const answersAt = (target: Address): Promise<boolean> =>
+      ping(credentials, name, target, done.signal).catch(() => false);
     const isReachable = answersAt(address);
     if (!isFailed && (await within(HEAD_START_MS, isReachable))) return false;
     const answers = await Promise.all(contacted.map(answersAt));
@@ -68,4 +68,4 @@ async function withoutDead(
   return members.filter(({ name, isFailed }) => !isFailed || answer.members.get(name)?.state === 'alive');
 }
 
-export const isOnThisHost = (ip: string): boolean => hostAddresses().some((one) => one.ip === ip);
+export const isOnThisHost = (ip: string): boolean => hostAddresses().some((address) => address.ip === ip);

@@ -49,9 +49,11 @@ export function planAddress(
   const running = agent?.self && addressOf(agent.self).ip;
   const ip = (found === undefined ? running : undefined) ?? addressWith(config, found ?? config.route);
   const all = routableAmong(hostAddresses());
-  const chosen = all.find((one) => one.ip === ip);
+  const chosen = all.find((candidate) => candidate.ip === ip);
   if (chosen === undefined) return { route, ip, port, note: undefined };
-  const others = all.filter((one) => one !== chosen).map((one) => `${one.ip} (${one.name})`);
+  const others = all
+    .filter((candidate) => candidate !== chosen)
+    .map((candidate) => `${candidate.ip} (${candidate.name})`);
   const isPublic = !isPrivate(chosen.ip);
   const choice = `This host advertises ${isPublic ? 'the public address ' : ''}${ip} (${chosen.name}).`;
   const sentences = [
@@ -59,7 +61,7 @@ export function planAddress(
     others.length > 0 && `It also has ${others.join(', ')};`,
     others.length > 0 &&
       'to choose another address, repeat this command with -iface NAME or -advertise ADDRESS.',
-  ].filter((one) => one !== false);
+  ].filter((sentence) => sentence !== false);
   return { route, ip, port, note: sentences.length > 0 ? [choice, ...sentences] : undefined };
 }
 
@@ -89,7 +91,8 @@ function joinRoute(config: AgentConfig, agent: AgentState | undefined, answer: A
   const isListed = listed?.state === 'alive' && all.some(({ ip }) => ip === listed.address.ip);
   if ((isListed && agent?.isReached !== false) || all.some(({ ip }) => ip === peer)) return undefined;
   const name = all.find(({ ip }) => ip === answer.localIp)?.name;
-  if (name === undefined || !routableAmong(all).some((one) => one.name === name)) return undefined;
+  if (name === undefined || !routableAmong(all).some((candidate) => candidate.name === name))
+    return undefined;
   const route = { interface: name, peer };
   // Another member on the same network is no reason to rewrite the file.
   const isSame =

@@ -35,9 +35,9 @@ export function hasMoved({ host, agent, savedPeers }: Facts, request: SetupReque
   if (!request.answer.addresses.has(agent?.name ?? host.config.nodeName)) return false;
   if (live.length === 0) return savedPeers.length > 0 && savedPeers.every(isListed);
   return live.some(
-    (one) =>
-      request.answer.members.get(one.name)?.state === 'alive' &&
-      isListed({ name: one.name, ...addressOf(one) }),
+    (member) =>
+      request.answer.members.get(member.name)?.state === 'alive' &&
+      isListed({ name: member.name, ...addressOf(member) }),
   );
 }
 

@@ -65,7 +65,7 @@ export function seedWarnings(facts: Facts, request: SetupRequest): string[] {
       entriesOf(value).map((entry) => ({ entry, path })),
     );
     const others = entriesOf(host.config.values[key])
-      .filter((entry) => !saved.includes(entry) && !inFiles.some((one) => one.entry === entry))
+      .filter((entry) => !saved.includes(entry) && !inFiles.some((inFile) => inFile.entry === entry))
       .map((entry) => ({ entry, path: "the agent's flags or environment" }));
     return [...inFiles, ...others]
       .filter(({ entry, path }) => !(path === fragmentPath && stale.includes(entry)))
@@ -107,11 +107,11 @@ function literalAddress(entry: string, { config }: Host): string | undefined {
 export function fileEntries({ files }: Host, key: string): { path: string; at: string; value: unknown }[] {
   return files.flatMap(({ path, read }) =>
     ('layer' in read ? read.layer : [])
-      .filter((one) => one.key === key)
+      .filter((setting) => setting.key === key)
       .map(({ origin, value }) => ({ path, at: origin.at, value })),
   );
 }
 
 export function entriesOf(value: unknown): string[] {
-  return [value].flat().filter((one): one is string => typeof one === 'string' && one !== '');
+  return [value].flat().filter((item): item is string => typeof item === 'string' && item !== '');
 }

@@ -38,7 +38,7 @@ function withToken(facts: Facts, request: TokenRequest): KeyPlan {
   if (savedKeys !== undefined && !replacesKeys) refuseOtherKey(savedKeys, token, keyringPath);
   if (encryptKey !== undefined) refuseOtherKey([encryptKey], token, keySource(host));
   const labels = request.newCluster ? operatorLabels(facts) : [label];
-  for (const one of labels) if (one !== '') refuseOtherLabel(one, token);
+  for (const configured of labels) if (configured !== '') refuseOtherLabel(configured, token);
   return withKey(facts, token.key, replacesKeys);
 }
 

@@ -54,7 +54,7 @@ function refuseForeignKeyring({ config, directory, launch: { user } }: Host, pat
   const uid = user === '' ? 0 : systemHost.user(user)?.uid;
   const origin = config.merged.origins.get('keyring_file')?.at(-1);
   if (!uid || origin?.source !== 'file' || dirname(path) === directory) return;
-  if ([path, dirname(path)].some((one) => tryOr(() => lstatSync(one).uid === uid, false))) return;
+  if ([path, dirname(path)].some((place) => tryOr(() => lstatSync(place).uid === uid, false))) return;
   if (tryOr(() => writableByOthers(origin.at.replace(/:\d+$/, '')) === undefined, false)) return;
   throw fixable(
     printable(

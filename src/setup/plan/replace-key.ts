@@ -43,5 +43,5 @@ function isSameCluster({ host, agent, localIps, savedPeers }: Facts, { addresses
     ...localIps.map((ip) => ({ name, ip })),
     ...savedPeers,
   ];
-  return known.some((one) => addresses.get(one.name)?.ip === one.ip);
+  return known.some((member) => addresses.get(member.name)?.ip === member.ip);
 }

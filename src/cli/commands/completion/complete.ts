@@ -113,7 +113,9 @@ async function afterCommand(
   if (dashes === '' && argument !== undefined) return offered(argument, current);
   // Offer flags if a dash was typed, or if the word is empty and there is no argument to suggest.
   if (isPastFlags || (dashes === '' && current !== '')) return NOTHING;
-  const used = given.filter((one) => builder[one.name]?.type !== 'array').map((one) => `--${one.name}`);
+  const used = given
+    .filter((givenFlag) => builder[givenFlag.name]?.type !== 'array')
+    .map((givenFlag) => `--${givenFlag.name}`);
   const found = completions([...name.split(' '), ...used, '--'], name, context, command);
   const flags = found.map((word) => {
     const bare = word.replace(/^-+/, '');

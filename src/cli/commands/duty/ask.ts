@@ -19,6 +19,6 @@ export async function askStatus(client: DutyClient, duty: DutyRecord, member: st
 
 /** Returns the error message for an unknown duty. The message lists the known duties. */
 export function unknownDuty(name: string, duties: readonly DutyRecord[]): string {
-  const known = duties.map((one) => `'${one.name}'`).join(', ');
+  const known = duties.map((duty) => `'${duty.name}'`).join(', ');
   return `no live member offers '${name}'; ${known === '' ? "no duties are offered: see 'duties' in the configuration" : `available duties: ${known}`}`;
 }

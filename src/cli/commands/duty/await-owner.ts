@@ -49,7 +49,7 @@ export class OwnerWait {
     for (;;) {
       const { node, duties } = await askDuties(client);
       this.answeredAt = performance.now();
-      const duty = duties.find((one) => one.name === this.#name);
+      const duty = duties.find((record) => record.name === this.#name);
       if (duty === undefined) throw new CodedError('ERR_DUTY', unknownDuty(this.#name, duties));
       this.#adjustDeadline(duty);
       const { here } = duty;

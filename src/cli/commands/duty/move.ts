@@ -40,7 +40,7 @@ export async function move(
 ): Promise<DutyList> {
   const prefix = `Error moving '${name}' to ${printable(member)}`;
   const failed = (reason: string): Error => failure(`${prefix}: ${printable(reason)}`);
-  const before = duties.find((one) => one.name === name);
+  const before = duties.find((record) => record.name === name);
   if (before === undefined) throw failed(unknownDuty(name, duties));
   const exclusion = exclusionOf(before, member);
   if (exclusion !== undefined) throw failed(exclusion);
@@ -56,12 +56,12 @@ export async function move(
   let status: DutyAnswer['status'];
   let acquiredAt: number | undefined;
   for (const until = performance.now() + MAX_MOVE_MS; performance.now() < until && !signal.aborted; ) {
-    const duty: DutyRecord = (await askDuties(client)).duties.find((one) => one.name === name) ?? {
+    const duty: DutyRecord = (await askDuties(client)).duties.find((record) => record.name === name) ?? {
       name,
       owners: [],
       offered: [],
     };
-    others = duty.owners.map((one) => one.node).filter((one) => one !== member);
+    others = duty.owners.map((owner) => owner.node).filter((owner) => owner !== member);
     const isAnnounced =
       others.length < duty.owners.length && others.length < Math.max(1, before.owners.length);
     const answer: DutyAnswer =

@@ -13,7 +13,7 @@ function dutyText(duty: DutyRecord, paint: Palette): string {
   const { name, offered, here, lease, ineligible = [], problems = [] } = duty;
   const acting = duty.acting ?? duty.owners.map(({ node }) => node);
   const owning = acting.map((node) => {
-    const epoch = duty.owners.find((one) => one.node === node)?.epoch;
+    const epoch = duty.owners.find((owner) => owner.node === node)?.epoch;
     return `${paint.green(printable(node))}${epoch === undefined ? '' : ` (epoch ${epoch})`}`;
   });
   const listed = new Set([...acting, ...ineligible.map(({ node }) => node)]);

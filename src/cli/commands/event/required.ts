@@ -49,8 +49,10 @@ export function checkRequired(
   const lacking = new Set(results.filter(isRequired).filter(lacksNamedHandler));
   const advice = `required, but no handler's filter names the event; add a filter such as 'user:${event}'`;
   const members: MemberResult[] = [
-    ...results.map((one) =>
-      lacking.has(one) ? { ...one, reason: one.reason ? `${one.reason}; ${advice}` : advice } : one,
+    ...results.map((outcome) =>
+      lacking.has(outcome)
+        ? { ...outcome, reason: outcome.reason ? `${outcome.reason}; ${advice}` : advice }
+        : outcome,
     ),
     ...[...required].filter((name) => !asked.has(name)).map((name) => ({ name, ...NOT_ASKED })),
   ];
@@ -66,5 +68,5 @@ export function checkRequired(
 }
 
 function lacksNamedHandler({ result, handlers }: MemberResult): boolean {
-  return result === 'no handler' || (handlers.length > 0 && handlers.every((one) => one.unfiltered));
+  return result === 'no handler' || (handlers.length > 0 && handlers.every((handler) => handler.unfiltered));
 }

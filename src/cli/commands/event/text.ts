@@ -73,7 +73,7 @@ function detailOf(
   program: string,
   excusesEphemeral: boolean,
 ): string {
-  const names = handlers.filter((one) => one.result === result);
+  const names = handlers.filter((handler) => handler.result === result);
   const first = names[0]?.name ?? '';
   if (result === 'failed') {
     const word = /^[\w.-]+ \(\d+\)$/.test(first) ? `"${first}"` : shellWord(first);
@@ -93,7 +93,7 @@ function handlersText(handlers: MemberResult['handlers']): string {
 /** The members that count as successes although their handlers may have ignored the event. */
 export function countUnfiltered(members: readonly MemberResult[]): number {
   return members.filter(
-    ({ result, handlers }) => result === 'succeeded' && handlers.every((one) => one.unfiltered),
+    ({ result, handlers }) => result === 'succeeded' && handlers.every((handler) => handler.unfiltered),
   ).length;
 }
 

@@ -71,7 +71,7 @@ async function explainCluster(
     return;
   }
   const paint = palette(screen.colours);
-  if (answers.length > 0) out.line(answers.map((one) => whyText(one, paint)).join('\n\n'));
+  if (answers.length > 0) out.line(answers.map((answer) => whyText(answer, paint)).join('\n\n'));
   else out.line(`No member has failed. To explain any member's status: ${program} why NAME`);
   const stopped = members.filter(isStopped).map(({ name }) => printable(name));
   if (stopped.length > 0) out.line(`\nStopped and expected back: ${listed(stopped)}`);

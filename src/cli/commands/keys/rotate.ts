@@ -134,14 +134,19 @@ export class Rotation {
       throw this.#refusal();
     }
     out.line('==> Switching to the new key...');
-    await this.#step({ action: 'use', key }, (keys) => [key, ...keys.filter((one) => one !== key)]);
+    await this.#step({ action: 'use', key }, (keys) => [
+      key,
+      ...keys.filter((installed) => installed !== key),
+    ]);
     out.line(`==> Removing ${plural(oldKeys.size, 'old key')}...`);
     for (const old of oldKeys) await this.#remove(old);
   }
 
   /** The latest listing replaces the agent's own safety check, which cannot exempt single members. */
   #remove(key: string): Promise<void> {
-    return this.#step({ action: 'remove', key, force: true }, (keys) => keys.filter((one) => one !== key));
+    return this.#step({ action: 'remove', key, force: true }, (keys) =>
+      keys.filter((installed) => installed !== key),
+    );
   }
 
   /** Sends one change, and verifies that `change` is all that has happened to each keyring. */

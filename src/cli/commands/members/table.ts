@@ -181,7 +181,7 @@ export function membersSummary(members: readonly MemberInfo[], paint: Palette): 
   });
   const total = plural(members.length, 'member');
   const inMaintenance = members.filter(
-    (one) => one.status === 'alive' && outOfService(one) === 'maintenance',
+    (member) => member.status === 'alive' && outOfService(member) === 'maintenance',
   ).length;
   const service = inMaintenance === 0 ? '' : paint.yellow(` (${inMaintenance} of them in maintenance)`);
   const [alive = '', ...others] = counts;

@@ -49,8 +49,8 @@ export function addText(report: AddReport, isNow: boolean): string {
     ...fit.notes.map(printable),
     ...notesOf(recipe, choice).map((note) => `One-time setup: ${note}`),
     ...missing.map(
-      (one) =>
-        `Missing: ${one}; ${target === '' ? 'the recipe needs it' : 'the file cannot be updated without it'}.`,
+      (requirement) =>
+        `Missing: ${requirement}; ${target === '' ? 'the recipe needs it' : 'the file cannot be updated without it'}.`,
     ),
     ...(missing.length > 0 && isSandboxed && target !== ''
       ? [
@@ -114,7 +114,7 @@ export function addRecord({ plan, choice, kept, written, change, fit, missing, n
     files: plan.files.map(({ path, standing }) => ({
       path,
       standing,
-      written: written.some((one) => one.path === path),
+      written: written.some((file) => file.path === path),
     })),
     diff: change.diff,
     copy: change.copy ?? null,

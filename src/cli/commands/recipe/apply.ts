@@ -58,7 +58,10 @@ export async function applyStep(
   if (step.pids !== undefined) {
     const all: Applied[] = [];
     for (const pid of step.pids) all.push(await reloadProcess(pid, quiet));
-    return { command: all.map((one) => one.command).join('; '), agents: all.flatMap((one) => one.agents) };
+    return {
+      command: all.map((applied) => applied.command).join('; '),
+      agents: all.flatMap((applied) => applied.agents),
+    };
   }
   throw failure(
     `-now starts the reeve service, which is not installed on this host. Start an agent manually: ${command}`,

@@ -26,7 +26,7 @@ export const command = defineCommand({
     const installed = installedIn(directory);
     const recipes = recipeNames(recipeDirectory()).map((name) => findRecipe(recipeDirectory(), name));
     const rows = recipes.map((recipe) => {
-      const copies = installed.filter((one) => one.recipe === recipe.name);
+      const copies = installed.filter((copy) => copy.recipe === recipe.name);
       return {
         name: recipe.name,
         what: recipe.summary,

@@ -122,7 +122,7 @@ export const command = defineCommand({
 });
 
 function notInstalled(directory: string, name: string): Error {
-  const known = installedIn(directory).map((one) => one.name);
+  const known = installedIn(directory).map((recipe) => recipe.name);
   const has = known.length === 0 ? 'no recipe is installed there' : `installed recipes: ${known.join(', ')}`;
   return failure(`${directory} has no recipe '${name}': ${has}. Use -config-dir for another directory.`);
 }

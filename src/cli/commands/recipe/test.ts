@@ -81,7 +81,7 @@ async function tests(
     .filter((word) => !installed.some(({ name, recipe }) => name === word && recipe !== word))
     .map((word) => ({ recipe: findRecipe(recipeDirectory(), word), isOwn: isFolder(word) }));
   const base = { load: LOADER, path: env['PATH'] };
-  for (const one of recipes) reports.push(await testRecipe({ ...base, ...one, update }));
+  for (const recipe of recipes) reports.push(await testRecipe({ ...base, ...recipe, update }));
   const named = (copy: Installed): boolean =>
     words.length === 0 || words.includes(copy.name) || words.includes(copy.recipe);
   for (const copy of installed.filter(named)) reports.push(await testCopy(copy, directory, base, program));

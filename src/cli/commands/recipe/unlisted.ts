@@ -28,12 +28,12 @@ export async function unlistedWarnings(
     return isAdopted ? [unknown('absent or drained members', 'no agent answered')] : [];
   const { filter } = spec.policy;
   const stopped = cluster.members.filter(
-    (one) =>
+    (member) =>
       filter.provides !== undefined &&
-      one.status === 'left' &&
-      mayReturn(one) &&
-      one.tags.has(SERVICES_TAG) &&
-      selects(filter, one, cluster.self.name),
+      member.status === 'left' &&
+      mayReturn(member) &&
+      member.tags.has(SERVICES_TAG) &&
+      selects(filter, member, cluster.self.name),
   );
   try {
     const lines = isAdopted ? await missingLines(spec, cluster) : missingNames(spec, cluster);
@@ -71,8 +71,8 @@ function missingNames(
     return words.has(name) || (!isShared && words.has(ipText(addr) ?? name));
   };
   return members
-    .filter((one) => wanted.has(one.name) && !present.has(one.name) && mayReturn(one))
-    .filter((one) => one.status === 'alive' || !isListed(one))
+    .filter((member) => wanted.has(member.name) && !present.has(member.name) && mayReturn(member))
+    .filter((member) => member.status === 'alive' || !isListed(member))
     .map(({ name, addr }) => printable(`    ${name} (${ipText(addr)})`));
 }
 

@@ -22,7 +22,7 @@ export async function runAfterStartup(
   do await sleep(POLL_MS);
   while (
     performance.now() < until &&
-    isStarting((await client.renderers()).find((one) => one.name === name))
+    isStarting((await client.renderers()).find((renderer) => renderer.name === name))
   );
   return await client.runRenderer(name);
 }

@@ -72,7 +72,7 @@ export function rendererProblems({
       ? []
       : [`${name}: FAILED: ${last.error}`, ...last.commands.flatMap(outputOf).slice(-LISTED_LINES)]),
     ...[...warnings, ...notes].map((text) => `${name}: WARNING: ${text}`),
-    ...leftOut.map((one) => `${name}: left out ${JSON.stringify(one.name)}: ${one.why}`),
+    ...leftOut.map((omission) => `${name}: left out ${JSON.stringify(omission.name)}: ${omission.why}`),
     ...damped.map((node) => `${name}: excluded because it is flapping: ${JSON.stringify(node)}`),
   ];
 }

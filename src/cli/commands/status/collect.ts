@@ -71,8 +71,9 @@ export async function collectStatus(client: AgentClient): Promise<ClusterStatus>
     catalog?.services.map(({ name, healthy, total }) => ({ name, healthy, total })) ?? roleCounts(members);
   const services = withAbsent(present, absent, stopped);
   const serviceCommand = (name: string): string => {
-    const host = absent.find((one) => one.services.includes(name));
-    if (host !== undefined && !present.some((one) => one.name === name)) return memberCommand(host.name);
+    const host = absent.find((member) => member.services.includes(name));
+    if (host !== undefined && !present.some((service) => service.name === name))
+      return memberCommand(host.name);
     return (catalog === undefined ? 'reeve members -tag role=' : 'reeve services ') + shellWord(name);
   };
   const memberCommand = (name: string): string =>
@@ -136,7 +137,7 @@ function withAbsent(
   absent: readonly AbsentMember[],
   stopped: readonly string[],
 ): readonly ServiceCount[] {
-  const counts = new Map(present.map((one) => [one.name, one]));
+  const counts = new Map(present.map((service) => [service.name, service]));
   const add = (name: string): void => {
     const { healthy = 0, total = 0 } = counts.get(name) ?? {};
     counts.set(name, { name, healthy, total: total + 1 });
@@ -144,7 +145,7 @@ function withAbsent(
   const servicesOf = (hasStopped: boolean): string[] =>
     absent.flatMap(({ name, services }) => (stopped.includes(name) === hasStopped ? services : []));
   for (const name of servicesOf(false)) add(name);
-  for (const name of servicesOf(true).filter((one) => !counts.has(one))) add(name);
+  for (const name of servicesOf(true).filter((service) => !counts.has(service))) add(name);
   return [...counts.values()].sort(byName);
 }
 
