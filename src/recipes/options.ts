@@ -248,7 +248,8 @@ function filled(recipe: Recipe, value: JsonValue, words: ReadonlyMap<string, str
   if (isList(value)) {
     return value.flatMap((item) => {
       const filledItem = filled(recipe, item, words);
-      return filledItem === undefined ? [] : isList(filledItem) ? filledItem : [filledItem];
+      if (filledItem === undefined) return [];
+      return isList(filledItem) ? filledItem : [filledItem];
     });
   }
   const entries = Object.entries(value).map(

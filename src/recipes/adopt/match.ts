@@ -26,9 +26,7 @@ export async function matchLine(
   resolve: Resolver,
 ): Promise<Match> {
   const { host, port } = line;
-  const bytes = ipBytes(host);
-  const isName = /^[\w.-]+$/.test(host) && host !== 'unix';
-  const addresses = bytes !== undefined ? [ipText(bytes) ?? host] : isName ? await resolve(host) : [];
+  const addresses = await addressesOfHost(host, resolve);
   const found = [
     ...candidates.filter(({ node }) => isNamed(node, host, addresses)),
     ...candidates.filter(({ address }) => addresses.includes(address)),
@@ -38,6 +36,13 @@ export async function matchLine(
     found.find((candidate) => candidate.port === undefined) ??
     found[0];
   return { line, addresses, server };
+}
+
+async function addressesOfHost(host: string, resolve: Resolver): Promise<readonly string[]> {
+  const bytes = ipBytes(host);
+  if (bytes !== undefined) return [ipText(bytes) ?? host];
+  const isName = /^[\w.-]+$/.test(host) && host !== 'unix';
+  return isName ? resolve(host) : [];
 }
 
 /** The words by which the template recognises a member that the operator's own line already lists. */

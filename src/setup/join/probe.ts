@@ -151,7 +151,10 @@ function answerIn(message: Uint8Array, bindPort: number, localIp: string | undef
   const { members } = decodeState(message.subarray(1), { bindPort, protocolVersion: PROTOCOL_VERSION });
   const { alive, suspect, left } = STATE_NUMBERS;
   const listed = members.filter(({ state }) => state !== left);
-  const stateOf = (state: number) => (state === alive ? 'alive' : state === suspect ? 'suspect' : 'failed');
+  const stateOf = (state: number) => {
+    if (state === alive) return 'alive';
+    return state === suspect ? 'suspect' : 'failed';
+  };
   return {
     localIp,
     addresses: new Map(members.map(({ facts }) => [facts.name, facts.address])),

@@ -72,14 +72,15 @@ export function handlersText(handlers: readonly HandlerRecord[], options: TextOp
 }
 
 export function syncText(result: HandlerSyncRecord, paint: Palette): string {
-  const { removed, live, finished, failed, problems } = result;
-  const head = !finished
-    ? paint.yellow('still running')
-    : failed.length > 0
-      ? paint.red('failed')
-      : paint.green('ok');
+  const { removed, live, problems } = result;
+  const head = syncOutcome(result, paint);
   const sent = `sent ${plural(removed.length, 'removal')} and ${plural(live.length, 'live member')}`;
   return [`${head}: ${sent}`, ...problems.map((text) => printable(capital(text)))].join('\n');
+}
+
+function syncOutcome({ finished, failed }: HandlerSyncRecord, paint: Palette): string {
+  if (!finished) return paint.yellow('still running');
+  return failed.length > 0 ? paint.red('failed') : paint.green('ok');
 }
 
 const same: Paint = (text) => text;

@@ -67,10 +67,11 @@ export const command = defineCommand({
   handler: (flags, context, given) => {
     const format = outputFormat(flags);
     const isLimited = given.some(({ name }) => name === 'limit');
+    const defaultLimit = flags.since === '' ? DEFAULT_LIMIT : 0;
     const request: HistoryRequest = {
       node: flags.node,
       types: typesOf(flags.type),
-      limit: isLimited ? flags.limit : flags.since === '' ? DEFAULT_LIMIT : 0,
+      limit: isLimited ? flags.limit : defaultLimit,
       ...spanOf(flags.since, flags.until),
     };
     if (flags.follow && flags.until !== '') throw usageError('-until cannot be used with -follow');

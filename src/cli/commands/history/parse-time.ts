@@ -22,8 +22,7 @@ export function parseTime(text: string, now: Date, after?: Date): Date | undefin
     const from = after ?? now;
     const found = at(from.getFullYear(), from.getMonth(), from.getDate(), time);
     if (found === undefined) return undefined;
-    const shift = after === undefined ? (found > now ? -1 : 0) : found <= after ? 1 : 0;
-    found.setDate(found.getDate() + shift);
+    found.setDate(found.getDate() + dayShift(found, now, after));
     return found;
   }
   if (/^\d{4}-.*(?:Z|[+-]\d\d:\d\d)$/.test(text)) {
@@ -39,6 +38,12 @@ export function parseTime(text: string, now: Date, after?: Date): Date | undefin
   const found = at(Number(year), Number(month) - 1, Number(date), time);
   // Reject dates such as April 31, which `Date` rolls over into the next month.
   return found?.getDate() === Number(date) && found.getMonth() === Number(month) - 1 ? found : undefined;
+}
+
+/** Returns the number of days to add, so that a time without a date is later than `after`, or else not in the future. */
+function dayShift(time: Date, now: Date, after: Date | undefined): number {
+  if (after !== undefined) return time <= after ? 1 : 0;
+  return time > now ? -1 : 0;
 }
 
 /** Parses a Go duration such as `2h30m`, extended with days. */

@@ -70,11 +70,16 @@ export function shown(recipe: Recipe, install: string, width: number | undefined
   ];
 }
 
+function defaultText(preset: string | undefined): string {
+  if (preset === undefined) return '(required)';
+  return preset === '' ? '(none)' : preset;
+}
+
 /** Formats the options as a table. On a narrow terminal, each default moves below its description. */
 function optionsText({ options }: Recipe, width: number | undefined): string {
   const rows = [...options].map(([name, { what, default: preset }]) => ({
     option: optionText(name),
-    preset: preset === undefined ? '(required)' : preset === '' ? '(none)' : preset,
+    preset: defaultText(preset),
     what,
   }));
   const table = tableLines([

@@ -12,9 +12,13 @@ export function withMembers(
   list = listed,
 ): HealthProblem & { readonly place?: string } {
   if (members === undefined) return problem;
-  const place =
-    members.length > 1 ? 'on each: ' : members[0] === node ? '' : `on ${shellWord(members[0] ?? '')}: `;
+  const place = placeOfNextStep(members, node);
   return { ...problem, text: `${list(members)}: ${problem.text}`, next: place + problem.next, place };
+}
+
+function placeOfNextStep(members: readonly string[], node: string): string {
+  if (members.length > 1) return 'on each: ';
+  return members[0] === node ? '' : `on ${shellWord(members[0] ?? '')}: `;
 }
 
 /** Leaves room for the problem on a truncated line. */

@@ -132,8 +132,13 @@ function serviceEntries(services: readonly ServiceCount[], paint: Palette): read
     .map(({ name, healthy, total }) => ({
       name,
       value: `${healthy}/${total}`,
-      paint: healthy === total ? paint.green : healthy === 0 ? paint.red : paint.yellow,
+      paint: paint[serviceColour(healthy, total)],
     }));
+}
+
+function serviceColour(healthy: number, total: number): keyof Palette {
+  if (healthy === total) return 'green';
+  return healthy === 0 ? 'red' : 'yellow';
 }
 
 /** Lists the duties, starting with the duties that have no owner. */
@@ -147,6 +152,11 @@ function dutyEntries(duties: readonly DutyOwners[], paint: Palette): readonly En
     );
 }
 
+function runColour(state: RunSummary['state']): keyof Palette {
+  if (state === 'running') return 'green';
+  return state === 'failed' ? 'red' : 'yellow';
+}
+
 function runSection(runs: readonly RunSummary[], paint: Palette, width: number): Section {
   const counts = LISTED_RUN_STATES.flatMap((state) => {
     const count = runs.filter((run) => run.state === state).length;
@@ -157,7 +167,7 @@ function runSection(runs: readonly RunSummary[], paint: Palette, width: number):
   const stateWidth = Math.max(...runs.map(({ state }) => state.length));
   const lineOf = (run: RunSummary): string => {
     const { id, job, state } = run;
-    const colour = state === 'running' ? paint.green : state === 'failed' ? paint.red : paint.yellow;
+    const colour = paint[runColour(state)];
     const name = fill(clip(printable(job), nameWidth), nameWidth);
     return colour(clip([name, printable(id), fill(state, stateWidth), progressOf(run)].join(GAP), width));
   };
