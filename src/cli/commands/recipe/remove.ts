@@ -2,11 +2,12 @@ import { existsSync, readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import type { RendererSpec } from '../../../features/render/spec.ts';
 import type { JsonObject } from '../../../recipes/recipe.ts';
-import { installedIn, readRecord } from '../../../recipes/record.ts';
+import { type Installed, installedIn, readRecord } from '../../../recipes/record.ts';
 import {
   cleanBlock,
   listenersIn,
   planRemoval,
+  type RemovalPlan,
   refuseEditedRemoval,
   refuseInvalid,
   remove,
@@ -18,13 +19,29 @@ import { type NextStep, nextStep } from '../../../system/programs/local-agents.t
 import { hasServiceUnit } from '../../../system/systemd/installed-unit.ts';
 import { systemctl } from '../../../system/systemd/systemctl.ts';
 import { type CommandContext, defineCommand, EXIT, failure, usageError } from '../../command.ts';
-import { outputFormat } from '../../flags.ts';
+import { type FlagValues, outputFormat } from '../../flags.ts';
 import { goJson } from '../../format.ts';
 import { applyStep } from './apply.ts';
 import { clusterOf } from './cluster.ts';
 import { RECIPE_FLAGS } from './flags.ts';
 import { LOADER } from './loader.ts';
 import { unlistedWarnings } from './unlisted.ts';
+
+const FLAGS = {
+  ...RECIPE_FLAGS,
+  clean: {
+    type: 'boolean',
+    describe:
+      'Also remove the managed block from the target file, unless the file would then fail its check. An adopted section loses only the markers.',
+  },
+  force: { type: 'boolean', describe: 'Remove files even if they were edited.' },
+  'if-installed': { type: 'boolean', describe: 'Succeed if the recipe is not installed.' },
+  now: {
+    type: 'boolean',
+    describe: 'Also reload the running agent, and wait until the change is in effect.',
+  },
+  'dry-run': { type: 'boolean', describe: 'Only show what would be removed.' },
+} as const;
 
 export const command = defineCommand({
   command: 'recipe remove <name>',
@@ -38,24 +55,10 @@ export const command = defineCommand({
     "Removes the files that 'reeve recipe add' wrote. If any of those files has been edited, nothing is removed unless you pass -force. The target file, such as /etc/hosts, is left unchanged. Use -clean to also remove the managed block from the target file.",
     'NAME is the name that the recipe was installed under.',
   ].join('\n\n'),
-  builder: {
-    ...RECIPE_FLAGS,
-    clean: {
-      type: 'boolean',
-      describe:
-        'Also remove the managed block from the target file, unless the file would then fail its check. An adopted section loses only the markers.',
-    },
-    force: { type: 'boolean', describe: 'Remove files even if they were edited.' },
-    'if-installed': { type: 'boolean', describe: 'Succeed if the recipe is not installed.' },
-    now: {
-      type: 'boolean',
-      describe: 'Also reload the running agent, and wait until the change is in effect.',
-    },
-    'dry-run': { type: 'boolean', describe: 'Only show what would be removed.' },
-  },
+  builder: FLAGS,
   flagsAnywhere: true,
   handler: async ({ _: args, ...flags }, context) => {
-    const { out, program } = context;
+    const { out } = context;
     const format = outputFormat(flags);
     const [name, ...more] = args;
     if (name === undefined)
@@ -68,58 +71,110 @@ export const command = defineCommand({
       out.line(nothingRemoved(directory, name, format === 'json'));
       return EXIT.ok;
     }
-    const step = nextStep(program, directory);
-    const plan = planRemoval(directory, installed, step.isReload);
-    const spec = specOf(directory, name);
-    const target = spec?.target ?? installed.target;
-    const before = targetState(target, spec?.block);
-    if (!flags['dry-run'] && !flags.force) refuseEditedRemoval(plan);
-    const isAdopted = spec?.block?.missing !== undefined;
-    const keepsList = before === 'whole-file' || (before === 'block' && (isAdopted || !flags.clean));
-    if (spec !== undefined && keepsList)
-      for (const line of await unlistedWarnings(spec, await clusterOf(directory, context, true)))
-        out.error(line);
-    // Clean the target file before deleting the recipe's files, so that a failure leaves everything unchanged.
-    const listeners = flags.clean && spec !== undefined ? await listenersIn(spec) : [];
-    const cleaned = flags.clean && !flags['dry-run'] && (await clean(spec, context));
-    for (const address of listeners)
-      out.error(
-        `Warning: -clean removes the listener on ${address} from ${target}. Unless you add another, the port closes at the program's next reload or restart.`,
-      );
-    if (!flags['dry-run']) remove(plan);
-    const remains = cleaned ? 'no-block' : before;
-    const isCarriedOut = flags.now && !flags['dry-run'];
-    const ran = isCarriedOut ? await applyRemoval(plan.files, step, context) : undefined;
-    // Until the reload, the agent may have restored the block.
-    if (ran !== undefined && flags.clean) await clean(spec, context);
-    const next = isCarriedOut ? undefined : commandAfter(plan.files, step);
-    if (format === 'json') {
-      const removed = flags['dry-run'] ? [] : plan.files;
-      out.line(goJson({ name, changed: true, removed, target, remains, next: next ?? null }));
-      return EXIT.ok;
-    }
-    out.line(
-      [flags['dry-run'] ? 'Would remove' : 'Removed', ...plan.files.map((path) => `  ${path}`)].join('\n'),
-    );
-    if (flags['dry-run'] && plan.edited.length > 0)
-      out.line(`These files were edited, so removing them requires -force: ${plan.edited.join(', ')}`);
-    for (const path of plan.kept)
-      out.line(
-        `${path} stays, because the agent needs it to release the duty. You can delete it afterwards.`,
-      );
-    out.line(`\n${remainsText(remains, target, cleaned, isAdopted)}`);
-    if (flags['dry-run']) return EXIT.ok;
-    if (ran !== undefined) out.line(`\nRan: ${ran}`);
-    else if (next === undefined)
-      out.line('\nNo running agent reads this directory: there is nothing else to do.');
-    else {
-      const back = cleaned && !isAdopted ? ', and restores the block within seconds' : '';
-      const work = target === '' ? 'use the recipe' : 'update the file';
-      out.line(`\nNext: ${next}\n      (until then the agent continues to ${work}${back})`);
-    }
+    const report = await removeRecipe(directory, name, installed, flags, context);
+    if (format === 'json') out.line(removalRecord(name, report, flags['dry-run']));
+    else for (const line of removalLines(report, flags['dry-run'])) out.line(line);
     return EXIT.ok;
   },
 });
+
+type Flags = FlagValues<typeof FLAGS>;
+
+interface RemovalReport {
+  readonly plan: RemovalPlan;
+  /** The file that the recipe managed, or an empty string. */
+  readonly target: string;
+  readonly remains: TargetState;
+  /** True if `-clean` has removed the block or its markers from the target. */
+  readonly cleaned: boolean;
+  readonly isAdopted: boolean;
+  /** The command with which `-now` has reloaded the agent. */
+  readonly ran: string | undefined;
+  /** The command that the operator must still run. */
+  readonly next: string | undefined;
+}
+
+/** Removes the recipe, and applies `-clean` and `-now`. With `-dry-run`, only logs the warnings and returns the report. */
+async function removeRecipe(
+  directory: string,
+  name: string,
+  installed: Installed,
+  flags: Flags,
+  context: CommandContext,
+): Promise<RemovalReport> {
+  const step = nextStep(context.program, directory);
+  const plan = planRemoval(directory, installed, step.isReload);
+  const spec = specOf(directory, name);
+  const target = spec?.target ?? installed.target;
+  const before = targetState(target, spec?.block);
+  if (!flags['dry-run'] && !flags.force) refuseEditedRemoval(plan);
+
+  const isAdopted = spec?.block?.missing !== undefined;
+  const keepsList = before === 'whole-file' || (before === 'block' && (isAdopted || !flags.clean));
+  if (spec !== undefined && keepsList) {
+    const cluster = await clusterOf(directory, context, true);
+    for (const line of await unlistedWarnings(spec, cluster)) context.out.error(line);
+  }
+
+  // Clean the target file before deleting the recipe's files, so that a failure leaves everything unchanged.
+  const cleaned = flags.clean && (await cleanAndWarn(spec, target, flags['dry-run'], context));
+  if (!flags['dry-run']) remove(plan);
+
+  const isCarriedOut = flags.now && !flags['dry-run'];
+  const ran = isCarriedOut ? await applyRemoval(plan.files, step, context) : undefined;
+  // Until the reload, the agent may have restored the block.
+  if (ran !== undefined && flags.clean) await clean(spec, context);
+  const next = isCarriedOut ? undefined : commandAfter(plan.files, step);
+  return { plan, target, remains: cleaned ? 'no-block' : before, cleaned, isAdopted, ran, next };
+}
+
+/** Removes the managed block, and warns of each listener in it. Returns true if the block was removed. */
+async function cleanAndWarn(
+  spec: RendererSpec | undefined,
+  target: string,
+  isDryRun: boolean,
+  context: CommandContext,
+): Promise<boolean> {
+  const listeners = spec === undefined ? [] : await listenersIn(spec);
+  const cleaned = !isDryRun && (await clean(spec, context));
+  for (const address of listeners)
+    context.out.error(
+      `Warning: -clean removes the listener on ${address} from ${target}. Unless you add another, the port closes at the program's next reload or restart.`,
+    );
+  return cleaned;
+}
+
+function removalRecord(
+  name: string,
+  { plan, target, remains, next }: RemovalReport,
+  isDryRun: boolean,
+): string {
+  const removed = isDryRun ? [] : plan.files;
+  return goJson({ name, changed: true, removed, target, remains, next: next ?? null });
+}
+
+function removalLines(report: RemovalReport, isDryRun: boolean): readonly string[] {
+  const { plan, target, remains, cleaned, isAdopted } = report;
+  const heading = isDryRun ? 'Would remove' : 'Removed';
+  const lines = [[heading, ...plan.files.map((path) => `  ${path}`)].join('\n')];
+  if (isDryRun && plan.edited.length > 0)
+    lines.push(`These files were edited, so removing them requires -force: ${plan.edited.join(', ')}`);
+  for (const path of plan.kept)
+    lines.push(
+      `${path} stays, because the agent needs it to release the duty. You can delete it afterwards.`,
+    );
+  lines.push(`\n${remainsText(remains, target, cleaned, isAdopted)}`);
+  if (!isDryRun) lines.push(`\n${nextStepText(report)}`);
+  return lines;
+}
+
+function nextStepText({ target, cleaned, isAdopted, ran, next }: RemovalReport): string {
+  if (ran !== undefined) return `Ran: ${ran}`;
+  if (next === undefined) return 'No running agent reads this directory: there is nothing else to do.';
+  const back = cleaned && !isAdopted ? ', and restores the block within seconds' : '';
+  const work = target === '' ? 'use the recipe' : 'update the file';
+  return `Next: ${next}\n      (until then the agent continues to ${work}${back})`;
+}
 
 function notInstalled(directory: string, name: string): Error {
   const known = installedIn(directory).map((recipe) => recipe.name);
