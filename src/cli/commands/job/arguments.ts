@@ -38,35 +38,59 @@ export function optionAsArgument(line: TypedLine, hosts: readonly string[]): Mis
   const options = ['dry-run', 'batch', ...(maySelect ? ['node', 'tag', 'service'] : [])];
   for (const [at, word] of args.entries()) {
     if (word === '--') break;
-    const { dashes, name, value } = flagOf(word);
-    const option = nearest(name.toLowerCase(), options) ?? FLAG_GUESSES.get(name) ?? '';
-    if (at === 0 || !options.includes(option) || (dashes === '' && value === undefined)) continue;
-    const takesNext = option !== 'dry-run' && value === undefined;
-    const text = takesNext ? (args[at + 1] ?? 'VALUE') : value;
-    // Similarity alone is not enough, because scripts have options such as --mode, --patch and --re-run.
-    const isVariant =
-      option === 'dry-run' ? /^d/i.test(name) : name.toLowerCase().replace(/s$/, '') === option;
-    const namesTarget = option === 'node' && text?.split(',').some((each) => hosts.includes(each));
-    if (!namesTarget && !(isVariant && dashes !== '')) continue;
-    // Ansible's `--tags=app` cannot be a filter.
-    if (option === 'tag' && !text?.includes('=')) continue;
-    const values = option === 'node' ? text?.split(',') : undefined;
-    const flags = (values ?? [text]).map((each) =>
-      each === undefined ? `-${option}` : `-${option}=${each}`,
-    );
+    // The first word is the job's name.
+    const meant = at === 0 ? undefined : meantOption(word, args[at + 1], options, hosts);
+    if (meant === undefined) continue;
+    const { typed, option, takesNext } = meant;
+    const otherArgs = [...args.slice(0, at), ...args.slice(at + (takesNext ? 2 : 1))];
     return {
-      problem: `'${dashes}${name}' is passed to the job and does not act as -${option}`,
+      problem: `'${typed}' is passed to the job and does not act as -${option}`,
       forms: [
-        [
-          `use -${option}`,
-          retyped(line, ...flags, ...args.slice(0, at), ...args.slice(at + (takesNext ? 2 : 1))),
-        ],
+        [`use -${option}`, retyped(line, ...flagsFor(meant), ...otherArgs)],
         ['pass it to the job', retyped(line, '--', ...args)],
       ],
       hosts,
     };
   }
   return undefined;
+}
+
+/** An option of `job run` that the operator probably meant by an argument of the job. */
+interface MeantOption {
+  /** The argument without its value, such as `--nodes`. */
+  readonly typed: string;
+  /** The option's name, such as `node`. */
+  readonly option: string;
+  readonly value: string | undefined;
+  /** True if the value is the next argument. */
+  readonly takesNext: boolean;
+}
+
+function meantOption(
+  word: string,
+  nextWord: string | undefined,
+  options: readonly string[],
+  hosts: readonly string[],
+): MeantOption | undefined {
+  const { dashes, name, value: attached } = flagOf(word);
+  const option = nearest(name.toLowerCase(), options) ?? FLAG_GUESSES.get(name) ?? '';
+  if (!options.includes(option) || (dashes === '' && attached === undefined)) return undefined;
+  const takesNext = option !== 'dry-run' && attached === undefined;
+  const value = takesNext ? (nextWord ?? 'VALUE') : attached;
+  // Similarity alone is not enough, because scripts have options such as --mode, --patch and --re-run.
+  const isVariant = option === 'dry-run' ? /^d/i.test(name) : name.toLowerCase().replace(/s$/, '') === option;
+  const namesTarget = option === 'node' && value?.split(',').some((host) => hosts.includes(host));
+  if (!namesTarget && !(isVariant && dashes !== '')) return undefined;
+  // Ansible's `--tags=app` cannot be a filter.
+  if (option === 'tag' && !value?.includes('=')) return undefined;
+  return { typed: `${dashes}${name}`, option, value, takesNext };
+}
+
+/** Spells the option correctly. For example, `--nodes=a,b` becomes `-node=a -node=b`. */
+function flagsFor({ option, value }: MeantOption): readonly string[] {
+  if (value === undefined) return [`-${option}`];
+  const values = option === 'node' ? value.split(',') : [value];
+  return values.map((item) => `-${option}=${item}`);
 }
 
 export function checkJobArguments(args: readonly string[]): void {
