@@ -16,6 +16,9 @@ import { hasOutput } from './outputs.ts';
 
 type Step = readonly [purpose: string, command: string];
 
+/** Returns the command line of a `job` action. */
+type JobCommand = (...words: [action: string, ...rest: string[]]) => string;
+
 type Flags = AgentFlags & { readonly key?: string };
 
 /** Returns a `job` command line that connects to the same agent as the current command, and signs with the same key. */
@@ -43,50 +46,68 @@ const hasLaterRun = (target: TargetRecord): boolean => refusalCause(target) === 
 
 /** Returns one line per suggestion. A run that has succeeded needs no suggestions. */
 export function nextSteps(status: RunStatus, program: string, flags: Flags): string[] {
-  const { id, state, targets } = status;
-  const job = (...words: [string, ...string[]]): string => jobCommand(program, flags, ...words);
-  const steps: Step[] = [];
-  const failures = targets.filter((target) => isFailure(target.state));
-  const failed = failures.find(hasOutput);
-  if (failed !== undefined) steps.push(['Show the output', job('logs', id, failed.node)]);
-  // Resuming such a run would deploy a withdrawn release, unless a target refuses it.
-  const isSuperseded = status.reason?.includes(SUPERSEDED) === true && !targets.some(hasLaterRun);
-  if (state === 'running') {
-    steps.push(['Follow the run', job('status', '-follow', id)], ['Cancel the run', job('cancel', id)]);
-  } else if (state !== 'succeeded' && !isSuperseded) {
-    const remaining = targets.filter((target) => target.state !== 'succeeded' && !isFailure(target.state));
-    const hasRemaining = !remaining.every(hasLaterRun);
-    // A resumed run stops again immediately if the number of failed targets still exceeds `-max-failures`.
-    const isOverBudget = failures.length > (status.plan.rollout.maxFailures ?? Infinity);
-    const budget = isOverBudget ? [`-max-failures=${failures.length}`] : [];
-    if (failures.length > 0) steps.push(['Retry the failed targets', job('resume', '-retry-failed', id)]);
-    if (hasRemaining || state === 'interrupted')
-      steps.push([
-        failures.length > 0 ? 'Skip the failed targets' : 'Resume the run',
-        job('resume', ...budget, id),
-      ]);
-    if (state === 'interrupted') steps.push(['Cancel the run', job('cancel', id)]);
-    if (targets.some(hasLaterRun)) {
-      const rest = failures.some(hasLaterRun) ? ['-retry-failed'] : budget;
-      steps.push(['Overwrite the later run', job('resume', '-overwrite', ...rest, id)]);
-    }
-  }
-  const drained = targets.filter((target) => target.drained && isResult(target.state));
-  if (drained.length > 0) {
-    const hosts = listed(drained.map(({ node }) => pasteable(node)));
-    const { job: name, args } = status.plan.request;
-    if (args.length > 0) {
-      const nodes = drained.map(({ node }) => `-node=${node}`);
-      // The other hosts are in service, so they must not be drained all at once.
-      const others = targets.filter((target) => target.state === 'succeeded' && !target.drained).length;
-      const note =
-        others === 0
-          ? ''
-          : `   # omits ${plural(others, 'host')} on which the job succeeded; use -batch there`;
-      steps.push(['Roll back', job('run', ...nodes, name, 'PREVIOUS_ARGUMENTS') + note]);
-    }
-    steps.push(['End the maintenance', `${program} maint off   # run this on ${hosts}`]);
-  }
+  const job: JobCommand = (...words) => jobCommand(program, flags, ...words);
+  const steps = [
+    ...outputSteps(status, job),
+    ...continuationSteps(status, job),
+    ...drainedHostSteps(status, job, program),
+  ];
   const width = Math.max(0, ...steps.map(([purpose]) => purpose.length + 1));
   return steps.map(([purpose, command]) => `${fill(`${purpose}:`, width)} ${command}`);
+}
+
+function outputSteps({ id, targets }: RunStatus, job: JobCommand): Step[] {
+  const failed = targets.find((target) => isFailure(target.state) && hasOutput(target));
+  return failed === undefined ? [] : [['Show the output', job('logs', id, failed.node)]];
+}
+
+/** Suggests how to follow, resume or cancel a run that has not succeeded. */
+function continuationSteps(status: RunStatus, job: JobCommand): Step[] {
+  const { id, state, targets } = status;
+  if (state === 'running')
+    return [
+      ['Follow the run', job('status', '-follow', id)],
+      ['Cancel the run', job('cancel', id)],
+    ];
+  // Resuming such a run would deploy a withdrawn release, unless a target refuses it.
+  const isSuperseded = status.reason?.includes(SUPERSEDED) === true && !targets.some(hasLaterRun);
+  if (state === 'succeeded' || isSuperseded) return [];
+
+  const failures = targets.filter((target) => isFailure(target.state));
+  const remaining = targets.filter((target) => target.state !== 'succeeded' && !isFailure(target.state));
+  const hasRemaining = !remaining.every(hasLaterRun);
+  // A resumed run stops again immediately if the number of failed targets still exceeds `-max-failures`.
+  const isOverBudget = failures.length > (status.plan.rollout.maxFailures ?? Infinity);
+  const budget = isOverBudget ? [`-max-failures=${failures.length}`] : [];
+  const steps: Step[] = [];
+  if (failures.length > 0) steps.push(['Retry the failed targets', job('resume', '-retry-failed', id)]);
+  if (hasRemaining || state === 'interrupted') {
+    const purpose = failures.length > 0 ? 'Skip the failed targets' : 'Resume the run';
+    steps.push([purpose, job('resume', ...budget, id)]);
+  }
+  if (state === 'interrupted') steps.push(['Cancel the run', job('cancel', id)]);
+  if (targets.some(hasLaterRun)) {
+    const rest = failures.some(hasLaterRun) ? ['-retry-failed'] : budget;
+    steps.push(['Overwrite the later run', job('resume', '-overwrite', ...rest, id)]);
+  }
+  return steps;
+}
+
+/** Suggests how to bring back the hosts that the run has left in maintenance. */
+function drainedHostSteps({ plan, targets }: RunStatus, job: JobCommand, program: string): Step[] {
+  const drained = targets.filter((target) => target.drained && isResult(target.state));
+  if (drained.length === 0) return [];
+  const hosts = listed(drained.map(({ node }) => pasteable(node)));
+  const { job: name, args } = plan.request;
+  const steps: Step[] = [];
+  if (args.length > 0) {
+    const nodes = drained.map(({ node }) => `-node=${node}`);
+    // The other hosts are in service, so they must not be drained all at once.
+    const others = targets.filter((target) => target.state === 'succeeded' && !target.drained).length;
+    const note =
+      others === 0 ? '' : `   # omits ${plural(others, 'host')} on which the job succeeded; use -batch there`;
+    steps.push(['Roll back', job('run', ...nodes, name, 'PREVIOUS_ARGUMENTS') + note]);
+  }
+  steps.push(['End the maintenance', `${program} maint off   # run this on ${hosts}`]);
+  return steps;
 }
