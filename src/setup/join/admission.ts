@@ -89,20 +89,11 @@ export class Admission {
       const listed = members.get(name);
       const isHere = listed !== undefined && hostPort(listed.address) === own;
       if (isHere && (await this.#isAdmitted(client, own, listed.state, live.length))) {
-        // Until its next state sync, the agent's health would still report the reserved name.
-        if (this.#reservedSince !== undefined) await this.#join(client, name, timeoutMs);
-        await this.#warnIfBlocked(client, own);
-        this.#context.out.line(
-          `Joined the cluster as '${name}'. It has ${plural(live.length, 'live member')}.`,
-        );
+        await this.#finishJoin(client, { name, own, liveCount: live.length }, timeoutMs);
         return;
       }
       if (listed !== undefined && !isHere) {
-        if (listed.state === 'alive' && (await this.#answers(listed.address)) && round > 2)
-          throw fixable(
-            `The agent is running, but has not joined: the name '${name}' is already used by ${hostPort(listed.address)}.`,
-            'Start this agent under another name, or stop the other agent.',
-          );
+        if (listed.state === 'alive') await this.#refuseRunningNamesake(name, listed.address, round);
         await this.#waitForName(name, listed.address);
         giveUpAt = performance.now() + MAX_JOIN_MS;
         if (listed.state !== 'failed') continue;
@@ -115,6 +106,28 @@ export class Admission {
       } else if (round > 0) await sleep(round < 3 ? POLL_MS : SLOW_POLL_MS);
       giveUpAt += await this.#join(client, name, timeoutMs);
     }
+  }
+
+  /** Completes and reports the join of a host that the cluster has admitted at the address `own`. */
+  async #finishJoin(
+    client: AgentClient,
+    { name, own, liveCount }: { readonly name: string; readonly own: string; readonly liveCount: number },
+    timeoutMs: number,
+  ): Promise<void> {
+    // Until its next state sync, the agent's health would still report the reserved name.
+    if (this.#reservedSince !== undefined) await this.#join(client, name, timeoutMs);
+    await this.#warnIfBlocked(client, own);
+    this.#context.out.line(`Joined the cluster as '${name}'. It has ${plural(liveCount, 'live member')}.`);
+  }
+
+  /** Throws if another agent with this host's name still answers at `address` after the first three rounds. */
+  async #refuseRunningNamesake(name: string, address: Address, round: number): Promise<void> {
+    const isRunning = await this.#answers(address);
+    if (isRunning && round > 2)
+      throw fixable(
+        `The agent is running, but has not joined: the name '${name}' is already used by ${hostPort(address)}.`,
+        'Start this agent under another name, or stop the other agent.',
+      );
   }
 
   /** For a host that a member lists in `state`. Waits until a member has reached the host, unless it is its own seed. */
