@@ -40,7 +40,15 @@ export function nextColumnAt(rows: Rows): number {
 }
 
 /** Matches a word, a quoted phrase, or the command after a colon. */
-const UNBREAKABLE = /(?<=: )(?:sudo|reeve|\w+ctl) .*|(?<=(?:run|see): ).+|\(?'[^']*'[^ ]*|[^ ]+/g;
+const UNBREAKABLE = new RegExp(
+  [
+    String.raw`(?<=: )(?:sudo|reeve|\w+ctl) .*`, // the command in "Next: systemctl reload reeve"
+    '(?<=(?:run|see): ).+', // the command in "run: ip address"
+    String.raw`\(?'[^']*'[^ ]*`, // a quoted phrase with its punctuation: ('reeve health'),
+    '[^ ]+', // a word
+  ].join('|'),
+  'g',
+);
 
 /** Wraps text at its spaces into lines of at most `width` cells. With `keepsCommands`, a command may exceed that width. */
 export function wrap(text: string, width: number, keepsCommands = false): string[] {

@@ -13,6 +13,8 @@ import { tryOr } from '../base/try-or.ts';
 const OWN_INPUT = '/proc/self/fd/0';
 /** With a pseudo-terminal, each call of sudo is two processes. */
 const MAX_SUDO_PROCESSES = 8;
+/** `4711 (sudo) S 4700`, which starts /proc/PID/stat of a sudo process. The group is the parent's PID. */
+const SUDO_STAT = /^\d+ \(sudo(?:-rs|\.ws)?\) \S (\d+)/;
 
 /**
  * True if standard input has data that is meant for this process alone. Never blocks. Call it only if the input is not
@@ -38,9 +40,7 @@ function isShared(input: string): boolean {
   const own = [process.pid];
   let caller = process.ppid;
   while (own.length <= MAX_SUDO_PROCESSES) {
-    const next = /^\d+ \(sudo(?:-rs|\.ws)?\) \S (\d+)/.exec(
-      readFileSync(`/proc/${caller}/stat`, 'utf8'),
-    )?.[1];
+    const next = SUDO_STAT.exec(readFileSync(`/proc/${caller}/stat`, 'utf8'))?.[1];
     if (next === undefined) break;
     own.push(caller);
     caller = Number(next);

@@ -55,8 +55,24 @@ export function nameText(name: string, { interactive }: { readonly interactive: 
 }
 
 /** Characters that are two terminal cells wide (Unicode East Asian Width W and F, and emoji). */
-const WIDE =
-  /[\u1100-\u115f\u2e80-\u303e\u3041-\u33ff\u3400-\u4dbf\u4e00-\u9fff\ua000-\ua4cf\uac00-\ud7a3\uf900-\ufaff\ufe30-\ufe6f\uff00-\uff60\uffe0-\uffe6\u{1f300}-\u{1f64f}\u{1f680}-\u{1f6ff}\u{1f900}-\u{1f9ff}\u{20000}-\u{3fffd}]/u;
+const WIDE_RANGES = [
+  String.raw`\u1100-\u115f`, // Hangul Jamo
+  String.raw`\u2e80-\u303e`, // CJK radicals, symbols and punctuation
+  String.raw`\u3041-\u33ff`, // Hiragana, Katakana, Bopomofo and CJK compatibility signs
+  String.raw`\u3400-\u4dbf`, // CJK ideographs, extension A
+  String.raw`\u4e00-\u9fff`, // CJK ideographs
+  String.raw`\ua000-\ua4cf`, // Yi
+  String.raw`\uac00-\ud7a3`, // Hangul syllables
+  String.raw`\uf900-\ufaff`, // CJK compatibility ideographs
+  String.raw`\ufe30-\ufe6f`, // CJK compatibility forms and small forms
+  String.raw`\uff00-\uff60`, // fullwidth ASCII
+  String.raw`\uffe0-\uffe6`, // fullwidth signs
+  String.raw`\u{1f300}-\u{1f64f}`, // pictographs and emoticons
+  String.raw`\u{1f680}-\u{1f6ff}`, // transport and map symbols
+  String.raw`\u{1f900}-\u{1f9ff}`, // supplemental pictographs
+  String.raw`\u{20000}-\u{3fffd}`, // CJK ideographs of planes 2 and 3
+];
+const WIDE = new RegExp(`[${WIDE_RANGES.join('')}]`, 'u');
 
 /** The width of printable text in terminal cells. Colour codes have no width. */
 export function cells(text: string): number {

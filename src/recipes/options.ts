@@ -19,10 +19,15 @@ export interface Choice {
   readonly learned?: ReadonlyMap<string, string> | undefined;
 }
 
+/** A word without quotes or other shell syntax, such as `--config={target}`. */
+const PLAIN_WORD = /[^\s'"`$\\;|&<>*?()]+/.source;
+/** `systemctl reload haproxy` */
+const PLAIN_WORDS = new RegExp(`^${PLAIN_WORD}(?: ${PLAIN_WORD})*$`);
+
 /** A program and its arguments, separated by single spaces. The renderer fills in placeholders such as `{target}`. */
 const COMMAND: Grammar = {
   means: 'a program and its arguments without quotes or other shell syntax',
-  test: (text) => /^[^\s'"`$\\;|&<>*?()]+(?: [^\s'"`$\\;|&<>*?()]+)*$/.test(text),
+  test: (text) => PLAIN_WORDS.test(text),
 };
 
 /**

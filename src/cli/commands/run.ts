@@ -16,6 +16,12 @@ import { isSingleExecutable } from '../embedded-assets.ts';
 import { pageFiles } from '../entry.ts';
 import type { Flag, FlagTable, GivenFlag, Offer } from '../flags.ts';
 
+/** `[the manual]` */
+const LINK_TEXT = String.raw`\[[^\]]+\]`;
+/** `(hosts.md#tags)`. The group is the path without the anchor. */
+const LINK_TARGET = String.raw`\(([^)#]+)[^)]*\)`;
+const MARKDOWN_LINK = new RegExp(LINK_TEXT + LINK_TARGET, 'g');
+
 /**
  * Maps configuration types to flag types. Durations are passed on as strings, so that an invalid duration is reported
  * with Serf's message.
@@ -92,7 +98,7 @@ function flagOf(
   const value = hint ?? VALUES[type];
   const offer = offerOf(name, hint);
   // A terminal cannot follow the Markdown links of the configuration reference.
-  const text = doc.replace(/\[[^\]]+\]\(([^)#]+)[^)]*\)/g, 'docs/$1');
+  const text = doc.replace(MARKDOWN_LINK, 'docs/$1');
   return {
     type: type in TYPES ? TYPES[type as keyof typeof TYPES] : 'string',
     describe: inverted === true ? `Do not ${text.charAt(0).toLowerCase()}${text.slice(1)}` : text,

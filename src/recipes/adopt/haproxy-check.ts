@@ -8,12 +8,15 @@ import { MAX_FILE_BYTES } from '../../features/render/file/target.ts';
 import { fillArguments, type RendererSpec } from '../../features/render/spec.ts';
 import { daemonPath, findProgram } from '../checker.ts';
 
+/** `[ALERT] … backend 'web' has the same name as frontend 'web'`, with the two sections in either order. */
+const NAME_CLASH = /ALERT(?=.* backend ')(?=.* (?:frontend|defaults) ').* has the same name as /;
+
 /**
  * Names the usual reasons why a file that HAProxy runs with fails the check.
  * @param stderr what the check printed about the file with a generated backend
  */
 export function checkAdvice(text: string, stderr = ''): string {
-  if (/ALERT(?=.* backend ')(?=.* (?:frontend|defaults) ').* has the same name as /.test(stderr))
+  if (NAME_CLASH.test(stderr))
     return 'Since HAProxy 3.3, a backend cannot have the name of a frontend or a defaults section. Choose another name with -set backend=NAME, or with -set prefix=TEXT if you use provides=*';
   const variables = new Set(
     [...text.replace(/#.*/g, '').matchAll(/\$\{?([A-Za-z_]\w*)/g)].map(([, name]) => `${name}=…`),
@@ -75,15 +78,18 @@ export function companionFiles(
   return [...new Set([...loadedFiles(check), ...running.flat()])].filter((path) => !isTarget(path));
 }
 
+/** The `PORT` of `$PORT` */
+const BARE_NAME = String.raw`(\w+)`;
+/** `{PORT}`, or `{PORT-80}` with a default. The groups are the name and the default. */
+const BRACED_NAME = String.raw`\{(\w+)(?:-([^}\n]*))?\}`;
+const VARIABLE = new RegExp(String.raw`\$(?:${BARE_NAME}|${BRACED_NAME})`, 'g');
+
 /** Substitutes the variables that the check sets with `env`, and the defaults of other variables. */
 export function withVariables(text: string, check: readonly string[]): string {
-  return text.replace(
-    /\$(?:(\w+)|\{(\w+)(?:-([^}\n]*))?\})/g,
-    (all, bare?: string, braced?: string, fallback?: string) => {
-      const prefix = `${bare ?? braced}=`;
-      return check.find((word) => word.startsWith(prefix))?.slice(prefix.length) ?? fallback ?? all;
-    },
-  );
+  return text.replace(VARIABLE, (all, bare?: string, braced?: string, fallback?: string) => {
+    const prefix = `${bare ?? braced}=`;
+    return check.find((word) => word.startsWith(prefix))?.slice(prefix.length) ?? fallback ?? all;
+  });
 }
 
 /** Returns an empty string for a file that is missing or unreadable, which the renderer reports. */

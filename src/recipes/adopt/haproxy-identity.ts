@@ -7,13 +7,20 @@ import type { RoutingChange } from './routing.ts';
 
 const HOST_OPTIONS = ['addr', 'agent-addr', 'sni', 'check-sni', 'verifyhost', 'redir'];
 
-/** Names in logs do not affect requests. `%s` is the server's name in a format string. */
+/** Matches a directive that uses the server's name, which is `%s` in a format string. */
+const SERVER_NAME_USE = new RegExp(
+  [
+    '^http-send-name-header ', // http-send-name-header X-Server
+    String.raw`(?<![\w.])srv_name\b`, // %[srv_name], but not the variable txn.srv_name
+    String.raw`^http-(?:after-)?response .*%(?:\{[^}]*\})?s\b`, // http-response set-header X-Server %s, or %{+Q}s
+  ].join('|'),
+);
+
+/** Names in logs do not affect requests. */
 function usesServerName({ words }: Statement): boolean {
   const line = words.join(' ');
   if (/^(?:error-)?log-format/.test(line)) return false;
-  return /^http-send-name-header |(?<![\w.])srv_name\b|^http-(?:after-)?response .*%(?:\{[^}]*\})?s\b/.test(
-    line,
-  );
+  return SERVER_NAME_USE.test(line);
 }
 
 export function nameChanges(

@@ -6,9 +6,19 @@ import { realTarget } from '../real-target.ts';
 import { readableText } from './haproxy-check.ts';
 
 const MAX_FILES = 20_000;
+/** `"a b.conf"`, `'a b.conf'` or `conf.d/a.conf`. Each form has its own group. */
+const INCLUDED_PATH = String.raw`(?:"([^"]+)"|'([^']+)'|([^\s;]+))`;
 /** Also matches comments, strings and other words, so that an `include` inside them is skipped. */
-const INCLUDE =
-  /#.*|"(?:\\[\s\S]|[^"\\])*"|'(?:\\[\s\S]|[^'\\])*'|include\s+(?:"([^"]+)"|'([^']+)'|([^\s;]+))\s*;|[^\s;{}]+/g;
+const INCLUDE = new RegExp(
+  [
+    '#.*', // a comment
+    String.raw`"(?:\\[\s\S]|[^"\\])*"`, // a string: "a \" b"
+    String.raw`'(?:\\[\s\S]|[^'\\])*'`, // a string: 'a \' b'
+    String.raw`include\s+${INCLUDED_PATH}\s*;`, // include mime.types;
+    String.raw`[^\s;{}]+`, // any other word
+  ].join('|'),
+  'g',
+);
 const COPY_NAME = /\/[^\s"]*\/\.reeve-copy-(\d+)/g;
 
 export interface NginxFiles {

@@ -61,11 +61,14 @@ export function joinCommand(program: string, token: string): string {
   return `sudo ${program} join ${token}`;
 }
 
+/** `reeve1-PAYLOAD` at the start of a word. The groups are the format's version and the payload. */
+const TOKEN_IN_TEXT = /(?<![\w-])reeve(\d+)-([\w-]*)/g;
+
 /**
  * Finds and decodes the token in `text`, which may be a whole command line. No error message contains any of `text`.
  */
 export function decodeToken(text: string): JoinToken {
-  const found = [...text.matchAll(/(?<![\w-])reeve(\d+)-([\w-]*)/g)];
+  const found = [...text.matchAll(TOKEN_IN_TEXT)];
   if (found.length === 0)
     throw fixable(`This is not a join token, which starts with '${PREFIX}'. Nothing was changed.`, NEW_TOKEN);
   const current = found.filter(([, version]) => version === '1');

@@ -5,8 +5,16 @@ import { parseDuration } from '../../../base/duration.ts';
 export const TIME_FORMATS = '2h, 3d, 22:00, yesterday, 2026-12-22 or "2026-12-22 22:00"';
 
 const DAY_MS = 24 * 60 * 60_000;
-const DATE = /^(?:(\d{4})-(\d\d)-(\d\d)|(today|yesterday))(?:[ T](\d\d?):(\d\d)(?::(\d\d))?)?$/;
-const CLOCK = /^(\d\d?):(\d\d)(?::(\d\d))?$/;
+
+/** `2026-12-22` or `yesterday`. The groups are the year, the month, the day and the word. */
+const DAY = String.raw`(?:(\d{4})-(\d\d)-(\d\d)|(today|yesterday))`;
+/** `9:30` or `22:00:15`. The groups are the hours, the minutes and the seconds. */
+const TIME_OF_DAY = String.raw`(\d\d?):(\d\d)(?::(\d\d))?`;
+/** `yesterday` or `2026-12-22 22:00` */
+const DATE = new RegExp(`^${DAY}(?:[ T]${TIME_OF_DAY})?$`);
+const CLOCK = new RegExp(`^${TIME_OF_DAY}$`);
+/** `2026-12-22T22:00:00Z` or `2026-12-22T22:00+01:00` */
+const WITH_ZONE = /^\d{4}-.*(?:Z|[+-]\d\d:\d\d)$/;
 
 /**
  * Parses a time, or returns undefined if the text is invalid. A duration is subtracted from `now`. A time without a
@@ -25,7 +33,7 @@ export function parseTime(text: string, now: Date, after?: Date): Date | undefin
     found.setDate(found.getDate() + dayShift(found, now, after));
     return found;
   }
-  if (/^\d{4}-.*(?:Z|[+-]\d\d:\d\d)$/.test(text)) {
+  if (WITH_ZONE.test(text)) {
     const zoned = new Date(text);
     return Number.isNaN(zoned.getTime()) ? undefined : zoned;
   }

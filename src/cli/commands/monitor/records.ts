@@ -121,6 +121,7 @@ const SHORT: Readonly<Record<string, string>> = {
   '\t': '\\t',
   '\v': '\\v',
 };
+/** A quote, a backslash, or any character other than a space, a letter, a mark, a number, punctuation or a symbol. */
 const NOT_PRINTED = /["\\]|(?! )[^\p{L}\p{M}\p{N}\p{P}\p{S}]/gu;
 
 export function goText(text: string): string {
