@@ -1,5 +1,6 @@
 // Tables and wrapped text. Cells and words may be coloured.
 
+import { anyOf } from '../base/regexp.ts';
 import { wrapWords } from '../base/wrap.ts';
 import type { Screen } from './screen.ts';
 import type { Palette } from './style.ts';
@@ -41,12 +42,12 @@ export function nextColumnAt(rows: Rows): number {
 
 /** Matches a word, a quoted phrase, or the command after a colon. */
 const UNBREAKABLE = new RegExp(
-  [
+  anyOf(
     String.raw`(?<=: )(?:sudo|reeve|\w+ctl) .*`, // the command in "Next: systemctl reload reeve"
     '(?<=(?:run|see): ).+', // the command in "run: ip address"
     String.raw`\(?'[^']*'[^ ]*`, // a quoted phrase with its punctuation: ('reeve health'),
     '[^ ]+', // a word
-  ].join('|'),
+  ),
   'g',
 );
 

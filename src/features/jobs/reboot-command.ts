@@ -1,3 +1,4 @@
+import { anyOf } from '../../base/regexp.ts';
 import type { JobSpec } from './config.ts';
 
 export const UNDECLARED_REBOOT =
@@ -6,21 +7,21 @@ export const UNDECLARED_REBOOT =
 const { raw } = String;
 
 const TOKEN = new RegExp(
-  [
+  anyOf(
     '#.*', // a comment
     raw`(?:'[^']*'|"[^"]*"|[^\s;&|()])+`, // a word, such as --message="back soon"
     raw`[;&|()\n]`, // a separator
-  ].join('|'),
+  ),
   'g',
 );
 const SEPARATOR = /^[#;&|(){\n]/;
 
-const PREFIX_WORD = [
+const PREFIX_WORD = anyOf(
   'if|then|else|do', // a keyword
   'exec|sudo|doas|env|nohup|setsid|timeout|systemd-run|(?:ba|da)?sh', // a wrapper
   raw`[-\d].*`, // an option or a duration, such as -n or 30s
   raw`\w+=.*`, // a variable, such as LANG=C
-].join('|');
+);
 /** The words that may precede a program. */
 const PREFIX = new RegExp(`^(?:${PREFIX_WORD})$`);
 

@@ -1,4 +1,5 @@
 import { CodedError } from '../../base/errors.ts';
+import { anyOf } from '../../base/regexp.ts';
 import { type EventFilter, eventSuggestion, parseEventFilter } from '../../events/filter.ts';
 
 export interface SerfEntry {
@@ -40,13 +41,13 @@ const { raw } = String;
 const STREAM = raw`\s\d|&`;
 /** `>`, `>>`, `>&` or `>|` */
 const OPERATOR = '>[>&|]?';
-const TARGET_PART = [
+const TARGET_PART = anyOf(
   /[^\s'"`;|&<>()\\]/.source, // a plain character
   raw`\\.`, // an escaped character
   `'[^']*'`, // 'my log'
   '"[^"]*"', // "my log"
   raw`\([^()]*\)`, // the parentheses of $(date) or >(logger)
-].join('|');
+);
 /** A redirection of output at the end of a command, such as `>>log`, `2>&1` or `&>"my log"`. */
 const LAST_REDIRECTION = new RegExp(raw`(${STREAM})?${OPERATOR}\s*((?:${TARGET_PART})+)$`);
 

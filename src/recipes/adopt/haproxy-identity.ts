@@ -1,5 +1,6 @@
 // Finds HAProxy configuration that depends on which host a server line stands for.
 
+import { anyOf } from '../../base/regexp.ts';
 import { quoted, type Section, type Statement } from '../../features/render/adopted/section.ts';
 import { directivesOf, frontendDirectives, optionValue } from './haproxy-scope.ts';
 import type { Match } from './match.ts';
@@ -9,11 +10,11 @@ const HOST_OPTIONS = ['addr', 'agent-addr', 'sni', 'check-sni', 'verifyhost', 'r
 
 /** Matches a directive that uses the server's name, which is `%s` in a format string. */
 const SERVER_NAME_USE = new RegExp(
-  [
+  anyOf(
     '^http-send-name-header ', // http-send-name-header X-Server
     String.raw`(?<![\w.])srv_name\b`, // %[srv_name], but not the variable txn.srv_name
     String.raw`^http-(?:after-)?response .*%(?:\{[^}]*\})?s\b`, // http-response set-header X-Server %s, or %{+Q}s
-  ].join('|'),
+  ),
 );
 
 /** Names in logs do not affect requests. */

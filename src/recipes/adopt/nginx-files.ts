@@ -2,6 +2,7 @@
 
 import { existsSync, readdirSync, symlinkSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join, resolve } from 'node:path';
+import { anyOf } from '../../base/regexp.ts';
 import { realTarget } from '../real-target.ts';
 import { readableText } from './haproxy-check.ts';
 
@@ -10,13 +11,13 @@ const MAX_FILES = 20_000;
 const INCLUDED_PATH = String.raw`(?:"([^"]+)"|'([^']+)'|([^\s;]+))`;
 /** Also matches comments, strings and other words, so that an `include` inside them is skipped. */
 const INCLUDE = new RegExp(
-  [
+  anyOf(
     '#.*', // a comment
     String.raw`"(?:\\[\s\S]|[^"\\])*"`, // a string: "a \" b"
     String.raw`'(?:\\[\s\S]|[^'\\])*'`, // a string: 'a \' b'
     String.raw`include\s+${INCLUDED_PATH}\s*;`, // include mime.types;
     String.raw`[^\s;{}]+`, // any other word
-  ].join('|'),
+  ),
   'g',
 );
 const COPY_NAME = /\/[^\s"]*\/\.reeve-copy-(\d+)/g;

@@ -1,5 +1,6 @@
 // Recognises the upstreams and their server lines in an nginx file.
 
+import { anyOf } from '../../../base/regexp.ts';
 import { type Section, type ServerLine, type Statement, splitAddress, unquoted } from './section.ts';
 
 const { raw } = String;
@@ -7,13 +8,13 @@ const { raw } = String;
 /** A variable in braces. Its opening brace does not start a block. */
 const BRACED_VARIABLE = raw`\$\{\w+\}`;
 const TOKEN = new RegExp(
-  [
+  anyOf(
     raw`#[^\n]*`, // a comment
     raw`"(?:\\.|[^"\\])*"`, // "a \"b\" c"
     raw`'(?:\\.|[^'\\])*'`, // 'a \'b\' c'
     '[;{}]', // the end of a statement, or the start or end of a block
     raw`(?:\\.|${BRACED_VARIABLE}|[^ \t\r\n;{])+`, // a word, such as weight=2
-  ].join('|'),
+  ),
   'gs',
 );
 
