@@ -23,6 +23,16 @@ const NO_V6 = ['EAFNOSUPPORT', 'EADDRNOTAVAIL', 'EINVAL'];
 /** Timeout for testing whether a socket is in use. A running agent accepts at once unless its backlog is full. */
 const PROBE_TIMEOUT_MS = 1000;
 
+/** Another process uses the address. */
+export class AddressInUseError extends CodedError {
+  readonly address: RpcAddress;
+
+  constructor(address: RpcAddress, message: string, options?: ErrorOptions) {
+    super('ERR_RPC_IN_USE', message, options);
+    this.address = address;
+  }
+}
+
 /**
  * Starts listening. Replaces a stale unix socket file, but never a socket that is in use. Throws a CodedError. The code
  * is `ERR_RPC_IN_USE` if another process uses the address, and `ERR_RPC_LISTEN` for any other failure.
@@ -108,10 +118,10 @@ function listening(server: Server, address: RpcAddress, bind: () => void): Promi
 }
 
 function listenError(address: RpcAddress, error: NodeJS.ErrnoException): CodedError {
-  const code = error.code === 'EADDRINUSE' ? 'ERR_RPC_IN_USE' : 'ERR_RPC_LISTEN';
   const network = 'path' in address ? 'unix' : 'tcp';
   const text = `listen ${network} ${addressText(address)}: bind: ${systemText(error)}`;
-  return new CodedError(code, text, { cause: error });
+  if (error.code === 'EADDRINUSE') return new AddressInUseError(address, text, { cause: error });
+  return new CodedError('ERR_RPC_LISTEN', text, { cause: error });
 }
 
 /**
@@ -146,8 +156,8 @@ async function removeStaleSocket(path: string): Promise<void> {
     );
   }
   if (!(await isAbandoned(path))) {
-    throw new CodedError(
-      'ERR_RPC_IN_USE',
+    throw new AddressInUseError(
+      { path },
       `listen unix ${path}: another process listens there; stop that process or choose another path`,
     );
   }
