@@ -43,6 +43,7 @@ export function checkOptions(options: ClusterOptions): void {
   checkSignal('signal', options.signal);
   if (options.resume !== undefined) argument.text('resume.self', options.resume?.self);
   checkOverrides('serf', options.serf, SERF_DEFAULTS);
+  // `lastIncarnation` has no default, so a number stands in for its type.
   checkOverrides('swim', options.swim, { ...PROFILES.lan, ...SWIM_DEFAULTS, lastIncarnation: 0 });
   checkAllowedRanges(options.swim);
 }
@@ -62,7 +63,7 @@ function checkKeys(keys: unknown): void {
   }
 }
 
-/** A JavaScript caller can pass `null`, which is reported as a missing period. */
+/** All four durations are required. A JavaScript caller can pass `coalesce: null`, which lacks them. */
 function checkCoalesce(coalesce: NonNullable<ClusterOptions['coalesce']>): void {
   const periods = ['memberPeriodMs', 'memberQuiescentMs', 'userPeriodMs', 'userQuiescentMs'] as const;
   for (const key of periods) argument.number(`coalesce.${key}`, coalesce?.[key]);
@@ -75,7 +76,10 @@ function checkAllowedRanges(swim: ClusterOptions['swim']): void {
     refuse('swim.cidrsAllowed', 'an array of { addr, bits }, with each address in bytes', ranges);
 }
 
-/** Checks that each overridden option is known, and that its value has the same type as the option's default value. */
+/**
+ * Checks that each overridden option is known, and that its value has the same type as the option's default value.
+ * An option whose default is undefined is a callback.
+ */
 function checkOverrides(what: string, overrides: object | undefined, defaults: object): void {
   const presets = new Map<string, unknown>(Object.entries(defaults));
   for (const [key, value] of Object.entries(overrides ?? {}) as [string, unknown][]) {

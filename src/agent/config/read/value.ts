@@ -37,10 +37,10 @@ function decodeError(at: number, text: string): DecodeError {
 
 const AMOUNT = /^\d+(?:\.\d+)?%?$/;
 
-/** Without `masked`, an error message masks the value if its name suggests a secret. */
+/** `masked` says whether an error hides the value. If it is undefined, the value is hidden if its name suggests a secret. */
 type DecodedType = ValueType & { readonly masked?: boolean };
 
-/** The type of a key. Ranges and choices are validated later, in Serf's order and with Serf's messages. */
+/** The type of a top-level key. Its range and choices are validated later, in Serf's order and with Serf's messages. */
 export function valueTypeOf({ type, blocks, masked }: KeySpec): DecodedType {
   if (type === 'duration') return { type, min: -Infinity };
   if (type !== 'blocks') return { type, masked: masked === true };
@@ -194,6 +194,7 @@ export function* decodeBlocks(
     const problem = errors.length === before ? check?.(block) : undefined;
     if (problem !== undefined) errors.push(decodeError(at, `'${name}': ${problem}`));
     blocks.set(key, block);
+    // Let the agent handle gossip between two blocks, because a configuration can have thousands.
     yield;
   }
   return blocks;

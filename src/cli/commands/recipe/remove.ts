@@ -109,10 +109,13 @@ async function removeRecipe(
   const before = targetState(target, spec?.block);
   if (!flags['dry-run'] && !flags.force) refuseEditedRemoval(plan);
 
+  // Only an adopted section has `missing`, and its server lines stay even with -clean.
   const isAdopted = spec?.block?.missing !== undefined;
   const keepsList = before === 'whole-file' || (before === 'block' && (isAdopted || !flags.clean));
+  // Nothing updates a list of servers that stays in the file, so warn about the members that it lacks now.
   if (spec !== undefined && keepsList) {
-    const cluster = await clusterOf(directory, context, true);
+    const includesAbsent = true;
+    const cluster = await clusterOf(directory, context, includesAbsent);
     for (const line of await unlistedWarnings(spec, cluster)) context.out.error(line);
   }
 
