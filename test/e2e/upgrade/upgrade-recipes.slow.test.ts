@@ -11,7 +11,7 @@ import { COMMITS } from '../../support/releases.ts';
 
 /** A load balancer with installed recipes changes its package. Each test continues with the cluster of the one before. */
 
-const PREVIOUS = { commit: COMMITS['0.15.0'], version: '0.15.0' };
+const PREVIOUS = { commit: COMMITS['1.0.0'], version: '1.0.0' };
 const MAX_BUILD_MS = 300_000;
 const WHAT = 'an upgrade with installed recipes';
 const NGINX = '/usr/sbin/nginx';
