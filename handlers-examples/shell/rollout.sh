@@ -84,8 +84,8 @@ follow_setting() {
   lock_app
   case $input in
     *'"settings":{}'*)
-      # No release is set, so this host keeps its release, unless a power cut has interrupted the first rollout.
-      [ ! -e unfinished ] || fail "An interrupted rollout has left $(readlink current) here. Run $0 with the release that you want."
+      # No release is set, so this host keeps its release, unless that release was never loaded successfully.
+      [ ! -e unfinished ] || fail "An unfinished rollout has left $(readlink current) here. Run $0 again, or delete $app/unfinished to accept that release."
       ;;
     *)
       release=$(reeve setting get release)
@@ -110,8 +110,9 @@ restore_previous() {
   fi
 }
 
-# Undoes step 1 after a failure, Ctrl-C or a lost terminal, and exits.
+# Undoes step 1 after a failure, Ctrl-C or a lost terminal, and exits. $1 describes the other hosts.
 cancel_rollout() {
+  other_hosts=${1-No other host has changed.}
   # Nothing may interrupt the return. A lost terminal sends HUP twice, and makes every write to it fail.
   trap '' HUP INT TERM
   set +e
@@ -120,8 +121,8 @@ cancel_rollout() {
     restore_previous
   ) >"$restore_log" 2>&1
   status=$?
-  [ "$status" = 0 ] || fail "The rollout has stopped, and the previous release fails on this host too; see $restore_log. No other host has changed."
-  fail 'The rollout has stopped, and this host has its previous release. No other host has changed.'
+  [ "$status" = 0 ] || fail "The rollout has stopped, and the previous release fails on this host too; see $restore_log. $other_hosts"
+  fail "The rollout has stopped, and this host has its previous symlink, if it had one. $other_hosts"
 }
 
 # Turns a signal into an exit, which runs cancel_rollout.
@@ -143,8 +144,10 @@ roll_out() {
   # Step 2: save the release in the setting. Every host follows it, also after a boot, and retries until it succeeds.
   status=0
   reeve setting set -timeout=30s release "$1" || status=$?
-  # Exit code 4 means that the setting is saved, and 1 that it is not, as when the agent is down.
-  [ "$status" != 1 ] || cancel_rollout
+  # Exit code 4 means that the setting is saved. 1 means that the agent is down, or has stopped before it answered.
+  if [ "$status" = 1 ]; then
+    cancel_rollout "If the agent has saved $1 nevertheless, every host will follow it. Check with 'reeve setting get release'."
+  fi
   flock -u 9
 
   # Step 3: collect each host's result. The event has no payload, so a host that receives it late cannot load an old release.

@@ -84,7 +84,9 @@ describe.each([['dash'], ['busybox', 'sh']])('rollout.sh in %s', (...shell) => {
   it('restores the previous release if the agent is down', async () => {
     const { start, read, write } = host();
     write('down');
-    expect([(await start('v2').ended).code, read('loaded')]).toEqual([1, 'v2\nv1\n']);
+    const { code, errors } = await start('v2').ended;
+    expect([code, read('loaded')]).toEqual([1, 'v2\nv1\n']);
+    expect(errors).not.toContain('No other host');
   });
 
   it('restores the exact symlink after a failed reload', async () => {
