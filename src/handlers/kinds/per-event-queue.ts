@@ -315,7 +315,7 @@ export class PerEventHandler implements QueuedHandler, SerfEntryQueue {
       // An edit may have narrowed the filters.
       if (job.cause === 'event' && !matchesAny(this.spec.filters, job.event))
         return this.#drop(job, 'filtered');
-      const turn = this.#takeTurn(job);
+      const turn = this.#takeTurn(job, outcome);
       if (turn?.ready !== undefined && !(await this.#awaitTurn(turn))) continue;
       const work = this.#work;
       outcome = await this.#attempt(job, attempt);
@@ -351,7 +351,9 @@ export class PerEventHandler implements QueuedHandler, SerfEntryQueue {
     }
   }
 
-  #takeTurn({ event }: Job): Turn | undefined {
+  #takeTurn({ event }: Job, previous: RunOutcome | undefined): Turn | undefined {
+    // A repeat on a hung share takes no turn, because it would delay the local scripts throughout the hang.
+    if (previous?.isShareHung) return undefined;
     const { name, filters, concurrency } = this.spec;
     const takesTurns = 'members' in event && concurrency === 1;
     return takesTurns

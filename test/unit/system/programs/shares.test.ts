@@ -4,6 +4,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeEach, describe, expect, it, vi } from 'vitest';
 import { deliver } from '../../../../src/handlers/dispatch.ts';
+import { MAX_TURN_WAIT_MS } from '../../../../src/handlers/member-events/join-removal-order.ts';
 import { SYSTEM_CLOCK } from '../../../../src/runtime/platform.ts';
 import { runProgram } from '../../../../src/system/programs/run-program.ts';
 import { probeShares } from '../../../../src/system/programs/shares.ts';
@@ -187,6 +188,32 @@ describe('a member event whose share hangs', () => {
     runner.setRestarting(true);
     await handler.finish();
     expect(handler.takeQueue().map(({ event }) => event.type)).toEqual(['member-join', 'user']);
+  });
+
+  it('does not make a local removal script wait for its repeats', async () => {
+    holdTimers(MAX_TURN_WAIT_MS);
+    const pause = {
+      ...SYSTEM_CLOCK,
+      after: (ms, ...rest) => SYSTEM_CLOCK.after(ms === 2_000 ? 5 : ms, ...rest),
+    };
+    probe.mockImplementation(({ signal }) => once(signal, 'abort').then(() => ended('stopped')));
+    probe.mockResolvedValueOnce(ended('timeout'));
+    const { runner, context, file } = namedRunner([
+      namedHandler('add', { run: 'true', directory: '/', filters: [{ type: 'member-join' }] }),
+      namedHandler('remove', { run: LOG, filters: [{ type: 'member-leave' }], timeoutMs: 60_000 }),
+    ]);
+    context.clock = pause;
+    deliver(runner, JOIN);
+    await until('the repeat', () => probe.mock.calls.length === 2);
+    deliver(runner, { type: 'member-leave', members: [member('web2', { status: 'left' })] });
+    await until('the removal', () => file('out') === 'member-leave\n');
+  });
+
+  it('is not repeated if an operator waits for it', async () => {
+    probe.mockResolvedValue(ended('timeout'));
+    const { runner } = namedRunner([namedHandler('h', { run: LOG, directory: '/' })]);
+    expect(await runner.again(runner.handlers[0], JOIN, 'test')).toMatchObject({ ok: false });
+    expect(probe).toHaveBeenCalledTimes(1);
   });
 
   it('does not block the other entries under serial_event_handlers', async () => {
