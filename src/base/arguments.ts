@@ -1,17 +1,18 @@
 // Refuses the wrong arguments of library calls, because callers in plain JavaScript have no type checks.
 
 import { CodedError } from './errors.ts';
+import { tryOr } from './try-or.ts';
 
 /** A falsy value counts as omitted. Any other value would fail only when it is called. */
 export function checkCallback(what: string, value: unknown): void {
   if (value && typeof value !== 'function') refuse(what, 'a function', value);
 }
 
-/** Accepts an omitted value, and a numeric string, such as an environment variable. */
-export function checkNumeric(what: string, value: unknown): void {
-  if (value === undefined || value === null) return;
-  if (!['number', 'string'].includes(typeof value) || Number.isNaN(Number(value)))
-    refuse(what, 'a number', value);
+/** Accepts whatever converts to a number, such as an environment variable. A falsy value other than 0 counts as omitted. */
+export function optionalNumber(what: string, value: unknown): number | undefined {
+  if (!value && value !== 0) return undefined;
+  const number = tryOr(() => Number(value), Number.NaN);
+  return Number.isNaN(number) ? refuse(what, 'a number', value) : number;
 }
 
 export function checkSignal(what: string, value: AbortSignal | undefined): void {

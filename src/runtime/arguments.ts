@@ -1,7 +1,7 @@
 // Validates the library's arguments at run time, because callers in plain JavaScript have no type checks. If a value of
 // the wrong type reached the state machine, the value would look like a broken invariant and the node would shut down.
 
-import { checkCallback, checkNumeric, checkSignal, refuse } from '../base/arguments.ts';
+import { checkCallback, checkSignal, optionalNumber, refuse } from '../base/arguments.ts';
 import { KEY_ACTIONS, type KeyRequest, plainQuery, QUERY_ENDS, type QueryParams } from '../base/requests.ts';
 import type { SubscribeOptions } from '../events/bus.ts';
 import type { EventFilter } from '../events/filter.ts';
@@ -94,7 +94,6 @@ export function payload(what: string, value: Uint8Array | null): Uint8Array | nu
 export function subscription(options: Partial<SubscribeOptions> | undefined): SubscribeOptions {
   if (typeof (options ?? {}) !== 'object') refuse('options', 'an object', options);
   const { capacity, overflow, onDrop, signal, filter } = options ?? {};
-  checkNumeric('capacity', capacity);
   checkCallback('onDrop', onDrop);
   checkSignal('signal', signal);
   if (overflow && overflow !== 'drop-oldest' && overflow !== 'drop-newest')
@@ -103,7 +102,7 @@ export function subscription(options: Partial<SubscribeOptions> | undefined): Su
     );
   return {
     ...options,
-    capacity: capacity ?? EVENT_CAPACITY,
+    capacity: optionalNumber('capacity', capacity) ?? EVENT_CAPACITY,
     onDrop: onDrop || undefined,
     filter: filter === undefined || filter === null ? undefined : filters(filter),
   };

@@ -15,6 +15,12 @@ it('has no handler only for the events that no subscription takes', () => {
   expect([result('deploy', 1), result('flush', 1)]).toEqual(['unknown', 'no handler']);
 });
 
+it('counts a subscription without a filter as a reader of every event', () => {
+  const bus = new EventBus();
+  bus.subscribe({ capacity: 1 });
+  expect(new ApplicationEvents(bus, () => []).outcomeOf('deploy', 1).result).toBe('unknown');
+});
+
 it('gives no final answer while it holds the event for coalescing', () => {
   const held = [user('flush', 1)];
   const { events } = application('deploy', held);

@@ -21,6 +21,7 @@ it.each([
   ['join', (cluster) => cluster.join([], { onWarning: true })],
   ['instances', (cluster) => cluster.services.instances(5)],
   ['onChange', (cluster) => cluster.services.onChange()],
+  ['start', () => Cluster.start(null)],
   ['start', () => start({ onEvict: true })],
   ['start', () => start({ saveKeyring: '/etc/keys' })],
   ['start', () => start({ signal: new AbortController() })],
@@ -32,7 +33,11 @@ it.each([
 });
 
 it('gives omitted options their defaults', async () => {
-  const cluster = await start({ serf: { eventBuffer: undefined }, swim: { probeIntervalMs: undefined } });
+  const cluster = await start({
+    serf: { eventBuffer: undefined },
+    swim: { probeIntervalMs: undefined },
+    onEvict: null,
+  });
   const events = cluster.subscribe({ filter: [{ type: 'user', name: '' }] });
   for (const name of ['a', 'b']) cluster.userEvent(name, null, null);
   expect([(await events.next()).value.name, (await events.next()).value.name]).toEqual(['a', 'b']);
@@ -61,11 +66,16 @@ it('takes and returns copies of its keys', async () => {
 });
 
 it.each([
-  [TOKEN, 0],
-  [TOKEN.slice(3), 1],
-])('keeps a token out of the error of a join (%#)', async (address, lookups) => {
+  [[TOKEN], 0],
+  [[TOKEN.slice(3), 'seed.example'], 2],
+  [[`reeve1-${'a'.repeat(40)}`], 1],
+])('keeps a token out of the error of a join (%#)', async (addresses, lookups) => {
   const lookup = vi.fn(() => Promise.reject(new Error('no such host')));
-  const error = await (await start({ lookup })).join([address]).catch((thrown) => thrown);
+  const error = await (await start({ lookup })).join(addresses).catch((thrown) => thrown);
   expect([error.name, lookup.mock.calls.length]).toEqual(['CodedError', lookups]);
   expect(`${error.stack} ${error.cause}`).not.toContain(TOKEN.slice(10, 30));
+});
+
+it('still resolves a join without addresses', async () => {
+  expect(await (await start()).join([])).toBe(0);
 });

@@ -190,6 +190,7 @@ describe('event -wait', () => {
       client: { call: async () => ({ ...RUNNING, members }) },
     });
     expect(stdout).toContain(`handlers log ${word}`);
+    expect(stdout).not.toContain('also failed');
   });
 
   it('names every failed handler of a member', async () => {

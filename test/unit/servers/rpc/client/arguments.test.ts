@@ -10,7 +10,6 @@ const MISTAKES = [
   ['event', 'e', null, 'yes'],
   ['event', 'e', null, []],
   ['event', 'e', null, { coalesc: false }],
-  ['event', 'e', null, false, 'log'],
   ['event', 'e', null, { coalesce: 'no' }],
   ['event', 'e', Buffer.alloc(9 * 1024 * 1024)],
   ['forceLeave', 'a', { prune: true }],
@@ -54,6 +53,18 @@ it('fails only the call that has a wrong argument', async () => {
     });
   await client.members();
   expect(stream.ended).toBe(false);
+});
+
+it('still accepts the sloppy calls that work', async () => {
+  await using agent = await rig();
+  await using client = await RpcClient.connect({
+    address: agent.address,
+    timeoutMs: '9000',
+    longTimeoutMs: Number.NaN,
+  });
+  expect(await Promise.all([{}, {}].map(client.membersFiltered.bind(client)))).toHaveLength(2);
+  await client.updateTags(new Map([['version', Buffer.from('v1')]]));
+  expect(checkedRequest('members')).toEqual({ command: 'members' });
 });
 
 it.each([
