@@ -178,10 +178,13 @@ test.skipIf(lacking.length > 0)(
     expect(new Set(await Promise.all(answers))).toEqual(new Set([200]));
 
     writeFileSync(at('bare.cfg'), files['bare.cfg']!);
-    const again = `recipe add haproxy -set backend=db -name db -config-dir ${at('conf')} -now`;
-    await expect.poll(async () => (await reeveCli(['health'], { env })).stdout, POLL).toContain(again);
+    const again = `recipe add haproxy -set backend=db -name db -config-dir ${at('conf')}`;
+    await expect
+      .poll(async () => (await reeveCli(['health'], { env })).stdout, POLL)
+      .toContain(`${again} -dry-run`);
+    await reeve(...again.split(' '), '-dry-run');
     expect(readFileSync(at('bare.cfg'), 'utf8')).toBe(files['bare.cfg']);
-    await reeve(...again.split(' '));
+    await reeve(...again.split(' '), '-now');
 
     startWeb(3);
     await untilServing('web1', 'web2', 'web3');
