@@ -2,6 +2,7 @@ import { createServer, type Server } from 'node:http';
 import { type Browser, chromium, type Page } from 'playwright-core';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { spawnReeve, stopAll } from '../../support/agents.ts';
+import { folderOfFile } from '../../support/folder.ts';
 import { CHROMIUM_BIN, describeWithChromium } from '../../support/interop.ts';
 import { until } from '../../support/until.ts';
 
@@ -40,13 +41,16 @@ const ATTACK = `async (agent) => {
   return loot;
 }`;
 
+const state = folderOfFile();
+
 describeWithChromium('an agent accessed from a cross-origin page', () => {
   let site: Server;
   let browser: Browser;
 
   beforeAll(async () => {
     const flags = [`-bind=${AGENT}`, '-rpc-addr=none', `-http-addr=${AGENT}:7470`, `-tag=role=${SECRET}`];
-    spawnReeve(['run', ...flags]);
+    // Without a state directory, the agent would need the default socket, which any other agent on this machine may hold.
+    spawnReeve(['run', ...flags, `-state-dir=${state}`]);
     site = createServer((_request, response) => {
       response.writeHead(200, { 'content-type': 'text/html' });
       response.end('<!doctype html><title>Win a prize</title><body>');
