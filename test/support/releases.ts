@@ -22,7 +22,7 @@ export const COMMITS = {
   '0.14.0': '0decb70d',
   '0.15.0': 'a14a9775',
   '1.0.0': '3126d5f6',
-  '1.1.0': 'f7ca7cec',
+  '1.1.0': 'bc00093f',
 };
 
 export const RELEASES = Object.keys(COMMITS);
