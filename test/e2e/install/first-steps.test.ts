@@ -24,8 +24,11 @@ trap 'cat one two' EXIT
 touch one two
 npm start > one 2>&1 &
 shows one 'Agent one is running'
+# Otherwise, both joins can reach the handler in one run.
+shows one 'stdin: one'
 npm start > two 2>&1 &
 shows one '+ server two'
+shows one 'stdin: two'
 shows two '+ server one'
 $EVENT
 shows two 'stdin: v1'
