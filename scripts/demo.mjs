@@ -243,8 +243,8 @@ async function joining(stage) {
 async function eventsStep(stage) {
   const { show, files } = stage;
   show.section('One event reaches every node, once');
-  show.command(`reeve event -rpc-addr=${rpc(ADDRESS.beta)} -coalesce=false released v42`);
-  show.output(await agent(rpc(ADDRESS.beta), 'event', '-coalesce=false', 'released', 'v42'));
+  show.command(`reeve event -rpc-addr=${rpc(ADDRESS.beta)} released v42`);
+  show.output(await agent(rpc(ADDRESS.beta), 'event', 'released', 'v42'));
   await Promise.all(
     ALL_NODES.map((name) =>
       show.expect(

@@ -28,7 +28,7 @@ const { values } = parseArgs({
     nodes: { type: 'string', default: '24' },
     events: { type: 'string', default: '25' },
     seconds: { type: 'string', default: '10' },
-    /** Idle agents, and one event at a time: first plain (coalescing) events, then `-coalesce=false`. */
+    /** Idle agents, and one event at a time: first coalescing events, then `-coalesce=false`. */
     singles: { type: 'boolean', default: false },
     /** Queries and changes of members. */
     changes: { type: 'boolean', default: false },

@@ -66,7 +66,7 @@ describe('event', () => {
 
   it.each([...SCRIPTS, { screen: { showsErrors: true } }])("prints Serf's line for %j", async (world) => {
     expect((await run(['event', 'a'], { client, ...world })).stdout).toBe(
-      "Event 'a' dispatched! Coalescing enabled: true\n",
+      `Event 'a' dispatched! Coalescing enabled: ${world.program === 'serf'}\n`,
     );
   });
 });

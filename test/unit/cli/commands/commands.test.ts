@@ -145,20 +145,30 @@ describe('event', () => {
     const event = vi.fn(async () => undefined);
     expect(await run(['event', 'deploy'], { client: { event } })).toMatchObject({
       code: 0,
-      stdout: "Event 'deploy' dispatched! Coalescing enabled: true\n",
+      stdout: "Event 'deploy' dispatched! Coalescing enabled: false\n",
     });
-    expect(event).toHaveBeenCalledWith('deploy', null, true, expect.any(Function));
+    expect(event).toHaveBeenCalledWith('deploy', null, false, expect.any(Function));
+  });
+
+  it.each([
+    [[], true],
+    [['-coalesce=false'], false],
+  ])("keeps Serf's default under the name serf: %j", async (flags, coalesce) => {
+    const event = vi.fn(async () => undefined);
+    await run(['event', ...flags, 'deploy'], { client: { event }, program: 'serf' });
+    expect(event).toHaveBeenCalledWith('deploy', null, coalesce, undefined);
   });
 
   it.each([
     [['-coalesce=false', 'deploy', 'v2'], 'deploy', 'v2', false],
-    [['deploy', ''], 'deploy', '', true],
-    [['deploy', '-coalesce=false'], 'deploy', '-coalesce=false', true],
-    [['--', '-deploy', '--'], '-deploy', '--', true],
-    [['deploy', '0x10'], 'deploy', '0x10', true],
-    [['7', 'größe "x"'], '7', 'größe "x"', true],
-    [['deploy', "'quoted'"], 'deploy', "'quoted'", true],
-    [['deploy', '--no-coalesce'], 'deploy', '--no-coalesce', true],
+    [['-coalesce', 'deploy', 'v2'], 'deploy', 'v2', true],
+    [['deploy', ''], 'deploy', '', false],
+    [['deploy', '-coalesce=false'], 'deploy', '-coalesce=false', false],
+    [['--', '-deploy', '--'], '-deploy', '--', false],
+    [['deploy', '0x10'], 'deploy', '0x10', false],
+    [['7', 'größe "x"'], '7', 'größe "x"', false],
+    [['deploy', "'quoted'"], 'deploy', "'quoted'", false],
+    [['deploy', '--no-coalesce'], 'deploy', '--no-coalesce', false],
   ])('parses the name, the payload and the coalesce flag from %j', async (words, name, payload, coalesce) => {
     const event = vi.fn(async () => undefined);
     await run(['event', ...words], { client: { event } });

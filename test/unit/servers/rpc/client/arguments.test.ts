@@ -78,8 +78,9 @@ it.each([
 });
 
 it.each([
-  [undefined, true],
-  [{}, true],
+  [undefined, false],
+  [{}, false],
+  [{ coalesce: true }, true],
   [{ coalesce: false }, false],
   [false, false],
   [0, false],

@@ -175,7 +175,7 @@ describe('calls against our server', () => {
       ['join', ['x', 'y'], true],
       ['join', ['z'], false],
       ['userEvent', 'e', 'p', false],
-      ['userEvent', 'e', null, true],
+      ['userEvent', 'e', null, false],
       ['forceLeave', '\udcff', true],
       ['updateTags', { a: 'b' }, ['c']],
       ['leave'],
