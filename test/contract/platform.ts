@@ -1,7 +1,7 @@
 import { describe, expect, it, onTestFinished } from 'vitest';
 import * as s from '../../src/api/schema.ts';
 import { bytesOfText, textOfBytes } from '../../src/base/bytes.ts';
-import { Cluster } from '../../src/runtime/cluster.ts';
+import { NodeHandle } from '../../src/runtime/node-handle.ts';
 import type { Platform } from '../../src/runtime/platform.ts';
 import { sleep } from '../../src/system/platform/clock.ts';
 import { Driver } from '../../src/system/platform/driver.ts';
@@ -159,7 +159,7 @@ function topicsContract(createLab: () => PlatformLab): void {
     const lab = createLab();
     const start = async (nodeName: string) => {
       const { platform, ip, port } = lab.create();
-      const cluster = await lab.finish(Cluster.startOn(platform, { nodeName, bind: { ip, port } }));
+      const cluster = await lab.finish(NodeHandle.start(platform, { nodeName, bind: { ip, port } }));
       onTestFinished(() => lab.finish(cluster.shutdown()));
       return { cluster, clock: platform.clock, topics: new Topics(cluster.direct) };
     };

@@ -1,6 +1,6 @@
 import { afterAll, expect, it } from 'vitest';
 import { LATE_PROBE, startSerf, stopAll } from '../support/agents.ts';
-import { start } from '../support/library-clusters.ts';
+import { startHandle } from '../support/library-clusters.ts';
 import { until } from '../support/until.ts';
 import { complaints, describeMixed } from './mixed.ts';
 
@@ -14,8 +14,8 @@ describeMixed('the direct channel', (real) => {
   it('leaves the log of Serf clean when Serf replaces an agent that had a session', async () => {
     const [ipA, ipB] = [real.ip(GROUP, 1), real.ip(GROUP, 2)];
     const options = { keys: [KEY], profile: 'lan' } as const;
-    const a = await start('a', ipA, options);
-    const b = await start('b', ipB, options);
+    const a = await startHandle('a', ipA, options);
+    const b = await startHandle('b', ipB, options);
     await a.join([ipB]);
     await until(() => a.direct.support('b') === 'yes');
     await b.shutdown();

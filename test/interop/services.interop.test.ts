@@ -1,6 +1,6 @@
 import { afterAll, expect, it } from 'vitest';
 import { startSerf, stopAll } from '../support/agents.ts';
-import { start } from '../support/library-clusters.ts';
+import { startHandle } from '../support/library-clusters.ts';
 import { definition, statementOf } from '../support/services.ts';
 import { until } from '../support/until.ts';
 import { complaints, describeMixed } from './mixed.ts';
@@ -18,9 +18,9 @@ describeMixed('services', (real) => {
     const args = ['-profile=lan', '-tag=role=web', '-tag=port=81', `-tag=${copied}`];
     const serf = await startSerf({ name: 'serf', ip: ipSerf, binary: real.binary, args });
     const { document, tags } = statementOf([definition('api'), definition('web')], { api: 'failing' });
-    const a = await start('a', ipA, { profile: 'lan', tags: new Map(Object.entries(tags)) });
+    const a = await startHandle('a', ipA, { profile: 'lan', tags: new Map(Object.entries(tags)) });
     a.serviceReplica.setOwn(document);
-    const b = await start('b', ipB, { profile: 'lan' });
+    const b = await startHandle('b', ipB, { profile: 'lan' });
     await a.join([ipSerf]);
     await b.join([ipSerf]);
     await until('all instances are known', () => b.services.instances().length === 3, 30_000);

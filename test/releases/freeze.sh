@@ -245,11 +245,12 @@ fi
 
 # The state that a restart hands over, with a user event that is three seconds old.
 if [ -e "$1/src/serf/events/age.ts" ]; then
-  node --input-type=module - "$1/dist/src/index.js" >"$here/$2/resume.json" <<'JS'
-const { Cluster } = await import(process.argv[2]);
-const cluster = await Cluster.start({ nodeName: 'web1', bind: { ip: '127.0.0.11', port: 7946 } });
+  node --import tsx --input-type=module - "$1/src/runtime" >"$here/$2/resume.json" <<'JS'
+const { NodeHandle } = await import(`${process.argv[2]}/node-handle.ts`);
+const { systemPlatform } = await import(`${process.argv[2]}/platform.ts`);
+const cluster = await NodeHandle.start(systemPlatform(), { nodeName: 'web1', bind: { ip: '127.0.0.11', port: 7946 } });
 // An event has no age before its sender's first contact.
-const peer = await Cluster.start({ nodeName: 'web2', bind: { ip: '127.0.0.12', port: 7946 } });
+const peer = await NodeHandle.start(systemPlatform(), { nodeName: 'web2', bind: { ip: '127.0.0.12', port: 7946 } });
 await peer.join(['127.0.0.11']);
 cluster.userEvent('deploy', Buffer.from('v42'));
 await new Promise((resolve) => setTimeout(resolve, 3_100));

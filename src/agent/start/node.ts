@@ -5,8 +5,8 @@ import { CodedError } from '../../base/errors.ts';
 import { ephemeralTags } from '../../events/ephemeral.ts';
 import { virtualIpsOf } from '../../features/duties/virtual-ips.ts';
 import { requireStateDirectory } from '../../features/jobs/config.ts';
-import { Cluster } from '../../runtime/cluster.ts';
 import { type ClusterOptions, serfConfigOf } from '../../runtime/cluster-options.ts';
+import { NodeHandle } from '../../runtime/node-handle.ts';
 import type { Platform } from '../../runtime/platform.ts';
 import type { SnapshotOptions } from '../../runtime/snapshot/file.ts';
 import { type PeerStore, serfConfigErrors } from '../../serf/config.ts';
@@ -89,10 +89,10 @@ export async function startCluster(
   config: AgentConfig,
   state: StartState,
   { peerStore, isClone, ...hooks }: ClusterHooks,
-): Promise<Cluster> {
+): Promise<NodeHandle> {
   try {
     const { snapshot, ...options } = clusterOptions(config, state, platform.clock.wall());
-    return await Cluster.startOn(platform, {
+    return await NodeHandle.start(platform, {
       ...options,
       peerStore,
       snapshot: snapshot && { ...snapshot, isForeign: isClone, hasLeft: peerStore?.isDetached },

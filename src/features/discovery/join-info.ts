@@ -6,7 +6,7 @@ import { membersWithAbsent } from '../../events/absence.ts';
 import { isEphemeral } from '../../events/ephemeral.ts';
 import type { Feature } from '../../feature-api/feature.ts';
 import type { FeatureHost } from '../../feature-api/feature-host.ts';
-import type { Cluster } from '../../runtime/cluster.ts';
+import type { NodeHandle } from '../../runtime/node-handle.ts';
 
 /** More addresses would keep a token usable for longer, but each adds ten characters. */
 const MAX_ADDRESSES = 4;
@@ -45,7 +45,7 @@ export function joinInfoFeature({
 
 /** Asks every member for its keys. The result also has the silent members, and the absent members that are expected back. */
 async function listKeyrings(
-  cluster: Pick<Cluster, 'keys' | 'members' | 'expectedBack'>,
+  cluster: Pick<NodeHandle, 'keys' | 'members' | 'expectedBack'>,
 ): Promise<MemberKeyring[]> {
   const { listings } = await cluster.keys({ action: 'list', detailed: true });
   return membersWithAbsent(cluster).flatMap(({ name, status, expectedBack }): MemberKeyring[] => {

@@ -3,7 +3,7 @@ import * as s from '../../api/schema.ts';
 import type { ServiceCatalog } from '../../api/services.ts';
 import { MAX_REBOOT_MINUTES } from '../../events/absence.ts';
 import type { MemberInfo } from '../../events/event.ts';
-import type { Cluster } from '../../runtime/cluster.ts';
+import type { NodeHandle } from '../../runtime/node-handle.ts';
 import type { Clock } from '../../system/platform/clock.ts';
 
 const MAX_SHARED_INSTANCES = 256;
@@ -15,7 +15,7 @@ export type AbsentInstances = s.Infer<typeof ABSENT_INSTANCES>;
 
 export interface AbsenceSources {
   readonly clock: Pick<Clock, 'now'>;
-  readonly cluster: Pick<Cluster, 'expectedBack' | 'leftAt'>;
+  readonly cluster: Pick<NodeHandle, 'expectedBack' | 'leftAt'>;
   readonly services: Pick<ServiceCatalog, 'instances' | 'instancesOf'>;
 }
 

@@ -5,7 +5,8 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { isResult, type JobPlan, type JobRequest, type TargetRecord } from '../../../src/api/jobs.ts';
 import { JOB_MESSAGES, type JobTopic } from '../../../src/features/jobs/core/messages.ts';
 import { signRequest } from '../../../src/features/jobs/signing/sign.ts';
-import { Cluster } from '../../../src/index.ts';
+import { NodeHandle } from '../../../src/runtime/node-handle.ts';
+import { systemPlatform } from '../../../src/runtime/platform.ts';
 import { type MessageOf, Topics } from '../../../src/system/platform/topics.ts';
 import { type Daemon, LAN, startReeve, stopAll, waitForMember } from '../../support/agents.ts';
 import { folderOfFile, folderOfTest } from '../../support/folder.ts';
@@ -23,7 +24,7 @@ const sha256 = (text: string): string => createHash('sha256').update(text).diges
 describe('signed jobs', needs({ program: 'ssh-keygen' }), () => {
   let ops: Daemon;
   let web: Daemon;
-  let stolen: Cluster;
+  let stolen: NodeHandle;
   let alice: SshKey;
   let bob: SshKey;
   let unlisted: SshKey;
@@ -47,7 +48,11 @@ describe('signed jobs', needs({ program: 'ssh-keygen' }), () => {
     writeFileSync(path('web.json'), JSON.stringify({ jobs: { deploy: job, wipe: job } }), { mode: 0o644 });
     ops = await startReeve({ name: 'ops', ip: `${NET}.1`, args: [LAN, `-state-dir=${path('ops')}`] });
     await startWeb();
-    stolen = await Cluster.start({ nodeName: 'stolen', bind: { ip: `${NET}.3` }, profile: 'lan' });
+    stolen = await NodeHandle.start(systemPlatform(), {
+      nodeName: 'stolen',
+      bind: { ip: `${NET}.3` },
+      profile: 'lan',
+    });
     await stolen.join([ops.ip, web.ip]);
     await waitForMember(web, 'stolen', 'alive');
   });

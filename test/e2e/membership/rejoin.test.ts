@@ -10,7 +10,7 @@ import type { Cluster } from '../../../src/index.ts';
 import { folderOfTest } from '../../support/folder.ts';
 import { givenFlags } from '../../support/given-flags.ts';
 import { DnsServer } from '../../support/host/dns-server.ts';
-import { start } from '../../support/library-clusters.ts';
+import { start, startHandle } from '../../support/library-clusters.ts';
 import { processHost } from '../../support/process-host.ts';
 import { until } from '../../support/until.ts';
 
@@ -60,7 +60,7 @@ describe('an agent without peers', () => {
     endings.push(() => dns.close());
     dns.records.set('seeds.test', ['127.89.0.1', '127.89.0.2']);
     const old = [await start('old1', '127.89.0.1'), await start('old2', '127.89.0.2')];
-    const sleeper = await start('sleeper', '127.89.0.9', { lookup: dns.lookup });
+    const sleeper = await startHandle('sleeper', '127.89.0.9', { lookup: dns.lookup });
     expect(await sleeper.join(['seeds.test'])).toBe(2);
     const controller = new AbortController();
     const search = rejoinLoop({

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { expect, onTestFinished, vi } from 'vitest';
 import { runAgent } from '../../../src/agent/agent.ts';
 import { SignalQueue } from '../../../src/agent/signals.ts';
-import { Cluster } from '../../../src/runtime/cluster.ts';
+import { NodeHandle } from '../../../src/runtime/node-handle.ts';
 import { RpcClient } from '../../../src/servers/rpc/client/client.ts';
 import { folderOfTest } from '../../support/folder.ts';
 import { processHost } from '../../support/process-host.ts';
@@ -30,9 +30,9 @@ export async function startAgent(config: object) {
   const log = (): string => out.lines.join('\n');
   const signals = new SignalQueue();
   // Member events are coalesced for a second, which most of these tests would only wait out.
-  const startOn = vi.spyOn(Cluster, 'startOn').mockImplementation((platform, options) => {
-    startOn.mockRestore();
-    return Cluster.startOn(platform, { ...options, serf: { ...options.serf, quiescentPeriodMs: 50 } });
+  const start = vi.spyOn(NodeHandle, 'start').mockImplementation((platform, options) => {
+    start.mockRestore();
+    return NodeHandle.start(platform, { ...options, serf: { ...options.serf, quiescentPeriodMs: 50 } });
   });
   const ended = runAgent(
     [{ name: 'config-file', value: file }],

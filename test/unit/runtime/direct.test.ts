@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { MAX_DIRECT_BODY_BYTES } from '../../../src/base/direct.ts';
-import { start } from '../../support/library-clusters.ts';
+import { startHandle } from '../../support/library-clusters.ts';
 import { needs } from '../../support/machine.ts';
 import { until } from '../../support/until.ts';
 
@@ -9,8 +9,8 @@ const bytes = (text: string): Uint8Array => Buffer.from(text);
 
 async function twoNodes() {
   const options = { keys: [new Uint8Array(32).fill(3)], label: 'blue' };
-  const a = await start('a', '127.131.1.1', options);
-  const b = await start('b', '127.131.1.2', options);
+  const a = await startHandle('a', '127.131.1.1', options);
+  const b = await startHandle('b', '127.131.1.2', options);
   await a.join([`${b.bindAddress.ip}:${b.bindAddress.port}`]);
   return { a, b };
 }

@@ -56,13 +56,12 @@ it.each([
   expect((await events.next()).value.payload.toString()).toBe('first');
 });
 
-it('takes and returns copies of its keys', async () => {
+it('takes copies of its keys', async () => {
   const key = Buffer.from(KEY);
   const starting = start({ keys: [key] });
   key.fill(0);
   const cluster = await starting;
-  cluster.installedKeys()[0].fill(0);
-  expect(Buffer.from(cluster.installedKeys()[0])).toEqual(KEY);
+  expect([...(await cluster.keys({ action: 'list' })).keys.keys()]).toEqual([KEY.toString('base64')]);
 });
 
 it.each([

@@ -1,13 +1,14 @@
 import { expect, it, onTestFinished } from 'vitest';
 import { SERVICES_TAG } from '../../../src/api/services.ts';
 import { encodeDocument } from '../../../src/runtime/catalog/document.ts';
-import { Cluster } from '../../../src/runtime/cluster.ts';
 import type { ClusterOptions } from '../../../src/runtime/cluster-options.ts';
+import { NodeHandle } from '../../../src/runtime/node-handle.ts';
+import { systemPlatform } from '../../../src/runtime/platform.ts';
 import { needs } from '../../support/machine.ts';
 
-async function start(n: number, options: Partial<ClusterOptions> = {}): Promise<Cluster> {
+async function start(n: number, options: Partial<ClusterOptions> = {}): Promise<NodeHandle> {
   const bind = { ip: `127.87.154.${n}`, port: 7946 };
-  const cluster = await Cluster.start({ nodeName: `n${n}`, bind, ...options });
+  const cluster = await NodeHandle.start(systemPlatform(), { nodeName: `n${n}`, bind, ...options });
   onTestFinished(() => cluster.shutdown());
   return cluster;
 }

@@ -6,7 +6,7 @@ import type { Millis } from '../../../base/machine.ts';
 import { isEphemeral } from '../../../events/ephemeral.ts';
 import { isNetworkSilent } from '../../../feature-api/cluster-facts.ts';
 import { readiness } from '../../../feature-api/readiness.ts';
-import type { Cluster } from '../../../runtime/cluster.ts';
+import type { NodeHandle } from '../../../runtime/node-handle.ts';
 import { distance } from '../../../serf/coordinates/vivaldi/coordinate.ts';
 import type { Clock } from '../../../system/platform/clock.ts';
 import { clusterView, failingServices } from '../core/cluster-view.ts';
@@ -15,7 +15,7 @@ import { lazy } from '../core/lazy.ts';
 import type { ClusterView } from '../core/view.ts';
 
 export interface ClusterAccess {
-  readonly cluster: Pick<Cluster, 'members' | 'localMember' | 'peerHealth' | 'coordinate'>;
+  readonly cluster: Pick<NodeHandle, 'members' | 'localMember' | 'peerHealth' | 'coordinate'>;
   readonly services: ServiceCatalog;
   readonly clock: Clock;
   readonly hasCoordinates: boolean;

@@ -33,7 +33,8 @@ async function cluster(config = {}, joinerConfig = {}) {
 function userEventsAfterStart(fleet) {
   const names = [];
   const record = async ({ running }) => {
-    for await (const event of running.cluster.events()) if (event.type === 'user') names.push(event.name);
+    for await (const event of running.cluster.subscribe({ capacity: 1_024 }))
+      if (event.type === 'user') names.push(event.name);
   };
   fleet.stage.workloads.push({ onStart: (agent) => void record(agent) });
   return names;
@@ -221,7 +222,7 @@ describe('a new host that meets another new host before its join addresses answe
     const a = await fleet.add(2, 'a', undefined, joins);
     const names = [];
     void (async () => {
-      for await (const event of a.agent.running.cluster.events())
+      for await (const event of a.agent.running.cluster.subscribe({ capacity: 1_024 }))
         if (event.type === 'user') names.push(event.name);
     })();
     await fleet.add(3, 'b', 2);

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import type { AgentConfig } from '../../../../src/agent/config/config.ts';
 import { renameFeature, watchHostName } from '../../../../src/agent/warnings/host-rename.ts';
-import type { Cluster } from '../../../../src/runtime/cluster.ts';
+import type { NodeHandle } from '../../../../src/runtime/node-handle.ts';
 import { folderOfTest } from '../../../support/folder.ts';
 
 const NO_JOIN = { node_name: '', start_join: [], retry_join: [], anchors: [], discover: '' };
@@ -19,7 +19,7 @@ function warning(hostName: string, values: Partial<AgentConfig['values']>, hasPe
     localMember: () => at(2),
     members: () => [{ ...at(6), port: 7947 }, { ...at(7), status: 'failed' }, at(8), at(9)],
     willReturn: (name) => name === 'n8',
-  } as Cluster;
+  } as NodeHandle;
   const onDisk = { values: { ...NO_JOIN, ...values } } as AgentConfig;
   const [problem] = renameFeature(
     { nodeName: 'web', cluster },

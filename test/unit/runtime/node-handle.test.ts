@@ -1,6 +1,6 @@
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { query } from '../../../src/runtime/arguments.ts';
-import { Cluster } from '../../../src/runtime/cluster.ts';
+import { NodeHandle } from '../../../src/runtime/node-handle.ts';
 import { checkOptions } from '../../../src/runtime/option-checks.ts';
 import { systemPlatform } from '../../../src/runtime/platform.ts';
 import { Serf } from '../../../src/serf/serf.ts';
@@ -79,7 +79,9 @@ it.each([true, false])('a node that loses its name calls onEvict (%s), or else w
   using warn = vi.spyOn(process, 'emitWarning').mockReturnValue();
   const [bind, onEvict] = [{ ip: '10.0.0.9', port: 7946 }, vi.fn()];
   const platform = new SimMachine(hosts[0].stage.world, bind, 1).spawn();
-  const twin = await finish(Cluster.startOn(platform, { nodeName: 'n2', bind, ...(hasHook && { onEvict }) }));
+  const twin = await finish(
+    NodeHandle.start(platform, { nodeName: 'n2', bind, ...(hasHook && { onEvict }) }),
+  );
   twin.join(['10.0.0.1']).catch(() => undefined);
   await pass(30_000);
   expect([twin.state, onEvict.mock.calls.length, warn.mock.calls.length]).toEqual([
@@ -108,7 +110,7 @@ it.each([
   [1_025, 'e2'],
 ])('a reader that is %i events behind continues with %s', async (count, next) => {
   const { cluster, pass } = await pair();
-  const events = cluster.events({ filter: 'user' });
+  const events = cluster.subscribe({ capacity: 1_024, filter: [{ type: 'user', name: '' }] });
   for (let i = 1; i <= count; i += 1) {
     cluster.userEvent(`e${i}`, null, { coalesce: false });
     if (i % 128 === 0) await pass(100);
