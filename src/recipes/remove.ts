@@ -151,23 +151,38 @@ export async function cleanBlock(
   path: string | undefined,
   check?: (opened: Target) => Promise<void>,
 ): Promise<boolean> {
+  const isAdopted = block.missing !== undefined;
+  const withoutBlock = (text: string): string | undefined => {
+    const { before, inside, after } = splitAtBlock(target, text, block);
+    return inside === undefined ? undefined : before + (isAdopted ? inside.replace(NOTICE, '') : '') + after;
+  };
+  return await editFile(target, withoutBlock, path, isAdopted ? undefined : check);
+}
+
+/**
+ * Changes another program's file with the same safeguards as a render.
+ * @param edit receives the bytes as Latin-1, and returns undefined if there is nothing to change
+ * @returns false if the file is unchanged
+ * @throws CodedError `ERR_RENDER_TARGET`, `ERR_RENDER_LOCK`
+ */
+export async function editFile(
+  target: string,
+  edit: (text: string) => string | undefined,
+  path: string | undefined,
+  check?: (opened: Target) => Promise<void>,
+): Promise<boolean> {
   // The program that used the target file may have been uninstalled, and the program's directories may be gone too.
   if (!existsSync(target)) return false;
   return await withTarget(target, undefined, (opened) =>
     withLock(opened, async () => {
       await recover(opened);
       const known = readTarget(opened);
-      if (known === undefined) return false;
-      const split = splitAtBlock(target, known.bytes.toString('latin1'), block);
-      if (split.inside === undefined) return false;
-      const isAdopted = block.missing !== undefined;
-      const bytes = Buffer.from(
-        split.before + (isAdopted ? split.inside.replace(NOTICE, '') : '') + split.after,
-        'latin1',
-      );
+      const text = known && edit(known.bytes.toString('latin1'));
+      if (known === undefined || text === undefined) return false;
+      const bytes = Buffer.from(text, 'latin1');
       try {
         const staged = await stage(opened, bytes, known, known.stats.mode, path);
-        if (!isAdopted) await check?.(opened);
+        await check?.(opened);
         const replacement = await checkMounts(opened, staged);
         if (isChangedSince(opened, known))
           throw targetError(target, 'another program changed the file; repeat the command');

@@ -91,7 +91,7 @@ export class ScriptedServers {
     const lines = this.candidates.map(
       (one) => `# ${one === owner ? 'primary' : 'replica'}: ${one.address}\n`,
     );
-    writeFileSync(this.#targetOf(server), lines.join(''));
+    writeFileSync(this.targetOf(server), [`${DETACHED}\n`, ...lines].join(''));
     return this.#run(server, name, {});
   }
 
@@ -100,12 +100,13 @@ export class ScriptedServers {
     removeFolder(this.#folder);
   }
 
-  #targetOf({ address }: RedisServer): string {
+  /** The file that the agent of this server would write. */
+  targetOf({ address }: RedisServer): string {
     return join(this.#folder, `${address}.conf`);
   }
 
   #run(server: RedisServer, check: string, variables: Variables): Promise<ScriptRun> {
-    const args = [this.#targetOf(server), REDIS_PORT, this.#passwordFile, check];
+    const args = [this.targetOf(server), REDIS_PORT, this.#passwordFile, check];
     const PATH = `${join(this.#folder, 'bin')}:${process.env['PATH']}`;
     const env = { PATH, REEVE_SELF_ADDR: server.address, ...variables };
     return new Promise((resolve) => {

@@ -27,12 +27,14 @@ export interface ServerOptions {
 /** A real Redis server that listens on one address and saves its data only on request. */
 export class RedisServer {
   readonly address: string;
+  readonly configFile: string;
   readonly #options: ServerOptions;
   readonly #clients: ChildProcess[] = [];
   #process: ChildProcess | undefined;
 
   constructor(options: ServerOptions) {
     this.address = options.address;
+    this.configFile = join(options.directory, 'redis.conf');
     this.#options = options;
   }
 
@@ -40,11 +42,10 @@ export class RedisServer {
   async start(...lines: readonly string[]): Promise<void> {
     const { address, directory, password } = this.#options;
     mkdirSync(directory, { recursive: true });
-    const file = join(directory, 'redis.conf');
     const common = [`bind ${address}`, `port ${REDIS_PORT}`, 'protected-mode no', 'save ""', 'hz 50'];
     const files = [`dir ${directory}/data`, `logfile ${directory}/redis.log`, 'repl-diskless-sync-delay 0'];
     const secret = password === undefined ? [] : [`requirepass ${JSON.stringify(password)}`];
-    writeFileSync(file, [...common, ...files, ...secret, ...lines, ''].join('\n'));
+    writeFileSync(this.configFile, [...common, ...files, ...secret, ...lines, ''].join('\n'));
     await this.startAgain();
   }
 
@@ -52,7 +53,7 @@ export class RedisServer {
   async startAgain(): Promise<void> {
     const { address, directory, enter = [] } = this.#options;
     mkdirSync(join(directory, 'data'), { recursive: true });
-    const [program = '', ...args] = [...enter, 'redis-server', join(directory, 'redis.conf')];
+    const [program = '', ...args] = [...enter, 'redis-server', this.configFile];
     this.#process = spawn(program, args, { stdio: 'ignore' });
     await until(`Redis at ${address} to start`, async () => (await this.info('loading')) === '0');
   }

@@ -1,6 +1,7 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import type { RendererSpec } from '../../../features/render/spec.ts';
+import { includerOf, removeAddedInclude } from '../../../recipes/added-include.ts';
 import type { JsonObject } from '../../../recipes/recipe.ts';
 import { type Installed, installedIn, readRecord } from '../../../recipes/record.ts';
 import {
@@ -74,6 +75,9 @@ export const command = defineCommand({
     const report = await removeRecipe(directory, name, installed, flags, context);
     if (format === 'json') out.line(removalRecord(name, report, flags['dry-run']));
     else for (const line of removalLines(report, flags['dry-run'])) out.line(line);
+    // This step comes last, because the recipe's script restores the line for as long as the script exists.
+    const line = await takeOutInclude(report.target, flags['dry-run'], context);
+    if (line !== undefined && format !== 'json') out.line(line);
     return EXIT.ok;
   },
 });
@@ -129,6 +133,19 @@ async function removeRecipe(
   if (ran !== undefined && flags.clean) await clean(spec, context);
   const next = isCarriedOut ? undefined : commandAfter(plan.files, step);
   return { plan, target, remains: cleaned ? 'no-block' : before, cleaned, isAdopted, ran, next };
+}
+
+/** Removes an include of the target that the recipe's script has added. Returns the line that reports it. */
+async function takeOutInclude(
+  target: string,
+  isDryRun: boolean,
+  { env }: CommandContext,
+): Promise<string | undefined> {
+  const includer = includerOf(target);
+  if (includer === undefined) return undefined;
+  const what = `the include of ${target} that the recipe had added to ${includer}`;
+  if (isDryRun) return `\nWould also remove ${what}.`;
+  return (await removeAddedInclude(target, includer, env['PATH'])) ? `\nAlso removed ${what}.` : undefined;
 }
 
 /** Removes the managed block, and warns of each listener in it. Returns true if the block was removed. */

@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import { readFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readFileSync, symlinkSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import { scratch } from '../../../recipes/samples.ts';
 import { run } from '../../fake-context.ts';
@@ -69,4 +69,59 @@ describe('the redis recipe', () => {
       expect(await check()).toMatchObject({ code: 0, stderr: expect.not.stringContaining('old version') });
     },
   );
+
+  it('warns about an installation of 1.1.0, which needs a manual include, until it is updated', async () => {
+    await add('-name=cache', '-set=duty=cache');
+    const current = readFileSync(files.path('conf/cache.json'), 'utf8');
+    files.put('conf/cache.json', current.replace(/,\s*"revision": "2"/, ''));
+    const { stderr } = await check();
+    expect(stderr).toContain("unless redis.conf ends with 'include /etc/redis/reeve.conf'");
+    const command = /update it with 'reeve ([^']+)'/.exec(stderr)?.[1] ?? '';
+    expect((await run([...command.split(' '), '-force', '-systemd=false'])).code).toBe(0);
+    expect((await check()).stderr).not.toContain('old version');
+  });
+});
+
+describe('removing the redis recipe', () => {
+  const script = readFileSync('handlers-examples/redis/redis.sh', 'utf8');
+  const comment = /^INCLUDE_COMMENT="(.*)"$/m.exec(script)?.[1];
+  const remove = (...words: readonly string[]) =>
+    run(['recipe', 'remove', 'redis', `-config-dir=${files.path('conf')}`, ...words]);
+  const redisConf = () => readFileSync(files.path('redis.conf'), 'utf8');
+
+  /** Installs the recipe as if its script had changed redis.conf. Returns the lines that the script adds. */
+  async function installWithInclude(): Promise<string> {
+    const target = files.path('reeve.conf');
+    await add(`-target=${target}`);
+    symlinkSync(files.path('redis.conf'), `${target}.included-by`);
+    return `${comment}\ninclude "${target}"\n`;
+  }
+
+  it("takes out the script's includes and a rewritten detached state, and keeps every other line", async () => {
+    const added = await installWithInclude();
+    const text = `port 6379\ninclude site.conf\n${added}replicaof 127.0.0.1 0\nsave ""\n${added}`;
+    files.put('redis.conf', text);
+    expect((await remove('-dry-run')).stdout).toContain('Would also remove the include');
+    expect(redisConf()).toBe(text);
+    expect(await remove()).toMatchObject({ code: 0, stdout: expect.stringContaining('Also removed') });
+    expect(redisConf()).toBe('port 6379\ninclude site.conf\nsave ""\n');
+    expect(existsSync(files.path('reeve.conf.included-by'))).toBe(false);
+  });
+
+  it('keeps an include that the operator has written', async () => {
+    await installWithInclude();
+    const text = `include "${files.path('reeve.conf')}"\n`;
+    files.put('redis.conf', text);
+    expect(await remove()).toMatchObject({ code: 0, stdout: expect.not.stringContaining('Also removed') });
+    expect(redisConf()).toBe(text);
+  });
+
+  it('fails and names the line if redis.conf cannot be changed', async () => {
+    await installWithInclude();
+    mkdirSync(files.path('redis.conf'));
+    expect(await remove()).toMatchObject({
+      code: 1,
+      stderr: expect.stringContaining("Delete the line 'include"),
+    });
+  });
 });
