@@ -65,7 +65,7 @@ describe('owners of a duty', () => {
         const infos = all.map(({ name: node, epoch, weight }) =>
           host(node, Object.fromEntries(dutyTags(new Map([['vip', weight]]), epochs(epoch)))),
         );
-        const cluster = { alive: all.length, suspected: 0, failed: 0, silent: false, largest: all.length };
+        const cluster = { reachable: all.length, permanent: all.length, missing: [], silent: false };
         const suspects = new Set<string>();
         const views = all.map(({ name: self, epoch }) => {
           const around = {

@@ -52,7 +52,7 @@ function warnIfIneffective(
     const isAlone = members.filter(({ status }) => status === 'alive').length <= 1;
     const effect = isAlone
       ? '. If the agent was looking for a former member of that name, it has stopped.'
-      : ', so no member was removed.';
+      : ', so no member was removed from the list. Duties no longer count a former member of that name.';
     out.error(`No member is called '${name}'${effect}${meant} '${program} members' lists all members.`);
   } else if (known.status === 'alive') {
     out.error(

@@ -6,6 +6,8 @@ import type { SavedLease } from './core/leased/own-lease.ts';
 import { isLeaseNumber } from './core/paxos-lease/messages.ts';
 import { parseRecentlySeen } from './core/recent-members.ts';
 
+export const DUTIES_FILE = 'duties.json';
+
 const RELEASE = s.object({
   why: s.text,
   reason: s.oneOf(['handover', 'lost']),
@@ -21,7 +23,7 @@ export function openDutyStore(
   current: (isRestart: boolean) => DutyState | undefined,
 ): Store<DutyState> {
   return stores.open({
-    file: 'duties.json',
+    file: DUTIES_FILE,
     restartKey: 'duties',
     what: 'state',
     subject: 'its duties',

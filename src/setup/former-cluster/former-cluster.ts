@@ -11,6 +11,7 @@ import { fixable, type Message, warn } from '../../base/message.ts';
 import { printable } from '../../base/terminal-escape.ts';
 import { shellWord } from '../../base/text.ts';
 import { tryOr } from '../../base/try-or.ts';
+import { DUTIES_FILE } from '../../features/duties/state.ts';
 import { SETTINGS_FILE } from '../../features/settings/store.ts';
 import { explained } from '../../servers/rpc/client/advice.ts';
 import { systemText } from '../../system/errors.ts';
@@ -126,14 +127,17 @@ export async function stopAgent(host: Host): Promise<void> {
 }
 
 function clusterFiles(host: Host): string[] {
-  const state = [SETTINGS_FILE, ...setAsidePeerFiles(host), PEERS_FILE].flatMap(
+  const state = [SETTINGS_FILE, DUTIES_FILE, ...setAsidePeerFiles(host), PEERS_FILE].flatMap(
     (file) => statePath(host, file) ?? [],
   );
   const snapshot = resolve(host.launch.workingDirectory, host.config.snapshotPath);
   return [snapshot, ...state].filter((path) => tryOr(() => statSync(path).isFile(), false));
 }
 
-/** Deletes the peers and the settings of a stopped agent. Its handlers keep their record, and so remove the old members. */
+/**
+ * Deletes the peers and the settings of a stopped agent, and the members that its duties count. Its handlers keep their
+ * record, and so remove the old members.
+ */
 export async function forgetCluster(host: Host, context: SetupContext): Promise<void> {
   const { out } = context;
   await releaseFormerServers(host, context);

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { ephemeralTags, isAbsentEphemeral, mayRemoveEphemeral } from '../../../src/events/ephemeral.ts';
-import { hasQuorum } from '../../../src/features/duties/core/ownership.ts';
+import { hasQuorum } from '../../../src/features/duties/core/quorum.ts';
 import { parseRecentlySeen, RecentMembers } from '../../../src/features/duties/core/recent-members.ts';
 import { clusterFacts, member, ownAddress } from '../../support/member.ts';
 
@@ -32,11 +32,11 @@ describe('ephemeral hosts', () => {
     ['e1 e2 -e3 -e4 -e5', 6, true],
   ])('in "%s", %i minutes after a restart, a duty has a quorum: %s', (text, minutes, expected) => {
     const [before, after] = [new RecentMembers(), new RecentMembers()];
-    before.observe(0, clusterFacts(members(text.replaceAll('-', ''))), 3_600_000);
+    const facts = (list: string) => ({ ...clusterFacts(members(list)), self: '' });
+    before.observe(0, facts(text.replaceAll('-', '')), ['vip']);
     after.restore(0, parseRecentlySeen(before.recentlySeen(0), 0));
-    expect(hasQuorum(0.5, after.observe(minutes * 60_000, clusterFacts(members(text)), 3_600_000))).toBe(
-      expected,
-    );
+    const census = after.observe(minutes * 60_000, facts(text), ['vip']);
+    expect(hasQuorum({ name: 'vip', quorum: 0.5 }, census)).toBe(expected);
   });
 
   it('may not be removed if the unlisted members outnumber the live members', () => {

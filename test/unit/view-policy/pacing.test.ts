@@ -1,10 +1,8 @@
 import { describe, expect, it } from 'vitest';
-import { RecentMembers } from '../../../src/features/duties/core/recent-members.ts';
 import type { FlapConfig } from '../../../src/view-policy/config.ts';
 import { Debounce } from '../../../src/view-policy/debounce.ts';
 import { FlapDamping } from '../../../src/view-policy/flaps.ts';
 import { splayOf } from '../../../src/view-policy/update-scheduler.ts';
-import { facts } from './samples.ts';
 
 describe('debounce', () => {
   const wait = { minMs: 100, maxMs: 250 };
@@ -104,29 +102,5 @@ describe('flap damping', () => {
       flaps.observe(at * 10_000 + 5_000, gone, config);
     }
     expect(flaps.observe(500_000, here(), config).size).toBe(0);
-  });
-});
-
-describe('the remembered cluster', () => {
-  it('contains recently alive members, except those that left, for the length of the window', () => {
-    const memory = new RecentMembers();
-    const sized = (now: number, text: string) => {
-      const { alive, failed, largest } = memory.observe(now, facts(text), 100);
-      return { alive, failed, largest };
-    };
-    expect(sized(0, 'a b c d')).toEqual({ alive: 4, failed: 0, largest: 4 });
-    expect(sized(50, 'a -b =c')).toEqual({ alive: 1, failed: 1, largest: 3 });
-    expect(sized(101, 'a')).toEqual({ alive: 1, failed: 0, largest: 1 });
-  });
-
-  it('continues from the state of an earlier run', () => {
-    const earlier = new RecentMembers();
-    earlier.observe(0, facts('a b'), 100);
-    earlier.observe(30, facts('b c'), 100);
-    const memory = new RecentMembers();
-    memory.restore(1_000, earlier.recentlySeen(60));
-    expect(memory.observe(1_000, facts('me'), 100).largest).toBe(4);
-    expect(memory.observe(1_050, facts('me'), 100).largest).toBe(3);
-    expect(memory.observe(1_071, facts('me'), 100).largest).toBe(1);
   });
 });

@@ -61,8 +61,7 @@ export class DutyCluster {
   }
 
   /** Starts all agents, and waits until the duty has an owner. */
-  async start(): Promise<void> {
-    const isReady = (): boolean => this.working.length > 0;
+  async start(isReady = (): boolean => this.working.length > 0): Promise<void> {
     const onLog = (_agent: unknown, level: string, text: string) =>
       void (level === 'ERR' && this.errors.push(text));
     await startAgents(this.stage, [() => ({ isReady, onLog })]);

@@ -27,8 +27,16 @@ function failureOf(duty: object, name = 'vip'): string {
 
 describe('duties in a configuration file', () => {
   it('have every default filled in, and need no program', () => {
-    expect(specs({ vip: {} })).toEqual([{ rule: rule({ graceMs: 50_000 }), program: undefined }]);
+    const defaults = rule({ graceMs: 50_000, quorum: 0.5, isQuorumDefault: true });
+    expect(specs({ vip: {} })).toEqual([{ rule: defaults, program: undefined }]);
   });
+
+  it.each([{ run: './vip.sh' }, { voters: ['a', 'b', 'c'] }, { quorum: '0%' }])(
+    'have no quorum with %j',
+    (duty) => {
+      expect(specs({ vip: duty })[0]?.rule.quorum).toBe(0);
+    },
+  );
 
   it('accept every other option, and a program specified as for a handler', () => {
     const given = { count: 2, weight: 3, sticky: false, quorum: '50%', grace: '7s' };

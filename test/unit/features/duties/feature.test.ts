@@ -43,6 +43,7 @@ function rig(given: Record<string, string>, duties = [{ rule: rule(), program: u
       peerHealth: () => ({ heardAt: performance.now(), suspects: new Set() }),
       counters: () => new Map([['exchanges', 1]]),
       remembered: () => [],
+      departureOf: () => undefined,
     },
     topics: new Topics({ onRequest: () => undefined, onMessage: () => undefined } as never),
     reachability: reachabilitySweep(),

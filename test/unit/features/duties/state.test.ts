@@ -6,7 +6,7 @@ import { virtualHost } from '../../../support/platform.ts';
 
 const STATE: DutyState = {
   held: new Map([['vip', 500]]),
-  seen: [['a', 5, '10.0.0.1 7946']],
+  seen: [['a', 5, '10.0.0.1 7946', false, ['vip']]],
   leases: new Map([['vip', { claim: 7, heldForMs: 9_000 }]]),
 };
 
@@ -25,7 +25,7 @@ describe('the duty state file', () => {
     await host.finish(open(10_000).save());
     expect(open(11_000).initial).toEqual({
       held: STATE.held,
-      seen: [['a', 1_005, '10.0.0.1 7946']],
+      seen: [['a', 1_005, '10.0.0.1 7946', false, ['vip']]],
       leases: new Map([['vip', { claim: 7 }]]),
     });
     expect(open(0).initial?.seen).toEqual(STATE.seen);
@@ -44,7 +44,10 @@ describe('the duty state file', () => {
     const { host, open } = rig();
     const text = '{"at":1,"held":{"a":-1,"b":"x","c":3},"seen":[["d",1],["e"],7]}';
     host.disk.replace(new Map([['duties.json', Buffer.from(text)]]));
-    expect(open(1).initial).toEqual({ held: new Map([['c', 3]]), seen: [['d', 1]] });
+    expect(open(1).initial).toEqual({
+      held: new Map([['c', 3]]),
+      seen: [['d', 1, undefined, false, undefined]],
+    });
   });
 });
 

@@ -1,5 +1,6 @@
 import type { Millis } from '../../../../base/machine.ts';
 import type { Duty } from '../duty.ts';
+import { whyNoQuorum } from '../quorum.ts';
 import type { LeaseTransport, OwnLease } from './own-lease.ts';
 import { BEATS_PER_LEASE } from './signals.ts';
 import { Succession } from './succession.ts';
@@ -95,11 +96,11 @@ export class Campaign {
     return Math.min(next, inquireAt);
   }
 
-  #obstacle({ candidates: { self, isFit, hasQuorum }, isInformed }: Situation): string | undefined {
+  #obstacle({ candidates: { self, isFit, hasQuorum }, cluster, isInformed }: Situation): string | undefined {
     if (this.#duty.isRetired) return this.#duty.why;
     if (this.#duty.isRestarting) return `${self} is restarting`;
     if (!isFit) return this.#duty.whyIneligible(self);
-    if (!hasQuorum) return `${self} sees too few members: no quorum`;
+    if (!hasQuorum) return whyNoQuorum(this.#duty.rule, cluster.cluster);
     if (!isInformed) return `${self} has not synchronized with the cluster yet`;
     return this.#duty.isIdle ? undefined : `${self} is still releasing the duty`;
   }
