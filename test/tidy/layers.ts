@@ -75,6 +75,7 @@ export const ALLOWED = {
     'view-policy',
     'feature-api',
     'discovery',
+    'duties',
     'settings',
     'config',
     'rpc',

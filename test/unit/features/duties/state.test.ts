@@ -46,7 +46,7 @@ describe('the duty state file', () => {
     host.disk.replace(new Map([['duties.json', Buffer.from(text)]]));
     expect(open(1).initial).toEqual({
       held: new Map([['c', 3]]),
-      seen: [['d', 1, undefined, false, undefined]],
+      seen: [['d', 1]],
     });
   });
 });
