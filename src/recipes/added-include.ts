@@ -43,7 +43,7 @@ export async function removeAddedInclude(
   } catch (error) {
     throw new CodedError(
       'ERR_RECIPE_TARGET',
-      `the recipe was removed, but ${includer} could not be changed (${messageOf(error)}), so Redis will be read-only after its next start. Delete the line 'include "${target}"' from that file`,
+      `the recipe was removed, but ${includer} could not be changed (${messageOf(error)}), so Redis will be read-only after its next start. Delete the line 'include "${target}"' from that file, and reload the agent`,
       { cause: error },
     );
   }

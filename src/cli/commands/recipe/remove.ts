@@ -75,9 +75,6 @@ export const command = defineCommand({
     const report = await removeRecipe(directory, name, installed, flags, context);
     if (format === 'json') out.line(removalRecord(name, report, flags['dry-run']));
     else for (const line of removalLines(report, flags['dry-run'])) out.line(line);
-    // This step comes last, because the recipe's script restores the line for as long as the script exists.
-    const line = await takeOutInclude(report.target, flags['dry-run'], context);
-    if (line !== undefined && format !== 'json') out.line(line);
     return EXIT.ok;
   },
 });
@@ -92,6 +89,8 @@ interface RemovalReport {
   /** True if `-clean` has removed the block or its markers from the target. */
   readonly cleaned: boolean;
   readonly isAdopted: boolean;
+  /** The file from which an include that the recipe's script had added is removed. */
+  readonly includer: string | undefined;
   /** The command with which `-now` has reloaded the agent. */
   readonly ran: string | undefined;
   /** The command that the operator must still run. */
@@ -126,26 +125,26 @@ async function removeRecipe(
   // Clean the target file before deleting the recipe's files, so that a failure leaves everything unchanged.
   const cleaned = flags.clean && (await cleanAndWarn(spec, target, flags['dry-run'], context));
   if (!flags['dry-run']) remove(plan);
+  // The recipe's script restores its include for as long as the script exists.
+  const includer = await takeOutInclude(target, flags['dry-run'], context);
 
   const isCarriedOut = flags.now && !flags['dry-run'];
   const ran = isCarriedOut ? await applyRemoval(plan.files, step, context) : undefined;
   // Until the reload, the agent may have restored the block.
   if (ran !== undefined && flags.clean) await clean(spec, context);
   const next = isCarriedOut ? undefined : commandAfter(plan.files, step);
-  return { plan, target, remains: cleaned ? 'no-block' : before, cleaned, isAdopted, ran, next };
+  return { plan, target, remains: cleaned ? 'no-block' : before, cleaned, isAdopted, includer, ran, next };
 }
 
-/** Removes an include of the target that the recipe's script has added. Returns the line that reports it. */
+/** Removes an include of the target that the recipe's script has added. Returns the file that had it. */
 async function takeOutInclude(
   target: string,
   isDryRun: boolean,
   { env }: CommandContext,
 ): Promise<string | undefined> {
   const includer = includerOf(target);
-  if (includer === undefined) return undefined;
-  const what = `the include of ${target} that the recipe had added to ${includer}`;
-  if (isDryRun) return `\nWould also remove ${what}.`;
-  return (await removeAddedInclude(target, includer, env['PATH'])) ? `\nAlso removed ${what}.` : undefined;
+  if (includer === undefined || isDryRun) return includer;
+  return (await removeAddedInclude(target, includer, env['PATH'])) ? includer : undefined;
 }
 
 /** Removes the managed block, and warns of each listener in it. Returns true if the block was removed. */
@@ -174,11 +173,12 @@ function removalRecord(
 }
 
 function removalLines(report: RemovalReport, isDryRun: boolean): readonly string[] {
-  const { plan, target, remains, cleaned, isAdopted } = report;
+  const { plan, target, remains, cleaned, isAdopted, includer } = report;
   const heading = isDryRun ? 'Would remove' : 'Removed';
   const lines = [[heading, ...plan.files.map((path) => `  ${path}`)].join('\n')];
   if (isDryRun && plan.edited.length > 0)
     lines.push(`These files were edited, so removing them requires -force: ${plan.edited.join(', ')}`);
+  if (includer !== undefined) lines.push(`${heading} the include that the recipe had added to ${includer}.`);
   for (const path of plan.kept)
     lines.push(
       `${path} stays, because the agent needs it to release the duty. You can delete it afterwards.`,

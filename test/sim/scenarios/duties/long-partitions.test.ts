@@ -88,6 +88,26 @@ describe.each([
   });
 });
 
+it.each([
+  [1, 3],
+  [2, 5],
+])(
+  '%i of %i hosts without join addresses do not take the duty after graceful reboots',
+  async (count, size) => {
+    const site = await new Site(size, QUORUM).start();
+    const minority = await site.split(count);
+    await site.skip(30 * HOUR_MS);
+    await site.skip(200 * HOUR_MS);
+    for (const [index, host] of minority.entries()) {
+      host.anchors = [];
+      // The candidate stops last, and starts first.
+      host.stop((count - index) * SETTLE_MS);
+      await site.cluster.run(5_000);
+    }
+    for (const _host of site.hosts) expect(await site.settle()).toEqual(['n1']);
+  },
+);
+
 it('a standby that crashes in its first minute, and boots without a network, does not take the duty', async () => {
   const site = new Site(3, QUORUM);
   const standby = site.cluster.stage.host('n3');

@@ -101,9 +101,9 @@ describe('removing the redis recipe', () => {
     const added = await installWithInclude();
     const text = `port 6379\ninclude site.conf\n${added}replicaof 127.0.0.1 0\nsave ""\n${added}`;
     files.put('redis.conf', text);
-    expect((await remove('-dry-run')).stdout).toContain('Would also remove the include');
+    expect((await remove('-dry-run')).stdout).toContain('Would remove the include');
     expect(redisConf()).toBe(text);
-    expect(await remove()).toMatchObject({ code: 0, stdout: expect.stringContaining('Also removed') });
+    expect(await remove()).toMatchObject({ code: 0, stdout: expect.stringContaining('Removed the include') });
     expect(redisConf()).toBe('port 6379\ninclude site.conf\nsave ""\n');
     expect(existsSync(files.path('reeve.conf.included-by'))).toBe(false);
   });
@@ -112,7 +112,10 @@ describe('removing the redis recipe', () => {
     await installWithInclude();
     const text = `include "${files.path('reeve.conf')}"\n`;
     files.put('redis.conf', text);
-    expect(await remove()).toMatchObject({ code: 0, stdout: expect.not.stringContaining('Also removed') });
+    expect(await remove()).toMatchObject({
+      code: 0,
+      stdout: expect.not.stringContaining('Removed the include'),
+    });
     expect(redisConf()).toBe(text);
   });
 
