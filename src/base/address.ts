@@ -117,6 +117,10 @@ function v6Bytes(text: string): Uint8Array | undefined {
   return out;
 }
 
+export function isLoopbackIp(ip: string): boolean {
+  return ip.startsWith('127.') || ip === '::1';
+}
+
 /** True for every spelling of `0.0.0.0` and `::`. */
 export function isWildcardIp(text: string): boolean {
   const bytes = ipBytes(text);

@@ -168,11 +168,11 @@ export class NodeHandle {
 
   /**
    * Leaves the cluster gracefully, which takes a second or more. This node keeps answering peers until `shutdown` is
-   * called. Concurrent calls share one leave.
+   * called. Concurrent calls share one leave. With `keepsSnapshot`, the next start rejoins from the snapshot.
    */
-  async leave(): Promise<void> {
+  async leave({ keepsSnapshot = false } = {}): Promise<void> {
     this.#leaving ??= this.#node
-      .operate((now, serf, operation) => serf.leave(now, operation))
+      .operate((now, serf, operation) => serf.leave(now, operation, false, keepsSnapshot))
       .finally(() => {
         this.#leaving = undefined;
       });

@@ -3,7 +3,7 @@ import { cpSync, existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { folderOfTest } from './folder.ts';
 
-/** The commit of each release, oldest first. Each has a frozen state directory and a frozen program in test/releases. */
+/** The commit of each release, oldest first. Each has a frozen state directory in test/releases, and since 1.1.0 a program. */
 export const COMMITS = {
   '0.1.0-first': '8a06eae',
   '0.1.0': '316f3049',

@@ -214,10 +214,9 @@ describe('the lifecycle of a node', () => {
         if (dropped.length === 1) a.userEvent('from-a-callback');
       },
     });
-    // The node's own join fills the subscription.
-    await a.events().next();
-    a.userEvent('one');
-    expect(dropped).toEqual(['member-join a', 'user one ']);
+    await events.next();
+    for (const name of ['one', 'two']) a.userEvent(name);
+    expect(dropped).toEqual(['user one ', 'user two ']);
     expect(lineOf((await events.next()).value as ClusterEvent)).toBe('user from-a-callback ');
   });
 });

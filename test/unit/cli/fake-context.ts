@@ -7,8 +7,8 @@ import { main } from '../../../src/cli/main.ts';
 import { terminalText } from '../../../src/cli/output.ts';
 import type { Screen } from '../../../src/cli/screen.ts';
 import { shownText } from '../../../src/cli/style.ts';
+import { READER_CAPACITY } from '../../../src/events/application-readers.ts';
 import { Subscription } from '../../../src/events/subscription.ts';
-import { CLIENT_STREAM_CAPACITY } from '../../../src/servers/rpc/client/client.ts';
 
 /** A command line run in memory against a client made of the given answers. */
 export interface Outcome {
@@ -115,7 +115,7 @@ export { member } from '../../support/member.ts';
 
 /** A stream that holds `items` and is over, with `failure` when given. */
 export function streamOf<T>(items: readonly T[], failure?: Error): Subscription<T> {
-  const stream = new Subscription<T>({ capacity: CLIENT_STREAM_CAPACITY });
+  const stream = new Subscription<T>({ capacity: READER_CAPACITY });
   for (const item of items) stream.offer(item);
   stream.close(failure);
   return stream;

@@ -17,6 +17,23 @@ it.each([
   ['subscribe', (cluster) => cluster.subscribe({ capacity: 'many' })],
   ['subscribe', (cluster) => cluster.subscribe({ onDrop: 'log' })],
   ['events', (cluster) => cluster.events({ signal: new AbortController() })],
+  ['subscribe', (cluster) => cluster.subscribe({ onDropped() {} })],
+  ['subscribe', (cluster) => cluster.subscribe({ overflow: 'drop-latest' })],
+  ['subscribe', (cluster) => cluster.subscribe({ filter: [{ type: 'user', nmae: 'x' }] })],
+  ['events', (cluster) => cluster.events('user:x')],
+  ['events', (cluster) => cluster.events(['user:x'])],
+  ['events', (cluster) => cluster.events({ filters: 'user:x' })],
+  ['query', (cluster) => cluster.query({ name: 'restart', nodes: ['web1'] })],
+  ['userEvent', (cluster) => cluster.userEvent('e', null, { coalese: true })],
+  ['pacedUserEvent', (cluster) => cluster.pacedUserEvent('e', null, true)],
+  ['forceLeave', (cluster) => cluster.forceLeave('x', { purge: true })],
+  ['keys', (cluster) => cluster.keys({ action: 'list', forced: true })],
+  ['join', (cluster) => cluster.join([], { replays: true })],
+  ['start', () => start({ key: KEY })],
+  ['start', () => start({ encryptKey: KEY })],
+  ['start', () => start({ lable: 'prod' })],
+  ['start', () => start({ bind: { ip: '127.0.0.1', prot: 0 } })],
+  ['start', () => start({ snapshot: { path: '/nonexistent/snapshot', rejoin: true } })],
   ['ping', (cluster) => cluster.ping('app', 'done')],
   ['join', (cluster) => cluster.join([], { onWarning: true })],
   ['instances', (cluster) => cluster.services.instances(5)],
@@ -77,4 +94,20 @@ it.each([
 
 it('still resolves a join without addresses', async () => {
   expect(await (await start()).join([])).toBe(0);
+});
+
+it("only warns of an application's own field among the options", async () => {
+  using warn = vi.spyOn(process, 'emitWarning').mockReturnValue();
+  await start({ database: 'orders', keys: [KEY], apiKey: 'secret' });
+  expect(warn.mock.calls).toEqual([
+    [expect.stringContaining("'database'")],
+    [expect.stringContaining("'apiKey'")],
+  ]);
+});
+
+it('takes every name if a filter entry has none', async () => {
+  const cluster = await start();
+  const events = cluster.subscribe({ filter: [{ type: 'user' }] });
+  cluster.userEvent('deploy');
+  expect((await events.next()).value.name).toBe('deploy');
 });

@@ -1,5 +1,4 @@
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { query } from '../../../src/runtime/arguments.ts';
 import { NodeHandle } from '../../../src/runtime/node-handle.ts';
 import { checkOptions } from '../../../src/runtime/option-checks.ts';
 import { systemPlatform } from '../../../src/runtime/platform.ts';
@@ -62,11 +61,6 @@ it('counts a leave as a change of status, but not a change of tags', async () =>
   expect(history.statusChanges).toBe(before + 1);
 });
 
-it("keeps the mark of an unprivileged client's query", () => {
-  const marks = [true, false].map((isUnprivileged) => query({ name: 'load', isUnprivileged }).isUnprivileged);
-  expect(marks).toEqual([true, undefined]);
-});
-
 it('accepts keys only as bytes', () => {
   const check = (key: unknown) => () =>
     checkOptions({ nodeName: 'a', bind: { ip: '127.0.0.1' }, keys: [key] });
@@ -103,18 +97,4 @@ it.each([64, 65])('tries to reach 64 of %i absent addresses at a time', async (c
   onTestFinished(() => reach.mockRestore());
   await finish(cluster.reach(Array.from({ length: count }, (_, i) => `10.9.0.${1 + i}:7946`)));
   expect(reach.mock.calls.map(([, , targets]) => targets.length)).toEqual([64]);
-});
-
-it.each([
-  [1_024, 'e1'],
-  [1_025, 'e2'],
-])('a reader that is %i events behind continues with %s', async (count, next) => {
-  const { cluster, pass } = await pair();
-  const events = cluster.subscribe({ capacity: 1_024, filter: [{ type: 'user', name: '' }] });
-  for (let i = 1; i <= count; i += 1) {
-    cluster.userEvent(`e${i}`, null, { coalesce: false });
-    if (i % 128 === 0) await pass(100);
-  }
-  await pass(100);
-  expect((await events.next()).value).toMatchObject({ name: next });
 });

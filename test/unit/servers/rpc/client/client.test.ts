@@ -1,7 +1,9 @@
 import { createServer, type Server, type Socket } from 'node:net';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import type { QueryReply } from '../../../../../src/base/requests.ts';
-import { CLIENT_STREAM_CAPACITY, RpcClient } from '../../../../../src/servers/rpc/client/client.ts';
+import { READER_CAPACITY } from '../../../../../src/events/application-readers.ts';
+import { RpcClient } from '../../../../../src/servers/rpc/client/client.ts';
 import type { WireValue } from '../../../../../src/servers/rpc/protocol.ts';
 import { encodeFrame } from '../../../../../src/servers/rpc/wire/codec.ts';
 import type { ClientQueryRecord } from '../../../../../src/servers/rpc/wire/records.ts';
@@ -57,6 +59,58 @@ it('rejects a payload of the wrong type without sending it', async () => {
   }
   await client.event('e', 'a string' as never);
   expect(turns).toEqual([1]);
+});
+
+it.each([
+  ['query', (client) => client.query({ name: 'restart', nodes: ['web1'] })],
+  ['membersFiltered', (client) => client.membersFiltered({ tag: new Map([['role', 'web']]) })],
+  ['membersFiltered', (client) => client.membersFiltered(new Map([['role', 'web']]))],
+  ['event', (client) => client.event('e', null, { coalesce: true, wait: true })],
+  ['keys', (client) => client.keys({ action: 'remove', key: 'a2V5', forced: true })],
+  ['call', (client) => client.call('services', { names: 'web' })],
+  ['connect', (_client, address) => RpcClient.connect({ address, timeout: 1_000 })],
+])('refuses a misspelt field of %s without sending the request (%#)', async (_, call) => {
+  const onRequest = vi.fn();
+  await using agent = await scripted(onRequest);
+  await using client = await RpcClient.connect({ address: agent.address });
+  await expect(call(client, agent.address)).rejects.toMatchObject({ code: 'ERR_ARGUMENT' });
+  expect(onRequest).not.toHaveBeenCalled();
+});
+
+it('times out the calls of a burst only when the agent stops answering', async () => {
+  const answered = 15;
+  await using agent = await scripted(async (socket, turn) => {
+    for (let call = 0; turn === 1 && call < answered; call += 1) {
+      await sleep(100);
+      socket.write(frame(call + 2, ''));
+    }
+  });
+  await using client = await RpcClient.connect({ address: agent.address, timeoutMs: 1_000 });
+  const calls = Array.from({ length: answered + 2 }, () => client.event('e').catch(({ code }) => code));
+  expect(await Promise.all(calls)).toEqual([
+    ...Array(answered).fill(undefined),
+    'ERR_RPC_TIMEOUT',
+    'ERR_RPC_TIMEOUT',
+  ]);
+});
+
+it('keeps the member events of a slow reader, and yields payloads as text', async () => {
+  await using agent = await scripted((socket) => {
+    socket.write(frame(2, ''));
+    socket.write(frame(2, '', { Event: 'member-join', Members: [] }));
+    for (let LTime = 0; LTime <= READER_CAPACITY; LTime += 1)
+      socket.write(frame(2, '', { Event: 'user', Name: 'job', LTime, Payload: Buffer.from(`key${LTime}`) }));
+  });
+  await using client = await RpcClient.connect({ address: agent.address });
+  const events = await client.stream();
+  await until(() => events.dropped === 1);
+  const [gap, join, { payload }] = await take(events, 3);
+  expect([gap.dropped, join.type, payload.toString(), payload.buffer.byteLength]).toEqual([
+    1,
+    'member-join',
+    'key1',
+    4,
+  ]);
 });
 
 describe('connecting', () => {
@@ -278,7 +332,7 @@ describe('calls against our server', () => {
     for await (const record of answers) records.push(record);
     expect(records).toEqual([
       { type: 'ack', from: 'a' },
-      { type: 'response', from: 'a', payload: new Uint8Array(Buffer.from('me')) },
+      { type: 'response', from: 'a', payload: Buffer.from('me') },
     ]);
     expect(await take(logs, 1)).toEqual(['[INFO] old']);
   });
@@ -442,14 +496,13 @@ describe('calls against a misbehaving agent', () => {
     await using client = await RpcClient.connect({ address: agent.address });
     const records: ClientQueryRecord[] = [];
     for await (const record of await client.query({ name: 'x' })) records.push(record);
-    expect(records).toEqual([{ type: 'response', from: 'a', payload: new Uint8Array(0) }]);
+    expect(records).toEqual([{ type: 'response', from: 'a', payload: Buffer.alloc(0) }]);
   });
 
   it('a reader slower than its stream loses the oldest records, counted', async () => {
     await using agent = await scripted((socket) => {
       socket.write(frame(2, ''));
-      for (let i = 0; i < CLIENT_STREAM_CAPACITY + 10; i += 1)
-        socket.write(frame(2, '', { Log: `line ${i}` }));
+      for (let i = 0; i < READER_CAPACITY + 10; i += 1) socket.write(frame(2, '', { Log: `line ${i}` }));
     });
     await using client = await RpcClient.connect({ address: agent.address });
     const logs = await client.monitor('info');
@@ -466,7 +519,7 @@ describe('calls against a misbehaving agent', () => {
       };
       socket.write(frame(2, ''));
       socket.write(frame(2, '', { Event: 'gap', Dropped: 100 }));
-      send(1, CLIENT_STREAM_CAPACITY + 2);
+      send(1, READER_CAPACITY + 2);
     });
     await using client = await RpcClient.connect({ address: agent.address });
     const events = await client.stream();
