@@ -24,6 +24,9 @@ replace_with() {
   fi
 }
 
+lower() { printf %s "$1" | tr '[:upper:]' '[:lower:]'; }
+host=$(lower "$(uname -n)")
+
 new=$(mktemp "$template")
 trap 'rm -f "$new"' EXIT
 trap 'exit 1' INT TERM
@@ -32,10 +35,15 @@ while IFS=$(printf '\t') read -r name address _; do
   case $name in '' | localhost | [.-]* | *[!A-Za-z0-9._-]*) printf 'Skipped invalid name: %s\n' "$name" >&2; continue ;; esac
   case $address in '' | *[!0-9a-f.:]*) echo "Skipped $name: invalid address" >&2; continue ;; esac
   case $SERF_EVENT in member-join | member-update) line="$address $name # member" ;; *) line= ;; esac
+  # The line decides what `hostname -f` prints, so this host keeps its full name in front of the short one.
+  if [ "$line" ] && [ "$(lower "$name")" = "$host" ]; then
+    full=$(hostname -f 2> /dev/null) || full=
+    case $full in *[!A-Za-z0-9._-]*) ;; "$name" | localhost*) ;; *.*) line="$address $full $name # member" ;; esac
+  fi
   # Replace this member's marked line, however it is spaced: cloud-init writes "web1# member". A name that another line defines is never added.
-  text=$(awk -v name="$name" -v line="$line" '
+  text=$(awk -v name="$name" -v line="$line" -v host="$host" '
     { original = $0; marked = /#[ \t]*member[ \t\r]*$/; sub(/[#\r].*/, "") }
-    marked && $2 == name "" { if (line) print line; line = ""; next }
+    marked && (NF == 3 && tolower($3) == host ? $3 : $2) == name "" { if (line) print line; line = ""; next }
     { print original; for (i = 2; i <= NF; i++) if (tolower($i) == tolower(name)) line = "" }
     END { if (line) print line }' "$new" && echo .)
   printf %s "${text%.}" > "$new"

@@ -81,6 +81,19 @@ describe.each(['gawk', 'mawk', 'original-awk', 'busybox'])('with %s', (awk) => {
       expect(handle('member-leave', input)).toMatchObject({ status: 0, text: '' });
     });
 
+    it("keeps this host's full name in its line, and removes that line at a leave", () => {
+      const bin = path.split(':')[0];
+      writeFileSync(join(bin, 'uname'), '#!/bin/sh\necho web1\n', { mode: 0o755 });
+      writeFileSync(join(bin, 'hostname'), '#!/bin/sh\necho web1.example.net\n', { mode: 0o755 });
+      const handle = handlerFor('hosts.sh', OWN);
+      const other = '10.0.0.2 web2 # member\n';
+      handle('member-join', web('web1', '10.0.0.1') + web('web2', '10.0.0.2'));
+      expect(handle('member-update', web('web1', '10.0.0.3')).text).toBe(
+        `${OWN}10.0.0.3 web1.example.net web1 # member\n${other}`,
+      );
+      expect(handle('member-leave', web('web1', '10.0.0.3')).text).toBe(OWN + other);
+    });
+
     it('skips invalid names and names that other lines define', () => {
       const input = INVALID + web('localhost', '10.0.0.9') + web('gw', '10.0.0.9');
       expect(handlerFor('hosts.sh', OWN)('member-join', input)).toMatchObject({ status: 0, text: OWN });
