@@ -11,6 +11,8 @@ export interface Turn {
   /** Resolves when the run may start, or when the turn is ended. Undefined if the run may start at once. */
   readonly ready: Promise<void> | undefined;
   end(): void;
+  /** If the turn has ended or was overtaken, waits for it again. `signal` ends the wait. */
+  regain(signal: AbortSignal): Promise<void>;
 }
 
 interface Place {
@@ -37,17 +39,26 @@ export class JoinRemovalOrder {
       place.admit?.();
       this.#remove([place]);
     };
+    const regain = async (signal: AbortSignal): Promise<void> => {
+      if (this.#line.has(place) || signal.aborted) return;
+      signal.addEventListener('abort', end);
+      await this.#enter(place, isAdmitted);
+      signal.removeEventListener('abort', end);
+    };
+    return { ready: this.#enter(place, isAdmitted), end, regain };
+  }
+
+  #enter(place: Place, isAdmitted: boolean): Turn['ready'] {
     this.#line.add(place);
-    if (isAdmitted || this.#ahead(place).length === 0) return { ready: undefined, end };
+    if (isAdmitted || this.#ahead(place).length === 0) return undefined;
     const cancel: Cancel = this.#context.clock.after(MAX_TURN_WAIT_MS, () => this.#overtake(place));
-    const ready = new Promise<void>((resolve) => {
+    return new Promise<void>((resolve) => {
       place.admit = () => {
         place.admit = undefined;
         cancel();
         resolve();
       };
     });
-    return { ready, end };
   }
 
   /** Starts a run that has waited too long. The active runs that blocked it leave the line, so that they delay no other run. */

@@ -11,8 +11,12 @@ export interface RunOutcome {
   readonly errors: Uint8Array;
   /** True if the run failed although the program has done its work, which a retry would repeat. */
   readonly isFinal?: boolean;
-  /** True if the program was not started, because its network share did not answer in time. */
-  readonly isShareHung?: boolean;
+  /** True if the run has used up its timeout. */
+  readonly isTimedOut?: boolean;
+  /** If the program was not started because its network share did not answer in time, a clause that names the share. */
+  readonly hungShare?: string;
+  /** True if the program was not started, because its `ShareGate` has refused that. */
+  readonly isWithheld?: boolean;
 }
 
 export const SUCCESS = 'exit status 0';

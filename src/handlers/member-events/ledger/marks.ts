@@ -12,6 +12,7 @@ import {
   type Subscriber,
 } from './types.ts';
 
+/** How long a failure is reported if it leaves no list wrong. */
 export const MAX_FAILURE_AGE_MS: Millis = 24 * 3_600_000;
 /** How long a script's edit may be lost in a power cut. Linux writes dirty pages back after about 30 s. */
 export const UNSYNCED_MS: Millis = 60_000;
@@ -81,16 +82,17 @@ function supersedes(later: MemberEventType, earlier: MemberEventType): boolean {
 }
 
 /** Returns the mark's next deadline: when its failure expires, or when `unsyncedUntil` or `keptUntil` passes. */
-export function deadlineOf({ failure, unsyncedUntil, keptUntil }: Mark): Millis {
-  const expiry = isReported(failure) ? failure.at + MAX_FAILURE_AGE_MS : Number.POSITIVE_INFINITY;
+export function deadlineOf({ failure, unsyncedUntil, keptUntil }: Mark, mayExpire: boolean): Millis {
+  const expiry =
+    mayExpire && isReported(failure) ? failure.at + MAX_FAILURE_AGE_MS : Number.POSITIVE_INFINITY;
   return Math.min(expiry, unsyncedUntil ?? expiry, keptUntil ?? expiry);
 }
 
 /** Applies the deadlines that have passed. Returns true if a failure has expired. */
-export function expire(now: Millis, mark: Mark): boolean {
+export function expire(now: Millis, mark: Mark, mayExpire: boolean): boolean {
   if (now >= (mark.unsyncedUntil ?? now)) mark.unsyncedUntil = undefined;
   if (now >= (mark.keptUntil ?? now)) mark.keptUntil = undefined;
-  if (!isReported(mark.failure) || now < deadlineOf(mark)) return false;
+  if (!isReported(mark.failure) || now < deadlineOf(mark, mayExpire)) return false;
   mark.failure = { ...mark.failure, isExpired: true };
   return true;
 }

@@ -1,7 +1,8 @@
 import type { Millis } from '../../../base/machine.ts';
 import { missedRemoval } from './absence.ts';
-import { isReported, MAX_FAILURE_AGE_MS } from './marks.ts';
+import { isReported } from './marks.ts';
 import { catchUpEvents, lacksExit } from './reconcile.ts';
+import { takesJoinsAndLeaves } from './roles.ts';
 import {
   type ClusterView,
   isRemoval,
@@ -32,11 +33,11 @@ export function outstandingOf(
     });
   const awaitsRemoval = (mark: Mark, row: Row): boolean => {
     if (row.state !== 'unconfirmed' || view.liveMember(row.member.name) !== undefined) return false;
-    if (now - (mark.failingSince ?? now) >= MAX_FAILURE_AGE_MS) return false;
     const state = missedRemoval(row, view) === 'member-leave' ? 'left' : 'failed';
     return catchUpEvents({ ...row, state }, mark, subscriber).length > 0;
   };
-  const canStrand = keepsList && types.has('member-join') && !types.has('member-update');
+  const canStrand =
+    keepsList && types.has('member-join') && !types.has('member-update') && !takesJoinsAndLeaves(types);
   const pending = new Set(notices.filter(({ type }) => isRemoval(type)).map(({ member }) => member.name));
   const isStranded = (mark: Mark, { state, member }: Row): boolean =>
     state === 'live' && !mark.isSelected && !pending.has(member.name) && lacksExit(mark, subscriber);

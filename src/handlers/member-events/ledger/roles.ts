@@ -13,6 +13,11 @@ export function addsAndRemoves(types: Types): boolean {
   return types.has('member-join') && takesRemovals(types);
 }
 
+/** True if the handler gets a leave for a live member that leaves its selection. An alert takes no joins, and so gets none. */
+export function takesJoinsAndLeaves(types: Types): boolean {
+  return types.has('member-join') && types.has('member-leave');
+}
+
 /** True if the handler keeps a failed member until its leave, which never comes once the member has been replaced. */
 export function awaitsLeave(types: Types): boolean {
   return types.has('member-leave') && !types.has('member-failed') && !types.has('member-reap');
@@ -83,6 +88,15 @@ export class HandlerRoles {
       onlyAdds(adder) && remover.has('member-reap') && !takesRemovals(remover);
     return [...this.subscribers.values()].some(
       (other) => isList(types, other.types) || isList(other.types, types),
+    );
+  }
+
+  /** True if the handler may maintain a member list. Any leave script counts, as it may prune a list that another program fills. */
+  mayKeepList(key: string): boolean {
+    const subscriber = this.subscribers.get(key);
+    if (subscriber === undefined) return false;
+    return (
+      subscriber.types.has('member-leave') || this.keepsList(subscriber) || this.listsUntilReap(subscriber)
     );
   }
 

@@ -71,9 +71,11 @@ export class Rows {
     this.#deadline = Number.POSITIVE_INFINITY;
     for (const row of this.unseen) if (Number.isFinite(row.realReapUntil)) this.edit(row);
     for (const row of this.#byName.values())
-      for (const mark of row.marks.values())
-        if (deadlineOf(mark) <= now) this.edit(row);
-        else this.#deadline = Math.min(this.#deadline, deadlineOf(mark));
+      for (const [key, mark] of row.marks) {
+        const deadline = deadlineOf(mark, this.#mayExpire(key, mark));
+        if (deadline <= now) this.edit(row);
+        else this.#deadline = Math.min(this.#deadline, deadline);
+      }
   }
 
   take(now: Millis): RowChanges {
@@ -82,7 +84,8 @@ export class Rows {
       if (expired.get(key)?.push(member.name) === undefined) expired.set(key, [member.name]);
     };
     for (const row of this.#edited) {
-      for (const [key, mark] of row.marks) if (expire(now, mark)) report(key, row);
+      for (const [key, mark] of row.marks)
+        if (expire(now, mark, this.#mayExpire(key, mark))) report(key, row);
       this.#prune(row);
     }
     for (const row of this.departed) {
@@ -96,6 +99,11 @@ export class Rows {
     return { changes, expired };
   }
 
+  /** The failure of a handler that keeps a list never expires, because the list stays wrong. */
+  #mayExpire(key: string, { failure }: Mark): boolean {
+    return failure !== undefined && !this.#roles.mayKeepList(key);
+  }
+
   #prune(row: Row): void {
     const { name } = row.member;
     const pending = this.#order.about(name);
@@ -105,7 +113,7 @@ export class Rows {
     for (const [key, mark] of row.marks) {
       const subscriber = this.#roles.subscribers.get(key);
       if (subscriber === undefined || !this.#matters(row, mark, subscriber, pending)) row.marks.delete(key);
-      else this.#deadline = Math.min(this.#deadline, deadlineOf(mark));
+      else this.#deadline = Math.min(this.#deadline, deadlineOf(mark, this.#mayExpire(key, mark)));
     }
     const isDeparted = row.state !== 'live' && row.marks.size > 0;
     if (row.state !== 'live' && !isDeparted) this.#byName.delete(name);

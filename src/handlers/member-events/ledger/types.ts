@@ -8,6 +8,8 @@ export interface Subscriber {
   readonly key: string;
   readonly types: ReadonlySet<MemberEventType>;
   readonly selects: (member: MemberInfo) => boolean;
+  /** True if another handler with the same command selects the member, and so may keep it in the same list. */
+  readonly twinSelects: (member: MemberInfo) => boolean;
   /** Limits both how long the handler waits for another one, and how long it makes another one wait. */
   readonly timeoutMs: Millis;
   /** True if the handler's own queue does not keep its runs in order. */

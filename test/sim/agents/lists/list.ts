@@ -43,6 +43,8 @@ export interface Kind {
   restart?(): void;
 }
 
+export const isWebRole = (role: string | undefined): boolean => role === 'web' || role === 'cms';
+
 export const emptyContent = (): Content => ({ lines: new Map(), excused: new Set() });
 
 /** A file that idempotent scripts maintain. They add a member on a join, and remove it on a leave or a failure. */
@@ -123,7 +125,7 @@ export class List {
   }
 
   #selects(role: string | undefined): boolean {
-    return !this.isSelective || role === 'web' || role === 'cms';
+    return !this.isSelective || isWebRole(role);
   }
 }
 

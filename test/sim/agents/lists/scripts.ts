@@ -1,7 +1,7 @@
 import type { Agent, AgentEnd } from '../agent.ts';
 import type { ScriptCall, ScriptPlan } from '../programs.ts';
 import { pick, type Stage, upTo } from '../stage.ts';
-import type { List } from './list.ts';
+import { isWebRole, type List } from './list.ts';
 import { describeRun, eventOf, type Run, runOf } from './run.ts';
 
 export const isIdle = ({ features }: Agent): boolean =>
@@ -66,7 +66,9 @@ export class ListScripts {
         );
       this.#lastEntryRun = run;
     }
-    if (/^catch-up member-(leave|reap)/.test(event) && names.some((name) => this.#alive.has(name)))
+    // A live member with another role gets a leave from a selective list, even if a reload has since widened the selection.
+    const departed = run.lines.filter(({ role }) => type !== 'member-leave' || isWebRole(role));
+    if (/^catch-up member-(leave|reap)/.test(event) && departed.some(({ name }) => this.#alive.has(name)))
       stage.fail('no-leave-for-live', `${host.name} runs ${what}, although it knows of no departure`);
     if (type === 'member-join') for (const name of names) list.forgotten.delete(name);
     const plan = this.#plan(list);

@@ -147,21 +147,19 @@ describe('a member event whose share hangs', () => {
   it('is repeated less often after a long hang, but at once after an edit', async () => {
     const { runner, context, expand, file, handler } = await hang();
     const { clock } = context;
-    const steps: (() => void)[] = [];
+    const pauses: number[] = [];
     let startedAt: number | undefined;
     probe.mockImplementation(async () => {
       startedAt ??= probe.mock.calls.length;
       const later = clock.now() + 3_600_000;
       clock.now = () => later;
-      clock.after = (_, action) => steps.push(action) && (() => undefined);
+      clock.after = (ms) => pauses.push(ms) && (() => undefined);
       return ended('timeout');
     });
-    for (let step = 0; step < 10; step += 1) (await until(() => steps.shift()))();
+    await until(() => pauses.includes(300_000));
     expect(probe.mock.calls.length).toBe(startedAt);
-    const last = await until(() => steps.shift());
     Object.assign(clock, SYSTEM_CLOCK);
     runner.replace([], [expand(namedHandler('h', { run: `${LOG} # local` }))]);
-    last();
     await handler.finish();
     expect(file('out')).toBe('member-join\nuser\n');
   });

@@ -190,14 +190,13 @@ describe('a removal in the last minute', () => {
   });
 });
 
-it('reports a failing removal for a day in total, across reboots', () => {
+it('keeps reporting a failing removal after days and reboots', () => {
   const scene = settled(LIST)
     .event('failed', 'a')
     .end(false)
-    .pass(MAX_FAILURE_AGE_MS / 2);
-  expect(withoutA(scene.reboot()).pass(GRACE_MS).end(false).problems).toEqual(['list failed a']);
-  expect(scene.pass(MAX_FAILURE_AGE_MS / 2).problems).toEqual([]);
-  expect(withoutA(scene.reboot()).problems).toEqual([]);
-  expect(scene.pass(GRACE_MS).end(false).problems).toEqual([]);
+    .pass(2 * MAX_FAILURE_AGE_MS);
+  expect(withoutA(scene.reboot()).problems).toEqual(['list unconfirmed a']);
+  expect(scene.pass(GRACE_MS).end(false).problems).toEqual(['list failed a']);
+  expect(scene.pass(MAX_FAILURE_AGE_MS).problems).toEqual(['list failed a']);
   expect(scene.sync('list').end(false).problems).toEqual(['list failed a']);
 });

@@ -4,7 +4,19 @@ import { GRACE_MS } from '../../../../../src/handlers/member-events/ledger/grace
 import { MAX_FAILURE_AGE_MS, UNSYNCED_MS } from '../../../../../src/handlers/member-events/ledger/marks.ts';
 import { rekey } from '../../../../../src/handlers/member-events/ledger/succession.ts';
 import { member } from '../../../events/samples.ts';
-import { DB, handler, LIST, ONLY_WEB, PAIR, placeOf, Scene, settled, TIMEOUT_MS, WEB } from './scene.ts';
+import {
+  ALERT,
+  DB,
+  handler,
+  LIST,
+  ONLY_WEB,
+  PAIR,
+  placeOf,
+  Scene,
+  settled,
+  TIMEOUT_MS,
+  WEB,
+} from './scene.ts';
 
 /** Stories in which two things happen to one member, such as a failed run and a reboot. */
 
@@ -25,10 +37,11 @@ describe('runs that finish out of order', () => {
   it('repeat the update that ends a selection if an earlier one finishes later', () => {
     const scene = settled(handler('web', 'join update leave', ONLY_WEB))
       .event('update', 'a', DB)
+      .end(true)
       .end(true);
     const event = { type: 'member-update', members: [member('a', WEB)] } as const;
     scene.input(() => scene.ledger.settle(0, scene.ledger.track(0, 'web', event), true, 'rerun'));
-    expect(scene.drain()).toEqual(['web update* a']);
+    expect(scene.drain()).toEqual(['web update* a', 'web leave* a']);
   });
 
   it("correct an outdated join without repeating the update script's event", () => {
@@ -54,7 +67,7 @@ describe('a failed join', () => {
 
   it.each([
     [true, 0, []],
-    [true, MAX_FAILURE_AGE_MS, ['list join* a']],
+    [true, MAX_FAILURE_AGE_MS, []],
     [undefined, 0, ['list join* a']],
   ])('is sent to a new process (skipsFailed: %s) after %i ms as %j', (skipsFailed, ms, events) => {
     const scene = failed().pass(ms);
@@ -227,8 +240,8 @@ it("sends no leave to a removal script that does not select its partner's member
 });
 
 it('names all members whose failures expire together', () => {
-  expect(settled(LIST).event('leave', 'a,b').end(false).pass(MAX_FAILURE_AGE_MS).expired).toEqual([
-    'list a,b',
+  expect(settled(ALERT).event('failed', 'a,b').end(false).pass(MAX_FAILURE_AGE_MS).expired).toEqual([
+    'alert a,b',
   ]);
 });
 

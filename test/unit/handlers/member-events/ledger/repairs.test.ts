@@ -2,17 +2,17 @@ import { describe, expect, it } from 'vitest';
 import { GRACE_MS } from '../../../../../src/handlers/member-events/ledger/grace.ts';
 import { MAX_FAILURE_AGE_MS } from '../../../../../src/handlers/member-events/ledger/marks.ts';
 import { member } from '../../../events/samples.ts';
-import { DB, handler, LIST, ONLY_WEB, PAIR, settled, WEB } from './scene.ts';
+import { ALERT, DB, handler, LIST, ONLY_WEB, PAIR, settled, WEB } from './scene.ts';
 
 it('sends the failed members to a handler that starts to take failures', () => {
   const scene = settled(handler('list', 'join leave')).event('failed', 'a');
   expect(scene.reload(LIST).reload(LIST).drain()).toEqual(['list failed* a']);
 });
 
-it('repairs a failed removal after its report has expired', () => {
-  const scene = settled(LIST).event('leave', 'a').end(false).pass(MAX_FAILURE_AGE_MS).restart().pass(1);
-  expect(scene).toMatchObject({ problems: [], expired: ['list a'] });
-  expect(scene.sync('list').drain()).toEqual(['list leave* a', 'list join* b']);
+it('repeats a failed alert after its report has expired', () => {
+  const scene = settled(ALERT).event('failed', 'a').end(false).pass(MAX_FAILURE_AGE_MS).restart().pass(1);
+  expect(scene).toMatchObject({ problems: [], expired: ['alert a'] });
+  expect(scene.sync('alert').drain()).toEqual(['alert failed* a']);
 });
 
 it("makes a removal wait for the adding handler's update, even if both handlers take updates", () => {

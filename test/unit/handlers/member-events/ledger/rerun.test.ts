@@ -36,7 +36,10 @@ it('sends the current address after a rerun with an earlier one', () => {
 
 it('repeats the exit from the selection after a rerun of a join, but not of a removal', () => {
   const scene = settled(handler('web', 'join update leave', ONLY_WEB)).event('update', 'a', DB);
-  expect([rerun(scene, 'web', 'join'), rerun(scene, 'web', 'leave')]).toEqual([['web update* a'], []]);
+  expect([rerun(scene, 'web', 'join'), rerun(scene, 'web', 'leave')]).toEqual([
+    ['web update* a', 'web leave* a'],
+    [],
+  ]);
 });
 
 it('sends no leave for a member whose return is still damped', () => {

@@ -21,6 +21,7 @@ export function handler(key: string, types: string, more: Partial<Subscriber> = 
     key,
     types: new Set(all),
     selects: () => true,
+    twinSelects: () => false,
     timeoutMs: TIMEOUT_MS,
     isConcurrent: false,
     isSerial: false,
@@ -151,6 +152,7 @@ export const WEB = { tags: new Map([['role', 'web']]) };
 export const DB = { tags: new Map([['role', 'db']]) };
 export const ONLY_WEB = { selects: ({ tags }: MemberInfo) => tags.get('role') === 'web' };
 export const LIST = handler('list', 'join leave failed');
+export const ALERT = handler('alert', 'failed');
 export const PAIR = [handler('add', 'join'), handler('remove', 'leave failed')];
 
 /** A scene in which the handlers have finished the joins of the web servers `a` and `b`. */
