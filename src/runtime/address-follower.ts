@@ -6,7 +6,6 @@ import type { Serf } from '../serf/serf.ts';
 import { isAllowed } from '../swim/members/admission.ts';
 import { incarnationAt } from '../swim/members/incarnation.ts';
 import { repeat } from '../system/platform/clock.ts';
-import { type ClusterOptions, isAutomatic } from './cluster-options.ts';
 import { AddressChoice } from './network/address-choice.ts';
 import {
   defaultInterface,
@@ -15,6 +14,7 @@ import {
   isConfigured,
   mappedBytes,
 } from './network/interfaces.ts';
+import { isAutomatic, type NodeOptions } from './node-options.ts';
 import type { Platform } from './platform.ts';
 
 const POLL_INTERVAL_MS = 1_500;
@@ -35,7 +35,7 @@ export interface FollowedNode {
 }
 
 /** Peers recognize a process that moves by its incarnations, so two processes must not count from the same number. */
-export function withClockIncarnation(options: ClusterOptions, wallMs: number): ClusterOptions {
+export function withClockIncarnation(options: NodeOptions, wallMs: number): NodeOptions {
   if (!isAutomatic(options)) return options;
   return { ...options, swim: { lastIncarnation: incarnationAt(wallMs), ...options.swim } };
 }
@@ -46,7 +46,7 @@ export class AddressFollower {
   readonly #choice: AddressChoice;
   #pausedUntil: Millis = 0;
 
-  private constructor(node: FollowedNode, { virtualIps = [], swim, route, peerStore }: ClusterOptions) {
+  private constructor(node: FollowedNode, { virtualIps = [], swim, route, peerStore }: NodeOptions) {
     this.#node = node;
     // After `reeve restart`, `remembered` omits the peers in the store.
     const peers = [...node.remembered, ...(peerStore?.initial ?? [])];
@@ -59,7 +59,7 @@ export class AddressFollower {
   }
 
   /** Follows the host until the node stops. Returns undefined if the options specify the address. */
-  static start(node: FollowedNode, options: ClusterOptions): AddressFollower | undefined {
+  static start(node: FollowedNode, options: NodeOptions): AddressFollower | undefined {
     if (!isAutomatic(options)) return undefined;
     const follower = new AddressFollower(node, options);
     follower.#check();

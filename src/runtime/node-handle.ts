@@ -19,11 +19,11 @@ import type { DirectChannel } from '../system/direct-channel.ts';
 import { sleep } from '../system/timers.ts';
 import { copyOf } from './arguments.ts';
 import type { ServiceReplica } from './catalog/replica.ts';
-import type { ClusterOptions } from './cluster-options.ts';
 import { joinWithoutTokens } from './join-tokens.ts';
 import { Joiner, type JoinOptions } from './joiner.ts';
 import type { ReachReport } from './network/join-failures.ts';
 import { type QueryReplies, SerfNode } from './node.ts';
+import type { NodeOptions } from './node-options.ts';
 import type { Platform } from './platform.ts';
 import type { SettingsHooks } from './settings-hooks.ts';
 
@@ -50,7 +50,7 @@ export class NodeHandle {
   readonly #joiner: Joiner;
 
   /** Starts a node on a real or a simulated host. A failed start leaves nothing open. */
-  static async start(platform: Platform, options: ClusterOptions): Promise<NodeHandle> {
+  static async start(platform: Platform, options: NodeOptions): Promise<NodeHandle> {
     const node = new SerfNode(options, platform);
     await node.start();
     return new NodeHandle(node);

@@ -117,7 +117,7 @@ describeWithSerf('our RPC client against a real agent', () => {
     expect(records).toContainEqual({
       type: 'response',
       from: 'one',
-      payload: new Uint8Array(Buffer.from('mine')),
+      payload: Buffer.from('mine'),
     });
   });
 

@@ -5,8 +5,8 @@ import { CodedError } from '../../base/errors.ts';
 import { ephemeralTags } from '../../events/ephemeral.ts';
 import { virtualIpsOf } from '../../features/duties/virtual-ips.ts';
 import { requireStateDirectory } from '../../features/jobs/config.ts';
-import { type ClusterOptions, serfConfigOf } from '../../runtime/cluster-options.ts';
 import { NodeHandle } from '../../runtime/node-handle.ts';
+import { type NodeOptions, serfConfigOf } from '../../runtime/node-options.ts';
 import type { Platform } from '../../runtime/platform.ts';
 import type { SnapshotOptions } from '../../runtime/snapshot/file.ts';
 import { type PeerStore, serfConfigErrors } from '../../serf/config.ts';
@@ -72,8 +72,8 @@ export function refuseConflicts({ values, tags, encryptKey, jobs }: AgentConfig)
   requireStateDirectory(jobs, values.state_dir);
 }
 
-export type ClusterHooks = Required<Pick<ClusterOptions, 'trace' | 'onFinding' | 'onEvict' | 'onFatal'>> &
-  Pick<ClusterOptions, 'metrics' | 'resume' | 'saveKeyring'> & {
+export type ClusterHooks = Required<Pick<NodeOptions, 'trace' | 'onFinding' | 'onEvict' | 'onFatal'>> &
+  Pick<NodeOptions, 'metrics' | 'resume' | 'saveKeyring'> & {
     readonly peerStore: PeerStore | undefined;
     /** True if the state directory belonged to another node. */
     readonly isClone: boolean;
@@ -104,12 +104,12 @@ export async function startCluster(
 }
 
 /** The options that determine the node's address. */
-export function addressOptions(config: AgentConfig): ClusterOptions {
+export function addressOptions(config: AgentConfig): NodeOptions {
   const { nodeName, bind, advertise, route, duties, cidrsAllowed } = config;
   return { nodeName, bind, advertise, route, virtualIps: virtualIpsOf(duties), swim: { cidrsAllowed } };
 }
 
-function clusterOptions(config: AgentConfig, state: StartState, wall: number): ClusterOptions {
+function clusterOptions(config: AgentConfig, state: StartState, wall: number): NodeOptions {
   const protocol = protocolOptions(config);
   return {
     ...addressOptions(config),
@@ -172,7 +172,7 @@ export function protocolOptions({ values }: AgentConfig) {
       validateNodeNames: values.validate_node_names,
       replaysOnJoin: values.replay_on_join,
     },
-  } as const satisfies Pick<ClusterOptions, 'swim' | 'serf'>;
+  } as const satisfies Pick<NodeOptions, 'swim' | 'serf'>;
 }
 
 function snapshotOf({ values, snapshotPath: path }: AgentConfig): SnapshotOptions {

@@ -4,7 +4,6 @@ import { isDeepStrictEqual } from 'node:util';
 import type { AgentConfig } from '../../agent/config/config.ts';
 import { addressOptions } from '../../agent/start/node.ts';
 import type { Message } from '../../base/message.ts';
-import { automaticAddress, isAutomatic } from '../../runtime/cluster-options.ts';
 import {
   defaultInterface,
   hostAddresses,
@@ -12,6 +11,7 @@ import {
   routableAmong,
 } from '../../runtime/network/interfaces.ts';
 import type { Route } from '../../runtime/network/route.ts';
+import { automaticAddress, isAutomatic } from '../../runtime/node-options.ts';
 import { type AgentState, addressOf } from '../host/host.ts';
 import type { Answer } from '../join/probe.ts';
 

@@ -1,12 +1,12 @@
 import { expect, it, onTestFinished } from 'vitest';
 import { SERVICES_TAG } from '../../../src/api/services.ts';
 import { encodeDocument } from '../../../src/runtime/catalog/document.ts';
-import type { ClusterOptions } from '../../../src/runtime/cluster-options.ts';
 import { NodeHandle } from '../../../src/runtime/node-handle.ts';
+import type { NodeOptions } from '../../../src/runtime/node-options.ts';
 import { systemPlatform } from '../../../src/runtime/platform.ts';
 import { needs } from '../../support/machine.ts';
 
-async function start(n: number, options: Partial<ClusterOptions> = {}): Promise<NodeHandle> {
+async function start(n: number, options: Partial<NodeOptions> = {}): Promise<NodeHandle> {
   const bind = { ip: `127.87.154.${n}`, port: 7946 };
   const cluster = await NodeHandle.start(systemPlatform(), { nodeName: `n${n}`, bind, ...options });
   onTestFinished(() => cluster.shutdown());

@@ -1,4 +1,5 @@
 import type { Socket } from 'node:net';
+import { isLoopbackIp } from '../../../base/address.ts';
 import type { Counters } from '../../../base/counters.ts';
 import type { Address, Millis } from '../../../base/machine.ts';
 import { configuredIps, hostAddresses } from '../../../runtime/network/interfaces.ts';
@@ -153,7 +154,7 @@ export class DnsListener {
 
   #receive(client: string, query: Uint8Array, send: (response: Uint8Array) => void): void {
     const { counters, clock, respond } = this.#options;
-    const limiter = isLoopback(client) ? undefined : this.#limiters.udp;
+    const limiter = isLoopbackIp(client) ? undefined : this.#limiters.udp;
     if (query.length > MAX_UDP_QUERY_BYTES) counters.add('drop:dns-malformed');
     else if (limiter !== undefined && limiter.admit(clock.now(), client) > 0)
       counters.add('drop:dns-rate-limit');
@@ -184,7 +185,7 @@ export class DnsListener {
   #accept(socket: Socket): void {
     const { counters, clock, respond } = this.#options;
     const client = unmapped(socket.remoteAddress ?? '');
-    const limiter = isLoopback(client) ? undefined : this.#limiters.tcp;
+    const limiter = isLoopbackIp(client) ? undefined : this.#limiters.tcp;
     const answer = (query: Uint8Array, done: (response: Uint8Array | undefined) => void): void => {
       if (socket.destroyed) return;
       // TCP clients do not repeat a query, so a query over the limit is delayed instead of dropped.
@@ -203,8 +204,4 @@ export class DnsListener {
     socket.on('close', () => this.#connections.delete(connection));
     this.#connections.add(connection);
   }
-}
-
-function isLoopback(ip: string): boolean {
-  return ip.startsWith('127.') || ip === '::1';
 }

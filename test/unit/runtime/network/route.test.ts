@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { parseCidr } from '../../../../src/agent/config/validate/address.ts';
-import { automaticAddress } from '../../../../src/runtime/cluster-options.ts';
+import { automaticAddress } from '../../../../src/runtime/node-options.ts';
 
 const HOST = [
   { name: 'lo', ip: '127.0.0.1', prefix: 8 },

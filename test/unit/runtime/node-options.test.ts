@@ -1,9 +1,9 @@
 import { syncBuiltinESMExports } from 'node:module';
 import v8 from 'node:v8';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
-import { bindAddressOf, type ClusterOptions, serfConfigOf } from '../../../src/runtime/cluster-options.ts';
+import { bindAddressOf, type NodeOptions, serfConfigOf } from '../../../src/runtime/node-options.ts';
 
-const options = (more: Partial<ClusterOptions> = {}): ClusterOptions => ({
+const options = (more: Partial<NodeOptions> = {}): NodeOptions => ({
   nodeName: 'n',
   bind: { ip: '127.83.3.1' },
   ...more,
