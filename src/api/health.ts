@@ -55,8 +55,10 @@ export const CLUSTER_HEALTH = s.object({
   problems: s.list(CLUSTER_PROBLEM),
   /** The live members that did not answer in time. */
   silent: s.texts,
-  /** The live members that cannot report problems, because they run Serf or an older release. */
+  /** The live members that cannot report problems, such as Serf agents. */
   not_asked: s.texts,
+  /** Those of `not_asked` that are applications with the library's `Cluster`. */
+  embedded: s.optional(s.texts),
   /** The live members for which no time was left. The next request starts with them. */
   skipped: s.optional(s.texts),
   absent: s.optional(s.list(ABSENT_MEMBER)),

@@ -92,7 +92,7 @@ describeWithSerf('our RPC client against a real agent', () => {
       ['nope'],
     );
     expect((await nextEvent(events, 'member-update')).members[0]).toMatchObject({ name: 'one' });
-    const payload = Uint8Array.of(0, 0xff, 10);
+    const payload = Buffer.of(0, 0xff, 10);
     await client.event('deploy', payload, false);
     expect(await nextEvent(events, 'user')).toMatchObject({ name: 'deploy', payload, coalesce: false });
 

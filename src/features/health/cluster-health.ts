@@ -2,6 +2,7 @@ import type { ClusterHealth, HealthProblem } from '../../api/health.ts';
 import { bySeverity } from '../../api/severity.ts';
 import { bytesOfText, textOfBytes } from '../../base/bytes.ts';
 import { listed } from '../../base/format.ts';
+import { PROGRAM } from '../../base/release.ts';
 import { escapeLineForTerminal } from '../../base/terminal-escape.ts';
 import { nameWord, plural, soundText } from '../../base/text.ts';
 import { isEphemeral } from '../../events/ephemeral.ts';
@@ -16,7 +17,7 @@ const MAX_NAME_LENGTH = 128;
 export type Answer = readonly HealthProblem[] | 'silent' | 'unsupported' | 'skipped';
 
 interface MemberAnswer {
-  readonly member: Pick<MemberInfo, 'name' | 'tags'>;
+  readonly member: Pick<MemberInfo, 'name' | 'tags' | 'agent'>;
   readonly answer: Answer;
 }
 
@@ -35,6 +36,9 @@ export function clusterHealthOf(node: string, answers: readonly MemberAnswer[]):
     answers.filter(({ answer }) => answer === wanted).map(({ member }) => member);
   const silent = membersWith('silent');
   const skipped = membersWith('skipped').map(({ name }) => name);
+  const embedded = membersWith('unsupported')
+    .filter(isEmbedded)
+    .map(({ name }) => name);
   const problems = [
     // A silent ephemeral host has probably just been terminated.
     ...silenceProblems(silent.filter((member) => !isEphemeral(member)).map(({ name }) => name)),
@@ -46,8 +50,14 @@ export function clusterHealthOf(node: string, answers: readonly MemberAnswer[]):
     problems: worstOf(problems, MAX_CLUSTER_PROBLEMS),
     silent: silent.map(({ name }) => name),
     not_asked: membersWith('unsupported').map(({ name }) => name),
+    ...(embedded.length > 0 && { embedded }),
     ...(skipped.length > 0 && { skipped }),
   };
+}
+
+/** For a member that cannot report problems. Every agent since 1.0 can, so such a member of reeve is an application. */
+export function isEmbedded({ agent }: Pick<MemberInfo, 'agent'>): boolean {
+  return agent !== undefined && !agent.startsWith(`${PROGRAM} 0.`);
 }
 
 /** Limits and escapes the problems that another member has sent. */

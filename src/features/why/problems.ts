@@ -1,5 +1,7 @@
+import { EMBEDDED_MEMBER, FOREIGN_MEMBER } from '../../api/not-asked.ts';
 import { capital } from '../../base/format.ts';
-import type { Answer } from '../health/cluster-health.ts';
+import type { MemberInfo } from '../../events/event.ts';
+import { type Answer, isEmbedded } from '../health/cluster-health.ts';
 import type { PartialExplanation } from './facts.ts';
 
 /** Reports that this node reaches the member only over TCP. A Serf agent cannot report that itself. */
@@ -12,12 +14,18 @@ export function explainBlockedUdp(node: string): PartialExplanation {
 
 /** Lists the problems that `reeve status` shows for a live member, apart from those that `explained` already has. */
 export function explainProblems(
-  { node, isSelf }: { readonly node: string; readonly isSelf: boolean },
+  {
+    node,
+    isSelf,
+    member,
+  }: { readonly node: string; readonly isSelf: boolean; readonly member: MemberInfo | undefined },
   answer: Answer,
   explained: readonly string[],
 ): PartialExplanation {
-  if (answer === 'unsupported')
-    return { sentences: [`${node} cannot report its own problems (Serf or an older reeve).`], next: [] };
+  if (answer === 'unsupported') {
+    const kind = member !== undefined && isEmbedded(member) ? EMBEDDED_MEMBER : FOREIGN_MEMBER;
+    return { sentences: [`${node} cannot report its own problems (${kind}).`], next: [] };
+  }
   if (typeof answer === 'string')
     return {
       sentences: [`${node} did not answer a request for its health, and may have problems.`],

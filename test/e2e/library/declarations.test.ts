@@ -33,13 +33,20 @@ it('publishes only the listed names', async () => {
   await expect(lines.sort().join('')).toMatchFileSnapshot('published-names.txt');
 });
 
-it.each(['Cluster', 'RpcClient', 'ClusterOptions', 'ConnectOptions', 'SerfOptions', 'SwimOptions', 'SwimProfile', 'PeerHealth'])(
-  'the guide shows every member of %s',
-  (name) => {
-    const guide = readFileSync(join(ROOT, 'docs/library.md'), 'utf8');
-    const members = publishedNames().get(name) ?? [];
-    const isShown = (member: string) => member === '[Symbol.asyncDispose]' || new RegExp(`[\`.]${member}[\`(.]`).test(guide);
-    expect(members).not.toEqual([]);
-    expect(members.filter((member) => !isShown(member))).toEqual([]);
-  },
-);
+it.each([
+  'Cluster',
+  'RpcClient',
+  'ClusterOptions',
+  'ConnectOptions',
+  'SerfOptions',
+  'SwimOptions',
+  'SwimProfile',
+  'PeerHealth',
+])('the guide shows every member of %s', (name) => {
+  const guide = readFileSync(join(ROOT, 'docs/library.md'), 'utf8');
+  const members = publishedNames().get(name) ?? [];
+  const isShown = (member: string) =>
+    member === '[Symbol.asyncDispose]' || new RegExp(`[\`.]${member}[\`(.]`).test(guide);
+  expect(members).not.toEqual([]);
+  expect(members.filter((member) => !isShown(member))).toEqual([]);
+});

@@ -1,4 +1,5 @@
 import type { ClusterProblem, HealthProblem } from '../../../api/health.ts';
+import { notAskedGroups } from '../../../api/not-asked.ts';
 import { listed } from '../../../base/format.ts';
 import { plural, shellWord } from '../../../base/text.ts';
 import { GAP, wrap } from '../../layout.ts';
@@ -27,15 +28,15 @@ function briefList(names: readonly string[]): string {
 }
 
 /** Describes the live members whose problems are unknown, unless a problem already reports silent members. */
-export function coverageNotes({ silent = [], not_asked = [], problems }: ClusterStatus): readonly string[] {
+export function coverageNotes(status: ClusterStatus): readonly string[] {
+  const { silent = [], problems } = status;
   const isSilenceShown = silent.length === 0 || problems.some(({ what }) => what === 'silent');
   return [
     ...(isSilenceShown ? [] : [`Ephemeral hosts that did not answer: ${listed(silent)}`]),
-    ...(not_asked.length === 0
-      ? []
-      : [
-          `${plural(not_asked.length, 'member')} not asked for problems (Serf or an older reeve): ${listed(not_asked)}`,
-        ]),
+    ...notAskedGroups(status).map(
+      ({ kind, names }) =>
+        `${plural(names.length, 'member')} not asked for problems (${kind}): ${listed(names)}`,
+    ),
   ].map(printable);
 }
 

@@ -1,5 +1,6 @@
 import type { JSX } from 'preact';
 import type { ClusterProblem } from '../../../api/health.ts';
+import { notAskedGroups } from '../../../api/not-asked.ts';
 import { clusterHealth, memberProblems } from '../data/state.ts';
 import { countOf, listOf, sentence } from '../model/format.ts';
 import { Prose } from './prose.tsx';
@@ -22,11 +23,11 @@ export function Problems(): JSX.Element | null {
         ))}
       </ul>
       {silent.length > 0 && <p class="quiet reason">No answer from {silent.join(', ')}.</p>}
-      {not_asked.length > 0 && (
-        <p class="quiet reason">
-          {countOf(not_asked.length, 'member')} not asked (Serf or an older reeve): {listOf(not_asked)}.
+      {notAskedGroups(clusterHealth.value ?? {}).map(({ kind, names }) => (
+        <p key={kind} class="quiet reason">
+          {countOf(names.length, 'member')} not asked ({kind}): {listOf(names)}.
         </p>
-      )}
+      ))}
     </section>
   );
 }
