@@ -96,10 +96,10 @@ describe('three nodes in one process', () => {
 });
 
 describe('the lifecycle of a node', () => {
-  it('can join itself, and fails to join an unused address with the message that clients match', async () => {
+  it('does not count a join to itself, and fails to join an unused address with the message that clients match', async () => {
     const a = await start('a', '127.84.4.1');
     expect(await a.join([])).toBe(0);
-    expect(await a.join(['127.84.4.1'])).toBe(1);
+    expect(await a.join(['127.84.4.1'])).toBe(0);
     await expect(a.join(['127.84.4.99:22998'])).rejects.toMatchObject({
       code: 'ERR_JOIN_FAILED',
       message:
