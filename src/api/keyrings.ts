@@ -8,7 +8,7 @@ const MEMBER_KEYRING = s.object({
   error: s.optional(s.text),
   /** True if the member is stopped or has failed. */
   isAbsent: s.flag,
-  /** Whether the member saves its keys. Serf agents and reeve 0.3.0 do not report this. */
+  /** Whether the member saves its keys. Serf agents do not report this. */
   hasFile: s.optional(s.flag),
 });
 export type MemberKeyring = s.Infer<typeof MEMBER_KEYRING>;

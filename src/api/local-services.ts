@@ -41,7 +41,7 @@ export type RegistrationRecord = s.Infer<typeof REGISTRATION_RECORD>;
 
 /**
  * The query that asks another member to start or end the maintenance of a service. The query for host maintenance
- * cannot be reused, because an older release would ignore the `service` field and drain the whole host.
+ * is separate, so that no request for a service can drain the whole host.
  */
 export const SERVICE_MAINT_QUERY = 'reeve:service-maint';
 

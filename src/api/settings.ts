@@ -73,7 +73,7 @@ export const SETTING_DELETE_REQUEST = s.request({ key: s.text, by: s.text, timeo
 /**
  * The reasons why a member may not have confirmed a change to a setting. An `unconfirmed` member is alive but has not
  * answered, or has not saved the change. A `failed` member receives the change when it returns. An `unsupported` member
- * runs Serf or an older release of reeve. A `superseded` member has a later change of the same key.
+ * runs Serf or is an embedded member. A `superseded` member has a later change of the same key.
  */
 export const MISSING_REASONS = ['unconfirmed', 'failed', 'unsupported', 'superseded'] as const;
 export type MissingReason = (typeof MISSING_REASONS)[number];

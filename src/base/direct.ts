@@ -12,8 +12,8 @@ export const MAX_DIRECT_BODY_BYTES = 2 * 1024 * 1024;
 export type DirectSupport = 'yes' | 'no' | 'unknown';
 
 /**
- * True if a request failed because the member lacks the requested feature. Such a member runs Serf or an older release
- * of reeve, or is a program that uses reeve as a library. An agent registers all its topics before it reads from the
+ * True if a request failed because the member lacks the requested feature. Such a member runs Serf,
+ * or is a program that uses reeve as a library. An agent registers all its topics before it reads from the
  * network, so an unknown topic never means that the agent is still starting.
  */
 export function isUnsupported(error: unknown): boolean {

@@ -91,12 +91,11 @@ export function stateJson(
   };
 }
 
-/** Earlier releases write and read only the first three values. */
 function spanJson({ name, endedAt, place, from, until, node, service }: Span): readonly unknown[] {
   return [name, Math.round(-endedAt), place, from, until, ...(service === '' ? [] : [node, service])];
 }
 
-/** Skips a malformed span. The spans of an earlier release all overlap. */
+/** Skips a malformed span. Stored spans that have only the first three values all overlap. */
 function parseSpan(found: unknown): readonly Span[] {
   const [name, agoMs, place = '', from = 0, until = 1, node = name, service = ''] = Array.isArray(found)
     ? found

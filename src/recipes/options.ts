@@ -14,7 +14,7 @@ export interface Choice {
   /**
    * Template variables that `recipe add` derived from the target. For an adopted section, `adopted` is its name, and
    * `missing` is the command that adopts it again. `reload_wrapper` is a JSON list of words to put before the reload command.
-   * So is `socket_wrapper`, which release 0.9.0 ignores after a rollback, because its script would cut sessions.
+   * So is `socket_wrapper`, for the commands that use the admin socket.
    */
   readonly learned?: ReadonlyMap<string, string> | undefined;
 }

@@ -30,9 +30,7 @@ export async function saveTags(
   const update = () => explained('Error setting tags', client.updateTags(set, remove));
   const sources = await explained('Error saving tags', ifSupported(client.call('tag-sources')));
   if (sources === undefined)
-    throw failure(
-      'This agent is Serf or an earlier release of reeve, so nothing was changed. Upgrade it, or edit its configuration.',
-    );
+    throw failure('This agent is Serf, so nothing was changed. Edit its configuration instead.');
   if (sources.hasFile) return update();
   const directories = sources.paths.filter((path) =>
     statSync(path, { throwIfNoEntry: false })?.isDirectory(),

@@ -15,7 +15,7 @@ export async function wrongSelection(
 ): Promise<Mistake | undefined> {
   const hasReason = line.args.length > 0 && (line.dashesAt ?? Infinity) > 0;
   if (!hasReason) return ignoredFlag(line, async () => node || (await client.call('maint')).node);
-  // An agent from an older release does not support services.
+  // A Serf agent does not support services.
   const local = await client.call('local-services').catch(() => undefined);
   const own = local?.node ?? (await client.call('maint')).node;
   const ignored = await ignoredFlag(line, async () => node || own);

@@ -71,7 +71,7 @@ export function tokenJoinFeature({ cluster, random, topics }: FeatureHost, state
       hasFailed = true;
       throw new Error(`'${name}' cannot connect`);
     });
-    // A member that cannot try, such as one of an older release, proves nothing.
+    // A member that cannot try, such as a Serf agent, proves nothing.
     return Promise.any(attempts).catch(() => ({ isBlocked: hasFailed }));
   };
 

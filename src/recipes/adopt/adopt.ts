@@ -123,7 +123,7 @@ export async function planAdoption(request: AdoptRequest): Promise<Adoption | un
       ...loopback.vars,
       adopted: request.section,
       indent: known?.get('indent') ?? (first === undefined ? '    ' : indentAt(text, first.at)),
-      // The agent replaces this list at each render, unless it still runs release 0.5.0.
+      // The agent replaces this list at each render.
       others: [...others].join(' '),
       ...rememberedVars(found, sorted),
     },

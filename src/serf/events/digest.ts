@@ -19,7 +19,7 @@ const requestKind = structOf({ from: ['From', u64], hashes: ['Hashes', arrayOf(u
 export type RepairRequest = typeof requestKind.zero;
 
 /**
- * Complete user event messages, and their ages in seconds. The ages are separate, because older releases gossip each
+ * Complete user event messages, and their ages in seconds. The ages are separate, because the receiver gossips each
  * message unchanged, and a larger message might not fit in a datagram.
  */
 const replyKind = structOf({ events: ['Events', arrayOf(bytes)], ages: ['Ages', arrayOf(u32)] });

@@ -16,7 +16,7 @@ const SLOW_ROUND_MS = 3_000;
 const MAX_ANNOUNCE_MS = 10 * 60_000;
 /** In a larger cluster, gossip reaches the other members first. */
 const MAX_PER_ROUND = 128;
-/** The first delivery suffices for a current reeve agent. The others carry the leave that older agents need. */
+/** The first delivery suffices for a reeve agent. The others carry the leave that Serf agents need. */
 const DELIVERIES = 3;
 
 export interface MoveAnnouncerParts {

@@ -126,7 +126,7 @@ export class NameConflict {
 
   /**
    * Two lone nodes have no voters, so the node whose address sorts first keeps the name. The other node checks again
-   * before it exits, because a rival that runs Serf or an earlier release exits whatever its address is.
+   * before it exits, because a rival that runs Serf exits whatever its address is.
    */
   #breakTie(now: Millis, claimant: Address): void {
     const { swim, deadlines } = this.#context;

@@ -1,5 +1,5 @@
 // Stores failed members in the snapshot (serf.md 16.1). The members are written as comment lines, so Serf ignores these
-// lines. Older reeve releases also ignore any kind of comment line that they do not know.
+// lines. reeve also ignores any kind of comment line that it does not know.
 
 import { hostPort } from '../../base/address.ts';
 import { decodeBase64, encodeBase64 } from '../../base/base64.ts';

@@ -15,7 +15,7 @@ const isLoopback = (ip: string): boolean => /^(?:127\.|::1$)/.test(ip);
 
 /**
  * Warns if a running agent's join has reached only the agent itself, or a member with an unreachable address. Serf's reply
- * has only the `count` of contacted nodes. An older agent may close the connection, so send no request afterwards.
+ * has only the `count` of contacted nodes. A Serf agent may close the connection, so send no request afterwards.
  */
 export async function checkJoin(
   client: AgentClient,

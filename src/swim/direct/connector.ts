@@ -162,7 +162,7 @@ export class Connector {
     if (!carriesFrame(message)) {
       return new CodedError(
         'ERR_DIRECT_UNSUPPORTED',
-        `'${call.member}' runs Serf or an older release of reeve, so it cannot answer. Upgrade its agent.`,
+        `'${call.member}' runs Serf, so it cannot answer. Run a reeve agent on it.`,
       );
     }
     try {

@@ -1,5 +1,5 @@
 // The frames of the direct channel (direct.md 2). A frame is stored under the extra key `Direct` of a ping or an ack.
-// Serf and older reeve agents silently skip an unknown key, whereas a new message type would make these agents log an
+// Serf agents silently skip an unknown key, whereas a new message type would make these agents log an
 // error.
 
 import { MessageType } from '../../wire/message-type.ts';
@@ -10,7 +10,7 @@ export const FrameType = {
   welcome: 2,
   message: 3,
   request: 4,
-  // Type 5 is reserved: earlier releases treat it as the start of a byte stream.
+  // Type 5 is unused.
   accept: 6,
   refuse: 7,
 } as const;

@@ -48,7 +48,7 @@ export class Mover {
   }
 
   /**
-   * Sends the new address to one member. `withLeave` adds a leave from the former address, because Serf and older reeve
+   * Sends the new address to one member. `withLeave` adds a leave from the former address, because Serf
    * agents accept a new address only after a leave. `delivered` is called at most once.
    */
   announce(

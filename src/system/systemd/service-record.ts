@@ -30,7 +30,7 @@ function pathIn(directories: string): string {
   return join(directories.split(':')[0] ?? '', NAME);
 }
 
-/** Returns undefined if the service is not running, is an older release, or belongs to another user. */
+/** Returns undefined if the service is not running, or belongs to another user. */
 export function readServiceRecord(directories = RUNTIME_DIRECTORY): ServiceRecord | undefined {
   return tryOr(() => JSON.parse(readFileSync(pathIn(directories), 'utf8')) as ServiceRecord, undefined);
 }

@@ -57,7 +57,7 @@ describe('a value that looks like a flag', () => {
     expect(client.event).toHaveBeenCalledWith(
       'deploy',
       expect.toSatisfy((bytes) => `${Buffer.from(bytes)}` === word),
-      true,
+      false,
       expect.any(Function),
     );
     expect(client.updateTags).toHaveBeenCalledWith(new Map(), [word]);

@@ -12,7 +12,7 @@ it.each([
   const event = vi.fn(async () => undefined);
   const result = await run(['event', ...words], { client: { event }, stdin: Readable.from([BYTES]) });
   expect(result).toMatchObject({ code: 0, stderr: expect.stringMatching(hint) });
-  expect(event).toHaveBeenCalledWith('e', payload, true, expect.any(Function));
+  expect(event).toHaveBeenCalledWith('e', payload, false, expect.any(Function));
 });
 
 it.each([

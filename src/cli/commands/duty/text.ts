@@ -10,8 +10,7 @@ export function dutiesText({ duties }: DutyList, paint: Palette): string {
 
 /** Formats one line for the duty, followed by indented lines for the duty's details and problems. */
 function dutyText(duty: DutyRecord, paint: Palette): string {
-  const { name, offered, here, lease, ineligible = [], problems = [] } = duty;
-  const acting = duty.acting ?? duty.owners.map(({ node }) => node);
+  const { name, offered, here, lease, acting, ineligible, problems } = duty;
   const owning = acting.map((node) => {
     const epoch = duty.owners.find((owner) => owner.node === node)?.epoch;
     return `${paint.green(printable(node))}${epoch === undefined ? '' : ` (epoch ${epoch})`}`;

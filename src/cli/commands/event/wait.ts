@@ -42,7 +42,7 @@ export async function sendAndWait(
     client.call('event-send', { ...request, callers: ownCallers() }),
     {
       [RPC_ERRORS.unsupportedCommand]:
-        'this agent is Serf or an older reeve, so nothing was sent. Upgrade the agent, or omit -wait',
+        'this agent is Serf, so nothing was sent. Use a reeve agent, or omit -wait',
     },
   );
   return report(client, request.name, first, { ...options, required }, context);
@@ -59,8 +59,7 @@ export async function findAndWait(
     'Error finding the event',
     client.call('event-find', { ...request, callers: ownCallers() }),
     {
-      [RPC_ERRORS.unsupportedCommand]:
-        'this agent is Serf or an older reeve. Upgrade it, or run the command on another member',
+      [RPC_ERRORS.unsupportedCommand]: 'this agent is Serf. Run the command on a member that runs reeve',
     },
   );
   context.out[options.format === 'json' ? 'error' : 'line'](foundLine(first));

@@ -75,7 +75,7 @@ async function explainCluster(
   else out.line(`No member has failed. To explain any member's status: ${program} why NAME`);
   const stopped = members.filter(isStopped).map(({ name }) => printable(name));
   if (stopped.length > 0) out.line(`\nStopped and expected back: ${listed(stopped)}`);
-  // The services are requested last, because an older agent closes the connection after this request.
+  // The services are requested last, because a Serf agent closes the connection after this request.
   const problems = [...(await dutyProblems(client)), ...(await unhealthyServices(client))];
   for (const problem of problems) out.line(`\n${whyText(problem, paint)}`);
 }

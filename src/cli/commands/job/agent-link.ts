@@ -13,7 +13,7 @@ const RETRY_MS = 250;
 
 const STEPS = {
   [RPC_ERRORS.unsupportedCommand]:
-    'this agent is Serf or an older reeve, which cannot run jobs; upgrade the agent, or select a newer agent with -rpc-addr',
+    'this agent is Serf, which cannot run jobs; select a reeve agent with -rpc-addr',
 };
 
 /** True if the agent has answered the request with an error. After any other error, the request's outcome is unknown. */

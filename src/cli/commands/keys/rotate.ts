@@ -13,7 +13,7 @@ import { driftOf, saveRequest } from './drift.ts';
 const KEY_BYTES = 32;
 /** With the new key, a keyring must still fit in one response. A larger listing crashes Serf 0.9.4. */
 const MAX_OLD_KEYS = 15;
-/** Part of the warning that reeve 0.3.0 sends if it installs a key without a keyring file. */
+/** Part of the warning that a reeve agent sends if it installs a key without a keyring file. */
 const MEMORY_WARNING = 'in memory only';
 const WRITE_ERROR = 'Failed to write keyring file';
 
@@ -101,7 +101,7 @@ export class Rotation {
     const listing = own && (await ifSupported(this.#client.call('keyrings')));
     if (listing === undefined)
       throw failure(
-        'this agent is Serf or an earlier release of reeve. Run the command on an upgraded member, or use -install, -use and -remove.',
+        'this agent is Serf. Run the command on a member that runs reeve, or use -install, -use and -remove.',
       );
     this.#members = listing.members;
   }
@@ -117,7 +117,7 @@ export class Rotation {
     if (this.#obstacles.size > 0 && !this.#force) throw this.#refusal();
     this.#warn(
       this.#members.filter(({ keys, hasFile }) => keys !== undefined && hasFile === undefined),
-      "Serf agents and earlier releases of reeve cannot report a keyring file. Check that these members set 'keyring_file', or they lose the new key at a restart",
+      "Serf agents cannot report a keyring file. Check that these members set 'keyring_file', or they lose the new key at a restart",
     );
   }
 

@@ -86,7 +86,7 @@ export async function processAgent(pid: number, { env }: CommandContext): Promis
   return { 'rpc-addr': `unix:${socket}`, 'rpc-auth': config?.rpcAuth ?? '' };
 }
 
-/** Reloads an agent outside systemd. Falls back to SIGHUP for an older release, and if the RPC key is unknown. */
+/** Reloads an agent outside systemd. Falls back to SIGHUP for a Serf agent, and if the RPC key is unknown. */
 async function reloadProcess(pid: number, context: CommandContext): Promise<Applied> {
   const flags = await processAgent(pid, context);
   if (flags !== undefined) {

@@ -76,7 +76,7 @@ function missingNames(
     .map(({ name, addr }) => printable(`    ${name} (${ipText(addr)})`));
 }
 
-/** An older agent does not report `expectedBack`, so any member that it lists as left may return. */
+/** A Serf agent does not report `expectedBack`, so any member that it lists as left may return. */
 function mayReturn(member: MemberInfo): boolean {
   return !isAbsentEphemeral(member) && (member.status !== 'left' || member.expectedBack !== false);
 }

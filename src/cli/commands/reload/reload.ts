@@ -30,7 +30,7 @@ export const command = defineCommand({
     const record = await requestReload(context, { flags: () => flags, isStarting: isServiceStarting });
     if (record === undefined)
       throw failure(
-        "Error reloading: this agent is Serf or an older reeve, and has not reloaded. Run 'systemctl reload reeve', or send SIGHUP to the agent.",
+        "Error reloading: this agent is Serf, and has not reloaded. Run 'systemctl reload reeve', or send SIGHUP to the agent.",
       );
     showReload(record, context);
     return EXIT.ok;

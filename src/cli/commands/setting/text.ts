@@ -19,7 +19,7 @@ const MAX_NAMED_MEMBERS = 20;
 const EXPLANATIONS: Readonly<Record<MissingReason, string>> = {
   unconfirmed: 'Not confirmed in time (these members store the change as soon as they can)',
   failed: 'Failed (these members receive the change when they return)',
-  unsupported: 'Cannot store settings (Serf or an older release of reeve)',
+  unsupported: 'Cannot store settings (Serf or an embedded member)',
   superseded: 'Already overwritten by a later change to the same key',
 };
 

@@ -44,7 +44,7 @@ export interface ClusterStatus {
   readonly silent?: readonly string[];
   readonly not_asked?: readonly string[];
   readonly skipped?: readonly string[];
-  /** The requests that the agent does not support, because the agent is Serf or an older release of reeve. */
+  /** The requests that the agent does not support, because the agent is Serf. */
   readonly unsupported: readonly string[];
 }
 

@@ -50,7 +50,7 @@ export function statusLines(
     ...(unsupported.length === 0
       ? []
       : [
-          `This agent (Serf or an older reeve) cannot report ${listed(unsupported)}.`,
+          `This agent is Serf, and cannot report ${listed(unsupported)}.`,
           ...(unsupported.includes('services')
             ? ["Services are counted from the members' 'role' tags."]
             : []),

@@ -124,7 +124,7 @@ const MEMBER_STATE = s.object({
   remainingMs: s.optional(s.duration),
   /** The complete output in base64, if the job has ended and its output is at most `MAX_INLINE_OUTPUT_BYTES`. */
   output: s.optional(s.text),
-  /** Changes when the member loses its stored runs. Absent on an older release. */
+  /** Changes when the member loses its stored runs. Absent if its tags have no room for the ID. */
   storeId: s.optional(s.text),
 });
 export type MemberState = s.Infer<typeof MEMBER_STATE>;

@@ -14,7 +14,7 @@ export type SendDrainRequest = <T extends DrainTopic>(
   timeoutMs?: number,
 ) => Promise<DrainReply<T>>;
 
-/** A `legacy` member is a Serf agent, an agent of an older release, or a program that uses the library. */
+/** A `legacy` member is a Serf agent, or a program that uses the library. */
 export type Answer<T extends DrainTopic> =
   | { readonly kind: 'reply'; readonly reply: DrainReply<T> }
   | { readonly kind: 'legacy' }

@@ -76,7 +76,7 @@ export async function awaitMaintenance(
     missing !== undefined && `a load balancer that is in maintenance may still list this host: ${missing}`,
     dnsTtlMs > leftMs && `cached DNS answers may list this host for up to ${formatDuration(dnsTtlMs)}`,
     hasLegacy &&
-      'Serf agents, older releases of reeve and programs that use the library cannot confirm a drain, so a load balancer on such a member may still list this host',
+      'Serf agents and programs that use the library cannot confirm a drain, so a load balancer on such a member may still list this host',
     failed.length > 0 && `a load balancer on a failed member may still list this host: ${listed(failed)}`,
     stopped.length > 0 &&
       `a load balancer whose agent is stopped may still list this host: ${listed(stopped)}`,

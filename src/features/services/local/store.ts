@@ -57,12 +57,9 @@ export class ServiceStore {
       ifUnreadable:
         'This node starts without registered services and with no service in maintenance. Register the services again.',
       parse: (json) => s.parse(SAVED_SERVICES, json),
-      current: (isRestart) => {
+      current: () => {
         const state = current();
-        // An older release that takes over would treat a missing value as damaged.
-        return isRestart || state.registrations.length + state.maintenance.length > 0 || state.expired
-          ? state
-          : undefined;
+        return state.registrations.length + state.maintenance.length > 0 || state.expired ? state : undefined;
       },
     });
     this.initial = this.#store.initial ?? NOTHING_SAVED;

@@ -311,7 +311,7 @@ function dutyMetrics({ duties }: DutyList): readonly MetricFamily[] {
       duties.flatMap((duty): Value[] => (of(duty) === undefined ? [] : [[Number(of(duty)), duty.name]])),
     );
   return [
-    perDuty('reeve_duty_owners', 'Members that own the duty.', ({ acting }) => acting?.length),
+    perDuty('reeve_duty_owners', 'Members that own the duty.', ({ acting }) => acting.length),
     perDuty(
       'reeve_duty_owned',
       '1 if this node owns the duty.',
@@ -322,7 +322,7 @@ function dutyMetrics({ duties }: DutyList): readonly MetricFamily[] {
       '1 if the duty has had no owner for longer than its normal failover time.',
       ({ state }) => state === 'vacant',
     ),
-    perDuty('reeve_duty_failing', "1 if the duty's script is failing on any member.", ({ problems = [] }) =>
+    perDuty('reeve_duty_failing', "1 if the duty's script is failing on any member.", ({ problems }) =>
       problems.some(({ what }) => what === 'duty-script'),
     ),
     perDuty(

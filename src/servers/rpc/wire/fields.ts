@@ -27,7 +27,7 @@ export function textField(fields: Fields, name: string): string {
 
 /**
  * Reads bytes. Also accepts a msgpack string or an array of integers 0..255. An empty value is returned as null,
- * because older agents do not distinguish empty from nil (agent.md 3.4).
+ * because older Serf agents do not distinguish empty from nil (agent.md 3.4).
  */
 export function bytesField(fields: Fields, name: string): Uint8Array | null {
   const value = fields.get(name) ?? null;

@@ -183,7 +183,7 @@ describe('the problems of other members', () => {
   it('make health -all fail if the agent cannot ask for them', async () => {
     expect(await runWith(old, ['health', '-all'])).toMatchObject({
       code: 2,
-      stdout: expect.stringContaining('upgrade it'),
+      stdout: expect.stringContaining('use a reeve agent'),
     });
   });
 });

@@ -97,7 +97,8 @@ export class FakeBackend implements HttpBackend {
   duties(): DutyList {
     const here = { phase: 'owning', epoch: 7, why: 'it had no owner' } as const;
     const one = { owners: [{ node: 'db1', epoch: 7 }], offered: [{ node: 'db1', weight: 1 }] };
-    return { node: 'db1', duties: [{ name: 'vip', ...one, here }] };
+    const health = { state: 'owned', acting: ['db1'], failing: [], ineligible: [], problems: [] } as const;
+    return { node: 'db1', duties: [{ name: 'vip', ...one, ...health, here }] };
   }
 
   scrapeInstances: HttpBackend['scrapeInstances'] = () => [];

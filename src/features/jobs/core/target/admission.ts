@@ -73,7 +73,7 @@ export interface Occupant {
   readonly orphanPid?: number;
 }
 
-/** Returns the reason why the job cannot start while the other runs are active. Release 0.3.0 matches this text. */
+/** Returns the reason why the job cannot start while the other runs are active. */
 export function conflictOf(job: string, rules: JobRules, others: readonly Occupant[]): string | undefined {
   const takesHost = ({ drain, reboot }: JobRules): boolean => drain || reboot;
   const other = others.find(

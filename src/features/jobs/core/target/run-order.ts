@@ -50,7 +50,7 @@ export function laterRuns(memory: RunMemory, { run }: JobMessage<'job-start'>): 
   return [...listing, ...latest.filter(({ sequence }) => sequence > knownSince)].map((other) => other.id);
 }
 
-/** Returns the reason why the run must not execute on this host. Release 0.3.0 matches the command in this text. */
+/** Returns the reason why the run must not execute on this host. */
 export function overwriteProblem(
   later: readonly string[],
   { run, overwrite = [] }: JobMessage<'job-start'>,

@@ -4,7 +4,7 @@ import type { TargetState } from '../../../../api/jobs.ts';
 import type { TargetParts } from './parts.ts';
 import type { Attempt } from './run-records.ts';
 
-/** Extra time for disk writes, for a restart of the agent, and for the fixed drain wait in a cluster with older agents. */
+/** Extra time for disk writes, for a restart of the agent, and for the fixed drain wait in a cluster with Serf agents. */
 const START_MARGIN_MS = 60_000;
 /** Time to collect the output and the exit status after the script has been killed. */
 const KILL_MARGIN_MS = 3_000;

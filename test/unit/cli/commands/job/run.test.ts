@@ -415,11 +415,11 @@ describe('job resume', () => {
 });
 
 it.each([['run', 'deploy'], ['list'], ['status', ID], ['logs', ID], ['resume', ID], ['cancel', ID]])(
-  'job %s explains that Serf and older agents cannot run jobs',
+  'job %s explains that Serf cannot run jobs',
   async (...words) => {
     const call = () => Promise.reject(new CodedError('ERR_RPC_REMOTE', 'Unsupported command'));
     const { code, stderr } = await run(['job', ...words], { client: { call } });
-    expect(stderr).toContain('this agent is Serf or an older reeve, which cannot run jobs');
+    expect(stderr).toContain('this agent is Serf, which cannot run jobs');
     expect(code).toBe(1);
   },
 );

@@ -129,7 +129,7 @@ it.each([
   ['typo', undefined, 'is not a member of the cluster'],
   ['dead', undefined, 'is unreachable'],
   ['b', 'silent', 'is unreachable'],
-  ['old', 'silent', 'runs Serf or an older release'],
+  ['old', 'silent', 'runs Serf or is an embedded member'],
   ['b', 'unavailable', 'cannot store its votes'],
   ['b', 'abstaining', undefined],
 ] as const)('checks voter %s that is %s', (name, state, text) => {

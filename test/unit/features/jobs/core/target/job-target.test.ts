@@ -3,7 +3,7 @@ import { MAX_ACTIVE_RUNS } from '../../../../../../src/features/jobs/core/target
 import { SAVE_RETRY_MS } from '../../../../../../src/features/jobs/core/target/attempt-writer.ts';
 import {
   MAX_RESTART_DELAY_MS,
-  MAX_RESTART_DISK_WAIT_MS,
+  MAX_STOP_DISK_WAIT_MS,
 } from '../../../../../../src/features/jobs/core/target/job-target.ts';
 import type { JobRules } from '../../../../../../src/features/jobs/core/target/run-records.ts';
 import {
@@ -472,9 +472,9 @@ describe('crashes and disk errors', () => {
     host.target.prepareRestart(0, () => {
       isReady = true;
     });
-    host.target.tick(MAX_RESTART_DISK_WAIT_MS - 1);
+    host.target.tick(MAX_STOP_DISK_WAIT_MS - 1);
     expect(isReady).toBe(false);
-    host.target.tick(MAX_RESTART_DISK_WAIT_MS);
+    host.target.tick(MAX_STOP_DISK_WAIT_MS);
     expect(isReady).toBe(true);
   });
 
