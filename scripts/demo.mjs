@@ -102,7 +102,7 @@ function startReeve(stage, name, address, role, more = []) {
 /** Starts the agent of a web server, with a configuration that declares the deploy job and a health check. */
 function startWithJob(stage, name) {
   const config = join(stage.folder, `${name}.json`);
-  const deploy = { run: stage.files.deploy, drain: true, drain_wait: '100ms' };
+  const deploy = { run: stage.files.deploy, drain: true, drain_wait: '100ms', signers: 'none' };
   // The demo runs no real web server, so its check always passes.
   const checks = { app: { run: 'true', interval: '1s' } };
   writeFileSync(config, JSON.stringify({ state_dir: join(stage.folder, name), checks, jobs: { deploy } }));

@@ -41,7 +41,7 @@ const folder = mkdtempSync(join(tmpdir(), 'reeve-mass-join-'));
 function servicesOf(n: number): string[] {
   const path = join(folder, `${n}.json`);
   const services = { metrics: { port: 9100 }, [`app${n % 10}`]: { port: 8080 } };
-  writeFileSync(path, JSON.stringify({ services, jobs: { nothing: { run: 'true' } } }));
+  writeFileSync(path, JSON.stringify({ services, jobs: { nothing: { run: 'true', signers: 'none' } } }));
   return [`-config-file=${path}`, `-state-dir=${join(folder, `state${n}`)}`];
 }
 

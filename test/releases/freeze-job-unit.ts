@@ -19,7 +19,7 @@ try {
   web1.succeed(`rm -r ${NPM_PACKAGE}/dist`);
   web1.copy(resolve(checkout, 'dist'), NPM_PACKAGE);
   web1.copy(resolve(checkout, 'packaging/reeve.service'), '/etc/systemd/system');
-  web1.succeed(`echo '${JSON.stringify({ jobs: { report: { run } } })}' >/etc/reeve/site.json`);
+  web1.succeed(`echo '${JSON.stringify({ jobs: { report: { run, signers: 'none' } } })}' >/etc/reeve/site.json`);
   web1.succeed('systemctl daemon-reload; systemctl start reeve; reeve job run -detach report');
   const unit = '/var/lib/reeve/job-units/*';
   await web1.until('the script runs', () => web1.run(`cat ${unit}/output.*`).text.includes('before'));

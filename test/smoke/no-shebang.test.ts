@@ -19,7 +19,7 @@ it.each(['run', 'command'])("a handler, a check and a job without #! run, given 
     event_handlers: [`member-join=${script} entry`],
     handlers: { plain: { ...program('handler'), events: ['member-join'] } },
     checks: { plain: program('check') },
-    jobs: { plain: program('job') },
+    jobs: { plain: { ...program('job'), signers: 'none' } },
   };
   writeFileSync(file, JSON.stringify(config), { mode: 0o600 });
   const args = [`-config-file=${file}`, `-state-dir=${state}`];

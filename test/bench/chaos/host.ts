@@ -82,8 +82,8 @@ export class Host {
       rpc_socket: this.#path('rpc.sock'),
       duties: candidates.includes(this.name) ? { vip: duty } : {},
       jobs: {
-        plain: { command, timeout: '60s' },
-        draining: { command, timeout: '60s', drain: true, drain_wait: '100ms' },
+        plain: { command, timeout: '60s', signers: 'none' },
+        draining: { command, timeout: '60s', drain: true, drain_wait: '100ms', signers: 'none' },
       },
       checks: { up: { command: ['test', '-e', this.#path('up')], interval: '2s', passes: 1 } },
       services: { web: { port, checks: ['up'] } },

@@ -38,7 +38,7 @@ export function startReeve(folder: string, size: number, command: readonly strin
       bind: ip,
       rpc_addr: `${ip}:7373`,
       state_dir: join(folder, ip),
-      jobs: { noop: { run: 'true' } },
+      jobs: { noop: { run: 'true', signers: 'none' } },
       event_handlers: ['user:noop=true'],
     };
     start(process.execPath, [AGENT, 'run', configFlag(folder, ip, seed, config)]);

@@ -147,7 +147,9 @@ describe('reeve restart', () => {
     const folder = folderOfTest();
     const [config, events, go] = ['web.json', 'events', 'go'].map((name) => join(folder, name));
 
-    const jobs = { backup: { run: `echo job >>${events}; until [ -f ${go} ]; do sleep 0.1; done` } };
+    const jobs = {
+      backup: { run: `echo job >>${events}; until [ -f ${go} ]; do sleep 0.1; done`, signers: 'none' },
+    };
     writeFileSync(config, JSON.stringify({ jobs, services: { old: { port: 1 } } }));
     const web = await startReeve({
       name: 'web',

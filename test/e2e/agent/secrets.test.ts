@@ -61,7 +61,7 @@ function configIn(folder: string, ip: string) {
       web: { run: failing('acquired'), grace: '2s' },
       probed: { run: 'true', grace: '2s', verify: failing('probe'), verify_interval: '1s' },
     },
-    jobs: { deploy: { run: failing('job') } },
+    jobs: { deploy: { run: failing('job'), signers: 'none' } },
   };
 }
 

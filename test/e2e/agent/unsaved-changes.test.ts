@@ -40,7 +40,7 @@ describe.skipIf(skipsBadDisk('changes on a disk that cannot be written'))('an ag
   it('stays in service after a drain job during which its disk was read-only', async () => {
     const { disk, start } = await badHost('127.139.52.1', ({ path }) => {
       const run = `until [ -e '${path}/maintenance.json' ]; do sleep 0.1; done; chattr +i '${path}'`;
-      return { jobs: { deploy: { run, drain: true, drain_wait: '100ms' } } };
+      return { jobs: { deploy: { run, drain: true, drain_wait: '100ms', signers: 'none' } } };
     });
     const host = await start();
     await succeed(await startPeer('127.139.52.2', host), 'job', 'run', 'deploy');

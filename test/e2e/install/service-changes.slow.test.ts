@@ -10,7 +10,7 @@ const WEB_CONFIG = {
   rpc_addr: '127.0.0.1:7474',
   rpc_auth: 'secret',
   rpc_socket: '/run/reeve/other.sock',
-  jobs: { nap: { run: 'touch /var/lib/reeve/nap; sleep 4', sandbox: true } },
+  jobs: { nap: { run: 'touch /var/lib/reeve/nap; sleep 4', sandbox: true, signers: 'none' } },
   duties: { cron: {} },
 };
 const CLIENT = 'reeve() { SERF_RPC_ADDR=127.0.0.1:7474 SERF_RPC_AUTH=secret command reeve "$@"; }';

@@ -5,6 +5,7 @@ import type { Host } from '../../support/lab/host.ts';
 import { installBuild } from '../../support/lab/install.ts';
 import { canRunLab, type Lab, MAX_LAB_START_MS, startLab } from '../../support/lab/lab.ts';
 import type { CommandOutput } from '../../support/lab/shell.ts';
+import { publicJobs } from '../../support/public-jobs.ts';
 
 /** Tests the shipped unit under a real systemd, including the permissions of an unprivileged user on the host. */
 
@@ -207,7 +208,7 @@ describe.runIf(canRunLab('the service under systemd'))('the shipped systemd unit
     };
     const dropIn = '/etc/systemd/system/reeve.service.d/jobs.conf';
     const restart = 'systemctl daemon-reload && systemctl restart reeve';
-    succeed(`echo '${JSON.stringify({ jobs })}' >/etc/reeve/jobs.json; ${restart}`);
+    succeed(`echo '${JSON.stringify({ jobs: publicJobs(jobs) })}' >/etc/reeve/jobs.json; ${restart}`);
     succeed('reeve job run restart && systemctl is-active shop && systemctl stop shop');
     for (const job of ['stamp', 'deploy'])
       expect(host.run(`reeve job run ${job}`).text).toContain('sandbox has probably blocked the job');

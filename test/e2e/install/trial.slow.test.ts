@@ -123,7 +123,7 @@ describe.runIf(hasRootTo('create namespaces')).each([
   it('runs a job', () => {
     writeFileSync(
       join(checkout, '.run/one/conf/job.json'),
-      '{ "jobs": { "hello": { "run": "echo hello" } } }',
+      '{ "jobs": { "hello": { "run": "echo hello", "signers": "none" } } }',
     );
     expect(run('npx reeve reload; npx reeve job run -node=one hello')).toContain('1 succeeded');
   });

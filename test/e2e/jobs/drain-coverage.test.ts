@@ -53,7 +53,7 @@ async function drain(): Promise<string> {
 
 beforeAll(async () => {
   lb = await start('lb', 1, {});
-  const jobs = { deploy: { run: 'true', drain: true, drain_wait: '0s' } };
+  const jobs = { deploy: { run: 'true', drain: true, drain_wait: '0s', signers: 'none' } };
   web = await start('web', 2, { jobs, tags: { role: 'app' }, start_join: [lb.ip] });
   await waitForMember(lb, 'web', 'alive');
   const servers = (port: number): string => `server web ${web.ip}:${port}\nserver other ${NET}.9:${port}`;

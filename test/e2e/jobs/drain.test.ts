@@ -34,8 +34,8 @@ const BALANCER = {
 const HOST = {
   drain_on_shutdown: false,
   jobs: {
-    show: { run: `cat ${path('pool.json')}`, drain: true, drain_wait: '0s' },
-    patch: { run: 'exit 0; reboot' },
+    show: { run: `cat ${path('pool.json')}`, drain: true, drain_wait: '0s', signers: 'none' },
+    patch: { run: 'exit 0; reboot', signers: 'none' },
   },
 };
 

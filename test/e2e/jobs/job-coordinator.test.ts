@@ -34,7 +34,9 @@ describe('the coordinator of a rolling job', () => {
     const wait = `while [ -e ${log} ] && [ ! -e ${folder}/$SERF_SELF_NAME.done ]; do sleep 0.05; done`;
     writeFileSync(
       config,
-      JSON.stringify({ jobs: { deploy: { run: `echo $SERF_SELF_NAME >> ${log}; ${wait}; cat` } } }),
+      JSON.stringify({
+        jobs: { deploy: { run: `echo $SERF_SELF_NAME >> ${log}; ${wait}; cat`, signers: 'none' } },
+      }),
     );
     const start = (name: string, host: number, ...args: string[]): Promise<Daemon> =>
       startReeve({

@@ -20,7 +20,9 @@ async function cluster(subnet: number) {
   const wait = `while [ -e ${log} ] && [ ! -e ${gate} ]; do sleep 0.05; done`;
   writeFileSync(
     config,
-    JSON.stringify({ jobs: { deploy: { run: `echo $SERF_SELF_NAME >> ${log}; ${wait}; seq 5000` } } }),
+    JSON.stringify({
+      jobs: { deploy: { run: `echo $SERF_SELF_NAME >> ${log}; ${wait}; seq 5000`, signers: 'none' } },
+    }),
   );
   const disk = await BadDisk.open(folder);
   onTestFinished(() => disk.close());

@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { shellWord } from '../../../src/base/text.ts';
 import { LAN, reeveCommand, runProgram, spawnReeve, startReeve, stopAll } from '../../support/agents.ts';
+import { publicJobs } from '../../support/public-jobs.ts';
 import { removeFolder } from '../../support/remove-folder.ts';
 import { until } from '../../support/until.ts';
 
@@ -26,7 +27,7 @@ beforeAll(async () => {
     echo: { run: 'printf "[%s]" "$@"; cat' },
     hold: { run: `until [ -e ${file('release')} ]; do sleep 0.05; done; echo released` },
   };
-  writeFileSync(file('jobs.json'), JSON.stringify({ jobs }));
+  writeFileSync(file('jobs.json'), JSON.stringify({ jobs: publicJobs(jobs) }));
   const lb = await startReeve({ name: 'lb', ip: `${NET}.1`, args: [LAN, `-state-dir=${file('lb')}`] });
   const args = [LAN, `-config-file=${file('jobs.json')}`, `-join=${NET}.1`];
   const webs = await Promise.all(

@@ -14,6 +14,7 @@ import {
 } from '../../support/agents.ts';
 import { folderOfFile } from '../../support/folder.ts';
 import { MountSpace, NO_MOUNTS } from '../../support/host/mounts.ts';
+import { publicJobs } from '../../support/public-jobs.ts';
 import { until } from '../../support/until.ts';
 
 const folder = folderOfFile();
@@ -74,7 +75,7 @@ beforeAll(async () => {
   writeFileSync(path('show.sh'), '#!/bin/sh\nprintf "[%s]" "$REEVE_JOB" "$SERF_SELF_NAME" "$@"\n', {
     mode: 0o755,
   });
-  writeFileSync(path('web.json'), JSON.stringify({ jobs: JOBS }));
+  writeFileSync(path('web.json'), JSON.stringify({ jobs: publicJobs(JOBS) }));
   writeFileSync(path('boot-id'), 'first boot\n');
   if (NO_MOUNTS === undefined)
     space = await MountSpace.open(`mount --bind ${path('boot-id')} /proc/sys/kernel/random/boot_id`);

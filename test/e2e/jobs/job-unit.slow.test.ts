@@ -3,6 +3,7 @@ import type { Host } from '../../support/lab/host.ts';
 import { SYSTEMS } from '../../support/lab/image.ts';
 import { installBuild } from '../../support/lab/install.ts';
 import { canRunLab, type Lab, MAX_LAB_START_MS, startLab } from '../../support/lab/lab.ts';
+import { publicJobs } from '../../support/public-jobs.ts';
 
 const SECRET = `s3cret $HOME %n 'é'\n`;
 const ESCAPING =
@@ -56,7 +57,7 @@ onEachSystem('a job of the systemd service on $name', ({ image, isRecent }) => {
     lab = await startLab(['web'], { image: image() });
     ({ web } = lab.hosts);
     installBuild(web);
-    const config = Buffer.from(JSON.stringify({ jobs: JOBS })).toString('base64');
+    const config = Buffer.from(JSON.stringify({ jobs: publicJobs(JOBS) })).toString('base64');
     web.succeed(`echo ${config} | base64 -d >/etc/reeve/site.json; systemctl enable --now reeve`);
   }, MAX_LAB_START_MS);
   afterAll(() => lab?.close());

@@ -120,7 +120,7 @@ it('init refuses on a member of a cluster without a key, whose unsigned job caus
   const folder = folderOfTest();
   const [a, b] = [join(folder, 'a'), join(folder, 'b')];
   mkdirSync(a);
-  writeFileSync(join(a, 'jobs.json'), '{ "jobs": { "deploy": { "run": "id" } } }');
+  writeFileSync(join(a, 'jobs.json'), '{ "jobs": { "deploy": { "run": "id", "signers": "none" } } }');
   const first = await startAgent(a, 11);
   await until(() => /without a gossip key.*unsigned jobs \(deploy\)/.test(first.log()), {
     context: first.log,

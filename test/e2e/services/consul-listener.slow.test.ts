@@ -60,7 +60,7 @@ it('follows reloads, reports a port that is in use, counts for drains, and answe
     webPath,
     JSON.stringify({
       tags: { role: 'web' },
-      jobs: { nothing: { run: 'true', drain: true, drain_wait: '0s' } },
+      jobs: { nothing: { run: 'true', drain: true, drain_wait: '0s', signers: 'none' } },
     }),
   );
   const web = await startReeve({

@@ -46,7 +46,7 @@ async function startWebHost(ip: string, index: number): Promise<void> {
     checks: { app: { http: `http://${ip}:${WEB_PORT}/`, interval: '1s' } },
     services: { web: { port: WEB_PORT, tags: TRAEFIK_TAGS, checks: ['app'] } },
     // Traefik needs about 3 s. The rest is a margin for stalls.
-    jobs: { deploy: { run: `${path}.sh`, drain: true, drain_wait: '8s' } },
+    jobs: { deploy: { run: `${path}.sh`, drain: true, drain_wait: '8s', signers: 'none' } },
     state_dir: `${path}.state`,
   };
   writeFileSync(`${path}.json`, JSON.stringify(config));

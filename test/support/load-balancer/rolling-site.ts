@@ -5,6 +5,7 @@ import { basename, join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { AGENT } from '../agents.ts';
 import { blocksUnder } from '../guides.ts';
+import { publicJobs } from '../public-jobs.ts';
 import { until } from '../until.ts';
 import { BALANCER, MAX_CHANGE_MS, Site, type SiteOptions, WEB_PORT } from './site.ts';
 
@@ -154,6 +155,11 @@ export class RollingSite {
     const { checks, jobs } = JSON.parse(this.#adapted(host, declared('json')));
     // With this job, a broken release fails quickly.
     jobs['quick-deploy'] = { ...jobs.deploy, checks_timeout: '2s' };
-    this.site.startAgent(host, 'web', { checks, jobs, state_dir: this.#path(host, 'state'), ...PROFILE });
+    this.site.startAgent(host, 'web', {
+      checks,
+      jobs: publicJobs(jobs),
+      state_dir: this.#path(host, 'state'),
+      ...PROFILE,
+    });
   }
 }

@@ -122,7 +122,7 @@ it('repeats the warning about a missing key at a reload only if its text has cha
   const base = { rpc_others: 'read', state_dir: folderOfTest() };
   const handler = { ...base, event_handlers: ['user:a=true'] };
   const { reeve, configure, file } = await startAgent(base);
-  for (const config of [handler, { ...handler, jobs: { upgrade: { run: 'true' } } }]) {
+  for (const config of [handler, { ...handler, jobs: { upgrade: { run: 'true', signers: 'none' } } }]) {
     configure(config);
     expect((await reeve('reload')).stderr).toContain('without a gossip key');
     expect((await reeve('reload')).stderr).not.toContain('gossip key');

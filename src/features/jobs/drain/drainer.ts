@@ -17,10 +17,10 @@ import type { Baseline } from '../core/target/run-records.ts';
 import type { CheckState } from './answers.ts';
 import { askEach, type SendDrainRequest } from './ask.ts';
 import { type Confirmations, collectConfirmations } from './confirmations.ts';
+import { type InspectedTargets, inspectTargets } from './inspect-targets.ts';
 import { pollUntilClear } from './poll.ts';
 import type { DrainOptions, DrainService, DrainSurvey, WaitOptions } from './service.ts';
 import { Survey } from './survey.ts';
-import { targetWarnings } from './target-warnings.ts';
 
 /** How often `awaitChecks` reads the results of the checks. */
 const CHECKS_POLL_MS = 50;
@@ -109,8 +109,8 @@ export class Drainer implements DrainService {
     return found;
   }
 
-  targetWarnings(job: string, targets: readonly JobCandidate[]): Promise<string[]> {
-    return targetWarnings(this.#parts, job, targets);
+  inspectTargets(job: string, targets: readonly JobCandidate[]): Promise<InspectedTargets> {
+    return inspectTargets(this.#parts, job, targets);
   }
 
   baseline(services: readonly string[]): Baseline {

@@ -2,6 +2,7 @@ import type { JobCandidate } from '../../../api/jobs.ts';
 import type { DrainPeers } from '../core/messages.ts';
 import type { CheckSelection } from '../core/target/parts.ts';
 import type { Baseline } from '../core/target/run-records.ts';
+import type { InspectedTargets } from './inspect-targets.ts';
 
 /** What a coordinator has learned about the members that may send traffic to the run's targets. */
 export interface DrainSurvey {
@@ -37,8 +38,8 @@ export interface DrainService {
   survey(signal: AbortSignal, inherited?: DrainPeers): Promise<DrainSurvey>;
   /** Asks each member which of its services have a check that the job does not list. Omits members that do not answer. */
   unlistedServices(members: readonly string[], job: string): Promise<ReadonlyMap<string, readonly string[]>>;
-  /** Returns the plan's warnings about the targets that answer promptly. */
-  targetWarnings(job: string, targets: readonly JobCandidate[]): Promise<string[]>;
+  /** Returns the plan's warnings and refusals for the targets that answer promptly. */
+  inspectTargets(job: string, targets: readonly JobCandidate[]): Promise<InspectedTargets>;
   /** Returns the state of this host that the later steps need. Call it before `enter`, with the names from `-service`. */
   baseline(services: readonly string[]): Baseline;
   /**

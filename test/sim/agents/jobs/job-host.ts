@@ -47,6 +47,7 @@ export class JobHost {
         name,
         {
           command: ['job'],
+          signers: 'none',
           ...flags,
           ...common,
           ...own,

@@ -3,18 +3,25 @@ import { listed } from '../../../base/format.ts';
 import type { Millis } from '../../../base/machine.ts';
 import { type Clock, within } from '../../../system/platform/clock.ts';
 import { UNDECLARED_REBOOT } from '../reboot-command.ts';
+import { UNSIGNED_JOB_REFUSAL } from '../signing/unsigned.ts';
 import { askEach, type SendDrainRequest } from './ask.ts';
 import type { DrainReply } from './messages.ts';
 
 /** A target that does not answer delays the plan by at most this time. */
 const MAX_INSPECTION_MS: Millis = 2_000;
 
-/** Asks the targets how they have configured the job, and returns warnings for the plan. */
-export async function targetWarnings(
+export interface InspectedTargets {
+  /** The given targets. One that would refuse the job has an `obstacle`. */
+  readonly targets: readonly JobCandidate[];
+  readonly warnings: readonly string[];
+}
+
+/** Asks the targets how they have configured the job. */
+export async function inspectTargets(
   { clock, send }: { readonly clock: Clock; readonly send: SendDrainRequest },
   job: string,
   targets: readonly JobCandidate[],
-): Promise<string[]> {
+): Promise<InspectedTargets> {
   const replies = new Map<string, DrainReply<'drain-inspect'>>();
   const ended = new AbortController();
   const names = targets.flatMap(({ node, obstacle }) => (obstacle === undefined ? [node] : []));
@@ -28,9 +35,15 @@ export async function targetWarnings(
   ended.abort();
   const unchecked = names.filter((name) => replies.get(name)?.lacksChecks).sort();
   const rebooting = names.filter((name) => replies.get(name)?.hasUndeclaredReboot).sort();
-  return [
+  const warnings = [
     unchecked.length > 0 &&
       `The job has no check to wait for on ${listed(unchecked)}, so the run continues even if a service there is broken or still starting. Define a health check on each target.`,
     rebooting.length > 0 && `On ${listed(rebooting)}, ${UNDECLARED_REBOOT}.`,
   ].filter((text) => text !== false);
+  return { targets: targets.map((target) => withRefusal(target, replies.get(target.node))), warnings };
+}
+
+function withRefusal(target: JobCandidate, reply: DrainReply<'drain-inspect'> | undefined): JobCandidate {
+  if (reply?.lacksSigners !== true) return target;
+  return { ...target, obstacle: { state: 'refused', reason: UNSIGNED_JOB_REFUSAL } };
 }
