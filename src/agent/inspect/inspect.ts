@@ -17,7 +17,9 @@ import { overrideNotes } from '../config/read/overrides.ts';
 import { isYaml } from '../config/read/syntax.ts';
 import { CONFIG_TABLE } from '../config/table/table.ts';
 import { handlerOrderNotes } from '../config/validate/filter-warnings.ts';
+import { openGossipNotes } from '../config/validate/open-gossip.ts';
 import { programWarnings } from '../config/validate/program-warnings.ts';
+import { unitProvidesKey } from './service-key.ts';
 import { startErrors } from './start-errors.ts';
 
 /** The result of inspecting a configuration. Errors are sorted by file and line. */
@@ -41,7 +43,7 @@ export async function inspectSources(
   const diagnostics = found.filter((diagnostic) => !isSuppliedByUnit(diagnostic));
   const isAgentUser = !files.some(({ path }) => isServiceFile(path));
   const notes = [
-    ...read.notes,
+    ...(isAgentUser ? read.notes : serviceNotes(read)),
     ...(read.config === undefined ? [] : handlerOrderNotes(read.config)),
     ...startNotes,
     ...(found.some(isSuppliedByUnit) ? [UNIT_STATE_DIR_NOTE] : []),
@@ -56,6 +58,13 @@ export async function inspectSources(
     ...(config?.jobs ?? []).flatMap((job) => jobWarnings(job, new Date())),
   ];
   return { ...read, faults: byFile(diagnostics, files), notes };
+}
+
+/** Omits the warnings about a missing gossip key if the service gets one from its unit. */
+function serviceNotes({ config, notes }: ReadConfiguration): readonly string[] {
+  if (config === undefined || !unitProvidesKey()) return notes;
+  const withoutKey = openGossipNotes(config);
+  return [...notes.filter((note) => !withoutKey.includes(note)), ...openGossipNotes(config, true)];
 }
 
 export const UNIT_STATE_DIR_NOTE =

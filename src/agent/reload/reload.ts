@@ -8,7 +8,7 @@ import { runInSlices, type Steps, yieldToEventLoop } from '../../system/time-sli
 import { within } from '../../system/timers.ts';
 import type { AgentConfig, CheckedConfig } from '../config/config.ts';
 import { CONFIG_KEYS, type ConfigKey, type ConfigValues, specOf } from '../config/table/table.ts';
-import { NO_KEY_WARNING, openGossipNotes } from '../config/validate/values.ts';
+import { NO_KEY_WARNING, openGossipNotes } from '../config/validate/open-gossip.ts';
 import { keepsIdentity } from '../restart/messages.ts';
 import type { RunningAgent } from '../running.ts';
 import type { ReloadOutcome } from './requests.ts';

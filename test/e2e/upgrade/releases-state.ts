@@ -8,6 +8,7 @@ import { RpcClient } from '../../../src/index.ts';
 import { startReeve, stopAll } from '../../support/agents.ts';
 import { BadDisk, skipsBadDisk } from '../../support/bad-disk.ts';
 import { folderOfTest } from '../../support/folder.ts';
+import { publicJobs } from '../../support/public-jobs.ts';
 import { frozenPath, frozenState, moveAddresses, recordsIn, releasesSince } from '../../support/releases.ts';
 
 /** Checks that the agent reads all state stored by releases since 0.2.0. releases.test.ts covers keys, tags and runs. */
@@ -26,7 +27,10 @@ async function startOn(state: string, ip: string, within: readonly string[] = []
     checks: { service: { run: 'sleep 50', timeout: '55s', interval: '60s' } },
     duties: { nightly: { run: duty, grace: '60s' }, vip: { run: duty, lease: '10s', voters: ['web1'] } },
     services: { web: { port: 8080 } },
-    jobs: { report: { run: `echo report >>${ran}` }, upgrade: { run: `echo upgrade >>${ran}`, drain: true } },
+    jobs: publicJobs({
+      report: { run: `echo report >>${ran}` },
+      upgrade: { run: `echo upgrade >>${ran}`, drain: true },
+    }),
   };
   writeFileSync(file, JSON.stringify(config), { mode: 0o600 });
   const args = [`-config-file=${file}`, `-state-dir=${state}`, `-snapshot=${state}/empty.snapshot`];
