@@ -11,7 +11,7 @@ import { COMMITS } from '../../support/releases.ts';
 
 /** A load balancer with installed recipes changes its package. Each test continues with the cluster of the one before. */
 
-const PREVIOUS = { commit: COMMITS['1.0.0'], version: '1.0.0' };
+const PREVIOUS = { commit: COMMITS['1.1.0'], version: '1.1.0' };
 const MAX_BUILD_MS = 300_000;
 const WHAT = 'an upgrade with installed recipes';
 const NGINX = '/usr/sbin/nginx';
@@ -44,6 +44,16 @@ stat -c '%n %i %y' /etc/hosts /etc/haproxy/haproxy.cfg /etc/nginx/conf.d/*.conf
 find /etc/reeve -type f | sort | xargs sha256sum
 journalctl --sync; journalctl -u haproxy -u nginx | grep -E 'systemd.*(Reload|Start)'`;
 
+const COUNTER = JSON.stringify({ handlers: { count: { events: ['user:count'], run: 'cat >>/srv/ran' } } });
+
+/** A command that meets a restart may fail, so only the accepted events are recorded. */
+const SEND = `for number in $(seq 3000); do
+  [ ! -e /srv/stop ] || break
+  reeve event -coalesce=false count $number && echo $number >>/srv/sent
+  sleep 0.2
+done
+touch /srv/done`;
+
 const hasNginx = existsSync(NGINX);
 if (!hasNginx) console.warn(`Skipped: ${WHAT}, because nginx is not installed`);
 
@@ -63,6 +73,7 @@ describe.runIf(hasNginx && canRunLab(WHAT) && hasCommit(PREVIOUS.commit, WHAT))(
       for (const host of [lb, web]) {
         host.copy(earlier, `/opt/${PREVIOUS.version}`);
         await host.succeedAsync(`dpkg -i /opt/${PREVIOUS.version}/*.deb; ${APP}`);
+        host.succeed(`echo '${COUNTER}' >/etc/reeve/count.json`);
       }
       const [token] = /reeve1-[\w-]+/.exec(lb.succeed('reeve init -tag role=web')) ?? [];
       web.succeed(`reeve join -tag role=web ${token}`);
@@ -70,6 +81,7 @@ describe.runIf(hasNginx && canRunLab(WHAT) && hasCommit(PREVIOUS.commit, WHAT))(
       lb.succeed(BALANCERS);
       for (const recipe of RECIPES) await lb.succeedAsync(`reeve recipe add ${recipe} -now`);
       load = new Load(lab.gateway, lb, 20, join(work, 'load'));
+      web.succeed(`(${SEND}) </dev/null >/dev/null 2>&1 &`);
     }, MAX_BUILD_MS + MAX_LAB_START_MS);
     afterAll(() => lab?.close());
 
@@ -115,6 +127,17 @@ describe.runIf(hasNginx && canRunLab(WHAT) && hasCommit(PREVIOUS.commit, WHAT))(
       lab.hosts.lb.succeed('reeve recipe add haproxy -name later -now');
       await expectQuietInstall(VERSION);
       await expectDrainAndReturn();
+    });
+
+    it('has neither lost nor repeated an event', async () => {
+      const { web } = lab.hosts;
+      await web.succeedAsync('touch /srv/stop; until [ -e /srv/done ]; do sleep 0.2; done');
+      expect(Number(web.succeed('wc -l </srv/sent'))).toBeGreaterThan(20);
+      for (const host of Object.values(lab.hosts)) {
+        const ran = (): string[] => host.succeed('cat /srv/ran').split('\n');
+        await expect.poll(ran).toEqual(expect.arrayContaining(web.succeed('cat /srv/sent').split('\n')));
+        expect(host.succeed('sort /srv/ran | uniq -d')).toBe('');
+      }
     });
   },
 );
