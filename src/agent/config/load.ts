@@ -99,18 +99,29 @@ export interface LoadedConfig extends CheckedConfig {
   readonly stamps: Stamps | undefined;
 }
 
-/**
- * Reads the configuration for a comparison with the loaded one. It neither looks up users nor inspects programs, because
- * a directory service or a share may hang. Returns undefined if the configuration is invalid.
- */
+/** Neither looks up users nor inspects programs, because a directory service or a share may hang. */
+function peek(flags: readonly GivenFlag[], env: Environment, host: ConfigHost): Promise<ReadConfiguration> {
+  const user = (name: string) => ({ name, uid: -1, gid: -1, home: '/' });
+  return readConfiguration(flags, env, { ...host, user, group: () => -1 });
+}
+
+/** Reads the configuration for a comparison with the loaded one. Returns undefined if the configuration is invalid. */
 export async function peekConfig(
   flags: readonly GivenFlag[],
   env: Environment,
   host: ConfigHost,
 ): Promise<AgentConfig | undefined> {
-  const user = (name: string) => ({ name, uid: -1, gid: -1, home: '/' });
-  const { config, error } = await readConfiguration(flags, env, { ...host, user, group: () => -1 });
+  const { config, error } = await peek(flags, env, host);
   return error === undefined ? config : undefined;
+}
+
+/** Returns the errors that would stop an agent with these flags. */
+export async function peekErrors(
+  flags: readonly GivenFlag[],
+  env: Environment,
+  host: ConfigHost,
+): Promise<readonly string[]> {
+  return errorsOf(await peek(flags, env, host));
 }
 
 /**

@@ -184,6 +184,18 @@ describe.runIf(canRunLab('the Ansible role'))(
       await expectWholeSite(8080);
     });
 
+    it('fails on a host whose configuration the new package rejects, and finishes the upgrade after the fix', async () => {
+      const { web1 } = lab.hosts;
+      const pending = `echo '{"nope":1}' >/etc/reeve/mine.json; ! dpkg -i /var/cache/reeve*.deb`;
+      web1.succeed(pending);
+      site.reeve_package = debianPackage(folder);
+      expect(await play(['--limit=web1'], 2)).toContain('the new version cannot start');
+      web1.succeed('rm /etc/reeve/mine.json');
+      await play(['--limit=web1']);
+      expect(web1.succeed('dpkg --audit')).toBe('');
+      site.reeve_package = '';
+    });
+
     it('finds a misspelt key and recipe option in check mode', async () => {
       balancer = { reeve_config: { tgas: {} }, reeve_recipes: { haproxy: { set: { prot: 80 } } } };
       expect(await play([...ROLLING, '--check'], 2)).toMatch(/reeve_config: .*tgas.*no option 'prot'/);

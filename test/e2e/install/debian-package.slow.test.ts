@@ -85,7 +85,7 @@ describe.runIf(canRunLab('the Debian package on a clean system'))('the Debian pa
     }
   });
 
-  it('upgrades without a failure or leave event, and keeps the old agent if the configuration is rejected', async () => {
+  it('upgrades without a failure or leave event, and fails but keeps the old agent until a rejected configuration is fixed', async () => {
     const upgrade = (version: string): string =>
       succeed(`rm -rf /opt/new; dpkg-deb -R /opt/reeve.deb /opt/new
         sed -i 's/^Version: .*/Version: ${version}/' /opt/new/DEBIAN/control
@@ -115,9 +115,9 @@ describe.runIf(canRunLab('the Debian package on a clean system'))('the Debian pa
     expect(peer.succeed('journalctl -u peer')).not.toMatch(/EventMember(Failed|Leave|Reap): one/);
 
     succeed(`echo '{"nope":1}' >/etc/reeve/mine.json`);
-    expect(upgrade('9.0.2')).toContain('the previous version of the agent is still running');
+    expect(() => upgrade('9.0.2')).toThrow('the previous version of the agent is still running');
     expect(pid()).toBe(second);
-    succeed('rm /etc/reeve/mine.json');
+    expect(succeed('rm /etc/reeve/mine.json; dpkg --configure reeve')).toContain('Restart complete');
   });
 
   it('does not restart the agent if policy-rc.d forbids it', () => {

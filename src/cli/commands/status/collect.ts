@@ -8,7 +8,8 @@ import { byName, nameWord, plural, shellWord } from '../../../base/text.ts';
 import { isStopped, MAX_REBOOT_MINUTES } from '../../../events/absence.ts';
 import type { MemberInfo } from '../../../events/event.ts';
 import { ifSupported } from '../../../servers/rpc/client/if-supported.ts';
-import type { AgentClient } from '../../command.ts';
+import type { AgentClient, CommandContext } from '../../command.ts';
+import { failedUpgradeProblems } from './failed-upgrade.ts';
 
 /** `reeve status` lists job runs that are in one of these states, in this order. */
 export const LISTED_RUN_STATES: readonly RunState[] = ['running', 'interrupted', 'failed'];
@@ -48,7 +49,7 @@ export interface ClusterStatus {
   readonly unsupported: readonly string[];
 }
 
-export async function collectStatus(client: AgentClient): Promise<ClusterStatus> {
+export async function collectStatus(client: AgentClient, context: CommandContext): Promise<ClusterStatus> {
   const stats = await client.stats();
   const node = stats.get('agent')?.get('name') ?? '';
   const members = await client.membersFiltered({ absent: true });
@@ -65,6 +66,7 @@ export async function collectStatus(client: AgentClient): Promise<ClusterStatus>
   const catalog = await ask('services', () => client.call('services', {}));
   const jobs = await ask('jobs', () => client.call('jobs'));
   const all = jobs && (await ask('cluster-health', () => client.call('cluster-health')));
+  const upgrade = health === undefined ? [] : await failedUpgradeProblems(client, health, context);
   const stopped = members.filter(isStopped).map(({ name }) => name);
   const absent = all?.absent ?? [];
   const present =
@@ -80,6 +82,7 @@ export async function collectStatus(client: AgentClient): Promise<ClusterStatus>
     (health === undefined ? 'reeve members -name=' : 'reeve why ') + shellWord(name);
   const problems = [
     ...((all ?? health)?.problems ?? []),
+    ...upgrade.map((problem) => ({ ...problem, members: [node] })),
     ...serviceProblems(services, serviceCommand),
     ...memberProblems(members, memberCommand),
     ...overdueProblems(absent),

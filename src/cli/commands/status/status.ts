@@ -20,7 +20,7 @@ export const command = defineCommand({
     const format = outputFormat(flags);
     const { out, screen } = context;
     return withAgent(context, flags, async (client) => {
-      const status = await explained('Error querying agent', collectStatus(client));
+      const status = await explained('Error querying agent', collectStatus(client, context));
       if (format === 'json') out.line(goJson(status as unknown as Json));
       else
         out.line(statusLines(status, palette(screen.colours), screen.size(), screen.interactive).join('\n'));

@@ -1,9 +1,18 @@
 import { describe, expect, it } from 'vitest';
 import type { HealthRecord } from '../../../../src/api/health.ts';
+import { VERSION } from '../../../../src/base/release.ts';
 import { failure } from '../../../../src/cli/command.ts';
 import { run } from '../fake-context.ts';
 
-const WELL: HealthRecord = { node: 'db1', status: 'ok', live: true, ready: true, score: 0, problems: [] };
+const WELL: HealthRecord = {
+  node: 'db1',
+  status: 'ok',
+  live: true,
+  ready: true,
+  score: 0,
+  version: VERSION,
+  problems: [],
+};
 const HELD = { what: 'renderer', severity: 'warning', text: 'hosts is held', next: 'approve it' } as const;
 const CUT_OFF = {
   what: 'peers',

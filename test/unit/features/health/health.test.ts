@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import type { CheckRecord } from '../../../../src/api/checks.ts';
 import type { MaintRecord } from '../../../../src/api/maintenance.ts';
+import { VERSION } from '../../../../src/base/release.ts';
 import { checkProblems } from '../../../../src/features/checks/feature.ts';
 import { type HealthSources, healthOf } from '../../../../src/features/health/health.ts';
 import { maintenanceProblems } from '../../../../src/features/maintenance/feature.ts';
@@ -129,6 +130,7 @@ describe('the health of an agent', () => {
       live: true,
       ready: true,
       score: 0,
+      version: VERSION,
       problems: [],
     });
   });

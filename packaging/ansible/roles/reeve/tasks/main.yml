@@ -57,6 +57,20 @@
 - name: Write the files
   ansible.builtin.import_tasks: files.yml
 
+# RPM reports success although its script has failed, so the releases are compared too.
+- name: Finish an upgrade that the former configuration has prevented
+  ansible.builtin.command:
+    cmd: sh -e
+    stdin: |
+      if dpkg -s reeve 2>/dev/null | grep -q '^Status:.*half-configured'; then
+        dpkg --configure reeve
+      elif running=$(reeve info | grep 'version = reeve ') && [ "v${running##* }" != "$(reeve version | sed -n 's/^reeve //p')" ]; then
+        reeve restart
+      fi
+  when: reeve_package | length > 0 and reeve_host.active
+  register: reeve_finish
+  changed_when: reeve_finish.stdout != ''
+
 # A stopped member would block a rotation.
 - name: Start a stopped member
   ansible.builtin.systemd:

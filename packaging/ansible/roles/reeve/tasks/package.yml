@@ -23,6 +23,8 @@
     LC_ALL: C.UTF-8
   register: reeve_apt
   changed_when: "'Setting up reeve' in reeve_apt.stdout"
+  # The role may be about to correct the configuration. A later task finishes this upgrade, or fails.
+  failed_when: reeve_apt.rc != 0 and 'the new version cannot start' not in reeve_apt.stdout + reeve_apt.stderr
   when: not reeve_package.endswith('.rpm')
 
 - name: Find the package manager

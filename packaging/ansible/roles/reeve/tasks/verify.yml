@@ -3,7 +3,7 @@
     step: compare
     timeout: "{{ reeve_verify_timeout | int }}"
     has_changed: >-
-      {{ [reeve_apt, reeve_rpm, reeve_new_scripts, reeve_written, reeve_reload, reeve_restart, reeve_removed, reeve_added, reeve_old_scripts]
+      {{ [reeve_apt, reeve_rpm, reeve_new_scripts, reeve_written, reeve_finish, reeve_reload, reeve_restart, reeve_removed, reeve_added, reeve_old_scripts]
       | select('changed') | list != [] }}
   register: reeve_verification
 
