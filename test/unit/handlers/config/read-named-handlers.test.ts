@@ -195,3 +195,12 @@ it('accepts each field for exactly its kinds of handler', () => {
 it('points to event_handlers if a named handler has the key module', () => {
   expect(failureOf({ module: './notify.mjs' })).toContain('declare a module as "event_handlers"');
 });
+
+it.each([
+  [{ events: ['member-join', 'member-failed'] }, 5],
+  [{ events: ['member-join', 'member-leave'], retry: { attempts: 1 } }, undefined],
+  [{ events: ['member-leave', 'member-failed'] }, undefined],
+  [{ events: ['*'] }, undefined],
+])('gives the member events of the handler %j a default of %s attempts', (fields, attempts) => {
+  expect(specs({ h: { run: 'true', ...fields } })[0]?.memberAttempts).toBe(attempts);
+});

@@ -196,3 +196,22 @@ describe('a named handler', () => {
     },
   );
 });
+
+test.each([
+  ['the same command', '', 'member-join\nmember-update\n'],
+  ['another command', ' # db', 'member-join\nmember-update\nmember-leave\n'],
+])(
+  'if a member moves to the selection of a handler with %s, runs the expected events',
+  async (_, suffix, runs) => {
+    const run = 'echo $SERF_EVENT >> DIR/$REEVE_HANDLER';
+    const selecting = (role: string) => ({ members: viewFilter({ tags: new Map([['role', role]]) }) });
+    const { runner, file } = namedRunner([
+      namedHandler('web', { run, ...selecting('web') }),
+      namedHandler('db', { run: run + suffix, ...selecting('db') }),
+    ]);
+    deliver(runner, { type: 'member-join', members: [member('a', { tags: new Map([['role', 'web']]) })] });
+    deliver(runner, { type: 'member-update', members: [member('a', { tags: new Map([['role', 'db']]) })] });
+    await runner.stop();
+    expect(file('web')).toBe(runs);
+  },
+);
