@@ -73,7 +73,10 @@ export class ShareRepeats {
     };
   }
 
-  /** Notes a run's outcome, and returns true if the job must be repeated. A serial entry is not, because it would block all others. */
+  /**
+   * Notes a run's outcome, and returns true if the job must be repeated. A serial entry is not repeated, because it would
+   * block all other entries.
+   */
   repeats(job: Job, { hungShare, isWithheld }: RunOutcome): boolean {
     if (isWithheld) return true;
     const isRepeated = hungShare !== undefined && isMemberJob(job) && !this.#owner.isSerial;

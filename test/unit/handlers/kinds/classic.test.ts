@@ -197,17 +197,22 @@ describe('a named handler', () => {
   );
 });
 
+const WITHOUT_LEAVE = 'member-join\nmember-update\n';
+const WITH_LEAVE = `${WITHOUT_LEAVE}member-leave\n`;
+
 test.each([
-  ['the same command', '', 'member-join\nmember-update\n'],
-  ['another command', ' # db', 'member-join\nmember-update\nmember-leave\n'],
+  ['the same command', {}, WITHOUT_LEAVE],
+  ['another command', { run: 'true' }, WITH_LEAVE],
+  ['another variable', { environment: { inherit: undefined, set: new Map([['LIST', 'db']]) } }, WITH_LEAVE],
+  ['another working directory', { directory: '/' }, WITH_LEAVE],
 ])(
   'if a member moves to the selection of a handler with %s, runs the expected events',
-  async (_, suffix, runs) => {
+  async (_, fields, runs) => {
     const run = 'echo $SERF_EVENT >> DIR/$REEVE_HANDLER';
     const selecting = (role: string) => ({ members: viewFilter({ tags: new Map([['role', role]]) }) });
     const { runner, file } = namedRunner([
       namedHandler('web', { run, ...selecting('web') }),
-      namedHandler('db', { run: run + suffix, ...selecting('db') }),
+      namedHandler('db', { run, ...fields, ...selecting('db') }),
     ]);
     deliver(runner, { type: 'member-join', members: [member('a', { tags: new Map([['role', 'web']]) })] });
     deliver(runner, { type: 'member-update', members: [member('a', { tags: new Map([['role', 'db']]) })] });
