@@ -83,7 +83,7 @@ describe.skipIf(missing)('Nagios', () => {
     const alerts = ['HOST DOWNTIME ALERT: web2;', 'SERVICE DOWNTIME ALERT: web2;web;'];
     const all = (state: string, times: number) => () =>
       alerts.every((alert) => count(alert + state) === times);
-    const maint = 'maint=new disk (anna, until 2100-01-01 12:00 UTC),role=web';
+    const maint = 'maint=new disk (anna; until 2100-01-01 12:00 UTC),role=web';
     // As while Nagios does not run: nothing is made in its place, and nothing counts as told.
     expect(() => tell(maint, join(folder, 'none'))).toThrow('none');
     expect(existsSync(join(folder, 'none'))).toBe(false);

@@ -36,7 +36,7 @@ const SERVICE_TAGS: Readonly<Record<number, Readonly<Record<string, string>>>> =
   3: { duties: 'db-primary', 'duty.db-primary': '4' },
   6: { duties: 'vip', 'duty.vip': '12' },
   10: { duties: 'backup,db-primary', 'duty.backup': '2' },
-  7: { maint: 'new disk (anna, until 2026-12-24 18:00 UTC)' },
+  7: { maint: 'new disk (anna; until 2026-12-24 18:00 UTC)' },
   11: { health: 'failing' },
   17: { health: 'warning' },
   19: { health: 'passing' },
