@@ -41,9 +41,9 @@ while IFS=$(printf '\t') read -r name address _; do
     case $full in *[!A-Za-z0-9._-]*) ;; "$name" | localhost*) ;; *.*) line="$address $full $name # member" ;; esac
   fi
   # Replace this member's marked line, however it is spaced: cloud-init writes "web1# member". A name that another line defines is never added.
-  text=$(awk -v name="$name" -v line="$line" -v host="$host" '
+  text=$(awk -v name="$name" -v line="$line" '
     { original = $0; marked = /#[ \t]*member[ \t\r]*$/; sub(/[#\r].*/, "") }
-    marked && (NF == 3 && tolower($3) == host ? $3 : $2) == name "" { if (line) print line; line = ""; next }
+    marked && ($2 == name "" || NF == 3 && $3 == name "") { if (line) print line; line = ""; next }
     { print original; for (i = 2; i <= NF; i++) if (tolower($i) == tolower(name)) line = "" }
     END { if (line) print line }' "$new" && echo .)
   printf %s "${text%.}" > "$new"

@@ -94,6 +94,15 @@ describe.each(['gawk', 'mawk', 'original-awk', 'busybox'])('with %s', (awk) => {
       expect(handle('member-leave', web('web1', '10.0.0.3')).text).toBe(OWN + other);
     });
 
+    it('updates and removes a line with a full name after the host was cloned or renamed', () => {
+      const inherited = `${OWN}10.0.0.1 web1.example.net web1 # member\n`;
+      const input = web('web1', '10.0.0.3');
+      expect(handlerFor('hosts.sh', inherited)('member-join', input).text).toBe(
+        `${OWN}10.0.0.3 web1 # member\n`,
+      );
+      expect(handlerFor('hosts.sh', inherited)('member-reap', input).text).toBe(OWN);
+    });
+
     it('skips invalid names and names that other lines define', () => {
       const input = INVALID + web('localhost', '10.0.0.9') + web('gw', '10.0.0.9');
       expect(handlerFor('hosts.sh', OWN)('member-join', input)).toMatchObject({ status: 0, text: OWN });
