@@ -86,6 +86,19 @@ describe.each([
     site.hosts[0]?.losePower(FOREVER_MS);
     await site.cluster.runUntil(() => site.owners.includes(`n${size}`));
   });
+
+  it('does not return to an owner that stops gracefully, and boots without a network', async () => {
+    const site = await new Site(3, duty).start();
+    const owner = site.cluster.stage.host(site.owners[0] ?? '');
+    owner.stop(2 * SETTLE_MS);
+    const successors = await site.settle();
+    expect(successors).toEqual([owner.name === 'n1' ? 'n3' : 'n1']);
+    site.cluster.isolate(owner);
+    await site.settle();
+    await site.settle();
+    expect(owner.isAwake).toBe(true);
+    expect(await site.skip(2 * HOUR_MS)).toEqual(successors);
+  });
 });
 
 it.each([
