@@ -125,7 +125,7 @@ async function removeRecipe(
   // Clean the target file before deleting the recipe's files, so that a failure leaves everything unchanged.
   const cleaned = flags.clean && (await cleanAndWarn(spec, target, flags['dry-run'], context));
   if (!flags['dry-run']) remove(plan);
-  // The recipe's script restores its include for as long as the script exists.
+  // The recipe's script restores its include until the recipe's files are removed.
   const includer = await takeOutInclude(target, flags['dry-run'], context);
 
   const isCarriedOut = flags.now && !flags['dry-run'];
@@ -178,7 +178,11 @@ function removalLines(report: RemovalReport, isDryRun: boolean): readonly string
   const lines = [[heading, ...plan.files.map((path) => `  ${path}`)].join('\n')];
   if (isDryRun && plan.edited.length > 0)
     lines.push(`These files were edited, so removing them requires -force: ${plan.edited.join(', ')}`);
-  if (includer !== undefined) lines.push(`${heading} the include that the recipe had added to ${includer}.`);
+  if (includer !== undefined)
+    lines.push(
+      `${heading} the include that the recipe had added to ${includer}.`,
+      "Without the recipe, the running server is read-only until you restart Redis or run 'REPLICAOF NO ONE'.",
+    );
   for (const path of plan.kept)
     lines.push(
       `${path} stays, because the agent needs it to release the duty. You can delete it afterwards.`,
