@@ -44,3 +44,44 @@ describe.skipIf(missing !== undefined)('the redis recipe with three voters', () 
     },
   );
 });
+
+describe.skipIf(missing !== undefined)('the redis recipe without voters or a manual include', () => {
+  const HOUR_MS = 3_600_000;
+  let cluster: RedisCluster;
+
+  beforeAll(async () => {
+    cluster = await RedisCluster.create();
+    await cluster.start('4s', 'quorum');
+  });
+
+  afterAll(async () => {
+    await cluster.stop();
+    cluster.removeFiles();
+  });
+
+  it.each([
+    [2, 'killAgent'],
+    [200, 'stopAgent'],
+  ] as const)(
+    'keeps all acknowledged writes if the primary boots without a network %i hours after %s',
+    async (hours, end) => {
+      const first = await cluster.recovered();
+      await first[end]();
+      cluster.network.cut([first.name], 'everything');
+      await first.server.run('SAVE');
+      await first.server.kill();
+      await cluster.written(first);
+
+      first.backdateDuties(hours * HOUR_MS);
+      await first.startRedis();
+      first.startAgent();
+      const report = () => first.reeve('duty', '-json').catch(({ stdout }) => String(stdout));
+      await until('the lack of a quorum', async () => (await report()).includes('will not return'));
+      expect(await first.server.info('role')).toBe('slave');
+
+      cluster.network.heal();
+      const second = await cluster.recovered();
+      expect(await cluster.lostOn(second)).toEqual([]);
+    },
+  );
+});

@@ -1,5 +1,14 @@
 import { type ChildProcess, execFile, spawn } from 'node:child_process';
-import { closeSync, existsSync, mkdirSync, mkdtempSync, openSync, writeFileSync } from 'node:fs';
+import { once } from 'node:events';
+import {
+  closeSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  openSync,
+  readFileSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
@@ -19,6 +28,9 @@ const MAX_RECOVERY_MS = 90_000;
 /** The program that manages failover. With Sentinel, a host's "agent" is its Sentinel process. */
 export type Manager = 'reeve' | 'Sentinel';
 
+/** With `voters`, the include is written by hand. With `quorum`, the recipe has no voters, and must add its include itself. */
+export type Setup = 'voters' | 'quorum';
+
 /** A host in its own network namespace, with an agent, the redis recipe and a Redis server. */
 export class RedisHost {
   readonly name: string;
@@ -36,7 +48,7 @@ export class RedisHost {
     this.server = new RedisServer({ address: network.address(name), directory, enter: network.enter(name) });
   }
 
-  async install(lease: string): Promise<void> {
+  async install(lease: string, setup: Setup): Promise<void> {
     const at = this.#directory;
     mkdirSync(at);
     if (this.manager === 'Sentinel') return this.#installSentinel();
@@ -46,14 +58,15 @@ export class RedisHost {
       '-systemd=false',
       `-set=lease=${lease}`,
     ];
-    await this.reeve('recipe', 'add', 'redis', ...flags, `-set=port=${REDIS_PORT}`, `-set=voters=${NAMES}`);
+    if (setup === 'voters') flags.push(`-set=voters=${NAMES}`);
+    await this.reeve('recipe', 'add', 'redis', ...flags, `-set=port=${REDIS_PORT}`);
     this.startAgent();
     await until(
       'the agent to write the included file',
       () => existsSync(`${at}/reeve.conf`),
       MAX_RECOVERY_MS,
     );
-    await this.server.start(`include ${at}/reeve.conf`);
+    await this.server.start(...(setup === 'voters' ? [`include ${at}/reeve.conf`] : []));
   }
 
   async #installSentinel(): Promise<void> {
@@ -86,6 +99,17 @@ export class RedisHost {
 
   killAgent(): Promise<void> {
     return kill(this.#agent);
+  }
+
+  async stopAgent(): Promise<void> {
+    if (this.#agent?.kill('SIGTERM')) await once(this.#agent, 'exit');
+  }
+
+  /** Makes the stopped agent's duties assume at the next start that the host was off for this long. */
+  backdateDuties(ms: number): void {
+    const path = join(this.#directory, 'state/duties.json');
+    const state = JSON.parse(readFileSync(path, 'utf8')) as { at: number };
+    writeFileSync(path, JSON.stringify({ ...state, at: state.at - ms }));
   }
 
   /** Starts a planned move away from this host. Sentinel chooses the successor itself. */
@@ -121,7 +145,7 @@ export class RedisHost {
   }
 }
 
-/** Three hosts that are also the voters. Each has a client that keeps trying to write to the local server. */
+/** Three hosts, which by default are also the voters. Each has a client that keeps trying to write to the local server. */
 export class RedisCluster {
   readonly folder = mkdtempSync(join(tmpdir(), 'reeve-redis-'));
   readonly hosts: readonly RedisHost[];
@@ -141,8 +165,8 @@ export class RedisCluster {
     return new RedisCluster(await namespaceNetwork(NAMES), manager);
   }
 
-  async start(lease: string): Promise<void> {
-    await Promise.all(this.hosts.map((host) => host.install(lease)));
+  async start(lease: string, setup: Setup = 'voters'): Promise<void> {
+    await Promise.all(this.hosts.map((host) => host.install(lease, setup)));
     for (const { name, server } of this.hosts) {
       const [program = '', ...args] = [...this.network.enter(name), process.execPath, WRITER];
       const writer = spawn(program, [...args, server.address, REDIS_PORT], {
