@@ -37,14 +37,28 @@ const ADVICE: readonly (readonly [text: string, advice: string])[] = [
     'Give both agents the same -label, and check that the port is the gossip port (7946 by default).',
   ],
   ['invalid msgtype', 'That port has another protocol, such as HTTP: use the gossip port (7946 by default).'],
-  [
-    'is incompatible: [',
-    'On the agent named in the error, set -protocol to a version within the range shown, or update the older agents.',
-  ],
 ];
+
+/** memberlist's error. Captures the word `delegate`, the version in use, and the range that every member supports. */
+const INCOMPATIBLE = /(delegate )?protocol version \((\d+)\) is incompatible: \[(\d+), (\d+)\]/g;
+
+const SET_PROTOCOL =
+  'On the agent named in the error, set -protocol to a version within the range shown, or update the older agents.';
+const OTHER_PROGRAM =
+  "That port belongs to another program that uses memberlist, such as Docker Swarm, MetalLB or Loki: give the agent's own gossip port as HOST:PORT. If both programs need one host, move the agent to another port with -bind.";
 
 /** Advice for a join that failed with this error message, one line per step. */
 export function joinAdvice(text: string): readonly string[] {
   const lower = text.toLowerCase();
-  return ADVICE.filter(([words]) => lower.includes(words)).map(([, advice]) => advice);
+  const advice = ADVICE.filter(([words]) => lower.includes(words)).map(([, step]) => step);
+  return [...advice, ...new Set([...lower.matchAll(INCOMPATIBLE)].map(versionAdvice))];
+}
+
+/**
+ * `-protocol` helps only if it can lower the delegate's version into a common range. Other programs leave that version
+ * below Serf's range, usually at 0.
+ */
+function versionAdvice([, delegate, version, low, high]: RegExpMatchArray): string {
+  const canLower = Number(low) <= Number(high) && Number(high) < Number(version);
+  return delegate !== undefined && canLower ? SET_PROTOCOL : OTHER_PROGRAM;
 }
