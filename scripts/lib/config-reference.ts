@@ -103,6 +103,9 @@ YAML reads \`80\` as a number and \`true\` as a boolean, so put quotes around ta
 \`port: "80"\`. To use the schema in an editor, add
 the line \`# yaml-language-server: $schema=FILE\`. Anchors, aliases and merge keys (\`<<: *base\`) work within one file.
 
+YAML joins the lines of a value with spaces, and reads a leading \`!\` as a tag. Start a script of several lines with \`|\`, and put a command that starts with \`!\` in quotes.
+reeve refuses a leading \`!\`, and an unquoted command whose joined lines give \`cd\` a second argument. Other wrapped values are valid.
+
 ## Reloading the configuration
 
 On \`reeve reload\` or SIGHUP, the agent reads all sources again. If the new configuration has an error, the agent keeps its current configuration.
@@ -115,12 +118,13 @@ The systemd unit passes \`-state-dir\` and \`-rpc-others\`; [change those in a d
 
 ## File encodings and limits
 
-These rules apply to configuration files, templates, key and token files, keyrings, tags files, seed lists, scenarios, member
+These rules apply to configuration files, templates, key and token files, keyrings, tags files, seed lists, signers files, scenarios, member
 lists and recipes:
 
-- A file must be encoded in UTF-8 or UTF-16, with or without a byte order mark. Any other encoding, or a NUL byte, causes a warning
-  in a configuration file, template, key, token or tags file, is accepted in a seed list, and is an error elsewhere. UTF-32 and damaged UTF-16 are always errors. An invalid byte
-  is read as U+FFFD, except in a template, which copies it. The message names the file, the line and the likely encoding. To convert a file, run \`iconv -f WINDOWS-1252 -t UTF-8 FILE\`.
+- A file must be UTF-8, with or without a byte order mark. A value in another encoding is an error that names the file and the line.
+  In a seed list, only that address is skipped. To convert a file, run \`iconv -f WINDOWS-1252 -t UTF-8 FILE\`.
+- A comment may use any encoding that extends ASCII, such as Latin-1. So may a signer's name, and a template, whose bytes are copied to its output.
+- UTF-16, which Windows PowerShell writes, is an error. To convert a file, run \`iconv -f UTF-16 -t UTF-8 FILE\`.
 - Lines may end in LF, CRLF or CR. A template's line endings are copied to its output.
 
 | Input | Limit |

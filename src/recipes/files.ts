@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { CodedError, messageOf } from '../base/errors.ts';
-import { decodeKeepingLineEnds } from '../system/files/decode-text.ts';
+import { verbatimText } from '../system/files/utf8.ts';
 import type { Recipe } from './recipe.ts';
 
 /**
@@ -23,7 +23,7 @@ export function recipeFile({ name, folder }: Pick<Recipe, 'name' | 'folder'>, fi
 export function recipeText(recipe: Pick<Recipe, 'name' | 'folder'>, file: string): string {
   const bytes = recipeFile(recipe, file);
   try {
-    return decodeKeepingLineEnds(bytes);
+    return verbatimText(bytes);
   } catch (error) {
     throw new CodedError('ERR_RECIPE', `${join(recipe.folder, file)}: ${messageOf(error)}`, { cause: error });
   }

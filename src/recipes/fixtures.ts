@@ -9,8 +9,8 @@ import { textMap } from '../base/text.ts';
 import type { MemberInfo } from '../events/event.ts';
 import { listedInstances } from '../features/render/template/listed-instances.ts';
 import { membersOf, placeholderMember } from '../features/render/template/listed-members.ts';
-import { decodeText } from '../system/files/decode-text.ts';
 import { isSidecarFile } from '../system/files/read-text.ts';
+import { textOfDataFile } from '../system/files/utf8.ts';
 import type { InstanceSource } from '../view-policy/view.ts';
 import type { Choice } from './options.ts';
 import type { Recipe } from './recipe.ts';
@@ -107,7 +107,7 @@ function readFixture(folder: string, name: string): Fixture {
     new CodedError('ERR_RECIPE_FIXTURE', `${path}: ${why}`, { cause });
   let root: Readonly<Record<string, unknown>>;
   try {
-    root = JSON.parse(decodeText(readFileSync(path))) as Readonly<Record<string, unknown>>;
+    root = JSON.parse(textOfDataFile(readFileSync(path))) as Readonly<Record<string, unknown>>;
   } catch (error) {
     throw wrong(messageOf(error), error);
   }

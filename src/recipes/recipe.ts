@@ -5,7 +5,8 @@ import { CodedError, messageOf } from '../base/errors.ts';
 import { nearest } from '../base/suggest.ts';
 import { NAME, textMap } from '../base/text.ts';
 import { VIEW_STATUSES } from '../events/event.ts';
-import { readText } from '../system/files/read-text.ts';
+import { readBytes } from '../system/files/read-text.ts';
+import { textOfDataFile } from '../system/files/utf8.ts';
 import type {
   Checker,
   JsonObject,
@@ -67,7 +68,7 @@ export function readRecipe(folder: string): Recipe {
     new CodedError('ERR_RECIPE', `${path}: ${why}`, { cause });
   let value: unknown;
   try {
-    value = JSON.parse(readText(path, MAX_RECIPE_BYTES));
+    value = JSON.parse(textOfDataFile(readBytes(path, MAX_RECIPE_BYTES)));
   } catch (error) {
     throw wrong(messageOf(error), error);
   }

@@ -5,9 +5,9 @@ import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { CodedError, messageOf } from '../base/errors.ts';
 import { textMap } from '../base/text.ts';
-import { decodeText } from '../system/files/decode-text.ts';
 import { isSidecarFile } from '../system/files/read-text.ts';
 import { STATE_VERSION, versionOf } from '../system/files/state-file.ts';
+import { textOfDataFile } from '../system/files/utf8.ts';
 import type { Choice } from './options.ts';
 
 /**
@@ -56,7 +56,7 @@ export function readRecord(directory: string, name: string): Installed | undefin
   const path = recordPath(directory, name);
   if (!existsSync(path)) return undefined;
   try {
-    const root = JSON.parse(decodeText(readFileSync(path))) as Readonly<Record<string, unknown>>;
+    const root = JSON.parse(textOfDataFile(readFileSync(path))) as Readonly<Record<string, unknown>>;
     if (versionOf(root) > STATE_VERSION) {
       throw new Error(
         `a newer release wrote it (format version ${versionOf(root)}), so upgrade reeve to use it`,

@@ -20,9 +20,9 @@ import {
 import type { ManagedBlock, RendererSpec } from '../features/render/spec.ts';
 import { described, runStep } from '../features/render/step-command.ts';
 import { placeholderMember } from '../features/render/template/listed-members.ts';
-import { decodeText } from '../system/files/decode-text.ts';
 import { readState, removeIfThere } from '../system/files/files.ts';
 import { locate, type PinnedPath } from '../system/files/safe-path.ts';
+import { textOfFile } from '../system/files/utf8.ts';
 import { commandEnvironment } from '../system/programs/command-environment.ts';
 import type { Environment } from '../system/programs/run-program.ts';
 import { findProgram } from './checker.ts';
@@ -48,7 +48,7 @@ export function planRemoval(directory: string, installed: Installed, isAgentRunn
 
 function dutyFiles(directory: string, { name, files }: Installed): readonly string[] {
   try {
-    const text = decodeText(readFileSync(join(directory, `${name}.json`)));
+    const text = textOfFile(readFileSync(join(directory, `${name}.json`)));
     const duties = JSON.stringify((JSON.parse(text) as { duties?: unknown }).duties ?? {});
     return [...files.keys()].filter((path) => duties.includes(path) && existsSync(path));
   } catch {

@@ -66,7 +66,7 @@ export async function readConfiguration(
         faults.map((fault) => ({ ...fault, text: maskedMessage(fault.text) })),
       ),
       error: refusals[0] && maskedError(refusals[0].error),
-      notes: [...sourceNotes, ...files.flatMap(({ warning }) => warning ?? []), ...checked.notes],
+      notes: [...sourceNotes, ...checked.notes],
     };
   };
   if (!sources.files.some(({ isOptional }) => isOptional)) return validate(sources.files);

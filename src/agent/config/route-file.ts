@@ -2,8 +2,8 @@ import { join } from 'node:path';
 import * as s from '../../api/schema.ts';
 import { messageOf } from '../../base/errors.ts';
 import type { Route } from '../../runtime/network/route.ts';
-import { decodeText } from '../../system/files/decode-text.ts';
 import { readFile } from '../../system/files/files.ts';
+import { textOfDataFile } from '../../system/files/utf8.ts';
 
 /** The route has its own file in the configuration directory, because an earlier release refuses an unknown key. */
 export const ROUTE_FILE = 'route';
@@ -17,7 +17,7 @@ export function readRoute(directories: readonly string[], notes: string[]): Rout
     try {
       const found = readFile(path, MAX_ROUTE_BYTES);
       if (found === undefined) continue;
-      const route = s.parse(ROUTE, JSON.parse(decodeText(found.bytes)));
+      const route = s.parse(ROUTE, JSON.parse(textOfDataFile(found.bytes)));
       if (route === undefined) throw new Error('it names no interface');
       return route;
     } catch (error) {

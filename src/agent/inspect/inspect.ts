@@ -38,14 +38,12 @@ export async function inspectSources(
     agentsAmong(processesHere(), resolve(directory)).length > 0;
   const read = await readConfiguration(flags, env, host, isLoaded);
   const { config, files } = read;
-  const startNotes: string[] = [];
-  const found = [...read.faults, ...(config === undefined ? [] : startDiagnostics(config, startNotes))];
+  const found = [...read.faults, ...(config === undefined ? [] : startDiagnostics(config))];
   const diagnostics = found.filter((diagnostic) => !isSuppliedByUnit(diagnostic));
   const isAgentUser = !files.some(({ path }) => isServiceFile(path));
   const notes = [
     ...(isAgentUser ? read.notes : serviceNotes(read)),
     ...(read.config === undefined ? [] : handlerOrderNotes(read.config)),
-    ...startNotes,
     ...(found.some(isSuppliedByUnit) ? [UNIT_STATE_DIR_NOTE] : []),
     ...files.flatMap(ignoredInputNotes),
     ...overrideNotes(
@@ -91,9 +89,7 @@ function ignoredInputNotes({ path, text, read }: SourceFile): readonly string[] 
  */
 async function templateNotes(specs: readonly RendererSpec[]): Promise<readonly string[]> {
   const results = await Promise.allSettled(specs.map(prepareRenderer));
-  return results.flatMap((result) =>
-    result.status === 'rejected' ? [messageOf(result.reason)] : (result.value.warning ?? []),
-  );
+  return results.flatMap((result) => (result.status === 'rejected' ? [messageOf(result.reason)] : []));
 }
 
 /** Sorts errors by file, then by line. Errors without a file come last. */
@@ -106,8 +102,8 @@ function byFile(diagnostics: readonly Diagnostic[], files: readonly SourceFile[]
 }
 
 /** Returns the errors that startup would report, each with the position of the key that causes the error. */
-function startDiagnostics(config: AgentConfig, notes: string[]): readonly Diagnostic[] {
-  return startErrors(config, (text) => notes.push(text)).map(({ keys, error: { code, message: text } }) => {
+function startDiagnostics(config: AgentConfig): readonly Diagnostic[] {
+  return startErrors(config).map(({ keys, error: { code, message: text } }) => {
     const origins = keys.flatMap((key) => config.merged.origins.get(key) ?? []);
     const origin = origins.find(({ source }) => source !== 'default');
     return { code, text, place: origin?.place, source: origin?.place === undefined ? origin?.at : undefined };

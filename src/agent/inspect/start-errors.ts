@@ -28,11 +28,8 @@ const KEYS: Readonly<Record<string, readonly ConfigKey[]>> = {
   ERR_ADDRESS: ['cidrs_allowed'],
 };
 
-/**
- * Predicts the errors that this configuration would cause at startup, without opening or changing anything.
- * @param warn receives the warnings that startup would log
- */
-export function startErrors(config: AgentConfig, warn?: (text: string) => void): readonly StartError[] {
+/** Predicts the errors that this configuration would cause at startup, without opening or changing anything. */
+export function startErrors(config: AgentConfig): readonly StartError[] {
   const { values } = config;
   const errors: StartError[] = [];
   const check = (work: () => void, keys?: readonly ConfigKey[]): void => {
@@ -49,7 +46,7 @@ export function startErrors(config: AgentConfig, warn?: (text: string) => void):
   check(() => requireStateDirectory(config.jobs, values.state_dir));
   let state: StartState = { tags: config.tags, keys: [] };
   check(() => {
-    state = readStartState({ ...config, jobs: [] }, () => undefined, warn);
+    state = readStartState({ ...config, jobs: [] }, () => undefined);
   });
   check(() => refuseKeySize(config.encryptKey), ['encrypt_key', 'encrypt_key_file']);
   check(() => refuseNoSnapshot(values.snapshot_path), ['snapshot_path']);

@@ -36,15 +36,11 @@ export interface StartState {
  * Reads the tags file and the keyring file. `report` receives Serf's log lines about these files.
  * @throws CodedError with Serf's message
  */
-export function readStartState(
-  config: AgentConfig,
-  report: (text: string) => void,
-  warn = report,
-): StartState {
+export function readStartState(config: AgentConfig, report: (text: string) => void): StartState {
   const { values } = config;
   try {
     refuseConflicts(config);
-    const tags = values.tags_file === '' ? undefined : readTagsFile(values.tags_file, warn);
+    const tags = values.tags_file === '' ? undefined : readTagsFile(values.tags_file);
     const keys = values.keyring_file === '' ? undefined : readKeyringFile(values.keyring_file);
     if (tags !== undefined) report(`Restored ${tags.size} tag(s) from ${values.tags_file}`);
     if (keys !== undefined) report(`Restored keyring with ${keys.length} keys from ${values.keyring_file}`);

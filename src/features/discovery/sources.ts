@@ -11,7 +11,7 @@ import {
   splitJoinEntry,
 } from '../../runtime/network/resolve.ts';
 import { codeOf } from '../../system/errors.ts';
-import { decodeText } from '../../system/files/decode-text.ts';
+import { NOT_UTF8, REPLACEMENT, textOfFile } from '../../system/files/utf8.ts';
 import type { Environment } from '../../system/programs/run-program.ts';
 import { type ProgramEnd, runProgram } from '../../system/programs/run-program.ts';
 import { diagnoseCommand } from '../../system/programs/script-diagnostics.ts';
@@ -34,7 +34,7 @@ export interface SourceOptions {
   readonly onResult?: (entry: string, count: number | undefined) => void;
 }
 
-/** The join addresses, and an error message for each source that returned no address. */
+/** The join addresses, and an error message for each source that failed and each line that was skipped. */
 export interface Expanded {
   readonly addresses: readonly string[];
   readonly problems: readonly string[];
@@ -55,8 +55,9 @@ export function isCommand(entry: string): boolean {
  * @throws CodedError `ERR_JOIN_SOURCE` if there were errors and no addresses
  */
 export async function expandSources(entries: readonly string[], options: SourceOptions): Promise<Expanded> {
-  const results = await Promise.allSettled(entries.map((entry) => expand(entry.trim(), options)));
-  const problems = results.flatMap((result, i) => {
+  const skipped: string[] = [];
+  const results = await Promise.allSettled(entries.map((entry) => expand(entry.trim(), options, skipped)));
+  const failures = results.flatMap((result, i) => {
     const entry = entries[i] ?? '';
     if (isSource(entry))
       options.onResult?.(entry, result.status === 'fulfilled' ? result.value.length : undefined);
@@ -65,25 +66,32 @@ export async function expandSources(entries: readonly string[], options: SourceO
       ? []
       : `Failed to get join addresses from ${entry}: ${messageOf(result.reason)}`;
   });
+  const problems = [...failures, ...skipped];
   const named = results.flatMap((result) => (result.status === 'fulfilled' ? result.value : []));
   const found = [...named, ...(options.discovered ?? [])];
   if (found.length === 0 && problems.length > 0) throw new CodedError('ERR_JOIN_SOURCE', problems.join('; '));
   return { addresses: [...new Set(found)].slice(0, MAX_JOIN_ENTRIES), problems };
 }
 
-async function expand(entry: string, options: SourceOptions): Promise<readonly string[]> {
+/** @param skipped receives a message about input that is ignored */
+async function expand(entry: string, options: SourceOptions, skipped: string[]): Promise<readonly string[]> {
   const scheme = schemeOf(entry);
   if (scheme === undefined) return isCloudAutoJoin(entry) ? [] : splitJoinEntry(entry);
   const place = entry.slice(scheme.length).trim();
   if (place === '') throw new CodedError('ERR_JOIN_SOURCE', `nothing follows '${scheme}'`);
-  const found = await lookUp(scheme, place, options);
+  const found = await lookUp(scheme, place, options, skipped);
   const nested = found.find(isSource);
   if (nested === undefined) return found;
   const text = `this join source returned another join source, ${nested}; a source may return only addresses`;
   throw new CodedError('ERR_JOIN_SOURCE', text);
 }
 
-async function lookUp(scheme: Scheme, place: string, options: SourceOptions): Promise<readonly string[]> {
+async function lookUp(
+  scheme: Scheme,
+  place: string,
+  options: SourceOptions,
+  skipped: string[],
+): Promise<readonly string[]> {
   switch (scheme) {
     case 'srv+':
       return await lookUpService(
@@ -91,7 +99,7 @@ async function lookUp(scheme: Scheme, place: string, options: SourceOptions): Pr
         options.lookupService ?? searching(systemServiceLookup, await systemSearchList(options.env)),
       );
     case 'file:':
-      return addressesIn(await readSource(place));
+      return validAddressesIn(place, await readSource(place), skipped);
     case 'exec:':
       return addressesIn(await runSource(place, options));
   }
@@ -154,6 +162,14 @@ export function addressesIn(text: string): readonly string[] {
   return text.replace(/#.*/g, '').match(/\S+/g) ?? [];
 }
 
+/** Leaves out the addresses that are not UTF-8, and reports the first. The agent can still join through the others. */
+function validAddressesIn(path: string, text: string, skipped: string[]): readonly string[] {
+  const isValid = (address: string): boolean => !address.includes(REPLACEMENT);
+  const index = text.split('\n').findIndex((line) => !addressesIn(line).every(isValid));
+  if (index >= 0) skipped.push(`Ignoring a join address in ${path}: line ${index + 1} ${NOT_UTF8}`);
+  return addressesIn(text).filter(isValid);
+}
+
 /** Reads a file of join addresses. Rejects if the file is unreadable, too large or not a regular file. */
 async function readSource(path: string): Promise<string> {
   // Open without blocking, because a pipe with no writer would delay all other join entries.
@@ -166,8 +182,7 @@ async function readSource(path: string): Promise<string> {
       throw new CodedError('ERR_JOIN_SOURCE', text);
     }
     const { bytesRead, buffer } = await file.read(Buffer.alloc(MAX_SOURCE_BYTES), 0, MAX_SOURCE_BYTES, 0);
-    // Invalid bytes are harmless in a comment. An address with such a byte is reported when it fails to resolve.
-    return decodeText(buffer.subarray(0, bytesRead), () => undefined);
+    return textOfFile(buffer.subarray(0, bytesRead));
   } finally {
     await file.close();
   }

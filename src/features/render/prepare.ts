@@ -1,8 +1,8 @@
 import type { Stats } from 'node:fs';
 import { CodedError, messageOf } from '../../base/errors.ts';
-import { decodeKeepingLineEnds } from '../../system/files/decode-text.ts';
 import { readFile } from '../../system/files/files.ts';
 import { writableByOthers } from '../../system/files/safe-path.ts';
+import { verbatimText } from '../../system/files/utf8.ts';
 import { runInSlices, yieldToEventLoop } from '../../system/time-slices.ts';
 import type { RendererSpec } from './spec.ts';
 import type { Template } from './template/template.ts';
@@ -29,8 +29,6 @@ const READS_STATUS = /\bstatus\b/;
 export interface PreparedRenderer {
   readonly spec: RendererSpec;
   readonly template: Template;
-  /** A problem that does not prevent the use of the template. */
-  readonly warning?: string | undefined;
   /** True if the template's output may change when a member enters maintenance mode. */
   readonly readsMaintenance?: boolean;
 }
@@ -46,15 +44,12 @@ export async function prepareRenderer(spec: RendererSpec): Promise<PreparedRende
   // Yield, because a reload prepares all renderers at once and would otherwise block the event loop.
   await yieldToEventLoop();
   let text: string;
-  let warning: string | undefined;
   try {
     // Another user's symlink could point to a file that only root may read, and the target may be world-readable.
     const found = readFile(spec.template, MAX_TEMPLATE_LENGTH);
     if (found === undefined) throw new Error('no such file or directory');
     refuseSecret(spec.template, found.stats);
-    text = decodeKeepingLineEnds(found.bytes, ({ message }) => {
-      warning = `Renderer '${spec.name}': template ${spec.template}: ${message}`;
-    });
+    text = verbatimText(found.bytes);
   } catch (error) {
     throw new CodedError(
       'ERR_TEMPLATE',
@@ -65,7 +60,7 @@ export async function prepareRenderer(spec: RendererSpec): Promise<PreparedRende
   try {
     const template = await runInSlices(compileInSteps(spec.template, text));
     const hasInstances = spec.policy.filter.provides !== undefined;
-    return { spec, template, warning, readsMaintenance: readsMaintenance(text, hasInstances) };
+    return { spec, template, readsMaintenance: readsMaintenance(text, hasInstances) };
   } catch (error) {
     throw new CodedError('ERR_TEMPLATE', `Invalid renderer '${spec.name}': ${messageOf(error)}`, {
       cause: error,

@@ -7,7 +7,7 @@ import { readKeyringFile } from '../../agent/config/files/keyring-file.ts';
 import { FRAGMENT_NAME } from '../../agent/config/saved-join.ts';
 import { fixable } from '../../base/message.ts';
 import { hostAddresses } from '../../runtime/network/interfaces.ts';
-import { decodeText } from '../../system/files/decode-text.ts';
+import { EncodingError, textOfDataFile } from '../../system/files/utf8.ts';
 import type { SetupRequest } from '../request.ts';
 import type { AgentState, Host } from './host.ts';
 import { savedPeers } from './saved-state.ts';
@@ -54,8 +54,9 @@ export function gatherFacts(host: Host, agent: AgentState | undefined, mode: Set
 export function readFragment(path: string): Record<string, unknown> {
   if (!existsSync(path)) return {};
   try {
-    return { ...JSON.parse(decodeText(readFileSync(path))) };
-  } catch {
+    return { ...JSON.parse(textOfDataFile(readFileSync(path))) };
+  } catch (error) {
+    if (error instanceof EncodingError) throw new EncodingError(`${path}: ${error.message}`);
     throw fixable(
       `${path} is not plain JSON, and an update would lose its comments. Nothing was changed.`,
       'Give the file another name that ends in .json, and repeat this command.',

@@ -6,6 +6,7 @@ import { readTags } from '../../base/go-values.ts';
 import { fixable, warn } from '../../base/message.ts';
 import { holdsToken } from '../../base/token-text.ts';
 import { systemText } from '../../system/errors.ts';
+import { textOfFile } from '../../system/files/utf8.ts';
 import type { SetupContext, SetupFlags } from '../context.ts';
 import { configuredKeys, connectTo, type Host, readHost } from '../host/host.ts';
 import { type Setup, setUp } from '../set-up.ts';
@@ -153,17 +154,18 @@ async function tokenText(word: string, file: string, context: SetupContext): Pro
   const input = source === '-' ? context.stdin() : createReadStream(source);
   const isTyped = 'isTTY' in input && input.isTTY === true;
   if (isTyped) context.out.error('Paste the token, and press Enter:');
-  let text = '';
+  let text: string;
   try {
+    let bytes = Buffer.alloc(0);
     for await (const chunk of input) {
-      text += String(chunk);
-      if (isTyped || text.length > MAX_INPUT_BYTES) break;
+      bytes = Buffer.concat([bytes, Buffer.from(chunk)]);
+      if (isTyped || bytes.length > MAX_INPUT_BYTES) break;
     }
+    text = textOfFile(bytes);
   } catch (error) {
     throw failure(`Cannot read the token from ${source}: ${systemText(error)}`, error);
   }
   if (text.trim() === '')
     throw failure(`There is no join token in ${source === '-' ? 'standard input' : source}.`);
-  // A token is ASCII, so removing the zero bytes decodes a file that was saved as UTF-16.
-  return text.replaceAll('\0', '');
+  return text;
 }

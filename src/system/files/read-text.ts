@@ -1,7 +1,7 @@
 import { closeSync, constants, fstatSync, openSync, readSync } from 'node:fs';
 import { codeOf } from '../errors.ts';
 import { sleep } from '../timers.ts';
-import { decodeText, type Tolerate } from './decode-text.ts';
+import { textOfFile } from './utf8.ts';
 
 /** How long to wait for more data when the file is a pipe. */
 const PIPE_TIMEOUT_MS = 1_000;
@@ -9,29 +9,33 @@ const PIPE_POLL_MS = 20;
 
 const CHUNK_BYTES = 64 * 1024;
 
-/**
- * Reads a small file and decodes its text. The file may be a pipe, such as a shell's `<(command)`. If a pipe has no
- * writer, the function returns an empty string after one second. Throws the system's error, an `EncodingError`, or an
- * error that names the size limit.
- */
+/** Reads a file as `readBytes` does, and decodes it with `textOfFile`. */
 export function readText(path: string, maxBytes: number, timeoutMs = PIPE_TIMEOUT_MS): string {
+  return textOfFile(readBytes(path, maxBytes, timeoutMs));
+}
+
+/**
+ * Reads a small file. The file may be a pipe, such as a shell's `<(command)`. If a pipe has no
+ * writer, the function returns no bytes after one second. Throws the system's error, or an error that names the size limit.
+ */
+export function readBytes(path: string, maxBytes: number, timeoutMs = PIPE_TIMEOUT_MS): Buffer {
   const reading = read(path, maxBytes, timeoutMs);
   for (;;) {
     const step = reading.next();
-    if (step.done) return decodeText(step.value);
+    if (step.done) return step.value;
     Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, PIPE_POLL_MS);
   }
 }
 
 /**
- * Like `readText`, but does not block the event loop while waiting for the writer of a pipe. A running agent uses this
+ * Like `readBytes`, but does not block the event loop while waiting for the writer of a pipe. A running agent uses this
  * function.
  */
-export async function readTextAsync(path: string, maxBytes: number, tolerate?: Tolerate): Promise<string> {
+export async function readBytesAsync(path: string, maxBytes: number): Promise<Buffer> {
   const reading = read(path, maxBytes, PIPE_TIMEOUT_MS);
   for (;;) {
     const step = reading.next();
-    if (step.done) return decodeText(step.value, tolerate);
+    if (step.done) return step.value;
     await sleep(PIPE_POLL_MS);
   }
 }

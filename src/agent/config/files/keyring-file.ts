@@ -1,7 +1,7 @@
 import { decodeBase64, encodeBase64 } from '../../../base/base64.ts';
 import { CodedError, messageOf } from '../../../base/errors.ts';
-import { decodeText } from '../../../system/files/decode-text.ts';
 import { type FileState, readFile, replaceFile } from '../../../system/files/files.ts';
+import { textOfDataFile } from '../../../system/files/utf8.ts';
 import { sha256Hex } from '../../../wire/digest.ts';
 import { validateKey } from '../../../wire/keyring.ts';
 import { fileErrorText } from '../read/file.ts';
@@ -58,7 +58,7 @@ function parse(path: string): JsonNode {
   const { bytes, stats } = file;
   const problem = openToAll(path, stats);
   if (problem !== undefined) throw failure(`Keyring file ${problem}`);
-  return attempt(`Failed to decode keyring file: ${path}`, () => parseWholeJson(decodeText(bytes)));
+  return attempt(`Failed to decode keyring file: ${path}`, () => parseWholeJson(textOfDataFile(bytes)));
 }
 
 function texts(path: string, root: JsonNode): readonly string[] {

@@ -1,8 +1,8 @@
 import { type Stats, statSync } from 'node:fs';
 import type { KeyTable } from '../../../base/config-spec.ts';
 import { CodedError } from '../../../base/errors.ts';
-import { EncodingError } from '../../../system/files/decode-text.ts';
-import { readTextAsync } from '../../../system/files/read-text.ts';
+import { readBytesAsync } from '../../../system/files/read-text.ts';
+import { EncodingError, textOfDataFile } from '../../../system/files/utf8.ts';
 import { fileErrorText } from '../read/file.ts';
 import type { MergedConfig } from '../read/merge.ts';
 
@@ -17,10 +17,9 @@ const OPEN_TO_ALL = 0o006;
  * not checked.
  *
  * @param key the configuration key that names the file, for messages
- * @param notes if given, bytes that are not UTF-8 add a warning to this list instead of causing an error
  * @throws CodedError `ERR_SECRET_FILE`; the message never includes the content
  */
-export async function readSecretFile(key: string, path: string, notes?: string[]): Promise<string> {
+export async function readSecretFile(key: string, path: string): Promise<string> {
   const fail = (why: string, cause?: unknown): CodedError =>
     new CodedError('ERR_SECRET_FILE', `Invalid ${key}: ${why}`, { cause });
   let text: string;
@@ -29,9 +28,7 @@ export async function readSecretFile(key: string, path: string, notes?: string[]
     if (stats.size > MAX_SECRET_BYTES) throw fail(`${path} is larger than ${MAX_SECRET_BYTES} bytes`);
     const error = stats.isFile() ? openToAll(path, stats) : undefined;
     if (error !== undefined) throw fail(error);
-    const tolerate =
-      notes && ((problem: EncodingError) => notes.push(`Warning: ${fileErrorText(path, problem)}`));
-    text = (await readTextAsync(path, MAX_SECRET_BYTES, tolerate)).trim();
+    text = textOfDataFile(await readBytesAsync(path, MAX_SECRET_BYTES)).trim();
   } catch (error) {
     if (error instanceof CodedError && !(error instanceof EncodingError)) throw error;
     throw fail(fileErrorText(path, error), error);

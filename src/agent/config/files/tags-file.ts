@@ -1,7 +1,7 @@
 import { CodedError, messageOf } from '../../../base/errors.ts';
 import { compareText } from '../../../base/text.ts';
-import { decodeText } from '../../../system/files/decode-text.ts';
 import { readFile, replaceFile } from '../../../system/files/files.ts';
+import { textOfDataFile } from '../../../system/files/utf8.ts';
 import { fileErrorText } from '../read/file.ts';
 import { type JsonNode, parseWholeJson } from '../read/json.ts';
 
@@ -10,27 +10,19 @@ import { type JsonNode, parseWholeJson } from '../read/json.ts';
  *
  * @throws CodedError `ERR_TAGS_FILE` with Serf's text
  */
-export function readTagsFile(
-  path: string,
-  warn: (text: string) => void = () => undefined,
-): ReadonlyMap<string, string> | undefined {
+export function readTagsFile(path: string): ReadonlyMap<string, string> | undefined {
   let text: string;
-  let problem: string | undefined;
   try {
     const found = readFile(path);
     if (found === undefined) return undefined;
-    text = decodeText(found.bytes, (error) => {
-      problem = fileErrorText(path, error);
-    });
+    text = textOfDataFile(found.bytes);
   } catch (error) {
     throw failure('read', fileErrorText(path, error), error);
   }
   try {
-    const tags = tagsOf(parseWholeJson(text));
-    if (problem !== undefined) warn(problem);
-    return tags;
+    return tagsOf(parseWholeJson(text));
   } catch (error) {
-    throw failure('decode', problem ?? messageOf(error), error);
+    throw failure('decode', messageOf(error), error);
   }
 }
 

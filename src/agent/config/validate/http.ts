@@ -20,13 +20,12 @@ type AddressKey = keyof typeof USUAL_PORTS;
  */
 export async function httpConfig(
   values: ConfigValues,
-  notes: string[],
   key: AddressKey = 'http_addr',
 ): Promise<HttpConfig | undefined> {
   const { [key]: address, http_hosts: hosts, http_token_file: file } = values;
   if (address === '' || address === NO_PORT) return undefined;
   const { host, port } = hostAndPort(key, address);
-  const token = file === '' ? '' : await readSecretFile('http_token_file', file, notes);
+  const token = file === '' ? '' : await readSecretFile('http_token_file', file);
   if (token !== '' || isLoopback(host)) return { host, port, hosts, token };
   throw new CodedError(
     'ERR_HTTP',

@@ -15,7 +15,7 @@ import {
   type TargetState,
   targetState,
 } from '../../../recipes/remove.ts';
-import { decodeText } from '../../../system/files/decode-text.ts';
+import { textOfFile } from '../../../system/files/utf8.ts';
 import { type NextStep, nextStep } from '../../../system/programs/local-agents.ts';
 import { hasServiceUnit } from '../../../system/systemd/installed-unit.ts';
 import { systemctl } from '../../../system/systemd/systemctl.ts';
@@ -247,7 +247,7 @@ function specOf(directory: string, name: string): RendererSpec | undefined {
   const path = join(directory, `${name}.json`);
   if (!existsSync(path)) return undefined;
   try {
-    return LOADER.renderer(JSON.parse(decodeText(readFileSync(path))) as JsonObject, name);
+    return LOADER.renderer(JSON.parse(textOfFile(readFileSync(path))) as JsonObject, name);
   } catch {
     // There is no managed block to find. Either the recipe is a handler, or a manual edit has made the recipe's
     // configuration invalid.

@@ -14,7 +14,7 @@ import {
   testOutdated,
   testRecipe,
 } from '../../../recipes/test-recipe.ts';
-import { decodeText } from '../../../system/files/decode-text.ts';
+import { textOfDataFile } from '../../../system/files/utf8.ts';
 import { type CommandContext, defineCommand, EXIT, usageError } from '../../command.ts';
 import { recipeDirectory } from '../../entry.ts';
 import { outputFormat } from '../../flags.ts';
@@ -136,7 +136,7 @@ async function testCopy(
 
 function readCopy<T>(path: string, parse: (text: string) => T): T {
   try {
-    return parse(decodeText(readFileSync(path)));
+    return parse(textOfDataFile(readFileSync(path)));
   } catch (error) {
     const again = "run 'recipe add' to restore the file";
     throw new CodedError('ERR_RECIPE', `${path}: ${messageOf(error)}; ${again}`, { cause: error });

@@ -1,10 +1,10 @@
 import { MAX_SETTINGS_BYTES } from '../../../api/settings.ts';
 import { messageOf } from '../../../base/errors.ts';
-import { decodeText } from '../../../system/files/decode-text.ts';
+import { textOfDataFile } from '../../../system/files/utf8.ts';
 import { type CommandContext, failure } from '../../command.ts';
 
-/** UTF-16 with CR LF takes up to four bytes for one byte of the value. The agent checks the exact limit. */
-const MAX_INPUT_BYTES = 4 * MAX_SETTINGS_BYTES;
+/** CR LF takes two bytes for one byte of the value. The agent checks the exact limit. */
+const MAX_INPUT_BYTES = 2 * MAX_SETTINGS_BYTES;
 
 /**
  * Reads a value from standard input. Drops the final line break, which `echo` and editors add and `setting get` prints
@@ -22,7 +22,7 @@ export async function readValue(context: CommandContext): Promise<string> {
         throw new Error(`it exceeds the limit of ${MAX_SETTINGS_BYTES >> 10} KiB for all settings`);
       parts.push(chunk);
     }
-    const value = decodeText(Buffer.concat(parts)).replace(/\n$/, '');
+    const value = textOfDataFile(Buffer.concat(parts)).replace(/\n$/, '');
     if (value !== '') return value;
     throw new Error("it is empty; write '' for an empty value, or -- before a value that is a dash");
   } catch (error) {

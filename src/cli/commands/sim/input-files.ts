@@ -6,7 +6,8 @@ import { flagsForPaths } from '../../../agent/config/read/flags.ts';
 import { parseWholeJson } from '../../../agent/config/read/json.ts';
 import { protocolOptions, readStartState } from '../../../agent/start/node.ts';
 import { messageOf } from '../../../base/errors.ts';
-import { readText } from '../../../system/files/read-text.ts';
+import { readBytes } from '../../../system/files/read-text.ts';
+import { textOfDataFile } from '../../../system/files/utf8.ts';
 import type { Environment } from '../../../system/programs/run-program.ts';
 import { failure } from '../../command.ts';
 
@@ -17,7 +18,7 @@ const MAX_FILE_BYTES = 1 << 20;
 export function readJsonFile(path: string): unknown {
   let text: string;
   try {
-    text = readText(path, MAX_FILE_BYTES);
+    text = textOfDataFile(readBytes(path, MAX_FILE_BYTES));
   } catch (error) {
     const why = messageOf(error).startsWith('EISDIR')
       ? 'it is a directory; name a JSON file'

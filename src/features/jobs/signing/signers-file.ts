@@ -1,9 +1,9 @@
-import { asBuffer } from '../../../base/bytes.ts';
 import { CodedError, messageOf } from '../../../base/errors.ts';
+import { soundText } from '../../../base/text.ts';
 import { systemText } from '../../../system/errors.ts';
-import { decodeKeepingLineEnds } from '../../../system/files/decode-text.ts';
 import { readFile } from '../../../system/files/files.ts';
 import { writableByOthers } from '../../../system/files/safe-path.ts';
+import { verbatimText } from '../../../system/files/utf8.ts';
 import { type AllowedSigners, parseAllowedSigners } from './allowed-signers.ts';
 
 const MAX_SIGNERS_FILE_BYTES = 1 << 20;
@@ -19,22 +19,12 @@ export function readSignersFile(path: string): AllowedSigners {
     if (file === undefined) throw new Error('the file does not exist');
     const writer = writableByOthers(path);
     if (writer !== undefined) throw new Error(`${writer.who} can change '${writer.path}'; ${writer.remedy}`);
-    return parseAllowedSigners(textOf(file.bytes));
+    // OpenSSH reads bytes, so a name or a comment in a legacy encoding does not invalidate the file.
+    return parseAllowedSigners(soundText(verbatimText(file.bytes)));
   } catch (error) {
     const reason = error instanceof CodedError ? messageOf(error) : systemText(error);
     throw new CodedError('ERR_SIGNERS_FILE', `cannot use the signers file '${path}': ${reason}`, {
       cause: error,
     });
-  }
-}
-
-/** OpenSSH reads bytes, so a name or a comment in a legacy encoding does not invalidate the file. */
-function textOf(bytes: Uint8Array): string {
-  try {
-    return decodeKeepingLineEnds(bytes);
-  } catch {
-    return asBuffer(bytes)
-      .toString('utf8')
-      .replace(/^\ufeff+/gm, '');
   }
 }

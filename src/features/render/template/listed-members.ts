@@ -5,7 +5,8 @@ import { ipBytes } from '../../../base/address.ts';
 import { CodedError, messageOf } from '../../../base/errors.ts';
 import { MEMBER_STATUSES, type MemberInfo } from '../../../events/event.ts';
 import { NO_VERSIONS } from '../../../feature-api/saved-entries.ts';
-import { readText } from '../../../system/files/read-text.ts';
+import { readBytes } from '../../../system/files/read-text.ts';
+import { textOfDataFile } from '../../../system/files/utf8.ts';
 import type { InstanceSource } from '../../../view-policy/view.ts';
 import { listedInstances } from './listed-instances.ts';
 
@@ -51,7 +52,7 @@ function readList<T>(path: string, parse: (value: unknown, wrong: (why: string) 
     new CodedError('ERR_MEMBERS_FILE', `${path}: ${why}`, { cause });
   let value: unknown;
   try {
-    value = JSON.parse(readText(path, MAX_MEMBERS_BYTES));
+    value = JSON.parse(textOfDataFile(readBytes(path, MAX_MEMBERS_BYTES)));
   } catch (error) {
     throw wrong(messageOf(error), error);
   }

@@ -9,5 +9,5 @@ it('listens on 127.0.0.1 if rpc_addr is localhost', () => {
 
 it.each(['http_addr', 'consul_addr'] as const)('listens on 127.0.0.1 if %s is localhost', async (key) => {
   const values = { [key]: 'localhost:8000', http_token_file: '' } as ConfigValues;
-  expect(await httpConfig(values, [], key)).toMatchObject({ host: '127.0.0.1', port: 8000 });
+  expect(await httpConfig(values, key)).toMatchObject({ host: '127.0.0.1', port: 8000 });
 });

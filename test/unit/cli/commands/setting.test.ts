@@ -78,7 +78,7 @@ describe('setting', () => {
   it.each<[string, string | Buffer, string]>([
     ['set ca -', 'one\ntwo\n', 'one\ntwo'],
     ['set ca - -json', '\ufeffone\r\n\r\n', 'one\n'],
-    ['set ca - --', Buffer.from('\ufeffZoë', 'utf16le'), 'Zoë'],
+    ['set ca - --', 'Zoë', 'Zoë'],
     ['set ca -- -', 'unread', '-'],
     ['set -- ca -', 'unread', '-'],
   ])('reads standard input for a dash unless it follows --: %s', async (line, input, value) => {
@@ -89,6 +89,7 @@ describe('setting', () => {
   it.each([
     ['is empty', ''],
     ['not valid UTF-8', Buffer.from('Zoë!', 'latin1')],
+    ['UTF-16', Buffer.from('\ufeffZoë', 'utf16le')],
     ['exceeds the limit', 'x'.repeat(1 << 20)],
   ])('changes nothing and reports "%s" for unusable input', async (problem, input) => {
     const stderr = expect.stringContaining(problem);

@@ -190,3 +190,12 @@ describe('an SRV lookup with a search list', () => {
     expect(queried).toEqual(expected);
   });
 });
+
+it('uses the valid addresses of a seed list in Latin-1, and names the line of an invalid one', async () => {
+  const path = join(folder, 'latin1');
+  writeFileSync(path, '# Zürich\n10.0.0.1 # Genève\nzürich\n10.0.0.2\n', 'latin1');
+  expect(await expandSources([`file:${path}`], options)).toEqual({
+    addresses: ['10.0.0.1', '10.0.0.2'],
+    problems: [expect.stringContaining(`${path}: line 3 is not valid UTF-8`)],
+  });
+});

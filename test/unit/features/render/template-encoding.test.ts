@@ -27,16 +27,19 @@ function render(template: Buffer, members: Buffer) {
   ]);
 }
 
-it.each(['utf8', 'utf16le'] as const)(
-  'renders a template and members in %s with a byte order mark',
-  async (encoding) => {
-    const saved = (text: string) => Buffer.from(`\ufeff${text}`, encoding);
-    expect(await render(saved(TEMPLATE), saved(MEMBERS))).toMatchObject({
-      code: 2,
-      stdout: expect.stringContaining('\n+10.0.0.1 web1 # Zürich\n'),
-    });
-  },
-);
+it('renders a template and members with a byte order mark', async () => {
+  expect(await render(Buffer.from(`\ufeff${TEMPLATE}`), Buffer.from(`\ufeff${MEMBERS}`))).toMatchObject({
+    code: 2,
+    stdout: expect.stringContaining('\n+10.0.0.1 web1 # Zürich\n'),
+  });
+});
+
+it('refuses a template in UTF-16', async () => {
+  expect(await render(Buffer.from(`\ufeff${TEMPLATE}`, 'utf16le'), Buffer.from(MEMBERS))).toMatchObject({
+    code: 1,
+    stderr: expect.stringContaining('t.liquid: the content is UTF-16'),
+  });
+});
 
 it('renders a template in Latin-1', async () => {
   expect(await render(Buffer.from(TEMPLATE, 'latin1'), Buffer.from(MEMBERS))).toMatchObject({

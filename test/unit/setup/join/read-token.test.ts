@@ -8,8 +8,16 @@ import { folderOfTest } from '../../../support/folder.ts';
 
 const CLUSTER = { key: new Uint8Array(32), label: 'prod', addresses: [{ ip: '10.0.0.1', port: 7946 }] };
 
-it.each(['utf8', 'utf16le'] as const)('reads a token file that Windows saved as %s', async (encoding) => {
+function readSavedAs(encoding: BufferEncoding) {
   const path = join(folderOfTest(), 'token');
   writeFileSync(path, `\ufeff${encodeToken(CLUSTER)}\r\n`, encoding);
-  expect(encodeToken(await readToken('', path, {} as CommandContext))).toBe(encodeToken(CLUSTER));
+  return readToken('', path, {} as CommandContext);
+}
+
+it('reads a token file with a byte order mark and CRLF', async () => {
+  expect(encodeToken(await readSavedAs('utf8'))).toBe(encodeToken(CLUSTER));
+});
+
+it('says how to save a token file that is UTF-16', async () => {
+  await expect(readSavedAs('utf16le')).rejects.toThrow('save the file as UTF-8');
 });

@@ -93,7 +93,10 @@ handlers:
     ],
     ['\tbind: x', '1:1 tabs are not allowed as indentation'],
     ['bind: a\nbind: b', "2:1 'bind' is a duplicate key; remove one of the entries"],
-    ['rpc_auth: !vault abc', '1:11 unresolved tag: ***'],
+    [
+      'rpc_auth: !vault abc',
+      '1:11 unknown YAML tag; if the ! belongs to the value, put the whole value in quotes',
+    ],
     ['bind: a\n---\nbind: b', '2:1 a configuration must be a single YAML document'],
     ['events: [*]', '1:10 a bare * starts an alias; write "*" in quotes'],
     ['bind: *b', '1:7 the anchor &b is not defined before this alias'],
@@ -184,5 +187,59 @@ describe('an excerpt of YAML', () => {
       );
     }
     expect(shown('c.yaml')).toContain('6 | here: @');
+  });
+});
+
+describe('a command in YAML', () => {
+  /** A check whose `run` has these lines. */
+  const check = (lines: string): string => `checks:\n  a:\n    run: ${lines.replaceAll('\n', '\n      ')}\n`;
+
+  it.each(['! test -e /a', '! "/bin/a"', '!test -e /a'])('is refused if it would lose the ! of %j', (run) => {
+    expect(faults(check(run))).toEqual([expect.stringMatching(/^3:10 .*put the whole value in quotes/)]);
+  });
+
+  it.each([
+    'cd /srv/app\n./deploy.sh',
+    '\ncd /srv/app\n./deploy.sh',
+    '>-\ncd /srv/app\n./deploy.sh',
+    'git pull && cd "/srv/my app"\n./deploy.sh',
+    'set -e\ncd /srv/app\n./deploy.sh',
+    'cd -P $(dirname $(pwd)) 2>/dev/null\n./deploy.sh',
+    'if true; then cd /srv/app\n./deploy.sh; fi',
+  ])('is refused if the lines of %j give cd a second argument', (run) => {
+    expect(faults(check(run))).toEqual([expect.stringContaining('start the value with |')]);
+  });
+
+  it('is also checked in a list', () => {
+    for (const text of [
+      'event_handlers:\n  - user:deploy=cd /srv/app\n    ./deploy.sh',
+      'checks:\n  a:\n    command:\n      - sh\n      - -c\n      - cd /srv/app\n        ./deploy.sh',
+    ])
+      expect(faults(text)).toEqual([expect.stringContaining('start the value with |')]);
+  });
+
+  it.each([
+    '"! test -e /a"',
+    'test ! -e /a',
+    '|\ncd /srv/app\n./deploy.sh',
+    'cd /srv/app\n\n./deploy.sh',
+    'cd /srv/app &&\n./deploy.sh',
+    'cd /srv/app\n&& ./deploy.sh',
+    'cd /srv/app;\n./deploy.sh',
+    'true && cd\n/srv/app && ./deploy.sh',
+    'cd --\n/srv/app && ./deploy.sh',
+    'cd "/srv/my\napp" && ./deploy.sh',
+    'cd $(dirname\n/srv/app/x) && ./deploy.sh',
+    'cd /srv/app\n2>/dev/null || exit 1',
+    'cd /srv/app >\n/dev/null && ./deploy.sh',
+    'echo cd /srv/app\nfailed',
+    'logger "a; cd /srv/app\nfailed"',
+    'curl -fsS\nhttp://localhost/health',
+  ])('stays valid as %j', (run) => {
+    expect(faults(check(run))).toEqual([]);
+  });
+
+  it('is not confused with a wrapped tag', () => {
+    expect(faults('tags:\n  note: cd player\n    repairs')).toEqual([]);
   });
 });

@@ -11,7 +11,7 @@ const DEFAULTS = Object.fromEntries(
 ) as unknown as ConfigValues;
 
 const settings = (http_addr: string, http_token_file = '') =>
-  httpConfig({ ...DEFAULTS, http_addr, http_token_file }, []);
+  httpConfig({ ...DEFAULTS, http_addr, http_token_file });
 
 function tokenFile(mode: number): string {
   const path = join(folder, `token-${mode.toString(8)}`);

@@ -159,7 +159,7 @@ describe('signed requests', needs({ program: 'ssh-keygen' }), () => {
       );
       const text = `\ufeffalice ${alice.publicKey}\r\n# Zoë\r\n`;
       expect(await verify(signature, REQUEST, text)).toEqual(ALICE);
-      expect(await verify(signature, REQUEST, Buffer.from(text, 'utf16le'))).toEqual(ALICE);
+      expect(await verify(signature, REQUEST, Buffer.from(text.slice(1), 'latin1'))).toEqual(ALICE);
     });
 
     it('refuses a key as soon as the key has been removed', async () => {
@@ -200,7 +200,7 @@ describe('signed requests', needs({ program: 'ssh-keygen' }), () => {
       ['CR LF', (text) => text.replaceAll('\n', '\r\n')],
       ['CR', (text) => text.replaceAll('\n', '\r')],
       ['a byte order mark', (text) => `\ufeff${text}`],
-      ['UTF-16', (text) => Buffer.from(`\ufeff${text}`, 'utf16le')],
+      ['a Latin-1 comment', (text) => Buffer.from(`# Zoë\n${text}`, 'latin1')],
       ['indentation', (text) => `\n${text.replace(/^/gm, '  ')}`],
       ['spaces for line breaks', (text) => text.replaceAll('\n', ' ')],
       ['escaped line breaks', (text) => JSON.stringify(text)],
@@ -210,6 +210,12 @@ describe('signed requests', needs({ program: 'ssh-keygen' }), () => {
       expect(await verify(await signRequest(REQUEST, { key, env: SSH_ENV }))).toEqual(ALICE);
       chmodSync(key, 0o644);
       await expect(signRequest(REQUEST, { key, env: SSH_ENV })).rejects.toThrow(`'${key}' are too open`);
+    });
+
+    it('says how to save a key that is UTF-16', async () => {
+      const key = join(folderOfTest(), 'key');
+      writeFileSync(key, readFileSync(alice.path, 'utf8'), { encoding: 'utf16le', mode: 0o600 });
+      await expect(signRequest(REQUEST, { key, env: SSH_ENV })).rejects.toThrow('save the file as UTF-8');
     });
 
     it('reports that a truncated key is damaged', async () => {
