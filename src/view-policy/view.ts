@@ -124,7 +124,7 @@ function statusOf(text: string): MemberStatus {
 }
 
 /** Compiles an expression that must match a whole string. Matching takes linear time, even on hostile input. */
-function matching(field: string, text: string): (value: string) => boolean {
+export function matching(field: string, text: string): (value: string) => boolean {
   const wrong = (why: string): CodedError => new CodedError('ERR_CONFIG_RANGE', `'${field}' is ${why}`);
   if (text.length > MAX_EXPRESSION_LENGTH) throw wrong(`longer than ${MAX_EXPRESSION_LENGTH} characters`);
   try {

@@ -27,19 +27,48 @@ const PREFIX = new RegExp(`^(?:${PREFIX_WORD})$`);
 
 const SHELL_OPTION = /^-[a-z]*c$/;
 
+/** An option of systemd-run or systemctl, such as --on-calendar=03:00. */
+const TIMER_OPTION = /^--(?:on-active|on-calendar|when)\b/;
+/** A later time for shutdown, such as +5 or 03:00. */
+const SHUTDOWN_TIME = /^(?:\+0*[1-9]\d*|\d+:\d+)$/;
+
+type Command = Pick<JobSpec, 'command' | 'reboot'>;
+
 /** True if the job's command line reboots this host without the key `reboot`. Script files are not read. */
-export function hasUndeclaredReboot({ command = [], reboot }: Pick<JobSpec, 'command' | 'reboot'>): boolean {
-  return !reboot && reboots(command);
+export function hasUndeclaredReboot(job: Command): boolean {
+  return undeclaredReboots(job).length > 0;
 }
 
-function reboots(words: readonly string[]): boolean {
-  for (const [index, word] of words.entries()) {
-    if (SHELL_OPTION.test(word)) return commandsOf(words[index + 1] ?? '').some(reboots);
-    const program = word.slice(word.lastIndexOf('/') + 1);
-    if (!PREFIX.test(word) && !PREFIX.test(program)) return isReboot(program, words.slice(index + 1));
-  }
-  return false;
+/** Like `hasUndeclaredReboot`, but false if the command only schedules the reboot, as `shutdown -r +60` does. */
+export function rebootsAtOnce(job: Command): boolean {
+  return undeclaredReboots(job).some((words) => !isScheduled(words));
 }
+
+function undeclaredReboots({ command = [], reboot }: Command): (readonly string[])[] {
+  return reboot ? [] : rebootsIn(command);
+}
+
+/** Returns the words of each command that reboots, with its wrappers. */
+function rebootsIn(words: readonly string[]): (readonly string[])[] {
+  for (const [index, word] of words.entries()) {
+    if (SHELL_OPTION.test(word)) {
+      const inner = commandsOf(words[index + 1] ?? '').flatMap(rebootsIn);
+      return inner.map((command) => [...words.slice(0, index), ...command]);
+    }
+    const program = programOf(word);
+    if (!PREFIX.test(word) && !PREFIX.test(program))
+      return isReboot(program, words.slice(index + 1)) ? [words] : [];
+  }
+  return [];
+}
+
+function isScheduled(words: readonly string[]): boolean {
+  if (words.some((word) => TIMER_OPTION.test(word))) return true;
+  const isShutdown = words.some((word) => programOf(word) === 'shutdown');
+  return isShutdown && words.some((word) => SHUTDOWN_TIME.test(word));
+}
+
+const programOf = (word: string): string => word.slice(word.lastIndexOf('/') + 1);
 
 function isReboot(program: string, args: readonly string[]): boolean {
   const verb = args.find((word) => !word.startsWith('-'));

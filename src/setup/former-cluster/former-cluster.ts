@@ -12,6 +12,7 @@ import { printable } from '../../base/terminal-escape.ts';
 import { shellWord } from '../../base/text.ts';
 import { tryOr } from '../../base/try-or.ts';
 import { DUTIES_FILE } from '../../features/duties/state.ts';
+import { CATCH_UP_FILE } from '../../features/jobs/catch-up/file.ts';
 import { SETTINGS_FILE } from '../../features/settings/store.ts';
 import { explained } from '../../servers/rpc/client/advice.ts';
 import { systemText } from '../../system/errors.ts';
@@ -127,7 +128,7 @@ export async function stopAgent(host: Host): Promise<void> {
 }
 
 function clusterFiles(host: Host): string[] {
-  const state = [SETTINGS_FILE, DUTIES_FILE, ...setAsidePeerFiles(host), PEERS_FILE].flatMap(
+  const state = [SETTINGS_FILE, CATCH_UP_FILE, DUTIES_FILE, ...setAsidePeerFiles(host), PEERS_FILE].flatMap(
     (file) => statePath(host, file) ?? [],
   );
   const snapshot = resolve(host.launch.workingDirectory, host.config.snapshotPath);
@@ -135,8 +136,8 @@ function clusterFiles(host: Host): string[] {
 }
 
 /**
- * Deletes the peers and the settings of a stopped agent, and the members that its duties count. Its handlers keep their
- * record, and so remove the old members.
+ * Deletes the peers and the settings of a stopped agent, its last deploy, and the members that its duties count.
+ * Its handlers keep their record, and so remove the old members.
  */
 export async function forgetCluster(host: Host, context: SetupContext): Promise<void> {
   const { out } = context;

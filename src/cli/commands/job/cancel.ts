@@ -7,7 +7,7 @@ import { runIdOf } from './arguments.ts';
 import { REPORT_FLAGS } from './follow.ts';
 import { jobCommand, nextSteps } from './next-steps.ts';
 import { printJson } from './report.ts';
-import { groupLines, omittedLines, verdictText } from './text.ts';
+import { coverageLines, groupLines, verdictText } from './text.ts';
 
 export const command = defineCommand({
   command: 'job cancel <id>',
@@ -54,7 +54,7 @@ export const command = defineCommand({
           [
             verdictText(status, paint),
             ...groupLines(status.targets, status, paint),
-            ...omittedLines(status, paint),
+            ...coverageLines(status, paint),
           ].join('\n'),
         );
         if (steps !== '') out.line(`\n${steps}`);

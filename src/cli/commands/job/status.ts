@@ -8,7 +8,7 @@ import { runIdOf } from './arguments.ts';
 import { detachSignal, follow, REPORT_FLAGS, readStatus } from './follow.ts';
 import { nextSteps } from './next-steps.ts';
 import { exitCodeOf, printJson } from './report.ts';
-import { omittedLines, planText, targetTable, verdictText } from './text.ts';
+import { coverageLines, planText, targetTable, verdictText } from './text.ts';
 
 export const command = defineCommand({
   command: 'job status <id>',
@@ -47,7 +47,7 @@ function statusText(status: RunStatus, paint: Palette): string {
   const { plan, by, coordinator, startedAt, notes } = status;
   return [
     verdictText(status, paint),
-    ...omittedLines(status, paint),
+    ...coverageLines(status, paint),
     `Job: ${planText(plan)}`,
     printable(`Started at ${clock(startedAt, new Date())} by ${by}; coordinated by ${coordinator}`),
     ...notes.map((note) => paint.yellow(printable(note))),

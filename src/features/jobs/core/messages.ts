@@ -227,6 +227,8 @@ export const JOB_MESSAGES = {
       stored: s.texts,
       /** The runs that may still be active. */
       open: s.list(s.object({ id: s.text, coordinator: s.text })),
+      /** The highest order of the stored runs. Absent unless one of them has `catchUp`. */
+      order: s.optional(s.count),
     }),
   },
   /** Ends the target's drain if the job has not started yet. With `kill`, also terminates a running job. */

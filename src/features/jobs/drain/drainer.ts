@@ -42,6 +42,8 @@ const NO_WANTED_CHECKS =
   'the job waits for none of the checks of the host, so its services were not verified';
 const KEPT_BY_OPERATOR =
   'the host stays in maintenance mode, because an operator has started the maintenance';
+const KEPT_FOR_CATCH_UP =
+  'the host stays in maintenance mode until it has completed the runs that it has missed';
 
 export interface DrainerParts {
   readonly clock: Clock;
@@ -136,9 +138,11 @@ export class Drainer implements DrainService {
     );
   }
 
-  async leave(): Promise<void> {
+  async leave(nextReason?: string): Promise<void> {
     const { clock, maintenance } = this.#parts;
-    await awaitSave(clock, maintenance.endForJob());
+    // An operator who has ended the maintenance during the run wants the host in service.
+    const continues = nextReason !== undefined && maintenance.isKeptByJob;
+    await awaitSave(clock, continues ? maintenance.beginForJob(nextReason) : maintenance.endForJob());
   }
 
   async awaitDrained(peers: DrainPeers, options: DrainOptions): Promise<readonly string[]> {
@@ -176,8 +180,8 @@ export class Drainer implements DrainService {
   }
 
   async awaitReturned(peers: DrainPeers, options: WaitOptions): Promise<string | undefined> {
-    // If an operator keeps this host in maintenance mode, the balancers have nothing to apply.
-    if (this.#parts.maintenanceTag() !== '') return KEPT_BY_OPERATOR;
+    // If this host stays in maintenance mode, the balancers have nothing to apply.
+    if (this.#parts.maintenanceTag() !== '') return this.isDrained ? KEPT_FOR_CATCH_UP : KEPT_BY_OPERATOR;
     const { missing, warning } = await this.#confirm(peers, this.#parts.maintenanceTag, options);
     if (missing === undefined) return warning;
     throw new CodedError(

@@ -1,4 +1,5 @@
 import type { JobCandidate } from '../../../api/jobs.ts';
+import { CodedError } from '../../../base/errors.ts';
 import { listed } from '../../../base/format.ts';
 import type { Millis } from '../../../base/machine.ts';
 import { type Clock, within } from '../../../system/platform/clock.ts';
@@ -16,7 +17,7 @@ export interface InspectedTargets {
   readonly warnings: readonly string[];
 }
 
-/** Asks the targets how they have configured the job. */
+/** Asks the targets how they have configured the job. Throws `ERR_JOB_TARGETS` if they could all be rebooting at once. */
 export async function inspectTargets(
   { clock, send }: { readonly clock: Clock; readonly send: SendDrainRequest },
   job: string,
@@ -35,6 +36,12 @@ export async function inspectTargets(
   ended.abort();
   const unchecked = names.filter((name) => replies.get(name)?.lacksChecks).sort();
   const rebooting = names.filter((name) => replies.get(name)?.hasUndeclaredReboot).sort();
+  // Release 1.1.0 does not say whether the reboot is scheduled.
+  const immediate = rebooting.filter((name) => replies.get(name)?.rebootsAtOnce !== false);
+  if (immediate.length > 0 && names.length > 1) {
+    const text = `Nothing was started, because on ${listed(immediate)}, ${UNDECLARED_REBOOT}, or select one host with -node`;
+    throw new CodedError('ERR_JOB_TARGETS', text);
+  }
   const warnings = [
     unchecked.length > 0 &&
       `The job has no check to wait for on ${listed(unchecked)}, so the run continues even if a service there is broken or still starting. Define a health check on each target.`,

@@ -38,7 +38,7 @@ export interface DrainService {
   survey(signal: AbortSignal, inherited?: DrainPeers): Promise<DrainSurvey>;
   /** Asks each member which of its services have a check that the job does not list. Omits members that do not answer. */
   unlistedServices(members: readonly string[], job: string): Promise<ReadonlyMap<string, readonly string[]>>;
-  /** Returns the plan's warnings and refusals for the targets that answer promptly. */
+  /** Returns the plan's warnings and refusals for the targets that answer promptly. Rejects with `ERR_JOB_TARGETS`. */
   inspectTargets(job: string, targets: readonly JobCandidate[]): Promise<InspectedTargets>;
   /** Returns the state of this host that the later steps need. Call it before `enter`, with the names from `-service`. */
   baseline(services: readonly string[]): Baseline;
@@ -47,8 +47,11 @@ export interface DrainService {
    * is idempotent, and does not change maintenance that an operator has started.
    */
   enter(runId: string, job: string): Promise<void>;
-  /** Ends maintenance that a job has started. Maintenance that an operator has started continues. A failed write is retried. */
-  leave(): Promise<void>;
+  /**
+   * Ends maintenance that a job has started. Maintenance that an operator has started continues. A failed write is retried.
+   * @param nextReason if given, the maintenance continues with this reason
+   */
+  leave(nextReason?: string): Promise<void>;
   /** True while a job keeps this host in maintenance mode. The value survives a restart of the agent. */
   readonly isDrained: boolean;
   /** True if this run is the last one that has drained this host, and the host is still drained. */

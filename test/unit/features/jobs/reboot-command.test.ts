@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { hasUndeclaredReboot } from '../../../../src/features/jobs/reboot-command.ts';
+import { hasUndeclaredReboot, rebootsAtOnce } from '../../../../src/features/jobs/reboot-command.ts';
 import { shellCommand } from '../../../../src/features/jobs/shell-line.ts';
 
 it.each([
@@ -16,4 +16,16 @@ it.each([
   const { command } = shellCommand(line, 'reboot');
   expect(hasUndeclaredReboot({ command, reboot: false })).toBe(expected);
   expect(hasUndeclaredReboot({ command, reboot: true })).toBe(false);
+});
+
+it.each([
+  ['apt-get -y upgrade && reboot', true],
+  ['sudo shutdown -r now', true],
+  ['shutdown -r +0', true],
+  ['shutdown -r +60', false],
+  ['shutdown -r 03:00', false],
+  ["systemd-run --on-calendar=03:00 sh -c 'systemctl reboot'", false],
+  ['uptime', false],
+])('decides whether %s reboots at once: %s', (line, expected) => {
+  expect(rebootsAtOnce({ command: shellCommand(line, 'reboot').command, reboot: false })).toBe(expected);
 });

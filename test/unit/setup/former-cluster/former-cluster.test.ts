@@ -23,7 +23,13 @@ function hostThatLeft(config: object = {}, fragment: object = {}): FakeHost {
   host.write('keyring', [KEY]);
   host.write('cluster.json', { keyring_file: host.path('keyring'), ...fragment });
   host.write('../state/peers.json', { peers: [], left: true });
-  for (const name of ['settings.json', 'duties.json', 'serf.snapshot', 'handler-members.jsonl'])
+  for (const name of [
+    'settings.json',
+    'catch-up.json',
+    'duties.json',
+    'serf.snapshot',
+    'handler-members.jsonl',
+  ])
     host.write(`../state/${name}`, '');
   return host;
 }

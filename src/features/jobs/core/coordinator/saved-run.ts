@@ -28,6 +28,13 @@ export function newRun(
   };
 }
 
+/** True if every target has succeeded. With `catch_up`, a target that went away before its turn repeats the run later. */
+export function isSuccess({ run, cancel }: SavedRun, states: readonly TargetState[]): boolean {
+  const excusesAbsent =
+    run.plan.catchUp?.coversAll === true && cancel === undefined && states.includes('succeeded');
+  return states.every((state) => state === 'succeeded' || (excusesAbsent && state === 'unreachable'));
+}
+
 export function endedRun(
   saved: SavedRun,
   state: RunState,

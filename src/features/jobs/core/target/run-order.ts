@@ -71,7 +71,9 @@ export function isNewestRun(later: readonly string[], { run, term }: JobMessage<
 /** Returns this member's answer to `job-survey`, without the runs that are still being started. */
 export function knownRuns(memory: RunMemory, job: string): JobReply<'job-survey'> {
   const runs = memory.stored.filter(({ run }) => run?.plan.request.job === job);
+  const orders = runs.flatMap(({ run }) => run?.plan.catchUp?.order ?? []);
   return {
+    ...(orders.length > 0 && { order: Math.max(...orders) }),
     latest: latestRuns(memory, job).map(({ id }) => id),
     stored: runs.map(({ id }) => id),
     open: runs

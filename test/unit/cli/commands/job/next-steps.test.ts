@@ -1,5 +1,7 @@
+import { execFileSync } from 'node:child_process';
 import { expect, it } from 'vitest';
-import { nextSteps } from '../../../../../src/cli/commands/job/next-steps.ts';
+import { jobCommand, nextSteps } from '../../../../../src/cli/commands/job/next-steps.ts';
+import { needs } from '../../../../support/machine.ts';
 
 it.each([
   ['a target was busy', [expect.stringContaining('job resume')]],
@@ -11,6 +13,12 @@ it.each([
   ];
   const status = { id: '1', state: 'failed', reason, targets, plan: { rollout: {} } };
   expect(nextSteps(status, 'reeve', { 'rpc-addr': '' })).toEqual(steps);
+});
+
+it('suggests commands whose words survive the shell', needs({ program: 'bash' }), () => {
+  const words = ["it's\ttwo\nlines \\n", '\u001b[2J1', '', '$(id) é', '\u202e'];
+  const script = `reeve() { printf '%s\\0' "$@"; }; ${jobCommand('reeve', { 'rpc-addr': '' }, 'run', ...words)}`;
+  expect(execFileSync('bash', ['-c', script], { encoding: 'utf8' }).split('\0').slice(2, -1)).toEqual(words);
 });
 
 it('offers to resume or cancel an interrupted run', () => {

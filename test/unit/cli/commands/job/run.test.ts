@@ -1,10 +1,8 @@
-import { execFileSync } from 'node:child_process';
 import { closeSync, openSync } from 'node:fs';
 import { PassThrough, Readable } from 'node:stream';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { CodedError } from '../../../../../src/base/errors.ts';
 import { sha256 } from '../../../../../src/cli/commands/job/outputs.ts';
-import { needs } from '../../../../support/machine.ts';
 import { until } from '../../../../support/until.ts';
 import { type FakeWorld, run } from '../../fake-context.ts';
 import { FakeAgent, ID, PLAN, statusOf } from './fake-agent.ts';
@@ -219,43 +217,24 @@ describe('the members that a run omits', () => {
     return agent;
   }
 
-  it('are not called stopped if this agent has only not seen them', async () => {
+  it('are not called stopped if they have failed', async () => {
     const agent = omitting('succeeded');
     agent.absent = [{ node: 'web3', stopped: false }];
-    expect((await job(['run', 'deploy'], agent)).stderr).toContain(
-      'web3 has not returned since this agent started',
-    );
+    expect((await job(['run', 'deploy'], agent)).stderr).toContain('web3 is down');
   });
 
-  it('are named in the summary, with a command that keeps the rules of the run', async () => {
-    const rules = '-service=api -batch=1 -max-failures=1 -min-healthy=2 -drain-timeout=5m -expires=2h';
-    const words = ['run', '-key=ops', '-tag=role=web', ...rules.split(' '), 'deploy', 'v 42', '-x'];
-    const { agent, code, stdout } = await job(words, omitting('succeeded'), {
-      stdin: Readable.from([Buffer.from('x')]),
-    });
+  it('are passed to the agent, and do not change the exit code', async () => {
+    const { agent, code } = await job(['run', 'deploy'], omitting('succeeded'));
     expect([code, agent.requests('job-start')[0]?.['omitted']]).toEqual([0, ['web3', 'web4']]);
-    expect(stdout).toContain(NAMED);
-    expect(stdout).toContain(
-      `with the same input:\n  reeve job run -key=ops -node=web3 -node=web4 ${rules} -stdin -- deploy 'v 42' -x\n`,
-    );
-  });
-
-  it('get a command whose arguments survive the shell', needs({ program: 'bash' }), async () => {
-    const args = ["it's\ttwo\nlines \\n", '\u001b[2J1', '', '$(id) é', '\u202e'];
-    const { stdout } = await job(['run', 'deploy', ...args], omitting('succeeded'));
-    const script = `reeve() { printf '%s\\0' "$@"; }; ${stdout.trimEnd().split('\n').at(-1)}`;
-    const words = execFileSync('bash', ['-c', script], { encoding: 'utf8' }).split('\0');
-    expect(words.slice(words.indexOf('deploy') + 1, -1)).toEqual(args);
   });
 
   it.each([
     ['failed', ['run', 'deploy']],
     ['succeeded', ['status', ID]],
     ['succeeded', ['status', '-follow', ID]],
-  ] as const)('are named without a command if the run has %s, by %j', async (state, words) => {
-    const { stdout, stderr } = await job(words, omitting(state));
+  ] as const)('are named if the run has %s, by %j', async (state, words) => {
+    const { stdout } = await job(words, omitting(state));
     expect(stdout).toContain(NAMED);
-    expect(stdout + stderr).not.toContain('-node=web3');
   });
 
   it('are in the JSON, and are counted beyond the stored names', async () => {
@@ -306,8 +285,15 @@ describe('following a run', () => {
     const { stdout } = await job(['run', '-key=ops', 'deploy', 'v42'], agent);
     expect(stdout).toContain(`reeve job resume -retry-failed ${ID} -key=ops\n`);
     expect(stdout).toContain(
-      'reeve job run -key=ops -node=web2 deploy PREVIOUS_ARGUMENTS   # omits 1 host on which the job succeeded; use -batch there\n',
+      'reeve job run -key=ops -node=web2 deploy PREVIOUS_ARGUMENTS   # omits 1 host on which the job succeeded\n',
     );
+  });
+
+  it('suggests a resume and force-leave if a target was absent', async () => {
+    const agent = new FakeAgent();
+    agent.replies = [statusOf('failed', [agent.ended('web1', ''), { node: 'web2', state: 'unreachable' }])];
+    const { code, stdout } = await job(['run', 'deploy'], agent);
+    expect([code, stdout]).toEqual([1, expect.stringMatching(/job resume .*\n.*reeve force-leave web2\n/)]);
   });
 
   it('suggests -overwrite if a failed target has refused the retry because of a later run', async () => {
