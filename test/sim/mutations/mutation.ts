@@ -15,7 +15,14 @@ export interface Mutation {
   /** The variant of the lease scenarios that must find the bug. Without it, the random gossip scenarios must find it. */
   readonly leaseVariant?: VariantName;
   /** Set if the scenarios of this feature must find the bug. */
-  readonly scenarios?: 'settings' | 'services' | 'local-state' | 'absence' | 'patching' | 'groups';
+  readonly scenarios?:
+    | 'settings'
+    | 'services'
+    | 'local-state'
+    | 'absence'
+    | 'patching'
+    | 'catch-up'
+    | 'groups';
   /** The invariant of the job simulation that must find the bug. The other invariants are not checked. */
   readonly jobInvariant?: Invariant;
 }

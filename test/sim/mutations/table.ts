@@ -1,4 +1,5 @@
 import { ABSENCE_MUTATIONS } from './absence.ts';
+import { CATCH_UP_MUTATIONS } from './catch-up.ts';
 import { JOB_MUTATIONS } from './jobs.ts';
 import { LEASE_MUTATIONS } from './leases.ts';
 import { LOCAL_STATE_MUTATIONS } from './local-state.ts';
@@ -20,4 +21,5 @@ export const MUTATIONS: readonly Mutation[] = [
   ...ABSENCE_MUTATIONS,
   ...JOB_MUTATIONS,
   ...PATCHING_MUTATIONS,
+  ...CATCH_UP_MUTATIONS,
 ];

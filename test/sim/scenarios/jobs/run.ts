@@ -1,4 +1,5 @@
 import { readArguments, wholeNumber } from '../../../../scripts/lib/arguments.ts';
+import { tryCatchUp } from '../../agents/jobs/catch-up/trial.ts';
 import { tryJobs } from '../../agents/jobs/trial.ts';
 import { MAX_FOOTPRINT_BYTES, measureCoordinator } from './footprint.ts';
 
@@ -7,12 +8,14 @@ import { MAX_FOOTPRINT_BYTES, measureCoordinator } from './footprint.ts';
 const USAGE = `npm run sim -- jobs --seeds 200  the number of seeds
                     --from 1     the first seed
                     --trace      print the faults, commands and state changes of each seed
+                    --catch-up   deploy with catch_up, on up to 40 hosts
                     --memory     instead, measure the coordinator's memory with 1,000 targets`;
 
 const { values } = readArguments(USAGE, {
   seeds: { type: 'string', default: '200' },
   from: { type: 'string', default: '1' },
   trace: { type: 'boolean', default: false },
+  'catch-up': { type: 'boolean', default: false },
   memory: { type: 'boolean', default: false },
 });
 const seeds = wholeNumber(USAGE, 'seeds', values.seeds, 0);
@@ -34,9 +37,10 @@ async function printFootprint(): Promise<void> {
 
 async function checkSeeds(): Promise<void> {
   const totals = new Map<string, number>();
+  const trial = values['catch-up'] ? tryCatchUp : tryJobs;
   let violations = 0;
   for (let seed = from; seed < from + seeds; seed += 1) {
-    const { violation, counts } = await tryJobs(seed, { trace: values.trace ? print : undefined });
+    const { violation, counts } = await trial(seed, { trace: values.trace ? print : undefined });
     for (const [name, count] of counts) totals.set(name, (totals.get(name) ?? 0) + count);
     if (violation === undefined) continue;
     violations += 1;

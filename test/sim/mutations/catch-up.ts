@@ -1,0 +1,36 @@
+import type { Mutation } from './mutation.ts';
+
+const CORE = 'src/features/jobs/core/catch-up';
+const scenarios = 'catch-up';
+
+/** Bugs in catching up, with at least one for each of its invariants. */
+export const CATCH_UP_MUTATIONS: readonly Mutation[] = [
+  {
+    scenarios,
+    name: 'catch-up: a host that has completed any run is up to date',
+    file: `${CORE}/follower.ts`,
+    from: 'run.order > (this.#completed.get(job)?.order ?? -1)',
+    to: '!this.#completed.has(job)',
+  },
+  {
+    scenarios,
+    name: 'catch-up: the wall clock alone orders the runs',
+    file: `${CORE}/current-run.ts`,
+    from: 'Math.max(next, order + 1)',
+    to: 'next',
+  },
+  {
+    scenarios,
+    name: 'catch-up: a host returns to service after the first of two jobs',
+    file: `${CORE}/follower.ts`,
+    from: '(succeeded !== undefined || this.#isBooting) &&',
+    to: 'succeeded === undefined && this.#isBooting &&',
+  },
+  {
+    scenarios,
+    name: 'catch-up: an attempt ignores the minimum of healthy instances',
+    file: 'src/features/jobs/catch-up/feature.ts',
+    from: '!this.#hasOtherHost(job) && { minHealthy: 1 }',
+    to: '{ minHealthy: 0 }',
+  },
+];
