@@ -13,7 +13,8 @@ const RATE = Number(process.env['RATE'] ?? 100);
 const print = (line: string): boolean => process.stdout.write(`${line}\n`);
 
 const webs = Array.from({ length: HOSTS }, (_, index) => `web${index + 1}`);
-const deploy = blocksUnder('docs/rolling-deploy.md', '## 2. Deploy', 'sh')[0].trim().split('\n').at(-1) ?? '';
+const [commands] = blocksUnder('docs/rolling-deploy.md', '## 2. Deploy', 'sh');
+const deploy = (commands.trim().split('\n').at(-1) ?? '').replace('job run', 'job run -batch=2');
 const RUNS = [
   { name: 'Working', command: deploy, release: 'v42', status: 0, updated: HOSTS },
   {

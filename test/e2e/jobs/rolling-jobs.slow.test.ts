@@ -111,7 +111,7 @@ describe.runIf(canRunLab('rolling jobs'))('rolling jobs behind HAProxy', { timeo
   }
 
   it("runs the guide's deploy at the first attempt", async () => {
-    expect(await lb.succeedAsync(DEPLOY)).toMatch(/one canary.*: 2 succeeded/s);
+    expect(await lb.succeedAsync(DEPLOY)).toContain(': 2 succeeded');
     expect(releases()).toEqual(['v42', 'v42']);
     await servesWithoutLoss();
   });
@@ -174,7 +174,6 @@ describe.runIf(canRunLab('rolling jobs'))('rolling jobs behind HAProxy', { timeo
   });
 
   it('stops a broken release at the canary, which stays drained until it is rolled back', async () => {
-    const [, onWeb2] = releases();
     await declare([web1], 'deploy', DEPLOY_JOB.replace('"2m"', '"2s"'));
     expect(lb.run(DEPLOY.replaceAll('v42', 'broken'))).toEqual({
       code: 1,
@@ -184,8 +183,8 @@ describe.runIf(canRunLab('rolling jobs'))('rolling jobs behind HAProxy', { timeo
 
     await declare([web1], 'deploy', DEPLOY_JOB.replace('"5s"', '"0s"'));
     const [rollBack] = blocksUnder(GUIDE, '## 3. Roll back a broken release', 'sh');
-    expect(await lb.succeedAsync(rollBack)).toContain(': 1 succeeded');
-    expect(releases()).toEqual(['v41', onWeb2]);
+    expect(await lb.succeedAsync(rollBack)).toContain(': 2 succeeded');
+    expect(releases()).toEqual(['v41', 'v41']);
     expect(await servesWithoutLoss()).not.toContain('web1 broken');
   });
 

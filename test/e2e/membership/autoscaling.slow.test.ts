@@ -76,8 +76,10 @@ describe.runIf(canRunLab('the autoscaling guide'))('the autoscaling guide', { ti
     const { lb, web2, web3 } = lab.hosts;
     const joinMeanwhile = async (): Promise<void> => {
       await lb.until('the first drain', () => lb.succeed('reeve maint').includes('deploy'));
-      await launch(web3, 'v42');
+      const launched = launch(web3, 'v42');
+      await lb.until('web3 waits', () => /web3 .*catching up/.test(lb.succeed('reeve maint')));
       web2.succeed('rm /hold');
+      await launched;
     };
     web2.succeed('touch /hold');
     await Promise.all([lb.succeedAsync(DEPLOY), joinMeanwhile()]);

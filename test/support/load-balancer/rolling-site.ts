@@ -138,7 +138,7 @@ export class RollingSite {
     writeFileSync(this.#path(host, 'deploy.sh'), this.#adapted(host, declared('sh')), { mode: 0o755 });
     // The stand-in only kills the web server, and this class starts it again. As with a systemd service of the type
     // `simple`, a restart therefore returns before the web server listens.
-    const standIn = `#!/bin/sh\nkill -KILL $(cat '${this.#path(host, 'web.pid')}')\n`;
+    const standIn = `#!/bin/sh\n[ "$1" = restart ] || exit 0\nkill -KILL $(cat '${this.#path(host, 'web.pid')}')\n`;
     writeFileSync(this.#path(host, 'service-manager'), standIn, { mode: 0o755 });
   }
 
