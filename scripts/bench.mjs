@@ -71,6 +71,11 @@ const BENCHMARKS = {
     file: 'test/bench/propagation/repair.ts',
     needsBuild: true,
   },
+  order: {
+    summary:
+      'Order of user events, and waits for gaps, with loss, joins, restarts and Serf agents (simulated)',
+    file: 'test/bench/propagation/order.ts',
+  },
   'power-loss': {
     summary: 'Time to detect that half of the hosts lost power, compared with Serf',
     file: 'test/bench/propagation/power-loss.ts',

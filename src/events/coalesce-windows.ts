@@ -66,6 +66,19 @@ export class UserEventWindows {
     return this.#config.userCoalescePeriodMs > 0 && this.#config.userQuiescentPeriodMs > 0;
   }
 
+  /** True if `userEventHoldMs` selects Serf's behaviour. */
+  get isLikeSerf(): boolean {
+    return this.#config.userEventHoldMs >= this.#config.userQuiescentPeriodMs;
+  }
+
+  /** The lowest Lamport time of the buffered events; `Infinity` while nothing is buffered. */
+  get oldestTime(): LamportTime {
+    let oldest: LamportTime = NEVER;
+    for (const name of this.#buffering.keys())
+      if (this.#buffered.timeOf(name) < oldest) oldest = this.#buffered.timeOf(name);
+    return oldest;
+  }
+
   get full(): boolean {
     return this.#buffered.full;
   }
@@ -88,7 +101,7 @@ export class UserEventWindows {
     const quietEnd = now + quietMs;
     if (now >= this.#windowEnd) this.#windowStart = now;
     this.#windowEnd = Math.min(this.#windowStart + periodMs, quietEnd);
-    const isLikeSerf = userEventHoldMs >= quietMs;
+    const { isLikeSerf } = this;
     const last = this.#buffering.get(event.name) ?? this.#idle.get(event.name);
     const isBurst = last !== undefined && now < last.quietEnd;
     const open = isBurst && now < last.periodEnd ? last : undefined;
@@ -148,9 +161,8 @@ export class UserEventWindows {
    * replace them. This needs no spare release, because all of these names have paused for a quiet period.
    */
   takeEnded(now: Millis, name: string): UserEvent[] {
-    const { userEventHoldMs, userQuiescentPeriodMs } = this.#config;
     const burst = this.#buffering.get(name);
-    if (burst === undefined || now < burst.quietEnd || userEventHoldMs >= userQuiescentPeriodMs) return [];
+    if (burst === undefined || now < burst.quietEnd || this.isLikeSerf) return [];
     const time = this.#buffered.timeOf(name);
     const names = [...this.#buffering.keys()].filter(
       (bufferedName) => bufferedName === name || this.#buffered.timeOf(bufferedName) < time,

@@ -2,6 +2,7 @@ import type { Millis } from '../base/machine.ts';
 import { BufferedMembers } from './coalesce-members.ts';
 import { UserEventWindows, type UserWindowConfig } from './coalesce-windows.ts';
 import type { ClusterEvent, MemberEvent, UserEvent } from './event.ts';
+import { MAX_RELEASED_EVENTS, WaitingEvents } from './waiting-events.ts';
 
 /**
  * The first membership change after a quiet period is buffered for this many milliseconds. The delay is long enough to
@@ -20,7 +21,8 @@ type OnDiscard = (now: Millis, name: string, count: number) => void;
 /**
  * Merges bursts of events (serf.md 15.3). Unlike Serf's coalescer, this class never hides or repeats a member's
  * transition. If a join and an update fall in one window, both are emitted, in order. Before a non-coalescing user
- * event is emitted, the buffered events with the same name are released. Coalescing user events stay in order.
+ * event is emitted, the buffered events with the same name are released. User events stay in order, so a
+ * non-coalescing event waits for the earlier events of other names.
  * Queries are never buffered. The first membership change after a quiet period is buffered only briefly, so that handlers react
  * immediately. `userEventHoldMs` does the same for user events.
  */
@@ -30,6 +32,8 @@ export class Coalescer {
   readonly #memberWindow: QuietWindow;
   readonly #members = new BufferedMembers();
   readonly #users: UserEventWindows;
+  /** The user events that are not subject to coalescing, but must follow a buffered event. */
+  readonly #waiting = new WaitingEvents();
 
   /** `sink` receives the released events, in order. `onDiscard` is called if user events lose to another payload. */
   constructor(config: CoalesceConfig, sink: (event: ClusterEvent) => void, onDiscard?: OnDiscard) {
@@ -59,17 +63,21 @@ export class Coalescer {
   /** Releases the events of every coalescing window that ends at or before `now`. */
   tick(now: Millis): void {
     if (this.#memberWindow.deadline() <= now) this.#flushMembers();
-    if (this.#users.deadline() <= now) this.#emit(this.#users.takeDue(now));
+    if (this.#users.deadline() <= now) this.#emitInOrder(this.#users.takeDue(now));
   }
 
   get bufferedUserEvents(): readonly UserEvent[] {
-    return this.#users.events;
+    return [...this.#users.events, ...this.#waiting.events];
+  }
+
+  get hasUserEvents(): boolean {
+    return this.#users.deadline() < Number.POSITIVE_INFINITY;
   }
 
   /** Releases all buffered events when the node stops. */
   flush(_now: Millis): void {
     this.#flushMembers();
-    this.#emit(this.#users.takeAll());
+    this.#emitInOrder(this.#users.takeAll());
   }
 
   /** The time when `tick` must next be called; `Infinity` while nothing is buffered. */
@@ -91,23 +99,29 @@ export class Coalescer {
 
   #acceptUser(now: Millis, event: UserEvent): void {
     if (!event.coalesce || !this.#users.enabled) {
-      this.#emit(this.#users.takeName(event.name));
-      this.#sink(event);
+      this.#emitInOrder([...this.#users.takeName(event.name), event]);
+      if (this.#waiting.events.length >= MAX_RELEASED_EVENTS) this.#emitInOrder(this.#users.takeAll());
       return;
     }
-    if (this.#users.full) this.#emit(this.#users.takeAll());
-    this.#emit(this.#users.takeEnded(now, event.name));
+    if (this.#users.full) this.#emitInOrder(this.#users.takeAll());
+    const ended = this.#users.takeEnded(now, event.name);
     const discarded = this.#users.add(now, event);
     if (discarded > 0) this.#onDiscard?.(now, event.name, discarded);
+    this.#emitInOrder(ended);
   }
 
   #flushMembers(): void {
     this.#memberWindow.close();
-    this.#emit(this.#members.take());
+    for (const event of this.#members.take()) this.#sink(event);
   }
 
-  #emit(events: readonly ClusterEvent[]): void {
-    for (const event of events) this.#sink(event);
+  /** Emits these events and the waiting events, except for those that must still follow a buffered event. */
+  #emitInOrder(events: readonly UserEvent[]): void {
+    for (const event of events) this.#waiting.add(event);
+    if (this.#waiting.events.length === 0) return;
+    const limit = this.#users.isLikeSerf ? Number.POSITIVE_INFINITY : this.#users.oldestTime;
+    for (let next = this.#waiting.takeUpTo(limit); next !== undefined; next = this.#waiting.takeUpTo(limit))
+      this.#sink(next);
   }
 }
 

@@ -25,7 +25,7 @@ interface Rig {
 function rig(name: keyof typeof CHECKS): Rig {
   const cluster = new SimCluster({ seed: 1 });
   const violations = new Violations(() => cluster.world.now);
-  const check = CHECKS[name]((text) => violations.add(name, text));
+  const check = CHECKS[name]((text) => violations.add(name, text), cluster);
   watchWith(cluster, [check], 100);
   const [a, b] = formed(cluster, 3) as [SimNode, SimNode, SimNode];
   cluster.world.run(5_000);
@@ -143,6 +143,19 @@ describe('the checks catch', () => {
     expect(complaints()).toEqual([]);
     publish(a, event);
     expect(complaints()).toEqual(['n1 was told of e twice']);
+  });
+
+  it.each([
+    [1_000, ['n1 delivered the time 2 without waiting for the time 1']],
+    [5_000, []],
+  ])('a user event that overtakes another, unless it has waited: %i ms', (waitedMs, expected) => {
+    const { cluster, a, b, publish, complaints } = rig('user-event-order');
+    a.pause();
+    b.userEvent('first', null);
+    cluster.world.run(waitedMs);
+    for (const ltime of [2, 1])
+      publish(a, { type: 'user', ltime, name: 'e', payload: null, coalesce: false });
+    expect(complaints()).toEqual(expected);
   });
 
   it('a Lamport clock that goes back', () => {

@@ -95,10 +95,7 @@ describe('event repair after one second of UDP loss', () => {
       lose(late, nodes[0], 'missed');
       nodes[0].userEvent('newer', null);
       world.run(4_000);
-      expect(deliveries.filter((line) => line.startsWith('late ')).sort()).toEqual([
-        'late missed',
-        'late newer',
-      ]);
+      expect(deliveries.filter((line) => line.startsWith('late '))).toEqual(['late missed', 'late newer']);
     }
   });
 

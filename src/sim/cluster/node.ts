@@ -1,6 +1,7 @@
 import { hostPort } from '../../base/address.ts';
 import { assert } from '../../base/assert.ts';
 import type { DirectMessages } from '../../base/direct.ts';
+import type { LamportTime } from '../../base/lamport-time.ts';
 import type { Address, Millis, NetworkEffects, OperationId } from '../../base/machine.ts';
 import type { Metrics } from '../../base/metrics.ts';
 import { type Random, seededRandom } from '../../base/random.ts';
@@ -193,7 +194,10 @@ export class SimNode {
     let hasCapacity = false;
     this.#cluster.world.command(this.#address, (now) => {
       hasCapacity = this.serf.canSendEvent(now);
-      if (hasCapacity) this.serf.userEvent(now, name, payload, false);
+      if (!hasCapacity) return;
+      const { nextTime } = this.serf.userEventLog;
+      this.#cluster.notify((watcher) => watcher.sending?.(this, nextTime));
+      this.serf.userEvent(now, name, payload, false);
     });
     return hasCapacity;
   }
@@ -316,6 +320,8 @@ export interface Watcher {
   leaving?(node: SimNode): void;
   /** Called before a node force-leaves a member. */
   removing?(node: SimNode, name: string, prune: boolean): void;
+  /** Called before a node sends a user event with this Lamport time. */
+  sending?(node: SimNode, ltime: LamportTime): void;
   published?(node: SimNode, event: ClusterEvent): void;
   settled?(node: SimNode, operation: OperationId, outcome: Outcome): void;
   /** Called with each reply to a query, and with undefined when the query ends. */

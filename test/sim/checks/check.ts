@@ -24,7 +24,7 @@ export interface Check extends Watcher {
   poll?(cluster: SimCluster, membersOf: (node: SimNode) => readonly MemberInfo[]): void;
 }
 
-export type CheckMaker = (complain: Complain) => Check;
+export type CheckMaker = (complain: Complain, cluster: SimCluster) => Check;
 
 /** The maximum number of violations kept per run. The first ones show the cause. */
 export const VIOLATIONS_LIMIT = 50;

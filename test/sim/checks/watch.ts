@@ -6,6 +6,7 @@ import { incarnationsCheck } from './incarnations.ts';
 import { boundsCheck, lamportCheck } from './machines.ts';
 import { eventOrderCheck, foldCheck, leaverCheck, selfCheck } from './members.ts';
 import { oncePerEventCheck } from './messages.ts';
+import { userEventOrderCheck } from './user-event-order.ts';
 
 /** The checks that need only a cluster, by name. */
 export const CHECKS = {
@@ -16,6 +17,7 @@ export const CHECKS = {
   'self-alive': selfCheck,
   'left-not-failed': leaverCheck,
   'event-once': oncePerEventCheck,
+  'user-event-order': userEventOrderCheck,
   'lamport-clocks': lamportCheck,
   bounds: boundsCheck,
 } as const satisfies Record<string, CheckMaker>;

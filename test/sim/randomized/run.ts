@@ -60,7 +60,7 @@ export function runScenario(scenario: Scenario, options: RunOptions = {}): RunRe
   cluster.watch({ settled: (_node, operation, outcome) => void outcomes.set(operation, outcome) });
   const queries = new QueryCheck(complain('query-answers'));
   stage.onQuery = (node, asked) => queries.asked(cluster, node, asked);
-  const checks = Object.entries(CHECKS).map(([name, make]) => make(complain(name)));
+  const checks = Object.entries(CHECKS).map(([name, make]) => make(complain(name), cluster));
   const oracle = new Oracle(cluster, complain('truth'));
   watchWith(cluster, [...checks, queries, oracle], LOOK_EVERY_MS);
   options.prepare?.(stage);

@@ -7,6 +7,7 @@ import type { LamportClock } from '../../../src/serf/clocks/lamport.ts';
 import type { SwimPort } from '../../../src/serf/context.ts';
 import { SerfContext } from '../../../src/serf/context.ts';
 import type { SerfEffects } from '../../../src/serf/effects.ts';
+import { EventOrder } from '../../../src/serf/events/order.ts';
 import type { EventPipeline } from '../../../src/serf/events/pipeline.ts';
 import type { SerfQueues } from '../../../src/serf/events/queues.ts';
 import { UserEvents } from '../../../src/serf/events/user-events.ts';
@@ -44,7 +45,7 @@ export interface Bench {
   eventSummaries(): string[];
   /** Runs everything that is due at `now`. */
   wake(now: Millis): void;
-  readonly pipeline: Pick<EventPipeline, 'accept'>;
+  readonly pipeline: Pick<EventPipeline, 'accept' | 'order'>;
   readonly queues: Pick<SerfQueues, 'add' | 'keepEvents'>;
 }
 
@@ -97,7 +98,7 @@ export function bench(settings: BenchOptions = {}): Bench {
       for (let due = context.deadlines.take(now); due !== undefined; due = context.deadlines.take(now))
         due(now);
     },
-    pipeline: { accept: (_now, event) => void events.push(event) },
+    pipeline: { accept: (_now, event) => void events.push(event), order: new EventOrder(context, nothing) },
     queues: { add: (_queue, message) => void sent.push(message), keepEvents: nothing },
   };
 }

@@ -3,6 +3,7 @@ import { type CoalesceConfig, Coalescer } from '../../../src/events/coalesce.ts'
 import { MAX_BUFFERED_TRANSITIONS } from '../../../src/events/coalesce-members.ts';
 import { MAX_BUFFERED_USER_EVENTS } from '../../../src/events/coalesce-users.ts';
 import type { ClusterEvent, MemberEventType, MemberInfo } from '../../../src/events/event.ts';
+import { MAX_RELEASED_EVENTS } from '../../../src/events/waiting-events.ts';
 import { member, query, user } from './samples.ts';
 
 function setup(more: Partial<CoalesceConfig> = {}) {
@@ -219,4 +220,26 @@ test('queries never wait', () => {
   change(0, 'member-join', 'a');
   coalescer.accept(0, query('load'));
   expect(seen()).toEqual(['load']);
+});
+
+describe('an event that is not coalesced', () => {
+  const held = { type: 'user', ltime: 1, name: 'stop', payload: null, coalesce: true } as const;
+  const plain = (ltime: number) => ({ ...held, ltime, name: 'deploy', coalesce: false });
+
+  test('follows an earlier buffered event with another name', () => {
+    const { coalescer, seen } = setup({ userEventHoldMs: 100 });
+    coalescer.accept(0, held);
+    coalescer.accept(10, plain(2));
+    expect(seen()).toEqual([]);
+    expect(coalescer.bufferedUserEvents).toHaveLength(2);
+    coalescer.tick(100);
+    expect(seen()).toEqual(['stop', 'deploy']);
+  });
+
+  test('stops waiting when too many events wait', () => {
+    const { coalescer, seen } = setup({ userEventHoldMs: 100 });
+    coalescer.accept(0, held);
+    for (let i = 0; i < MAX_RELEASED_EVENTS; i += 1) coalescer.accept(1, plain(2 + i));
+    expect(seen()).toEqual(['stop', ...Array(MAX_RELEASED_EVENTS).fill('deploy')]);
+  });
 });

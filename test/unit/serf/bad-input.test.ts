@@ -106,7 +106,7 @@ describe('payloads over the limit', () => {
   it('from peers are delivered but not rebroadcast, because they fit in no datagram', () => {
     const { node, hear } = lone();
     hear(queryCodec.encode(question({ payload: big })));
-    hear(userEventCodec.encode({ ltime: 9, name: 'far', payload: big, coalesce: false }));
+    hear(userEventCodec.encode({ ltime: 1, name: 'far', payload: big, coalesce: false }));
     expect(node.queries()).toHaveLength(1);
     expect(node.userEvents()).toEqual(['far']);
     expect(node.serf.counters.get('drop:broadcast-too-large')).toBe(2);

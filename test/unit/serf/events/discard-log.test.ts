@@ -9,6 +9,8 @@ function node(userEventHoldMs = 100) {
   const effects = { publish: ({ payload }) => delivered.push(String(payload)) };
   const on = bench({ userCoalescePeriodMs: 3_000, userQuiescentPeriodMs: 1_000, userEventHoldMs, effects });
   const pipeline = new EventPipeline(on.context, [], () => {});
+  // The events have arbitrary times, and must reach the coalescer as they arrive.
+  pipeline.order.giveUpBefore(0, Number.MAX_SAFE_INTEGER);
   const receive = (now, ltime, text, name = 'report') =>
     pipeline.accept(now, user(name, ltime, { payload: Buffer.from(text) }));
   const countsAt = (now) => {

@@ -39,7 +39,8 @@ describe('a node', () => {
       ] as const;
       for (const [i, [name, ltime]] of arrivals.entries()) {
         receive(node, name, ltime, coalesce, String(i));
-        world.run(200);
+        // The first event waits for the earlier ones in vain.
+        world.run(i === 0 ? 5_200 : 200);
         expect(delivered(node)).toHaveLength(i + 1);
         world.run(1000);
       }
