@@ -1,6 +1,7 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { compareTimes } from '../../src/base/lamport-time.ts';
+import { compareEvents } from '../../src/events/coalesce-users.ts';
 import type { ClusterEvent, MemberInfo, UserEvent } from '../../src/events/event.ts';
 import { ClockJumpGuard } from '../../src/serf/clocks/jump-guard.ts';
 import { SERF_DEFAULTS } from '../../src/serf/config.ts';
@@ -90,6 +91,8 @@ function machine(coalesce: boolean) {
   const on = bench({
     // There is no SWIM here that could tell a bad link; campaigns fold the events of those.
     steadyMs: 0,
+    // Without push/pulls there is no repair, so events with arbitrary times do not wait for a gap.
+    swim: { pushPullIntervalMs: 0 },
     coalescePeriodMs: coalesce ? PERIOD_MS : 0,
     quiescentPeriodMs: coalesce ? QUIET_MS : 0,
     userCoalescePeriodMs: coalesce ? PERIOD_MS : 0,
@@ -234,8 +237,9 @@ class UserModel {
   take(now: number, event: UserEvent): void {
     this.passed(now);
     if (!event.coalesce) {
+      const held = this.#held.get(event.name) ?? [];
+      this.#held.set(event.name, [...held, event].sort(compareEvents));
       this.#release(event.name);
-      this.#say(event);
       return;
     }
     const held = this.#held.get(event.name) ?? [];

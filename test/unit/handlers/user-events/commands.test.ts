@@ -208,7 +208,7 @@ describe('a lost user event', () => {
       const watcher = watch(folder, (_, name) => name === 'lost-events.json' && resolve(name));
       onTestFinished(() => watcher.close());
     });
-    await reeve('event deploy v1');
+    await reeve('event -coalesce deploy v1');
     expect(await saved).toBe('lost-events.json');
     await until(() => !existsSync(join(folder, 'lost-events.json')));
   });
