@@ -52,7 +52,7 @@ export async function readConfiguration(
   const validate = async (files: readonly SourceFile[]): Promise<ReadConfiguration> => {
     const { merged, ...read } = sources.merge(files);
     const checked = await checkConfig(merged, host);
-    const hasOthersFlag = merged.origins.get('rpc_others')?.[0]?.source === 'flag';
+    const hasOthersFlag = flags.some(({ name, isDefault }) => name === 'rpc-others' && !isDefault);
     const refusals = 'error' in checked ? [...read.refusals, checked] : read.refusals;
     return {
       files,

@@ -42,7 +42,7 @@ export async function startServers(
   if (mdns !== undefined) servers.push(mdns);
   cleanups.push(() => mdns?.close());
   await takeover?.claimRpc(host.clock);
-  const server = await startRpc(context, backend);
+  const server = await startRpc(context, { backend, onRefused: features.refusedRequests.record });
   servers.push(server);
   cleanups.push(() => server.close());
   ui.heading(`Starting ${ui.product} agent RPC...`);

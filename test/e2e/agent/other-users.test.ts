@@ -109,9 +109,9 @@ const tcp = (): string => `-rpc-addr=${ip()}:7373`;
 describe.skipIf(!isRoot)('over the RPC port of an agent running as root', () => {
   const handlers = { deploy: { run: 'echo the password is sesame', events: ['user:deploy'] } };
 
-  it('another user can list members and send events, but cannot read keys, output or the log, or request a leave', async () => {
+  it('with rpc_others=use, another user can list members and send events, but cannot read keys, output or the log, or request a leave', async () => {
     const encrypt_key = await run(root, ['keygen']).then((text) => text.trim());
-    const agent = await start({ encrypt_key, handlers });
+    const agent = await start({ encrypt_key, handlers, rpc_others: 'use' });
     expect(await run(nobody, ['members', tcp()])).toMatch(/^one /);
     expect(await run(nobody, ['event', tcp(), 'deploy'])).toContain('dispatched');
     await until("the handler's output", async () =>
@@ -136,11 +136,25 @@ describe.skipIf(!isRoot)('over the RPC port of an agent running as root', () => 
     expect(await run(root, ['keys', tcp(), '-list'])).toContain(encrypt_key);
   });
 
-  it('rpc_others widens or narrows the permissions of other users', async () => {
-    await start({ rpc_others: 'read' });
+  it('another user can only read by default, and the log and health report a refused event', async () => {
+    await start({});
     expect(await run(nobody, ['members', tcp()])).toMatch(/^one /);
     expect(await run(nobody, ['event', tcp(), 'x'])).toMatch(/Permission denied.*set rpc_others=use/);
     expect(await run(root, ['event', tcp(), 'x'])).toContain('dispatched');
+    await run(nobody, ['event', tcp(), '-wait', 'y']);
+    await run(nobody, ['query', tcp(), 'z']);
+    for (const request of ["event 'x'", "event 'y'", "query 'z'"])
+      await logged(`Refused the ${request} of user ${NOBODY}`);
+    expect(await run(root, ['health', tcp()])).toMatch(/^WARNING.*refused 3 requests/);
+  });
+
+  it('another user can send events by default under the name serf', async () => {
+    const serf = join(folder, 'serf');
+    symlinkSync(AGENT, serf);
+    const flags = [`-config-dir=${folder}/conf`, `-bind=${ip()}`, tcp()];
+    track(spawn(process.execPath, [serf, 'agent', ...flags], { stdio: 'ignore' }));
+    await until('an event', async () => (await run(nobody, ['event', tcp(), 'x'])).includes('dispatched'));
+    expect(await run(nobody, ['leave', tcp()])).toContain('set rpc_others=all');
   });
 
   it('a refusal names the flag if a flag sets rpc_others', async () => {
@@ -159,7 +173,7 @@ describe.skipIf(!isRoot)('over the RPC port of an agent running as root', () => 
   });
 
   it('another user who fills every connection slot with streams does not lock root out', async () => {
-    await start({ rpc_socket: join(folder, 'rpc.sock') });
+    await start({ rpc_others: 'use', rpc_socket: join(folder, 'rpc.sock') });
     const greedy = spawn(process.execPath, ['-e', GREEDY, ip()], { uid: NOBODY, gid: NOBODY, cwd: '/' });
     track(greedy);
     await new Promise((resolve) => greedy.stdout.once('data', resolve));

@@ -4,6 +4,7 @@ import { hostPort, ipBytes, ipText } from '../../../base/address.ts';
 import { Counters } from '../../../base/counters.ts';
 import type { Millis } from '../../../base/machine.ts';
 import type { TraceLevel } from '../../../base/trace.ts';
+import { tryOr } from '../../../base/try-or.ts';
 import {
   ConnectionLimiter,
   type DropReason,
@@ -13,8 +14,10 @@ import {
 import { peerUser } from '../../../system/clients/socket-owner.ts';
 import { within } from '../../../system/timers.ts';
 import type { RpcBackend } from '../backend.ts';
-import { addressText, type OthersMay, type RpcAddress } from '../protocol.ts';
+import { addressText, type CommandName, type OthersMay, type RpcAddress } from '../protocol.ts';
+import { type Fields, textField } from '../wire/fields.ts';
 import { openListener } from './listener.ts';
+import { howToAllow, type RefusedRequest, SENT_KINDS } from './permissions.ts';
 import { Session } from './session.ts';
 import { UnprivilegedThrottle } from './throttle.ts';
 
@@ -42,6 +45,7 @@ export interface RpcServerOptions {
   readonly others?: OthersMay;
   /** True if a flag sets `others`. A refusal then names the flag instead of the configuration key. */
   readonly hasOthersFlag?: boolean;
+  readonly onRefused?: ((request: RefusedRequest) => void) | undefined;
   /** Looks up the uid at the other end of a connection; undefined if the uid cannot be determined. */
   readonly userOf?: (socket: Socket) => Promise<number | undefined>;
   /** Writes a log line. `text` starts with Serf's component prefix (`agent.ipc: …`). Must not throw. */
@@ -235,6 +239,7 @@ export class RpcServer {
         limiter.dropSlowClients();
         this.#options.onMeasured?.('agent.ipc.command');
       },
+      onRefused: async (command, body) => this.#reportRefusal(command, body, senderText(await user(), name)),
       onDropped: (what) => this.#counters.add(`drop:rpc-${what}`),
     });
     const client: Client = {
@@ -255,6 +260,14 @@ export class RpcServer {
     if (this.#isRetired) void session.retire();
     void session.run();
     limiter.add(client);
+  }
+
+  #reportRefusal(command: CommandName, body: Fields, sender: string): void {
+    const kind = SENT_KINDS[command];
+    if (kind === undefined) return;
+    const { onRefused, hasOthersFlag } = this.#options;
+    const name = tryOr(() => textField(body, 'Name'), '');
+    onRefused?.({ kind, name, sender, howToAllow: howToAllow(command, hasOthersFlag) });
   }
 
   get #limit(): number {
@@ -282,6 +295,11 @@ export class RpcServer {
       `agent.ipc: Refusing client: ${name}: the limit of ${this.#limit} clients is reached, and all clients are busy`,
     );
   }
+}
+
+/** The user is unknown if the client runs on another host, or has already closed its connection. */
+function senderText(uid: number | undefined, clientName: string): string {
+  return uid === undefined ? `the client at ${clientName}` : `user ${uid}`;
 }
 
 /** A client's name in the log: `127.0.0.1:53220`, or the path plus a number for a unix socket client. */
