@@ -8,6 +8,7 @@ import type { Address } from '../../base/machine.ts';
 import { systemRandom } from '../../runtime/system.ts';
 import { DETACHED_ERROR, decodeState, STATE_NUMBERS } from '../../swim/exchange/state-codec.ts';
 import { StreamDecoder } from '../../swim/exchange/stream-decoder.ts';
+import { OUTSIDER_ERROR } from '../../swim/members/outsiders.ts';
 import { encodeErrorReply, encodePing, encodePushPull, MessageType } from '../../swim/messages/messages.ts';
 import { codeOf } from '../../system/errors.ts';
 import { startTimer } from '../../system/timers.ts';
@@ -48,6 +49,7 @@ export interface Miss {
     | 'plaintext'
     | 'label'
     | 'left'
+    | 'outsider'
     | 'garbage'
     | 'stalled'
     | 'own'
@@ -147,6 +149,7 @@ function ask<T>(
 
 function answerIn(message: Uint8Array, bindPort: number, localIp: string | undefined): Result {
   if (equalBytes(message, encodeErrorReply({ error: DETACHED_ERROR }))) return 'left';
+  if (equalBytes(message, encodeErrorReply({ error: OUTSIDER_ERROR }))) return 'outsider';
   if (message[0] !== MessageType.pushPull) return 'garbage';
   const { members } = decodeState(message.subarray(1), { bindPort, protocolVersion: PROTOCOL_VERSION });
   const { alive, suspect, left } = STATE_NUMBERS;

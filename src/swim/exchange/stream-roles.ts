@@ -7,6 +7,7 @@ import type { Address, Millis } from '../../base/machine.ts';
 import { labelHeader, sealStream } from '../../wire/envelope.ts';
 import type { SwimContext } from '../context.ts';
 import { carriesFrame } from '../direct/frames.ts';
+import { OUTSIDER_ERROR, type Outsiders } from '../members/outsiders.ts';
 import {
   decodeAck,
   decodeErrorReply,
@@ -24,6 +25,7 @@ import { EXCHANGES, type StateExchange } from './push-pull.ts';
 import { DETACHED_ERROR, decodeState, type RemoteState } from './state-codec.ts';
 import type { StreamError, StreamHandle, StreamRole } from './streams.ts';
 export interface Inbound {
+  readonly outsiders: Outsiders;
   joined(now: Millis): void;
   /** A member has pinged this node. Returns true if the stream is kept as a liveness connection. */
   pinged(now: Millis, stream: StreamHandle, member: string): boolean;
@@ -75,6 +77,12 @@ export function inboundRole(context: SwimContext, exchange: StateExchange, inbou
   };
   return {
     message(now, stream, message) {
+      // The request has been read first, because closing a socket with unread data would discard the reply.
+      if (inbound.outsiders.refuses(now, stream.peer)) {
+        answer(stream, encodeErrorReply({ error: OUTSIDER_ERROR }));
+        stream.close();
+        return;
+      }
       if (message[0] === MessageType.ping && carriesFrame(message)) {
         inbound.direct(now, stream, message);
         return;
