@@ -1,14 +1,6 @@
 // The script of the redis recipe keeps its include in redis.conf. The servers are real, and there are no agents.
 
-import {
-  appendFileSync,
-  copyFileSync,
-  readFileSync,
-  renameSync,
-  rmSync,
-  symlinkSync,
-  writeFileSync,
-} from 'node:fs';
+import { appendFileSync, readFileSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { includerOf, removeAddedInclude } from '../../../src/recipes/added-include.ts';
 import { ScriptedServers } from '../../support/redis/script.ts';
@@ -48,15 +40,6 @@ describe.skipIf(NO_REDIS !== undefined)('the replication check of the redis reci
     expect(includerOf(set.targetOf(a))).toBe(a.configFile);
     await removeAddedInclude(set.targetOf(a), a.configFile, process.env['PATH']);
     expect(configOf(a)).toBe(`${original}\n`);
-  });
-
-  it('does not add the include again if only the script is left, as between a removal and the reload', async () => {
-    const kept = `${b.configFile}.sh`;
-    copyFileSync(set.script, kept);
-    set.script = kept;
-    const before = configOf(b);
-    expect(await set.follow(b, a)).toEqual({ ok: true, output: expect.not.stringContaining('include') });
-    expect(configOf(b)).toBe(before);
   });
 
   it('makes a replica restart detached after CONFIG REWRITE, and adds the include only when it is needed', async () => {

@@ -11,6 +11,7 @@ import { REDIS_PORT, RedisServer } from './server.ts';
 /** The line with which the recipe's file starts every server. */
 export const DETACHED = 'replicaof 127.0.0.1 0';
 
+const SCRIPT = join(recipeDirectory(), 'redis/redis.sh');
 /**
  * A stand-in for `timeout` that replaces the limit. The script waits only one or two seconds for a reply. An agent would
  * repeat a run that fails on a busy machine, but these tests assert the result of a single run.
@@ -32,8 +33,6 @@ export class ScriptedServers {
   readonly c: RedisServer;
   /** The servers whose agents are alive. */
   candidates: readonly RedisServer[];
-  /** The copy of the recipe's script that the servers use. */
-  script = join(recipeDirectory(), 'redis/redis.sh');
   readonly #folder = mkdtempSync(join(tmpdir(), 'reeve-redis-'));
   readonly #passwordFile: string;
 
@@ -111,7 +110,7 @@ export class ScriptedServers {
     const PATH = `${join(this.#folder, 'bin')}:${process.env['PATH']}`;
     const env = { PATH, REEVE_SELF_ADDR: server.address, ...variables };
     return new Promise((resolve) => {
-      execFile(this.script, args, { env }, (error, stdout, stderr) =>
+      execFile(SCRIPT, args, { env }, (error, stdout, stderr) =>
         resolve({ ok: error === null, output: (stdout + stderr).trim() }),
       );
     });

@@ -181,7 +181,7 @@ function removalLines(report: RemovalReport, isDryRun: boolean): readonly string
   if (includer !== undefined)
     lines.push(
       `${heading} the include that the recipe had added to ${includer}.`,
-      "Without the recipe, the running server is read-only until you restart Redis or run 'REPLICAOF NO ONE'.",
+      "A running replica stays read-only until you run 'REPLICAOF NO ONE'.",
     );
   for (const path of plan.kept)
     lines.push(
