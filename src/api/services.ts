@@ -157,7 +157,10 @@ export const SERVICE_LIST = s.object({ node: s.text, services: s.list(SERVICE_RE
 export type ServiceList = s.Infer<typeof SERVICE_LIST>;
 
 /** Lists all services, or only the named service. A service without instances is omitted. */
-export function serviceRecords(catalog: ServiceCatalog, only = ''): readonly ServiceRecord[] {
+export function serviceRecords(
+  catalog: Pick<ServiceCatalog, 'instances' | 'names'>,
+  only = '',
+): readonly ServiceRecord[] {
   return (only === '' ? catalog.names() : [only]).flatMap((wanted) => {
     const instances = catalog.instances(wanted);
     const name = instances[0]?.name;

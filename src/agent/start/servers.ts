@@ -52,10 +52,6 @@ export async function startServers(
     scrapeInstances: instances,
     nodeMetrics: () => ({
       members: membersWithAbsent(cluster),
-      unlistedInstances: cluster
-        .expectedBack()
-        .filter(({ name }) => cluster.directory.member(name) === undefined)
-        .flatMap((member) => host.services.instancesOf(member).map(({ name }) => name)),
       counters: counters(),
       stats: cluster.stats(),
       loads: cluster.loads(),

@@ -3,6 +3,7 @@ import * as s from '../../api/schema.ts';
 import type { ServiceCatalog } from '../../api/services.ts';
 import { MAX_REBOOT_MINUTES } from '../../events/absence.ts';
 import type { MemberInfo } from '../../events/event.ts';
+import { catalogWithAbsent } from '../../runtime/catalog/with-absent.ts';
 import type { NodeHandle } from '../../runtime/node-handle.ts';
 import type { Clock } from '../../system/platform/clock.ts';
 
@@ -16,7 +17,7 @@ export type AbsentInstances = s.Infer<typeof ABSENT_INSTANCES>;
 export interface AbsenceSources {
   readonly clock: Pick<Clock, 'now'>;
   readonly cluster: Pick<NodeHandle, 'expectedBack' | 'leftAt'>;
-  readonly services: Pick<ServiceCatalog, 'instances' | 'instancesOf'>;
+  readonly services: Pick<ServiceCatalog, 'instances' | 'instancesOf' | 'names'>;
 }
 
 export function absentInstances(host: AbsenceSources): AbsentInstances {
@@ -31,8 +32,12 @@ export function boundedInstances(all: AbsentInstances): AbsentInstances {
 
 /** @param reports the `absentInstances` of other members */
 export function absentMembers(host: AbsenceSources, reports: readonly AbsentInstances[]): AbsentMember[] {
-  const { clock, cluster, services } = host;
-  const inCatalog = new Set(services.instances().map(({ node }) => node));
+  const { clock, cluster } = host;
+  const inCatalog = new Set(
+    catalogWithAbsent(host)
+      .instances()
+      .map(({ node }) => node),
+  );
   const reportOn = new Map<string, AbsentInstances>();
   for (const report of reports) for (const { node } of report) reportOn.set(node, report);
   return cluster.expectedBack().map((member) => {

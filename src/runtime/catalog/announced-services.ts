@@ -42,6 +42,12 @@ export class AnnouncedServices {
   readonly #waiting = new Map<string, Set<string>>();
   #own: ServiceDocument | undefined;
   #storedBytes = 0;
+  #additions = 0;
+
+  /** Counts the documents of other members that have been stored. */
+  get additions(): number {
+    return this.#additions;
+  }
 
   get stored(): { readonly documents: number; readonly bytes: number } {
     return { documents: this.#stored.size, bytes: this.#storedBytes };
@@ -184,6 +190,7 @@ export class AnnouncedServices {
     if (entry.users === 0) {
       this.#stored.set(document.digest, entry);
       this.#storedBytes += document.bytes.length;
+      if (document !== this.#own) this.#additions += 1;
     }
     entry.users += change;
     if (entry.users === 0) {

@@ -18,7 +18,7 @@ const DIGEST_LENGTH = 22;
 export interface ReplicaHost extends MemberSource, Pick<FetcherParts, 'memberCount' | 'anyPeer' | 'request'> {
   readonly random: Random;
   willReturn?(name: string): boolean;
-  /** Returns a member that is known only from a roster. Only `instancesOf` reports its services. */
+  /** Returns a member that is known only from a roster. Of the catalog's methods, only `instancesOf` reports its services. */
   unlisted?(name: string): MemberInfo | undefined;
 }
 

@@ -18,8 +18,6 @@ export interface HttpBackend {
 
 export interface NodeMetrics {
   readonly members: readonly MemberInfo[];
-  /** The service of each instance on a failed member that is known only from a roster. */
-  readonly unlistedInstances?: readonly string[];
   /** Counter values since the agent started, by name. */
   readonly counters: ReadonlyMap<string, number>;
   /** Serf's statistics. */

@@ -1,33 +1,30 @@
 import type { HealthProblem } from '../../../api/health.ts';
-import * as s from '../../../api/schema.ts';
 import { serviceRecords } from '../../../api/services.ts';
-import { bytesOfText, textOfBytes } from '../../../base/bytes.ts';
 import type { Millis } from '../../../base/machine.ts';
 import type { Feature } from '../../../feature-api/feature.ts';
 import type { FeatureHost } from '../../../feature-api/feature-host.ts';
 import { MAX_STORED_BYTES } from '../../../runtime/catalog/announced-services.ts';
-import { decodeDocument, MAX_DOCUMENT_BYTES } from '../../../runtime/catalog/document.ts';
+import { MAX_DOCUMENT_BYTES } from '../../../runtime/catalog/document.ts';
 import type { ServiceReplica } from '../../../runtime/catalog/replica.ts';
-import type { Stores } from '../../../system/platform/stores.ts';
+import { catalogWithAbsent } from '../../../runtime/catalog/with-absent.ts';
+import { SavedDocuments } from './saved-documents.ts';
 
 /** If fetching a member's service document takes longer than this, the delay is reported as a problem. */
 const OVERDUE_MS = 30_000;
 const MAX_NAMES = 3;
 
-/** Keeps the handover short. The next process fetches the documents that do not fit. */
-const MAX_CARRIED_BYTES = 4 * 1024 * 1024;
-
 /** Serves the service catalog through the API, and reports the members whose services are missing from the catalog. */
 export function catalogFeature({ clock, cluster, services, stores }: FeatureHost) {
-  carryDocuments(stores, cluster.serviceReplica);
+  const saved = new SavedDocuments(clock, stores, cluster.serviceReplica);
   return {
     operations: {
       services: ({ name }) => ({
         node: cluster.localMember().name,
-        services: serviceRecords(services, name),
+        services: serviceRecords(catalogWithAbsent({ cluster, services }), name),
       }),
     },
     problems: () => catalogProblems(clock.now(), cluster.serviceReplica),
+    stop: () => saved.stop(),
   } satisfies Feature;
 }
 
@@ -59,21 +56,4 @@ export function catalogProblems(now: Millis, replica: ServiceReplica): readonly 
 function listOf(names: readonly string[]): string {
   const shown = [...names].sort().slice(0, MAX_NAMES).join(', ');
   return names.length > MAX_NAMES ? `${shown} and ${names.length - MAX_NAMES} more` : shown;
-}
-
-/**
- * Passes the members' service documents to the next process in `reeve restart`. Its catalog is then complete from the
- * start, even if no member is reachable.
- */
-function carryDocuments(stores: Pick<Stores, 'carry'>, replica: ServiceReplica): void {
-  const carried = stores.carry('service-documents', () => {
-    const texts: string[] = [];
-    let size = 0;
-    for (const { bytes, problem } of replica.statements.documents()) {
-      size += bytes.length;
-      if (problem === undefined && size <= MAX_CARRIED_BYTES) texts.push(textOfBytes(bytes));
-    }
-    return texts.length > 0 ? texts : undefined;
-  });
-  replica.restore((s.parse(s.texts, carried) ?? []).map((text) => decodeDocument(bytesOfText(text))));
 }

@@ -49,7 +49,7 @@ export async function metricsOf(backend: HttpBackend): Promise<readonly MetricFa
       redactRenderers(await operations.renderers({})),
     ),
     ...dutyMetrics(await operations.duties({})),
-    ...serviceMetrics(await operations.services({}), node.unlistedInstances),
+    ...serviceMetrics(await operations.services({})),
     ...jobMetrics(await operations.jobs({}), node),
     ...settingMetrics(await operations.settings({})),
     ...dnsMetrics(node.counters),
@@ -351,23 +351,14 @@ function settingMetrics({ settings, bytes }: SettingList): readonly MetricFamily
   ];
 }
 
-export function serviceMetrics(list: ServiceList, unlisted: readonly string[] = []): readonly MetricFamily[] {
-  const services = new Map(
-    list.services.map(({ name, healthy, total, instances }) => [
-      name,
-      { name, healthy, total, statuses: instances.map(({ status }) => status) },
-    ]),
-  );
-  for (const name of unlisted) {
-    const { healthy = 0, total = 0, statuses = [] } = services.get(name) ?? {};
-    services.set(name, { name, healthy, total: total + 1, statuses: [...statuses, 'failed'] });
-  }
+export function serviceMetrics({ services }: ServiceList): readonly MetricFamily[] {
   // Report the least healthy services, so that the limit does not hide an outage from the alerts.
-  const named = [...services.values()]
+  const named = services
+    .map(({ instances, ...counts }) => ({ ...counts, statuses: instances.map(({ status }) => status) }))
     .sort((a, b) => a.healthy / a.total - b.healthy / b.total)
     .slice(0, MAX_NAMED_SERVICES);
   return [
-    gauge('reeve_services', 'Services that have at least one instance.', [], [[services.size]]),
+    gauge('reeve_services', 'Services that have at least one instance.', [], [[services.length]]),
     gauge(
       'reeve_service_instances',
       `Instances of each service, by state. At most ${MAX_NAMED_SERVICES} services are reported, the least healthy first.`,

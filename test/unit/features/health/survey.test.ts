@@ -30,7 +30,11 @@ function rig(peers: MemberInfo[], replies: Record<string, HealthProblem[] | stri
       expectedBack: () => state.expected,
       leftAt: () => 0,
     },
-    services: { instances: () => [], instancesOf: (one: MemberInfo) => buildInstances(one, NO_SERVICES) },
+    services: {
+      names: () => [],
+      instances: () => [],
+      instancesOf: (one: MemberInfo) => buildInstances(one, NO_SERVICES),
+    },
     rttMs: (name: string) => ({ far: 300, near: 0 })[name],
   };
   return { state, survey: new HealthSurvey(host, async () => [DISK]) };
@@ -119,7 +123,8 @@ it('names the services of absent members, also from a peer, and a stop that outl
   ];
   expect((await survey.report()).absent).toEqual([
     { name: 'db', services: ['postgres'], overdue: false },
-    { name: 'mq', services: ['queue'], overdue: false },
+    // The service list has the instances of a failed member, so `status` must not count them again.
+    { name: 'mq', services: [], overdue: false },
   ]);
   state.now = 601_000;
   expect((await survey.report()).absent).toMatchObject([{ overdue: true }, { overdue: false }]);

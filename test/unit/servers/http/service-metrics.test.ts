@@ -22,9 +22,3 @@ it('exports the DNS counters by response code', () => {
   const counters = new Map(Object.entries({ 'dns-responses:nxdomain': 2, 'dns-truncated': 1, refuted: 9 }));
   expect(dnsMetrics(counters).map(({ values }) => values)).toEqual([[[2, 'nxdomain']], [[1]]]);
 });
-
-it('counts the instances of members that failed before this host joined', () => {
-  const [, instances] = serviceMetrics({ node: 'me', services: [] }, ['sql', 'sql']);
-  expect(instances?.values).toContainEqual([0, 'sql', 'healthy']);
-  expect(instances?.values).toContainEqual([2, 'sql', 'failed']);
-});
