@@ -5,6 +5,7 @@ import { plural, shellWord } from '../../base/text.ts';
 import { recent } from '../../runtime/history/reader.ts';
 import { clock } from '../../system/local-time.ts';
 import {
+  departedAt,
   hostOf,
   type KnownMember,
   type PartialExplanation,
@@ -67,11 +68,13 @@ export function explainLiving(facts: WhyContext, member: KnownMember): Explanati
 }
 
 function suspectedNow(
-  { node, self, memberHistory, now }: WhyContext,
+  { node, self, history, memberHistory, now }: WhyContext,
   { address }: KnownMember,
 ): PartialExplanation {
   const last = memberHistory.findLast(({ type }) => ['suspect', 'refute', 'join', 'failed'].includes(type));
-  if (last?.type !== 'suspect') return NOTHING;
+  // A suspicion does not outlast the agent's process.
+  if (last?.type !== 'suspect' || history.entries({ types: ['start'], after: last.id }).length > 0)
+    return NOTHING;
   const since = span(now.getTime() - timeOf(last));
   return {
     verdict: `${node} is alive, but has been suspected since ${clock(last.at, now)} (${since} ago).`,
@@ -161,12 +164,15 @@ function returns(
   const last = failures.at(-1);
   const back = about.find(({ type, id }) => type === 'join' && id > (last?.id ?? Number.POSITIVE_INFINITY));
   if (last === undefined || back === undefined || node === self) return NOTHING;
-  const gone = span(timeOf(back) - timeOf(last));
-  const sentence = `${node} was marked failed from ${clock(last.at, now)} to ${clock(back.at, now)}, for ${gone}: ${last.text ?? ''}.`;
+  const failedAt = last.since ?? last.at;
+  const gone = span(timeOf(back) - Date.parse(failedAt));
+  const sentence = `${node} was marked failed from ${clock(failedAt, now)} to ${clock(back.at, now)}, for ${gone}: ${last.text ?? ''}.`;
   const ask = `To see whether ${node} was restarted, paused or partitioned: on ${hostOf(address)}, reeve why ${shellWord(node)}`;
-  if (failures.length < FLAPPING_FAILURES) return { sentences: [sentence], next: [ask] };
+  // A member that was merely out of reach when this agent started may never have failed.
+  const count = failures.filter((entry) => departedAt(entry) !== undefined).length;
+  if (count < FLAPPING_FAILURES) return { sentences: [sentence], next: [ask] };
   return {
-    verdict: `${node} is alive, but flapping: it failed ${failures.length} times within a day.`,
+    verdict: `${node} is alive, but flapping: it failed ${count} times within a day.`,
     sentences: [`Most recent failure: ${sentence}`],
     next: [`List the failures: reeve history -node=${shellWord(node)} -since=24h`, ask],
   };
@@ -231,10 +237,10 @@ function explainService(facts: WhyContext, member: KnownMember): PartialExplanat
   const { node, self } = facts;
   const there = node === self ? '' : `on ${hostOf(member.address)}, `;
   const checks = `To see the check and its output: ${there}run reeve checks`;
-  const failing = `The checks of ${node} have been failing${sinceOf(facts, HEALTH_TAG)}.`;
+  const failing = `The checks of ${node} have been failing${sinceOf(facts, member, HEALTH_TAG)}.`;
   const why = outOfService(member);
   if (why === 'maintenance') {
-    const since = sinceOf(facts, MAINT_TAG);
+    const since = sinceOf(facts, member, MAINT_TAG);
     const isFailing = member.tags.get(HEALTH_TAG) === 'failing';
     // The tag does not show whether the run is still working on the host, or has failed there.
     const run = /^run ([\w-]+) .*\(reeve job\)$/.exec(member.tags.get(MAINT_TAG) ?? '')?.[1];
@@ -255,14 +261,20 @@ function explainService(facts: WhyContext, member: KnownMember): PartialExplanat
       next: [checks],
     };
   if (member.tags.get(HEALTH_TAG) !== 'warning') return undefined;
-  const sentence = `The checks of ${node} have reported a warning${sinceOf(facts, HEALTH_TAG)}. ${node} stays in service.`;
+  const sentence = `The checks of ${node} have reported a warning${sinceOf(facts, member, HEALTH_TAG)}. ${node} stays in service.`;
   return { sentences: [sentence], next: [checks] };
 }
 
-/** The time when the tag last changed, if known. This node's own changes are recorded as `maint` entries, not as `update`. */
-function sinceOf({ memberHistory, now }: WhyContext, tag: string): string {
+/**
+ * The time when the tag got its current value, if this node observed that. This node's own changes are recorded as `maint`
+ * entries, not as `update`.
+ */
+function sinceOf({ memberHistory, now }: WhyContext, member: KnownMember, tag: string): string {
+  const hasOtherValue = ({ tags }: HistoryEntry): boolean =>
+    tags !== undefined && tags[tag] !== member.tags.get(tag);
   const last = memberHistory.findLast(
-    ({ type, changed }) => type === tag || (type === 'update' && changed?.includes(tag)),
+    (entry) => entry.type === tag || entry.changed?.includes(tag) || hasOtherValue(entry),
   );
-  return last === undefined ? '' : ` since ${clock(last.at, now)}`;
+  if (last === undefined || last.unobserved === true || hasOtherValue(last)) return '';
+  return ` since ${clock(last.at, now)}`;
 }

@@ -52,6 +52,11 @@ export interface PartialExplanation {
 
 export const timeOf = ({ at }: Pick<HistoryEntry, 'at'>): number => Date.parse(at);
 
+/** When a member failed or left. Undefined if this node did not observe that, and no peer has reported the time. */
+export function departedAt({ at, since, unobserved }: HistoryEntry): string | undefined {
+  return unobserved === true ? since : at;
+}
+
 /** Troubleshooting advice for an agent that exited unexpectedly. */
 export const WHY_ENDED =
   "To see why the agent exited: journalctl -u reeve -n 50. If the log ends abruptly: journalctl -k | grep -i 'out of memory'";

@@ -1,5 +1,5 @@
 import type { Explanation, HistoryEntry } from '../../api/history.ts';
-import type { ServiceCatalog, ServiceInstance } from '../../api/services.ts';
+import { SERVICES_TAG, type ServiceCatalog, type ServiceInstance } from '../../api/services.ts';
 import { listed } from '../../base/format.ts';
 import { plural, shellWord } from '../../base/text.ts';
 import type { MemberInfo } from '../../events/event.ts';
@@ -35,7 +35,11 @@ export function explainMemberServices(
   if (status === 'failed') return { sentences: [`The failure of ${node} affects ${provided}.`], next: [] };
   const impaired = healths.filter(([, health]) => health !== 'passing');
   const sentences = impaired.map(([id, health]) => {
-    const last = updates.findLast(({ services = {} }) => Object.hasOwn(services, id));
+    // An unobserved change may have affected any service, at an unknown time.
+    const last = updates.findLast(
+      ({ services = {}, changed, unobserved }) =>
+        Object.hasOwn(services, id) || (unobserved === true && changed?.includes(SERVICES_TAG)),
+    );
     const since = last?.services?.[id] === health ? ` (since ${clock(last.at, now)})` : '';
     return `The service ${id} on ${node} ${healthPhrase(health)}${since}.`;
   });

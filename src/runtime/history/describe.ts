@@ -3,6 +3,7 @@ import { HEALTH_TAG, MAINT_TAG } from '../../api/service.ts';
 import { SERVICES_TAG } from '../../api/services.ts';
 import { span } from '../../base/format.ts';
 import { plural } from '../../base/text.ts';
+import { clock } from '../../system/local-time.ts';
 import type { Fact } from './journal.ts';
 import { healthPhrase } from './service-changes.ts';
 
@@ -20,7 +21,7 @@ export function describeEntry(fact: Fact, self: string): string | undefined {
     case 'failed':
       return describeDeath(fact, self);
     case 'update':
-      return describeUpdate(fact);
+      return describeUpdate(fact) + (fact.unobserved === true ? ' (found when this agent started)' : '');
     case 'suspect':
     case 'confirm':
       return describeSuspicion(fact, self);
@@ -46,6 +47,16 @@ export function describeEntry(fact: Fact, self: string): string | undefined {
   }
 }
 
+/** Describes a departure that this node did not observe. */
+export function describeMissed({ type, since }: Fact, now: Date): string {
+  if (type === 'reap') return 'after other members had removed it';
+  const when = since === undefined ? undefined : clock(since, now);
+  if (type === 'leave') return `left${when === undefined ? '' : ` at ${when}`}, as reported by other members`;
+  return when === undefined
+    ? 'it has not returned since this agent started'
+    : `other members saw it fail at ${when}`;
+}
+
 function describeDeath({ node, proof, by, confirmations = 0, tookMs }: Fact, self: string): string {
   switch (proof) {
     case 'process-gone':
@@ -63,11 +74,12 @@ function describeDeath({ node, proof, by, confirmations = 0, tookMs }: Fact, sel
   }
 }
 
-function describeUpdate({ changed = [], address, tags = {}, services }: Fact): string {
+function describeUpdate({ changed = [], address, tags = {}, services, unobserved }: Fact): string {
+  const ofServices = unobserved === true ? 'services or their health changed' : describeServices(services);
   const descriptions: Readonly<Record<string, string>> = {
     [MAINT_TAG]: tags[MAINT_TAG] ? `in maintenance: ${tags[MAINT_TAG]}` : 'out of maintenance',
     [HEALTH_TAG]: tags[HEALTH_TAG] ? `its checks: ${tags[HEALTH_TAG]}` : 'checks removed',
-    [SERVICES_TAG]: tags[SERVICES_TAG] ? describeServices(services) : 'all services removed',
+    [SERVICES_TAG]: tags[SERVICES_TAG] ? ofServices : 'all services removed',
   };
   const rest = changed.filter((tag) => !Object.hasOwn(descriptions, tag));
   const what = [

@@ -154,6 +154,11 @@ export class Journal implements History {
     return this.#statuses.get(node);
   }
 
+  /** The names of the members that have a status. */
+  memberNames(): string[] {
+    return [...this.#statuses.keys()];
+  }
+
   follow(options: BufferOptions<HistoryEntry>): Subscription<HistoryEntry> {
     const reader = new Subscription<HistoryEntry>(options, () => {
       this.#readers.delete(reader);

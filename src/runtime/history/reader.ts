@@ -87,6 +87,7 @@ export function statusOriginOf(
 ): StatusOrigin {
   const entry = history.statusOf(name);
   if (entry === undefined || entry.type !== TYPE_OF[status]) return since === undefined ? {} : { since };
+  if (entry.unobserved === true) return { since: entry.since ?? since ?? entry.at };
   const reporter = entry.by === name ? undefined : entry.by;
   return { since: entry.at, ...(reporter !== undefined && { reportedBy: reporter }) };
 }
