@@ -124,6 +124,62 @@ describeWithChromium('the page', () => {
     expect(await problem.count()).toBe(0);
   });
 
+  it('returns to the list with every Back, and continues from the clicked row with ArrowDown', async () => {
+    const { url } = await standIn({ count: 12 });
+    const { page } = await visit(browser, url);
+    for (const row of [1, 2, 2]) {
+      await page.locator(`[data-row="${row}"]`).click();
+      await page.locator('.member').waitFor();
+      await page.goBack();
+      await page.locator('.member').waitFor({ state: 'detached' });
+      expect(page.url()).toBe(url);
+    }
+    await page.locator('[data-row="5"]').click();
+    await page.locator('.member').waitFor();
+    await page.keyboard.press('Escape');
+    await page.locator('[data-row="5"]:focus').waitFor();
+    await page.keyboard.press('ArrowDown');
+    expect(await page.locator(':focus').getAttribute('data-row')).toBe('6');
+  });
+
+  it('moves from the search field to the matches with Enter and ArrowDown, in every view', async () => {
+    const { url } = await standIn({ count: 300 });
+    const { page } = await visit(browser, url);
+    await page.locator('[data-row="0"]').press('End');
+    for (const [view, rows] of [
+      ['Members', '.row'],
+      ['Services', '.service'],
+      ['Jobs', '.run'],
+      ['Settings', '.setting-row'],
+    ] as const) {
+      await page.getByRole('group', { name: 'View' }).getByText(view).click();
+      await page.locator('.views :focus').waitFor();
+      const isFocused = (at: number) =>
+        page
+          .locator(rows)
+          .nth(at)
+          .evaluate((row) => row.matches(':focus'));
+      for (const key of ['Enter', 'ArrowDown']) {
+        await page.getByRole('searchbox').fill('r');
+        await page.keyboard.press(key);
+        await expect.poll(() => isFocused(0), { message: `${view} ${key}` }).toBe(true);
+      }
+      await page.keyboard.press('ArrowDown');
+      await expect.poll(() => isFocused(1), { message: view }).toBe(true);
+    }
+  });
+
+  it("truncates one long name instead of every row's tags", async () => {
+    const { url, cluster } = await standIn({ count: 5 });
+    for (const member of cluster.members) Object.assign(member, { tags: { role: 'web', dc: 'fra' } });
+    Object.assign(cluster.members[1] as MemberRecord, { name: `web${SUFFIX}${SUFFIX}` });
+    const { page } = await visit(browser, url, { viewport: { width: 1280, height: 720 } });
+    await page.locator('.row').first().waitFor();
+    const clipped = `[...document.querySelectorAll('.row :is(.name, .tag-list)')]
+      .filter((cell) => cell.scrollWidth > cell.clientWidth).map((cell) => cell.textContent)`;
+    await expect.poll(() => page.evaluate(clipped)).toEqual([cluster.members[1]?.name]);
+  });
+
   it('lists failed handlers and files first', async () => {
     const { url, cluster } = await standIn({ count: 12 });
     for (const { last } of [cluster.renderers[1], cluster.handlers[0]]) Object.assign(last, { ok: false });

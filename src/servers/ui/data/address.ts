@@ -1,4 +1,4 @@
-import { effect } from '@preact/signals';
+import { batch, effect } from '@preact/signals';
 import { HOURS } from '../model/time-range.ts';
 import { chosenHours, openRun, openService, query, selected, status, VIEWS, view } from './state.ts';
 
@@ -20,7 +20,8 @@ function readAddress(): void {
 /** Syncs the view options with the URL. The browser's Back button closes the member panel. */
 export function keepAddress(): void {
   readAddress();
-  addEventListener('hashchange', readAddress);
+  // Without the batch, the effect would write a half-read state back to the URL.
+  addEventListener('hashchange', () => batch(readAddress));
   let before = selected.value;
   effect(() => {
     const words = new URLSearchParams({
@@ -32,10 +33,11 @@ export function keepAddress(): void {
       ...(status.value === '' ? {} : { status: status.value }),
       ...(chosenHours.value === undefined ? {} : { hours: hoursText(chosenHours.value) }),
     }).toString();
+    const isOpening = before === '' && selected.value !== '';
+    before = selected.value;
     if (words === location.hash.slice(1)) return;
     const url = words === '' ? location.pathname + location.search : `#${words}`;
-    if (selected.value !== before && before === '') history.pushState(null, '', url);
+    if (isOpening) history.pushState(null, '', url);
     else history.replaceState(null, '', url);
-    before = selected.value;
   });
 }

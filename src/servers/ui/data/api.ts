@@ -18,14 +18,26 @@ const TIMEOUT_MS = 10_000;
  */
 const TOKEN = 'reeve-token';
 
+/** The characters that a bearer token can have. With others, such as curly quotes, the browser refuses to send a request. */
+const SENDABLE = /^[!-~\u00a1-\u00ff]+$/;
+
+/** Explains why the stored token gives no access. Returns undefined if the user has not entered a token. */
+export function tokenProblem(): string | undefined {
+  const token = localStorage.getItem(TOKEN);
+  if (token === null) return undefined;
+  return SENDABLE.test(token)
+    ? 'The agent rejected the token. Enter the current token from its http_token_file.'
+    : 'The token is not valid, because it has a space or a special character, such as a curly quote. Enter only the token.';
+}
+
 export function rememberToken(token: string): void {
   localStorage.setItem(TOKEN, token);
 }
 
 /** Sends a request to the agent that served the UI. URLs are relative, so a proxy can serve the UI under any path. */
 export async function request(path: string, accept: string, signal: AbortSignal): Promise<Response> {
-  const token = localStorage.getItem(TOKEN);
-  const authorization = token === null ? {} : { authorization: `Bearer ${token}` };
+  const token = localStorage.getItem(TOKEN) ?? '';
+  const authorization = SENDABLE.test(token) ? { authorization: `Bearer ${token}` } : {};
   const response = await fetch(path, { headers: { accept, ...authorization }, cache: 'no-store', signal });
   if (response.ok) return response;
   const text = await response.text();

@@ -115,7 +115,10 @@ export const shownServices = computed(() =>
   summariesOf(findServices(query.value, services.value, members.value)),
 );
 
+/** True if the page has lost the agent, or the agent denies access. */
+export const isDisconnected = computed(() => link.value.state !== 'starting' && link.value.state !== 'live');
+
 /** True if the member list or the services may be out of date. */
 export const stale = computed(
-  () => link.value.state === 'lost' || areServicesStale.value || (answer.value?.warnings.length ?? 0) > 0,
+  () => isDisconnected.value || areServicesStale.value || (answer.value?.warnings.length ?? 0) > 0,
 );

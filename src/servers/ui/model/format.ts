@@ -181,6 +181,11 @@ const RENDER_PHRASES = new Map<string | undefined, string>([
  * agent's own description.
  */
 export function describeEntry(entry: HistoryEntry): string {
+  // The time beside such an entry is not the time of the change.
+  return phraseOf(entry) + (entry.unobserved === true ? ' (found after this agent started)' : '');
+}
+
+function phraseOf(entry: HistoryEntry): string {
   const { type, by, text = '', ok, exit, changed = [] } = entry;
   switch (type) {
     case 'start':

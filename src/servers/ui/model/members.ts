@@ -107,7 +107,7 @@ function changedBy(
   return {
     ...member,
     ...(address === undefined ? {} : { address, port }),
-    ...(status === undefined ? {} : { status, since: entry.at }),
+    ...(status === undefined ? {} : { status, since: entry.since ?? entry.at }),
     tags: entry.tags ?? member.tags,
   };
 }

@@ -19,11 +19,11 @@ import { facetsOf, withTag, wordFor } from '../model/search.ts';
 import { isOut } from '../model/service-status.ts';
 import { StatusIcon } from './status-icon.tsx';
 
-export function Filters(): JSX.Element {
+export function Filters({ enterList }: Pick<SearchProps, 'enterList'>): JSX.Element {
   return (
     <div class="filters">
       <ViewChoice />
-      <Search label="Find members" placeholder="Name, address, role=web" />
+      <Search label="Find members" placeholder="Name, address, role=web" enterList={enterList} />
       <TagChoice />
       <Statuses />
     </div>
@@ -55,8 +55,15 @@ export function ViewChoice(): JSX.Element {
   );
 }
 
-/** The search field. Pressing `/` focuses the field. */
-export function Search({ label, placeholder }: { label: string; placeholder: string }): JSX.Element {
+interface SearchProps {
+  readonly label: string;
+  readonly placeholder: string;
+  /** Focuses the first match, if there is one. */
+  readonly enterList: () => void;
+}
+
+/** The search field. Pressing `/` focuses the field, and Enter or ArrowDown moves on to the matches. */
+export function Search({ label, placeholder, enterList }: SearchProps): JSX.Element {
   const input = useRef<HTMLInputElement>(null);
   useEffect(() => {
     const onKey = (event: KeyboardEvent): void => {
@@ -79,6 +86,11 @@ export function Search({ label, placeholder }: { label: string; placeholder: str
       autocomplete="off"
       spellcheck={false}
       value={query.value}
+      onKeyDown={(event) => {
+        if (event.isComposing || (event.key !== 'Enter' && event.key !== 'ArrowDown')) return;
+        event.preventDefault();
+        enterList();
+      }}
       onInput={({ currentTarget }) => {
         query.value = currentTarget.value;
       }}

@@ -1,9 +1,14 @@
 import type { ComponentChildren, JSX } from 'preact';
+import { useEffect, useRef } from 'preact/hooks';
 import { query, selected, stale, status, type View } from '../data/state.ts';
 import { Search, ViewChoice } from './filters.tsx';
 
 /** The number of rows that a list shows at first, and that each click on its "Show more" button adds. */
 export const PAGE_SIZE = 50;
+
+/** Selects the rows of all three lists. */
+const ROWS = '.service, .setting-row';
+const STEPS: Readonly<Record<string, number>> = { ArrowDown: 1, ArrowUp: -1 };
 
 interface CatalogProps {
   readonly title: View;
@@ -15,6 +20,20 @@ interface CatalogProps {
 /** The frame of a view that has a search field and a scrolling list. */
 export function Catalog({ title, hint, children }: CatalogProps): JSX.Element {
   const name = title.toLowerCase();
+  const list = useRef<HTMLDivElement>(null);
+  const rows = (): HTMLElement[] => [...(list.current?.querySelectorAll<HTMLElement>(ROWS) ?? [])];
+  useEffect(() => {
+    const move = (event: KeyboardEvent): void => {
+      const step = STEPS[event.key];
+      const from = rows().indexOf(event.target as HTMLElement);
+      const next = step === undefined || from < 0 ? undefined : rows()[from + step];
+      if (next === undefined) return;
+      event.preventDefault();
+      next.focus();
+    };
+    addEventListener('keydown', move);
+    return () => removeEventListener('keydown', move);
+  }, []);
   return (
     <section class={`roll plain ${name}`} aria-labelledby="catalog-title" data-stale={stale.value}>
       <h2 class="hidden" id="catalog-title">
@@ -22,9 +41,11 @@ export function Catalog({ title, hint, children }: CatalogProps): JSX.Element {
       </h2>
       <div class="filters">
         <ViewChoice />
-        <Search label={`Find ${name}`} placeholder={hint} />
+        <Search label={`Find ${name}`} placeholder={hint} enterList={() => rows()[0]?.focus()} />
       </div>
-      <div class="catalog">{children}</div>
+      <div class="catalog" ref={list}>
+        {children}
+      </div>
     </section>
   );
 }

@@ -1,5 +1,5 @@
 import type { JSX, RefObject } from 'preact';
-import { useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks';
+import { useImperativeHandle, useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks';
 import type { MemberRecord } from '../../../api/health.ts';
 import { MAINT_TAG } from '../../../api/service.ts';
 import { failingServices, memberProblems, members, now, selected, shown, stale } from '../data/state.ts';
@@ -16,26 +16,37 @@ import { StatusIcon } from './status-icon.tsx';
 import { CutOff, Timeline } from './timeline.tsx';
 import { useVisibleRows } from './visible-rows.ts';
 
+interface RowList {
+  /** Scrolls to a row, and focuses it. */
+  goTo(index: number): void;
+}
+
 /** One row per member, with its recent states next to its name. */
 export function MemberList(): JSX.Element {
   const rows = shown.value;
-  const { name, address, tags } = useMemo(() => columnWidthsOf(rows), [rows]);
+  const { name, longName, address, tags } = useMemo(() => columnWidthsOf(rows), [rows]);
+  const list = useRef<RowList>(null);
   return (
     <section
       class="roll"
       id="members"
       aria-labelledby="members-title"
       data-stale={stale.value}
-      style={{ '--name': `${name}rem`, '--address': `${address}rem`, '--tags': `${tags}rem` }}
+      style={{
+        '--name': `${name}rem`,
+        '--long-name': `${longName}rem`,
+        '--address': `${address}rem`,
+        '--tags': `${tags}rem`,
+      }}
     >
       <h2 class="hidden" id="members-title">
         Members
       </h2>
-      <Filters />
+      <Filters enterList={() => list.current?.goTo(0)} />
       <Timeline />
       <Headings />
       <Cursor />
-      {rows.length === 0 ? <EmptyList /> : <Rows rows={rows} />}
+      {rows.length === 0 ? <EmptyList /> : <Rows rows={rows} list={list} />}
     </section>
   );
 }
@@ -85,13 +96,24 @@ function useRowFocus(box: RefObject<HTMLElement | null>): (index: number) => voi
 }
 
 /** Renders only the visible rows. One row is in the tab order, and the arrow keys move to the other rows. */
-function Rows({ rows }: { rows: readonly MemberRecord[] }): JSX.Element {
+function Rows({
+  rows,
+  list,
+}: {
+  rows: readonly MemberRecord[];
+  list: RefObject<RowList | null>;
+}): JSX.Element {
   const box = useRef<HTMLDivElement>(null);
   const [current, setCurrent] = useState(0);
   const { first, last, height, reveal } = useVisibleRows(box, rows.length);
   const focusRow = useRowFocus(box);
   const tabbable = current >= first && current < last ? current : first;
-  const move = (event: KeyboardEvent): void => {
+  const goTo = (index: number): void => {
+    reveal(index);
+    focusRow(index);
+  };
+  useImperativeHandle(list, () => ({ goTo }));
+  const move = (event: KeyboardEvent, from: number): void => {
     const page = Math.max(1, last - first - 12);
     const steps: Readonly<Record<string, number>> = {
       ArrowDown: 1,
@@ -104,10 +126,7 @@ function Rows({ rows }: { rows: readonly MemberRecord[] }): JSX.Element {
     const step = steps[event.key];
     if (step === undefined) return;
     event.preventDefault();
-    const next = Math.min(rows.length - 1, Math.max(0, tabbable + step));
-    setCurrent(next);
-    reveal(next);
-    focusRow(next);
+    goTo(Math.min(rows.length - 1, Math.max(0, from + step)));
   };
   return (
     <div
@@ -124,7 +143,13 @@ function Rows({ rows }: { rows: readonly MemberRecord[] }): JSX.Element {
             aria-setsize={rows.length}
             aria-posinset={first + index + 1}
           >
-            <Row member={member} index={first + index} tabbable={first + index === tabbable} move={move} />
+            <Row
+              member={member}
+              index={first + index}
+              tabbable={first + index === tabbable}
+              move={move}
+              onFocus={setCurrent}
+            />
           </li>
         ))}
       </ul>
@@ -189,10 +214,11 @@ interface RowProps {
   readonly member: MemberRecord;
   readonly index: number;
   readonly tabbable: boolean;
-  readonly move: (event: KeyboardEvent) => void;
+  readonly move: (event: KeyboardEvent, from: number) => void;
+  readonly onFocus: (index: number) => void;
 }
 
-function Row({ member, index, tabbable, move }: RowProps): JSX.Element {
+function Row({ member, index, tabbable, move, onFocus }: RowProps): JSX.Element {
   const { name, status: state, since, self, rtt_ms: rtt, address, tags } = member;
   const unfit = serviceStatusOf(member);
   const mark = markOf(member);
@@ -206,7 +232,8 @@ function Row({ member, index, tabbable, move }: RowProps): JSX.Element {
       data-member={name}
       tabIndex={tabbable ? 0 : -1}
       aria-current={selected.value === name}
-      onKeyDown={move}
+      onKeyDown={(event) => move(event, index)}
+      onFocus={() => onFocus(index)}
       onClick={() => {
         selected.value = selected.value === name ? '' : name;
       }}

@@ -3,7 +3,16 @@ import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks';
 import type { MemberRecord } from '../../../api/health.ts';
 import type { HistoryEntry, MemberDetail } from '../../../api/history.ts';
 import { read } from '../data/api.ts';
-import { memberHistories, memberProblems, members, now, query, selected, services } from '../data/state.ts';
+import {
+  isDisconnected,
+  memberHistories,
+  memberProblems,
+  members,
+  now,
+  query,
+  selected,
+  services,
+} from '../data/state.ts';
 import { dutiesOf } from '../model/duties.ts';
 import { describeEntry, entriesAbout, exactTimeOf, rttOf, timeOf } from '../model/format.ts';
 import { statusLabelOf } from '../model/members.ts';
@@ -17,7 +26,7 @@ import { StatusIcon } from './status-icon.tsx';
 export function MemberView({ name }: { name: string }): JSX.Element {
   const box = useRef<HTMLElement>(null);
   const member = members.value.find((each) => each.name === name);
-  const [found, error] = useWhy(name);
+  const [found, error] = useWhy(name, member);
   useLayoutEffect(() => {
     const before = document.activeElement;
     box.current?.focus({ preventScroll: true });
@@ -51,7 +60,7 @@ export function MemberView({ name }: { name: string }): JSX.Element {
       </h2>
       {member === undefined && <p>No member has this name now.</p>}
       {member?.status === 'alive' && <MemberProblems name={name} />}
-      {found !== undefined && <Why answer={found} />}
+      {found !== undefined && found.member.status === member?.status && <Why answer={found} />}
       {error !== '' && <p class="quiet">{error}</p>}
       {member && <Facts member={member} />}
       <Services node={name} />
@@ -60,8 +69,11 @@ export function MemberView({ name }: { name: string }): JSX.Element {
   );
 }
 
-/** Fetches the member's details, and fetches the details again when the member changes. */
-function useWhy(name: string): [MemberDetail | undefined, string] {
+/** An explanation also ages without a history entry, because it has durations and the result of a probe. */
+const REFRESH_MS = 15_000;
+
+/** Fetches the member's details, and fetches them again whenever they may be out of date. */
+function useWhy(name: string, member: MemberRecord | undefined): [MemberDetail | undefined, string] {
   const [found, setFound] = useState<MemberDetail>();
   const [error, setError] = useState('');
   const last = memberHistories.value.of.get(name)?.at(-1)?.id;
@@ -69,8 +81,12 @@ function useWhy(name: string): [MemberDetail | undefined, string] {
     .get(name)
     ?.map(({ text }) => text)
     .join();
-  // A newer history entry or a change of the problems makes the fetched details out of date.
+  const state = JSON.stringify([member?.status, member?.expected_back, member?.tags]);
+  // A hidden page does not refresh, because the agent contacts the member.
+  const period = document.hidden ? 0 : Math.floor(now.value / REFRESH_MS);
+  const isConnected = !isDisconnected.value;
   useEffect(() => {
+    if (!isConnected) return undefined;
     let isWanted = true;
     read<MemberDetail>(`v1/members/${encodeURIComponent(name)}`).then(
       (answer) => {
@@ -78,12 +94,16 @@ function useWhy(name: string): [MemberDetail | undefined, string] {
         setFound(answer);
         setError('');
       },
-      () => isWanted && setError('Cannot load the details of this member.'),
+      () => {
+        if (!isWanted) return;
+        setFound(undefined);
+        setError('Cannot load the details of this member.');
+      },
     );
     return () => {
       isWanted = false;
     };
-  }, [name, last, problems]);
+  }, [name, last, problems, state, period, isConnected]);
   return [found?.member.name === name ? found : undefined, error];
 }
 

@@ -1,16 +1,22 @@
 import type { JSX } from 'preact';
-import { answer, health } from '../data/state.ts';
+import { answer, health, isDisconnected } from '../data/state.ts';
 import { countOf } from '../model/format.ts';
 import { endpointOf } from '../model/services.ts';
 import { StatusIcon } from './status-icon.tsx';
 
 export function ThisNode(): JSX.Element {
-  const well = health.value;
+  const well = isDisconnected.value ? undefined : health.value;
   const self = answer.value?.members.find((member) => member.self);
   const problems = well?.problems ?? [];
   return (
     <section class="node" aria-labelledby="node-title">
       <h2 id="node-title">This node</h2>
+      {isDisconnected.value && (
+        <p class="quiet">
+          <StatusIcon shape="warning" />
+          <span>Its health is unknown while the page has no access to the agent.</span>
+        </p>
+      )}
       {well !== undefined && problems.length === 0 && (
         <p>
           <StatusIcon shape="alive" />

@@ -1,5 +1,5 @@
 import type { JSX } from 'preact';
-import { rememberToken } from '../data/api.ts';
+import { rememberToken, tokenProblem } from '../data/api.ts';
 import { answer, areProblemsStale, areServicesStale, link, now } from '../data/state.ts';
 import { sentence, timeOf } from '../model/format.ts';
 import { Prose } from './prose.tsx';
@@ -14,6 +14,10 @@ export function Notices(): JSX.Element {
   if (state === 'live' && areProblemsStale.value)
     lines.push('Cannot load the problems of the members, so they may be out of date. Retrying.');
   if (state === 'denied') lines.unshift(`Access denied: ${why}`);
+  if ((state === 'locked' || state === 'denied') && since > 0)
+    lines.unshift(
+      `This agent has denied access since ${timeOf(since, now.value)}. The page shows the last data received.`,
+    );
   if (state === 'lost') {
     const last =
       since === 0
@@ -23,7 +27,6 @@ export function Notices(): JSX.Element {
   }
   return (
     <div class="notices" role="alert">
-      {state === 'locked' && <Lock />}
       {lines.map((line) => (
         <p key={line}>
           <StatusIcon shape="warning" />
@@ -32,6 +35,7 @@ export function Notices(): JSX.Element {
           </span>
         </p>
       ))}
+      {state === 'locked' && <Lock />}
     </div>
   );
 }
@@ -44,13 +48,21 @@ function Lock(): JSX.Element {
     rememberToken(String(token).trim());
     location.reload();
   };
+  const problem = tokenProblem();
   return (
     <form onSubmit={open}>
       <label>
         Enter the access token of this agent{' '}
-        <input type="password" name="token" autocomplete="current-password" required />
+        <input
+          type="password"
+          name="token"
+          autocomplete="current-password"
+          required
+          aria-invalid={problem !== undefined}
+        />
       </label>
       <button type="submit">Open</button>
+      {problem !== undefined && <span class="problem">{problem}</span>}
     </form>
   );
 }

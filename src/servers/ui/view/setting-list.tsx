@@ -47,7 +47,7 @@ function EmptyList(): JSX.Element {
 function Setting({ setting }: { setting: SettingRecord }): JSX.Element {
   const { key, value, by, node, at } = setting;
   return (
-    <li class="setting-row" data-setting={key}>
+    <li class="setting-row" data-setting={key} tabIndex={-1}>
       <b>{key}</b> {value === '' ? <span class="quiet">(empty)</span> : <Value text={value} />}{' '}
       <span class="origin">
         <time dateTime={at} title={at}>

@@ -10,13 +10,20 @@ import {
   memberHistoriesOf,
 } from '../../../../src/servers/ui/model/lanes.ts';
 
-/** Entries written as `minute type`, about `db2`. */
+/** Entries about `db2`, written as `minute type`. A third word marks an unobserved entry, and may give its true time. */
 function entries(...lines: readonly string[]): HistoryEntry[] {
   return lines.map((line, index) => {
-    const [minute, type] = line.split(' ');
+    const [minute, type, earlier] = line.split(' ');
     const isOwn = /^(start|stop|network)/.test(type);
     const at = new Date(Number(minute)).toISOString();
-    return { id: index + 1, at, type: type as HistoryEntry['type'], ...(isOwn ? {} : { node: 'db2' }) };
+    const since = Number(earlier) > 0 ? new Date(Number(earlier)).toISOString() : undefined;
+    const about = { node: 'db2', ...(earlier && { unobserved: true }), ...(since && { since }) };
+    return {
+      id: index + 1,
+      at,
+      type: type as HistoryEntry['type'],
+      ...(isOwn ? since && { downSince: since } : about),
+    };
   });
 }
 
@@ -71,6 +78,36 @@ describe('the lane of a member', () => {
       ['10 start', '20 join', '110 failed', '130 stop', '150 start', '155 join'],
       member('alive'),
       'alive 100-110, failed 110-130, failed 150-155, alive 155-200 | failed@110 returned@155',
+    ],
+    [
+      'the agent was killed',
+      ['10 start', '20 join', '150 start 130'],
+      member('alive'),
+      'alive 100-130, alive 150-200',
+    ],
+    [
+      'an earlier release was killed',
+      ['10 start', '120 join', '125 update', '150 start'],
+      member('alive'),
+      'alive 120-125, alive 150-200 | joined@120 updated@125',
+    ],
+    [
+      'it was suspected when the agent stopped',
+      ['10 join', '120 suspect', '130 stop', '150 start'],
+      member('alive'),
+      'alive 100-120, suspect 120-130, alive 150-200',
+    ],
+    [
+      'it failed during a stop, and returned',
+      ['10 join', '130 stop', '150 start', '155 failed 140', '170 join'],
+      member('alive'),
+      'alive 100-130, failed 140-170, alive 170-200 | failed@140 returned@170',
+    ],
+    [
+      'it failed at an unknown time, and was removed later',
+      ['10 join', '130 stop', '150 start', '155 failed ?', '170 leave ?'],
+      member('left'),
+      'alive 100-130, failed 150-170, left 170-200 | failed@150 left@170',
     ],
     [
       'its status is newer than the history',
