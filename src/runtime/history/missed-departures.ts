@@ -3,8 +3,9 @@
 
 import type { ServiceCatalog } from '../../api/services.ts';
 import type { Millis } from '../../base/machine.ts';
+import type { AbsenceEvidence } from '../../events/absence.ts';
+import type { MemberInfo } from '../../events/event.ts';
 import type { Cancel, Clock } from '../../system/platform/clock.ts';
-import type { NodeHandle } from '../node-handle.ts';
 import type { HistoryRecorder, MissedDeparture } from './recorder.ts';
 
 /** If no peer confirms an absence, the member has this long after the start to be found. */
@@ -17,9 +18,11 @@ interface Host {
   readonly history: Pick<HistoryRecorder, 'journal' | 'missed'>;
   /** The catalog reports every change of a member, including those of members that are known only from a roster. */
   readonly services: Pick<ServiceCatalog, 'onChange'>;
-  readonly cluster: Pick<NodeHandle, 'expectedBack' | 'absentSince'> & {
-    readonly directory: Pick<NodeHandle['directory'], 'member'>;
-    readonly roster: Pick<NodeHandle['roster'], 'evidenceOf'>;
+  readonly cluster: {
+    expectedBack(): readonly MemberInfo[];
+    absentSince(name: string): string | undefined;
+    readonly directory: { member(name: string): MemberInfo | undefined };
+    readonly roster: { evidenceOf(name: string): AbsenceEvidence };
   };
 }
 
