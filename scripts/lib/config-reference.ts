@@ -124,6 +124,7 @@ lists and recipes:
 - A file must be UTF-8, with or without a byte order mark. A value in another encoding is an error that names the file and the line.
   In a seed list, only that address is skipped. To convert a file, run \`iconv -f WINDOWS-1252 -t UTF-8 FILE\`.
 - A comment may use any encoding that extends ASCII, such as Latin-1. So may a signer's name, and a template, whose bytes are copied to its output.
+  Only a string that a template compares with a value must be UTF-8.
 - UTF-16, which Windows PowerShell writes, is an error. To convert a file, run \`iconv -f UTF-16 -t UTF-8 FILE\`.
 - Lines may end in LF, CRLF or CR. A template's line endings are copied to its output.
 

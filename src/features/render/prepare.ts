@@ -5,6 +5,7 @@ import { writableByOthers } from '../../system/files/safe-path.ts';
 import { verbatimText } from '../../system/files/utf8.ts';
 import { runInSlices, yieldToEventLoop } from '../../system/time-slices.ts';
 import type { RendererSpec } from './spec.ts';
+import { refuseInvalidComparisons } from './template/encoding.ts';
 import type { Template } from './template/template.ts';
 
 const READ_BY_ALL = 0o004;
@@ -50,6 +51,7 @@ export async function prepareRenderer(spec: RendererSpec): Promise<PreparedRende
     if (found === undefined) throw new Error('no such file or directory');
     refuseSecret(spec.template, found.stats);
     text = verbatimText(found.bytes);
+    refuseInvalidComparisons(text);
   } catch (error) {
     throw new CodedError(
       'ERR_TEMPLATE',

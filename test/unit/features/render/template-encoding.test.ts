@@ -47,3 +47,24 @@ it('renders a template in Latin-1', async () => {
     stdout: expect.stringContaining('\n+10.0.0.1 web1 # Z'),
   });
 });
+
+it.each([
+  '{% if self.tags.city == "Zürich" %}{% endif %}',
+  '{% assign local = members | where: "tags.city", "Zürich" %}',
+  "{% case self.name %}{% when 'Zürich' %}{% endcase %}",
+])('refuses a comparison with Latin-1 text, which no UTF-8 tag equals: %s', async (code) => {
+  expect(await render(Buffer.from(`# é\n${code}`, 'latin1'), Buffer.from(MEMBERS))).toMatchObject({
+    code: 1,
+    stderr: expect.stringContaining('t.liquid: line 2 compares a value with text that is not valid UTF-8'),
+  });
+});
+
+it.each([
+  '{% comment %}{% if a == "Zürich" %}{% endcomment %}',
+  '{% # a == "Zürich" %}',
+  '{% liquid\n  # a == "Zürich"\n%}',
+  '{{ "Zürich" }} if city == "Zürich"',
+])('accepts Latin-1 text that it does not compare: %s', async (code) => {
+  const template = Buffer.from(`${code}\n${TEMPLATE}`, 'latin1');
+  expect(await render(template, Buffer.from(MEMBERS))).toMatchObject({ code: 2 });
+});

@@ -207,7 +207,7 @@ describe('a command in YAML', () => {
     'cd -P $(dirname $(pwd)) 2>/dev/null\n./deploy.sh',
     'if true; then cd /srv/app\n./deploy.sh; fi',
   ])('is refused if the lines of %j give cd a second argument', (run) => {
-    expect(faults(check(run))).toEqual([expect.stringContaining('start the value with |')]);
+    expect(faults(check(run))).toEqual([expect.stringMatching(/'checks.a.run': .*start the value with \|/)]);
   });
 
   it('is also checked in a list', () => {
