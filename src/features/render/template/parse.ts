@@ -15,6 +15,7 @@ import {
   TypeGuards,
 } from 'liquidjs';
 import type { Steps } from '../../../system/time-slices.ts';
+import { withNumericBranches } from './numbers.ts';
 
 /** The limit on nested blocks. Each enclosing loop makes variable lookups slower. */
 export const MAX_NESTING = 5_000;
@@ -153,7 +154,8 @@ class BottomUpParser {
 
   #parseBlock({ tag, tokens }: OpenBlock): Parsed {
     // Tags consume their tokens with `shift`. On the reversed array, `pop` removes the same token in constant time.
-    return this.#parser.parseToken(tag, Object.assign(tokens.reverse(), { shift: Array.prototype.pop }));
+    const rest = Object.assign(tokens.reverse(), { shift: Array.prototype.pop });
+    return withNumericBranches(this.#parser.parseToken(tag, rest));
   }
 
   *#parseLiquidTag(tag: TagToken, depth: number): Steps<LiquidTag> {

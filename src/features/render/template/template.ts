@@ -5,6 +5,7 @@ import { BadValueError } from './bad-value.ts';
 import { evaluate } from './evaluate.ts';
 import { FILTERS } from './filters.ts';
 import { findFreeNames, keysRead, type NameUse } from './names.ts';
+import { OPERATORS, registerNumericFilters } from './numbers.ts';
 import { parse } from './parse.ts';
 import type { TemplateValues } from './values.ts';
 
@@ -157,6 +158,7 @@ function newEngine(): Liquid {
     strictFilters: true,
     strictVariables: true,
     lenientIf: true,
+    operators: OPERATORS,
     ownPropertyOnly: true,
     // Whitespace trimming removes at most one line ending.
     greedy: false,
@@ -169,6 +171,7 @@ function newEngine(): Liquid {
     if (REFUSED_FILTERS.test(filter)) delete engine.filters[filter];
   }
   for (const [filter, work] of Object.entries(FILTERS)) engine.registerFilter(filter, work);
+  registerNumericFilters(engine);
   return engine;
 }
 
