@@ -26,7 +26,7 @@ const SAVED_STATE = s.object({
       lines: s.number,
       sides: s.optional(s.texts),
       idle: s.optional(s.list(LEFT_OUT)),
-      names: s.optional(s.object({ all: s.texts, unmarked: s.texts })),
+      names: s.optional(s.object({ all: s.texts, unmarked: s.texts, written: s.optional(s.texts) })),
       adoption: s.optional(
         s.object({
           matched: s.texts,

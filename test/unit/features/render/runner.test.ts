@@ -3,7 +3,7 @@ import { chmodSync, chownSync, existsSync, mkdirSync, rmSync, statSync } from 'n
 import { dirname } from 'node:path';
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import type { MemberInfo } from '../../../../src/events/event.ts';
-import { parseState } from '../../../../src/feature-api/guard-state.ts';
+import { parseState, stateJson } from '../../../../src/feature-api/guard-state.ts';
 import type { RenderContext } from '../../../../src/features/render/context.ts';
 import { OwnWrites, SharedFiles } from '../../../../src/features/render/file/siblings.ts';
 import { systemFiles } from '../../../../src/features/render/files.ts';
@@ -233,6 +233,32 @@ describe('a renderer in an agent', () => {
     replace(target, lines);
     await runner.renderNow();
     expect(runner.conflicts.map((one) => one.text).join()).toMatch(expected);
+  });
+
+  it('takes its lines back if the file was sorted while the agent was stopped', async () => {
+    const block = { ...named('x').block, unique: 'name' };
+    const { runner, target, kept } = await rig({ block });
+    await runner.renderNow();
+    await runner.stop(0);
+    const written = text(target);
+    replace(target, `${written.trimEnd().split('\n').sort().join('\n')}\n`);
+    const saved = parseState(JSON.parse(JSON.stringify(stateJson(kept.at(-1), 0))), 0);
+    const next = (await rig({ block }, HOSTS_TEMPLATE, saved)).runner;
+    await next.renderNow();
+    expect([text(target), next.conflicts]).toEqual([written, []]);
+  });
+
+  it('reports lines that were moved out of the block in another way, until they are removed', async () => {
+    const { runner, target } = await rig({ block: { ...named('x').block, unique: 'name' } });
+    await runner.renderNow();
+    const [begin, line, end] = text(target).split('\n');
+    replace(target, ['127.0.0.1 localhost', line, begin, end, ''].join('\n'));
+    await runner.renderNow();
+    await runner.renderNow();
+    expect(runner.conflicts).toMatchObject([{ text: expect.stringContaining('lost their markers') }]);
+    replace(target, '127.0.0.1 localhost\n');
+    await runner.renderNow();
+    expect(runner.conflicts).toEqual([]);
   });
 
   it('reports lines that have lost their markers, also after a restart, until they are removed', async () => {
