@@ -1,8 +1,13 @@
 // Warns about what each change of the server list, and the reload after it, costs in an HAProxy backend.
 
 import { haproxySections } from '../../features/render/adopted/haproxy.ts';
+import {
+  directivesOf,
+  frontendDirectives,
+  optionValue,
+  setting,
+} from '../../features/render/adopted/haproxy-scope.ts';
 import { quoted, type Section, type Statement } from '../../features/render/adopted/section.ts';
-import { directivesOf, frontendDirectives, optionValue, setting } from './haproxy-scope.ts';
 
 export function changeCosts(sections: readonly Section[], section: Section): readonly string[] {
   const directives = directivesOf(sections, section);

@@ -1,8 +1,12 @@
 // Finds HAProxy configuration that depends on which host a server line stands for.
 
 import { anyOf } from '../../base/regexp.ts';
+import {
+  directivesOf,
+  frontendDirectives,
+  optionValue,
+} from '../../features/render/adopted/haproxy-scope.ts';
 import { quoted, type Section, type Statement } from '../../features/render/adopted/section.ts';
-import { directivesOf, frontendDirectives, optionValue } from './haproxy-scope.ts';
 import type { Match } from './match.ts';
 import type { RoutingChange } from './routing.ts';
 

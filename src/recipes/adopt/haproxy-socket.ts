@@ -3,9 +3,14 @@
 import { dirname } from 'node:path';
 import { listed } from '../../base/format.ts';
 import { haproxySections } from '../../features/render/adopted/haproxy.ts';
+import {
+  directivesOf,
+  inheritedOptions,
+  optionValue,
+  setting,
+} from '../../features/render/adopted/haproxy-scope.ts';
 import { type Statement, unquoted } from '../../features/render/adopted/section.ts';
 import { loadsState } from './haproxy-costs.ts';
-import { directivesOf, inheritedOptions, optionValue, setting } from './haproxy-scope.ts';
 
 const APPLICATION_CHECK = '(?:option (?:httpchk|smtpchk|ssl-hello-chk|[a-z]+-check)|(?:http|tcp)-check)';
 const ROLE = /primary|master|leader|writ|read.?only/i;

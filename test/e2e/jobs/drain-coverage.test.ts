@@ -1,4 +1,4 @@
-import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { appendFileSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { type Daemon, LAN, startReeve, stopAll, waitForMember } from '../../support/agents.ts';
@@ -77,6 +77,30 @@ it('warns about another backend until the advised command has adopted it', { tim
   await untilListed();
   expect(await run(lb, `${command} -now ${COMMANDS.haproxy}`)).not.toContain('not adopted');
   expect(await drain()).not.toContain('not adopted');
+});
+
+it('refuses a drain while another backend serves two selected members', { timeout: 120_000 }, async () => {
+  const second = await start('second', 3, { tags: { role: 'app' }, start_join: [lb.ip] });
+  const file = join(folder, 'haproxy');
+  await until(() => readFileSync(file, 'utf8').split(second.ip).length === 3);
+  appendFileSync(file, `backend api\nserver web ${web.ip}:82\nserver second ${second.ip}:82\n`);
+  const outputs = [];
+  for (const words of ['job run deploy', 'maint on -wait']) {
+    const { code, stdout, stderr } = await web.cli(words.split(' '));
+    expect(code, stdout + stderr).not.toBe(0);
+    outputs.push(stdout + stderr);
+    await web.cli(['maint', 'off']);
+  }
+  const [command, ofMaint] = outputs.map(
+    (text) => /preview that with 'reeve (.+?) -dry-run'/.exec(text)?.[1],
+  );
+  expect(command, outputs[0]).toContain('-set backend=api');
+  expect(ofMaint).toBe(command);
+  await untilListed();
+  await run(lb, `${command} -now ${COMMANDS.haproxy}`);
+  expect(await drain()).not.toContain('not adopted');
+  await run(second, 'leave');
+  await until(() => !readFileSync(file, 'utf8').includes(second.ip));
 });
 
 it('warns about the server state file only if the port changes', async () => {

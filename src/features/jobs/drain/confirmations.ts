@@ -15,10 +15,8 @@ const MAX_PAUSE_MS = 2_000;
 
 /** A message lists at most this many unconfirmed members with their reasons. */
 const MAX_REASONS = 3;
-/** The maximum length of a reason that another member reports. */
-const MAX_REASON_CHARS = 400;
-/** A warning is longer, because it may contain several commands. */
-const MAX_WARNING_CHARS = 1_200;
+/** The maximum length of a reason or a warning that another member reports. Both may contain commands. */
+const MAX_REASON_CHARS = 1_200;
 
 const NO_ANSWER = 'the member has not answered';
 
@@ -64,7 +62,7 @@ export async function collectConfirmations(
     if (answer.kind === 'legacy') hasLegacy = true;
     if (answer.kind === 'reply') dnsTtlMs = Math.max(dnsTtlMs, answer.reply.dnsTtlMs);
     if (answer.kind === 'reply' && answer.reply.warning !== undefined)
-      warnings.set(member, answer.reply.warning.slice(0, MAX_WARNING_CHARS));
+      warnings.set(member, answer.reply.warning.slice(0, MAX_REASON_CHARS));
     if (answer.kind === 'reply' && answer.reply.isFinal === true) refusing.add(member);
     else refusing.delete(member);
     const obstacle = obstacleIn(answer);

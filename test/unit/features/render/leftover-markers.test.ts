@@ -26,7 +26,11 @@ it.each([
       policy: { filter: viewFilter({}) },
     };
     const warnings = (...specs) =>
-      uncoveredFor(member('web1'), spec, { self: () => member('lb'), facts: () => ({}), specs: () => specs });
+      uncoveredFor(member('web1'), spec, {
+        self: () => member('lb'),
+        facts: () => ({ members: [] }),
+        specs: () => specs,
+      }).then((found) => found.warnings);
     expect(await warnings(spec)).toEqual([expect.stringContaining('backend=api')]);
     expect(await warnings(spec, { name: 'old' })).toEqual([]);
   },

@@ -104,8 +104,8 @@ it.each([
 ])('reads the file at a drain: %s', async (_, role, more, tags) => {
   const spec = { ...SPEC, target: files.path('lb.cfg'), ...more };
   put(files.path('lb.cfg'), API);
-  const context = { self: () => host('lb', 1), facts: () => ({}), specs: () => [spec] };
-  const all = await uncoveredFor(host('web1', 2, { role, maint: 'on' }), spec, context);
+  const context = { self: () => host('lb', 1), facts: () => ({ members: [] }), specs: () => [spec] };
+  const { warnings: all } = await uncoveredFor(host('web1', 2, { role, maint: 'on' }), spec, context);
   expect(all.map((text) => /-tag (\S+)/.exec(text)?.[1])).toEqual(tags);
 });
 
@@ -116,7 +116,45 @@ it("a configured renderer offers the warning to a drain, with the renderer's own
   const web = { target, template: '/web.liquid', block: {}, vars: { backend: 'web' }, members };
   const { hosts } = await simulatedAgents({ renderers: { web } });
   const [balancer] = featuresOf(hosts[0]).renderers.balancers();
-  expect(await balancer.uncovered(host('web1', 2, { role: 'web' }))).toEqual([
+  expect((await balancer.uncovered(host('web1', 2, { role: 'web' }))).warnings).toEqual([
     expect.stringContaining('-tag role=web '),
   ]);
+});
+
+const MARKERS = '# BEGIN reeve web\n# END reeve web\n';
+const haproxy = (rules: string, rest: string) =>
+  `frontend f\n  default_backend web\n  ${rules}\nbackend web\n${MARKERS}${rest}`;
+const routed = (...servers: string[]) => haproxy('use_backend tls if x', backend('tls', ...servers));
+const PAIR = ['10.0.0.2:443', '10.0.0.3:443'];
+const POOL = backend('tls', ...PAIR);
+const nginx = (rules: string) =>
+  `upstream web {\n${MARKERS}}\nupstream tls { server ${PAIR.join('; server ')}; }\nserver { ${rules}\n}\n`;
+
+it.each([
+  ['a second backend', routed(...PAIR), true],
+  ['a listen section', haproxy('', POOL.replace('backend', 'listen')), true],
+  ['a backend that a map may choose', haproxy('use_backend %[path,map(m)]', POOL), true],
+  ['a file without the frontends', `backend web\n${MARKERS}${POOL}`, true],
+  ["a pool with the balancer's own server", routed(PAIR[0], '127.0.0.1:443'), true],
+  ['an unused backend', haproxy('', POOL), false],
+  ['a disabled backend', `${routed(...PAIR)}  disabled\n`, false],
+  ['an adopted backend', `${routed(...PAIR)}# END reeve web\n`, false],
+  ['two lines of the host', routed(PAIR[0], '10.0.0.2:444'), false],
+  ['a pool with an unselected member', routed(PAIR[0], '10.0.0.4:443'), false],
+  ['a line with weight 0', routed(`${PAIR[0]} weight 0`, PAIR[1]), false],
+  ['an inherited weight 0', routed(...PAIR).replace('backend tls\n', '$&default-server weight 0\n'), false],
+  ['a backup as the only other server', routed(PAIR[0], `${PAIR[1]} backup`), false],
+  ['a second upstream', nginx('proxy_pass http://web; proxy_pass https://tls/;'), true],
+  ['an upstream that a variable may name', nginx('proxy_pass http://$pool;'), true],
+  ['upstreams without their sites', nginx(''), true],
+  ['an unused upstream', nginx('proxy_pass http://web; # proxy_pass https://tls;'), false],
+])('refuses a drain only beside an active pool: %s', async (_, text, isRefused) => {
+  const vars = map({ adopted: '1', [text.startsWith('upstream') ? 'upstream' : 'backend']: 'web' });
+  const spec = { ...SPEC, vars, target: files.path('lb.cfg') };
+  put(spec.target, text);
+  const [lb, web1, web2] = ['lb', 'web1', 'web2'].map((name, at) => host(name, at + 1, { role: 'web' }));
+  const members = [lb, web1, web2, host('db', 4)];
+  const context = { self: () => lb, facts: () => ({ members }), specs: () => [spec] };
+  const { refusal = '' } = await uncoveredFor(web1, spec, context);
+  expect(commandIn(refusal) ?? '').toMatch(isRefused ? /-set \w+=tls -tag role=web$/ : /^$/);
 });

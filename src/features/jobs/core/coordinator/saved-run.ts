@@ -80,7 +80,8 @@ export const isInputOf = (run: Run, input: Uint8Array): boolean =>
 export const isUntouched = (state: TargetState): boolean =>
   state === 'waiting' || state === 'refused' || state === 'unreachable' || state === 'not-started';
 
-const MAX_TEXT_CHARS = 400;
+/** Long enough for the refusal of a drain, which contains a command. */
+const MAX_TEXT_CHARS = 800;
 
 /**
  * Sanitizes a record from another member. The node name is replaced with the sender's name, and long strings are

@@ -5,13 +5,13 @@ import { featuresOf, simulatedAgents } from '../../../agent/simulated.ts';
 const LONG = 'x'.repeat(800);
 
 it.each([
-  ['no warning', [{ uncovered: async () => [] }], []],
+  ['no warning', [{ uncovered: async () => ({ warnings: [] }) }], []],
   [
     'each warning once and in full, without waiting for a stalled disk',
     [
       { warning: async () => 'stopped' },
-      { uncovered: async ({ name }) => [`lists ${name}`, LONG] },
-      { uncovered: async () => [LONG] },
+      { uncovered: async ({ name }) => ({ warnings: [`lists ${name}`, LONG] }) },
+      { uncovered: async () => ({ warnings: [LONG] }) },
       { uncovered: () => new Promise(() => undefined) },
     ],
     [expect.stringMatching(/stopped; lists n2; x{800}(?!; )/)],
@@ -23,4 +23,18 @@ it.each([
   await finish(featuresOf(hosts[1]).drain.service.enter('1', 'deploy'));
   const { notes } = await finish(hosts[1].call('maint-wait', { timeoutMs: 10_000 }));
   expect(notes.filter((note) => note.startsWith('on n1'))).toEqual(expected);
+});
+
+it('a balancer refuses a drain in full while another section serves the host', async () => {
+  const { hosts, finish } = await simulatedAgents({}, {});
+  let refusal = LONG;
+  const uncovered = async () => ({ warnings: [], refusal });
+  featuresOf(hosts[0]).renderers.balancers = () => [
+    { label: 'lb', filter: viewFilter({}), unapplied: () => undefined, uncovered },
+  ];
+  await finish(featuresOf(hosts[1]).drain.service.enter('1', 'deploy'));
+  const wait = () => finish(hosts[1].call('maint-wait', { timeoutMs: 10_000 }));
+  await expect(wait()).rejects.toThrow(/refused.*lb x{800}/);
+  refusal = undefined;
+  await expect(wait()).resolves.toHaveProperty('notes');
 });

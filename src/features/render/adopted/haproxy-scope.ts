@@ -1,7 +1,7 @@
 // Finds the directives that apply to an HAProxy backend.
 
-import { defaultsOf } from '../../features/render/adopted/haproxy.ts';
-import { type Section, type Statement, unquoted } from '../../features/render/adopted/section.ts';
+import { defaultsOf } from './haproxy.ts';
+import { type Section, type Statement, unquoted } from './section.ts';
 
 /** The last directive that starts with `pattern`, or an empty string. */
 export function setting(directives: readonly Statement[], pattern: string): string {
