@@ -34,8 +34,7 @@ it('the HAProxy, nginx and Caddy recipes are no worse than static files for POST
     net: '127.113.175',
     method: 'POST',
     backends: ['plain'],
-    // Before 2.11.2, Caddy cannot retry a POST, so its README recommends the health check.
-    setups: ['caddy-checked', 'nginx'],
+    setups: ['caddy', 'caddy-checked', 'nginx'],
     faults: ['application crash', 'power loss', 'rolling deploy'],
   }),
 );
