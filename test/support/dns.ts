@@ -141,6 +141,7 @@ export function viewOf(
     services: () => [...new Set(instances.map(({ name }) => name))],
     duties: () => [],
     instancesOf: (service) => instances.filter(({ name }) => name === service),
+    lastHealthyOf: () => [],
     ownersOf: () => [],
     distanceTo: () => Infinity,
     ...more,

@@ -92,6 +92,8 @@ export class Host {
           template: this.#path('view.liquid'),
           target: this.#path('view'),
           members: { provides: '*', service: 'any' },
+          // The file must show this agent's view, also in a minority.
+          guards: { require_quorum: '0%' },
           wait: { min: '200ms', max: '1s' },
         },
       },

@@ -5,7 +5,7 @@ import type { MemberInfo } from '../../../events/event.ts';
  * When this agent is no longer isolated, DNS keeps listing the failed members for `maxSilenceMs` multiplied by this
  * factor. The delay gives those members time to announce that they are alive.
  */
-const RECOVERY_FACTOR = 4;
+export const RECOVERY_FACTOR = 4;
 
 export interface IsolationFacts {
   readonly members: readonly MemberInfo[];

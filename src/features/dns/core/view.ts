@@ -17,6 +17,8 @@ export interface ClusterView {
   duties(): readonly string[];
   /** Returns all instances of a service, whether they are healthy or not. */
   instancesOf(service: string): readonly ServiceInstance[];
+  /** Returns the last healthy instances of a service on failed members, or none unless this agent is in a minority. */
+  lastHealthyOf(service: string): readonly ServiceInstance[];
   /** The names of the members that own a duty. */
   ownersOf(duty: string): readonly string[];
   /** Returns the estimated round-trip time to a member, or `Infinity` if the round-trip time is unknown. */
@@ -31,4 +33,10 @@ export interface ClusterView {
 export function listedInstances(instances: readonly ServiceInstance[]): readonly ServiceInstance[] {
   const healthy = instances.filter((instance) => instance.healthy);
   return healthy.length > 0 ? healthy : instances.filter(isFallback);
+}
+
+/** Returns the instances with which DNS answers. Those of failed members are the last resort before NXDOMAIN. */
+export function answeredInstances(view: ClusterView, service: string): readonly ServiceInstance[] {
+  const listed = listedInstances(view.instancesOf(service));
+  return listed.length > 0 ? listed : view.lastHealthyOf(service);
 }

@@ -9,10 +9,14 @@ import { readiness } from '../../../feature-api/readiness.ts';
 import type { NodeHandle } from '../../../runtime/node-handle.ts';
 import { distance } from '../../../serf/coordinates/vivaldi/coordinate.ts';
 import type { Clock } from '../../../system/platform/clock.ts';
-import { clusterView, failingServices } from '../core/cluster-view.ts';
+import { clusterView, failingServices, lostServices } from '../core/cluster-view.ts';
 import { Isolation } from '../core/isolation.ts';
 import { lazy } from '../core/lazy.ts';
+import { Minority } from '../core/minority.ts';
 import type { ClusterView } from '../core/view.ts';
+
+const PARTITION_ADVICE =
+  "check this node's network; if a member is really down, run 'reeve force-leave NAME'";
 
 export interface ClusterAccess {
   readonly cluster: Pick<NodeHandle, 'members' | 'localMember' | 'peerHealth' | 'coordinate'>;
@@ -38,10 +42,15 @@ export class LiveView {
   readonly #host: ClusterAccess;
   readonly #onChange: () => void;
   readonly #isolation: Isolation;
+  readonly #minority = new Minority();
   #version: number;
   readonly #checkReady: () => boolean;
   #isReady = false;
-  #state: { readonly view: ClusterView; readonly failing: () => readonly string[] };
+  #state: {
+    readonly view: ClusterView;
+    readonly failing: () => readonly string[];
+    readonly lost: () => readonly string[];
+  };
 
   constructor(host: ClusterAccess, onChange: () => void) {
     this.#host = host;
@@ -72,12 +81,13 @@ export class LiveView {
   }
 
   /**
-   * Updates the view like `refresh`, and also detects when this agent is no longer isolated. The catalog does not
-   * report that change.
+   * Updates the view like `refresh`, and also detects when this agent is no longer isolated, or enters or leaves a
+   * minority. The catalog does not report those changes.
    */
   poll(): void {
     this.refresh();
     if (this.#isolation.retained.size > 0 && this.#updateIsolation()) this.#rebuild();
+    if (this.#minority.hasFailures && this.#updateMinority()) this.#rebuild();
   }
 
   problems(): readonly HealthProblem[] {
@@ -97,13 +107,16 @@ export class LiveView {
         warning(text, "run 'reeve services' to find the instances, and 'reeve checks' on their hosts"),
       );
     }
+    const lost = this.#state.lost();
+    if (lost.length > 0) {
+      const text = `DNS returns the last healthy instances of ${listed(lost)} although their members have failed, because this node has lost contact with most members and cannot know whether they are down`;
+      problems.push(warning(text, PARTITION_ADVICE));
+    }
     const { retained } = this.#isolation;
     if (this.#host.cluster.members().some((member) => retained.has(member.name) && !isEphemeral(member))) {
       const text =
         'DNS still lists failed members, because they failed while this node could not reach any member';
-      problems.push(
-        warning(text, "check this node's network; if a member is really down, run 'reeve force-leave NAME'"),
-      );
+      problems.push(warning(text, PARTITION_ADVICE));
     }
     return problems;
   }
@@ -117,6 +130,12 @@ export class LiveView {
     return hasChanged;
   }
 
+  #updateMinority(members = this.#host.cluster.members()): boolean {
+    const { cluster, clock, maxSilenceMs } = this.#host;
+    const { suspects } = cluster.peerHealth();
+    return this.#minority.update(clock.now(), { members, suspects, maxSilenceMs });
+  }
+
   #rebuild(): void {
     this.#version = this.#host.services.version;
     this.#state = this.#build();
@@ -127,6 +146,7 @@ export class LiveView {
     const { cluster, services: catalog, ownerReports } = this.#host;
     const members = cluster.members();
     this.#updateIsolation(members);
+    this.#updateMinority(members);
     const self = cluster.localMember().name;
     const distanceTo = (node: string): number => distanceBetween(this.#host, self, node);
     const view = clusterView({
@@ -134,10 +154,11 @@ export class LiveView {
       members,
       catalog,
       isolation: this.#isolation,
+      minority: this.#minority,
       ownerReports,
       distanceTo,
     });
-    return { view, failing: lazy(() => failingServices(view)) };
+    return { view, failing: lazy(() => failingServices(view)), lost: lazy(() => lostServices(view)) };
   }
 }
 

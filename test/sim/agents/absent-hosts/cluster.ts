@@ -27,6 +27,8 @@ const LISTS = {
   require_quorum: { members: { provides: 'web' }, guards: { require_quorum: '50%' } },
 };
 
+const hostsOf = (instances: string[]): string => instances.map((one) => one.split('/')[0]).join(' ');
+
 interface HealthEntry {
   readonly Node: { readonly Node: string };
   readonly Checks: readonly { readonly Status: string }[];
@@ -143,15 +145,23 @@ export class Cluster {
 
   /** Returns the instances in a renderer's file, such as `n1/web`. The state handler must have received the same ones. */
   instances(list: keyof typeof LISTS): string[] {
-    const rendered = [...(this.self.files.get(`/etc/${list}`)?.match(/^n\d\/\w+/gm) ?? [])].sort();
+    const rendered = this.#rendered(list);
     expect(this.#handled.get(list), `the state handler of '${list}'`).toEqual(rendered);
     return rendered;
   }
 
+  #rendered(list: keyof typeof LISTS): string[] {
+    return [...(this.self.files.get(`/etc/${list}`)?.match(/^n\d\/\w+/gm) ?? [])].sort();
+  }
+
+  /** Returns the hosts in a renderer's file, and those that its state handler has received. */
+  listedByEach(list: keyof typeof LISTS): { renderer: string; handler: string } {
+    return { renderer: hostsOf(this.#rendered(list)), handler: hostsOf(this.#handled.get(list) ?? []) };
+  }
+
   /** Returns the hosts of `instances`. */
   listed(list: keyof typeof LISTS): string {
-    const nodes = this.instances(list).map((one) => one.split('/')[0]);
-    return nodes.join(' ');
+    return hostsOf(this.instances(list));
   }
 
   async setColor(name: string, value: string): Promise<void> {

@@ -120,7 +120,11 @@ const TABLE: Record<string, Record<Absence, Cell>> = {
     stopped: dnsOmits,
     failed: dnsOmits,
     isolated: ['Keeps all instances', (cluster) => expect(cluster.dns('web')).toBe(ALL)],
-    minority: ['Lists only its own side', (cluster) => expect(cluster.dns('web')).toBe('n1 n2')],
+    minority: [
+      'Lists its own side, or else the last healthy instances',
+      (cluster) =>
+        expect(['web', 'mail', 'db'].map((name) => cluster.dns(name))).toEqual(['n1 n2', 'n5', 'nxdomain']),
+    ],
   },
   'Consul API': {
     unjoined: [
@@ -194,26 +198,22 @@ const TABLE: Record<string, Record<Absence, Cell>> = {
     stopped: removesUnlessLast,
     failed: removesUnlessLast,
     isolated: [
-      'As if all others had failed; `hold_when_isolated` keeps them',
+      'A renderer keeps the others, unless it has only one peer; a state handler needs `hold_when_isolated`',
       (cluster) => {
-        expect([cluster.listed('web'), cluster.listed('mail'), cluster.listed('db')]).toEqual([
-          'n1',
-          'n5',
-          'n5',
-        ]);
+        expect(cluster.listedByEach('web')).toEqual({ renderer: ALL, handler: 'n1' });
+        expect([cluster.listed('mail'), cluster.listed('db')]).toEqual(['n5', 'n5']);
         expect(cluster.listed('hold_when_isolated')).toBe(ALL);
       },
     ],
     minority: [
-      'As if the other side had failed; `require_quorum` keeps it',
-      (cluster) => {
-        expect([cluster.listed('web'), cluster.listed('mail'), cluster.listed('db')]).toEqual([
-          'n1 n2',
-          'n5',
-          'n5',
-        ]);
-        expect(cluster.listed('hold_when_isolated')).toBe('n1 n2');
+      'A renderer keeps the other side; a state handler needs `require_quorum`',
+      async (cluster) => {
+        expect(cluster.listedByEach('web')).toEqual({ renderer: ALL, handler: 'n1 n2' });
+        expect([cluster.listed('mail'), cluster.listed('db')]).toEqual(['n5', 'n5']);
+        expect(cluster.listedByEach('hold_when_isolated').handler).toBe('n1 n2');
         expect(cluster.listed('require_quorum')).toBe(ALL);
+        await pass(cluster.stage, 3_700_000);
+        expect(cluster.listed('web')).toBe('n1 n2');
       },
     ],
   },

@@ -57,7 +57,7 @@ async function serve(
     cluster: {
       members: () => members,
       localMember: () => members[0],
-      peerHealth: () => ({ heardAt: state.heardAt }),
+      peerHealth: () => ({ heardAt: state.heardAt, suspects: new Set() }),
       coordinate: position,
     },
     services,

@@ -35,3 +35,17 @@ describe.each(['begin', 'end'])('block.%s', (key) => {
     expect(() => specsOf({ a: { [key]: marker } })).toThrow('must each be one non-empty line');
   });
 });
+
+it.each([
+  [{}, 0.5],
+  [{ guards: { max_removed: '1' } }, 0.5],
+  [{ guards: { require_quorum: '0%' } }, 0],
+  [{ guards: { allow_empty: true } }, 0],
+  [{ guards: { allow_empty: true, require_quorum: '60%' } }, 0.6],
+  [{ members: { self: 'only' } }, 0],
+])('a renderer with %j requires the quorum %s', (options, expected) => {
+  const renderers = { list: { template: '/t', target: '/list', ...options } };
+  const layer = decodeConfig('a.json', JSON.stringify({ renderers }));
+  const [spec] = rendererSpecs(mergeLayers(CONFIG_TABLE, [layer]).values.renderers);
+  expect(spec.policy.guards.requireQuorum).toBe(expected);
+});

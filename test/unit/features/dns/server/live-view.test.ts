@@ -13,7 +13,14 @@ function world(...roles: string[]) {
   let members = roles.map((role, i) =>
     member(`n${i + 1}`, { addr: Uint8Array.of(10, 0, 0, i + 1), tags: new Map([['role', role]]) }),
   );
-  const state = { now: 0, heardAt: 0, hasJoined: true, hasExited: false, pending: [] as string[] };
+  const state = {
+    now: 0,
+    heardAt: 0,
+    hasJoined: true,
+    hasExited: false,
+    pending: [] as string[],
+    suspects: new Set<string>(),
+  };
   const instancesOf = (one: MemberInfo) => buildInstances(one, NO_SERVICES);
   const services = {
     version: 0,
@@ -30,7 +37,7 @@ function world(...roles: string[]) {
     peerHealth: () => ({
       heardAt: state.heardAt,
       live: 0,
-      suspects: none,
+      suspects: state.suspects,
       flapping: none,
       detours: new Map(),
     }),
@@ -133,6 +140,61 @@ describe('a failed member', () => {
     advance(4_000, false);
     change('n2', FAILED);
     expect(ask('db.service')).toBe('nxdomain');
+  });
+});
+
+describe('a minority', () => {
+  const tagged = (role: string, more: object) => ({ tags: new Map(Object.entries({ role, ...more })) });
+
+  it('answers with the last healthy instances, until shortly after the partition', () => {
+    const { change, advance, ask, problems } = world('lb', 'lb', 'api', 'api', 'api');
+    change('n5', tagged('api', { maint: 'on' }));
+    for (const name of ['n3', 'n4', 'n5']) change(name, FAILED);
+    advance(3_600_000, true);
+    expect([ask('api.service'), problems()]).toEqual([
+      '10.0.0.3, 10.0.0.4',
+      [expect.stringMatching(/last healthy instances of api .* lost contact with most members/)],
+    ]);
+    change('n5', { status: 'alive' });
+    advance(11_000, true);
+    expect(ask('api.service')).toBe('10.0.0.3, 10.0.0.4');
+    advance(1_000, true);
+    expect([ask('api.service'), problems()]).toEqual(['nxdomain', []]);
+  });
+
+  it.each([
+    ['healthy', {}, '10.0.0.2'],
+    ['failing', { health: 'failing' }, '10.0.0.2'],
+    ['drained', { maint: 'on' }, '10.0.0.3'],
+  ])('with a %s instance on its own side answers with the best one', (_, tags, expected) => {
+    const { change, ask } = world('lb', 'api', 'api', 'db', 'db');
+    change('n2', tagged('api', tags));
+    for (const name of ['n3', 'n4', 'n5']) change(name, FAILED);
+    expect(ask('api.service')).toBe(expected);
+  });
+
+  it('omits an instance that failed long before the others', () => {
+    const { change, advance, ask } = world('lb', 'lb', 'api', 'api', 'db');
+    change('n3', FAILED);
+    advance(600_000, true);
+    for (const name of ['n4', 'n5']) change(name, FAILED);
+    expect(ask('api.service')).toBe('10.0.0.4');
+  });
+
+  it('answers while the rest of the majority is only suspected', () => {
+    const { state, change, advance, ask } = world('lb', 'lb', 'api', 'db', 'db');
+    change('n3', FAILED);
+    expect(ask('api.service')).toBe('nxdomain');
+    state.suspects = new Set(['n4', 'n5']);
+    advance(1_000, true);
+    expect(ask('api.service')).toBe('10.0.0.3');
+  });
+
+  it('does not result from the loss of ephemeral hosts', () => {
+    const { change, ask } = world('lb', 'lb', 'api', 'api', 'api');
+    for (const name of ['n3', 'n4', 'n5'])
+      change(name, { ...FAILED, ...tagged('api', Object.fromEntries(ephemeralTags(true))) });
+    expect(ask('api.service')).toBe('nxdomain');
   });
 });
 
