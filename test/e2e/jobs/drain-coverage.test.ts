@@ -79,6 +79,25 @@ it('warns about another backend until the advised command has adopted it', { tim
   expect(await drain()).not.toContain('not adopted');
 });
 
+it('warns about the server state file only if the port changes', async () => {
+  expect(await add('haproxy', '-set backend=plain -set port=80 -dry-run')).not.toContain('state file');
+  expect(await add('haproxy', '-set backend=plain -set port=81 -dry-run')).toContain(
+    'set server plain/NAME addr ADDRESS port 81',
+  );
+});
+
+it('warns about an include and another upstream in an nginx file', needs({ program: 'nginx' }), async () => {
+  const servers = `server ${web.ip}:80;\nserver ${NET}.9:80;`;
+  writeFileSync(
+    join(folder, 'nginx'),
+    `upstream a {\n${servers}\ninclude more/*;\n}\nupstream b {\n${servers}\n}\n`,
+  );
+  for (const output of [await add('nginx', '-set upstream=a -now'), await drain()]) {
+    expect(output).toContain("has 'include more/*'");
+    expect(output).toContain('-set upstream=b');
+  }
+});
+
 it('refuses a drain while another backend serves two selected members', { timeout: 120_000 }, async () => {
   const second = await start('second', 3, { tags: { role: 'app' }, start_join: [lb.ip] });
   const file = join(folder, 'haproxy');
@@ -99,25 +118,4 @@ it('refuses a drain while another backend serves two selected members', { timeou
   await untilListed();
   await run(lb, `${command} -now ${COMMANDS.haproxy}`);
   expect(await drain()).not.toContain('not adopted');
-  await run(second, 'leave');
-  await until(() => !readFileSync(file, 'utf8').includes(second.ip));
-});
-
-it('warns about the server state file only if the port changes', async () => {
-  expect(await add('haproxy', '-set backend=plain -set port=80 -dry-run')).not.toContain('state file');
-  expect(await add('haproxy', '-set backend=plain -set port=81 -dry-run')).toContain(
-    'set server plain/NAME addr ADDRESS port 81',
-  );
-});
-
-it('warns about an include and another upstream in an nginx file', needs({ program: 'nginx' }), async () => {
-  const servers = `server ${web.ip}:80;\nserver ${NET}.9:80;`;
-  writeFileSync(
-    join(folder, 'nginx'),
-    `upstream a {\n${servers}\ninclude more/*;\n}\nupstream b {\n${servers}\n}\n`,
-  );
-  for (const output of [await add('nginx', '-set upstream=a -now'), await drain()]) {
-    expect(output).toContain("has 'include more/*'");
-    expect(output).toContain('-set upstream=b');
-  }
 });
