@@ -117,5 +117,5 @@ it('refuses a drain while another backend serves two selected members', { timeou
   expect(ofMaint).toBe(command);
   await untilListed();
   await run(lb, `${command} -now ${COMMANDS.haproxy}`);
-  expect(await drain()).not.toContain('not adopted');
+  expect(await drain()).not.toContain("'backend api'");
 });
