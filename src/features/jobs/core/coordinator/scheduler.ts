@@ -165,7 +165,9 @@ export class Scheduler {
         continue;
       }
       const isDisruptive = rollout.batch > 0 || member?.job?.drain || member?.job?.reboot;
-      if (session.node === this.#parts.self && isDisruptive && this.active.size + eligible.size > 1) continue;
+      // The other hosts of a deploy may be blocked because an earlier deploy has left the coordinator's host drained.
+      const awaited = this.active.size + eligible.size - (member?.job?.catchUp ? blocked.length : 0);
+      if (session.node === this.#parts.self && isDisruptive && awaited > 1) continue;
       if (!this.#duties.prepare(now, session.node)) return { reserved, isAsking: true };
       const reason =
         this.#obstacle(session.node) ??

@@ -246,6 +246,18 @@ describe('-min-healthy', () => {
     expect(rig.running).toEqual(['web2', 'web3']);
   });
 
+  it("repairs the coordinator's own host first if a deploy is blocked without that host", () => {
+    const rig = new Rig(['a', 'web1'], { batch: 1 }, { drain: true });
+    const own = rig.host('a');
+    own.view = { ...own.view, job: { drain: true, reboot: false, signed: false, catchUp: true } };
+    own.isHealthy = false;
+    rig.start();
+    expect(rig.running).toEqual(['a']);
+    own.isHealthy = true;
+    rig.finish('a');
+    expect(rig.running).toEqual(['web1']);
+  });
+
   it('drains the only instance of a service by default', () => {
     const rig = new Rig(webs(1), {}, { drain: true });
     rig.start();

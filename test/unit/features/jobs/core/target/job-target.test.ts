@@ -167,6 +167,16 @@ describe('signed jobs', () => {
     expect(host.state()).toMatchObject({ term: term(1), record: { state: 'failed', signer: 'ann' } });
   });
 
+  it('refuses a job with catch_up if the coordinator would not save the run', () => {
+    const host = new Host();
+    host.jobs.set('deploy', { ...(host.jobs.get('deploy') as JobRules), catchUp: true });
+    host.start({ job: 'deploy' });
+    expect(host.state().record).toMatchObject({
+      state: 'refused',
+      reason: expect.stringContaining('catch_up'),
+    });
+  });
+
   it('does not let job-store change the arguments, the input or the signature of an accepted run', () => {
     const host = new Host();
     host.jobs.set('signed', { ...(host.jobs.get('deploy') as JobRules), signed: true });
