@@ -9,6 +9,10 @@ export const isAttempt = ({ catchUp }: JobPlan): boolean => catchUp?.repeats !==
 /** True for an attempt that takes a host out of service. */
 export const takesTurns = (plan: JobPlan): boolean => isAttempt(plan) && !plan.catchUp?.skipsBalancers;
 
+/** A run that waits for `-min-healthy` drains only when another host is back, so the balancers can confirm. */
+export const skipsBalancers = ({ catchUp, rollout }: JobPlan): boolean =>
+  catchUp?.skipsBalancers === true && !rollout.minHealthy;
+
 /** True for an operator's run, which never waits for a host that keeps trying to install a withdrawn release. */
 export const cancelsAttempts = (plan: JobPlan): boolean => plan.catchUp !== undefined && !isAttempt(plan);
 

@@ -21,6 +21,16 @@ it('suggests commands whose words survive the shell', needs({ program: 'bash' })
   expect(execFileSync('bash', ['-c', script], { encoding: 'utf8' }).split('\0').slice(2, -1)).toEqual(words);
 });
 
+it('offers -min-healthy=0 if a deploy has spared the last server', () => {
+  const plan = {
+    request: { round: 1 },
+    rollout: { minHealthy: 1 },
+    catchUp: { skipsBalancers: true, awaitsOthers: true },
+  };
+  const status = { id: '1', state: 'failed', targets: [{ node: 'web1', state: 'not-started' }], plan };
+  expect(nextSteps(status, 'reeve', { 'rpc-addr': '' }).join()).toContain('job resume -min-healthy=0 1');
+});
+
 it('offers to resume or cancel an interrupted run', () => {
   const status = { id: '1', state: 'interrupted', targets: [], plan: { rollout: {} } };
   expect(nextSteps(status, 'reeve', { 'rpc-addr': '' })).toEqual([
