@@ -1,11 +1,12 @@
-// The rule for a valid command line that probably means something else. Scripts rely on it, so it is never refused.
+// The rule for a valid command line that probably means something else. Scripts rely on it, so it is refused only
+// if neither meaning is safe to assume.
 
 import { listed } from '../base/format.ts';
 import { givesAdvice } from '../base/message.ts';
 import { shellWord } from '../base/text.ts';
 import type { MemberInfo } from '../events/event.ts';
 import { sleep } from '../system/timers.ts';
-import type { CommandContext } from './command.ts';
+import { type CommandContext, EXIT } from './command.ts';
 import { type GivenFlag, RPC_FLAGS } from './flags.ts';
 import { printable } from './style.ts';
 
@@ -46,13 +47,12 @@ export async function warnOfMistakes(
   ...found: readonly (Mistake | undefined)[]
 ): Promise<void> {
   if (!givesAdvice(context)) return;
-  const { out, program, screen } = context;
+  const { out, screen } = context;
   const mistakes = found.filter((mistake) => mistake !== undefined);
   for (const { problem, forms, hosts } of mistakes) {
     const effect = hosts.length === 0 ? '' : ` The command acts on ${listed(hosts)}.`;
     out.error(printable(`Warning: ${problem}.${effect}`));
-    for (const [purpose, words] of forms)
-      out.error(printable(`  To ${purpose}: ${program} ${shownWords(words)}`));
+    showForms(context, forms);
   }
   if (!screen.showsErrors || mistakes.every(({ hosts }) => hosts.length === 0)) return;
   out.error(`Continuing in ${COUNTDOWN_SECONDS} s. Press Ctrl-C to cancel.`);
@@ -60,6 +60,18 @@ export async function warnOfMistakes(
     await sleep(1_000);
     if (left > 0) out.error(`${left}...`);
   }
+}
+
+/** Reports that the command does nothing, and returns its exit code. */
+export function refuseMistake(context: CommandContext, { problem, forms }: Omit<Mistake, 'hosts'>): number {
+  context.out.error(printable(`Error: ${problem}. Nothing was sent.`));
+  showForms(context, forms);
+  return EXIT.error;
+}
+
+function showForms({ out, program }: CommandContext, forms: Mistake['forms']): void {
+  for (const [purpose, words] of forms)
+    out.error(printable(`  To ${purpose}: ${program} ${shownWords(words)}`));
 }
 
 /** Quotes words for the user to copy. Keys are hidden, because stderr often goes to a log. */

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { type FakeWorld, member, run, streamOf } from './fake-context.ts';
+import { type FakeWorld, member, response, run, streamOf } from './fake-context.ts';
 
 const TERMINAL = { interactive: true, showsErrors: true };
 const withRole = (name: string, role: string) => member(name, { tags: new Map([['role', role]]) });
@@ -10,43 +10,45 @@ describe('query', () => {
     const client = {
       members: async () => members,
       membersFiltered: async () => [...members, member('absent', { status: 'failed' })],
-      query: async () => streamOf([]),
+      query: async () => streamOf(members.map(({ name }) => response(name, 'ok'))),
     };
     return run(['query', ...words, 'up'], { client, ...world });
   };
 
-  it('reports only on a terminal that its filter matches nobody', async () => {
-    expect(await query(['-tag=role=wbe'], { screen: TERMINAL })).toMatchObject({
-      code: 0,
+  it('fails if its filter matches nobody', async () => {
+    const client = { members: async () => MEMBERS, query: async () => streamOf([]) };
+    expect(await run(['query', '-tag=role=wbe', 'up'], { client })).toMatchObject({
+      code: 4,
       stderr: 'No member was queried: no live member matches the filters.\n',
     });
-    expect((await query(['-tag=role=wbe'])).stderr).toBe('');
   });
 
   it('suggests the nearest name for an unknown node', async () => {
     expect(await query(['-node=stroe', '-node=edge', '-node=absent'])).toMatchObject({
-      code: 0,
-      stderr: "No member is called 'stroe'. Did you mean 'store'? 'reeve members' lists all members.\n",
+      code: 4,
+      stderr: expect.stringMatching(
+        /^No member is called 'stroe'. Did you mean 'store'\? 'reeve members' lists all members.\nNo answer/,
+      ),
     });
   });
 
   it.each<FakeWorld>([{ program: 'serf' }, { env: { SERF_EVENT: 'query' } }, { screen: TERMINAL }])(
     'adds nothing about an unknown node to JSON with %j',
-    async (world) => expect((await query(['-json', '-node=stroe'], world)).stderr).toBe(''),
+    async (world) => expect((await query(['-json', '-node=stroe'], world)).stderr).not.toContain('is called'),
   );
 
-  it('warns if a wildcard reaches other values', async () => {
+  it('refuses a wildcard that reaches other values', async () => {
     const { code, stderr } = await query(['-tag=role=db*']);
-    expect(code).toBe(0);
+    expect(code).toBe(1);
     expect(stderr).toContain('not a wildcard, so it matches edge (role=loadbalancer).');
     expect(stderr).toContain('role=^db.*$');
   });
 
-  it('does not warn about a wildcard that reaches only its prefix, or about an explicit pattern', async () => {
+  it('accepts a wildcard that reaches only its prefix, and an explicit pattern', async () => {
     expect((await query(['-tag=role=db*'], {}, [withRole('a', 'db2'), withRole('b', 'web')])).stderr).toBe(
       '',
     );
-    expect((await query(['-tag=role=db.*'], {}, [withRole('a', 'mongodb')])).stderr).toBe('');
+    expect((await query(['-tag=role=.*db.*'], {}, [withRole('a', 'mongodb')])).stderr).toBe('');
   });
 });
 

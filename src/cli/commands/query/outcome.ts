@@ -59,9 +59,10 @@ export class QueryTally {
   outcome(asked: ReadonlySet<string>, acksSuffice: boolean): QueryOutcome {
     const responded = new Set(acksSuffice ? this.#acks : this.#answers.keys());
     const missing = [...new Set([...asked, ...this.#silent])].filter((name) => !responded.has(name));
-    const { reasons, awaitsJoin = false } = this.#followUp;
+    const { reasons, results, awaitsJoin = false } = this.#followUp;
     return {
       ...(reasons && { reasons, awaitsJoin }),
+      ...(results && { results }),
       acks: this.#acks,
       answers: this.#answers,
       missing: missing.sort(),

@@ -36,7 +36,7 @@ describe('query --strict with failed members', () => {
     'with the filters %j and answers from %j exits %i and reports %j',
     async (words, names, code, stderr) => {
       const lenient = await query(words, ...names);
-      expect(lenient.stderr).toBe('');
+      expect(lenient.stderr).not.toContain('failed member');
       expect(await query(['--strict', ...words], ...names)).toMatchObject({
         code,
         stderr,
@@ -80,7 +80,7 @@ describe('query --strict', () => {
 
   it('queries only the members whose tags match', async () => {
     const world = cluster(response('a', 'ok'));
-    expect(await run(['query', '--strict', '-tag', 'role=w', 'up'], world)).toMatchObject({ code: 0 });
+    expect(await run(['query', '--strict', '-tag', 'role=^w', 'up'], world)).toMatchObject({ code: 0 });
   });
 
   it('exits 4 when no member was queried', async () => {
@@ -123,7 +123,7 @@ describe('query without --strict', () => {
     const members = Array.from({ length: 30 }, (_, i) => member(`n${i + 10}`));
     const client = { members: async () => members, query: async () => streamOf([]) };
     expect((await run(['query', 'up'], { client, screen: { showsErrors: true } })).stderr).toMatch(
-      /^No answer from: n10, .*, n29 and 10 more\n$/,
+      /^No answer from: n10, .*, n29 and 10 more\n/,
     );
   });
 
@@ -246,7 +246,7 @@ describe('the follow-up of a query', () => {
   it.each([
     ['with -strict', ['-strict', 'up'], {}, true],
     ['on a terminal', ['up'], { screen: { interactive: true, showsErrors: true } }, true],
-    ['in a script without -strict', ['up'], {}, false],
+    ['in a script without -strict', ['up'], {}, true],
     ['under the name serf', ['-strict', 'up'], { program: 'serf' }, false],
   ])('is requested %s: %j %j %s', async (_when, words, world, expected) => {
     const requests = [];
@@ -268,7 +268,7 @@ describe('the follow-up of a query', () => {
     [['-strict'], true, 4],
     [['-strict', '-node=a'], true, 0],
     [['-strict'], false, 0],
-    [[], true, 0],
+    [[], true, 4],
   ])(
     'with %j, if awaiting the first join is %s, prints the response and exits %i',
     async (words, awaitsJoin, code) => {

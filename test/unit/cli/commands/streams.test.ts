@@ -25,6 +25,7 @@ describe('query', () => {
       relayFactor: 0,
       timeoutMs: 0,
       until: 'responses',
+      followsUp: true,
     });
   });
 
@@ -45,7 +46,7 @@ describe('query', () => {
       screen,
       client: { query: async () => streamOf([...answers, silent]) },
     });
-    expect(named).toEqual({ ...plain, stderr: 'No answer from: c, d\n' });
+    expect(named).toEqual({ ...plain, code: 4, stderr: expect.stringMatching(/^No answer from: c, d\n/) });
     const none = {
       screen,
       client: { query: async () => streamOf([...answers, { ...silent, names: [] }]) },
@@ -63,11 +64,12 @@ describe('query', () => {
       name: 'up',
       payload: null,
       filterNodes: ['a', 'b'],
-      filterTags: new Map([['r', 'w']]),
+      filterTags: new Map([['r', '^(?s:w)$']]),
       requestAck: false,
       relayFactor: 2,
       timeoutMs: 1500,
       until: 'responses',
+      followsUp: true,
     });
   });
 
@@ -85,9 +87,9 @@ describe('query', () => {
     );
   });
 
-  it('without answers is null, {} and exit 0', async () => {
+  it('without answers is null, {} and exit 4', async () => {
     const outcome = await run(['query', '--json', 'up'], { client: { query: async () => streamOf([]) } });
-    expect(outcome).toMatchObject({ code: 0, stdout: '{\n  "Acks": null,\n  "Responses": {}\n}\n' });
+    expect(outcome).toMatchObject({ code: 4, stdout: '{\n  "Acks": null,\n  "Responses": {}\n}\n' });
   });
 
   it.each([

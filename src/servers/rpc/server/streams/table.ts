@@ -125,13 +125,14 @@ async function pumpQuery({ host, seq, records, counted, signal }: PumpedQuery): 
       host.record(seq, { From: wireText(record.from), Payload: payload, Type: record.type });
     }
   } finally {
-    const { silent = [], reasons, awaitsJoin = false } = records.tally ?? {};
+    const { silent = [], reasons, results, awaitsJoin = false } = records.tally ?? {};
     const done = {
       From: '',
       Payload: null,
       Type: 'done',
       ...(counted && { Silent: silent.map(wireText) }),
       ...(reasons && { Reasons: wireTextMap(reasons), AwaitsJoin: awaitsJoin }),
+      ...(results && { Results: wireTextMap(results) }),
     };
     if (!signal.aborted) host.record(seq, done);
   }
