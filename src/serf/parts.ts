@@ -8,6 +8,7 @@ import { SerfQueues } from './events/queues.ts';
 import { EventRepair } from './events/repair.ts';
 import { UserEvents } from './events/user-events.ts';
 import { Joins } from './join/joins.ts';
+import { MergeGuard } from './join/merge-guard.ts';
 import { MoveAnnouncer } from './join/move-announcer.ts';
 import { Reconnector } from './join/reconnect.ts';
 import { ReconnectTargets } from './join/reconnect-targets.ts';
@@ -44,6 +45,7 @@ export function buildParts(context: SerfContext, evict: (now: Millis, reason: st
   const keyManager = new KeyManager(context, outgoing, table);
   const conflict = new NameConflict(context, { queries: outgoing, reconnectTargets, evict });
   const joins = new Joins(context, statuses, conflict, reconnectTargets);
+  const mergeGuard = new MergeGuard(context, members);
   const leaving = new Leaving(context, statuses, queues);
   const reconnector = new Reconnector(context, table, reconnectTargets, remembered);
   const jumpGuard = new ClockJumpGuard(context, (clock) => {
@@ -52,7 +54,7 @@ export function buildParts(context: SerfContext, evict: (now: Millis, reason: st
   });
   const mayDiscardOld = (): boolean => delegate.mayDiscardOld;
   const repair = new EventRepair(context, { userEvents, queues, mayDiscardOld });
-  const shared = { ...members, userEvents, repair, incoming, outgoing, joins };
+  const shared = { ...members, userEvents, repair, incoming, outgoing, joins, mergeGuard };
   const { flapping } = pipeline;
   const delegate: SerfDelegate = new SerfDelegate(context, { ...shared, conflict, jumpGuard, flapping });
   return {

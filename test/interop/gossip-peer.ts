@@ -217,8 +217,8 @@ export function serfState(state: Uint8Array): {
   readonly eventLTime: LamportTime;
   readonly events: readonly unknown[];
 } {
-  // Serf skips the roster.
-  const { statusLTimes, events, roster: _roster, ...rest } = pushPullCodec.decode(state);
+  // Serf skips the roster and the stage.
+  const { statusLTimes, events, roster: _roster, stage: _stage, ...rest } = pushPullCodec.decode(state);
   const used = events.filter((slot) => slot !== null).sort((a, b) => compareTimes(a.ltime, b.ltime));
   return { ...rest, events: used, ...{ statusLTimes: Object.fromEntries([...statusLTimes].sort()) } };
 }

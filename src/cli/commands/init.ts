@@ -2,7 +2,7 @@ import { readTags } from '../../base/go-values.ts';
 import { issueToken, joinCommand } from '../../setup/join/token.ts';
 import { defineCommand, EXIT } from '../command.ts';
 import { RPC_FLAGS } from '../flags.ts';
-import { warnAboutJoinedTags } from './joined-tags.ts';
+import { checkJoinedTags } from './joined-tags.ts';
 import { SETUP_FLAGS } from './setup-flags.ts';
 
 export const command = defineCommand({
@@ -30,7 +30,7 @@ export const command = defineCommand({
   },
   handler: async (flags, context) => {
     const { out, program } = context;
-    warnAboutJoinedTags(context, '-tag', flags.tag);
+    checkJoinedTags(context, '-tag', flags.tag);
     const { setUp } = await import('../../setup/set-up.ts');
     await setUp(
       { mode: 'init', ephemeral: false, flags, tags: readTags(flags.tag), newCluster: flags['new-cluster'] },

@@ -1,18 +1,16 @@
 import { hostPort, ipText } from '../../base/address.ts';
 import type { MemberInfo } from '../../events/event.ts';
-import type { JoinTarget } from '../../swim/delegate.ts';
+import type { JoinTarget, PeerState } from '../../swim/delegate.ts';
 import { STATE_NUMBERS } from '../../swim/exchange/state-codec.ts';
 import type { PreviousNode } from '../config.ts';
 import type { Departure } from '../members/departures.ts';
 import { decodePushPull } from '../members/push-pull.ts';
 
-type RemoteState = Parameters<NonNullable<JoinTarget['accepts']>>[0];
-
 /**
  * True if a saved peer is alone, or lists one of the `known` members other than itself. Otherwise the peer has moved to
  * another cluster. Clusters may use the same names, so a live member must also have the known address.
  */
-export function isInOwnCluster(peer: string, remote: RemoteState, known: readonly PreviousNode[]): boolean {
+export function isInOwnCluster(peer: string, remote: PeerState, known: readonly PreviousNode[]): boolean {
   const live = new Map(
     remote.members
       .filter(({ state }) => state <= STATE_NUMBERS.suspect)
@@ -42,7 +40,7 @@ interface Members {
  * host names are often derived from addresses. Neither does a member that has left for good, because it may have moved.
  */
 export function onlyInOwnCluster(target: JoinTarget, own: Members): JoinTarget {
-  const accepts = (remote: RemoteState): boolean => {
+  const accepts = (remote: PeerState): boolean => {
     const known = [
       ...own.members().filter(({ name }) => own.departureOf(name) !== 'gone'),
       ...own.expectedBack(),

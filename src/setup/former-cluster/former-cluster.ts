@@ -119,6 +119,18 @@ export function refuseAfterLeave(host: Host): void {
   );
 }
 
+/** Lets a stopped agent that has left use its saved join addresses again, because no command will join it after its start. */
+export async function forgetLeave(host: Host): Promise<void> {
+  const path = statePath(host, PEERS_FILE);
+  if (path !== undefined && hasLeft(host)) await deleteStateFile(path);
+}
+
+async function deleteStateFile(path: string): Promise<void> {
+  await removeFile(path).catch((error: unknown) => {
+    throw fixable(`Cannot delete ${path}: ${systemText(error)}.`, 'Fix the cause, and repeat this command.');
+  });
+}
+
 /** Stops an agent that has no peers, and that systemd does not run. */
 export async function stopAgent(host: Host): Promise<void> {
   const client = await connectTo(host);
@@ -143,12 +155,7 @@ export async function forgetCluster(host: Host, context: SetupContext): Promise<
   const { out } = context;
   await releaseFormerServers(host, context);
   for (const path of clusterFiles(host)) {
-    await removeFile(path).catch((error: unknown) => {
-      throw fixable(
-        `Cannot delete ${path}: ${systemText(error)}.`,
-        'Fix the cause, and repeat this command.',
-      );
-    });
+    await deleteStateFile(path);
     out.line(`Deleted ${path}`);
   }
   if (host.config.values.state_dir === '')

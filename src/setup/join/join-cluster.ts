@@ -3,7 +3,7 @@ import { resolve } from 'node:path';
 import { parseDuration } from '../../base/duration.ts';
 import { failure, messageOf, usageError } from '../../base/errors.ts';
 import { readTags } from '../../base/go-values.ts';
-import { fixable, warn } from '../../base/message.ts';
+import { fixable, givesAdvice, warn } from '../../base/message.ts';
 import { holdsToken } from '../../base/token-text.ts';
 import { systemText } from '../../system/errors.ts';
 import { textOfFile } from '../../system/files/utf8.ts';
@@ -12,6 +12,7 @@ import { configuredKeys, connectTo, type Host, readHost } from '../host/host.ts'
 import { type Setup, setUp } from '../set-up.ts';
 import { Admission } from './admission.ts';
 import { findMember, joinOtherAddresses, type Search, warnOfBadEntries } from './find-member.ts';
+import { refuseMerge } from './merge-check.ts';
 import { decodeToken, type JoinToken, MIGRATION } from './token.ts';
 
 const MAX_INPUT_BYTES = 65_536;
@@ -91,10 +92,14 @@ async function join(
     directory: resolve(flags['config-dir']),
     timeoutMs,
     newCluster,
+    refusesMerge: givesAdvice(context) && !flags.force,
   };
   const answer = await findMember(search, context);
-  const admission = new Admission(credentials, answer, context);
-  const check = admission.checkName.bind(admission);
+  const admission = new Admission(credentials, answer, context, search.refusesMerge);
+  const check: NonNullable<Setup['check']> = async (host, agent, address) => {
+    if (search.refusesMerge) await refuseMerge(search, answer, agent, context);
+    await admission.checkName(host, agent, address);
+  };
   const common = { flags, tags, entries, answer, check, ephemeral: flags.ephemeral, newCluster };
   const setup: Setup =
     'key' in credentials

@@ -6,6 +6,7 @@ import { bytesOfText, equalBytes, NO_BYTES } from '../../base/bytes.ts';
 import { WireError } from '../../base/errors.ts';
 import type { Address } from '../../base/machine.ts';
 import { systemRandom } from '../../runtime/system.ts';
+import { type ClusterOutline, outlineOf } from '../../serf/join/cluster-outline.ts';
 import { DETACHED_ERROR, decodeState, STATE_NUMBERS } from '../../swim/exchange/state-codec.ts';
 import { StreamDecoder } from '../../swim/exchange/stream-decoder.ts';
 import { OUTSIDER_ERROR } from '../../swim/members/outsiders.ts';
@@ -40,6 +41,7 @@ export interface Answer {
     string,
     { readonly address: Address; readonly state: 'alive' | 'suspect' | 'failed' }
   >;
+  readonly outline?: ClusterOutline;
 }
 
 export interface Miss {
@@ -151,7 +153,8 @@ function answerIn(message: Uint8Array, bindPort: number, localIp: string | undef
   if (equalBytes(message, encodeErrorReply({ error: DETACHED_ERROR }))) return 'left';
   if (equalBytes(message, encodeErrorReply({ error: OUTSIDER_ERROR }))) return 'outsider';
   if (message[0] !== MessageType.pushPull) return 'garbage';
-  const { members } = decodeState(message.subarray(1), { bindPort, protocolVersion: PROTOCOL_VERSION });
+  const remote = decodeState(message.subarray(1), { bindPort, protocolVersion: PROTOCOL_VERSION });
+  const { members } = remote;
   const { alive, suspect, left } = STATE_NUMBERS;
   const listed = members.filter(({ state }) => state !== left);
   const stateOf = (state: number) => {
@@ -160,6 +163,7 @@ function answerIn(message: Uint8Array, bindPort: number, localIp: string | undef
   };
   return {
     localIp,
+    outline: outlineOf(remote),
     addresses: new Map(members.map(({ facts }) => [facts.name, facts.address])),
     members: new Map(
       listed.map(({ facts: { name, address }, state }) => [name, { address, state: stateOf(state) }]),

@@ -144,7 +144,6 @@ it.each([
 it.each([
   ['tags -set web', /KEY=VALUE/],
   ['recipe hosts', /reeve recipe add/],
-  ['join -force 127.0.0.1', /-force needs a join token\./],
   ['join', /address, or a join token/],
   ['leave web2', /\n {2}To remove web2 .*: reeve force-leave web2\n/],
   ['event user:deploy', /prefix 'user:'/],

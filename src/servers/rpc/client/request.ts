@@ -36,7 +36,7 @@ export const SERF_FIELDS: Readonly<Record<Exclude<CommandName, RpcOperationName>
   auth: { AuthKey: textField },
   event: { Name: textField, Payload: bytesField, Coalesce: boolField, Warn: boolField },
   'force-leave': { Node: textField, Prune: boolField },
-  join: { Existing: textsField, Replay: boolField, Warn: boolField },
+  join: { Existing: textsField, Replay: boolField, Warn: boolField, NoMerge: boolField },
   leave: {},
   members: {},
   'members-filtered': {

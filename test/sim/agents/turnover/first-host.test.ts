@@ -51,7 +51,9 @@ describe("a cluster that gets the first host's address", () => {
       const other = await reuseAddress(name);
       await fleet.pass(5 * MINUTE_MS);
       expect(fleet.lines.filter((line) => /^a WARN Not joining: .* another cluster/.test(line))).toEqual([
-        expect.stringMatching(/rebuilt first host, run 'sudo reeve join 10.0.0.1:7946'.*remove 'retry_join'/),
+        expect.stringMatching(
+          /rebuilt first host, run 'sudo reeve join -force 10.0.0.1:7946'.*remove 'retry_join'/,
+        ),
       ]);
       for (const restart of [() => a.stop(1_000), () => a.crash(1_000), () => a.restart()]) {
         restart();

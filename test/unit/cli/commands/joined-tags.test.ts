@@ -10,26 +10,36 @@ async function setTag(word: string, world: object) {
   const updateTags = vi.fn(async () => undefined);
   const client = { updateTags, call: async () => ({ hasFile: true }) };
   const { code, stderr } = await run(['tags', '-set', word], { ...world, client });
-  return { code, stderr, tags: updateTags.mock.calls[0][0] };
+  return { code, stderr, tags: updateTags.mock.calls[0]?.[0] };
 }
 
-it('keeps the value of a tag that looks like two, and shows the two flags', async () => {
-  expect(await setTag('role=web,dc=fra', TERMINAL)).toEqual({
+it.each(['role=web,dc=fra', 'role=web, dc=fra'])('refuses %s, and shows the two flags', async (word) => {
+  expect(await setTag(word, {})).toEqual({
+    code: 1,
+    stderr: expect.stringMatching(/one tag.*Nothing was changed.*: -set role=web -set dc=fra\n$/),
+    tags: undefined,
+  });
+});
+
+it.each([[['join', '-token-file', 'token']], [['init']]])('also refuses it in %j', async (words) => {
+  expect(await run([...words, '-tag', 'role=web,dc=fra'])).toMatchObject({
+    code: 1,
+    stderr: expect.stringContaining('-tag role=web -tag dc=fra'),
+  });
+});
+
+it('keeps a value in which only some parts look like tags, and warns on a terminal', async () => {
+  expect(await setTag('role=web,cron,dc=fra', TERMINAL)).toEqual({
     code: 0,
-    stderr: expect.stringMatching(/one tag.*\n.*: -set role=web -set dc=fra\n$/),
-    tags: new Map([['role', 'web,dc=fra']]),
+    stderr: expect.stringMatching(/one tag.*\n.*: -set role=web,cron -set dc=fra\n$/),
+    tags: new Map([['role', 'web,cron,dc=fra']]),
   });
 });
 
 it.each([
-  ['roles=web,db', TERMINAL],
-  ['role=web,dc=fra', {}],
+  ['role=web,cron', TERMINAL],
+  ['dn=cn=a,dc=b', {}],
   ['role=web,dc=fra', { ...TERMINAL, program: 'serf' }],
-])('does not warn about %s for %j', async (word, world) => {
+])('accepts %s for %j', async (word, world) => {
   expect(await setTag(word, world)).toMatchObject({ code: 0, stderr: '' });
-});
-
-it.each([[['join', '-token-file', 'token']], [['init']]])('also warns in %j', async (words) => {
-  const { stderr } = await run([...words, '-tag', 'role=web,dc=fra'], TERMINAL);
-  expect(stderr).toContain('-tag role=web -tag dc=fra');
 });

@@ -1,0 +1,48 @@
+// Decides whether a join would merge two established clusters (docs/protocol/joining.md).
+
+import { hostPort, ipText } from '../../base/address.ts';
+import type { PeerState } from '../../swim/delegate.ts';
+import { STATE_NUMBERS } from '../../swim/exchange/state-codec.ts';
+import { decodePushPull } from '../members/push-pull.ts';
+import { CLUSTER_STAGES } from '../messages.ts';
+
+/** One agent's view of its cluster. The maps have each member's address by name. */
+export interface ClusterOutline {
+  /** False for an agent without a live peer, and for new hosts that have only just met. */
+  readonly isEstablished: boolean;
+  readonly live: ReadonlyMap<string, string>;
+  /** The members that have failed or stopped, or that were lost. An address may be unknown. */
+  readonly absent: ReadonlyMap<string, string | undefined>;
+}
+
+/** Serf and reeve 1.x do not report their stage, so their clusters count as established. */
+export function outlineOf({ members, userState }: PeerState): ClusterOutline {
+  const serf = decodePushPull(userState, () => undefined);
+  const live = new Map<string, string>();
+  const absent = new Map<string, string | undefined>();
+  const left = new Set(serf?.leftMembers);
+  for (const name of serf?.statusLTimes.keys() ?? []) if (!left.has(name)) absent.set(name, undefined);
+  for (const { node, addr, port } of serf?.roster?.absent ?? [])
+    absent.set(node, hostPort({ ip: ipText(addr) ?? '', port }));
+  for (const { facts, state } of members) {
+    if (state <= STATE_NUMBERS.suspect) live.set(facts.name, hostPort(facts.address));
+    else if (absent.has(facts.name)) absent.set(facts.name, hostPort(facts.address));
+  }
+  for (const name of live.keys()) absent.delete(name);
+  return { isEstablished: live.size > 1 && serf?.stage !== CLUSTER_STAGES.forming, live, absent };
+}
+
+/** True for two established clusters that are neither the same cluster nor the sides of a split. */
+export function areSeparateClusters(a: ClusterOutline, b: ClusterOutline): boolean {
+  if (!a.isEstablished || !b.isEstablished || knowsMember(a, b) || knowsMember(b, a)) return false;
+  // Clusters may use the same names, so a name without its address counts only if both sides miss each other.
+  return !(missesName(a, b) && missesName(b, a));
+}
+
+function knowsMember(own: ClusterOutline, other: ClusterOutline): boolean {
+  return [...other.live].some(([name, address]) => (own.live.get(name) ?? own.absent.get(name)) === address);
+}
+
+function missesName(own: ClusterOutline, other: ClusterOutline): boolean {
+  return [...other.live.keys()].some((name) => own.absent.has(name));
+}
