@@ -114,7 +114,10 @@ export const EXIT = {
   runUnfinished: 2,
   /** `query --strict`: an answer reports failure. */
   failureReported: 3,
-  /** `query`: a handler has failed, nothing ran, or `--strict` lacks a response. `setting`: the change has not reached all members. */
+  /**
+   * `query`: a handler has failed, nothing ran, or `--strict` lacks a response. `setting`: the change has not reached
+   * all members.
+   */
   answerMissing: 4,
   /** `run-if-owner`: the owner of the duty is unknown (EX_TEMPFAIL). */
   noOwnerKnown: 75,

@@ -285,8 +285,8 @@ export class NodeHandle {
   }
 
   /** Responds to a query event. This node can respond to each query only once, and only before the query's deadline. */
-  respond(queryId: number, payload: Uint8Array): void {
-    this.#node.run((now, serf) => serf.respond(now, queryId, payload));
+  respond(queryId: number, payload: Uint8Array, isUnfinished = false): void {
+    this.#node.run((now, serf) => serf.respond(now, queryId, payload, isUnfinished));
   }
 
   /** All known members, including members that have failed or left, sorted by name. */

@@ -195,7 +195,8 @@ export function describeCommandLines(seat: Seat): void {
     ])('query %j prints the same lines', async (args) => {
       const { theirs, ours } = await bothQuerying(a, ['query', ...args]);
       expect(bag(ours.stdout)).toEqual(bag(theirs.stdout));
-      expect(ours.code).toBe(0);
+      // Only reeve agents report that they have no handler.
+      expect(ours.code).toBe(args.includes('nothing') && a.kind === 'reeve' ? 4 : 0);
     });
 
     it.concurrent.each([[['-timeout=4s', 'load']], [['-timeout=500ms', '-no-ack', 'nothing']]])(

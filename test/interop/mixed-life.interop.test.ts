@@ -39,7 +39,12 @@ let lastDispatch: Promise<unknown> = Promise.resolve();
  * simultaneous queries the same Lamport time, and then drops all responses to one of them.
  */
 async function query(node: Daemon, ...args: readonly string[]): Promise<string> {
-  if (node.kind === 'reeve') return succeed(node, 'query', ...args);
+  if (node.kind === 'reeve') {
+    // reeve's own command fails with a handler, and refuses a filter that matches only a part of a tag.
+    const { code, stdout } = await node.cli(['query', ...args], { via: 'serf' });
+    expect(code).toBe(0);
+    return stdout;
+  }
   const requests = (): number => node.logs().split('Requesting query send').length;
   const turn = lastDispatch.then(requests);
   const dispatched = turn.then((before) => until(`${node.name} to send a query`, () => requests() > before));

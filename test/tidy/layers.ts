@@ -71,6 +71,7 @@ export const ALLOWED = {
     ...COMMON,
     'wire',
     'swim',
+    'serf',
     'runtime',
     'view-policy',
     'feature-api',

@@ -21,36 +21,72 @@ const NO_OUTPUT = `the handler succeeded without output on stdout; ${SEE_LOG}`;
 const NO_RESPONSE = `the handler got the query, but has not responded; ${SEE_LOG}`;
 const NO_ANSWER = `the handler got the query, but has not responded; it must flush stdout after its answer; ${SEE_LOG}`;
 
+interface Run {
+  readonly handler: QueuedHandler;
+  /** False if the handler takes every query, and may therefore only log this one. */
+  readonly isNamed: boolean;
+  /** Undefined until the run has ended. */
+  report?: QueryReport;
+}
+
 /** Queues each query for the handlers that match it, and remembers how their runs ended. */
 export class QueryDelivery {
-  /** For each recent query, its handlers with their reports. A report is undefined until the run has ended. */
-  readonly #reports = new Map<number, Map<QueuedHandler, QueryReport | undefined>>();
+  readonly #runs = new Map<number, readonly Run[]>();
 
   event(event: QueryEvent, handlers: readonly QueuedHandler[]): void {
-    const reports = new Map<QueuedHandler, QueryReport | undefined>();
-    keepNewest(this.#reports, event.id, reports, MAX_OPEN_QUERIES);
-    for (const handler of handlers.filter(({ spec }) => matchesAny(spec.filters, event))) {
-      reports.set(handler, undefined);
-      handler.enqueue({
+    const runs = handlers
+      .filter(({ spec }) => matchesAny(spec.filters, event))
+      .map((handler): Run => {
+        const isNamed = handler.spec.filters.some(
+          (filter) => filter.type === 'query' && filter.name === event.name,
+        );
+        return { handler, isNamed };
+      });
+    keepNewest(this.#runs, event.id, runs, MAX_OPEN_QUERIES);
+    for (const run of runs)
+      run.handler.enqueue({
         event,
         cause: 'event',
-        settled: (outcome, why) => reports.set(handler, endedReport(handler, event, outcome, why)),
+        settled: (outcome, why) => {
+          run.report = endedReport(run, outcome, why);
+        },
       });
-    }
   }
 
-  /** The worst result of the query's handlers. The reasons go to another host, so they have no output or command. */
+  /** Why no handler has responded. The reasons go to another host, so they have no output or command. */
   report(queryId: number): QueryReport | undefined {
-    const reports = this.#reports.get(queryId);
-    if (reports === undefined) return undefined;
-    const all = [...reports].map(([handler, report]) => report ?? incomplete(progressText(handler, queryId)));
-    const result = QUERY_RESULTS.find((worst) => all.some((report) => report.result === worst));
-    if (result === undefined) return NO_HANDLER;
-    // Silent successes are omitted if another handler has a problem, because they may come from a handler that only logs events.
-    const problems = all.filter((report) => isQueryProblem(report.result));
-    const reasons = new Set((problems.length > 0 ? problems : all).map(({ reason }) => reason));
-    return { result, reason: [...reasons].join('\n') };
+    const runs = this.#runs.get(queryId);
+    return runs && worstReport(runs, queryId);
   }
+
+  /** True if a response, which comes from one handler, does not show that the other named handlers have succeeded. */
+  isUnfinished(queryId: number): boolean {
+    const named = this.#runs.get(queryId)?.filter(({ isNamed }) => isNamed) ?? [];
+    return named.length > 1 && this.#unsuccessful(queryId).length > 0;
+  }
+
+  /** The result of the named handlers after one of them has responded. */
+  reportAfterResponse(queryId: number): QueryReport {
+    const runs = this.#unsuccessful(queryId);
+    return runs.length === 0 ? { result: 'succeeded', reason: '' } : worstReport(runs, queryId);
+  }
+
+  #unsuccessful(queryId: number): Run[] {
+    const runs = this.#runs.get(queryId) ?? [];
+    return runs.filter(
+      ({ isNamed, report }) => isNamed && (report === undefined || report.result === 'failed'),
+    );
+  }
+}
+
+function worstReport(runs: readonly Run[], queryId: number): QueryReport {
+  const all = runs.map(({ handler, report }) => report ?? incomplete(progressText(handler, queryId)));
+  const result = QUERY_RESULTS.find((worst) => all.some((report) => report.result === worst));
+  if (result === undefined) return NO_HANDLER;
+  // Silent successes are omitted if another handler has a problem, because they may come from a handler that only logs events.
+  const problems = all.filter((report) => isQueryProblem(report.result));
+  const reasons = new Set((problems.length > 0 ? problems : all).map(({ reason }) => reason));
+  return { result, reason: [...reasons].join('\n') };
 }
 
 function progressText(handler: QueuedHandler, queryId: number): string {
@@ -61,16 +97,11 @@ function progressText(handler: QueuedHandler, queryId: number): string {
 }
 
 function endedReport(
-  { spec }: QueuedHandler,
-  { name }: QueryEvent,
+  { handler: { spec }, isNamed }: Run,
   outcome: RunOutcome | undefined,
   why: string | undefined,
 ): QueryReport {
-  if (outcome === UNCONFIRMED) {
-    // A persistent handler that takes every event may only log them.
-    const isNamed = spec.filters.some((filter) => filter.type === 'query' && filter.name === name);
-    return { result: isNamed ? 'incomplete' : 'unreported', reason: NO_ANSWER };
-  }
+  if (outcome === UNCONFIRMED) return { result: isNamed ? 'incomplete' : 'unreported', reason: NO_ANSWER };
   if (outcome?.ok) {
     const hasStdout = spec.kind === 'script' || spec.kind === 'classic';
     return { result: 'succeeded', reason: hasStdout ? NO_OUTPUT : NO_RESPONSE };

@@ -43,8 +43,9 @@ export class QueryReplies {
     this.#members = members;
   }
 
-  encodeResponse(query: QueryMessage, payload: Uint8Array): Uint8Array {
-    return queryResponseCodec.encode(this.#answer(query, payload));
+  encodeResponse(query: QueryMessage, payload: Uint8Array, isUnfinished = false): Uint8Array {
+    const flags = isUnfinished ? QueryFlag.unfinished : 0;
+    return queryResponseCodec.encode({ ...this.#answer(query, payload), flags });
   }
 
   /** Acknowledges the query. Throws a CodedError if the query's reply address is unusable. */

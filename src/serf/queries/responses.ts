@@ -24,6 +24,7 @@ export class ResponseCollector {
   readonly #sink: AnswerSink;
   readonly #acks = new Set<string>();
   readonly #responses = new Set<string>();
+  readonly #unfinished: string[] = [];
   readonly #until: QueryUntil;
   readonly #targets: QueryTargets | undefined;
   /**
@@ -85,6 +86,7 @@ export class ResponseCollector {
     if (this.#responses.has(from)) return 'duplicate-response';
     if (this.#responses.size >= this.#capacity) return 'full';
     this.#responses.add(from);
+    if ((message.flags & QueryFlag.unfinished) !== 0) this.#unfinished.push(from);
     this.#missing?.delete(from);
     this.#sink(now, { type: 'response', from, payload: message.payload ?? NO_BYTES });
     return 'delivered';
@@ -103,6 +105,7 @@ export class ResponseCollector {
       answered: [...this.#responses].sort(),
       acknowledged: [...this.#acks].filter((name) => !this.#responses.has(name)).sort(),
       silent: silent.sort(),
+      ...(this.#unfinished.length > 0 && { unfinished: this.#unfinished }),
     };
   }
 }

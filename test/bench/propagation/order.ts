@@ -7,11 +7,14 @@ const { values } = parseArgs({
   options: { rounds: { type: 'string', default: '20' }, seed: { type: 'string', default: '1' } },
 });
 
-console.table(
-  Object.fromEntries(
-    Object.entries(ORDER_SCENARIOS).map(([name, scenario]) => [
-      name,
-      measureOrder(scenario, Number(values.rounds), Number(values.seed)),
-    ]),
-  ),
-);
+const print = (...cells: readonly (string | number)[]) => process.stdout.write(`| ${cells.join(' | ')} |\n`);
+
+print('Scenario', 'Deliveries', 'Overtaken', 'Held', 'In vain');
+for (const [name, scenario] of Object.entries(ORDER_SCENARIOS)) {
+  const { deliveries, overtaken, held, timedOut } = measureOrder(
+    scenario,
+    Number(values.rounds),
+    Number(values.seed),
+  );
+  print(name, deliveries, overtaken, held, timedOut);
+}

@@ -65,10 +65,8 @@ describe('through pipes', () => {
   it.each([
     ['query q -node=web1', 'query -node=web1 q', 'query -- q -node=web1', "from 'lb': ran"],
     ['query q web1', 'query -node=web1 q', 'query -- q web1', "from 'lb': ran"],
-    ['query -tag env=prod q', "'-tag=env=^prod$' q", "'-tag=env=.*prod.*' q", "from 'web1': ran"],
     ['event e -rpc-auth=secret', 'event -rpc-auth=KEY e', 'event -- e -rpc-auth=KEY', 'dispatched'],
     ['event e -node=web1', 'query -node=web1 e', 'event -- e -node=web1', 'dispatched'],
-    ['query -timeout=100ms web1 q', '-node=web1 q', '-- web1 q', 'dispatched'],
     ['query q env=prod', "'-tag=env=^prod$' q", 'query -- q env=prod', "from 'web1': ran"],
     ['maint on web1', 'maint on -node=web1', 'maint on -- web1', 'lb is in maintenance'],
     ['maint on api', 'maint on -service=api', 'maint on -- api', 'lb is in maintenance'],
@@ -80,6 +78,17 @@ describe('through pipes', () => {
       expect.stringContaining(literal),
     ]);
     expect([code, stdout]).toEqual([0, expect.stringContaining(result)]);
+  });
+
+  it("warns about a member's name as the name of a query, which no handler takes", async () => {
+    const { code, stderr } = await piped('query -timeout=100ms web1 q');
+    expect([code, stderr]).toEqual([4, expect.stringMatching(/^Warning: .*\n.*-node=web1 q\n.*-- web1 q\n/)]);
+  });
+
+  it('refuses a query whose tag filter matches a part of a value', async () => {
+    const { code, stdout, stderr } = await piped('query -tag env=prod q');
+    expect([code, stdout]).toEqual([1, '']);
+    for (const form of ['^prod$', '.*prod.*']) expect(stderr).toContain(`query '-tag=env=${form}' q`);
   });
 
   it.each([

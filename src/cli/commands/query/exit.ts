@@ -3,7 +3,6 @@
 import { plural } from '../../../base/text.ts';
 import type { MemberInfo } from '../../../events/event.ts';
 import { type CommandContext, EXIT } from '../../command.ts';
-import type { Output } from '../../output.ts';
 import { nameText, printable } from '../../style.ts';
 import type { QueryOutcome } from './outcome.ts';
 import type { Verdict } from './verdict.ts';
@@ -31,8 +30,27 @@ export function reportMissing(
     (name) => nameText(name, screen) + (acked.has(name) ? ' (only acknowledged)' : ''),
   );
   out.error(`No answer from: ${nameList(names)}`);
+  reportReasons(missing, reasons, { out, screen });
+}
+
+/** Lists the members on which one handler has responded, but another has failed or has not finished. Returns their number. */
+function reportOtherHandlers({ answers, results, reasons }: QueryOutcome, context: CommandContext): number {
+  const names = [...answers.keys()].filter((name) => results?.has(name)).sort();
+  if (names.length === 0) return 0;
+  context.out.error(
+    `Another handler has not succeeded on: ${nameList(names.map((name) => nameText(name, context.screen)))}`,
+  );
+  reportReasons(names, reasons, context);
+  return names.length;
+}
+
+function reportReasons(
+  names: readonly string[],
+  reasons: QueryOutcome['reasons'],
+  { out, screen }: Pick<CommandContext, 'out' | 'screen'>,
+): void {
   const groups = new Map<string, string[]>();
-  for (const name of missing)
+  for (const name of names)
     for (const reason of reasons?.get(name)?.split('\n') ?? [])
       groups.set(reason, [...(groups.get(reason) ?? []), nameText(name, screen)]);
   for (const [reason, group] of groups) out.error(`  ${nameList(group)}: ${printable(reason)}`);
@@ -61,18 +79,17 @@ export function reportAbsentMembers(
  * Returns the exit code for `--strict`. A reported failure takes precedence over a missing response, because only the
  * failure is certain.
  */
-export function strictExit(
-  { failed, missing, nobodyAsked, awaitsJoin }: QueryOutcome,
-  namesNodes: boolean,
-  out: Output,
-): number {
+export function strictExit(outcome: QueryOutcome, namesNodes: boolean, context: CommandContext): number {
+  const { failed, missing, nobodyAsked, awaitsJoin } = outcome;
+  const { out } = context;
+  const unsuccessful = missing.length + reportOtherHandlers(outcome, context);
   const isAlone = awaitsJoin === true && !namesNodes;
   if (isAlone) out.error(NOT_JOINED);
   if (failed.length > 0) {
     out.error(`Failure reported by: ${failed.join(', ')}`);
     return EXIT.failureReported;
   }
-  return missing.length > 0 || nobodyAsked || isAlone ? EXIT.answerMissing : EXIT.ok;
+  return unsuccessful > 0 || nobodyAsked || isAlone ? EXIT.answerMissing : EXIT.ok;
 }
 
 interface QueryCall {
@@ -94,7 +111,9 @@ export function defaultExit(
   const isAlone = outcome.awaitsJoin === true && !isByName;
   if (unsuccessful.length === 0 && mayHaveRun && !isAlone) return EXIT.ok;
   if (!addsNotes) return EXIT.answerMissing;
-  if (!listsMissing) reportMissing({ ...outcome, missing: unsuccessful }, context);
+  const missing = unsuccessful.filter((member) => !outcome.answers.has(member));
+  if (!listsMissing) reportMissing({ ...outcome, missing }, context);
+  reportOtherHandlers(outcome, context);
   if (isAlone) out.error(NOT_JOINED);
   else if (unsuccessful.length > 0) {
     const names = nameList(unsuccessful.map((member) => nameText(member, screen)));

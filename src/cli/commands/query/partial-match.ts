@@ -10,6 +10,8 @@ const REGEXP_SYNTAX = /[\\^$*+?()[\]{}|]/;
 /** An escape, such as `\$`, or a class, such as `[^,]`, or else one character. */
 const TOKEN = /\\.|\[(?:\\.|[^\]])+\]|./gs;
 const ANCHORS: readonly string[] = ['^', '$', '\\A', '\\z', '\\b'];
+/** The usual way to select the members that have a tag. */
+const ANY_VALUE = '.';
 
 /** A filter that does not say where its match begins or ends. */
 interface LooseFilter {
@@ -23,7 +25,7 @@ interface LooseFilter {
 
 /** Returns undefined for an expression with an anchor, whose author has decided what it matches. */
 function looseFilter(word: string): LooseFilter | undefined {
-  if (word.match(TOKEN)?.some((token) => ANCHORS.includes(token))) return undefined;
+  if (word === ANY_VALUE || word.match(TOKEN)?.some((token) => ANCHORS.includes(token))) return undefined;
   // `db*` is meant as a wildcard, but matches every value that contains a `d`.
   const stem = word.replace(/(?<=[^.])\*$/, '');
   if (REGEXP_SYNTAX.test(stem))

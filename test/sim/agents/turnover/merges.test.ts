@@ -26,6 +26,7 @@ async function pairs(config = {}) {
   const [p1, p2, s1, s2] = hosts as [Host, Host, Host, Host];
   await join(fleet, p2, 1);
   await join(fleet, s2, 3);
+  await fleet.pass(5_000);
   return { fleet, p1, p2, s1, s2 };
 }
 
@@ -118,12 +119,11 @@ describe('a host that has left', () => {
     'ignores the saved addresses %j and says why, until it is joined',
     async (addresses) => {
       const { fleet, first, web } = await retired(addresses);
-      const problems = async () => (await runToEnd(fleet.stage.world, web.call('health', {}))).problems;
       expect(liveOn(first)).toBe('first,second');
-      expect(await problems()).toMatchObject([{ what: 'alone', text: expect.stringContaining('has left') }]);
+      expect(fleet.lines).toContainEqual(expect.stringMatching(/^web WARN .*has left its cluster/));
       expect(await join(fleet, web, 1)).toBe('');
       await fleet.pass(5_000);
-      expect([liveOn(first), await problems()]).toEqual(['first,second,web', []]);
+      expect([liveOn(first), web.agent.running.isRetired]).toEqual(['first,second,web', false]);
     },
   );
 

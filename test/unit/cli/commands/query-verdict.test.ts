@@ -44,6 +44,13 @@ describe('the exit code of a query without -strict', () => {
     );
   });
 
+  it.each([[[]], [['-strict']]])('is 4 with %j if a second handler of a member has failed', async (words) => {
+    expect(await query(words, [saved, response('b', 'saved'), end({ b: 'failed' })])).toMatchObject({
+      code: 4,
+      stderr: expect.stringMatching(/^Another handler has not succeeded on: b\n {2}b: /),
+    });
+  });
+
   it('is 4 if a named node is not a member, but not if it lacks a handler', async () => {
     expect((await query(['-node=a', '-node=c'], [saved, end({})])).code).toBe(4);
     expect((await query(['-node=a', '-node=b'], [saved, end({ b: 'no handler' })])).code).toBe(0);

@@ -261,3 +261,10 @@ it('names the kind of a join address that returns nothing, but not its command, 
   sources.cluster.joinSourceCounts.set('exec:discover key=SECRET', 1);
   expect(health().problems[0].text).toBe('this node has found no other member yet');
 });
+
+it('names a leave as the reason why the node is alone', () => {
+  const { given, sources, health } = node();
+  given.members = [member('self')];
+  Object.assign(sources, { isRetired: () => true });
+  expect(health().problems).toMatchObject([{ what: 'alone', text: expect.stringContaining('has left') }]);
+});
