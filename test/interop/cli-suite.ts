@@ -173,9 +173,9 @@ export function describeCommandLines(seat: Seat): void {
 
     it('event prints the same output, and the event reaches another member', async () => {
       for (const args of [
-        ['deploy', 'v1'],
+        ['-coalesce', 'deploy', 'v1'],
         ['-coalesce=false', 'deploy', 'v2'],
-        ['deploy', '-coalesce=false'],
+        ['-coalesce', 'deploy', '-coalesce=false'],
       ]) {
         const { theirs, ours } = await both(a, ['event', ...args]);
         expect({ ...ours, stderr: ours.stderr.replace(/^Warning: -coalesce follows.*/s, '') }).toEqual(
