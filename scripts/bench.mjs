@@ -148,6 +148,11 @@ const BENCHMARKS = {
     args: ['--event'],
     needsBuild: true,
   },
+  'event-writes': {
+    summary: 'Disk writes for a backlog of user events, compared with another build',
+    file: 'test/bench/events/writes.ts',
+    needsBuild: true,
+  },
   'event-cost': {
     summary: 'CPU time and heap of user events for persistent and hung handlers, compared with another build',
     file: 'test/bench/events/cost.ts',

@@ -56,7 +56,9 @@ export class Dispatcher {
       // A query is never buffered, because only the process that received the query can respond.
       deliver(runner, event);
     } else {
-      if (this.#buffer.push(event) !== undefined) this.#dropped += 1;
+      const dropped = this.#buffer.push(event);
+      if (dropped !== undefined) this.#dropped += 1;
+      if (dropped?.type === 'user') runner.userEvents.event(dropped, true);
       if (event.type === 'user') this.#onUserEventBuffered();
     }
   }

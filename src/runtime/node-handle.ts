@@ -90,9 +90,20 @@ export class NodeHandle {
     return this.#node.serf.queryReceipt;
   }
 
-  /** Sets the listener for changes of `userEventLog.held`. A release is an ordinary event instead. */
+  /** Sets the listener for changes of `userEventLog.held` and `takeMissed`. A release is an ordinary event instead. */
   onUserEventHeld(listener: () => void): void {
     this.#node.onUserEventBuffered = listener;
+  }
+
+  /** Makes the snapshot wait for `ready` before it counts further user events as received. `ready` must never reject. */
+  beforeEventsRecorded(ready: () => Promise<void>): void {
+    const writes = this.#node.snapshotWrites;
+    if (writes !== undefined) writes.beforeEvents = ready;
+  }
+
+  /** Resolves when the snapshot has the user events that have been received so far, or has failed to record them. */
+  async eventsRecorded(): Promise<void> {
+    await this.#node.snapshotWrites?.written();
   }
 
   /** What is known about the members that this node has not seen since its start. */

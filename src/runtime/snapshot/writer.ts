@@ -49,6 +49,8 @@ export interface SnapshotWriterParts {
  * remains in the in-memory snapshot, and the whole file is rewritten once the disk accepts writes again.
  */
 export class SnapshotWriter {
+  /** Is awaited before lines about user events are appended. It must resolve soon, and never reject. */
+  beforeEvents: (() => Promise<void>) | undefined;
   readonly #parts: SnapshotWriterParts;
   readonly #writer: Writer;
   readonly #abandoned = new AbortController();
@@ -103,6 +105,11 @@ export class SnapshotWriter {
     }
   }
 
+  /** Resolves when the latest write has ended, or at once while the disk is failing. */
+  async written(): Promise<void> {
+    if (!this.#isBehind) await this.#writer.flush();
+  }
+
   /** Schedules a rewrite because the file is incomplete. */
   rewrite(): void {
     this.#fallBehind();
@@ -144,8 +151,10 @@ export class SnapshotWriter {
     this.#flushedAt = this.#parts.clock.now();
     if (this.#queue.length === 0) return;
     const lines = this.#queue.splice(0);
+    const hasEvent = lines.some(isEventLine);
+    if (hasEvent && this.beforeEvents !== undefined) await this.beforeEvents();
     await store.append(bytesOf(lines));
-    this.#hasUnsyncedEvent ||= lines.some(isEventLine);
+    this.#hasUnsyncedEvent ||= hasEvent;
     this.#armSync();
     this.#parts.counters.metrics?.sample(
       'serf.snapshot.appendLine',

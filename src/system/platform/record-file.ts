@@ -14,7 +14,7 @@ import {
 import { mapSteps, runInSlices } from '../time-slices.ts';
 import { repeat } from '../timers.ts';
 import type { Stores } from './stores.ts';
-import type { Writer } from './writer.ts';
+import type { Unsaved, Writer } from './writer.ts';
 
 /**
  * The file is compacted once it exceeds a threshold. The threshold is this many bytes plus twice the size that the file
@@ -50,6 +50,8 @@ export interface RecordFileOptions<T> {
   readonly isRecord: (json: unknown) => json is T;
   /** True if each appended record must survive a power loss. */
   readonly isDurable?: boolean;
+  /** True if the records that the file has at the start must be ignored. */
+  readonly startsEmpty?: boolean;
   readonly stores: RecordStores;
   /** Logs a warning, given as a full sentence. */
   readonly warn: (text: string) => void;
@@ -123,6 +125,28 @@ export class RecordFile<T extends { readonly id: number }> implements RecordStor
     const line = versionedLine(record);
     if (this.#pending.length + line.length > MAX_PENDING_BYTES) this.#isStale = true;
     else this.#pending += line;
+    return this.#writeSoon();
+  }
+
+  /** Replaces the file with the records that are to be kept. Resolves as `save` does. */
+  rewrite(): Promise<unknown> {
+    this.#isStale = true;
+    return this.#writeSoon();
+  }
+
+  /** Makes the saved records survive a power loss. Later records do not wait for that. Never rejects. */
+  async sync(): Promise<void> {
+    if (this.#isFailing) return;
+    await this.#writer.flush();
+    await this.#file?.datasync().catch(() => this.rewrite());
+  }
+
+  /** See `Writer.whyUnsaved`. */
+  whyUnsaved(): Promise<Unsaved> {
+    return this.#writer.whyUnsaved();
+  }
+
+  #writeSoon(): Promise<unknown> {
     // Each attempt after a failure rewrites the whole file, so the attempts are left to the writer's timer.
     const queued = this.#isFailing ? undefined : this.#queue();
     return queued === undefined || this.#writer.failure !== undefined ? Promise.resolve() : queued;
@@ -143,6 +167,10 @@ export class RecordFile<T extends { readonly id: number }> implements RecordStor
       this.#isStale = true;
     });
     if (this.#isNewer) return [];
+    if (this.#options.startsEmpty) {
+      this.#isStale ||= text !== '';
+      return [];
+    }
     const records = values.map(withoutVersion).filter(isRecord);
     const lost = values.length - records.length;
     if (lost > 0) warn(`The ${what} '${path}' has ${lost} invalid lines, which are skipped`);

@@ -10,6 +10,7 @@ import type { SerfEffects } from '../../../src/serf/effects.ts';
 import { EventOrder } from '../../../src/serf/events/order.ts';
 import type { EventPipeline } from '../../../src/serf/events/pipeline.ts';
 import type { SerfQueues } from '../../../src/serf/events/queues.ts';
+import { StaleEvents } from '../../../src/serf/events/stale.ts';
 import { UserEvents } from '../../../src/serf/events/user-events.ts';
 import { MemberStatuses } from '../../../src/serf/members/statuses.ts';
 import { SerfMembers } from '../../../src/serf/members/table.ts';
@@ -45,7 +46,7 @@ export interface Bench {
   eventSummaries(): string[];
   /** Runs everything that is due at `now`. */
   wake(now: Millis): void;
-  readonly pipeline: Pick<EventPipeline, 'accept' | 'order'>;
+  readonly pipeline: Pick<EventPipeline, 'accept' | 'order' | 'stale'>;
   readonly queues: Pick<SerfQueues, 'add' | 'keepEvents'>;
 }
 
@@ -98,7 +99,11 @@ export function bench(settings: BenchOptions = {}): Bench {
       for (let due = context.deadlines.take(now); due !== undefined; due = context.deadlines.take(now))
         due(now);
     },
-    pipeline: { accept: (_now, event) => void events.push(event), order: new EventOrder(context, nothing) },
+    pipeline: {
+      accept: (_now, event) => void events.push(event),
+      stale: new StaleEvents(),
+      order: new EventOrder(context, nothing),
+    },
     queues: { add: (_queue, message) => void sent.push(message), keepEvents: nothing },
   };
 }

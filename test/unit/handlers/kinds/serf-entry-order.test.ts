@@ -95,7 +95,7 @@ it('finishes the waiting entries at a stop, and reports their events as lost at 
   await stopped.drain();
   expect(await runs).toBe(1);
   await aborted.runner.abort();
-  expect(aborted.runner.userEvents.lossesOf(aborted.runner.handlers[1])).toMatchObject([
+  expect(aborted.runner.userEvents.losses.report(aborted.runner.handlers[1]).newest).toMatchObject([
     { cause: 'dropped' },
   ]);
 });

@@ -12,7 +12,13 @@ function advice(record: object, lost: string[] = [], members = {}): string[] {
   return handlerProblems(
     [{ name: 'h', kind: 'classic', state: 'idle', holds: [], figures: {}, ...record }],
     [{ ...NONE, ...members }],
-    [lost.map((name) => ({ event: user(name, 1), cause: 'failed' }))],
+    [
+      {
+        newest: lost.map((name) => ({ event: user(name, 1), cause: 'failed' })),
+        overtaken: [],
+        unlisted: new Map(),
+      },
+    ],
   ).map(({ next }) => next);
 }
 

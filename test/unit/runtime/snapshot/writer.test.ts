@@ -321,3 +321,18 @@ describe('compaction', () => {
     expect(written()).toEqual(['clock: 0', 'query-clock: 0']);
   });
 });
+
+it('appends the event clock only when the agent is ready, and reports the end of that write', async () => {
+  const { writer, state } = start();
+  let release = (): void => undefined;
+  writer.beforeEvents = () =>
+    new Promise((resolve) => {
+      release = resolve;
+    });
+  writer.record('event-clock: 7');
+  const written = writer.written().then(() => state.text);
+  await vi.advanceTimersByTimeAsync(100);
+  expect(state.text).toBe('');
+  release();
+  expect(await written).toContain('event-clock: 7');
+});

@@ -22,7 +22,7 @@ reeve_seed_addresses: {}
 # /etc/reeve/zz-ansible.json, which overrides the other files, except that lists add up. --diff shows the values.
 #   tags: {role: web}
 #   handlers:
-#     deploy: {events: ["user:deploy"], run: /etc/reeve/scripts/deploy.sh}
+#     deploy: {events: ["user:deploy"], catch_up: true, skip_stale: true, run: /etc/reeve/scripts/deploy.sh}
 reeve_config: {}
 
 # Files on the control node, which are installed as executables in /etc/reeve/scripts: [files/deploy.sh]

@@ -1,0 +1,33 @@
+import type { LostRecord, RerunAllRecord } from '../../../api/handlers.ts';
+import { plural } from '../../../base/text.ts';
+import { tableLines } from '../../layout.ts';
+import { printable } from '../../style.ts';
+
+/** Names the flag without a command to paste, because it would install an old release over a new one. */
+const OVERTAKEN_HINT = [
+  'A plain rerun never runs an overtaken event, because an old deploy would undo a new one.',
+  'Only if the events are independent of each other, as for a cache purge, add the flag -all to run them.',
+];
+
+export function lostText({ events, unlisted }: LostRecord): string {
+  if (events.length + unlisted === 0) return 'No lost events';
+  const rows = events.map(({ at, cause, overtaken, name, payload, payload_base64: base64 }) => [
+    at.replace(/\.\d+Z$/, 'Z'),
+    cause,
+    overtaken ? 'overtaken' : 'newest',
+    printable(name),
+    printable(payload === undefined ? `base64:${base64}` : JSON.stringify(payload)),
+  ]);
+  const sections = [
+    rows.length === 0 ? [] : tableLines([['LOST AT', 'CAUSE', 'ORDER', 'EVENT', 'PAYLOAD'], ...rows]),
+    unlisted === 0 ? [] : [`The agent has only counted up to ${plural(unlisted, 'more event')}.`],
+    events.some(({ overtaken }) => overtaken) ? OVERTAKEN_HINT : [],
+  ];
+  return sections.flatMap((lines) => (lines.length === 0 ? [] : lines.join('\n'))).join('\n\n');
+}
+
+export function rerunAllText({ succeeded, failed, remaining }: RerunAllRecord, lostCommand: string): string {
+  if (succeeded + failed + remaining === 0) return 'No lost events to run';
+  const counts = `${succeeded} succeeded, ${failed} failed, ${remaining} not run`;
+  return failed + remaining === 0 ? counts : `${counts}\nTo see what is still lost, run '${lostCommand}'.`;
+}

@@ -1,0 +1,71 @@
+// The warnings of `reeve health` about lost user events. They show no payloads, because any member can read them.
+
+import type { HandlerRecord } from '../../api/handlers.ts';
+import type { HealthProblem } from '../../api/health.ts';
+import { listed } from '../../base/format.ts';
+import { plural, shellWord } from '../../base/text.ts';
+import type { LossReport } from '../user-events/losses.ts';
+import type { Loss } from '../user-events/lost.ts';
+import { OTHER_NAMES } from '../user-events/lost-list.ts';
+import { dismissStep, handlerCommand } from './advice.ts';
+
+type Finding = Pick<HealthProblem, 'text' | 'next'>;
+
+const LOSS_TEXTS = {
+  failed: 'failed on',
+  dropped: 'dropped',
+  interrupted: 'was stopped before it had finished',
+  missed: 'was offline, and missed',
+} as const;
+
+export function lossProblems(name: string, { kind }: HandlerRecord, report: LossReport): Finding[] {
+  // A plain rerun takes the newest lost event of any name, or restarts a persistent process.
+  const needsFlag = report.newest.length > 1 || kind === 'persistent';
+  return [
+    ...report.newest.map((loss) => newestProblem(name, loss, needsFlag)),
+    ...earlierProblems(name, report),
+  ];
+}
+
+function newestProblem(name: string, { event, cause, earlier }: Loss, needsFlag: boolean): Finding {
+  const flag = needsFlag ? ` -lost=${shellWord(event.name)}` : '';
+  const rerun = flag.includes("'")
+    ? `this command: reeve handlers rerun ${shellWord(name)}${flag}`
+    : handlerCommand('rerun', name, flag);
+  const repair =
+    cause === 'missed'
+      ? `see ${handlerCommand('lost', name)}; if the event is still needed, run ${rerun}; to run missed events at every start, set 'catch_up' on the handler`
+      : `see ${handlerCommand('log', name)}; if the event is still needed, fix the cause and run ${rerun}`;
+  return {
+    text: `handler '${name}' ${LOSS_TEXTS[cause]} the user event '${event.name}'${earlier ? `, and ${earlierText(earlier)}` : ''}`,
+    next: `${repair}; ${dismissStep(event.name)}`,
+  };
+}
+
+/** Advises no rerun, because only the operator knows whether these events would undo later ones. */
+function earlierProblems(name: string, { overtaken, unlisted }: LossReport): Finding[] {
+  const names = [...new Set([...overtaken.map(({ event }) => event.name), ...unlisted.keys()])];
+  const [first] = names;
+  if (first === undefined) return [];
+  const quoted = names.filter((event) => event !== OTHER_NAMES).map((event) => `'${event}'`);
+  const counted = sumOf(unlisted.values());
+  const text = [
+    `handler '${name}' did not complete ${plural(overtaken.length + counted, 'earlier user event')}`,
+    quoted.length === 0 ? '' : ` (${listed(quoted)})`,
+    counted === 0 ? '' : `, of which the agent cannot list ${counted}`,
+  ].join('');
+  const dismiss =
+    names.length === 1 && first !== OTHER_NAMES
+      ? dismissStep(first)
+      : `to end this warning, run ${handlerCommand('dismiss', name, ' -all')}`;
+  const next = `see ${handlerCommand('lost', name)}; if only the newest event matters, as for a deploy, set 'skip_stale' on the handler and reload; ${dismiss}`;
+  return [{ text, next }];
+}
+
+export function earlierText(count: number): string {
+  return `did not complete ${plural(count, 'earlier one')}`;
+}
+
+export function sumOf(counts: Iterable<number>): number {
+  return [...counts].reduce((sum, count) => sum + count, 0);
+}

@@ -1,0 +1,91 @@
+import { expect, it } from 'vitest';
+import { MAX_MISSED_EVENTS } from '../../../../src/serf/events/missed.ts';
+import { bench, userEventsOn } from '../../../support/machines/serf-parts.ts';
+
+const STOPPED = { isAfterLeave: true, eventMinTime: 5, peerStore: { initial: [{ name: 'lb' }] } };
+
+/** A node that has handled the events before the time 5. */
+function node(config: object = STOPPED) {
+  const on = bench(config);
+  const events = userEventsOn(on);
+  const receive = (ltime: number, more = {}) =>
+    events.receive(10_000, { ltime, name: 'deploy', payload: null, coalesce: false, ...more });
+  /** Merges the state of a peer that remembers the events of these times, as a join without replay does. */
+  const join = (clock: number, times: number[], name = 'lb') => {
+    const slots = times.map((ltime) => ({ ltime, events: [{}] }));
+    events.missed.syncing(
+      { eventLTime: clock, events: slots, statusLTimes: new Map([[name, 1]]) },
+      {
+        clock: on.context.clocks.event.time,
+        ignoresFrom: events.minTime,
+        hasEventAt: (at) => events.at(at).length > 0,
+      },
+    );
+    events.ignoreBefore(clock);
+    for (const ltime of times) receive(ltime);
+  };
+  const taken = () => events.missed.take().map(({ ltime, stale }) => (stale ? `${ltime} stale` : `${ltime}`));
+  return { on, events, receive, join, taken };
+}
+
+it('collects the events of a stop once, marks all but the newest as stale, and publishes none', () => {
+  const { on, join, taken } = node();
+  join(8, [4, 5, 6, 7]);
+  expect(taken()).toEqual(['5 stale', '6 stale', '7']);
+  join(8, [4, 5, 6, 7]);
+  expect([taken(), on.events, on.log]).toEqual([[], [], []]);
+});
+
+it('omits an event that gossip has delivered before the join', () => {
+  const { receive, join, taken } = node();
+  receive(6, { name: 'deploy' });
+  join(7, [5, 6]);
+  expect(taken()).toEqual(['5']);
+});
+
+it('collects an event that only a later peer has, but none from a later join with another cluster', () => {
+  const { join, taken } = node();
+  join(5, []);
+  join(6, [5]);
+  join(9, [6, 7, 8], 'stranger');
+  expect(taken()).toEqual(['5']);
+});
+
+it('collects an event that is skipped for its age', () => {
+  const { events, receive, taken } = node({ ...STOPPED, effects: { wallClock: () => 0 } });
+  events.cutoff.start(0);
+  receive(5, { ageSeconds: 60 });
+  expect(taken()).toEqual(['5']);
+});
+
+it.each([
+  ['a new host', {}, 'lb'],
+  ['a host that has left', { ...STOPPED, peerStore: { initial: [] } }, 'lb'],
+  ['a host that has lost its snapshot', { peerStore: STOPPED.peerStore }, 'lb'],
+  ['a host that joins another cluster', STOPPED, 'stranger'],
+])('collects and logs nothing on %s', (_, config, peer) => {
+  const { on, join, taken } = node(config);
+  join(9, [7, 8], peer);
+  expect([taken(), on.log]).toEqual([[], []]);
+});
+
+it('logs the events that the peer has forgotten, but not those that may still be on their way', () => {
+  const { on, join } = node();
+  join(20, [8, 9]);
+  expect(on.log).toMatchObject([
+    { level: 'WARN', text: expect.stringContaining('forgotten about 3 user events') },
+  ]);
+});
+
+it('collects a limited number of events', () => {
+  const { events, taken } = node();
+  for (let at = 0; at <= MAX_MISSED_EVENTS; at += 1)
+    events.missed.skipped({ ltime: 5 + at, name: 'a', payload: null, coalesce: false });
+  expect(taken()).toHaveLength(MAX_MISSED_EVENTS);
+});
+
+it('marks an event as stale if a push/pull brings a newer one that will be delivered', () => {
+  const { on, events } = node({ isReturning: true });
+  events.markOvertaken(0, [{ ltime: 2, events: [{ name: 'deploy', payload: null }] }]);
+  expect([1, 2].map((ltime) => on.pipeline.stale.isStale('deploy', ltime))).toEqual([true, false]);
+});
