@@ -51,6 +51,15 @@ it('collects an event that only a later peer has, but none from a later join wit
   expect(taken()).toEqual(['5']);
 });
 
+it('collects on a new host only the events after its start that a later join ignores', () => {
+  const { events, receive, join, taken } = node({ effects: { wallClock: () => 0 } });
+  events.cutoff.start(0);
+  join(1, [], 'me');
+  join(4, [], 'me');
+  for (const [at, ageSeconds] of [60, undefined, 5].entries()) receive(at + 1, { ageSeconds });
+  expect(taken()).toEqual(['3']);
+});
+
 it('collects an event that is skipped for its age', () => {
   const { events, receive, taken } = node({ ...STOPPED, effects: { wallClock: () => 0 } });
   events.cutoff.start(0);
