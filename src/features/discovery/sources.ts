@@ -15,6 +15,7 @@ import { NOT_UTF8, REPLACEMENT, textOfFile } from '../../system/files/utf8.ts';
 import type { Environment } from '../../system/programs/run-program.ts';
 import { type ProgramEnd, runProgram } from '../../system/programs/run-program.ts';
 import { diagnoseCommand } from '../../system/programs/script-diagnostics.ts';
+import { shownCommand } from '../../system/programs/shown-command.ts';
 import { namesToQuery, type SearchList, systemSearchList } from './search-list.ts';
 
 /** Prefixes of dynamic sources of join addresses. Each source is queried again for every attempt. */
@@ -49,6 +50,11 @@ export function isCommand(entry: string): boolean {
   return schemeOf(entry.trim()) === 'exec:';
 }
 
+/** Returns a join entry in the form for a log, which omits the arguments of a command. */
+export function shownEntry(entry: string): string {
+  return isCommand(entry) ? `exec:${shownCommand(entry.trim().slice('exec:'.length))}` : entry;
+}
+
 /**
  * Replaces each source with its current addresses. Plain addresses keep their position in the list. A failing source
  * does not affect the other entries.
@@ -64,7 +70,7 @@ export async function expandSources(entries: readonly string[], options: SourceO
     if (isCloudAutoJoin(entry)) return cloudAutoJoinError(entry);
     return result.status === 'fulfilled'
       ? []
-      : `Failed to get join addresses from ${entry}: ${messageOf(result.reason)}`;
+      : `Failed to get join addresses from ${shownEntry(entry)}: ${messageOf(result.reason)}`;
   });
   const problems = [...failures, ...skipped];
   const named = results.flatMap((result) => (result.status === 'fulfilled' ? result.value : []));
@@ -82,7 +88,7 @@ async function expand(entry: string, options: SourceOptions, skipped: string[]):
   const found = await lookUp(scheme, place, options, skipped);
   const nested = found.find(isSource);
   if (nested === undefined) return found;
-  const text = `this join source returned another join source, ${nested}; a source may return only addresses`;
+  const text = `this join source returned another join source, ${shownEntry(nested)}; a source may return only addresses`;
   throw new CodedError('ERR_JOIN_SOURCE', text);
 }
 

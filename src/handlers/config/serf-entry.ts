@@ -1,6 +1,7 @@
 import { CodedError } from '../../base/errors.ts';
 import { anyOf } from '../../base/regexp.ts';
 import { type EventFilter, eventSuggestion, parseEventFilter } from '../../events/filter.ts';
+import { isBarePath, shownCommand } from '../../system/programs/shown-command.ts';
 
 export interface SerfEntry {
   /** The configured text, which identifies the handler across reloads. */
@@ -26,13 +27,17 @@ export function parseSerfEntry(text: string): SerfEntry {
   const kind = entries.includes(MODULE_ENTRY) ? 'module' : 'script';
   const filterText = entries.filter((entry) => entry !== MODULE_ENTRY).join(',');
   const filters = parseEventFilter(filterText);
-  if ('invalid' in filters) {
-    throw new CodedError(
-      'ERR_HANDLER_SPEC',
-      `Invalid event script: Event '${filters.invalid}' invoking '${command}'${eventSuggestion(filters.invalid)}`,
-    );
-  }
+  if ('invalid' in filters)
+    throw new CodedError('ERR_HANDLER_SPEC', invalidFilterText(filters.invalid, command));
   return { text, kind, filters, command };
+}
+
+/** The `=` may belong to the command, as in `TOKEN=abc notify.sh` or `curl URL?key=abc`, so either side may hold a secret. */
+function invalidFilterText(filter: string, command: string): string {
+  const isWord = !/\S\s+\S/.test(filter);
+  const invoked = isWord && isBarePath(command) ? command : '...';
+  const hint = isWord ? eventSuggestion(filter) : "; if the command contains '=', start the entry with '*='";
+  return `Invalid event script: Event '${isWord ? filter : shownCommand(filter)}' invoking '${invoked}'${hint}`;
 }
 
 const { raw } = String;

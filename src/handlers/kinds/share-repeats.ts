@@ -1,3 +1,4 @@
+import { shownHandler } from '../../api/handlers.ts';
 import { equalBytes } from '../../base/bytes.ts';
 import { listed } from '../../base/format.ts';
 import type { Millis } from '../../base/machine.ts';
@@ -52,7 +53,7 @@ export class ShareRepeats {
     const names = listed(returned.map(({ name }) => name));
     this.#context.log(
       'WARN',
-      `Handler '${this.#owner.spec.name}' skips member-failed for ${names}, because ${OUTDATED}`,
+      `Handler '${shownHandler(this.#owner.spec.name)}' skips member-failed for ${names}, because ${OUTDATED}`,
     );
     const members = event.members.filter((member) => !returned.includes(member));
     return members.length === 0 ? undefined : { ...job, event: { ...event, members } };

@@ -1,3 +1,4 @@
+import { shownHandler } from '../../api/handlers.ts';
 import type { Millis } from '../../base/machine.ts';
 import type { MemberEventType } from '../../events/event.ts';
 import type { Cancel } from '../../system/platform/clock.ts';
@@ -67,7 +68,7 @@ export class JoinRemovalOrder {
     for (const { name } of slow)
       this.#context.log(
         'WARN',
-        `Handler '${place.name}' has waited ${MAX_TURN_WAIT_MS / 1_000}s for handler '${name}', and now runs at the same time. If both edit one file, an edit may be lost; make them faster, or lock the file with flock`,
+        `Handler '${shownHandler(place.name)}' has waited ${MAX_TURN_WAIT_MS / 1_000}s for handler '${shownHandler(name)}', and now runs at the same time. If both edit one file, an edit may be lost; make them faster, or lock the file with flock`,
       );
     place.admit?.();
     this.#remove(slow);

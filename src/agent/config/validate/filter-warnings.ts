@@ -1,5 +1,6 @@
 import { type EventFilter, memberTypesOf } from '../../../events/filter.ts';
 import { INTERNAL_PREFIX } from '../../../serf/queries/params.ts';
+import { shownCommand } from '../../../system/programs/shown-command.ts';
 import type { ViewFilter } from '../../../view-policy/view.ts';
 import type { AgentConfig } from '../config.ts';
 
@@ -12,10 +13,10 @@ export function filterWarnings({ serfEntries, namedHandlers }: AgentConfig): rea
       .filter(([, count]) => count > 1)
       .map(
         ([text, count]) =>
-          `Warning: event handler '${text}' is listed ${count} times, so it runs ${count === 2 ? 'twice' : `${count} times`} for each event. The lists of all files and flags add up; remove the duplicate`,
+          `Warning: event handler '${shownEntry(text)}' is listed ${count} times, so it runs ${count === 2 ? 'twice' : `${count} times`} for each event. The lists of all files and flags add up; remove the duplicate`,
       ),
     ...serfEntries.flatMap(({ command, filters }) =>
-      filters.flatMap(problemsOf).map((text) => `Warning: event handler '${command}': ${text}`),
+      filters.flatMap(problemsOf).map((text) => `Warning: event handler '${shownCommand(command)}': ${text}`),
     ),
     ...namedHandlers.flatMap(({ name, filters, members }) =>
       [
@@ -64,4 +65,10 @@ function problemsOf(filter: EventFilter): readonly string[] {
   return name === name.trim()
     ? []
     : [`${subject} does not match the name '${name.trim()}'; remove the spaces`];
+}
+
+/** Returns an entry of `event_handlers` with its filter, but without the arguments of its command. */
+function shownEntry(text: string): string {
+  const commandAt = text.indexOf('=') + 1;
+  return text.slice(0, commandAt) + shownCommand(text.slice(commandAt));
 }

@@ -1,3 +1,4 @@
+import { shownCommand } from '../../../system/programs/shown-command.ts';
 import type { ProgramSpec } from '../../../system/scripts/spec.ts';
 import type { AgentConfig } from '../config.ts';
 
@@ -15,7 +16,7 @@ export function configuredPrograms(config: AgentConfig): readonly ConfiguredProg
   const { serfEntries, namedHandlers, checks, duties, jobs, renderers, values } = config;
   return [
     ...serfEntries.map(({ kind, command }) => ({
-      what: `event handler '${command}'`,
+      what: `event handler '${shownCommand(command)}'`,
       command: kind === 'module' ? [command.includes('/') ? command : `./${command}`] : ['sh', '-c', command],
       isModule: kind === 'module',
     })),

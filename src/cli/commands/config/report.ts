@@ -17,6 +17,11 @@ const NARROW_COLUMNS = 80;
 /** Maximum width of a quoted source line, even on a wider terminal. */
 const MAX_COLUMNS = 160;
 
+/** A file with a check's headers gets no excerpt, because no pattern finds their values in broken syntax. */
+const HAS_HEADERS = /header|authorization/i;
+/** These commands may contain secrets, and the package writes the output of `config check` to the log of an upgrade. */
+const HAS_COMMANDS = /event_handlers|exec:/i;
+
 function columnsOf(stream: Terminal): number {
   return Math.min(Math.max(stream.columns ?? NARROW_COLUMNS, NARROW_COLUMNS / 2), MAX_COLUMNS);
 }
@@ -44,6 +49,7 @@ function diagnosticLines(
   const { place } = diagnostic;
   const file = files.find(({ path }) => path === place?.path);
   if (place === undefined || file === undefined || file.text.trim() === '') return lines;
+  if (HAS_HEADERS.test(file.text) || (!process.stderr.isTTY && HAS_COMMANDS.test(file.text))) return lines;
   const gutter = String(place.line).length + 5;
   const shown = excerpt(file.text, place, width - gutter);
   const pointer = shown.at(-1) ?? '';

@@ -60,7 +60,7 @@ describe('run', () => {
   it('names the flags that are ignored because of an argument before them', async () => {
     const { stderr } = await run(['run', '-node=a', 'oops', '-bind=127.0.0.1']);
     expect(stderr).toBe(
-      '==> Warning: ignoring the first non-flag argument and everything after it: oops -bind=127.0.0.1\n',
+      '==> Warning: ignoring the first non-flag argument and everything after it: oops ...\n',
     );
     expect(agent.runAgent).toHaveBeenCalledWith([{ name: 'node', value: 'a' }], expect.anything());
   });

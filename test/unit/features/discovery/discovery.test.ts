@@ -58,7 +58,7 @@ it('an agent without a live peer runs a join command at least every retry_interv
 
 it('a join command that prints nothing is logged once, without its arguments', async () => {
   const { warnings } = await discover(['exec:true addrs key=SECRET'], 1, 2);
-  expect(warnings).toEqual([expect.stringContaining('exec:true addrs ... returned no address')]);
+  expect(warnings).toEqual([expect.stringContaining('exec:true ... returned no address')]);
 });
 
 it('a join command that prints nothing does not end the retries of an owed join', async () => {

@@ -26,7 +26,11 @@ describe('parseSerfEntry', () => {
       "Invalid event script: Event 'foo' invoking 'x'; did you mean 'user:foo' or 'query:foo'?",
     ],
     ['member-join,=x', "Invalid event script: Event '' invoking 'x'"],
-    ['ENV=1 cmd', "Invalid event script: Event 'ENV' invoking '1 cmd'"],
+    ['ENV=1 cmd', "Invalid event script: Event 'ENV' invoking '...'"],
+    [
+      'curl https://host/secret?key=secret',
+      "Invalid event script: Event 'curl ...' invoking '...'; if the command contains '=', start the entry with '*='",
+    ],
   ])("rejects %j with Serf's error message", (text, message) => {
     expect(() => parseSerfEntry(text)).toThrow(new CodedError('ERR_HANDLER_SPEC', message));
   });
