@@ -77,12 +77,7 @@ export function inboundRole(context: SwimContext, exchange: StateExchange, inbou
   };
   return {
     message(now, stream, message) {
-      // The request has been read first, because closing a socket with unread data would discard the reply.
-      if (inbound.outsiders.refuses(now, stream.peer)) {
-        answer(stream, encodeErrorReply({ error: OUTSIDER_ERROR }));
-        stream.close();
-        return;
-      }
+      if (inbound.outsiders.refuses(now, stream.peer)) return refuseOutsider(context, stream);
       if (message[0] === MessageType.ping && carriesFrame(message)) {
         inbound.direct(now, stream, message);
         return;
@@ -109,6 +104,12 @@ export function inboundRole(context: SwimContext, exchange: StateExchange, inbou
       if (error.answer === true) answer(stream, encodeErrorReply({ error: error.error.message }));
     },
   };
+}
+
+/** Call this after the request has been read, because closing a socket with unread data would discard the reply. */
+function refuseOutsider({ envelope, random }: SwimContext, stream: StreamHandle): void {
+  stream.write(sealStream(encodeErrorReply({ error: OUTSIDER_ERROR }), envelope, random));
+  stream.close();
 }
 
 function logFailure({ trace }: SwimContext, stream: StreamHandle, why: string): void {
