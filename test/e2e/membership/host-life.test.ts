@@ -7,8 +7,9 @@ import { canRunLab, type Lab, MAX_LAB_START_MS, startLab } from '../../support/l
 /** Pastes the guide to a host's life on hosts with the Debian package. Each test continues with the cluster of the previous one. */
 
 const GUIDE = 'docs/hosts.md';
-const [FORM_CLUSTER] = blocksUnder('README.md', '## Form a cluster', 'sh');
-const [INSTALL = '', START_FIRST_HOST = ''] = FORM_CLUSTER.split('\n');
+const [FORM_ENCRYPTED, FORM_PLAIN = ''] = blocksUnder('README.md', '## Form a cluster', 'sh');
+const [INSTALL = ''] = FORM_ENCRYPTED.split('\n');
+const [START_FIRST_HOST = ''] = FORM_PLAIN.split('\n');
 const [JOIN_BY_ADDRESS = '', JOIN_WITH_TOKEN = ''] = blocksUnder(GUIDE, '## Add a host', 'sh')[0].split('\n');
 const [RENAME] = blocksUnder(GUIDE, '## Rename a host', 'sh');
 const [REMOVE] = blocksUnder(GUIDE, '## Remove a host permanently', 'sh');

@@ -57,7 +57,9 @@ describe('a handler line', () => {
     await runOnce(runner);
     await runOnce(runner);
     expect(context.lines.filter((line) => line.startsWith('[ERR]'))).toEqual(
-      Array(2).fill(expect.stringContaining(`[ERR] Error invoking script '${script.split(' ')[0]} ...': ${end}`)),
+      Array(2).fill(
+        expect.stringContaining(`[ERR] Error invoking script '${script.split(' ')[0]} ...': ${end}`),
+      ),
     );
   });
 
