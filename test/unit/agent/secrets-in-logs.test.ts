@@ -6,17 +6,20 @@ import { until } from '../../support/until.ts';
 import { run } from '../cli/fake-context.ts';
 import { startAgent } from '../handlers/lone-agent.ts';
 
-it('keeps the arguments of event_handlers and exec: out of the log and the health report', async () => {
+it('keeps the arguments of event_handlers out of the log and the health report', async () => {
   const entry = 'user:deploy=URL=https://chat.example/sesame false sesame';
   const { reeve, log } = await startAgent({
     log_level: 'debug',
     event_handlers: [entry, entry, 'user:deploy=/missing/notify.sh sesame'],
-    retry_join: ['exec:false sesame', 'exec:true sesame'],
   });
   await reeve('event -wait deploy');
-  await reeve('handlers rerun notify.sh');
-  await until(() => log().includes('join addresses from exec:false ...'), { context: log });
   expect(log()).toContain("Error invoking script '/missing/notify.sh ...'");
+  expect(log() + (await reeve('health -json')).stdout).not.toContain('sesame');
+});
+
+it('keeps the arguments of exec: out of the log and the health report', async () => {
+  const { reeve, log } = await startAgent({ retry_join: ['exec:false sesame', 'exec:true sesame'] });
+  await until(() => log().includes('join addresses from exec:false ...'), { context: log });
   expect(log() + (await reeve('health -json')).stdout).not.toContain('sesame');
 });
 
