@@ -81,6 +81,15 @@ export function explainUnknown({ node, history, memberHistory, members, now }: W
       next: ['To list all member names: reeve members'],
     };
   }
+  const next = [`Show the full history of ${node}: reeve history -node=${shellWord(node)}`];
+  if (last.unobserved === true && last.type !== 'update') {
+    const how = last.type === 'leave' ? 'has left' : 'has been removed';
+    return {
+      verdict: `${node} is no longer a member: it ${how}.`,
+      sentences: [`This node has not seen ${node} since this agent started.`],
+      next,
+    };
+  }
   const end = memberHistory.findLast(({ type }) => type === 'failed' || type === 'leave');
   const change = memberHistory.findLast(({ type }) => type === 'join' || type === 'reap');
   const hasRestarted = history.entries({ types: ['start'] }).some(({ id }) => id > last.id);
@@ -96,6 +105,6 @@ export function explainUnknown({ node, history, memberHistory, members, now }: W
         : [
             `At ${clock(end.at, now)} ${node} ${end.type === 'leave' ? 'left' : 'failed'}: ${end.text ?? ''}.`,
           ],
-    next: [`Show the full history of ${node}: reeve history -node=${shellWord(node)}`],
+    next,
   };
 }

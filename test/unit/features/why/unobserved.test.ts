@@ -62,3 +62,10 @@ it('counts an absence at a start as flapping only if a peer saw the failure', ()
   expect(why({}, ...outages(found))).not.toContain('flapping');
   expect(why({}, ...outages({ ...found, since: now.toISOString() }))).toContain('flapping');
 });
+
+it('does not claim to have seen a former member when it found that the member had left', () => {
+  const history = new Journal({ entries: 100, ageMs: 1e10 }, undefined, () => now);
+  history.add({ type: 'leave', node: 'web1', unobserved: true });
+  const { verdict } = explain({ node: 'web1', self: 'me', now, members: [], history, problems: [] });
+  expect(verdict).toBe('web1 is no longer a member: it has left.');
+});
