@@ -42,7 +42,7 @@ export class Recorder {
     });
   }
 
-  /** Receives every event, including internal queries, before any other observer. */
+  /** Receives every event, including internal queries, before any other observer. A user event comes once it is in order. */
   see(_now: Millis, event: ClusterEvent): void {
     if (event.type === 'user' && this.#recordsEvents) this.#time('event', event.ltime);
     if (!this.#isRecording || this.#hasLeft) return;
@@ -82,10 +82,12 @@ export class Recorder {
   /**
    * Records the event clock after a state sync or a skipped event, because a restart must not deliver skipped events.
    * The first call writes even the time 0, which shows that every event is new to this node.
+   *
+   * @param before the first time that is still awaited, which the next start must not count as handled
    */
-  synced(): void {
+  synced(before: LamportTime = this.#context.clocks.event.time): void {
     if (!this.#recordsEvents) return;
-    this.#time('event', movedBy(this.#context.clocks.event.time, -1), !this.#hasSynced);
+    this.#time('event', movedBy(before, -1), !this.#hasSynced);
     this.#hasSynced = true;
   }
 

@@ -3,7 +3,7 @@ import { RpcClient } from '../../../src/servers/rpc/client/client.ts';
 import { AGENT, launch, stopAll } from '../../support/agents.ts';
 import { until } from '../../support/until.ts';
 import { ENV, sleep } from '../fleet.ts';
-import { cleanUp, configFile, path } from '../handlers-tools.ts';
+import { cleanUp, configFile, line, path } from '../handlers-tools.ts';
 
 /**
  * The bytes that an agent sends to the disk while a named handler works through user events, for this build and for others.
@@ -61,12 +61,12 @@ async function measure(binary: string, ip: string, workload: (typeof WORKLOADS)[
 
 try {
   const binaries = [AGENT, ...process.argv.slice(2)];
-  console.log(`KiB written by ${binaries.join(', ')}`);
+  line('KiB written by', binaries.join(', '));
   for (const [row, workload] of WORKLOADS.entries()) {
     const sizes = await Promise.all(
       binaries.map((binary, at) => measure(binary, `127.83.${row}.${at + 1}`, workload)),
     );
-    console.log(`${workload.title}: ${sizes.map((bytes) => Math.round(bytes / 1_024)).join(', ')}`);
+    line(workload.title, sizes.map((bytes) => Math.round(bytes / 1_024)).join(', '));
     await stopAll();
   }
 } finally {

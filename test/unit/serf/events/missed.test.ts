@@ -1,5 +1,7 @@
 import { expect, it } from 'vitest';
 import { MAX_MISSED_EVENTS } from '../../../../src/serf/events/missed.ts';
+import { EventPipeline } from '../../../../src/serf/events/pipeline.ts';
+import { UserEvents } from '../../../../src/serf/events/user-events.ts';
 import { bench, userEventsOn } from '../../../support/machines/serf-parts.ts';
 
 const STOPPED = { isAfterLeave: true, eventMinTime: 5, peerStore: { initial: [{ name: 'lb' }] } };
@@ -97,4 +99,24 @@ it('marks an event as stale if a push/pull brings a newer one that will be deliv
   const { on, events } = node({ isReturning: true });
   events.markOvertaken(0, [{ ltime: 2, events: [{ name: 'deploy', payload: null }] }]);
   expect([1, 2].map((ltime) => on.pipeline.stale.isStale('deploy', ltime))).toEqual([true, false]);
+});
+
+it.each([
+  ['alive', [1, 2, 3]],
+  ['leaving', [1, 2]],
+])('shows the snapshot no event behind a gap while the node is %s', (state, atLast) => {
+  const { context, queues } = bench({ peerStore: STOPPED.peerStore, effects: { publish: () => undefined } });
+  const seen = [];
+  const pipeline = new EventPipeline(
+    context,
+    [{ see: (_now, { ltime }) => seen.push(ltime) }],
+    () => undefined,
+  );
+  const events = new UserEvents(context, queues, pipeline, { synced: () => undefined });
+  const receive = (ltime: number) => events.receive(0, { ltime, name: 'a', payload: null, coalesce: false });
+  context.state = state;
+  for (const ltime of [1, 3]) receive(ltime);
+  expect(seen).toEqual([1]);
+  receive(2);
+  expect(seen).toEqual(atLast);
 });
