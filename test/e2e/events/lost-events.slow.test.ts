@@ -55,11 +55,12 @@ it.runIf(canRunLab('lost events'))(
 
     const keys = Array.from({ length: KEYS }, (_, at) => `key${at + 1}`);
     for (const host of hosts) {
-      const isAccountedFor = (): boolean => {
+      const unaccounted = (): string[] => {
         const known = new Set([...lost(host).map(({ payload }) => payload), ...purged(host)]);
-        return keys.every((key) => known.has(key));
+        return keys.filter((key) => !known.has(key));
       };
-      await host.until('every key is purged or listed', isAccountedFor, 90_000);
+      const message = `the keys that ${host.name} has neither purged nor listed`;
+      await expect.poll(unaccounted, { timeout: 90_000, interval: 1_000, message }).toEqual([]);
       expect(host.run('reeve health').text).toContain("handler 'purge' did not complete");
     }
     expect(lost(lb)).toMatchObject([{ payload: 'key13', cause: 'failed' }]);
