@@ -179,12 +179,12 @@ const TABLE: Record<string, Record<Absence, Cell>> = {
       },
     ],
     failed: [
-      'Keeps its targets; with `service`, only until this agent is stopped and started',
+      'Keeps its targets',
       async (cluster) => {
         await keepsTargets(cluster);
         cluster.self.stop(1_000);
         await pass(cluster.stage, 60_000);
-        expect([await cluster.targets(''), await cluster.targets('?service=web')]).toEqual([ALL, WITHOUT_N5]);
+        expect([await cluster.targets(''), await cluster.targets('?service=web')]).toEqual([ALL, ALL]);
       },
     ],
     isolated: ['Keeps all targets', keepsTargets],
