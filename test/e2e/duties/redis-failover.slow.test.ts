@@ -75,13 +75,15 @@ describe.skipIf(missing !== undefined)('the redis recipe without voters or a man
       first.backdateDuties(hours * HOUR_MS);
       await first.startRedis();
       first.startAgent();
-      const report = () => first.reeve('duty', '-json').catch(({ stdout }) => String(stdout));
-      await until('the lack of a quorum', async () => (await report()).includes('will not return'));
+      // An agent that reaches no member waits 30 s before it decides.
+      const report = () => first.reeve('duty').catch(({ stdout }) => String(stdout));
+      await expect.poll(report, { timeout: 60_000, interval: 1_000 }).toContain('will not return');
       expect(await first.server.info('role')).toBe('slave');
 
       cluster.network.heal();
       const second = await cluster.recovered();
       expect(await cluster.lostOn(second)).toEqual([]);
     },
+    240_000,
   );
 });

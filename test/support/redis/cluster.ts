@@ -167,6 +167,9 @@ export class RedisCluster {
 
   async start(lease: string, setup: Setup = 'voters'): Promise<void> {
     await Promise.all(this.hosts.map((host) => host.install(lease, setup)));
+    // Without the include, the servers start as primaries, and writes to each would make their data unrelated.
+    if (setup === 'quorum')
+      await until('replication', () => this.hosts[0]?.isSettledPrimary(), MAX_RECOVERY_MS);
     for (const { name, server } of this.hosts) {
       const [program = '', ...args] = [...this.network.enter(name), process.execPath, WRITER];
       const writer = spawn(program, [...args, server.address, REDIS_PORT], {
