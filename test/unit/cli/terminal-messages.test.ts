@@ -4,6 +4,7 @@ import { describe, expect, it } from 'vitest';
 import { runAgent } from '../../../src/agent/agent.ts';
 import { SignalQueue } from '../../../src/agent/signals.ts';
 import { fixable } from '../../../src/base/message.ts';
+import { VERSION } from '../../../src/base/release.ts';
 import { processHost } from '../../support/process-host.ts';
 import { memoryWriter } from '../agent/fakes.ts';
 import { startAgent } from '../handlers/lone-agent.ts';
@@ -74,7 +75,7 @@ describe('event', () => {
 it('health prints a single problem once on a terminal, and keeps commands whole', async () => {
   const next = "see 'reeve handlers log record'; run 'reeve handlers rerun \"a; b\"' and wait";
   const problems = [{ severity: 'warning', text: 'it failed', next }];
-  const client = { call: async () => ({ status: 'warning', problems }) };
+  const client = { call: async () => ({ status: 'warning', version: VERSION, problems }) };
   const narrow = { ...screen, size: () => ({ columns: 24, rows: 24 }) };
   expect((await run(['health'], { client, screen: narrow })).stdout).toBe(
     'WARNING: it failed\n  see:\n  reeve handlers log record\n  run\n  \'reeve handlers rerun "a; b"\'\n  and wait\n',
