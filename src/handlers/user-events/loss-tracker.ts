@@ -1,4 +1,5 @@
 import type { RunRecord } from '../../api/handlers.ts';
+import { shownHandler } from '../../api/handlers.ts';
 import type { Millis } from '../../base/machine.ts';
 import type { UserEvent } from '../../events/event.ts';
 import { type Cancel, within } from '../../system/platform/clock.ts';
@@ -185,7 +186,7 @@ export class LossTracker {
     if (evicted === undefined) return;
     this.#context.log(
       'WARN',
-      `Handler '${spec.name}' has lost events of over ${MAX_LOST_NAMES} names, so 'reeve health' no longer reports '${evicted.event.name}'`,
+      `Handler '${shownHandler(spec.name)}' has lost events of over ${MAX_LOST_NAMES} names, so 'reeve health' no longer reports '${evicted.event.name}'`,
     );
   }
 

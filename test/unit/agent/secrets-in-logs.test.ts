@@ -13,6 +13,8 @@ it('keeps the arguments of event_handlers out of the log and the health report',
     event_handlers: [entry, entry, 'user:deploy=/missing/notify.sh sesame'],
   });
   await reeve('event -wait deploy');
+  await reeve('handlers rerun notify.sh');
+  expect(log()).toContain("Handler 'notify.sh' is being rerun");
   expect(log()).toContain("Error invoking script '/missing/notify.sh ...'");
   expect(log() + (await reeve('health -json')).stdout).not.toContain('sesame');
 });
