@@ -9,6 +9,11 @@ export const isAttempt = ({ catchUp }: JobPlan): boolean => catchUp?.repeats !==
 /** True for an attempt that takes a host out of service. */
 export const takesTurns = (plan: JobPlan): boolean => isAttempt(plan) && !plan.catchUp?.skipsBalancers;
 
+/** True for an attempt that takes a host out of service, until that host has been drained. */
+export function isAboutToDrain(plan: JobPlan, targets: readonly TargetRecord[]): boolean {
+  return takesTurns(plan) && targets.some(({ state }) => ['waiting', 'starting', 'draining'].includes(state));
+}
+
 /** A run that waits for `-min-healthy` drains only when another host is back, so the balancers can confirm. */
 export const skipsBalancers = ({ catchUp, rollout }: JobPlan): boolean =>
   catchUp?.skipsBalancers === true && !rollout.minHealthy;

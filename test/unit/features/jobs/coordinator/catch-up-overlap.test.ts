@@ -85,3 +85,13 @@ it('refuses a rollback if the canary only needed a moment to start', async () =>
   const states = (now: number): TargetState[] => [now < 1_000 ? 'checking' : 'returning', 'waiting'];
   expect(await outcome(deploy('v1', 3), deploy('v2', 2), states)).toBe('ERR_JOB_BUSY');
 });
+
+it('starts a deploy on one host only when an attempt on another host has drained it', async () => {
+  let startedAt = 0;
+  const states = (now: number): TargetState[] => {
+    startedAt = now;
+    return [now < 2_000 ? 'draining' : 'running'];
+  };
+  expect(await outcome(deploy('v2', 3, ['web2']), attempt('web1', 1, false), states)).toBe('starts');
+  expect(startedAt).toBe(2_000);
+});
