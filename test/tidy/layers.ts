@@ -77,6 +77,7 @@ export const ALLOWED = {
     'feature-api',
     'discovery',
     'duties',
+    'jobs',
     'settings',
     'config',
     'rpc',
