@@ -87,7 +87,7 @@ describe('the search of the site', () => {
   it.each(['PaxosLease', 'Lifeguard', 'simulation'])(
     'lists the manual before the pages for contributors when asked for "%s"',
     async (words) => {
-      const forContributors = /^(CONTRIBUTING|docs\/(protocol|evaluation|dependencies))/;
+      const forContributors = /^(CONTRIBUTING|docs\/(contributing|protocol|evaluation|dependencies))/;
       const kinds = (await find(words)).map(({ url }) => (forContributors.test(url) ? 'c' : 'm'));
       expect(kinds.join('')).toMatch(/^m+c+$/);
     },
