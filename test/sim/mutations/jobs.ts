@@ -30,8 +30,8 @@ export const JOB_MUTATIONS: readonly Mutation[] = [
     name: 'a run begins although an active run shares a target',
     jobInvariant: 'no-overlap',
     file: 'src/features/jobs/coordinator/overlap.ts',
-    from: 'if (shared.length === 0) return;',
-    to: 'if (shared.length >= 0) return;',
+    from: 'if (shared.length === 0) {',
+    to: 'if (shared.length >= 0) {',
   },
   {
     name: 'a rolling run skips a busy target',

@@ -42,6 +42,8 @@ async function awaitingPeer(ending: (typeof ENDINGS)[number] = 'stop') {
   self[ending](FOR_GOOD);
   await expectSoon(stage, () => self.agent === undefined);
   peer.crash(FOR_GOOD);
+  // The agent has saved the former definition, and must fetch this one.
+  peer.config['services'] = { api: { port: 9001 } };
   await start(self);
   return { stage, self, peer };
 }

@@ -201,7 +201,7 @@ describe('join, leave, force-leave, tags, info', () => {
       code: 0,
       stdout: 'Successfully joined cluster by contacting 2 nodes.\n',
     });
-    expect(join).toHaveBeenCalledWith(['a', 'b:1'], true, expect.any(Function));
+    expect(join).toHaveBeenCalledWith(['a', 'b:1'], true, expect.any(Function), true);
   });
 
   it('join without an address is a usage error', async () => {

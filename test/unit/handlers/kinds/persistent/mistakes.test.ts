@@ -140,7 +140,7 @@ test.each([
   await until('the acknowledgement', () => handler.status.figures.delivered === 1);
   expect(context.answers).toEqual([]);
   expect(active().remark).toMatch(/exceeds the limit of 65536 characters/);
-  expect(runner.queries.reasons(event.id)).toEqual([expect.stringContaining('exceeds limit of 65536')]);
+  expect(runner.queries.report(event.id)?.reason).toEqual(expect.stringContaining('exceeds limit of 65536'));
 });
 
 test.each([true, false])(
@@ -150,7 +150,7 @@ test.each([true, false])(
     const event = query('load');
     deliver(runner, event);
     await received(1);
-    expect(runner.queries.reasons(event.id)).toEqual([expect.stringContaining('flush stdout')]);
+    expect(runner.queries.report(event.id)?.reason).toEqual(expect.stringContaining('flush stdout'));
   },
 );
 
