@@ -1,3 +1,4 @@
+import { CONFIG_KEYS, specOf } from '../../src/agent/config/table/table.ts';
 import type { Command } from '../../src/cli/command.ts';
 import { COMMANDS } from '../../src/cli/commands/index.ts';
 import { type Flag, type FlagTable, FORMAT_FLAGS, RPC_FLAGS } from '../../src/cli/flags.ts';
@@ -67,14 +68,27 @@ function options(command: Command, run: Command): string[] {
   const shared = flags.filter(isShared).map(([name]) => `\`-${name}\``);
   return [
     ...(inherits ? ['All of [run](#reeve-run), and:\n'] : []),
-    ...flagTable(flags.filter((flag) => !isShared(flag))),
+    ...flagTable(
+      flags.filter((flag) => !isShared(flag)),
+      command === run ? keyLink : undefined,
+    ),
     ...(shared.length === 0 ? [] : [`[Shared flags](#shared-flags): ${shared.join(', ')}.\n`]),
   ];
 }
 
-function flagTable(flags: readonly NamedFlag[]): string[] {
+/** Links a flag of `run` to its configuration key, whose section has the description. */
+function keyLink(flag: string): string | undefined {
+  const key = CONFIG_KEYS.find((candidate) => specOf(candidate).flag === flag);
+  if (key === undefined) return undefined;
+  const verb = specOf(key).inverted ? 'Disables' : 'Sets';
+  return `${verb} [\`${key}\`](configuration.md#${key.replaceAll('.', '')}).`;
+}
+
+function flagTable(flags: readonly NamedFlag[], linkOf?: (flag: string) => string | undefined): string[] {
   if (flags.length === 0) return [];
-  const rows = flags.map(([name, flag]) => `| \`-${name}${valueWord(flag)}\` | ${escaped(flag.describe)} |`);
+  const rows = flags.map(
+    ([name, flag]) => `| \`-${name}${valueWord(flag)}\` | ${linkOf?.(name) ?? escaped(flag.describe)} |`,
+  );
   return ['| Option | |\n| --- | --- |', ...rows, ''];
 }
 

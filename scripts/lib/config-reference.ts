@@ -46,6 +46,18 @@ const TYPE_LABELS: Readonly<Record<ValueType['type'], string>> = {
   blocks: 'object of named objects',
 };
 
+/** The keys that leave some of their fields to the table of another key, which describes them in the same words. */
+const SHARED_FIELDS: Partial<Record<ConfigKey, { readonly home: ConfigKey; readonly names: RegExp }>> = {
+  handlers: { home: 'renderers', names: /^(?:guards|wait)\./ },
+  recipe_duties: { home: 'duties', names: /./ },
+};
+
+/** A row of a field table, with the field's dotted name. */
+interface FieldRow {
+  readonly name: string;
+  readonly text: string;
+}
+
 const INTRODUCTION = `# Configuration
 
 <!-- Generated from the configuration table by npm run docs; edit the table, not this page. -->
@@ -168,29 +180,47 @@ function section(key: ConfigKey): readonly string[] {
     ...(spec.reloadable ? ['- *Reload*: applied by `reeve reload` or SIGHUP.'] : []),
     ...(spec.masked ? ['- Secret: never shown and never logged.'] : []),
   ];
-  const fields = spec.blocks === undefined ? [] : fieldTable(spec.blocks);
+  const fields = spec.blocks === undefined ? [] : fieldTable(key, spec.blocks);
   return [`### \`${key}\``, '', spec.doc, '', ...facts, '', ...fields];
 }
 
 /** The table of a named object's fields. Nested fields have dotted names. */
-function fieldTable({ noun, fields }: BlocksFacts): readonly string[] {
-  const head = [
+function fieldTable(key: ConfigKey, { noun, fields }: BlocksFacts): readonly string[] {
+  const rows = fieldRows(fields, '');
+  const shared = sharedRows(key, rows);
+  const own = rows.filter((row) => !shared.includes(row));
+  const home = SHARED_FIELDS[key]?.home;
+  const link = `[\`${home}\`](#${home})`;
+  if (own.length === 0) return [`Each ${noun} has the fields of ${link}.`, ''];
+  const names = shared.map(({ name }) => `\`${name}\``).join(', ');
+  return [
     `Each ${noun} has these fields:`,
     '',
     '| field | type | default | meaning |',
     '| --- | --- | --- | --- |',
+    ...own.map(({ text }) => text),
+    '',
+    ...(shared.length === 0 ? [] : [`These further fields are the same as in ${link}: ${names}.`, '']),
   ];
-  return [...head, ...fieldRows(fields, ''), ''];
 }
 
-function fieldRows(fields: BlockFields, prefix: string): readonly string[] {
+/** Returns the rows that another key's table has too. A field whose default differs keeps its own row. */
+function sharedRows(key: ConfigKey, rows: readonly FieldRow[]): readonly FieldRow[] {
+  const sharing = SHARED_FIELDS[key];
+  if (sharing === undefined) return [];
+  const described = fieldRows(specOf(sharing.home).blocks?.fields ?? {}, '').map(({ text }) => text);
+  return rows.filter(({ name, text }) => sharing.names.test(name) && described.includes(text));
+}
+
+function fieldRows(fields: BlockFields, prefix: string): readonly FieldRow[] {
   return Object.entries(fields).flatMap(([name, field]) => {
     const inner = field.type === 'block' ? fieldRows(field.fields, `${prefix}${name}.`) : [];
     const type =
       field.type === 'string' && field.choices !== undefined
         ? field.choices.join(', ')
         : (field.typeText ?? TYPE_LABELS[field.type]);
-    return [`| \`${prefix}${name}\` | ${type} | ${fieldDefault(field)} | ${field.doc} |`, ...inner];
+    const text = `| \`${prefix}${name}\` | ${type} | ${fieldDefault(field)} | ${field.doc} |`;
+    return [{ name: `${prefix}${name}`, text }, ...inner];
   });
 }
 

@@ -23,6 +23,11 @@ describe.runIf(canRun)('the blue/green guide (skipped without haproxy, curl or p
     const folder = folderOfTest();
     mkdirSync(join(folder, 'bin'));
     symlinkSync(AGENT, join(folder, 'bin/reeve'));
+    const [tutorial] = blocksUnder(
+      'docs/load-balancers.md',
+      '## Tutorial: an HAProxy backend that updates itself',
+      'sh',
+    );
     const blocks = blocksUnder('docs/load-balancers.md', '## Blue/green switch', 'sh');
     const [balancer = '', servers, setBlue, request = '', setGreen, ...more] = blocks.map((block) =>
       block.replaceAll('127.0.', `${NET}.`),
@@ -32,6 +37,7 @@ describe.runIf(canRun)('the blue/green guide (skipped without haproxy, curl or p
     const listServers = "grep -o 'server [bg][a-z]*' haproxy.cfg";
     const script = [
       "trap 'kill -9 $(jobs -p) $(pgrep -P $(cat pid)) $(cat pid) 2>/dev/null' EXIT; trap 'exit 1' TERM",
+      ...tutorial.split('\n').slice(0, 3),
       balancer.replace('-node=lb', `-node=lb -rpc-addr=${NET}.0.1:7373`),
       wait("grep -qs 'agent running' lb.log"),
       servers,

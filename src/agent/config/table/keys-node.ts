@@ -85,7 +85,7 @@ export const NETWORK_KEYS = {
     flag: 'cidrs-allowed',
     own: true,
     hint: 'cidr',
-    doc: "Address ranges (CIDR) that a member's address must be in. By default, all addresses are allowed. An agent without a gossip key also accepts these ranges as [public sources](security.md#public-addresses). The flag may be repeated.",
+    doc: "Address ranges (CIDR) that a member's address must be in. By default, all addresses are allowed. An agent without a gossip key also admits public sources in these ranges; see [security.md](security.md#public-addresses). The flag may be repeated.",
   },
   enable_compression: {
     ...SWITCHED_ON,
