@@ -28,8 +28,8 @@ async function reference(): Promise<string> {
   );
   const { command: run } = await COMMANDS.run[1]();
   const sections: string[] = [];
-  for (const [name, [describe, load]] of entries) {
-    sections.push(section(name, describe, (await load()).command, run));
+  for (const [name, [, load]] of entries) {
+    sections.push(section(name, (await load()).command, run));
   }
   const shared = [
     '### Shared flags\n',
@@ -39,14 +39,14 @@ async function reference(): Promise<string> {
   return ['| Command | |\n| --- | --- |', ...rows, '', ...shared, ...sections].join('\n');
 }
 
-function section(name: string, summary: string, command: Command, run: Command): string {
+function section(name: string, command: Command, run: Command): string {
   const examples = command.examples.map(
     ([line, meaning]) => [`reeve ${name} ${line}`.trim(), meaning] as const,
   );
   const width = Math.max(0, ...examples.map(([line]) => line.length));
   return [
     `### reeve ${name}\n`,
-    `${summary}. Usage: \`reeve ${usageOf(command)}\`\n`,
+    `Usage: \`reeve ${usageOf(command)}\`\n`,
     '```sh',
     ...examples.map(([line, meaning]) => `${line.padEnd(width)}  # ${meaning}`),
     '```\n',

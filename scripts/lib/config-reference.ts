@@ -32,6 +32,11 @@ const OWN_MARK: Mark = {
   meaning: 'The key is specific to reeve, and is not available in Serf.',
 };
 
+const RELOAD_MARK: Mark = {
+  label: 'Reload',
+  meaning: '`reeve reload` or SIGHUP applies a change.',
+};
+
 const TYPE_LABELS: Readonly<Record<ValueType['type'], string>> = {
   string: 'string',
   bool: 'boolean',
@@ -46,9 +51,14 @@ const TYPE_LABELS: Readonly<Record<ValueType['type'], string>> = {
   blocks: 'object of named objects',
 };
 
+const PROGRAM_FIELDS = /^(?:user|directory|environment|stop_grace)\b/;
+
 /** The keys that leave some of their fields to the table of another key, which describes them in the same words. */
 const SHARED_FIELDS: Partial<Record<ConfigKey, { readonly home: ConfigKey; readonly names: RegExp }>> = {
   handlers: { home: 'renderers', names: /^(?:guards|wait)\./ },
+  jobs: { home: 'handlers', names: PROGRAM_FIELDS },
+  checks: { home: 'handlers', names: PROGRAM_FIELDS },
+  duties: { home: 'handlers', names: PROGRAM_FIELDS },
   recipe_duties: { home: 'duties', names: /./ },
 };
 
@@ -156,18 +166,24 @@ export function configReference(): string {
 
 function legend(): readonly string[] {
   return [
-    "The mark after a key's default shows how values from multiple sources are combined. Keys that Serf lacks have a second mark.",
+    "The mark after a key's default shows how values from multiple sources are combined. Further marks can follow.",
     '',
     '| Mark | Meaning |',
     '| --- | --- |',
-    ...[...Object.values(MERGE_MARKS), OWN_MARK].map(({ label, meaning }) => `| *${label}* | ${meaning} |`),
+    ...[...Object.values(MERGE_MARKS), OWN_MARK, RELOAD_MARK].map(
+      ({ label, meaning }) => `| *${label}* | ${meaning} |`,
+    ),
     '',
   ];
 }
 
 function section(key: ConfigKey): readonly string[] {
   const spec = specOf(key);
-  const marks = [MERGE_MARKS[spec.merge], ...(spec.own ? [OWN_MARK] : [])].map(({ label }) => `*${label}*`);
+  const marks = [
+    MERGE_MARKS[spec.merge],
+    ...(spec.own ? [OWN_MARK] : []),
+    ...(spec.reloadable ? [RELOAD_MARK] : []),
+  ].map(({ label }) => `*${label}*`);
   const facts = [
     `- Type: ${TYPE_LABELS[spec.type]}. Default: ${defaultText(spec)}. [${marks.join(', ')}](#keys)`,
     ...(spec.choices === undefined
@@ -177,7 +193,6 @@ function section(key: ConfigKey): readonly string[] {
       ? []
       : [`- Flag: \`-${spec.flag}\`${spec.inverted ? ' (sets this key to the opposite value)' : ''}.`]),
     ...(spec.env === undefined ? [] : [`- Environment: \`${spec.env}\`.`]),
-    ...(spec.reloadable ? ['- *Reload*: applied by `reeve reload` or SIGHUP.'] : []),
     ...(spec.masked ? ['- Secret: never shown and never logged.'] : []),
   ];
   const fields = spec.blocks === undefined ? [] : fieldTable(key, spec.blocks);

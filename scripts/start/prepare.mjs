@@ -65,6 +65,7 @@ function renderer(template, target, fields) {
     template: join(import.meta.dirname, template),
     target,
     fields: { addr: 'ip', ...fields },
+    guards: { require_quorum: '0%' },
     wait: { min: '200ms', max: '1s' },
   };
 }

@@ -16,12 +16,19 @@ it('the reference names every key', () => {
 
 it.each([
   ['node_name', '*Last-non-empty*'],
-  ['event_handlers', '*Concatenated*'],
-  ['handlers', '*Merged*, *reeve-only*'],
+  ['event_handlers', '*Concatenated*, *Reload*'],
+  ['handlers', '*Merged*, *reeve-only*, *Reload*'],
 ])('the reference marks %s with %s, and its legend explains the marks', (key, marks) => {
   const [legend, ...sections] = configReference().split('\n### ');
   expect(sections.find((section) => section.startsWith(`\`${key}\`\n`))).toContain(`[${marks}](#keys)`);
   for (const mark of marks.split(', ')) expect(legend).toContain(`| ${mark} |`);
+});
+
+it('the reference describes a shared field once, unless its default differs', () => {
+  const page = configReference();
+  expect(page.match(/^\| `guards\.min_members` \|/gm)).toHaveLength(1);
+  expect(page).toMatch(/same as in \[`renderers`\].*`guards\.min_members`/);
+  expect(page.match(/^\| `guards\.require_quorum` \|/gm)).toHaveLength(2);
 });
 
 it.each([
