@@ -66,3 +66,8 @@ function parseEntry(entry: string): EventFilter | undefined {
 export function memberTypesOf(filters: readonly EventFilter[]): ReadonlySet<MemberEventType> {
   return new Set(MEMBER_EVENT_TYPES.filter((type) => matchesAny(filters, { type, members: [] })));
 }
+
+/** True if the filters take the user events of at least one name. */
+export function takesUserEvents(filters: readonly EventFilter[]): boolean {
+  return filters.some((filter) => filter.type === '*' || filter.type === 'user');
+}

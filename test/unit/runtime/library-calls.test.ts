@@ -105,6 +105,12 @@ it("only warns of an application's own field among the options", async () => {
   ]);
 });
 
+it("accepts an application's field that resembles only an option of the agent", async () => {
+  using warn = vi.spyOn(process, 'emitWarning').mockReturnValue();
+  await start({ routes: ['/orders'] });
+  expect(warn.mock.calls).toEqual([[expect.stringContaining("'routes'")]]);
+});
+
 it('takes every name if a filter entry has none', async () => {
   const cluster = await start();
   const events = cluster.subscribe({ filter: [{ type: 'user' }] });

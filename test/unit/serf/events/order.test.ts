@@ -6,12 +6,14 @@ import { bench } from '../../../support/machines/serf-parts.ts';
 /** The order of a node that expects the Lamport time 1. */
 function setup() {
   const delivered: number[] = [];
-  const order = new EventOrder(bench().context, (_now, event) => void delivered.push(event.ltime));
+  const missed: number[] = [];
+  const { context } = bench({ effects: { userEventsMissed: (count) => void missed.push(count) } });
+  const order = new EventOrder(context, (_now, event) => void delivered.push(event.ltime));
   const arrive = (now: number, ...times: number[]): void => {
     for (const ltime of times)
       order.accept(now, { type: 'user', ltime, name: 'e', payload: null, coalesce: false });
   };
-  return { order, delivered, arrive };
+  return { order, delivered, missed, arrive };
 }
 
 describe('the order of user events', () => {
@@ -49,6 +51,19 @@ describe('the order of user events', () => {
     order.expectBefore(0, 9);
     arrive(5_000, 9);
     expect(delivered).toEqual([9]);
+  });
+
+  it('reports each time that it gives up once, but not a late event or the times before the start', () => {
+    const { order, missed, arrive } = setup();
+    order.reportMissedFrom(3);
+    order.giveUpBefore(0, 3);
+    arrive(0, 4, 3, 7, 9);
+    expect(missed).toEqual([]);
+    order.giveUpBefore(1, 12);
+    expect(missed).toEqual([2, 1, 2]);
+    arrive(2, 5, 12, 14);
+    order.tick(5_002);
+    expect(missed).toEqual([2, 1, 2, 1]);
   });
 
   it('stops waiting for events that the node would ignore', () => {

@@ -499,6 +499,32 @@ describe('calls against a misbehaving agent', () => {
     expect(records).toEqual([{ type: 'response', from: 'a', payload: Buffer.alloc(0) }]);
   });
 
+  it('a slow reader of a query loses no reply', async () => {
+    await using agent = await scripted((socket) => {
+      socket.write(frame(2, ''));
+      for (let i = 0; i < READER_CAPACITY + 10; i += 1)
+        socket.write(frame(2, '', { From: `n${i}`, Payload: null, Type: 'ack' }));
+      socket.write(frame(2, '', { From: '', Payload: null, Type: 'done' }));
+    });
+    await using client = await RpcClient.connect({ address: agent.address });
+    const replies = await client.query({ name: 'x' });
+    await until(() => replies.ended);
+    expect(replies.dropped).toBe(0);
+  });
+
+  it('a stream of user events gets one gap for the events that the agent has missed', async () => {
+    await using rigged = await rig();
+    const subscribe = vi.spyOn(rigged.backend, 'events');
+    await using client = await RpcClient.connect({ address: rigged.address });
+    const events = await client.stream('user:x');
+    await client.stream('member-join');
+    const [ofUsers, ofMembers] = subscribe.mock.calls.map(([options]) => options.onMissed);
+    ofUsers(2);
+    ofUsers(3);
+    expect(await take(events, 1)).toEqual([{ type: 'gap', dropped: 5 }]);
+    expect(ofMembers).toBeUndefined();
+  });
+
   it('a reader slower than its stream loses the oldest records, counted', async () => {
     await using agent = await scripted((socket) => {
       socket.write(frame(2, ''));
