@@ -302,7 +302,7 @@ export class NodeHandle {
 
   /** All known members, including members that have failed or left, sorted by name. */
   members(): readonly MemberInfo[] {
-    return this.#node.serf.members();
+    return this.#node.members();
   }
 
   /**

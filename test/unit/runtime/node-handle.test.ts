@@ -98,3 +98,13 @@ it.each([64, 65])('tries to reach 64 of %i absent addresses at a time', async (c
   await finish(cluster.reach(Array.from({ length: count }, (_, i) => `10.9.0.${1 + i}:7946`)));
   expect(reach.mock.calls.map(([, , targets]) => targets.length)).toEqual([64]);
 });
+
+it('builds the member list once between two inputs, and again after a change', async () => {
+  const { cluster, finish } = await pair();
+  await finish(cluster.setTags(new Map([['role', 'web']])));
+  const [first] = cluster.members();
+  expect(cluster.members()[0]).toBe(first);
+  const changed = cluster.setTags(new Map([['role', 'db']]));
+  expect(cluster.members().map(({ tags }) => tags.get('role'))).toContain('db');
+  await finish(changed);
+});
