@@ -181,6 +181,7 @@ export function loneSwim(options: Partial<SwimConfig> = {}, seed = 1): LoneSwim 
         }
       },
       newBytes: () => 0,
+      hasNewQuery: () => false,
       contributeEager() {},
       settleEager() {},
       localState: () => lone.localState,

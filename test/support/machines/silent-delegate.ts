@@ -9,6 +9,7 @@ export const SILENT_DELEGATE: SwimDelegate = {
   hasBroadcasts: () => false,
   contribute() {},
   newBytes: () => 0,
+  hasNewQuery: () => false,
   contributeEager() {},
   settleEager() {},
   localState: () => new Uint8Array(0),

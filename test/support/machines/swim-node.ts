@@ -70,6 +70,7 @@ export function addSwim(
       }
     },
     newBytes: () => 0,
+    hasNewQuery: () => false,
     contributeEager() {},
     settleEager() {},
     localState: () => Buffer.from(`state of ${name}`),
