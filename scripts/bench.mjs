@@ -56,6 +56,16 @@ const BENCHMARKS = {
     file: 'test/bench/propagation/query-load.ts',
     needsBuild: true,
   },
+  'query-series': {
+    summary: 'Time of 20 queries in a row, compared with Serf',
+    file: 'test/bench/propagation/query-series.ts',
+    needsBuild: true,
+  },
+  'event-stream': {
+    summary: 'Latency and datagrams of a stream of 20 events per second, compared with Serf',
+    file: 'test/bench/propagation/event-stream.ts',
+    needsBuild: true,
+  },
   mixed: {
     summary: 'Event latency in a cluster where half of the agents are Serf',
     file: 'test/bench/propagation/mixed.ts',

@@ -173,13 +173,14 @@ async function compare(
   fleets: readonly Fleet[],
   work: (fleet: Fleet) => Promise<void>,
   settleMs: number,
-): Promise<void> {
-  let serf: Figures | undefined;
+): Promise<Figures[]> {
+  const all: Figures[] = [];
   for (const fleet of fleets) {
     const figures = await measure(fleet, () => work(fleet), settleMs);
-    row(`${label}, ${fleet.kind}`, figures, serf);
-    serf ??= figures;
+    row(`${label}, ${fleet.kind}`, figures, all[0]);
+    all.push(figures);
   }
+  return all;
 }
 
 /** What happened to members, as the agents of a cluster tell it: `TYPE NAME`, and when each agent said so. */
@@ -270,12 +271,12 @@ async function compareChanges(fleets: readonly Fleet[]): Promise<void> {
 }
 
 /**
- * Sends one event at a time. Serf's coalescing window is shared by all names, so a plain event is alone only after every
+ * Sends one event at a time. Serf's coalescing window is shared by all names, so a coalescing event is alone only after every
  * agent has delivered the previous event.
  */
 async function sendSingles(fleet: Fleet, coalesce: boolean): Promise<void> {
   for (let i = 0; i < EVENTS; i += 1) {
-    const name = `${coalesce ? 'plain' : 'one'}-${i}`;
+    const name = `${coalesce ? 'coalescing' : 'one'}-${i}`;
     await send(fleet, name, 7 * i, coalesce);
     await sleep(900 + 200 * Math.random());
     const isDelivered = async (): Promise<boolean> => fleet.heard.get(name)?.length === SIZE;
@@ -293,8 +294,10 @@ async function compareSingles(fleets: readonly Fleet[]): Promise<void> {
     );
   };
   await compareIdle('just formed', 10);
-  await compare('plain event', fleets, (fleet) => sendSingles(fleet, true), 1000);
-  await compare('-coalesce=false', fleets, (fleet) => sendSingles(fleet, false), 1000);
+  const [serf] = await compare('-coalesce', fleets, (fleet) => sendSingles(fleet, true), 1000);
+  const [, reeve] = await compare('-coalesce=false', fleets, (fleet) => sendSingles(fleet, false), 1000);
+  const ratio = figure(reeve?.each ?? [], 0.5) / figure(serf?.each ?? [], 0.5);
+  process.stdout.write(`without flags, with which only Serf coalesces: p50 ${ratio.toFixed(3)} x Serf's\n`);
   await compareIdle('after the events', 40);
 }
 

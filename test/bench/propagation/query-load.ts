@@ -1,8 +1,8 @@
-import { readdirSync, readFileSync } from 'node:fs';
 import { parseArgs } from 'node:util';
 import { ascending, quantile } from '../../../src/base/math.ts';
 import type { RpcClient } from '../../../src/servers/rpc/client/client.ts';
-import { type Agent, connect, formCluster, sleep, stopAll } from '../fleet.ts';
+import { sleep, stopAll } from '../fleet.ts';
+import { answerQueries, cpuMs, type Fleet, formFleets, QUERY_TIMEOUT_MS } from './side-by-side.ts';
 
 /**
  * Measures the CPU time and latency of a steady stream of queries that every agent answers through its RPC stream. A
@@ -21,40 +21,12 @@ const { values } = parseArgs({
 const SIZE = Number(values.nodes);
 const RATE = Number(values.rate);
 const QUERIES = RATE * Number(values.seconds);
-const TIMEOUT_MS = 2_000;
-const ANSWER = new TextEncoder().encode('0.25');
-
-interface Fleet {
-  readonly kind: Agent['kind'];
-  readonly agents: readonly Agent[];
-  readonly clients: readonly RpcClient[];
-}
-
-async function form(kind: Agent['kind'], block: number): Promise<Fleet> {
-  const agents = await formCluster(`127.23.${block}`, SIZE, () => kind);
-  for (const responder of await Promise.all(agents.map(connect))) {
-    const events = await responder.stream('query');
-    void (async () => {
-      for await (const event of events)
-        if ('id' in event) responder.respond(event.id, ANSWER).catch(() => {});
-    })().catch(() => {});
-  }
-  return { kind, agents, clients: await Promise.all(agents.map(connect)) };
-}
-
-/** The CPU time of all threads of the agents. The scheduler's statistics are finer than the 10 ms ticks in `stat`. */
-function cpuMs({ agents }: Fleet): number {
-  const threads = agents.flatMap(({ pid }) =>
-    readdirSync(`/proc/${pid}/task`).map((thread) => `/proc/${pid}/task/${thread}/schedstat`),
-  );
-  return threads.reduce((sum, file) => sum + Number.parseInt(readFileSync(file, 'utf8'), 10), 0) / 1e6;
-}
 
 /** Sends one query, and returns the latency of each response. */
 async function ask(client: RpcClient): Promise<number[]> {
   const sentAt = performance.now();
   const latencies: number[] = [];
-  for await (const { type } of await client.query({ name: 'load', timeoutMs: TIMEOUT_MS })) {
+  for await (const { type } of await client.query({ name: 'load', timeoutMs: QUERY_TIMEOUT_MS })) {
     if (type === 'response') latencies.push(performance.now() - sentAt);
   }
   return latencies;
@@ -79,9 +51,8 @@ async function measure(fleet: Fleet, round: number): Promise<void> {
 }
 
 try {
-  const fleets = [await form('serf', 1), await form('reeve', 2)];
-  // Let the gossip about the joins end.
-  await sleep(5_000);
+  const fleets = await formFleets('127.23', SIZE);
+  for (const fleet of fleets) await answerQueries(fleet);
   process.stdout.write('| Round | Agent | Responses (%) | p50 (ms) | p99 (ms) | CPU per query (ms) |\n');
   for (let round = 1; round <= Number(values.rounds); round += 1) {
     for (const fleet of fleets) await measure(fleet, round);
