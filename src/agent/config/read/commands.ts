@@ -37,13 +37,15 @@ const WORD = `(?:${anyOf(
 )})+`;
 /** `2>/dev/null`, `> log` or `2>&1` */
 const REDIRECTION = raw`\d?[<>]{1,2}&?\s*${WORD}`;
-/** Captures a redirection or a word. Any other token is an operator, a line break or an unclosed quote. */
-const TOKEN = new RegExp(raw`(${REDIRECTION})|(${WORD})|[^ \t\r]`, 'gs');
+/** One line of a comment. A line that is joined to it never runs either. */
+const COMMENT = raw`#[^\r\n]*`;
+/** Captures a redirection or a comment, or else a word. Any other token is an operator, a line break or an unclosed quote. */
+const TOKEN = new RegExp(raw`(${REDIRECTION}|${COMMENT})|(${WORD})|[^ \t\r]`, 'gs');
 
 /** A command can follow these words directly. */
 const KEYWORDS = new Set(['!', '{', 'if', 'then', 'elif', 'else', 'while', 'until', 'do']);
-/** `cd`, also at the start of an `event_handlers` entry (`user:deploy=cd`) or of a join source (`exec:cd`) */
-const CD = /^(?:[^\s=]+=|exec:)?cd$/;
+/** The filter of an `event_handlers` entry (`user:deploy=`), or the prefix of a join source. `MODE=` sets a variable. */
+const ENTRY_PREFIX = /^(?:(?:user|query|member-|\*)[^\s=]*=|exec:)/;
 
 interface Word {
   readonly text: string;
@@ -61,19 +63,20 @@ interface Word {
 export function joinsLineToCd(source: string, value: string): boolean {
   const gaps = source.trim().match(/\s+/g) ?? [];
   let count = 0;
-  const script = value.trim().replace(/\s+/g, (gap) => {
+  const joined = value.trim().replace(/\s+/g, (gap) => {
     const wasBreak = gaps[count++]?.includes('\n');
     return wasBreak && !gap.includes('\n') ? JOINT : gap;
   });
-  return commandsOf(script).some((words) => words.some((_, at) => isCdWithJoinedArgument(words, at)));
+  const commands = commandsOf(joined.replace(ENTRY_PREFIX, ''));
+  return commands.some((words) => words.some((_, at) => isCdWithJoinedArgument(words, at)));
 }
 
-/** Splits a script at its operators and line breaks, and leaves out redirections and options. */
+/** Splits a script at its operators and line breaks, and leaves out redirections, options and comments. */
 function commandsOf(script: string): readonly (readonly Word[])[] {
   const commands: Word[][] = [[]];
   let end = 0;
-  for (const { 0: text, 1: redirection, 2: word, index } of script.matchAll(TOKEN)) {
-    if (redirection !== undefined || /^-(?:-|[LPe]+)$/.test(text)) continue;
+  for (const { 0: text, 1: ignored, 2: word, index } of script.matchAll(TOKEN)) {
+    if (ignored !== undefined || /^-(?:-|[LPe]+)$/.test(text)) continue;
     const isJoined = script.slice(end, index + text.length).includes(JOINT);
     if (word === undefined) commands.push([]);
     else commands.at(-1)?.push({ text, isJoined });
@@ -83,8 +86,11 @@ function commandsOf(script: string): readonly (readonly Word[])[] {
 }
 
 function isCdWithJoinedArgument(words: readonly Word[], at: number): boolean {
-  const [name, , second] = words.slice(at, at + 3);
-  if (name === undefined || !CD.test(name.text) || second?.isJoined !== true) return false;
-  // The author also meant `cd` as a command if it starts a line, as it does after `set -e`.
-  return at === 0 || name.isJoined || KEYWORDS.has(words[at - 1]?.text ?? '');
+  const [name, directory, second] = words.slice(at, at + 3);
+  if (name?.text !== 'cd' || directory === undefined || second?.isJoined !== true) return false;
+  if (at === 0 || KEYWORDS.has(words[at - 1]?.text ?? '')) return true;
+  // Here, `cd` is an argument of another command. Its author meant a command only if the line is `cd DIRECTORY`, as
+  // after `set -e`, and no option or quoted operator continues it, as in the arguments of `ssh`.
+  const isOwnLine = name.isJoined && !directory.isJoined && !directory.text.startsWith('-');
+  return isOwnLine && !/^(?:-|['"\\][;&|])/.test(second.text) && !/;['"]?$/.test(directory.text);
 }

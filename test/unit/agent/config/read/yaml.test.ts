@@ -194,15 +194,24 @@ describe('a command in YAML', () => {
   /** A check whose `run` has these lines. */
   const check = (lines: string): string => `checks:\n  a:\n    run: ${lines.replaceAll('\n', '\n      ')}\n`;
 
-  it.each(['! test -e /a', '! "/bin/a"', '!test -e /a'])('is refused if it would lose the ! of %j', (run) => {
-    expect(faults(check(run))).toEqual([expect.stringMatching(/^3:10 .*put the whole value in quotes/)]);
+  it('may follow the ! that a generator puts before a quoted item or tag', () => {
+    expect(faults(`tags:\n  rack: ! '10'\nevent_handlers:\n- ! '*=true'`)).toEqual([]);
   });
+
+  it.each(['! test -e /a', '! [ -e /a ]', '! "/bin/a"', '!test -e /a'])(
+    'is refused if it would lose the ! of %j',
+    (run) => {
+      expect(faults(check(run))).toEqual([expect.stringMatching(/^3:10 .*put the whole value in quotes/)]);
+    },
+  );
 
   it.each([
     'cd /srv/app\n./deploy.sh',
     '\ncd /srv/app\n./deploy.sh',
     '>-\ncd /srv/app\n./deploy.sh',
     'git pull && cd "/srv/my app"\n./deploy.sh',
+    '>\ncd /srv/app\n# the release\n./deploy.sh',
+    '>\ncd /srv/app # the release\n./deploy.sh',
     'set -e\ncd /srv/app\n./deploy.sh',
     'cd -P $(dirname $(pwd)) 2>/dev/null\n./deploy.sh',
     'if true; then cd /srv/app\n./deploy.sh; fi',
@@ -235,6 +244,14 @@ describe('a command in YAML', () => {
     'echo cd /srv/app\nfailed',
     'logger "a; cd /srv/app\nfailed"',
     'curl -fsS\nhttp://localhost/health',
+    'MODE=cd ./pipeline\nproduction',
+    '>-\n./pipeline\n--mode=cd\n--region=fra\n--wait',
+    '>-\n./pipeline\ncd\nproduction\nweb',
+    '>-\n./pipeline\ncd production\n--wait',
+    "ssh web1\ncd /srv/app\n'&&' ./deploy.sh",
+    'ssh web1\ncd /srv/app\\;\n./deploy.sh',
+    '>\ncd /srv/app\n# the release\n\n./deploy.sh',
+    '! |\n./deploy.sh',
   ])('stays valid as %j', (run) => {
     expect(faults(check(run))).toEqual([]);
   });
