@@ -7,6 +7,7 @@ import type { ClockName } from '../clocks/lamport.ts';
 import type { SerfContext } from '../context.ts';
 import type { SerfMemberView } from '../members/table.ts';
 import type { FailedState } from './failed-members.ts';
+import { lastEventsLine, type RecentEvents } from './last-events.ts';
 import { snapshotLine } from './snapshot.ts';
 
 /**
@@ -109,9 +110,13 @@ export class Recorder {
     if (this.#recordsEvents && this.#written.event > 0) this.#time('event', this.#written.event, true);
   }
 
-  /** Records the final clock value when the node stops. */
-  stop(): void {
-    if (this.#isRecording) this.#checkClock();
+  /** Records the final clock value when the node stops. A node with saved peers also records its last events. */
+  stop(recent: RecentEvents): void {
+    if (!this.#isRecording) return;
+    this.#checkClock();
+    const { config, effects } = this.#context;
+    const line = config.peerStore && lastEventsLine(recent, movedBy(this.#written.event, 1));
+    if (line !== undefined) effects.record(line);
   }
 
   /** A node with saved peers returns to its cluster after a leave, and must still know which events it has handled. */

@@ -6,8 +6,9 @@ import { type LamportTime, movedBy } from '../../base/lamport-time.ts';
 import type { Address } from '../../base/machine.ts';
 import type { TraceLevel } from '../../base/trace.ts';
 import { CLOCK_NAMES, type ClockName, type LastTimes } from '../clocks/lamport.ts';
-import type { PreviousNode, RememberedFailure, SerfConfig } from '../config.ts';
+import type { LastEvents, PreviousNode, RememberedFailure, SerfConfig } from '../config.ts';
 import { FailedMembers, failedLine } from './failed-members.ts';
+import { lastEventsOf } from './last-events.ts';
 import { nodeOf, whole, wholeNumber } from './line-syntax.ts';
 
 export { MAX_SNAPSHOT_FAILED, stamped } from './failed-members.ts';
@@ -99,6 +100,7 @@ export class Snapshot {
   #knowsEvents = false;
   /** True if this node has left the cluster and has seen no member since the leave. */
   #hasLeft = false;
+  #lastEvents: LastEvents | undefined;
 
   /** With `rejoinAfterLeave`, a leave does not clear the state. */
   constructor(rejoinAfterLeave: boolean) {
@@ -143,6 +145,11 @@ export class Snapshot {
     return { ...this.#times };
   }
 
+  /** Undefined unless the last run ended with a stop. `lines()` omits them, because they serve only the next start. */
+  get lastEvents(): LastEvents | undefined {
+    return this.#lastEvents;
+  }
+
   /** Applies one line, given without its newline (serf.md 16.1). */
   apply(line: string): LineWarning | undefined {
     if (line.startsWith(ALIVE)) return this.#applyAlive(line);
@@ -156,6 +163,7 @@ export class Snapshot {
     for (const clock of CLOCK_NAMES)
       if (line.startsWith(CLOCKS[clock].prefix)) return this.#applyClock(clock, line);
     if (this.#failed.apply(line, this.#alive)) this.#hasLeft = false;
+    this.#lastEvents = lastEventsOf(line) ?? this.#lastEvents;
     if (line.startsWith(COMMENT) || line.startsWith(COORDINATE)) return undefined;
     return warning('WARN', 'Unrecognized snapshot line', line);
   }
@@ -207,6 +215,8 @@ export class Snapshot {
    */
   #applyClock(clock: ClockName, line: string): LineWarning | undefined {
     const { prefix, what } = CLOCKS[clock];
+    // A later run, even one of another release, may have handled further events.
+    if (clock === 'event') this.#lastEvents = undefined;
     const text = line.slice(prefix.length);
     const time = wholeNumber(text);
     if (time === undefined) {
@@ -237,6 +247,7 @@ export type RestoredConfig = Pick<
   SerfConfig,
   | 'lastTimes'
   | 'eventMinTime'
+  | 'lastEvents'
   | 'queryMinTime'
   | 'isReturning'
   | 'isAfterLeave'
@@ -250,10 +261,11 @@ export type RestoredConfig = Pick<
  * (serf.md 16.4). `seconds` is the current unix time.
  */
 export function restoredConfigOf(snapshot: Snapshot, seconds: number): RestoredConfig {
-  const { lastTimes, isReturning, alive, failed } = snapshot;
+  const { lastTimes, lastEvents, isReturning, alive, failed } = snapshot;
   return {
     lastTimes,
     eventMinTime: movedBy(lastTimes.event, 1),
+    ...(lastEvents && { lastEvents }),
     queryMinTime: movedBy(lastTimes.query, 1),
     isReturning,
     ...(snapshot.isAfterLeave && { isAfterLeave: true }),

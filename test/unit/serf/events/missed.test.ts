@@ -2,6 +2,12 @@ import { expect, it } from 'vitest';
 import { MAX_MISSED_EVENTS } from '../../../../src/serf/events/missed.ts';
 import { EventPipeline } from '../../../../src/serf/events/pipeline.ts';
 import { UserEvents } from '../../../../src/serf/events/user-events.ts';
+import { lastEventsLine, MAX_LAST_EVENTS } from '../../../../src/serf/snapshot/last-events.ts';
+import {
+  MAX_SNAPSHOT_LINE_BYTES,
+  restoredConfigOf,
+  Snapshot,
+} from '../../../../src/serf/snapshot/snapshot.ts';
 import { bench, userEventsOn } from '../../../support/machines/serf-parts.ts';
 
 const STOPPED = { isAfterLeave: true, eventMinTime: 5, peerStore: { initial: [{ name: 'lb' }] } };
@@ -78,6 +84,38 @@ it.each([
   const { on, join, taken } = node(config);
   join(9, [7, 8], peer);
   expect([taken(), on.log]).toEqual([[], []]);
+});
+
+/** Starts a node whose previous run has received one event at each time up to 4, and has then written these lines. */
+function afterStop(linesOf = (line: string) => [line]) {
+  const before = node({});
+  for (const ltime of [1, 2, 3, 4]) before.receive(ltime);
+  const snapshot = new Snapshot(false);
+  for (const line of ['event-clock: 4', ...linesOf(lastEventsLine(before.events, 5))]) snapshot.apply(line);
+  const after = node({ ...STOPPED, lastEvents: restoredConfigOf(snapshot, 0).lastEvents });
+  after.join(5, [1, 2, 3, 4]);
+  after.receive(2, { name: 'purge' });
+  for (const ltime of [3, 4]) after.receive(ltime, { payload: Buffer.from('twin') });
+  return after;
+}
+
+it("collects another sender's event that shares its time with one from before the stop", () => {
+  expect(afterStop().taken()).toEqual(['2', '3 stale', '4']);
+});
+
+it.each([
+  ['a later run has handled events', (line) => [line, 'event-clock: 4']],
+  ['the record of the last events is cut off', (line) => [line.split(' ').slice(0, -2).join(' ')]],
+])('collects nothing from before the stop if %s', (_, linesOf) => {
+  expect(afterStop(linesOf).taken()).toEqual([]);
+});
+
+it('records only whole Lamport times of the last events, within the length of a snapshot line', () => {
+  const events = ['a', 'b', 'c'].map((name) => ({ name, payload: null }));
+  const line = lastEventsLine({ completeFrom: 0, at: () => events }, 1_000);
+  expect(line).toContain(`: ${1_000 - Math.floor(MAX_LAST_EVENTS / 3)} 0:`);
+  const longest = lastEventsLine({ completeFrom: 0, at: () => events.slice(2) }, 2 ** 48);
+  expect(longest.length).toBeLessThan(MAX_SNAPSHOT_LINE_BYTES);
 });
 
 it('logs the events that the peer has forgotten, but not those that may still be on their way', () => {
