@@ -440,6 +440,15 @@ describe('calls against a misbehaving agent', () => {
     await expect(client.keys({ action: 'list', key: '' })).rejects.toMatchObject({ code: 'ERR_RPC_TIMEOUT' });
   });
 
+  it('a rerun of all lost events has no timeout', async () => {
+    await using agent = await scripted(() => {});
+    await using client = await RpcClient.connect({ address: agent.address, longTimeoutMs: 10 });
+    const rerun = client.call('handler-rerun-all', { name: 'purge' }).catch(({ code }) => code);
+    await expect(client.join(['a'])).rejects.toMatchObject({ code: 'ERR_RPC_TIMEOUT' });
+    await client.close();
+    expect(await rerun).toBe('ERR_RPC_CLOSED');
+  });
+
   it('text in the bytes family, signed integers and integer floats of newer agents are read', async () => {
     const bytes = Buffer.from(
       '82a54572726f72a0a3536571d30000000000000002 81a34e756dd100c8'.replaceAll(' ', ''),
