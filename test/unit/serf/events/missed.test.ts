@@ -3,6 +3,7 @@ import { MAX_MISSED_EVENTS } from '../../../../src/serf/events/missed.ts';
 import { EventPipeline } from '../../../../src/serf/events/pipeline.ts';
 import { UserEvents } from '../../../../src/serf/events/user-events.ts';
 import { lastEventsLine, MAX_LAST_EVENTS } from '../../../../src/serf/snapshot/last-events.ts';
+import { Recorder } from '../../../../src/serf/snapshot/recorder.ts';
 import {
   MAX_SNAPSHOT_LINE_BYTES,
   restoredConfigOf,
@@ -90,8 +91,12 @@ it.each([
 function afterStop(linesOf = (line: string) => [line]) {
   const before = node({});
   for (const ltime of [1, 2, 3, 4]) before.receive(ltime);
+  const lines = [];
+  const config = { ...STOPPED, recordSnapshot: true, lastTimes: { member: 0, event: 4, query: 0 } };
+  const effects = { record: (line) => lines.push(line) };
+  new Recorder({ config, effects, clocks: before.on.context.clocks }, new Map()).stop(before.events);
   const snapshot = new Snapshot(false);
-  for (const line of ['event-clock: 4', ...linesOf(lastEventsLine(before.events, 5))]) snapshot.apply(line);
+  for (const line of ['event-clock: 4', ...linesOf(lines.at(-1))]) snapshot.apply(line);
   const after = node({ ...STOPPED, lastEvents: restoredConfigOf(snapshot, 0).lastEvents });
   after.join(5, [1, 2, 3, 4]);
   after.receive(2, { name: 'purge' });
