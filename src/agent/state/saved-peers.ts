@@ -8,6 +8,7 @@ import type { PeerStore, PreviousNode, SavedRoster } from '../../serf/config.ts'
 import { within } from '../../system/platform/clock.ts';
 import type { Store } from '../../system/platform/stores.ts';
 import { keyDigests } from '../config/files/keyring-file.ts';
+import { afterLeave, afterMeeting, FORMER_JOIN, type FormerJoin } from './former-joins.ts';
 
 export const PEERS_FILE = 'peers.json';
 
@@ -46,6 +47,9 @@ const SAVED = s.object({
   keyDigests: s.optional(s.texts),
   /** True from `reeve leave` until the agent has a peer again. */
   left: s.optional(s.flag),
+  /** True with `left` if the agent had no cluster to leave. */
+  wasAlone: s.optional(s.flag),
+  formerJoins: s.optional(s.list(FORMER_JOIN)),
   /** True from a failed `reeve join TOKEN` until the agent has a peer. */
   joinFailed: s.optional(s.flag),
   /** True from a start with a new state directory on a host that had joined, until the agent has a peer. */
@@ -64,12 +68,23 @@ export function hasCluster(json: unknown): boolean {
 
 type Host = Pick<StartupHost, 'clock' | 'stores'>;
 
+interface PeerFileOptions {
+  /** True if the host has joined a cluster, and only this file can lead back to it. */
+  readonly isOnlyWayBack?: boolean;
+  readonly isNewDirectory?: boolean;
+  /** The entries of `retry_join` that a leave suspends. */
+  readonly savedJoins?: readonly string[];
+}
+
 /** Keeps the members through which the agent rejoins its cluster in the state directory. */
 export class PeerFile implements PeerStore {
   readonly initial: readonly PreviousNode[];
   readonly roster: SavedRoster | undefined;
   readonly #host: Host;
   readonly #store: Store<s.Infer<typeof SAVED>>;
+  readonly #savedJoins: readonly string[];
+  #formerJoins: readonly FormerJoin[];
+  #wasAlone: boolean;
   #peers: readonly PreviousNode[];
   #roster: RosterJson | undefined;
   #keyDigests: readonly string[];
@@ -81,15 +96,15 @@ export class PeerFile implements PeerStore {
   #willReturn = true;
   #isSaveDue = false;
 
-  /** @param isOnlyWayBack true if the host has joined a cluster, and only this file can lead back to it */
   constructor(
     host: Host,
     rejoinAfterLeave: boolean,
     keys: readonly Uint8Array[] = [],
-    { isOnlyWayBack = false, isNewDirectory = false } = {},
+    { isOnlyWayBack = false, isNewDirectory = false, savedJoins = [] }: PeerFileOptions = {},
   ) {
     this.#keyDigests = keyDigests(keys);
     this.#host = host;
+    this.#savedJoins = savedJoins;
     this.#store = host.stores.open({
       file: PEERS_FILE,
       restartKey: 'peers',
@@ -102,6 +117,8 @@ export class PeerFile implements PeerStore {
         peers: this.#peers,
         ...(this.#roster && { roster: this.#roster, keyDigests: this.#keyDigests }),
         ...(this.#hasLeft && { left: true }),
+        ...(this.#hasLeft && this.#wasAlone && { wasAlone: true }),
+        ...(this.#formerJoins.length > 0 && { formerJoins: this.#formerJoins }),
         ...(this.#hasFailedJoin && { joinFailed: true }),
         ...(this.#hasLostPeers && { stateLost: true }),
         // A leaving agent keeps the name in memory, so that its renderers do not write before it stops.
@@ -115,6 +132,10 @@ export class PeerFile implements PeerStore {
     );
     this.#peers = this.initial;
     this.#hasLeft = left && !rejoinAfterLeave;
+    this.#wasAlone = this.#store.initial?.wasAlone === true;
+    // Release 1.1.0 records only the leave.
+    const { formerJoins = left ? afterLeave([], savedJoins, []) : [] } = this.#store.initial ?? {};
+    this.#formerJoins = rejoinAfterLeave ? [] : formerJoins;
     this.#hasMet = met;
     this.#formerName = this.#store.initial?.formerName;
     this.#hasFailedJoin = this.#store.initial?.joinFailed === true;
@@ -149,6 +170,24 @@ export class PeerFile implements PeerStore {
 
   get isDetached(): boolean {
     return this.#hasLeft && this.#willReturn;
+  }
+
+  /** True from a start after the agent has left its peers, until it has a peer again. */
+  get hasLeftPeers(): boolean {
+    return this.isDetached && !this.#wasAlone;
+  }
+
+  /** True if this entry of `retry_join` leads to a cluster that the host has left. */
+  isSuspended(entry: string): boolean {
+    if (!this.#savedJoins.includes(entry)) return false;
+    return this.isDetached || this.#formerJoins.some((former) => former.entry === entry);
+  }
+
+  /** Ends the suspension of the entries that a successful join has named. */
+  joined(entries: readonly string[]): void {
+    if (this.#formerJoins.length === 0) return;
+    this.#formerJoins = this.#formerJoins.filter(({ entry }) => !entries.includes(entry));
+    this.#saveSoon();
   }
 
   get hasFailedJoin(): boolean {
@@ -187,6 +226,7 @@ export class PeerFile implements PeerStore {
   save(peers: readonly PreviousNode[]): void {
     if (!this.#willReturn) return;
     this.#peers = peers;
+    this.#formerJoins = afterMeeting(this.#formerJoins, peers);
     this.#hasLeft = false;
     this.#hasFailedJoin = false;
     this.#formerName = undefined;
@@ -216,6 +256,8 @@ export class PeerFile implements PeerStore {
    */
   async forget(leave: () => Promise<void>): Promise<void> {
     const hadPeers = this.#peers.length > 0;
+    this.#wasAlone = !hadPeers && (this.#wasAlone || !this.#hasLeft);
+    this.#formerJoins = afterLeave(this.#formerJoins, this.#savedJoins, this.#peers);
     this.#willReturn = false;
     this.#hasLeft = true;
     this.#hasLostPeers = false;

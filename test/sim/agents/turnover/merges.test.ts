@@ -120,10 +120,10 @@ describe('a host that has left', () => {
     async (addresses) => {
       const { fleet, first, web } = await retired(addresses);
       expect(liveOn(first)).toBe('first,second');
-      expect(fleet.lines).toContainEqual(expect.stringMatching(/^web WARN .*has left its cluster/));
+      expect(fleet.lines).toContainEqual(expect.stringMatching(/^web WARN .*this host has left: 10.0.0.1/));
       expect(await join(fleet, web, 1)).toBe('');
       await fleet.pass(5_000);
-      expect([liveOn(first), web.agent.running.isRetired]).toEqual(['first,second,web', false]);
+      expect([liveOn(first), web.agent.running.isSuspended('10.0.0.1')]).toEqual(['first,second,web', false]);
     },
   );
 
@@ -139,6 +139,40 @@ describe('a host that has left', () => {
     await join(fleet, web, 9);
     await fleet.pass(5 * MINUTE_MS);
     expect([liveOn(first), liveOn(web)]).toEqual(['first,second', 'staging,web']);
+    web.crash(1_000);
+    await fleet.pass(5 * MINUTE_MS);
+    expect([liveOn(first), liveOn(web)]).toEqual(['first,second', 'staging,web']);
+  });
+
+  it('uses its saved address again after a return through another member', async () => {
+    const { fleet, web } = await retired(['10.0.0.1']);
+    await join(fleet, web, 2);
+    expect(web.agent.running.isSuspended('10.0.0.1')).toBe(false);
+  });
+
+  it('uses its saved address again after a join to new members at that address', async () => {
+    const { fleet, web } = await retired(['10.0.0.1', '10.0.0.9']);
+    await fleet.add(9, 'staging');
+    await join(fleet, web, 9);
+    const suspended = ['10.0.0.1', '10.0.0.9'].filter((entry) => web.agent.running.isSuspended(entry));
+    expect(suspended).toEqual(['10.0.0.1']);
+  });
+
+  it('reports the leave without a saved address too, unless it had no peers', async () => {
+    const fleet = new Fleet();
+    await fleet.add(1, 'first');
+    const [web, lone] = [await fleet.add(2, 'web'), await fleet.add(3, 'lone')];
+    const isRetired = (host: Host) => host.agent.features.host.isRetired();
+    await join(fleet, web, 1);
+    for (let boots = 0; boots < 2; boots += 1) {
+      for (const host of [web, lone]) host.leave();
+      await fleet.pass(10_000);
+      for (const host of [web, lone]) host.start();
+      await fleet.pass(10_000);
+      expect([web, lone].map(isRetired)).toEqual([true, false]);
+    }
+    await join(fleet, web, 1);
+    expect(isRetired(web)).toBe(false);
   });
 
   it('rejoins with rejoin_after_leave', async () => {
