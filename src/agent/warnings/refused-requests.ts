@@ -36,5 +36,5 @@ export function refusedRequestsFeature({ clock, log }: Pick<FeatureHost, 'clock'
 }
 
 function fixFor({ howToAllow }: RefusedRequest): string {
-  return `run the client as root or as the agent's user, or give it an RPC key (rpc_auth); to allow all clients, ${howToAllow}`;
+  return `run the client on this host as root or as the agent's user, and let it wait for replies, or give it an RPC key (rpc_auth); to allow all clients, ${howToAllow}`;
 }

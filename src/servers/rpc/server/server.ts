@@ -17,7 +17,7 @@ import type { RpcBackend } from '../backend.ts';
 import { addressText, type CommandName, type OthersMay, type RpcAddress } from '../protocol.ts';
 import { type Fields, textField } from '../wire/fields.ts';
 import { openListener } from './listener.ts';
-import { howToAllow, type RefusedRequest, SENT_KINDS } from './permissions.ts';
+import { howToAllow, isOpenToAll, type RefusedRequest, SENT_KINDS } from './permissions.ts';
 import { Session } from './session.ts';
 import { UnprivilegedThrottle } from './throttle.ts';
 
@@ -221,12 +221,13 @@ export class RpcServer {
       found ??= local ? Promise.resolve(process.getuid?.()) : (this.#options.userOf ?? peerUser)(socket);
       return found;
     };
+    const { others = 'use' } = this.#options;
     const session = new Session({
       socket,
       name,
       backend: this.#options.backend,
       authKey: local ? undefined : (this.#options.authKey ?? ''),
-      others: this.#options.others ?? 'use',
+      others,
       hasOthersFlag: this.#options.hasOthersFlag,
       // A client is trusted if it uses the unix socket, presented the key, or runs as root or the agent's user.
       isTrusted: async () => local || Boolean(this.#options.authKey) || isOurs(await user()),
@@ -258,7 +259,10 @@ export class RpcServer {
       },
     };
     if (this.#isRetired) void session.retire();
-    void session.run();
+    // A client's user is known only while it is connected, and some clients disconnect right after they have sent an event.
+    // They do wait for the reply to the handshake.
+    const needsUser = !local && !this.#options.authKey && !isOpenToAll('event', others);
+    void (needsUser ? user().then(() => session.run()) : session.run());
     limiter.add(client);
   }
 
@@ -299,7 +303,9 @@ export class RpcServer {
 
 /** The user is unknown if the client runs on another host, or has already closed its connection. */
 function senderText(uid: number | undefined, clientName: string): string {
-  return uid === undefined ? `the client at ${clientName}` : `user ${uid}`;
+  return uid === undefined
+    ? `the client at ${clientName}, which is remote or has disconnected without waiting for a reply`
+    : `user ${uid}`;
 }
 
 /** A client's name in the log: `127.0.0.1:53220`, or the path plus a number for a unix socket client. */

@@ -222,3 +222,13 @@ it.each([
   const client = await rigged.client();
   expect(await client.ask('event', 1, { Name: 'x' })).toEqual([failed(1, expect.stringContaining(fix))]);
 });
+
+it("runs root's event although the client disconnects before the reply", async () => {
+  let isConnected = true;
+  await using rigged = await rig({ userOf: async () => (isConnected ? 0 : undefined), others: 'read' });
+  const event = vi.spyOn(rigged.backend, 'userEvent');
+  const client = await rigged.client();
+  isConnected = false;
+  await client.ask('event', 1, { Name: 'deploy' });
+  expect(event).toHaveBeenCalledWith('deploy', null, false, false);
+});
