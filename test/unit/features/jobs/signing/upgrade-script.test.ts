@@ -15,7 +15,8 @@ it(
   () => {
     const folder = folderOfTest();
     const path = join(folder, 'upgrade.json');
-    writeFileSync(path, JOB);
+    const job = JOB.replaceAll('  ', '\t').replaceAll('\n', '\r\n');
+    writeFileSync(path, job);
     const signersAfter = (release: string): unknown => {
       const commands = `installs() { :; }; reeve() { echo "reeve v${release}"; }`;
       const script = SCRIPT.replace('apt-get', 'installs').replaceAll('/etc/reeve', folder);
@@ -23,6 +24,6 @@ it(
       return JSON.parse(readFileSync(path, 'utf8')).jobs.upgrade.signers;
     };
     expect(['2.0.0', '2.0.1', '1.1.0'].map(signersAfter)).toEqual(['none', 'none', undefined]);
-    expect(readFileSync(path, 'utf8')).toBe(JOB);
+    expect(readFileSync(path, 'utf8')).toBe(job);
   },
 );
