@@ -5,10 +5,13 @@ const LEADING_PATH = /^\s*([\p{L}\w./~+-]+)(?=[\s;]|$)/u;
 
 /** Returns a shell command in the form for a log: only its program, because its arguments and variables may be secrets. */
 export function shownCommand(line: string): string {
-  if (isBarePath(line)) return line;
+  return isBarePath(line) ? line : `${programOf(line)} ...`.trimStart();
+}
+
+/** Returns the program of a shell command, or an empty string if the command does not start with a plain path. */
+export function programOf(line: string): string {
   const [afterVariables = ''] = firstCommand(['sh', '-c', line]);
-  const program = LEADING_PATH.exec(line)?.[1] ?? (isBarePath(afterVariables) ? afterVariables : '');
-  return `${program} ...`.trimStart();
+  return LEADING_PATH.exec(line)?.[1] ?? (isBarePath(afterVariables) ? afterVariables : '');
 }
 
 export function isBarePath(line: string): boolean {

@@ -1,6 +1,8 @@
+import { createSocket } from 'node:dgram';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { expect, it } from 'vitest';
+import { expect, it, onTestFinished } from 'vitest';
+import { refusePastedKey } from '../../../src/agent/config/validate/values.ts';
 import { folderOfTest } from '../../support/folder.ts';
 import { until } from '../../support/until.ts';
 import { run } from '../cli/fake-context.ts';
@@ -17,6 +19,26 @@ it('keeps the arguments of event_handlers out of the log and the health report',
   expect(log()).toContain("Handler 'notify.sh' is being rerun");
   expect(log()).toContain("Error invoking script '/missing/notify.sh ...'");
   expect(log() + (await reeve('health -json')).stdout).not.toContain('sesame');
+});
+
+it('keeps the arguments of event_handlers out of the names of metrics', async () => {
+  let metrics = '';
+  const collector = createSocket('udp4', (packet) => {
+    metrics += packet;
+  });
+  onTestFinished(() => void collector.close());
+  await new Promise<void>((resolve) => collector.bind(0, '127.0.0.1', resolve));
+  const { reeve } = await startAgent({
+    statsd_addr: `127.0.0.1:${collector.address().port}`,
+    event_handlers: ['user:deploy=TOKEN=sesame /bin/true sesame'],
+  });
+  await reeve('event -wait deploy');
+  await until(() => metrics.includes('agent.invoke.'));
+  expect(metrics).toContain('agent.invoke./bin/true:');
+});
+
+it('does not take the path of a missing keyring file for a key', () => {
+  expect(() => refusePastedKey('keyring_file', '/etc/gossipkeyringofthisclusters')).not.toThrow();
 });
 
 it('keeps the arguments of exec: out of the log and the health report', async () => {
