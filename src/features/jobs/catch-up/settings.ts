@@ -25,12 +25,14 @@ export class CurrentRunWriter {
     this.#warn = warn;
   }
 
-  runEnded(status: RunStatus): void {
+  /** Resolves when the run has been saved, has failed to be saved, or need not be saved. */
+  async runEnded(status: RunStatus): Promise<void> {
     this.#saves.delete(status.id);
     const promotion = promotionOf(this.#settings.values, status);
     if (promotion === undefined) return;
     this.#saves.set(status.id, this.#save(status, promotion));
     for (const id of [...this.#saves.keys()].slice(0, -MAX_REMEMBERED_SAVES)) this.#saves.delete(id);
+    await this.#saves.get(status.id);
   }
 
   /** Waits for the save of a run that has ended. If absent hosts would not learn of the run, the result is a failure. */

@@ -16,7 +16,7 @@ async function end(set: () => Promise<unknown>) {
   const values = new Map([[OLD_KEY, '{"order":1,"args":["v1"]}']]);
   const operations = { 'setting-set': set, 'setting-delete': remove };
   const writer = new CurrentRunWriter({ values, operations } as never, () => undefined);
-  writer.runEnded(ENDED);
+  void writer.runEnded(ENDED);
   return { result: await writer.confirmed(ENDED), deleted: remove.mock.calls.map(([{ key }]) => key) };
 }
 

@@ -49,6 +49,7 @@ function cluster() {
       services: { version: 1, onChange: () => () => {} },
       members: () => names.map((name) => member(name, { agent: 'reeve' })),
       record: () => {},
+      promote: async () => {},
     } as unknown as CoordinatorHost);
   };
   const services = { a: serviceOf('a'), b: serviceOf('b'), bare: serviceOf('bare') };
