@@ -29,10 +29,10 @@ interface RunOptions {
 
 /** Operators deploy and roll back jobs with `catch_up`. The first host is the balancer, and all others serve. */
 export class CatchUpWorkload implements Workload {
+  readonly webs: readonly WebHost[];
   readonly #stage: Stage;
   readonly #jobs: readonly string[];
   readonly #balancer: Balancer;
-  readonly #webs: readonly WebHost[];
   readonly #monitor: Monitor;
   #releases = 0;
   #lastId: string | undefined;
@@ -40,15 +40,16 @@ export class CatchUpWorkload implements Workload {
   readonly commands: NonNullable<Workload['commands']> = {
     deploy: (host) => void this.#deploy(host, 'good'),
     'deploy to one host': (host) => {
-      const { name } = pick(this.#stage.random, this.#webs);
+      const { name } = pick(this.#stage.random, this.webs);
       void this.#deploy(host, pick(this.#stage.random, ['good', 'missing']), { nodes: [name] });
     },
     'deploy a broken release, and roll back': (host, forMs) => {
       const job = pick(this.#stage.random, this.#jobs);
-      void this.#start(host, job, this.#newRelease('broken'));
+      void this.start(host, job, this.#newRelease('broken'));
       this.#stage.endAfter(Math.min(forMs, STEP_MS), () => void this.#rollBack(this.#balancer.host, job));
     },
     'deploy while hosts are cut off': () => this.#deployBehindPartition(),
+    'make a host that is behind the last server': () => this.#stopAllButOutdatedHost(),
     'resume the last run': (host) => void this.#resume(host),
     'replace a host': (host, forMs) => {
       if (host === this.#balancer.host) return;
@@ -64,8 +65,8 @@ export class CatchUpWorkload implements Workload {
     this.#jobs = pick(stage.random, [['deploy'], ['deploy', 'assets']]);
     for (const host of stage.hosts) host.anchors = stage.hosts.slice(0, 3);
     this.#balancer = new Balancer(first);
-    this.#webs = others.map((host) => new WebHost(host, this.#jobs));
-    this.#monitor = new Monitor(stage, this.#webs, this.#jobs);
+    this.webs = others.map((host) => new WebHost(host, this.#jobs));
+    this.#monitor = new Monitor(stage, this.webs, this.#jobs);
     stage.scripts.set(CHECK, ({ agent }) => ({ tookMs: 1, code: this.#webOf(agent.host).isWorking ? 0 : 2 }));
     stage.scripts.set(INSTALL, ({ agent, args: [id = ''] }) => {
       const web = this.#webOf(agent.host);
@@ -93,7 +94,7 @@ export class CatchUpWorkload implements Workload {
   }
 
   isReady(): boolean {
-    return this.#webs.every(({ isInService }) => isInService);
+    return this.webs.every(({ isInService }) => isInService);
   }
 
   check(): void {
@@ -109,12 +110,12 @@ export class CatchUpWorkload implements Workload {
   /** Whatever the faults have left behind, one deploy of each job must bring every host back. */
   async finish(): Promise<void> {
     const isBroken = (job: string): boolean =>
-      this.#webs.some(({ installed }) => installed.get(job)?.request.args[0]?.startsWith('broken'));
+      this.webs.some(({ installed }) => installed.get(job)?.request.args[0]?.startsWith('broken'));
     // The check covers both jobs, so a host on which both are broken needs two deploys of the first.
     const jobs = [...this.#jobs.filter(isBroken), ...this.#jobs];
     for (const job of jobs) {
       let hasStarted = false;
-      void this.#start(this.#balancer.host, job, 'final').finally(() => {
+      void this.start(this.#balancer.host, job, 'final').finally(() => {
         hasStarted = true;
       });
       await passUntil(this.#stage, () => hasStarted && this.#coordinators().length === 0, MAX_RUN_MS);
@@ -122,13 +123,13 @@ export class CatchUpWorkload implements Workload {
     const isDone = ({ isInService, installed }: WebHost): boolean =>
       isInService &&
       [...installed.values()].filter((plan) => releaseOf(plan) === 'final').length === this.#jobs.length;
-    if (await passUntil(this.#stage, () => this.#webs.every(isDone), MAX_RUN_MS)) return;
-    const names = this.#webs.filter((web) => !isDone(web)).map(({ name }) => name);
+    if (await passUntil(this.#stage, () => this.webs.every(isDone), MAX_RUN_MS)) return;
+    const names = this.webs.filter((web) => !isDone(web)).map(({ name }) => name);
     this.#stage.fail('ends-on-current-run', `the last deploy has not reached ${names}`);
   }
 
   #webOf(host: Host): WebHost {
-    return this.#webs.find(({ base }) => base === host) as WebHost;
+    return this.webs.find(({ base }) => base === host) as WebHost;
   }
 
   #coordinators(): Host[] {
@@ -144,13 +145,13 @@ export class CatchUpWorkload implements Workload {
   }
 
   #deploy(host: Host, kind: ReleaseKind, options?: RunOptions): Promise<unknown> {
-    return this.#start(host, pick(this.#stage.random, this.#jobs), this.#newRelease(kind), options);
+    return this.start(host, pick(this.#stage.random, this.#jobs), this.#newRelease(kind), options);
   }
 
   /** A second, broken deploy can leave the returning hosts as the only servers. */
   #deployBehindPartition(): void {
     const stage = this.#stage;
-    const side = this.#webs.slice(1 + stage.random.below(this.#webs.length - 1)).map(({ base }) => base);
+    const side = this.webs.slice(1 + stage.random.below(this.webs.length - 1)).map(({ base }) => base);
     const kinds: ReleaseKind[] = ['good', pick(stage.random, ['good', 'broken'])];
     cutFor(stage, (kinds.length + 1) * STEP_MS, separate(addressesOf(side)));
     for (const [at, kind] of kinds.entries())
@@ -160,17 +161,29 @@ export class CatchUpWorkload implements Workload {
       );
   }
 
+  /** One host misses a deploy. When its partition ends, all other servers have stopped. */
+  #stopAllButOutdatedHost(): void {
+    const stage = this.#stage;
+    const { base: outdated } = pick(stage.random, this.webs);
+    cutFor(stage, 3 * STEP_MS, separate(addressesOf([outdated])));
+    stage.endAfter(STEP_MS, () => void this.#deploy(this.#balancer.host, 'good', { minHealthy: 0 }));
+    stage.endAfter(2 * STEP_MS, () => {
+      this.#monitor.hostIsLost();
+      for (const { base } of this.webs) if (base !== outdated && base.isAwake) base.stop(4 * STEP_MS);
+    });
+  }
+
   async #rollBack(host: Host, job: string): Promise<void> {
     const [release] = this.#monitor.currentOn(host, job)?.args ?? [];
     const isCanary = ({ agent, installed, isWorking }: WebHost): boolean =>
       !isWorking && installed.get(job)?.request.id === agent?.features.target.drainingRun();
-    const hasCanary = this.#webs.some(isCanary);
-    const status = release && (await this.#start(host, job, release));
+    const hasCanary = this.webs.some(isCanary);
+    const status = release && (await this.start(host, job, release));
     if (status && hasCanary) this.#monitor.saw('rollback of a failing canary');
   }
 
   /** Does what `reeve job run` does. A large cluster gets a batch, so that its runs end during the faults. */
-  #start(
+  start(
     host: Host,
     job: string,
     release: string,
