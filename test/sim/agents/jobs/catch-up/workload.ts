@@ -20,6 +20,7 @@ await loadCoordinator();
 const MAX_RUN_MS: Millis = 600_000;
 /** Long enough for the members to notice a partition, or for a small cluster to deploy. */
 const STEP_MS: Millis = 20_000;
+const MAX_FINAL_TRIES = 4;
 const HOST_LOSSES: readonly FaultName[] = ['crash', 'power loss', 'graceful stop'];
 
 interface RunOptions {
@@ -113,19 +114,27 @@ export class CatchUpWorkload implements Workload {
       this.webs.some(({ installed }) => installed.get(job)?.request.args[0]?.startsWith('broken'));
     // The check covers both jobs, so a host on which both are broken needs two deploys of the first.
     const jobs = [...this.#jobs.filter(isBroken), ...this.#jobs];
-    for (const job of jobs) {
-      let hasStarted = false;
-      void this.start(this.#balancer.host, job, 'final').finally(() => {
-        hasStarted = true;
-      });
-      await passUntil(this.#stage, () => hasStarted && this.#coordinators().length === 0, MAX_RUN_MS);
-    }
+    for (const job of jobs) await this.#deployFinal(job);
     const isDone = ({ isInService, installed }: WebHost): boolean =>
       isInService &&
       [...installed.values()].filter((plan) => releaseOf(plan) === 'final').length === this.#jobs.length;
     if (await passUntil(this.#stage, () => this.webs.every(isDone), MAX_RUN_MS)) return;
     const names = this.webs.filter((web) => !isDone(web)).map(({ name }) => name);
     this.#stage.fail('ends-on-current-run', `the last deploy has not reached ${names}`);
+  }
+
+  /** A host refuses a run during its attempt at another job. The operator then tries again, as the message advises. */
+  async #deployFinal(job: string): Promise<void> {
+    const { host } = this.#balancer;
+    for (let tries = 0; tries < MAX_FINAL_TRIES; tries += 1) {
+      let hasStarted = false;
+      void this.start(host, job, 'final').finally(() => {
+        hasStarted = true;
+      });
+      await passUntil(this.#stage, () => hasStarted && this.#coordinators().length === 0, MAX_RUN_MS);
+      const run = host.agent?.features.coordinator.runs().find(({ id }) => id === this.#lastId);
+      if (!run?.counts['refused']) return;
+    }
   }
 
   #webOf(host: Host): WebHost {
