@@ -13,16 +13,20 @@ export function followedJobs(host: JobsHost): string[] {
 }
 
 /**
- * Starts the hold. Call this function before the node starts. The hold replaces the maintenance of a shutdown, so the
+ * Starts the hold of a boot. Call this function before the node starts. The hold replaces the maintenance of a shutdown, so the
  * result lists the checks for which that would have waited.
  */
 export function holdForCatchUp(host: JobsHost, maintenance: DrainSources['maintenance']): readonly string[] {
   if (host.stores.isRestarted || maintenance.isKeptByJob || followedJobs(host).length === 0) return [];
   const { shutdownChecks = [] } = maintenance;
+  beginHold(host, maintenance);
+  return shutdownChecks;
+}
+
+export function beginHold(host: JobsHost, maintenance: DrainSources['maintenance']): void {
   try {
     void maintenance.beginForJob(HOLD_REASON);
   } catch (error) {
     host.log.write('WARN', 'agent', oneLine(`This host may serve an old release: ${messageOf(error)}`));
   }
-  return shutdownChecks;
 }

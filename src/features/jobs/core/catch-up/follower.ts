@@ -77,6 +77,12 @@ export class Follower {
     this.tick(now);
   }
 
+  /** Reports that a host that was alone is held because it joins a cluster. It must catch up as after a boot. */
+  joins(now: Millis): void {
+    this.#isBooting = true;
+    this.tick(now);
+  }
+
   /**
    * Reports that a run of any job is about to end its maintenance. Returns true if the host must stay out of service.
    * @param succeeded undefined if the run has given up before its script
