@@ -2,6 +2,7 @@
 
 import { isUtf8 } from 'node:buffer';
 import { asBuffer, bytesOfText, textOfBytes } from '../base/bytes.ts';
+import { compareText } from '../base/text.ts';
 
 /** A value to print as JSON. As in Go, objects (structs) keep their field order, and maps are sorted by key. */
 export type Json =
@@ -15,7 +16,15 @@ export type Json =
 
 /** Sorts entries by the bytes of their keys, which is how Go sorts strings. */
 export function sortedByBytes<T>(entries: Iterable<readonly [string, T]>): (readonly [string, T])[] {
-  return [...entries].sort((a, b) => Buffer.compare(bytesOfText(a[0]), bytesOfText(b[0])));
+  return [...entries].sort((a, b) => compareBytes(a[0], b[0]));
+}
+
+const SURROGATE = /[\ud800-\udfff]/;
+
+/** Without surrogates, strings have the same order in UTF-16 as in UTF-8, so they need not be encoded. */
+function compareBytes(a: string, b: string): number {
+  if (SURROGATE.test(a) || SURROGATE.test(b)) return Buffer.compare(bytesOfText(a), bytesOfText(b));
+  return compareText(a, b);
 }
 
 /**

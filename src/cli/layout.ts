@@ -32,7 +32,13 @@ export function titledTable(titles: readonly string[], rows: Rows, paint: Palett
  */
 export function serfTable(rows: Rows): string {
   const trimmed = rows.map((row) => row.map((cell) => unbroken(cell.trim())));
-  return aligned(trimmed, (cell) => [...cell].length).join('\n');
+  return aligned(trimmed, characterCount).join('\n');
+}
+
+function characterCount(text: string): number {
+  let count = 0;
+  for (const _character of text) count += 1;
+  return count;
 }
 
 /** The position at which a further column would start after these rows. */

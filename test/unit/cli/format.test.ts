@@ -3,6 +3,12 @@ import { textOfBytes } from '../../../src/base/bytes.ts';
 import { goJson } from '../../../src/cli/format.ts';
 
 describe('JSON is laid out as Go lays it out', () => {
+  it('sorts a key beyond U+FFFF last, although its surrogates are lower', () => {
+    const keys = ['a', '\uff21', '\u{1f600}'];
+    const map = new Map(keys.toReversed().map((key) => [key, 0]));
+    expect(Object.keys(JSON.parse(goJson(map)))).toEqual(keys);
+  });
+
   it('indents by two, keeps object order and sorts maps by bytes', () => {
     const map = new Map([
       ['ｚ', 1],

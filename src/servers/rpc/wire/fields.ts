@@ -60,15 +60,15 @@ export function floatField(fields: Fields, name: string): number {
  * accepts a float without a fraction, because JavaScript clients send large integers that way.
  */
 export function integerField(fields: Fields, name: string, min: number, max: number): number {
-  return Number(bigField(fields, name, BigInt(min), BigInt(max)));
+  return Number(boundedField(fields, name, min, max));
 }
 
 export function uint64Field(fields: Fields, name: string): bigint {
-  return bigField(fields, name, 0n, 0xffff_ffff_ffff_ffffn);
+  return BigInt(boundedField(fields, name, 0n, 0xffff_ffff_ffff_ffffn));
 }
 
 export function int64Field(fields: Fields, name: string): bigint {
-  return bigField(fields, name, -0x8000_0000_0000_0000n, 0x7fff_ffff_ffff_ffffn);
+  return BigInt(boundedField(fields, name, -0x8000_0000_0000_0000n, 0x7fff_ffff_ffff_ffffn));
 }
 
 /** Reads a count or an id: an integer from 0 to 2^53 - 1. */
@@ -93,9 +93,9 @@ export function structField(fields: Fields, name: string): Fields {
 }
 
 export function textMapField(fields: Fields, name: string): ReadonlyMap<string, string> {
-  return new Map(
-    [...structField(fields, name)].map(([key, item]) => [textOf(key, name), textOf(item ?? '', name)]),
-  );
+  const texts = new Map<string, string>();
+  for (const [key, item] of structField(fields, name)) texts.set(textOf(key, name), textOf(item ?? '', name));
+  return texts;
 }
 
 /** Reads a string at any position in a body. */
@@ -109,14 +109,17 @@ function isByte(item: unknown): item is number {
   return typeof item === 'number' && Number.isInteger(item) && item >= 0 && item <= 0xff;
 }
 
-function bigField(fields: Fields, name: string, min: bigint, max: bigint): bigint {
+type Integer = number | bigint;
+
+function boundedField(fields: Fields, name: string, min: Integer, max: Integer): Integer {
   const value = fields.get(name) ?? 0;
   if (typeof value !== 'bigint' && !Number.isInteger(value)) throw mistyped(name, 'an integer', value);
-  const big = BigInt(value as number | bigint);
-  if (big < min || big > max) {
-    throw new WireError('ERR_RPC_FIELD', `${name} must be between ${min} and ${max}, got ${big}`);
+  // A float can be -0.
+  const integer = (value as Integer) || 0;
+  if (integer < min || integer > max) {
+    throw new WireError('ERR_RPC_FIELD', `${name} must be between ${min} and ${max}, got ${BigInt(integer)}`);
   }
-  return big;
+  return integer;
 }
 
 function mistyped(what: string, wanted: string, got: unknown): WireError {
