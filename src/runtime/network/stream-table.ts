@@ -36,6 +36,13 @@ interface Entry {
   grace: Timer | undefined;
 }
 
+/** Sends the writes of one input, such as the three records of a direct request, with one system call. */
+function corkUntilNextTick(socket: Socket): void {
+  if (socket.writableCorked > 0) return;
+  socket.cork();
+  process.nextTick(() => socket.uncork());
+}
+
 /**
  * Manages TCP sockets as numbered streams. As in memberlist, the system picks the source address of outgoing streams,
  * so a connection does not reveal the peer's gossip address.
@@ -96,6 +103,7 @@ export class StreamTable {
       entry.socket.destroy(new Error('the peer reads too slowly'));
       return;
     }
+    corkUntilNextTick(entry.socket);
     entry.socket.write(bytes);
   }
 
@@ -130,6 +138,7 @@ export class StreamTable {
     for (const entry of this.#entries.values()) {
       entry.live = false;
       closed.push(new Promise((resolve) => entry.socket.once('close', resolve)));
+      entry.socket.uncork();
       entry.socket.destroy();
     }
     await Promise.all(closed);

@@ -151,6 +151,17 @@ describe('NetTransport: failures', () => {
   });
 });
 
+describe('NetTransport: writes', () => {
+  it('delivers what was written just before a shutdown', async () => {
+    const { transport, controller, port, inputs } = await start({ ip: IP, port: 0 });
+    const socket = await dial(IP, port);
+    const { id } = await until(() => inputs[0]);
+    for (const text of ['last ', 'words']) transport.writeStream(id, Buffer.from(text));
+    controller.abort();
+    expect((await socket.toArray()).join('')).toBe('last words');
+  });
+});
+
 describe('NetTransport: limits', () => {
   it('closes and counts connections above its limit, and keeps the existing connections', async () => {
     const { transport, port, inputs } = await start({ ip: IP, port: 0 });
