@@ -30,5 +30,8 @@ export function scrapeInstances(host: FeatureHost<ClusterFactsConfig>): HttpBack
         instance.status === 'maintenance' ? instance : { ...instance, status: 'failed', healthy: false },
       );
   };
-  return () => (isReady() ? membersWithAbsent(cluster).flatMap(instancesOf) : undefined);
+  function* allInstances(): Generator<ServiceInstance> {
+    for (const member of membersWithAbsent(cluster)) yield* instancesOf(member);
+  }
+  return () => (isReady() ? allInstances() : undefined);
 }

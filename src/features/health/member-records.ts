@@ -44,12 +44,11 @@ export class MemberRecords {
         const { name } = member;
         const place = places.get(name);
         const position = positions.get(name)?.map(milliseconds) as MemberRecord['position'];
-        return {
-          ...this.#record(member),
+        return Object.assign(this.#record(member), {
           self: name === self,
           ...(name !== self && own && place && { rtt_ms: milliseconds(distance(own, place)) }),
           ...(position && { position }),
-        };
+        });
       }),
     };
   }

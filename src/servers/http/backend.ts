@@ -13,7 +13,7 @@ export interface HttpBackend {
   readonly history: History;
   nodeMetrics(): NodeMetrics;
   /** All instances, including those of absent members. Undefined until the agent has those of its saved peers. */
-  scrapeInstances(): readonly ServiceInstance[] | undefined;
+  scrapeInstances(): Iterable<ServiceInstance> | undefined;
 }
 
 export interface NodeMetrics {

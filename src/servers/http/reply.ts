@@ -34,8 +34,18 @@ export interface Refusal {
   readonly headers?: Readonly<Record<string, string>>;
 }
 
+const JSON_TYPE = 'application/json; charset=utf-8';
+
 export function sendJson(response: ServerResponse, value: unknown, status = 200): void {
-  send(response, `${jsonText(value)}\n`, 'application/json; charset=utf-8', status);
+  send(response, `${jsonText(value)}\n`, JSON_TYPE, status);
+}
+
+/**
+ * Sends a list whose items are created one at a time. Thousands of items at once would outlive the heap's small young
+ * generation, and collecting them would cost more than the reply.
+ */
+export function sendJsonList(response: ServerResponse, items: Iterable<object>): void {
+  send(response, `[${Array.from(items, jsonText).join(',')}]\n`, JSON_TYPE);
 }
 
 export function sendText(response: ServerResponse, text: string, status = 200): void {

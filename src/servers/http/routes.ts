@@ -10,7 +10,7 @@ import type { HttpBackend } from './backend.ts';
 import { eventList, filterOf, type Search, streamEvents } from './events.ts';
 import { metricsText } from './metrics/page.ts';
 import { openApiDocument } from './openapi.ts';
-import { send, sendJson, sendRefusal, sendText } from './reply.ts';
+import { send, sendJson, sendJsonList, sendRefusal, sendText } from './reply.ts';
 import { targetsOf } from './targets.ts';
 
 const TYPES: Readonly<Record<string, string>> = {
@@ -67,7 +67,7 @@ export function routesOf(parts: RouteParts): Routes {
     const instances = search['service'] === undefined ? [] : backend.scrapeInstances();
     // An incomplete list would make Prometheus drop its targets, whereas an error makes it keep them.
     if (instances === undefined) sendRefusal(response, { status: 503, error: NOT_READY });
-    else sendJson(response, targetsOf(members, search, port(), instances));
+    else sendJsonList(response, targetsOf(members, search, port(), instances));
   });
   on('/v1/openapi.json', (_request, response) => sendJson(response, openApiDocument()));
   on('/v1/events', (request, response, _params, _store, search) =>

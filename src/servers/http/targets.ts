@@ -3,11 +3,13 @@ import * as s from '../../api/schema.ts';
 import type { ServiceInstance } from '../../api/services.ts';
 import { hostPort } from '../../base/address.ts';
 import { CodedError } from '../../base/errors.ts';
+import type { Address } from '../../base/machine.ts';
 import { isAbsentEphemeral } from '../../events/ephemeral.ts';
 import type { Search } from './events.ts';
 
 /** The schema of the scrape targets for Prometheus' HTTP service discovery (`http_sd`). */
 export const TARGETS = s.list(s.object({ targets: s.nonEmptyTexts, labels: s.map(s.text) }));
+type Target = s.Infer<typeof TARGETS>[number];
 
 /**
  * Lists members or service instances as scrape targets. Failed and stopped members stay in the list, so that Prometheus reports
@@ -16,12 +18,12 @@ export const TARGETS = s.list(s.object({ targets: s.nonEmptyTexts, labels: s.map
  * `NAME:VALUE`. With `service`, its instances are the targets, and the default port is the instance's port.
  * @throws CodedError `ERR_HTTP_QUERY`
  */
-export function targetsOf(
+export function* targetsOf(
   members: readonly MemberRecord[],
   { port: text, tag = '', service }: Search,
   ownPort: number,
-  instances: readonly ServiceInstance[] = [],
-): s.Infer<typeof TARGETS> {
+  instances: Iterable<ServiceInstance> = [],
+): Generator<Target> {
   const port = text === undefined ? ownPort : Number(text);
   if (!(Number.isInteger(port) && port > 0 && port < 65_536)) {
     throw new CodedError('ERR_HTTP_QUERY', `port=${text} is invalid: use a number such as 9100`);
@@ -33,21 +35,22 @@ export function targetsOf(
     (name === '' || (Object.hasOwn(tags, name) && (value.length === 0 || tags[name] === value.join(':'))));
   const wanted = members.filter(isWanted);
   if (service === undefined) {
-    return wanted.map((member) => ({
-      targets: [hostPort({ ip: member.address, port })],
-      labels: labelsOf(member),
-    }));
+    for (const member of wanted) yield targetOf({ ip: member.address, port }, labelsOf(member));
+    return;
   }
-  const hosts = new Map(wanted.map((member) => [member.name, labelsOf(member)]));
-  return instances
-    .filter((instance) => service === '*' || instance.name === service.toLowerCase())
-    .flatMap((instance) => {
-      const host = hosts.get(instance.node);
-      const target = { ip: instance.address, port: text === undefined ? instance.port : port };
-      // A service instance that is derived from a `role` tag may have no port.
-      if (host === undefined || target.port === 0) return [];
-      return [{ targets: [hostPort(target)], labels: { ...host, ...instanceLabels(instance) } }];
-    });
+  const hosts = new Map(wanted.map((member) => [member.name, member]));
+  for (const instance of instances) {
+    if (service !== '*' && instance.name !== service.toLowerCase()) continue;
+    const host = hosts.get(instance.node);
+    const address = { ip: instance.address, port: text === undefined ? instance.port : port };
+    // A service instance that is derived from a `role` tag may have no port.
+    if (host !== undefined && address.port !== 0)
+      yield targetOf(address, Object.assign(labelsOf(host), instanceLabels(instance)));
+  }
+}
+
+function targetOf(address: Address, labels: Target['labels']): Target {
+  return { targets: [hostPort(address)], labels };
 }
 
 function instanceLabels({
@@ -69,13 +72,13 @@ function instanceLabels({
   };
 }
 
-function labelsOf({ name, status, agent, tags }: MemberRecord): Readonly<Record<string, string>> {
-  return {
+function labelsOf({ name, status, agent, tags }: MemberRecord): Record<string, string> {
+  const labels: Record<string, string> = {
     __meta_reeve_node: name,
     __meta_reeve_status: status,
     __meta_reeve_agent: agent,
-    ...Object.fromEntries(
-      Object.entries(tags).map(([tag, value]) => [`__meta_reeve_tag_${tag.replace(/\W/g, '_')}`, value]),
-    ),
   };
+  for (const [tag, value] of Object.entries(tags))
+    labels[`__meta_reeve_tag_${tag.replace(/\W/g, '_')}`] = value;
+  return labels;
 }

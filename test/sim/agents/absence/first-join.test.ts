@@ -55,10 +55,10 @@ function featureHost({ agent }: Host) {
 
 function statuses(host: Host): () => string | undefined {
   const instances = scrapeInstances(featureHost(host));
-  return () =>
-    instances()
-      ?.map(({ status }) => status)
-      .join();
+  return () => {
+    const found = instances();
+    return found && Array.from(found, ({ status }) => status).join();
+  };
 }
 
 async function set(host: Host, timeoutMs: number) {

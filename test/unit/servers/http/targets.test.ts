@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import type { MemberRecord } from '../../../../src/api/health.ts';
 import type { ServiceInstance } from '../../../../src/api/services.ts';
-import { targetsOf } from '../../../../src/servers/http/targets.ts';
+import { targetsOf as eachTarget } from '../../../../src/servers/http/targets.ts';
 
 const HOST = { name: 'a', address: '10.0.0.1', status: 'alive', agent: 'reeve', tags: {} } as MemberRecord;
 const API: ServiceInstance = {
@@ -17,6 +17,8 @@ const API: ServiceInstance = {
   healthy: false,
 };
 const INSTANCES = [API, { ...API, port: 0 }, { ...API, name: 'web' }];
+
+const targetsOf = (...args: Parameters<typeof eachTarget>) => [...eachTarget(...args)];
 
 it('lists service instances with their own address and port, and skips those without a port', () => {
   expect(targetsOf([HOST], { service: 'API' }, 7470, INSTANCES)).toMatchObject([
