@@ -141,8 +141,11 @@ export interface ServiceCatalog {
   onChange(listener: () => void): () => void;
 }
 
-/** Without a name, or with an empty name, the request is for all services. */
-export const SERVICES_REQUEST = s.request({ name: s.optional(s.text) });
+/**
+ * Without a name, or with an empty name, the request is for all services. `brief` lets the agent omit the healthy
+ * instances, which are still counted. An older agent ignores it.
+ */
+export const SERVICES_REQUEST = s.request({ name: s.optional(s.text), brief: s.optional(s.flag) });
 
 const SERVICE_RECORD = s.object({
   name: s.text,

@@ -207,7 +207,10 @@ function sourcesOf(context: CommandContext): Sources {
       ),
     services: (given) =>
       asked(given, context, async (client) =>
-        (await client.call('services', {})).services.map(({ name }) => ({ word: name, doc: '' })),
+        (await client.call('services', { brief: true })).services.map(({ name }) => ({
+          word: name,
+          doc: '',
+        })),
       ),
   };
 }

@@ -27,14 +27,21 @@ export const command = defineCommand({
     const format = outputFormat(flags);
     return withAgent(context, flags, async (client) => {
       const ask = <T>(work: Promise<T>): Promise<T> => explained('Error listing services', work);
-      const list = await ask(client.call('services', name === undefined ? {} : { name }));
+      const list = await ask(
+        client.call('services', name === undefined ? { brief: format === 'text' } : { name }),
+      );
       if (name !== undefined && list.services.length === 0) {
-        const names = (await ask(client.call('services', {}))).services.map((service) => service.name);
+        const names = (await ask(client.call('services', { brief: true }))).services.map(
+          (service) => service.name,
+        );
         const near = ['list', 'ls'].includes(name) ? `${context.program} services` : nearest(name, names);
         const next = near === undefined ? "'reeve services' lists all services" : `did you mean '${near}'?`;
         throw failure(`No member provides a service named '${name}'; ${next}`);
       }
-      const [members, local] = await ask(Promise.all([client.members(), client.call('local-services')]));
+      // The members only explain unhealthy instances.
+      const isHealthy = list.services.every(({ healthy, total }) => healthy === total);
+      const members = isHealthy ? [] : await ask(client.members());
+      const local = await ask(client.call('local-services'));
       const services = explainServices(list, members, local.services);
       const { colours, size } = context.screen;
       const text = name === undefined ? servicesText : instancesText;

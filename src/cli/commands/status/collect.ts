@@ -63,7 +63,7 @@ export async function collectStatus(client: AgentClient, context: CommandContext
   };
   const health = await ask('health', () => client.call('health'));
   const duties = await ask('duties', () => client.call('duties'));
-  const catalog = await ask('services', () => client.call('services', {}));
+  const catalog = await ask('services', () => client.call('services', { brief: true }));
   const jobs = await ask('jobs', () => client.call('jobs'));
   const all = jobs && (await ask('cluster-health', () => client.call('cluster-health')));
   const upgrade = health === undefined ? [] : await failedUpgradeProblems(client, health, context);

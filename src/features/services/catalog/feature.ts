@@ -1,5 +1,5 @@
 import type { HealthProblem } from '../../../api/health.ts';
-import { serviceRecords } from '../../../api/services.ts';
+import { type ServiceRecord, serviceRecords } from '../../../api/services.ts';
 import type { Millis } from '../../../base/machine.ts';
 import type { Feature } from '../../../feature-api/feature.ts';
 import type { FeatureHost } from '../../../feature-api/feature-host.ts';
@@ -18,14 +18,21 @@ export function catalogFeature({ clock, cluster, services, stores }: FeatureHost
   const saved = new SavedDocuments(clock, stores, cluster.serviceReplica);
   return {
     operations: {
-      services: ({ name }) => ({
-        node: cluster.localMember().name,
-        services: serviceRecords(catalogWithAbsent({ cluster, services }), name),
-      }),
+      services: ({ name, brief }) => {
+        const records = serviceRecords(catalogWithAbsent({ cluster, services }), name);
+        return {
+          node: cluster.localMember().name,
+          services: brief === true ? records.map(withoutHealthyInstances) : records,
+        };
+      },
     },
     problems: () => catalogProblems(clock.now(), cluster.serviceReplica),
     stop: () => saved.stop(),
   } satisfies Feature;
+}
+
+function withoutHealthyInstances(service: ServiceRecord): ServiceRecord {
+  return { ...service, instances: service.instances.filter(({ healthy }) => !healthy) };
 }
 
 /** Reports the members whose services are outdated or missing in this node's catalog. */

@@ -49,7 +49,7 @@ export async function metricsOf(backend: HttpBackend): Promise<readonly MetricFa
       redactRenderers(await operations.renderers({})),
     ),
     ...dutyMetrics(await operations.duties({})),
-    ...serviceMetrics(await operations.services({})),
+    ...serviceMetrics(await operations.services({ brief: true })),
     ...jobMetrics(await operations.jobs({}), node),
     ...settingMetrics(await operations.settings({})),
     ...dnsMetrics(node.counters),

@@ -43,6 +43,16 @@ function agent(more: Partial<AgentClient> = {}) {
 }
 
 describe('services', () => {
+  it.each([
+    [[], { brief: true }],
+    [['-json'], { brief: false }],
+    [['api'], { name: 'api' }],
+  ])('with %j requests %j, because only the overview shows no healthy instances', async (words, request) => {
+    const { client, asked } = agent();
+    await run(['services', ...words], { client });
+    expect(asked[0]).toEqual(['services', request]);
+  });
+
   it('lists healthy and total instances, with reasons, in 80 columns', async () => {
     expect((await run(['services'], agent())).stdout.split('\n')).toEqual([
       'SERVICE  HEALTHY  PROBLEMS',
