@@ -81,8 +81,8 @@ export class Snapshot {
 
   /** True if a failed member that is not ephemeral is still reported as healthy. */
   get hasRetained(): boolean {
-    return this.nodes().some(
-      (node) => node.member.status === 'failed' && !isEphemeral(node.member) && this.isUp(node),
+    return this.members.some(
+      (member) => member.status === 'failed' && !isEphemeral(member) && this.isUp(nodeOf(member)),
     );
   }
 }

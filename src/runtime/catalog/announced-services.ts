@@ -88,9 +88,10 @@ export class AnnouncedServices {
 
   /** The members whose document is invalid, each with the reason. */
   invalid(): (readonly [member: string, problem: string])[] {
-    return [...this.#announcers].flatMap(([name, { document, isAlive }]) =>
-      isAlive && document?.problem !== undefined ? [[name, document.problem] as const] : [],
-    );
+    const invalid: [member: string, problem: string][] = [];
+    for (const [name, { document, isAlive }] of this.#announcers)
+      if (isAlive && document?.problem !== undefined) invalid.push([name, document.problem]);
+    return invalid;
   }
 
   /**

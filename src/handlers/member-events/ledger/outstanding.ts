@@ -27,10 +27,12 @@ export function outstandingOf(
 ): Outstanding {
   const { key, types } = subscriber;
   const names = (matches: (mark: Mark, row: Row) => boolean): string[] =>
-    rows.flatMap((row) => {
-      const mark = row.marks.get(key);
-      return mark !== undefined && matches(mark, row) ? row.member.name : [];
-    });
+    rows
+      .filter((row) => {
+        const mark = row.marks.get(key);
+        return mark !== undefined && matches(mark, row);
+      })
+      .map(({ member }) => member.name);
   const awaitsRemoval = (mark: Mark, row: Row): boolean => {
     if (row.state !== 'unconfirmed' || view.liveMember(row.member.name) !== undefined) return false;
     const state = missedRemoval(row, view) === 'member-leave' ? 'left' : 'failed';
