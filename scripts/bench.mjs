@@ -17,6 +17,11 @@ const BENCHMARKS = {
     file: 'test/bench/changes/cost.ts',
     needsBuild: true,
   },
+  wide: {
+    summary: 'CPU time of commands, routes and library calls with 40, 400 and 4,000 members',
+    file: 'test/bench/wide/main.ts',
+    needsBuild: true,
+  },
   'same-files': {
     summary: 'Checks that another build writes the same hosts and HAProxy files through 200 changes',
     file: 'test/bench/changes/same-files.ts',

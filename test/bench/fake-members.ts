@@ -14,12 +14,14 @@ import {
 import { openPacket } from '../../src/wire/envelope.ts';
 import { unpackMessage } from '../../src/wire/unpack.ts';
 import { envelope } from '../vectors/load.ts';
+import { answerRequest, type Topics } from './fake-requests.ts';
 
 /** Thousands of members that take no process each: one socket that answers for all of 127.0.0.0/8 at a port of its own. */
 
 /** Where agents gossip. */
 const GOSSIP_PORT = 7946;
-const VERSIONS = Uint8Array.of(1, 5, 2, 2, 5, 5);
+const SERF_VERSIONS = Uint8Array.of(1, 5, 2, 2, 5, 5);
+const REEVE_VERSIONS = Uint8Array.of(1, 5, 1, 2, 5, 5, 2, 0, 0);
 const PLAIN = envelope();
 
 export interface Crowd {
@@ -32,9 +34,20 @@ export interface Crowd {
   close(): void;
 }
 
-export async function openCrowd(port: number): Promise<Crowd> {
+/** Makes the members reeve agents. By default, they are Serf agents. */
+export interface ReeveMembers {
+  /** The additional tags of a member. */
+  tagsOf(index: number): Readonly<Record<string, string>>;
+  readonly topics: Topics;
+}
+
+export async function openCrowd(port: number, reeve?: ReeveMembers): Promise<Crowd> {
   const udp = createSocket('udp4');
-  const tcp = createServer((socket) => socket.on('error', () => undefined).destroy());
+  const tcp = createServer({ noDelay: true }, (socket) => {
+    socket.on('error', () => undefined);
+    if (reeve === undefined) socket.destroy();
+    else answerRequest(socket, reeve.topics);
+  });
   await new Promise<void>((resolve) => udp.bind(port, '0.0.0.0', resolve));
   await new Promise<void>((resolve) => tcp.listen(port, '0.0.0.0', resolve));
   const failed = new Set<string>();
@@ -52,7 +65,11 @@ export async function openCrowd(port: number): Promise<Crowd> {
     }),
   );
   return {
-    join: (agentIp, size) => join(agentIp, port, size),
+    join: (agentIp, size) =>
+      join(
+        agentIp,
+        Array.from({ length: size }, (_, index) => memberAt(index, port, reeve)),
+      ),
     fail(agentIp, index) {
       const node = crowdName(index);
       failed.add(node);
@@ -63,7 +80,7 @@ export async function openCrowd(port: number): Promise<Crowd> {
       );
     },
     setLoad(agentIp, index, load, tags) {
-      const member = memberAt(index, port, { load: `${load}`, ...tags });
+      const member = memberAt(index, port, reeve, { load: `${load}`, ...tags });
       loads.set(index, load);
       failed.delete(member.name);
       udp.send(encodeAlive({ ...member, node: member.name, incarnation: 1 + load }), GOSSIP_PORT, agentIp);
@@ -77,8 +94,8 @@ export async function openCrowd(port: number): Promise<Crowd> {
 
 export const crowdName = (index: number): string => `host-${String(index).padStart(5, '0')}.example.net`;
 
-function memberAt(i: number, port: number, more = {}): PushPullNode {
-  const tags = new Map(Object.entries({ role: 'web', dc: `dc${i % 3}`, ...more }));
+function memberAt(i: number, port: number, reeve: ReeveMembers | undefined, more = {}): PushPullNode {
+  const tags = new Map(Object.entries({ role: 'web', dc: `dc${i % 3}`, ...reeve?.tagsOf(i), ...more }));
   const addr = Uint8Array.of(127, 200, 1 + Math.floor(i / 250), 1 + (i % 250));
   return {
     name: crowdName(i),
@@ -87,13 +104,12 @@ function memberAt(i: number, port: number, more = {}): PushPullNode {
     meta: encodeTags(tags, 5),
     incarnation: 1,
     state: 0,
-    vsn: VERSIONS,
+    vsn: reeve === undefined ? SERF_VERSIONS : REEVE_VERSIONS,
   };
 }
 
 /** Sends all members in one push/pull. */
-async function join(agentIp: string, port: number, size: number): Promise<void> {
-  const nodes = Array.from({ length: size }, (_, i) => memberAt(i, port));
+async function join(agentIp: string, nodes: readonly PushPullNode[]): Promise<void> {
   const names = nodes.map(({ name }) => name);
   const userState = pushPullCodec.encode({
     ltime: 1,

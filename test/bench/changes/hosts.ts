@@ -4,7 +4,7 @@ import { networkInterfaces, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { AGENT } from '../../support/agents.ts';
 import { removeFolder } from '../../support/remove-folder.ts';
-import { type Crowd, crowdName, openCrowd } from '../fake-members.ts';
+import { type Crowd, crowdName, openCrowd, type ReeveMembers } from '../fake-members.ts';
 import { type Agent, BINARY, startAgent, statuses, stopAll, timeUntil } from '../fleet.ts';
 import { runIsolated } from '../isolated.ts';
 
@@ -17,6 +17,7 @@ const MAX_START_MS = 120_000;
 export const OWN_BUILD = BINARY ?? AGENT;
 
 export interface Host extends Agent {
+  readonly program: string;
   /** The content of a recipe's file. */
   read(recipe: string): string;
 }
@@ -27,6 +28,9 @@ interface Setup {
   readonly programs: Readonly<Record<string, string | undefined>>;
   /** The options of `recipe add`, by recipe. */
   readonly recipes: Readonly<Record<string, readonly string[]>>;
+  /** Further configuration for the reeve agent at an address. */
+  readonly configOf?: (ip: string) => object;
+  readonly members?: ReeveMembers;
 }
 
 /** The fake members listen on every address, so the benchmark moves into a network namespace. */
@@ -35,7 +39,8 @@ export async function isolated(program: string, main: () => Promise<void>): Prom
   else runIsolated(new URL(program));
 }
 
-function configure(folder: string, program: string, recipes: Setup['recipes']): string[] {
+function configure(folder: string, program: string, recipes: Setup['recipes'], config = {}): string[] {
+  writeFileSync(join(folder, 'agent.json'), JSON.stringify(config));
   writeFileSync(join(folder, 'note.json'), JSON.stringify({ handlers: HANDLERS }));
   const directory = `-config-dir=${folder}`;
   for (const [recipe, options] of Object.entries(recipes)) {
@@ -48,11 +53,11 @@ function configure(folder: string, program: string, recipes: Setup['recipes']): 
 }
 
 export async function withHosts(
-  { size, programs, recipes }: Setup,
+  { size, programs, recipes, configOf, members }: Setup,
   work: (hosts: readonly Host[], crowd: Crowd) => Promise<void>,
 ): Promise<void> {
   const root = mkdtempSync(join(tmpdir(), 'reeve-changes-'));
-  const crowd = await openCrowd(17_946);
+  const crowd = await openCrowd(17_946, members);
   const hosts: Host[] = [];
   try {
     for (const [name, program] of Object.entries(programs)) {
@@ -60,6 +65,7 @@ export async function withHosts(
       const folder = join(root, name);
       mkdirSync(join(folder, 'etc'), { recursive: true });
       for (const recipe of Object.keys(recipes)) writeFileSync(join(folder, 'etc', recipe), '');
+      const ip = `127.0.1.${hosts.length + 1}`;
       const kind = name === 'serf' ? 'serf' : 'reeve';
       const args =
         kind === 'serf'
@@ -67,12 +73,12 @@ export async function withHosts(
               `-snapshot=${folder}/snapshot`,
               `-event-handler=*=HOSTS_FILE=${folder}/etc/hosts ${HOSTS_SCRIPT}`,
             ]
-          : configure(folder, program, recipes);
-      const joins = hosts.map(({ ip }) => `-join=${ip}`);
-      const agent = startAgent(kind, name, `127.0.1.${hosts.length + 1}`, [...args, ...joins], [], {
+          : configure(folder, program, recipes, configOf?.(ip));
+      const joins = hosts.map((host) => `-join=${host.ip}`);
+      const agent = startAgent(kind, name, ip, [...args, ...joins], [], {
         [kind]: program,
       });
-      hosts.push({ ...agent, read: (recipe) => readFileSync(join(folder, 'etc', recipe), 'utf8') });
+      hosts.push({ ...agent, program, read: (recipe) => readFileSync(join(folder, 'etc', recipe), 'utf8') });
       await timeUntil(
         `${name} joins`,
         async () => (await statuses(agent)).size === hosts.length,

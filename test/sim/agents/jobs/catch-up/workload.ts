@@ -1,9 +1,6 @@
-import type { JobPlan, RunStatus } from '../../../../../src/api/jobs.ts';
+import type { RunStatus } from '../../../../../src/api/jobs.ts';
 import { CodedError, messageOf } from '../../../../../src/base/errors.ts';
 import type { Millis } from '../../../../../src/base/machine.ts';
-import { defaultRollout } from '../../../../../src/cli/commands/job/rollout.ts';
-import { loadCoordinator } from '../../../../../src/features/jobs/coordinator/feature.ts';
-import { EMPTY_INPUT_DIGEST } from '../../../../../src/features/jobs/core/target/admission.ts';
 import { separate } from '../../../../../src/sim/world/network/conditions.ts';
 import { addressesOf, cutFor, type FaultName } from '../../faults.ts';
 import type { Host } from '../../host.ts';
@@ -12,21 +9,14 @@ import { passUntil } from '../../trial.ts';
 import type { Workload } from '../../workload.ts';
 import { Balancer } from '../balancer.ts';
 import { Monitor } from './monitor.ts';
+import { type RunOptions, startRun } from './start-run.ts';
 import { CHECK, INSTALL, jobSystemOf, type ReleaseKind, releaseOf, WebHost } from './web-host.ts';
-
-// Loading a module takes real time, which must not pass during a simulation.
-await loadCoordinator();
 
 const MAX_RUN_MS: Millis = 600_000;
 /** Long enough for the members to notice a partition, or for a small cluster to deploy. */
 const STEP_MS: Millis = 20_000;
 const MAX_FINAL_TRIES = 4;
 const HOST_LOSSES: readonly FaultName[] = ['crash', 'power loss', 'graceful stop'];
-
-interface RunOptions {
-  readonly nodes?: readonly string[];
-  readonly minHealthy?: number;
-}
 
 /** Operators deploy and roll back jobs with `catch_up`. The first host is the balancer, and all others serve. */
 export class CatchUpWorkload implements Workload {
@@ -191,39 +181,10 @@ export class CatchUpWorkload implements Workload {
     if (status && hasCanary) this.#monitor.saw('rollback of a failing canary');
   }
 
-  /** Does what `reeve job run` does. A large cluster gets a batch, so that its runs end during the faults. */
-  start(
-    host: Host,
-    job: string,
-    release: string,
-    { nodes = [], ...limits }: RunOptions = {},
-  ): Promise<RunStatus | undefined> {
+  start(host: Host, job: string, release: string, options?: RunOptions): Promise<RunStatus | undefined> {
     return this.#command(host, async () => {
-      const selection = await host.call('job-targets', { job, nodes, tags: [], services: [] });
-      const { id, now, targets, catchUp } = selection;
-      const names = targets.map(({ node }) => node);
-      const plan: JobPlan = {
-        request: {
-          id,
-          job,
-          args: [release],
-          inputDigest: EMPTY_INPUT_DIGEST,
-          targets: names,
-          round: 1,
-          expires: now,
-        },
-        rollout: {
-          ...defaultRollout(selection),
-          batch: Math.ceil(names.length / 4),
-          drainTimeoutMs: STEP_MS,
-          ...limits,
-        },
-        by: 'operator',
-        ...(catchUp && { catchUp }),
-      };
-      const status = await host.call('job-start', { plan: JSON.stringify(plan), input: '' });
-      host.note?.(`run ${id} installs ${release} with order ${status.plan.catchUp?.order} on ${names}`);
-      this.#lastId = id;
+      const status = await startRun(host, job, release, options);
+      this.#lastId = status.plan.request.id;
       return status;
     });
   }
