@@ -39,7 +39,7 @@ function setUp(stage: Stage): WebHost[] {
 async function measure(count: number, table: GrowthTable): Promise<void> {
   const stage = new Stage(1, { hosts: 1 + FIRST_WEBS + count });
   const { world } = stage;
-  const waitFor = async (what: string, isDone: () => boolean): Promise<void> => {
+  const simulateUntil = async (what: string, isDone: () => boolean): Promise<void> => {
     if (!(await passUntil(stage, isDone, MAX_WAIT_MS)))
       throw new Error(`Gave up waiting for ${what}: ${stage.violation?.text ?? 'the time is over'}`);
   };
@@ -51,16 +51,19 @@ async function measure(count: number, table: GrowthTable): Promise<void> {
   const balancer = stage.host('n1');
   for (const host of [balancer, ...firstWebs.map(({ base }) => base)]) host.start();
   const serving = () => balancer.agent?.running && balancer.agent.features.host.services.instances(SERVICE);
-  await waitFor('the first hosts', () => serving()?.filter(({ healthy }) => healthy).length === FIRST_WEBS);
+  await simulateUntil(
+    'the first hosts',
+    () => serving()?.filter(({ healthy }) => healthy).length === FIRST_WEBS,
+  );
   await runToEnd(world, startRun(balancer, JOB, 'v1'), MAX_WAIT_MS);
   // A host that starts before the deploy has ended finds no current run, and enters service.
   const runs = () => balancer.agent?.features.coordinator.runs() ?? [];
-  await waitFor('the deploy', () => runs().some(({ state }) => state === 'succeeded'));
+  await simulateUntil('the deploy', () => runs().some(({ state }) => state === 'succeeded'));
   await pass(stage, SETTLE_MS);
 
   const before = { at: world.now, streams: streams(), cpuMs: ownCpuMs() };
   for (const { base } of webs.slice(FIRST_WEBS)) base.start();
-  await waitFor(`${count} hosts to catch up`, () => webs.every(isCurrent));
+  await simulateUntil(`${count} hosts to catch up`, () => webs.every(isCurrent));
   table.add('Until all hosts serve the release (s)', (world.now - before.at) / 1_000);
   table.add('TCP connections per host', (streams() - before.streams) / count);
   table.add("The simulator's CPU time per host (ms)", (ownCpuMs() - before.cpuMs) / count);
