@@ -250,7 +250,8 @@ describeWithSerf('gossip, the same bytes to a real agent and to ours', () => {
         queryLTime: 30,
       };
       const exchange = async (sent: typeof state, joining: boolean): Promise<void> => {
-        const { events, ...back } = await bench.peer.exchange(bench.ip, sent, joining);
+        // Only reeve reports the stage of its cluster.
+        const { events, stage: _stage, ...back } = await bench.peer.exchange(bench.ip, sent, joining);
         bench.note({ ...back, events: events.filter((slot) => slot !== null) });
       };
       await bench.step('join', () => exchange(state, true));

@@ -11,11 +11,13 @@ import { until } from '../../support/until.ts';
 
 const WATCH = 'watch';
 const HOSTS = [WATCH, 'w1', 'w2', 'w3', 'w4', 'w5'];
+/** Each renderer has only the guard under test, without the default quorum. */
+const NO_QUORUM = { require_quorum: '0%' };
 const GUARDS = {
-  removed: { max_removed: 2 },
+  removed: { ...NO_QUORUM, max_removed: 2 },
   quorum: { require_quorum: '60%' },
-  few: { min_members: 4 },
-  isolated: { hold_when_isolated: true, settle: '1s' },
+  few: { ...NO_QUORUM, min_members: 4 },
+  isolated: { ...NO_QUORUM, hold_when_isolated: true, settle: '1s' },
 } as const;
 type Name = keyof typeof GUARDS;
 const NAMES = Object.keys(GUARDS) as Name[];
