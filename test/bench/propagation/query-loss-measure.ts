@@ -19,7 +19,7 @@ const COUNT = Number(values.count);
 if (!Number.isInteger(COUNT) || COUNT < 1) throw new Error('--count must be a positive integer.');
 const SIZE = 6;
 const LOSS_PERCENTS = [0, 10, 30];
-const SENDERS = ['reeve -strict', 'reeve', 'Serf'] as const;
+const SENDERS = ['reeve', 'Serf'] as const;
 /** The members take turns, so each has one open query at most. Simultaneous queries of a Serf agent can share a Lamport time. */
 const INTERVAL_MS = 1_200;
 /** Lets the gossip about the joins, or about the last query, end. */
@@ -66,7 +66,7 @@ async function ask({ sender, agents }: Cluster, n: number): Promise<boolean> {
     payload: bytesOfText(`${n}\n`),
     requestAck: true,
     until: 'responses',
-    followsUp: sender === 'reeve -strict',
+    followsUp: sender === 'reeve',
   });
   const responders = new Set<string>();
   for await (const record of records) if (record.type === 'response') responders.add(record.from);
@@ -104,13 +104,15 @@ try {
     const cells = [loss, sender, Math.round((100 * complete) / COUNT), runs, repeats, datagrams, direct];
     print(`| ${cells.join(' | ')} |`);
   }
-  const strict = rows.filter(({ sender }) => sender === 'reeve -strict');
+  const ofReeve = rows.filter(({ sender }) => sender === 'reeve');
   const checks = {
     'No handler ran twice': rows.every(({ repeats }) => repeats === 0),
-    'Without loss, all queries with -strict were complete and cost no direct datagram': strict.every(
+    "Without loss, all of reeve's queries were complete and cost no direct datagram": ofReeve.every(
       ({ loss, complete, direct }) => loss > 0 || (complete === COUNT && direct === 0),
     ),
-    'With loss, the counter detected direct datagrams': strict.some(({ loss, direct }) => loss > 0 && direct),
+    'With loss, the counter detected direct datagrams': ofReeve.some(
+      ({ loss, direct }) => loss > 0 && direct,
+    ),
   };
   for (const [claim, holds] of Object.entries(checks)) print(`${claim}: ${holds ? 'yes' : 'NO'}`);
   if (Object.values(checks).includes(false)) process.exitCode = 1;
