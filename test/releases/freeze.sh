@@ -25,7 +25,7 @@ has_adoption() { node "$program" recipe add -help 2>&1 | grep 'existing backend'
 await() {
   for _ in $(seq 300); do "$@" >/dev/null 2>&1 && return; sleep 0.2; done
   echo "Timed out waiting for: $*" >&2
-  cat web1.log >&2
+  tail -n 20 ./*.log >&2
   exit 1
 }
 
@@ -243,9 +243,39 @@ if [ -e "$1/src/features/render/template/switch.ts" ]; then
   install -D -m 644 -t "$here/$2/switch/guards" switch/guards/renderer-f.json
 fi
 
+# A host that has completed the current run of a job with `catch_up`.
+if has_key catch_up; then
+  echo '{ "checks": { "app": { "run": "true", "passes": 1 } },
+    "jobs": { "deploy": { "run": "true", "drain": true, "drain_wait": "100ms", "catch_up": true, "signers": "none" } } }' >deploy.json
+  node "$program" run -node=app1 -bind=127.0.0.13 -rpc-addr=none -config-file=deploy.json -state-dir=/mnt/caught-up >deployer.log 2>&1 &
+  deployer=$!
+  reeve() { SERF_RPC_ADDR=unix:/mnt/caught-up/rpc.sock node "$program" "$@"; }
+  await reeve health
+  reeve job run -stdin=false -batch=1 -min-healthy=0 deploy v42
+  await grep v42 caught-up/settings.json
+  kill -TERM $deployer
+  wait $deployer || true
+  install -D -m 644 -t "$here/$2/caught-up" caught-up/{catch-up,settings}.json
+fi
+
+# A host that knows the service of a member that has failed since.
+if [ -e "$1/src/features/services/catalog/saved-documents.ts" ]; then
+  echo '{ "services": { "api": { "port": 9002, "tags": ["blue"] } } }' >api.json
+  node "$program" run -node=api1 -bind=127.0.0.14 -rpc-addr=127.0.0.14:7373 -config-file=api.json >api1.log 2>&1 &
+  provider=$!
+  await grep 'agent running' api1.log
+  node "$program" run -node=lb -bind=127.0.0.15 -rpc-addr=none -join=127.0.0.14 -state-dir=/mnt/catalog >lb.log 2>&1 &
+  await test -e catalog/service-documents.json
+  await grep api1 catalog/peers.json
+  kill -9 $provider
+  kill -TERM $!
+  wait $! || true
+  install -D -m 644 -t "$here/$2/catalog" catalog/{service-documents,peers}.json
+fi
+
 # The state that a restart hands over, with a user event that is three seconds old.
 if [ -e "$1/src/serf/events/age.ts" ]; then
-  node --import tsx --input-type=module - "$1/src/runtime" >"$here/$2/resume.json" <<'JS'
+  env -C "$1" node --import tsx --input-type=module - "$1/src/runtime" >"$here/$2/resume.json" <<'JS'
 const { NodeHandle } = await import(`${process.argv[2]}/node-handle.ts`);
 const { systemPlatform } = await import(`${process.argv[2]}/platform.ts`);
 const cluster = await NodeHandle.start(systemPlatform(), { nodeName: 'web1', bind: { ip: '127.0.0.11', port: 7946 } });

@@ -23,6 +23,7 @@ export const COMMITS = {
   '0.15.0': 'a14a9775',
   '1.0.0': '3126d5f6',
   '1.1.0': 'bc00093f',
+  '2.0.0': '0d6cfdc2',
 };
 
 export const RELEASES = Object.keys(COMMITS);

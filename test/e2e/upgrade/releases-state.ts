@@ -279,4 +279,49 @@ export function testStoredState(
       expect(readFileSync(target, 'utf8')).toBe('green1');
     },
   );
+
+  describe.each(since('2.0.0'))('the lost events, runs and services of release %s', (release) => {
+    /** Starts an agent with its own configuration, and returns a function that prints a command's output. */
+    async function start(name: string, ip: string, state: string, config: object) {
+      const file = join(dirname(state), 'agent.json');
+      writeFileSync(file, JSON.stringify(config), { mode: 0o600 });
+      const agent = await startReeve({ name, ip, args: [`-config-file=${file}`, `-state-dir=${state}`] });
+      return async (...words: string[]) =>
+        (await agent.cli([...words, `-rpc-addr=unix:${state}/rpc.sock`])).stdout;
+    }
+
+    it('list every lost event', async () => {
+      const handlers = { migrate: { run: 'exit 3', events: ['user:migrate'] } };
+      const ask = await start('web1', `${block}.71`, withoutPeers(frozenState(release)), { handlers });
+      expect(await ask('handlers', 'lost', 'migrate')).toMatch(/failed .* "v6"\n.*failed .* "v7"\n/);
+    });
+
+    it.each([
+      ['keep a host from repeating its completed run', [], false],
+      ['let a host that has not completed the run repeat it', ['catch-up.json'], true],
+    ])('%s', async (_, missing, runs) => {
+      const state = frozenState(release, 'caught-up');
+      for (const name of missing) rmSync(join(state, name));
+      const ran = join(dirname(state), 'ran');
+      const ask = await start('app1', `${block}.72`, state, {
+        checks: { app: { run: 'true', passes: 1 } },
+        jobs: publicJobs({
+          deploy: { run: `touch ${ran}`, drain: true, drain_wait: '100ms', catch_up: true },
+        }),
+      });
+      const isHeld = async () => JSON.parse(await ask('maint', '-json')).maintenance[0].on;
+      await expect.poll(isHeld, { timeout: 60_000 }).toBe(false);
+      expect(existsSync(ran)).toBe(runs);
+    });
+
+    it('restore the services of a member that has failed', async () => {
+      const state = frozenState(release, 'catalog');
+      moveAddresses(state, `${block}.1`);
+      // The roster expires, so the copy gets the current time.
+      const path = join(state, 'peers.json');
+      writeFileSync(path, readFileSync(path, 'utf8').replace(/"at":\d+/, `"at":${Date.now()}`));
+      const ask = await start('lb', `${block}.115`, state, {});
+      await expect.poll(() => ask('services', 'api'), { timeout: 30_000 }).toMatch(/api1 .*9002/);
+    });
+  });
 }
