@@ -126,7 +126,7 @@ YAML reads \`80\` as a number and \`true\` as a boolean, so put quotes around ta
 the line \`# yaml-language-server: $schema=FILE\`. Anchors, aliases and merge keys (\`<<: *base\`) work within one file.
 
 YAML joins the lines of a value with spaces, and reads a leading \`!\` as a tag. Start a script of several lines with \`|\`, and put a command that starts with \`!\` in quotes.
-reeve refuses a leading \`!\`, and an unquoted command whose joined lines give \`cd\` a second argument. Other wrapped values are valid.
+reeve refuses a leading \`!\`, and an unquoted command whose joined lines give \`cd\` a second argument. Other wrapped values are valid, and so is the \`!\` that some generators put before a block, or before a quoted value other than a command.
 
 ## Reloading the configuration
 
