@@ -272,7 +272,8 @@ describe('the table of absent hosts in the manual', () => {
   it.each(['stopped', 'failed'] as const)(
     'says that `"provides": "*"` loses a service whose last host has %s',
     async (absence) => {
-      expect(SECTION).toContain('With `"provides": "*"`, a service vanishes with its last host');
+      const page = readFileSync(new URL('../../../../docs/renderers.md', import.meta.url), 'utf8');
+      expect(page).toContain('With `"*"`, a service vanishes with its last host');
       const instances = (await clusterWith(absence)).instances('all');
       expect(instances).toContain('n1/web');
       expect(instances).not.toContain('n5/mail');
