@@ -40,10 +40,10 @@ describe('an agent with a state directory', () => {
     expect((await moved.cli(['leave'])).code).toBe(0);
     await moved.gone;
     await seed.stop();
-    for (const agent of await Promise.all([start('a', 1), start('b', 3)])) {
-      expect(await health(agent)).toMatch(/^OK/);
-      expect(agent.logs()).not.toContain('re-join to');
-    }
+    const [stayed, left] = await Promise.all([start('a', 1), start('b', 3)]);
+    expect(await health(stayed)).toMatch(/^OK/);
+    expect(await health(left)).toMatch(/^WARNING: this node has left its cluster/);
+    for (const agent of [stayed, left]) expect(agent.logs()).not.toContain('re-join to');
   });
 
   it('is OK after a restart without its peers if they were ephemeral', async () => {
