@@ -9,9 +9,10 @@ import { ChannelPool } from '../../src/system/scripts/channels.ts';
 
 const MAX_FREE = 12;
 const COMMAND = { argv: ['/bin/sh', '-c', ':'], env: {}, timeoutMs: 10_000, keepBytes: 100 };
+const fallbacks: string[] = [];
 
 async function script(hasSeparateStderr: boolean): Promise<unknown> {
-  const pool = new ChannelPool(() => {});
+  const pool = new ChannelPool((reason) => fallbacks.push(reason));
   const launch = {
     file: '/bin/sh',
     args: ['-c', ':'],
@@ -64,4 +65,6 @@ for (const [name, run] of Object.entries(RUNS)) {
 }
 // A helper shell of a failed run may still be exiting.
 for (let polls = 0; polls < 500 && countSockets() > socketsBefore; polls++) await setTimeout(10);
-process.stdout.write(JSON.stringify({ ...outcomes, hasLeaked: countSockets() > socketsBefore }));
+process.stdout.write(
+  JSON.stringify({ ...outcomes, fallback: fallbacks[0], hasLeaked: countSockets() > socketsBefore }),
+);

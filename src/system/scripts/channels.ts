@@ -1,7 +1,6 @@
 import type { ChildProcess, StdioOptions } from 'node:child_process';
 import { closeSync } from 'node:fs';
 import { messageOf } from '../../base/errors.ts';
-import { codeOf } from '../errors.ts';
 import { requireSpawnDescriptors } from '../programs/descriptors.ts';
 import {
   discard,
@@ -52,8 +51,6 @@ export class ChannelPool {
       return pipeChannels(launch, this.#pipes, inputPipe, openInput(inputPipe, input), outputPipes);
     } catch (error) {
       for (const pipe of taken) discard(pipe);
-      // A shortage of descriptors is temporary, and the run itself reports it.
-      if (codeOf(error) === 'EMFILE') return socketChannels(launch, input);
       if (!this.#hasLoggedFallback) this.#onFallback(messageOf(error));
       this.#hasLoggedFallback = true;
       return socketChannels(launch, input);

@@ -20,6 +20,7 @@ it('fails only the run that lacks descriptors, and leaks none', {
     job: recovers,
     command: recovers,
     reload: recovers,
+    fallback: expect.stringContaining('EMFILE'),
     hasLeaked: false,
   });
 });
