@@ -63,6 +63,9 @@ interface Result {
   readonly live: ReadonlySet<string>;
   /** Members that acknowledged, in order, including duplicates. */
   readonly acks: readonly string[];
+  readonly acked: ReadonlySet<string>;
+  /** Members that acknowledged more than once. */
+  readonly duplicates: ReadonlySet<string>;
   readonly lastMs: number;
   readonly totalMs: number;
 }
@@ -78,38 +81,41 @@ async function test(client: AgentClient, options: Options, context: CommandConte
   const startedAt = performance.now();
   let lastMs = 0;
   const acks: string[] = [];
+  const acked = new Set<string>();
+  const duplicates = new Set<string>();
   for await (const record of records) {
     if (record.type !== 'ack') continue;
     const from = nameText(record.from, context.screen);
     if (options.verbose) out.line(`\tAck from '${from}'`);
     lastMs = performance.now() - startedAt;
-    if (acks.includes(record.from)) out.line(`Duplicate response from '${from}'`);
+    if (acked.has(record.from)) {
+      out.line(`Duplicate response from '${from}'`);
+      duplicates.add(record.from);
+    }
+    acked.add(record.from);
     acks.push(record.from);
   }
   if (interrupted.aborted) {
     context.out.error('Test interrupted');
     return EXIT.error;
   }
-  const result = { members: members.length, live, acks, lastMs, totalMs: performance.now() - startedAt };
+  const totalMs = performance.now() - startedAt;
+  const result = { members: members.length, live, acks, acked, duplicates, lastMs, totalMs };
   if (options.format === 'json') context.out.line(goJson(resultJson(result)));
   else report(result, options.verbose, context);
   return isGood(result) ? EXIT.ok : EXIT.error;
 }
 
-function repeated(acks: readonly string[]): string[] {
-  return [...new Set(acks.filter((name, i) => acks.indexOf(name) !== i))];
+function isGood({ acks, live, duplicates }: Result): boolean {
+  return acks.length === live.size && duplicates.size === 0;
 }
 
-function isGood({ acks, live }: Result): boolean {
-  return acks.length === live.size && repeated(acks).length === 0;
+function missing({ live, acked }: Result): string[] {
+  return [...live].filter((name) => !acked.has(name));
 }
 
-function missing({ live, acks }: Result): string[] {
-  return [...live].filter((name) => !acks.includes(name));
-}
-
-function unexpected({ live, acks }: Result): string[] {
-  return [...new Set(acks)].filter((name) => !live.has(name));
+function unexpected({ live, acked }: Result): string[] {
+  return [...acked].filter((name) => !live.has(name));
 }
 
 function resultJson(result: Result): Json {
@@ -120,19 +126,19 @@ function resultJson(result: Result): Json {
     acks: result.acks,
     missing: missing(result),
     unexpected: unexpected(result),
-    duplicates: repeated(result.acks),
+    duplicates: [...result.duplicates],
     last_ack_ms: Math.round(result.lastMs),
     total_ms: Math.round(result.totalMs),
   };
 }
 
 function report(result: Result, verbose: boolean, { out, screen }: CommandContext): void {
-  const { acks, live, lastMs, totalMs } = result;
+  const { acks, live, duplicates, lastMs, totalMs } = result;
   const seconds = (ms: number): string => (ms / 1000).toFixed(2);
   if (verbose) {
     out.line(`Query time: ${seconds(totalMs)} sec, time to last response: ${seconds(lastMs)} sec`);
   }
-  if (repeated(acks).length > 0) out.line(DUPLICATES);
+  if (duplicates.size > 0) out.line(DUPLICATES);
   if (acks.length === live.size) {
     out.line('Successfully contacted all live nodes');
     return;
