@@ -1,5 +1,6 @@
 import { createSocket, type RemoteInfo } from 'node:dgram';
 import { createConnection, createServer } from 'node:net';
+import { seededRandom } from '../../src/base/random.ts';
 import { encodeTags } from '../../src/serf/members/tags.ts';
 import { pushPullCodec } from '../../src/serf/messages.ts';
 import {
@@ -11,9 +12,11 @@ import {
   MessageType,
   type PushPullNode,
 } from '../../src/swim/messages/messages.ts';
-import { openPacket } from '../../src/wire/envelope.ts';
+import { openPacket, sealPacket, sealStream } from '../../src/wire/envelope.ts';
+import { Keyring } from '../../src/wire/keyring.ts';
 import { unpackMessage } from '../../src/wire/unpack.ts';
 import { envelope } from '../vectors/load.ts';
+import { QueryResponder, type Responses } from './fake-queries.ts';
 import { answerRequest, type Topics } from './fake-requests.ts';
 
 /** Thousands of members that take no process each: one socket that answers for all of 127.0.0.0/8 at a port of its own. */
@@ -22,7 +25,7 @@ import { answerRequest, type Topics } from './fake-requests.ts';
 const GOSSIP_PORT = 7946;
 const SERF_VERSIONS = Uint8Array.of(1, 5, 2, 2, 5, 5);
 const REEVE_VERSIONS = Uint8Array.of(1, 5, 1, 2, 5, 5, 2, 0, 0);
-const PLAIN = envelope();
+const random = seededRandom(1);
 
 export interface Crowd {
   /** Joins an agent as `size` members; they stay alive until the crowd is closed. */
@@ -39,41 +42,53 @@ export interface ReeveMembers {
   /** The additional tags of a member. */
   tagsOf(index: number): Readonly<Record<string, string>>;
   readonly topics: Topics;
+  readonly responses: Responses;
+  /** The cluster's encryption key. */
+  readonly key: Uint8Array;
 }
 
 export async function openCrowd(port: number, reeve?: ReeveMembers): Promise<Crowd> {
+  const sealing = envelope({ keyring: reeve && new Keyring([reeve.key], reeve.key) });
   const udp = createSocket('udp4');
   const tcp = createServer({ noDelay: true }, (socket) => {
     socket.on('error', () => undefined);
     if (reeve === undefined) socket.destroy();
-    else answerRequest(socket, reeve.topics);
+    else answerRequest(socket, reeve.topics, sealing);
   });
   await new Promise<void>((resolve) => udp.bind(port, '0.0.0.0', resolve));
   await new Promise<void>((resolve) => tcp.listen(port, '0.0.0.0', resolve));
   const failed = new Set<string>();
   const loads = new Map<number, number>();
+  const responder = reeve && new QueryResponder(reeve.responses);
+  let names: readonly string[] = [];
+  const send = (message: Uint8Array, toPort: number, toIp: string): void =>
+    udp.send(sealPacket(message, sealing, { crc: false }, random), toPort, toIp);
   const answer = (message: Uint8Array, to: RemoteInfo): void => {
+    if (message[0] === MessageType.user)
+      void responder?.answer(message.subarray(1), names, (reply) =>
+        send(Uint8Array.of(MessageType.user, ...reply), to.port, to.address),
+      );
     if (message[0] !== MessageType.ping) return;
     const { seqNo, node } = decodePing(message.subarray(1));
     if (failed.has(node)) return;
-    udp.send(encodeAck({ seqNo, payload: null }), to.port, to.address);
+    send(encodeAck({ seqNo, payload: null }), to.port, to.address);
   };
   udp.on('message', (bytes, from) =>
-    unpackMessage(openPacket(bytes, PLAIN), {
+    unpackMessage(openPacket(bytes, sealing), {
       message: (message) => answer(message, from),
       dropped: () => undefined,
     }),
   );
   return {
-    join: (agentIp, size) =>
-      join(
-        agentIp,
-        Array.from({ length: size }, (_, index) => memberAt(index, port, reeve)),
-      ),
+    join(agentIp, size) {
+      const nodes = Array.from({ length: size }, (_, index) => memberAt(index, port, reeve));
+      names = nodes.map(({ name }) => name);
+      return join(agentIp, sealStream(pushPullOf(nodes), sealing, random));
+    },
     fail(agentIp, index) {
       const node = crowdName(index);
       failed.add(node);
-      udp.send(
+      send(
         encodeDead({ incarnation: 1 + (loads.get(index) ?? 0), node, from: crowdName(0) }),
         GOSSIP_PORT,
         agentIp,
@@ -83,7 +98,7 @@ export async function openCrowd(port: number, reeve?: ReeveMembers): Promise<Cro
       const member = memberAt(index, port, reeve, { load: `${load}`, ...tags });
       loads.set(index, load);
       failed.delete(member.name);
-      udp.send(encodeAlive({ ...member, node: member.name, incarnation: 1 + load }), GOSSIP_PORT, agentIp);
+      send(encodeAlive({ ...member, node: member.name, incarnation: 1 + load }), GOSSIP_PORT, agentIp);
     },
     close: () => {
       udp.close();
@@ -108,8 +123,7 @@ function memberAt(i: number, port: number, reeve: ReeveMembers | undefined, more
   };
 }
 
-/** Sends all members in one push/pull. */
-async function join(agentIp: string, nodes: readonly PushPullNode[]): Promise<void> {
+function pushPullOf(nodes: readonly PushPullNode[]): Uint8Array {
   const names = nodes.map(({ name }) => name);
   const userState = pushPullCodec.encode({
     ltime: 1,
@@ -119,8 +133,12 @@ async function join(agentIp: string, nodes: readonly PushPullNode[]): Promise<vo
     events: [],
     queryLTime: 1,
   });
+  return encodePushPull({ join: true, nodes, userState });
+}
+
+async function join(agentIp: string, pushPull: Uint8Array): Promise<void> {
   const socket = createConnection({ host: agentIp, port: GOSSIP_PORT });
-  socket.write(encodePushPull({ join: true, nodes, userState }));
+  socket.write(pushPull);
   await new Promise((resolve, reject) => {
     socket.once('error', reject);
     // Its answer is its own state; that it comes says that ours has been read.

@@ -7,6 +7,7 @@ import type { Host } from '../changes/hosts.ts';
 import { crowdName } from '../fake-members.ts';
 import { ENV } from '../fleet.ts';
 import type { Row } from './cpu.ts';
+import { JOB, QUERY } from './members.ts';
 
 /** The commands, routes and DNS queries of an agent. */
 
@@ -42,6 +43,10 @@ const COMMANDS = [
   'handlers',
   'setting list',
   'event ping 1',
+  // The filter excludes the agent itself, which has no handler and would make the command wait for its timeout.
+  `query -tag role=web ${QUERY}`,
+  'reachability',
+  'keys -list',
 ];
 
 /** The routes of operations that need neither a run's ID nor the answers of other members. */
@@ -93,7 +98,7 @@ export function routeRow({ ip }: Host, path: string, port = HTTP_PORT): Row {
     const body = await response.text();
     if (!response.ok) throw new Error(`GET ${path} returned ${response.status}: ${body}`);
   };
-  return { title: `${port === CONSUL_PORT ? 'Consul ' : ''}GET ${path}`, calls: 10, call };
+  return { title: `${port === CONSUL_PORT ? 'Consul ' : ''}GET ${path}`, calls: 30, call };
 }
 
 function dnsRow({ ip }: Host, name: string): Row {
@@ -105,10 +110,11 @@ function dnsRow({ ip }: Host, name: string): Row {
   return { title: `DNS ${name}`, calls: 200, call };
 }
 
-function settingRow(host: Host): Row {
+/** A command that gets a new value in each call, because it would skip a repeated one. */
+function changeRow(host: Host, command: string, argumentsOf: (serial: number) => string): Row {
   let serial = 0;
-  const call = (): Promise<void> => runCommand(host, `setting set -timeout=60s build ${++serial}`);
-  return { title: 'reeve setting set', calls: 2, call };
+  const call = (): Promise<void> => runCommand(host, `${command} ${argumentsOf(++serial)}`);
+  return { title: `reeve ${command}`, calls: 2, call };
 }
 
 export function agentRows(host: Host): readonly Row[] {
@@ -119,6 +125,9 @@ export function agentRows(host: Host): readonly Row[] {
     dnsRow(host, 'web.service.reeve'),
     { ...commandRow(host, 'status'), calls: 2, pauseMs: SURVEY_PAUSE_MS },
     { ...commandRow(host, 'reload'), calls: 2, pauseMs: RENDER_PAUSE_MS },
-    settingRow(host),
+    commandRow(host, `rtt ${host.name}`),
+    { ...changeRow(host, 'tags -set', (serial) => `build=${serial}`), pauseMs: RENDER_PAUSE_MS },
+    changeRow(host, 'setting set', (serial) => `-timeout=60s build ${serial}`),
+    { ...commandRow(host, `job run ${JOB}`), calls: 1 },
   ];
 }

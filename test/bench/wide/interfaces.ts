@@ -3,7 +3,7 @@ import { sleep } from '../fleet.ts';
 import { agentRows, serversAt } from './agent-rows.ts';
 import { commandsCpuMs, cpuMsPerCall, ownCpuMs, processCpuMs, type Row } from './cpu.ts';
 import { withClientRows, withClusterRows } from './library-rows.ts';
-import { SERVING_MEMBERS } from './members.ts';
+import { KEY_TEXT, SERVING_MEMBERS } from './members.ts';
 import { GrowthTable } from './table.ts';
 
 const RECIPES = { hosts: [], haproxy: ['-set=check=true', '-set=reload=true'] };
@@ -48,7 +48,7 @@ export async function measureInterfaces({ sizes, builds, only }: InterfaceOption
     const setup = {
       programs: { [name]: program },
       recipes: RECIPES,
-      configOf: serversAt,
+      configOf: (ip: string) => ({ ...serversAt(ip), encrypt_key: KEY_TEXT }),
       members: SERVING_MEMBERS,
     };
     for (const size of sizes)

@@ -4,6 +4,7 @@ import type * as Library from '../../../src/index.ts';
 import type { Host } from '../changes/hosts.ts';
 import { timeUntil } from '../fleet.ts';
 import type { Row } from './cpu.ts';
+import { SERVING_MEMBERS } from './members.ts';
 
 const MAX_JOIN_MS = 120_000;
 
@@ -27,7 +28,11 @@ export async function withClientRows(host: Host, measure: Measure): Promise<void
 /** Joins the host's cluster with a member in this process. */
 export async function withClusterRows(host: Host, measure: Measure): Promise<void> {
   const { Cluster } = await libraryOf(host);
-  await using cluster = await Cluster.start({ nodeName: 'app', bind: { ip: host.ip, port: 0 } });
+  await using cluster = await Cluster.start({
+    nodeName: 'app',
+    bind: { ip: host.ip, port: 0 },
+    keys: [SERVING_MEMBERS.key],
+  });
   await cluster.join([`${host.ip}:7946`]);
   await timeUntil('the embedded catalog', () => cluster.services.pending().length === 0, MAX_JOIN_MS);
   await measure([
