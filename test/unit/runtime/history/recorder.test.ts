@@ -66,6 +66,21 @@ describe('the history over restarts', () => {
     await third.stop();
   });
 
+  it('records the tags that a member changed while the agent was stopped', async () => {
+    const withRole = (role: string) => member('web1', { tags: new Map([['role', role]]) });
+    const first = recorder();
+    first.finding({ type: 'join', member: withRole('web') });
+    await first.stop();
+    const second = recorder();
+    second.finding({ type: 'join', member: withRole('db') });
+    expect(second.journal.entries().at(-1)).toMatchObject({
+      type: 'update',
+      changed: ['role'],
+      unobserved: true,
+    });
+    await second.stop();
+  });
+
   it('goes on in memory where the disk cannot be written, and says so once', async () => {
     const history = recorder('/proc/self/missing');
     for (let n = 0; n < 5; n += 1)

@@ -12,12 +12,12 @@ interface Item {
   readonly id: number;
 }
 
-function open(path: string, inherited?: RestartState) {
+function open(path: string, inherited?: RestartState, startsEmpty = false) {
   const warnings: string[] = [];
   const warn = (text: string): void => void warnings.push(text);
   const stores = realStores(warn, inherited);
   const isRecord = (json: unknown): json is Item => typeof json === 'object';
-  const file = new RecordFile({ path, what: 'history', isRecord, stores, warn });
+  const file = new RecordFile({ path, what: 'history', isRecord, stores, warn, startsEmpty });
   const items: Item[] = [];
   items.push(...file.load(() => [...items]));
   const add = (id: number) => {
@@ -39,6 +39,15 @@ describe('a file of records', () => {
     await add(2);
     await file.close();
     expect(readFileSync(path, 'utf8')).toBe('{"id":1}\n{"version":1,"id":2}\n');
+  });
+
+  it('drops the records that it was told not to load', async () => {
+    const path = newPath();
+    writeFileSync(path, '{"id":1}\n');
+    const { file, add } = open(path, undefined, true);
+    await add(2);
+    await file.close();
+    expect(idsIn(path)).toEqual([2]);
   });
 
   it('is reported if it becomes newer, and is used again after it has been moved away', async () => {

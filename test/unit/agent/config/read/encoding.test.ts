@@ -20,6 +20,7 @@ it.each([
   ['a.yaml', '# Zürich\nrole: web # Genève'],
   ['a.yaml', 'role: | # Zürich\n  web'],
   ['a.yaml', SCRIPT],
+  ['a.yaml', 'event_handlers:\n  - |\n    # Zürich\n    echo a'],
 ])('reads %s in Latin-1 if its values are valid: %j', async (name, text) => {
   expect(await read(name, text)).toMatchObject({ layer: [expect.anything()] });
 });
