@@ -18,6 +18,27 @@ function withoutPeers(state: string): string {
   return state;
 }
 
+/** Gives the records in a copied file the current time, because they expire. */
+function renew(path: string): void {
+  const text = readFileSync(path, 'utf8')
+    .replace(/"at":\d+/, `"at":${Date.now()}`)
+    .replace(/(?<="started":")[^"]+/g, new Date().toISOString());
+  writeFileSync(path, text);
+}
+
+/** Starts an agent with its own configuration, and returns a function that prints a command's output. */
+async function start(name: string, ip: string, state: string, config: object, flags: string[] = []) {
+  const file = join(dirname(state), 'agent.json');
+  writeFileSync(file, JSON.stringify(config), { mode: 0o600 });
+  const agent = await startReeve({
+    name,
+    ip,
+    args: [`-config-file=${file}`, `-state-dir=${state}`, ...flags],
+  });
+  return async (...words: string[]) =>
+    (await agent.cli(words, { env: { SERF_RPC_ADDR: `unix:${state}/rpc.sock` } })).stdout;
+}
+
 /** Starts web1. Its scripts append to the file `ran`, and its check never has a result. */
 async function startOn(state: string, ip: string, within: readonly string[] = []) {
   const [file, ran] = [join(dirname(state), 'agent.json'), join(dirname(state), 'ran')];
@@ -156,9 +177,7 @@ export function testStoredState(
     it('restores the absent members with their tags', async () => {
       const state = frozenState(release);
       moveAddresses(state, `${block}.2`);
-      // The roster expires, so the copy gets the current time.
-      const path = join(state, 'peers.json');
-      writeFileSync(path, readFileSync(path, 'utf8').replace(/"at":\d+/, `"at":${Date.now()}`));
+      renew(join(state, 'peers.json'));
       const { agent } = await startOn(state, `${block}.21`);
       const { stdout } = await agent.cli(['members', '-detailed', '-json']);
       const members: readonly { name: string }[] = JSON.parse(stdout).members;
@@ -211,20 +230,15 @@ export function testStoredState(
     'an event that was dismissed under release %s causes no warning',
     async (release) => {
       const state = withoutPeers(frozenState(release));
-      // The warnings expire, so the runs in the copy get the current time.
-      const [runs, now] = [join(state, 'handler-runs.jsonl'), new Date().toISOString()];
-      writeFileSync(runs, readFileSync(runs, 'utf8').replace(/"started":"[^"]+"/g, `"started":"${now}"`));
+      renew(join(state, 'handler-runs.jsonl'));
       rmSync(join(state, 'lost-events.json'));
-      const file = join(dirname(state), 'agent.json');
       const handlers = {
         migrate: { run: 'exit 3', events: ['user:migrate'] },
         purge: { run: 'exit 4', events: ['user:purge'] },
       };
-      writeFileSync(file, JSON.stringify({ handlers }), { mode: 0o600 });
-      const args = [`-config-file=${file}`, `-state-dir=${state}`, `-snapshot=${state}/empty.snapshot`];
-      const agent = await startReeve({ name: 'web1', ip: `${block}.51`, args });
-      const ask = async (...words) =>
-        (await agent.cli([...words, `-rpc-addr=unix:${state}/rpc.sock`])).stdout;
+      const ask = await start('web1', `${block}.51`, state, { handlers }, [
+        `-snapshot=${state}/empty.snapshot`,
+      ]);
       expect(await ask('handlers', 'log', 'purge')).toContain('failed');
       const health = await ask('health');
       expect(health).toContain('migrate');
@@ -234,22 +248,12 @@ export function testStoredState(
 
   it.each(since('0.10.0'))('the count of lost events of release %s continues', async (release) => {
     const state = withoutPeers(frozenState(release));
-    // The warnings expire, so the loss and its run in the copy get the current time.
-    const [losses, runs] = ['lost-events.json', 'handler-runs.jsonl'].map((name) => join(state, name));
-    writeFileSync(losses, readFileSync(losses, 'utf8').replace(/"at":\d+/, `"at":${Date.now()}`));
-    writeFileSync(
-      runs,
-      readFileSync(runs, 'utf8').replace(/(?<="started":")[^"]+/g, new Date().toISOString()),
-    );
-    const file = join(dirname(state), 'agent.json');
+    for (const name of ['lost-events.json', 'handler-runs.jsonl']) renew(join(state, name));
     const handlers = { migrate: { run: 'exit 3', events: ['user:migrate'] } };
-    writeFileSync(file, JSON.stringify({ handlers }), { mode: 0o600 });
-    const args = [`-config-file=${file}`, `-state-dir=${state}`];
-    const agent = await startReeve({ name: 'web1', ip: `${block}.61`, args });
-    const ask = (command, ...words) => agent.cli([command, `-rpc-addr=unix:${state}/rpc.sock`, ...words]);
-    expect((await ask('health')).stdout).toContain('did not complete 1 earlier');
+    const ask = await start('web1', `${block}.61`, state, { handlers });
+    expect(await ask('health')).toContain('did not complete 1 earlier');
     await ask('event', '-coalesce=false', 'migrate', 'v8');
-    await expect.poll(async () => (await ask('health')).stdout).toContain('did not complete 2 earlier');
+    await expect.poll(() => ask('health')).toContain('did not complete 2 earlier');
   });
 
   it.each(since('0.11.0'))(
@@ -281,15 +285,6 @@ export function testStoredState(
   );
 
   describe.each(since('2.0.0'))('the lost events, runs and services of release %s', (release) => {
-    /** Starts an agent with its own configuration, and returns a function that prints a command's output. */
-    async function start(name: string, ip: string, state: string, config: object) {
-      const file = join(dirname(state), 'agent.json');
-      writeFileSync(file, JSON.stringify(config), { mode: 0o600 });
-      const agent = await startReeve({ name, ip, args: [`-config-file=${file}`, `-state-dir=${state}`] });
-      return async (...words: string[]) =>
-        (await agent.cli([...words, `-rpc-addr=unix:${state}/rpc.sock`])).stdout;
-    }
-
     it('list every lost event', async () => {
       const handlers = { migrate: { run: 'exit 3', events: ['user:migrate'] } };
       const ask = await start('web1', `${block}.71`, withoutPeers(frozenState(release)), { handlers });
@@ -317,9 +312,7 @@ export function testStoredState(
     it('restore the services of a member that has failed', async () => {
       const state = frozenState(release, 'catalog');
       moveAddresses(state, `${block}.1`);
-      // The roster expires, so the copy gets the current time.
-      const path = join(state, 'peers.json');
-      writeFileSync(path, readFileSync(path, 'utf8').replace(/"at":\d+/, `"at":${Date.now()}`));
+      renew(join(state, 'peers.json'));
       const ask = await start('lb', `${block}.115`, state, {});
       await expect.poll(() => ask('services', 'api'), { timeout: 30_000 }).toMatch(/api1 .*9002/);
     });
