@@ -87,7 +87,9 @@ export class Host {
   /** Copies a file or folder of this machine into `folder` on the host. */
   copy(path: string, folder: string): void {
     this.succeed(`mkdir -p '${folder}'`);
-    const script = 'tar -c -C "$1" "$2" | { to=$3; shift 3; nsenter "$@" tar -x --no-same-owner -C "$to"; }';
+    // tar exits with 1 if a folder changes meanwhile, as `dist/bin` does when another test's agent saves its code cache.
+    const pack = '{ tar -c -C "$1" "$2" || [ $? = 1 ]; }';
+    const script = `${pack} | { to=$3; shift 3; nsenter "$@" tar -x --no-same-owner -C "$to"; }`;
     const words = [dirname(path), basename(path), folder, ...enterHost(this.#rack, this.name)];
     execFileSync('bash', ['-o', 'pipefail', '-c', script, 'bash', ...words], {
       env: ENVIRONMENT,
