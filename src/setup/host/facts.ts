@@ -12,7 +12,7 @@ import type { SetupRequest } from '../request.ts';
 import type { AgentState, Host } from './host.ts';
 import { savedPeers } from './saved-state.ts';
 
-/** The keyring is in the configuration directory, which the unit may write to and which a purge leaves in place. */
+/** The keyring is in the configuration directory, which the unit may write to. The package's `postrm` names this file. */
 const KEYRING_NAME = 'keyring';
 /** The key size for AES-256. */
 const KEY_BYTES = 32;

@@ -73,6 +73,14 @@ describe.skipIf(NO_REDIS !== undefined)('the replication check of the redis reci
     expect(await set.follow(b, a)).toEqual({ ok: true, output: expect.not.stringContaining('include') });
   });
 
+  it('adds no include on a node of Redis Cluster, which would not start with it', async () => {
+    appendFileSync(b.configFile, 'cluster-enabled yes\n');
+    await restart(b);
+    const before = configOf(b);
+    await set.follow(b, a);
+    expect(configOf(b)).toBe(before);
+  });
+
   it('passes with a note if it cannot see redis.conf, as in a container', async () => {
     rmSync(b.configFile);
     expect(await set.follow(b, a)).toEqual({ ok: true, output: expect.stringContaining('Cannot read') });

@@ -120,6 +120,13 @@ describe.runIf(canRunLab('the Debian package on a clean system'))('the Debian pa
     expect(succeed('rm /etc/reeve/mine.json; dpkg --configure reeve')).toContain('Restart complete');
   });
 
+  it('stays half-configured while a stopped agent rejects its configuration', () => {
+    succeed(`echo '{"nope":1}' >/etc/reeve/mine.json`);
+    expect(() => upgrade('9.0.3')).toThrow('unattended upgrades');
+    expect(() => succeed('systemctl stop reeve; dpkg --configure reeve')).toThrow('the agent stays stopped');
+    succeed('rm /etc/reeve/mine.json; dpkg --configure reeve; systemctl start reeve');
+  });
+
   it('does not restart the agent if policy-rc.d forbids it', () => {
     const starts = (): string => succeed('journalctl --sync; journalctl -u reeve | grep -ci restart');
     const before = starts();

@@ -54,6 +54,24 @@ describe.skipIf(!CAN_MOUNT)('the post-install script', () => {
     expect(stderr).toContain('restart unix:/run/reeve/rpc.sock');
   });
 
+  it.each([
+    ['fails if an enabled service rejects its configuration', { isEnabled: true, isValid: false }, 1],
+    ['succeeds once the configuration is fixed', { isEnabled: true, isValid: true }, 0],
+    ['ignores the configuration of a disabled service', { isEnabled: false, isValid: false }, 0],
+  ])('with a stopped agent, %s', (_title, { isEnabled, isValid }, code) => {
+    const bin = folderOfTest();
+    const systemctl = `case $* in show*) echo 0 ;; *is-enabled*) ${isEnabled} ;; esac`;
+    for (const [name, line] of Object.entries({ getent: '', systemctl, reeve: `${isValid}` }))
+      writeFileSync(join(bin, name), `#!/bin/sh\n${line}\n`, { mode: 0o755 });
+    const script =
+      'mount -t tmpfs none /run; mkdir -p /run/systemd/system; PATH=$0:$PATH sh "$1" configure 1';
+    const run = spawnSync('unshare', ['--mount', 'sh', '-ec', script, bin, POSTINST], { encoding: 'utf8' });
+    expect(run.status).toBe(code);
+    expect(/cannot start, so the agent stays stopped.*unattended upgrades/s.test(run.stderr)).toBe(
+      code === 1,
+    );
+  });
+
   it('does not try to replace an agent in a chroot that shares /run, where systemctl prints nothing', () => {
     const bin = folderOfTest();
     for (const name of ['getent', 'systemctl', 'reeve'])
