@@ -5,9 +5,9 @@ import type { SwimProfile } from '../../swim/config.ts';
 import { suspicionBounds } from '../../swim/members/suspicion-timeout.ts';
 import { throwInvalid, timeOf } from './fields.ts';
 import { type PlanAction, type PlanStep, stepEnd } from './plan.ts';
-import { actionOf } from './read-step.ts';
+import { actionOf, nodeSelectorOf } from './read-step.ts';
 
-export type FaultKind = 'kill' | 'leave' | 'join' | 'pause' | 'partition';
+export type FaultKind = 'kill' | 'power-loss' | 'leave' | 'join' | 'pause' | 'partition';
 
 /** One fault flag, such as `-kill 3`. Flags keep their command-line order. */
 export interface FaultFlag {
@@ -67,13 +67,19 @@ function readFlag(
   if (lasts === undefined && (kind === 'pause' || kind === 'partition')) {
     return throwInvalid(place, `needs a duration; write ${FORMS[kind]}`);
   }
+  if (kind === 'power-loss') return { at, action: powerLossOf(who) };
   const lasting = lasts === undefined ? {} : { forMs: timeOf(lasts, place) };
   const named = kind === 'partition' ? { name: `word ${index}` } : {};
   return { at, action: { ...actionOf(kind, { [kind]: who }, '-'), ...lasting, ...named } as PlanAction };
 }
 
+function powerLossOf(who: string): PlanAction {
+  return { type: 'kill', who: nodeSelectorOf(who, '-power-loss'), powerLoss: true, disk: 'kept' };
+}
+
 const FORMS = {
   kill: 'WHO or WHO@AT, such as 3 or 5%@30s',
+  'power-loss': 'WHO or WHO@AT, such as 3 or 5%@30s',
   leave: 'WHO or WHO@AT, such as 3 or 5%@30s',
   join: 'COUNT or COUNT@AT, such as 3 or 3@30s',
   pause: 'WHO:FOR or WHO:FOR@AT, such as 5:10s or 5:10s@2m',

@@ -100,7 +100,7 @@ export function actionOf(
 }
 
 /** Reads a node selector: 3, "3", "20%", "n4" or ["n4", "n5"]. */
-function nodeSelectorOf(value: unknown, place: string): NodeSelector {
+export function nodeSelectorOf(value: unknown, place: string): NodeSelector {
   if (Array.isArray(value)) {
     const names = listOf(value, place, MAX_NODES).map((name, i) => nameOf(name, `${place}[${i}]`));
     return names.length > 0 ? { type: 'names', names } : throwInvalid(place, 'names nobody');

@@ -1,6 +1,6 @@
 import { ascending, mean } from '../../base/math.ts';
 import { plural } from '../../base/text.ts';
-import type { Propagation } from '../run/propagation.ts';
+import { isDeath, type Propagation } from '../run/propagation.ts';
 import type { Simulation } from '../run/simulation.ts';
 import { actionText } from './format.ts';
 import { lineChart, type Mark, type Series } from './line-chart.ts';
@@ -65,7 +65,7 @@ function eventsChart({ observer }: Simulation): string {
 }
 
 function propagationChart({ observer, now }: Simulation): string {
-  const deaths = observer.propagation.all.filter(({ kind }) => kind === 'death');
+  const deaths = observer.propagation.all.filter(isDeath);
   const learned = deaths.flatMap((death) => death.learned);
   if (learned.length === 0) return '';
   const since = (of: (death: Propagation) => number | undefined): number[] =>

@@ -3,8 +3,9 @@ import type { Simulation } from '../run/simulation.ts';
 import { FAULTS, type FaultName } from '../world/faults.ts';
 import { chartsOf } from './charts.ts';
 import { bytes, conditionsText, seconds } from './format.ts';
+import { causeRows, detectionNotes, type LatencyRow, partitionRows } from './latency.ts';
 import { escaped, plainNumber } from './line-chart.ts';
-import type { Percentiles, Results } from './results.ts';
+import type { Results } from './results.ts';
 import { failureRows, formedText, leaversText, traceText, trafficRows } from './text.ts';
 
 /** Renders the report as a self-contained HTML page. `command` is the command line of the run. */
@@ -55,7 +56,7 @@ function badgeOf(results: Results): readonly [word: string, look: 'good' | 'bad'
 }
 
 function tiles(results: Results): string {
-  const { detection, user_events: events, false_positives: wrong, bandwidth: sent } = results;
+  const { detection, partitions, user_events: events, false_positives: wrong, bandwidth: sent } = results;
   const list: (readonly [value: string, label: string])[] = [];
   if (results.steps.length > 0) {
     list.push([
@@ -66,6 +67,12 @@ function tiles(results: Results): string {
   if (detection.count > 0) {
     list.push([seconds(detection.first.p50_ms), 'failure detection by the first member, median']);
     list.push([seconds(detection.all.p50_ms), 'failure detection by all members, median']);
+  }
+  if (partitions.isolated.count > 0) {
+    list.push([
+      seconds(partitions.isolated.all.p50_ms),
+      'detection of an isolated node by all others, median',
+    ]);
   }
   if (events.sent > 0) list.push([seconds(events.each.p99_ms), 'user event latency, p99']);
   list.push([plainNumber(wrong.quiet.announcements), 'false positives caused by network conditions alone']);
@@ -115,11 +122,13 @@ function steps({ steps: list }: Results): string {
 
 function times(results: Results): string {
   const { detection, leaves, joins, user_events: events } = results;
-  const rows: readonly (readonly [string, Percentiles])[] = [
+  const rows: readonly LatencyRow[] = [
     ['failure detection, first member', detection.first],
     ['failure detection, each member', detection.each],
     ['failure detection, all members', detection.all],
+    ...causeRows(results),
     ['failure dissemination', detection.dissemination],
+    ...partitionRows(results),
     ['leave, each member', leaves.each],
     ['leave, all members', leaves.all],
     ['join, each member', joins.each],
@@ -127,12 +136,13 @@ function times(results: Results): string {
     ['user event, each member', events.each],
     ['user event, all members', events.all],
   ];
-  const line = ([label, spread]: readonly [string, Percentiles]): string[] => [
+  const line = ([label, spread]: LatencyRow): string[] => [
     label,
     plainNumber(spread.count),
     ...[spread.mean_ms, spread.p50_ms, spread.p90_ms, spread.p99_ms, spread.max_ms].map(seconds),
   ];
   const notes = [
+    ...detectionNotes(results),
     ...(leaves.called_failed.announcements === 0 ? [] : [`${leaversText(leaves)}.`]),
     ...(events.missed === 0
       ? []

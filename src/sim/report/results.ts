@@ -2,7 +2,7 @@ import type { Millis } from '../../base/machine.ts';
 import { ascending, mean, quantile } from '../../base/math.ts';
 import { TIMINGS } from '../plan/fields.ts';
 import type { FailureCount } from '../run/false-positives.ts';
-import type { Propagation } from '../run/propagation.ts';
+import { isDeath, type Propagation, type Timing } from '../run/propagation.ts';
 import { type Simulation, timingsOf } from '../run/simulation.ts';
 import type { TrafficShare } from '../run/traffic.ts';
 import { FAULT_NAMES } from '../world/faults.ts';
@@ -26,6 +26,9 @@ export function resultsOf(simulation: Simulation, isComplete: boolean) {
   const { plan, observer, cluster, now } = simulation;
   const zero = simulation.zero ?? now;
   const { all: propagations } = observer.propagation;
+  const resultsFor = (wanted: Propagation['kind']) =>
+    propagationResults(propagations.filter(({ kind }) => kind === wanted));
+  const { quiet, aftermath, partitioned, pausedOrHealed, leaver } = observer.falsePositives;
   return {
     format: 1,
     complete: isComplete,
@@ -42,17 +45,23 @@ export function resultsOf(simulation: Simulation, isComplete: boolean) {
     steps: stepResults(simulation, zero),
     converged: observer.views.isAgreed,
     converged_ms: convergedMs(simulation),
-    detection: propagationResults(propagations.filter(({ kind }) => kind === 'death')),
-    leaves: {
-      ...propagationResults(propagations.filter(({ kind }) => kind === 'leave')),
-      called_failed: failureResults(observer.falsePositives.leaver),
+    detection: {
+      ...propagationResults(propagations.filter(isDeath)),
+      killed: resultsFor('kill'),
+      power_loss: resultsFor('power-loss'),
     },
-    joins: propagationResults(propagations.filter(({ kind }) => kind === 'join')),
+    partitions: {
+      isolated: propagationResults(observer.partitions.ofIsolated),
+      others: propagationResults(observer.partitions.ofOthers),
+    },
+    leaves: { ...resultsFor('leave'), called_failed: failureResults(leaver) },
+    joins: resultsFor('join'),
     user_events: eventResults(simulation),
     false_positives: {
-      quiet: failureResults(observer.falsePositives.quiet),
-      aftermath: failureResults(observer.falsePositives.aftermath),
-      unreachable: failureResults(observer.falsePositives.unreachable),
+      quiet: failureResults(quiet),
+      aftermath: failureResults(aftermath),
+      paused_or_healed: failureResults(pausedOrHealed),
+      unreachable: failureResults(partitioned, pausedOrHealed),
     },
     bandwidth: bandwidthResults(simulation),
     faults: Object.fromEntries(
@@ -97,7 +106,7 @@ function convergedMs({ steps, observer, zero }: Simulation): number | null {
   return rounded(Math.max(0, (observer.agreedAt ?? last) - last));
 }
 
-function propagationResults(propagations: readonly Propagation[]) {
+function propagationResults(propagations: readonly Timing[]) {
   const firsts = propagations.flatMap(({ at, first }) => (first === undefined ? [] : [first - at]));
   const fullPropagationTimes = propagations.flatMap(({ at, all }) => (all === undefined ? [] : [all - at]));
   const since = propagations.flatMap(({ at, first, learned }) =>
@@ -137,8 +146,11 @@ function eventResults({ observer, cluster }: Simulation) {
   };
 }
 
-function failureResults({ announcements, members }: FailureCount) {
-  return { announcements, members: members.size };
+function failureResults(...counts: readonly FailureCount[]) {
+  return {
+    announcements: counts.reduce((sum, { announcements }) => sum + announcements, 0),
+    members: new Set(counts.flatMap(({ members }) => [...members])).size,
+  };
 }
 
 function bandwidthResults({ traffic, now }: Simulation) {

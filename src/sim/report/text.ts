@@ -1,6 +1,7 @@
 import { wrapWords } from '../../base/wrap.ts';
 import { bytes, conditionsText, perSecond, seconds } from './format.ts';
-import type { Percentiles, Results } from './results.ts';
+import { causeRows, detectionNotes, type LatencyRow, partitionRows } from './latency.ts';
+import type { Results } from './results.ts';
 
 /** Functions that style text for a terminal. Each function returns the text unchanged if the output is not a terminal. */
 export interface TextPaint {
@@ -99,17 +100,20 @@ function row(label: string, length: number, cells: readonly string[]): string {
 
 function timeLines(results: Results, paint: TextPaint): string[] {
   const { detection, leaves, joins, user_events: events } = results;
-  const rows: readonly (readonly [string, Percentiles])[] = [
+  const rows: readonly LatencyRow[] = [
     ['failure detection, first member', detection.first],
     ['failure detection, all members', detection.all],
+    ...causeRows(results),
     ['failure dissemination', detection.dissemination],
+    ...partitionRows(results),
     ['leave, all members', leaves.all],
     ['join, all members', joins.all],
     ['user event, each member', events.each],
     ['user event, all members', events.all],
   ];
   const filled = rows.filter(([, spread]) => spread.count > 0);
-  if (filled.length === 0) return [];
+  const notes = detectionNotes(results).flatMap(wrapped);
+  if (filled.length === 0 && notes.length === 0) return [];
   const head = ['count', 'median', 'p90', 'p99', 'max'];
   return [
     row(paint.bold('Latency'), 'Latency'.length, head),
@@ -119,6 +123,7 @@ function timeLines(results: Results, paint: TextPaint): string[] {
         ...[spread.p50_ms, spread.p90_ms, spread.p99_ms, spread.max_ms].map(seconds),
       ]),
     ),
+    ...notes.map((line) => `  ${line}`),
     ...remarks(results, paint),
     '',
   ];
@@ -150,7 +155,7 @@ export function leaversText({ called_failed: { announcements, members } }: Resul
 /** Returns the table rows that list the false positives by cause. */
 export function failureRows({ false_positives: wrong }: Results) {
   return [
-    ['by or about a partitioned or paused member', wrong.unreachable],
+    ['by or about a paused or just reconnected member', wrong.paused_or_healed],
     ['as a side effect of a partition or pause elsewhere', wrong.aftermath],
     ['with no partition or pause', wrong.quiet],
   ] as const;

@@ -3,14 +3,16 @@ import type { SimNode } from '../cluster/node.ts';
 import type { Cut } from '../world/network/conditions.ts';
 
 /**
- * Why a member was declared failed. `right` means that the member really died. `leaver` means that the member left
- * gracefully, but its leave intent arrived late. `unreachable` means that the member is running, but a partition or
- * pause recently separated the member from the reporting node. `aftermath` means that the two nodes are
- * connected, but a recent partition, pause or restart elsewhere spread suspicions. For both `unreachable` and
- * `aftermath`, "recent" means no longer ago than the suspicion timeout. `quiet` means that only the network
- * conditions explain the failure.
+ * Why a member was declared failed. "Recently" means no longer ago than the suspicion timeout.
+ *
+ * - `right`: the member really died.
+ * - `partitioned`: a partition separates the member from the reporting node, so the report is right too.
+ * - `leaver`: the member left gracefully, but its leave intent arrived late.
+ * - `pausedOrHealed`: one of the two nodes is or was recently paused, or a partition between them has recently healed.
+ * - `aftermath`: the two nodes are connected, but a recent partition, pause or restart elsewhere spread suspicions.
+ * - `quiet`: only the network conditions explain the failure.
  */
-export type FailureClass = 'right' | 'leaver' | 'unreachable' | 'aftermath' | 'quiet';
+export type FailureClass = 'right' | 'partitioned' | 'leaver' | 'pausedOrHealed' | 'aftermath' | 'quiet';
 
 export interface FailureCount {
   announcements: number;
@@ -24,7 +26,8 @@ interface Separation {
 
 /** Classifies failure announcements to find false positives. */
 export class FalsePositives {
-  readonly unreachable: FailureCount = { announcements: 0, members: new Set() };
+  readonly partitioned: FailureCount = { announcements: 0, members: new Set() };
+  readonly pausedOrHealed: FailureCount = { announcements: 0, members: new Set() };
   readonly aftermath: FailureCount = { announcements: 0, members: new Set() };
   readonly quiet: FailureCount = { announcements: 0, members: new Set() };
   readonly leaver: FailureCount = { announcements: 0, members: new Set() };
@@ -93,14 +96,13 @@ export class FalsePositives {
     return failureClass;
   }
 
-  #classify(by: SimNode, member: SimNode, now: Millis): 'unreachable' | 'aftermath' | 'quiet' {
+  #classify(by: SimNode, member: SimNode, now: Millis): Exclude<FailureClass, 'right' | 'leaver'> {
     const since = now - this.#graceMs;
     const paused = [by, member].some(({ name }) => (this.#pausedUntil.get(name) ?? -1) >= since);
     const isBetween = ({ cut, until }: Separation): boolean =>
       until >= since && (cut(by.address, member.address) || cut(member.address, by.address));
-    if (paused || [...this.#separations.values()].some(isBetween) || this.#past.some(isBetween)) {
-      return 'unreachable';
-    }
+    if ([...this.#separations.values()].some(isBetween)) return 'partitioned';
+    if (paused || this.#past.some(isBetween)) return 'pausedOrHealed';
     const isFaultActive =
       this.#separations.size > 0 || this.#pausedNow.size > 0 || this.#faultsEndedAt >= since;
     return isFaultActive ? 'aftermath' : 'quiet';

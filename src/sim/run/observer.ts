@@ -2,8 +2,10 @@ import type { Millis } from '../../base/machine.ts';
 import type { ClusterEvent } from '../../events/event.ts';
 import type { SimCluster } from '../cluster/cluster.ts';
 import type { NodeEnd, SimNode, Watcher } from '../cluster/node.ts';
+import type { Cut } from '../world/network/conditions.ts';
 import { FalsePositives } from './false-positives.ts';
 import { MembershipViews } from './membership-views.ts';
+import { PartitionDetection } from './partition-detection.ts';
 import { EventDeliveries, MemberPropagation } from './propagation.ts';
 
 /** One sample of how many members each running node considers alive: the minimum, mean and maximum. */
@@ -18,6 +20,7 @@ export interface KnownPoint {
 /** Collects the data for a report from watcher callbacks, without querying any node. */
 export class Observer implements Watcher {
   readonly propagation = new MemberPropagation();
+  readonly partitions = new PartitionDetection();
   readonly events = new EventDeliveries();
   readonly falsePositives: FalsePositives;
   readonly views: MembershipViews;
@@ -74,6 +77,7 @@ export class Observer implements Watcher {
       }
       if (member !== index && this.views.seesAlive(index, member) !== alive) {
         this.propagation.learned(member, alive, this.#now);
+        if (!alive) this.partitions.detected(index, member, this.#now);
       }
       this.views.set(index, member, alive);
     }
@@ -83,6 +87,24 @@ export class Observer implements Watcher {
     // A process that exited while it was paused no longer counts as paused.
     this.falsePositives.resumed(node.name, this.#now);
     this.views.stop(this.indexOf(node));
+    this.partitions.stopped(this.indexOf(node));
+  }
+
+  /** Records the start of a partition that separates the nodes in `isolated` from all other nodes. */
+  separated(name: string, cut: Cut, isolated: readonly SimNode[]): void {
+    const inside = new Set(isolated.map((node) => this.indexOf(node)));
+    const others = this.#cluster.running
+      .map((node) => this.indexOf(node))
+      .filter((node) => !inside.has(node));
+    const seesAlive = (node: number, member: number): boolean => this.views.seesAlive(node, member);
+    this.partitions.begin(name, { isolated: [...inside], others }, seesAlive, this.#now);
+    this.falsePositives.separated(name, cut, this.#now);
+  }
+
+  /** Records the end of the named partition, or of all partitions. */
+  healed(name: string | undefined): void {
+    this.partitions.end(name);
+    this.falsePositives.healed(name, this.#now);
   }
 
   /** Records how many members the nodes currently know. */

@@ -1,10 +1,8 @@
 import type { Millis } from '../../base/machine.ts';
 import type { UserEvent } from '../../events/event.ts';
 
-/** One membership change (a death, a leave or a join), and the times at which the other nodes learned of the change. */
-export interface Propagation {
-  readonly kind: 'death' | 'leave' | 'join';
-  readonly name: string;
+/** The time of a change, and the times at which the other nodes learned of the change. */
+export interface Timing {
   readonly at: Millis;
   /**
    * The time at which the first other node learned of the change. Undefined if no node learned of the change.
@@ -17,6 +15,16 @@ export interface Propagation {
   all: Millis | undefined;
   /** For each running node, the time from `at` until the node learned of the change. Sorted in ascending order. */
   readonly learned: Millis[];
+}
+
+/** One membership change. After a `kill`, the member's host still answers; after a `power-loss`, it does not. */
+export interface Propagation extends Timing {
+  readonly kind: 'kill' | 'power-loss' | 'leave' | 'join';
+  readonly name: string;
+}
+
+export function isDeath({ kind }: Propagation): boolean {
+  return kind === 'kill' || kind === 'power-loss';
 }
 
 /**

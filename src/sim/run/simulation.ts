@@ -17,6 +17,8 @@ const START_EVERY_MS = 20;
 const QUIET_MS = 10_000;
 /** How long the simulation continues after all nodes have agreed. */
 const TAIL_MS = 5_000;
+/** How long a cluster is observed if no step affects its members. False positives are too rare to show in seconds. */
+const STEADY_MS = 180_000;
 /**
  * The virtual time that passes in each step of `advance`. This duration is also the sampling interval for
  * charts.
@@ -81,7 +83,7 @@ export class Simulation {
   get expectedEnd(): Millis {
     const { plan } = this;
     const zero = this.zero ?? plan.nodes * START_EVERY_MS + 2 * QUIET_MS;
-    return zero + (plan.durationMs ?? lastStepEnd(plan) + TAIL_MS);
+    return zero + (plan.durationMs ?? observedMs(plan) + TAIL_MS);
   }
 
   /** Advances virtual time a little. Returns false when the simulation is over. */
@@ -130,7 +132,7 @@ export class Simulation {
     this.traffic = new TrafficMeter(now);
     for (const node of this.cluster.nodes) this.traffic.add(node, now);
     this.steps.schedule();
-    this.#enter('rehearsal', now + (plan.durationMs ?? lastStepEnd(plan)));
+    this.#enter('rehearsal', now + (plan.durationMs ?? observedMs(plan)));
   }
 
   #enter(phase: Phase, until: Millis): void {
@@ -143,8 +145,10 @@ export function timingsOf(plan: Plan): SwimProfile {
   return { ...PROFILES[plan.config.profile ?? 'lan'], ...SWIM_DEFAULTS, ...plan.config.swim };
 }
 
-function lastStepEnd(plan: Plan): Millis {
-  return Math.max(0, ...plan.steps.map(stepEnd));
+/** Returns how long a plan without a duration runs before the simulation waits for convergence. */
+function observedMs({ steps }: Plan): Millis {
+  const isSteady = steps.every(({ action }) => action.type === 'event' || action.type === 'weather');
+  return Math.max(isSteady ? STEADY_MS : 0, ...steps.map(stepEnd));
 }
 
 /**

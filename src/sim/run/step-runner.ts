@@ -133,7 +133,8 @@ export class StepRunner implements Watcher {
   }
 
   #kill(node: SimNode, { powerLoss, disk }: Extract<PlanAction, { type: 'kill' }>): void {
-    this.#observer.propagation.begin('death', this.#observer.indexOf(node), node.name, this.#now);
+    const kind = powerLoss ? 'power-loss' : 'kill';
+    this.#observer.propagation.begin(kind, this.#observer.indexOf(node), node.name, this.#now);
     node.crash({ powerLoss, disk });
   }
 
@@ -180,14 +181,14 @@ export class StepRunner implements Watcher {
     const chosen = this.#pick(who, this.#cluster.running);
     const cut: Cut = CUTS[kind](chosen.map(({ address }) => address));
     world.partition(cut, name);
-    this.#observer.falsePositives.separated(name, cut, this.#now);
+    this.#observer.separated(name, cut, chosen);
     if (forMs !== undefined) world.after(forMs, () => this.#heal(name));
     return chosen.map((node) => node.name);
   }
 
   #heal(name: string | undefined): void {
     this.#cluster.world.heal(name);
-    this.#observer.falsePositives.healed(name, this.#now);
+    this.#observer.healed(name);
   }
 
   #setConditions(conditions: Partial<NetworkConditions>, forMs: Millis | undefined): void {

@@ -13,7 +13,12 @@ const FAULTS = {
     type: 'array',
     value: 'who[@at]',
     describe:
-      'Kill nodes. Give a count, a percentage such as 5%, or a node name. Every fault flag may be repeated.',
+      'Kill agents, as SIGKILL does. Their hosts still refuse connections, so detection is faster than after a power loss.',
+  },
+  'power-loss': {
+    type: 'array',
+    value: 'who[@at]',
+    describe: 'Cut the power of hosts. They stop answering, so only timeouts detect them.',
   },
   leave: { type: 'array', value: 'who[@at]', describe: 'Make nodes leave gracefully.' },
   join: { type: 'array', value: 'count[@at]', describe: 'Add new nodes.' },
@@ -55,7 +60,7 @@ const FLAGS = {
     type: 'string',
     value: 'time',
     describe:
-      'Stop after this much virtual time. Default: stop when all steps have run and the cluster has converged.',
+      'Stop after this much virtual time. Default: stop when all steps have run and the cluster has converged, and observe a cluster without faults for 3 minutes.',
   },
   scenario: {
     type: 'string',
@@ -85,6 +90,7 @@ export const command = defineCommand({
   examples: [
     ['', 'Simulate 100 nodes and 10 user events'],
     ['-nodes 500 -loss 5% -kill 3 -partition 20%:60s', 'Combine several faults on 500 nodes'],
+    ['-nodes 200 -power-loss 10%', 'See how soon dead hosts are detected'],
     ['-config-file /etc/reeve.json -kill 5%@30s', 'Test your own settings'],
     ['-scenario outage.json -report outage.html', 'Run a scenario and write plots'],
     ['-nodes 50 -kill 1 -seed 7 --json', 'Print the results as JSON'],
@@ -92,7 +98,7 @@ export const command = defineCommand({
   describe: [
     'Simulates a cluster by running the real protocol code in one process, in virtual time. The simulation needs no agent, network or root access. After the cluster forms, faults are injected. The report shows how long detection, propagation and convergence took. The report also shows false failure detections and network traffic.',
     'The simulation is deterministic: the same command produces an identical report on every machine. Exits 0 if all members agree about who is alive when the simulation ends, and 1 otherwise.',
-    'In the fault options, WHO is a number of nodes, a percentage such as 20%, or a node name such as n4. @AT sets the time of a fault. Without @AT, a fault starts once the cluster has had time to recover from the previous fault.',
+    'In the fault options, WHO is a number of nodes, a percentage such as 20%, or a node name such as n4. Each of them may be repeated. @AT sets the time of a fault. Without @AT, a fault starts once the cluster has had time to recover from the previous fault.',
   ].join('\n\n'),
   builder: FLAGS,
   flagsAnywhere: true,

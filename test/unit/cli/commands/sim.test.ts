@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { progressLine } from '../../../../src/cli/commands/sim/progress.ts';
+import type { Results } from '../../../../src/sim/report/results.ts';
 import { run } from '../fake-context.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'reeve-sim-'));
@@ -31,6 +32,7 @@ describe('reeve sim', () => {
       'converged',
       'converged_ms',
       'detection',
+      'partitions',
       'leaves',
       'joins',
       'user_events',
@@ -40,6 +42,22 @@ describe('reeve sim', () => {
       'trace_hash',
     ]);
     expect(readFileSync(report, 'utf8')).toContain('reeve sim -nodes 8 -profile local -events 2 -kill 1');
+  });
+
+  it('detects a power loss later than a killed agent, and reports each', async () => {
+    const both = [...SMALL, '-kill', '1', '-power-loss', '1'];
+    const { detection } = JSON.parse((await run([...both, '--json'])).stdout) as Results;
+    expect([detection.count, detection.killed.count, detection.power_loss.count]).toEqual([2, 1, 1]);
+    expect(detection.power_loss.all.max_ms).toBeGreaterThan(detection.killed.all.max_ms ?? Number.NaN);
+    expect((await run(both)).stdout).toMatch(/killed agent, all members.*\n.*power loss, all members/);
+  });
+
+  it.each([
+    ['-kill', true],
+    ['-power-loss', false],
+  ])('after %s, refers to -power-loss in the report: %s', async (flag, isReferred) => {
+    const { stdout } = await run([...SMALL, flag, '1']);
+    expect(stdout.includes('-power-loss')).toBe(isReferred);
   });
 
   it('a report named .svg is a picture', async () => {
@@ -77,6 +95,7 @@ describe('reeve sim', () => {
       'Cannot run the simulation: -seed: must be a whole number from 0 to 4294967295, not "-1"',
     ],
     [['-partition', '20%'], 'Cannot run the simulation: -partition 20%: needs a duration'],
+    [['-power-loss', 'x'], 'Cannot run the simulation: -power-loss: must be a number of nodes'],
     [['-scenario', '/nowhere.json'], "Cannot read the scenario '/nowhere.json': "],
     [['-scenario', '/'], "Cannot read the scenario '/': it is a directory"],
     [['-scenario', '/dev/zero'], "Cannot read the scenario '/dev/zero': larger than"],

@@ -91,7 +91,42 @@ describe('a simulation', () => {
     const rehearsal = rehearsed([{ at: '2s', pause: ['n2'], for: '20s' }]);
     const { false_positives: alarms } = resultsOf(rehearsal, true);
     expect(alarms.unreachable.announcements).toBeGreaterThan(0);
+    expect(alarms.paused_or_healed).toEqual(alarms.unreachable);
     expect(alarms.quiet.announcements).toBe(0);
+  });
+
+  it('reports how soon each side of a partition detects the other, and not as false positives', () => {
+    const rehearsal = rehearsed([{ at: '2s', partition: 3, for: '90s' }]);
+    const results = resultsOf(rehearsal, true);
+    const { isolated, others } = results.partitions;
+    expect(isolated).toMatchObject({ count: 3, unknown_to_some: 0, each: { count: 3 * 9 } });
+    expect(others).toMatchObject({ count: 9, unknown_to_some: 0, each: { count: 9 * 3 } });
+    expect(results.false_positives.paused_or_healed.announcements).toBe(0);
+    expect(results.false_positives.unreachable.announcements).toBe(2 * 3 * 9);
+    const text = resultsText(results, PAINT).join('\n');
+    expect(text).toMatch(/isolated node detected, by all +3 +[\d.]+ s/);
+    expect(text).not.toMatch(/ 54 +12/);
+    expect(resultsPage(rehearsal, results, '')).toContain('isolated node detected, by all');
+  });
+
+  it('does not wait for a node that dies during a partition', () => {
+    const steps = [
+      { at: '2s', partition: ['n2'], for: '60s' },
+      { at: '2.1s', kill: ['n5'] },
+    ];
+    const { isolated } = resultsOf(rehearsed(steps), true).partitions;
+    expect(isolated).toMatchObject({ count: 1, unknown_to_some: 0, each: { count: 10 } });
+  });
+
+  it('says so if a partition heals before it is detected', () => {
+    const results = resultsOf(rehearsed([{ at: '2s', partition: 3, for: '100ms' }]), true);
+    expect(resultsText(results, PAINT).join(' ')).toContain('3 of 3 isolated nodes were not detected');
+  });
+
+  it('observes a cluster without faults for minutes, unless the plan has a duration', () => {
+    const steps = [{ at: '1s', event: 1 }];
+    expect(resultsOf(rehearsed(steps), true).duration_ms).toBeGreaterThanOrEqual(180_000);
+    expect(resultsOf(rehearsed(steps, { durationMs: 5_000 }), true).duration_ms).toBe(5_000);
   });
 
   it('the same plan gives the same results, and another seed others', () => {
