@@ -25,7 +25,7 @@ const JOIN_FAILED: HealthProblem = {
 function aloneProblems({ hasFailedJoin, formerName, hasLostPeers }: JoinState): HealthProblem[] {
   if (hasFailedJoin) return [JOIN_FAILED];
   if (formerName === undefined && hasLostPeers) {
-    const text = 'this node is alone: it has joined a cluster before, but its saved peers are missing';
+    const text = 'this node is alone: it is set up for a cluster, but its saved peers are missing';
     const next = "run 'reeve join ADDRESS' with a member's address; to stay alone, run 'reeve init'";
     return [{ what: 'alone', severity: 'warning', text, next }];
   }

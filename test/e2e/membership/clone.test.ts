@@ -35,6 +35,21 @@ describe('a clone of a state directory', () => {
     const again = await start('web1', '127.138.35.1');
     expect((await again.cli(['members'])).stdout).toMatch(/maint=making an image/);
   });
+
+  it('does not start again after it has lost the name to the original', async () => {
+    const folder = folderOfTest();
+    const start = (state: string, ip: string) =>
+      startReeve({ name: 'web1', ip, args: [`-state-dir=${join(folder, state)}`, '-join=127.138.35.7'] });
+    const voter = await startReeve({ name: 'voter', ip: '127.138.35.7' });
+    await (await start('original', '127.138.35.8')).stop();
+    cpSync(join(folder, 'original'), join(folder, 'copy'), { recursive: true });
+    await start('original', '127.138.35.8');
+    await until('the return', async () => /web1 .*alive/.test((await voter.cli(['members'])).stdout));
+
+    const copy = await start('copy', '127.138.35.9');
+    await copy.gone;
+    await expect(start('copy', '127.138.35.9')).rejects.toThrow(/copy of web1, .* at 127.138.35.8:7946/);
+  });
 });
 
 describe('a host from a machine image that was prepared as docs/hosts.md describes', () => {

@@ -2,15 +2,24 @@ import { expect, it, vi } from 'vitest';
 import { featuresOf, simulatedAgents } from '../simulated.ts';
 
 const route = vi.hoisted(() => ({ interface: 'eth0', peer: undefined as string | undefined }));
+const keyring = vi.hoisted(() => ({ namedIn: '' }));
 vi.mock('../../../sim/agents/config.ts', async (original) => {
   const { parseConfig } = await original<typeof import('../../../sim/agents/config.ts')>();
-  return { parseConfig: async (text: string) => ({ ...(await parseConfig(text)), route }) };
+  return {
+    async parseConfig(text: string) {
+      const config = await parseConfig(text);
+      const origins = new Map(config.merged.origins);
+      origins.set('keyring_file', [{ place: { path: keyring.namedIn } } as never]);
+      return { ...config, route, merged: { ...config.merged, origins } };
+    },
+  };
 });
 
 const WARNED = [expect.stringContaining("run 'reeve join ADDRESS'")];
 
 /** n1 is in a cluster with n2, and has no join address. `peer` is what `join TOKEN` saves in the route file. */
-async function joined(peer: string | undefined) {
+async function joined(peer: string | undefined, keyringNamedIn = '/etc/reeve/reeve.json') {
+  keyring.namedIn = keyringNamedIn;
   route.peer = peer;
   const { hosts, pass, finish } = await simulatedAgents({}, {});
   const [host, other] = hosts;
@@ -81,6 +90,13 @@ it('a host whose saved peers were deleted on purpose does not warn', async () =>
   expect(await start(new Map(kept))).toEqual([]);
 });
 
-it('a first host without saved peers does not warn', async () => {
+it('a first host without a saved key does not warn', async () => {
   expect(await (await joined(undefined)).lose()).toEqual([]);
+});
+
+it("a first host that is restored with the key from 'init' warns until it issues a token", async () => {
+  const { host, lose, steps } = await joined(undefined, '/etc/reeve/cluster.json');
+  expect(await lose()).toEqual(WARNED);
+  await host.call('accept-joins', {});
+  expect(await steps()).toEqual([]);
 });
