@@ -16,8 +16,12 @@ export interface NameUse {
  * Finds the variables that must be passed to the template, in the order of their first use. Such a variable is not
  * assigned anywhere in the template, and is not set by an enclosing loop. The analysis in liquidjs is too slow for this
  * task, because liquidjs rescans the template from the start to find the line of each variable.
+ * @param inspect receives each expression on the way
  */
-export function* findFreeNames(templates: readonly Template[]): Steps<readonly NameUse[]> {
+export function* findFreeNames(
+  templates: readonly Template[],
+  inspect?: (value: Value) => void,
+): Steps<readonly NameUse[]> {
   const known = new Set<string>();
   const firstUses = new Map<string, NameUse>();
   /** For each loop variable, the number of enclosing loops that set the variable. */
@@ -36,6 +40,7 @@ export function* findFreeNames(templates: readonly Template[]): Steps<readonly N
     enter(names, -1);
   }
   function* read(value: unknown): Generator<unknown, void> {
+    if (value instanceof Value) inspect?.(value);
     const use = nameUse(value);
     if (use !== undefined && !inScope.get(use.name)) {
       const first = firstUses.get(use.name);

@@ -5,7 +5,6 @@ import { CaseTag, defaultOperators, type Liquid, type Template, Tokenizer, TypeG
 import { compareText } from '../../../base/text.ts';
 
 const INTEGER = /^[+-]?\d+$/;
-const DECIMAL = /^[+-]?\d+(?:\.\d+)?$/;
 
 /** Liquid's filters that compare a property with their second argument. */
 const MATCHING_FILTERS = ['where', 'reject', 'find', 'find_index', 'has'];
@@ -16,11 +15,10 @@ function isInteger(value: unknown): value is string {
   return typeof value === 'string' && INTEGER.test(value);
 }
 
-/** Converts a numeric string that is compared with a number. */
+/** Converts a numeric string that is compared with a number. A decimal must be written alike, because it may be a version. */
 function operand(value: unknown, other: unknown): unknown {
-  return typeof other === 'number' && typeof value === 'string' && DECIMAL.test(value)
-    ? Number(value)
-    : value;
+  if (typeof other !== 'number') return value;
+  return isInteger(value) || value === String(other) ? Number(value) : value;
 }
 
 function equality(name: string): Operator {

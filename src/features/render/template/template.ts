@@ -2,6 +2,7 @@ import { Liquid, LiquidError, UndefinedVariableError } from 'liquidjs';
 import { CodedError, messageOf } from '../../../base/errors.ts';
 import { runAtOnce, type Steps } from '../../../system/time-slices.ts';
 import { BadValueError } from './bad-value.ts';
+import { refuseChangedDecimals } from './decimals.ts';
 import { evaluate } from './evaluate.ts';
 import { FILTERS } from './filters.ts';
 import { findFreeNames, keysRead, type NameUse } from './names.ts';
@@ -95,7 +96,7 @@ export function* compileInSteps(name: string, text: string): Steps<Template> {
   refuseFilteredLoops(name, text);
   const engine = newEngine();
   const parsed = yield* explained(name, parse(engine, yield* withoutTagLines(text)));
-  const names = yield* findFreeNames(parsed);
+  const names = yield* explained(name, findFreeNames(parsed, refuseChangedDecimals));
   refuseUnknownNames(name, names);
   const usesServices = names.some((use) => SERVICE_VALUES.includes(use.name));
   const settings = names.find((use) => use.name === 'settings');

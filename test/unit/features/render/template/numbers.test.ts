@@ -59,3 +59,35 @@ it.each([
 ])('sort_by_tag orders the values %j as %s', (values, expected) => {
   expect(rendered(listOf('sort_by_tag: "p"'), values)).toBe(expected);
 });
+
+it.each([
+  ['1.1', 'a'],
+  ['1.2', 'c'],
+  ['"1.10"', 'b'],
+  ['2', 'e'],
+])('the version %s selects %j', (version, expected) => {
+  const versions = ['1.1', '1.10', '1.2', '2.0', '2'];
+  const loop = `{% for m in members %}{% if m.tags.p == ${version} %}{{ m.name }}{% endif %}{% endfor %}`;
+  expect(rendered(loop, versions)).toBe(expected);
+  expect(rendered(listOf(`where: "tags.p", ${version}`), versions)).toBe(expected);
+});
+
+it.each([
+  '{% if self.tags.p == 1.10 %}{% endif %}',
+  '{% if false %}{% elsif 2.0 != self.tags.p %}{% endif %}',
+  '{% unless self.tags.p >= 1.10 %}{% endunless %}',
+  '{% liquid\nassign wanted = 1.10\n%}',
+  '{{ vars.version | default: 1.10 }}',
+  listOf('where: "tags.p", 1.10'),
+])('the changed literal in %j is an error that advises quotes', (text) => {
+  expect(() => compileTemplate('test', text)).toThrow(/^test: .* is read as the number .*line:\d.*quotes/);
+});
+
+it.each([
+  ['{{ 5 | divided_by: 2.0 }}', '2.5'],
+  ['{{ 1.50 | times: self.tags.p }}', '15'],
+  ['{% if self.tags.p >= 2.0 and 2.0 < self.tags.p %}x{% endif %}', 'x'],
+  ['{% case "1.1" %}{% when 1.10 %}x{% else %}-{% endcase %}', '-'],
+])('the literal in %j is accepted, because its change has no effect', (text, expected) => {
+  expect(rendered(text)).toBe(expected);
+});
