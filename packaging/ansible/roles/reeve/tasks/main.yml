@@ -57,7 +57,7 @@
 - name: Write the files
   ansible.builtin.import_tasks: files.yml
 
-# RPM reports success although its script has failed, so the releases are compared too.
+# RPM 4 reports success although its script has failed, so the releases are compared too.
 - name: Finish an upgrade that the former configuration has prevented
   ansible.builtin.command:
     cmd: sh -e
@@ -86,6 +86,12 @@
 - name: Apply the configuration
   ansible.builtin.import_tasks: service.yml
   when: reeve_host.installed
+
+# The key of a stopped member may have been missing until now.
+- name: Finish such an upgrade on a host whose agent was stopped
+  ansible.builtin.command: dpkg --configure reeve
+  when: reeve_apt.rc | default(0) != 0 and reeve_finish is skipped
+  changed_when: true
 
 - name: Wait for the members that a recipe may adopt
   ansible.builtin.include_tasks: seeds.yml
