@@ -31,11 +31,16 @@ export class StoppedUnits {
     });
   }
 
+  /** The renderer's units that are not running. An nginx that serves outside its unit counts as running. */
+  of(spec: RendererSpec): readonly string[] {
+    if (this.strayProblem(spec) !== undefined) return [];
+    return classifyReload(spec.commands.reload).units.filter((unit) => this.#stopped.has(unit));
+  }
+
   problems(spec: RendererSpec): readonly HealthProblem[] {
     const stray = this.strayProblem(spec);
     if (stray !== undefined) return [stray];
-    const stopped = classifyReload(spec.commands.reload).units.filter((unit) => this.#stopped.has(unit));
-    return stopped.map((unit) => ({
+    return this.of(spec).map((unit) => ({
       what: 'unit',
       severity: 'warning',
       text: `${unit} is not running, so it does not use the file of renderer '${spec.name}'`,

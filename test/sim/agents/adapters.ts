@@ -27,6 +27,7 @@ export function simulatedAdapters(agent: Agent): Adapters {
           ...idle,
           balancers: () => [],
           balancerUnits: async () => new Map(),
+          stoppedUnit: async () => agent.host.stoppedUnit,
           start: nothing,
           stop: nothing,
         },

@@ -1,4 +1,4 @@
-import { type DutyList, type DutyRecord, EXCLUSION_TEXTS, type LeaseRecord } from '../../../api/duties.ts';
+import { type DutyList, type DutyRecord, exclusionText, type LeaseRecord } from '../../../api/duties.ts';
 import { span } from '../../../base/format.ts';
 import { type Palette, printable } from '../../style.ts';
 
@@ -23,7 +23,7 @@ function dutyText(duty: DutyRecord, paint: Palette): string {
   const details = [
     ...(here === undefined ? [] : [`here: ${here.phase}, ${here.why}`]),
     ...(lease === undefined ? [] : leaseLines(lease)),
-    ...ineligible.map(({ node, reason }) => `not eligible: ${node} (${EXCLUSION_TEXTS[reason]})`),
+    ...ineligible.map((excluded) => `not eligible: ${excluded.node} (${exclusionText(excluded)})`),
   ];
   return [
     `${paint.bold(printable(name))} ${head}${others}`,

@@ -2,6 +2,7 @@ import { type IneligibleReason, MAX_TRANSITION_MS } from '../../../api/duties.ts
 import type { Verdict } from '../../../api/service.ts';
 import { type Backoff, backoffMs } from '../../../base/backoff.ts';
 import type { Millis } from '../../../base/machine.ts';
+import type { StoppedUnit } from './stopped-unit.ts';
 
 export type DutyProgram = 'acquired' | 'lost' | 'verify' | 'rank';
 
@@ -16,6 +17,11 @@ const BACKOFF_RESET_MS: Millis = 600_000;
  * again while the duty has an owner.
  */
 const UNFIT_MS: Millis = 30_000;
+/**
+ * How long an owner with a stopped unit waits before it gives way to another candidate. This outlasts a restart of the
+ * unit, and lets the other candidate announce a stopped unit of its own.
+ */
+const MAX_UNIT_RESTART_MS: Millis = 5_000;
 
 export interface ProgramRecord {
   /** The number of failed runs since the agent started. */
@@ -54,6 +60,7 @@ export interface SupervisionFacts {
   readonly isInTransition: boolean;
   /** True if enough other members are eligible to supply all the owners that the duty needs. */
   readonly isReplaceable: boolean;
+  readonly stoppedUnit?: StoppedUnit | undefined;
 }
 
 const NO_FAILURES: ProgramRecord = { failures: 0, consecutiveFailures: 0, lastError: '' };
@@ -64,6 +71,8 @@ export class Supervision {
   #facts: SupervisionFacts;
   #now: Millis = 0;
   #transitionSince: Millis | undefined;
+  /** The time since which this node has had both a stopped unit and an alternative. */
+  #alternativeSince: Millis | undefined;
   #handovers = 0;
   #backoff = { until: Number.NEGATIVE_INFINITY, count: 0, cause: '' };
   #unfitUntil = Number.NEGATIVE_INFINITY;
@@ -87,6 +96,10 @@ export class Supervision {
     return this.#now - (this.#transitionSince ?? this.#now) >= MAX_TRANSITION_MS;
   }
 
+  get hasStoppedUnit(): boolean {
+    return this.#facts.stoppedUnit !== undefined;
+  }
+
   /** The name of a check that has no result yet. A claim must not take effect until every check has a result. */
   get pendingCheck(): string | undefined {
     return this.#checkWith(undefined);
@@ -98,6 +111,8 @@ export class Supervision {
     // A restart or a reload discards the results of checks. A missing result must not make the owner give up the duty.
     const pending = this.#facts.isHeld ? undefined : this.pendingCheck;
     if (pending !== undefined) return { reason: 'checks', why: `its check '${pending}' has no result yet` };
+    const unit = this.#disqualifyingUnit;
+    if (unit !== undefined) return { reason: 'checks', why: `${unit} is not running` };
     const { until, cause } = this.#backoff;
     if (this.#now < until) {
       const seconds = Math.ceil((until - this.#now) / 1_000);
@@ -135,6 +150,7 @@ export class Supervision {
     this.#now = now;
     this.#facts = facts;
     this.#transitionSince = facts.isInTransition ? (this.#transitionSince ?? now) : undefined;
+    this.#alternativeSince = facts.stoppedUnit?.hasAlternative ? (this.#alternativeSince ?? now) : undefined;
     if (!facts.isOwning) this.#clearStreaks();
     // Keep the duty if no other member can take the duty, because an owner that keeps retrying is better than no owner.
     if (!facts.isReplaceable) {
@@ -145,6 +161,12 @@ export class Supervision {
       (program) => this.#programs[program].consecutiveFailures >= MAX_FAILURES,
     );
     if (failed !== undefined && now >= this.#backoff.until) this.#backOff(now, failed);
+  }
+
+  get #disqualifyingUnit(): string | undefined {
+    if (this.#alternativeSince === undefined) return undefined;
+    const mayBeRestarting = this.#facts.isHeld && this.#now - this.#alternativeSince < MAX_UNIT_RESTART_MS;
+    return mayBeRestarting ? undefined : this.#facts.stoppedUnit?.name;
   }
 
   #backOff(now: Millis, program: DutyProgram): void {

@@ -1,4 +1,4 @@
-import { type DutyAvailability, EXCLUSION_TEXTS } from '../../../../api/duties.ts';
+import { type DutyAvailability, exclusionText } from '../../../../api/duties.ts';
 import { listed } from '../../../../base/format.ts';
 import type { Millis } from '../../../../base/machine.ts';
 import type { ProtectedDuty, Run } from '../messages.ts';
@@ -115,9 +115,7 @@ export class DutyGuard {
     if (!hasStandby || duty === undefined || !duty.serving.includes(node)) return undefined;
     if (duty.ready.some((other) => other !== node && !this.#busy.has(other) && this.#isAlive(other)))
       return undefined;
-    const reasons = new Map(
-      duty.ineligible.map((excluded) => [excluded.node, EXCLUSION_TEXTS[excluded.reason]]),
-    );
+    const reasons = new Map(duty.ineligible.map((excluded) => [excluded.node, exclusionText(excluded)]));
     const others = duty.candidates
       .filter((other) => other !== node)
       .map(
