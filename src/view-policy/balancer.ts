@@ -10,6 +10,8 @@ export interface Balancer {
   /** The kind and the name, such as `renderer 'haproxy'`. */
   readonly label: string;
   readonly filter: ViewFilter;
+  /** True for a renderer. A state handler's script may or may not react to maintenance mode. */
+  readonly isRenderer?: boolean;
   /**
    * Returns the reason why the member's current maintenance state has not been applied yet. The reason is a phrase that
    * is printed after `label`. Returns undefined if the state has been applied, or if the member is irrelevant to this
@@ -25,6 +27,16 @@ export const isInMaintenance = ({ tags }: MemberInfo): boolean => (tags.get(MAIN
 /** True if the filter removes members in maintenance mode from the view, or selects members by their maintenance tag. */
 export function filtersMaintenance({ inService, tags }: ViewFilter): boolean {
   return inService === true || tags.has(MAINT_TAG);
+}
+
+/**
+ * True if the output probably directs requests, so that drains are refused while its agent is down. A list that keeps
+ * failed members is for monitoring, and a script that receives all members usually keeps an inventory.
+ */
+export function routesRequests({ filter, isRenderer = false }: Balancer): boolean {
+  if (filtersMaintenance(filter)) return true;
+  const selectsPool = filter.tags.size > 0 || filter.name !== undefined || filter.provides !== undefined;
+  return !filter.statuses.has('failed') && (isRenderer || selectsPool);
 }
 
 /** True if the filter would select the member or one of its service instances while the member is in service. */

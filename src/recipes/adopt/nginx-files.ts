@@ -2,24 +2,11 @@
 
 import { existsSync, readdirSync, symlinkSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join, resolve } from 'node:path';
-import { anyOf } from '../../base/regexp.ts';
+import { hasWildcard, replaceIncludes, wildcardTest } from '../../features/render/adopted/nginx-include.ts';
 import { realTarget } from '../real-target.ts';
 import { readableText } from './haproxy-check.ts';
 
 const MAX_FILES = 20_000;
-/** `"a b.conf"`, `'a b.conf'` or `conf.d/a.conf`. Each form has its own group. */
-const INCLUDED_PATH = String.raw`(?:"([^"]+)"|'([^']+)'|([^\s;]+))`;
-/** Also matches comments, strings and other words, so that an `include` inside them is skipped. */
-const INCLUDE = new RegExp(
-  anyOf(
-    '#.*', // a comment
-    String.raw`"(?:\\[\s\S]|[^"\\])*"`, // a string: "a \" b"
-    String.raw`'(?:\\[\s\S]|[^'\\])*'`, // a string: 'a \' b'
-    String.raw`include\s+${INCLUDED_PATH}\s*;`, // include mime.types;
-    String.raw`[^\s;{}]+`, // any other word
-  ),
-  'g',
-);
 const COPY_NAME = /\/[^\s"]*\/\.reeve-copy-(\d+)/g;
 
 export interface NginxFiles {
@@ -42,28 +29,19 @@ export function nginxFiles(main: string, target: string, text: string): NginxFil
     indexes.set(path, index);
     return `include ${copyName(index)};`;
   };
-  const redirect = (all: string, double?: string, single?: string, bare?: string): string => {
-    const word = double ?? single ?? bare;
-    if (word === undefined) return all;
-    const pattern = resolve(directory, Buffer.from(word, 'latin1').toString());
-    return expand(pattern, target).map(realTarget).map(include).join(' ');
-  };
+  const redirect = (pattern: string): string =>
+    expand(resolve(directory, pattern), target).map(realTarget).map(include).join(' ');
   const texts: string[] = [];
   // The loop also visits the files that it adds.
   for (const path of indexes.keys())
-    texts.push((path === target ? text : readableText(path)).replace(INCLUDE, redirect));
+    texts.push(replaceIncludes(path === target ? text : readableText(path), redirect));
   return { directory, paths: [...indexes.keys()], texts };
 }
 
 /** Expands wildcards as glob(3) would if `target` existed. */
 function expand(pattern: string, target: string): readonly string[] {
-  if (!/[*?[]/.test(pattern)) return [pattern];
-  const source = basename(pattern)
-    .replace(/[.+^${}()|\\]/g, '\\$&')
-    .replaceAll('?', '.')
-    .replaceAll('*', '.*')
-    .replaceAll('[!', '[^');
-  const wanted = new RegExp(`^${source.startsWith('\\.') ? '' : '(?!\\.)'}${source}$`);
+  if (!hasWildcard(pattern)) return [pattern];
+  const wanted = wildcardTest(basename(pattern));
   return expand(dirname(pattern), target).flatMap((folder) => {
     const names = new Set(namesIn(folder));
     if (realTarget(join(folder, basename(target))) === target) names.add(basename(target));

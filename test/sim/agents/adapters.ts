@@ -37,6 +37,7 @@ export function simulatedAdapters(agent: Agent): Adapters {
         health: idle,
         why: idle,
         jobSystem: { beginShutdown() {}, close() {} },
+        network: { addresses: () => [], listeningPorts: async () => [] },
         ...shippedHandlers(agent, host, sources),
       };
       return Object.assign(parts, ...workloads.map((one) => one.hostFeatures?.(agent, host, sources)));

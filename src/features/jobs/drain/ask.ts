@@ -1,9 +1,13 @@
 import { isUnsupported } from '../../../base/direct.ts';
 import { messageOf } from '../../../base/errors.ts';
+import type { Millis } from '../../../base/machine.ts';
+import { type Clock, within } from '../../../system/platform/clock.ts';
 import type { DrainMessage, DrainReply, DrainTopic } from './messages.ts';
 
 /** The direct channel allows 48 outgoing requests, so this limit leaves most of that capacity to other features. */
 const MAX_CONCURRENT_REQUESTS = 16;
+/** A member that does not answer delays a plan by at most this time. */
+const MAX_BRIEF_WAIT_MS: Millis = 2_000;
 
 /** Sends one request. Rejects with an error of the direct channel, or with the signal's reason. */
 export type SendDrainRequest = <T extends DrainTopic>(
@@ -48,6 +52,26 @@ export async function askEach<T extends DrainTopic>(
     }
   };
   await Promise.all(Array.from({ length: Math.min(members.length, MAX_CONCURRENT_REQUESTS) }, work));
+}
+
+/** Asks each member once, and resolves to the replies that have arrived promptly. */
+export async function askBriefly<T extends DrainTopic>(
+  { clock, send }: { readonly clock: Clock; readonly send: SendDrainRequest },
+  members: readonly string[],
+  topic: T,
+  message: DrainMessage<T>,
+): Promise<ReadonlyMap<string, DrainReply<T>>> {
+  const replies = new Map<string, DrainReply<T>>();
+  const ended = new AbortController();
+  const asked = askEach(send, members, {
+    topic,
+    message,
+    signal: ended.signal,
+    onAnswer: (member, answer) => answer.kind === 'reply' && replies.set(member, answer.reply),
+  });
+  await within(clock, MAX_BRIEF_WAIT_MS, asked);
+  ended.abort();
+  return replies;
 }
 
 function failedAnswer(error: unknown): Answer<never> {

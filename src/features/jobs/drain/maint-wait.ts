@@ -5,8 +5,9 @@ import type { Millis } from '../../../base/machine.ts';
 import { isAbsentEphemeral } from '../../../events/ephemeral.ts';
 import { sleep } from '../../../system/platform/clock.ts';
 import { isInMaintenance } from '../../../view-policy/balancer.ts';
+import { isExcused, unexcusedAbsentees } from './absent-balancers.ts';
 import { collectConfirmations } from './confirmations.ts';
-import { type DrainerParts, isExcused } from './drainer.ts';
+import type { DrainerParts } from './drainer.ts';
 import type { WaitOptions } from './service.ts';
 import { stoppedMembers } from './survey.ts';
 
@@ -16,11 +17,11 @@ const RELOAD_MS: Millis = 1_000;
 /**
  * Waits until every alive member has applied this host's maintenance mode, for `reeve maint on -wait`. Resolves with notes
  * for the operator. Rejects with `ERR_DRAIN`.
- * @param stoppedBalancers the members that listed this host when their agent stopped, and must also confirm
+ * @param balancers the members that are known to list this host. They must confirm even if their agent is down.
  */
 export async function awaitMaintenance(
   parts: Pick<DrainerParts, 'clock' | 'self' | 'send' | 'members' | 'expectedBack' | 'maintenanceTag'>,
-  stoppedBalancers: readonly string[],
+  balancers: readonly string[],
   options: WaitOptions,
 ): Promise<string[]> {
   const { clock, send, members } = parts;
@@ -36,17 +37,20 @@ export async function awaitMaintenance(
       member.status === wanted && !isAbsentEphemeral(member) ? [member.name] : [],
     );
   const stoppedNow = (): string[] => stoppedMembers(members(), parts.expectedBack());
+  const absentBalancers = (): string[] =>
+    unexcusedAbsentees(parts).filter((name) => balancers.includes(name));
   const awaited = (): string[] => {
     const excused = new Set(
       members()
         .filter(isExcused)
         .map(({ name }) => name),
     );
-    return [...named('alive'), ...named('leaving'), ...stoppedNow()].filter((name) => !excused.has(name));
+    const present = [...named('alive'), ...named('leaving'), ...stoppedNow()];
+    return [...present.filter((name) => !excused.has(name)), ...absentBalancers()];
   };
   const { missing, failure, unconfirmed, warning, hasLegacy, dnsTtlMs } = await collectConfirmations(
     { clock, send, maintenanceTag, awaited },
-    [...named('alive'), ...stoppedBalancers],
+    [...named('alive'), ...balancers],
     options,
   );
   const failed = named('failed').sort();
@@ -57,11 +61,13 @@ export async function awaitMaintenance(
       .map(({ name }) => name),
   );
   if (unconfirmed.some((name) => name === parts.self || !drained.has(name))) {
-    const down = stopped.filter((name) => unconfirmed.includes(name));
+    const down = [...new Set([...stopped, ...absentBalancers()])].filter((name) =>
+      unconfirmed.includes(name),
+    );
     const fix =
       down.length === 0
         ? ''
-        : `. Start the agent on ${listed(down)}, which is stopped, or use 'reeve force-leave' for a host that is gone`;
+        : `. Start the agent on ${listed(down)}, which is down, or use 'reeve force-leave' for a host that is gone`;
     throw new CodedError(
       'ERR_DRAIN',
       `the drain was ${failure} by ${missing}. This host stays in maintenance mode, but may still receive requests; fix the cause and repeat the command, or run 'reeve maint off'${fix}`,

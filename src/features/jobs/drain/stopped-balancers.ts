@@ -4,8 +4,8 @@ import { keepNewest } from '../../../base/newest.ts';
 import type { Cancel } from '../../../system/platform/clock.ts';
 import type { Store, Stores } from '../../../system/platform/stores.ts';
 import type { DrainerParts } from './drainer.ts';
+import { MAX_BALANCERS } from './listings.ts';
 
-const MAX_BALANCERS = 1_024;
 /** A balancer announces its stop before it leaves, so it may still be listed as alive for this time. */
 const MAX_LEAVE_MS: Millis = 10_000;
 

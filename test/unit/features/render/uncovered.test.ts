@@ -1,5 +1,6 @@
 import { expect, it } from 'vitest';
 import { requireMarkers } from '../../../../src/features/render/file/block.ts';
+import { fixedPortOf } from '../../../../src/features/render/fixed-port.ts';
 import { missingMarkersProblem } from '../../../../src/features/render/problems.ts';
 import { uncoveredFor, uncoveredWarnings } from '../../../../src/features/render/uncovered.ts';
 import { viewFilter } from '../../../../src/view-policy/view.ts';
@@ -147,14 +148,53 @@ it.each([
   ['a second upstream', nginx('proxy_pass http://web; proxy_pass https://tls/;'), true],
   ['an upstream that a variable may name', nginx('proxy_pass http://$pool;'), true],
   ['upstreams without their sites', nginx(''), true],
+  ['an appended URI', nginx('proxy_pass http://web$request_uri;'), false],
+  [
+    'a second upstream with an appended URI',
+    nginx('proxy_pass http://web; proxy_pass http://tls$uri;'),
+    true,
+  ],
+  ['an included location', nginx('proxy_pass http://web; include loc*.conf;'), true],
   ['an unused upstream', nginx('proxy_pass http://web; # proxy_pass https://tls;'), false],
 ])('refuses a drain only beside an active pool: %s', async (_, text, isRefused) => {
   const vars = map({ adopted: '1', [text.startsWith('upstream') ? 'upstream' : 'backend']: 'web' });
   const spec = { ...SPEC, vars, target: files.path('lb.cfg') };
   put(spec.target, text);
+  put(files.path('location.conf'), 'location /a { proxy_pass https://tls; }');
   const [lb, web1, web2] = ['lb', 'web1', 'web2'].map((name, at) => host(name, at + 1, { role: 'web' }));
   const members = [lb, web1, web2, host('db', 4)];
   const context = { self: () => lb, facts: () => ({ members }), specs: () => [spec] };
   const { refusal = '' } = await uncoveredFor(web1, spec, context);
   expect(commandIn(refusal) ?? '').toMatch(isRefused ? /-set \w+=tls -tag role=web$/ : /^$/);
+});
+
+it.each([
+  ['server 10.0.0.2:81;', '', "'server 10.0.0.2:81' in an included file"],
+  ['include nested.conf; include more.conf;', '', "'server web1:82' in an included file"],
+  ['', 'server [fd00::2]:80;', "'server [fd00::2]:80'"],
+  ['server 10.0.0.9:80; server 10.0.0.2:81 backup; # server 10.0.0.2:82;', '', undefined],
+  ['include missing.conf; include [.conf;', 'server [fd00::2]:80 down; server unknown.invalid;', undefined],
+])(
+  "finds the host in the renderer's upstream with the include %j and the line %j",
+  async (included, inline, found) => {
+    const spec = { ...SPEC, vars: map({ adopted: '1', upstream: 'web' }), target: files.path('lb.cfg') };
+    put(spec.target, `upstream web {\n${inline}\ninclude m*.conf;\n${MARKERS}}\n`);
+    put(files.path('more.conf'), included);
+    put(files.path('nested.conf'), 'server web1:82;');
+    const web1 = host('web1', 2, { role: 'web' });
+    const context = { self: () => host('lb', 1), facts: () => ({ members: [web1] }), specs: () => [spec] };
+    const { refusal = '' } = await uncoveredFor(web1, spec, context, ['fd00::2']);
+    expect(/through (.*); on that member/.exec(refusal)?.[1]).toBe(found);
+  },
+);
+
+it.each([
+  [{ role: 'web', maint: 'on' }, 'in', 8080],
+  [{ role: 'web', port: '8081' }, 'in', undefined],
+  [{ role: 'db' }, 'in', undefined],
+  [{ role: 'web' }, 'any', undefined],
+])("for a member with the tags %j and the rule '%s', the fixed port is %s", (tags, service, port) => {
+  const policy = { filter: viewFilter({ tags: map({ role: 'web' }), service }) };
+  const context = { self: () => host('lb', 1), facts: () => ({ members: [] }) };
+  expect(fixedPortOf(host('web1', 2, tags), { policy, vars: map({ port: '8080' }) }, context)).toBe(port);
 });

@@ -7,7 +7,7 @@ import { sha256Hex } from '../../../../wire/digest.ts';
 import { MAX_INLINE_OUTPUT_BYTES } from '../messages.ts';
 import { hasRebooted } from './boot.ts';
 import type { ScriptEnd, StopCause } from './parts.ts';
-import type { Attempt, JobRules, Outcome, RunFiles } from './run-records.ts';
+import type { Attempt, JobRules, Outcome, RunFiles, RunningPrograms } from './run-records.ts';
 import { type HostClocks, limitOf } from './time-limits.ts';
 
 /** A change to the next state. */
@@ -146,13 +146,17 @@ function terminationText(cause: string, survivors: readonly number[]): string {
   return `signalled ${cause}, but the job is still running (PID ${pids}); kill its processes on the host before you run the job again`;
 }
 
-/** Adds to the units that must be running after the job. */
-export function withUnits(attempt: Attempt, units: readonly string[] = []): Attempt {
+/** Adds to the programs that must be running after the job. */
+export function withPrograms(attempt: Attempt, { units = [], ports = [] }: RunningPrograms = {}): Attempt {
   const { baseline } = attempt;
-  if (baseline === undefined || units.length === 0) return attempt;
+  if (baseline === undefined) return attempt;
   return {
     ...attempt,
-    baseline: { ...baseline, units: [...new Set([...(baseline.units ?? []), ...units])] },
+    baseline: {
+      ...baseline,
+      ...(units.length > 0 && { units: [...new Set([...(baseline.units ?? []), ...units])] }),
+      ...(ports.length > 0 && { ports: [...new Set([...(baseline.ports ?? []), ...ports])] }),
+    },
   };
 }
 

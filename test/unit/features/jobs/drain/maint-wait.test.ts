@@ -30,7 +30,9 @@ describe('maint on -wait', () => {
     ['is not known to list the host', STOPPED, [], {}, /^ok: .*is stopped.*lb/],
     ['stopped in maintenance', member('lb', 'left', { maint: 'on' }), ['lb'], {}, /^ok: .*is stopped.*lb/],
     ['is drained and silent', member('lb', 'alive', { maint: 'on' }), [], {}, /^ok: .*in maintenance.*lb/],
-    ['has failed', member('lb', 'failed'), ['lb'], {}, /^ok: .*failed member.*lb/],
+    ['has failed', member('lb', 'failed'), ['lb'], {}, /^the drain was not confirmed.*Start the agent on lb/],
+    ['has failed and is removed', member('lb', 'failed'), ['lb'], { isRemoved: true }, /^ok: /],
+    ['has failed without listing the host', member('lb', 'failed'), [], {}, /^ok: .*failed member.*lb/],
     ['fails during the wait', member('lb'), [], { lb: member('lb', 'failed') }, /^ok: .*failed member.*lb/],
   ])('ends if a balancer %s', async (_name, lb, known, change, expected) => {
     const { host, state, parts } = boot(lb);

@@ -1,0 +1,163 @@
+// A balancer whose agent crashes cannot say which hosts its proxy still serves. It therefore notifies each host in advance.
+
+import * as s from '../../../api/schema.ts';
+import { type Backoff, backoffMs } from '../../../base/backoff.ts';
+import type { Millis } from '../../../base/machine.ts';
+import { keepNewest } from '../../../base/newest.ts';
+import type { MemberInfo } from '../../../events/event.ts';
+import type { Cancel } from '../../../system/platform/clock.ts';
+import type { Store, Stores } from '../../../system/platform/stores.ts';
+import { askEach } from './ask.ts';
+import type { DrainerParts } from './drainer.ts';
+
+export const MAX_BALANCERS = 1_024;
+const MAX_NOTIFIED = 16_384;
+/** Changes within this time are handled together. */
+const BATCH_MS: Millis = 100;
+/** A member that has not taken its notice may be unreachable, or may run an earlier release until its next restart. */
+const RETRY: Backoff = { firstMs: 1_000, maxMs: 300_000 };
+
+const SAVED = s.object({ balancers: s.texts, notified: s.texts });
+
+export interface ListingParts extends Pick<DrainerParts, 'clock' | 'self' | 'send' | 'members'> {
+  /** True if this host sends requests to the member while that member is in service. Undefined if that is not known yet. */
+  readonly routesTo: (member: MemberInfo) => boolean | undefined;
+  /** Aborts when the agent stops. */
+  readonly signal: AbortSignal;
+}
+
+/** Remembers the balancers that list this host, and notifies the members that this host lists. */
+export class Listings {
+  readonly #parts: ListingParts;
+  readonly #store: Store<s.Infer<typeof SAVED>>;
+  readonly #balancers = new Map<string, true>();
+  /** The members that may remember this host as their balancer. The value is false until a notice has been confirmed. */
+  readonly #notified = new Map<string, boolean>();
+  /** The members to look at in the next round. Each round drops those that are not alive. */
+  readonly #due = new Set<string>();
+  #failedRounds = 0;
+  #isRetrying = false;
+  #isSending = false;
+  #cancelTimer: Cancel | undefined;
+
+  constructor(parts: ListingParts, stores: Stores) {
+    this.#parts = parts;
+    this.#store = stores.open({
+      file: 'listings.json',
+      restartKey: 'listings',
+      what: 'state',
+      subject: 'the load balancers that list this host',
+      consequence: 'after a crash, a drain could ignore a load balancer whose agent is down',
+      ifUnreadable: 'Drains only warn about the load balancers whose agents are down now.',
+      parse: (json) => s.parse(SAVED, json),
+      current: () =>
+        this.#balancers.size + this.#notified.size === 0
+          ? undefined
+          : { balancers: this.balancers, notified: [...this.#notified.keys()] },
+    });
+    const { balancers = [], notified = [] } = this.#store.initial ?? {};
+    for (const name of balancers) keepNewest(this.#balancers, name, true, MAX_BALANCERS);
+    for (const name of notified) keepNewest(this.#notified, name, false, MAX_NOTIFIED);
+  }
+
+  /** The members that have reported that they send requests to this host. */
+  get balancers(): string[] {
+    return [...this.#balancers.keys()];
+  }
+
+  received(balancer: string, lists: boolean): void {
+    if (this.#balancers.has(balancer) === lists) return;
+    if (lists) keepNewest(this.#balancers, balancer, true, MAX_BALANCERS);
+    else this.#balancers.delete(balancer);
+    void this.#store.save();
+  }
+
+  /** A member that joins is notified again, because it may have lost its state. */
+  joined(names: readonly string[]): void {
+    for (const name of names) if (this.#notified.has(name)) this.#notified.set(name, false);
+    this.review(names);
+  }
+
+  /** Call this method when the members' tags or this host's configuration have changed. */
+  review(names: readonly string[]): void {
+    for (const name of names) this.#due.add(name);
+    if (this.#isRetrying) this.close();
+    this.#schedule(BATCH_MS, false);
+  }
+
+  reaped(names: readonly string[]): void {
+    for (const name of names) {
+      this.received(name, false);
+      if (this.#notified.delete(name)) void this.#store.save();
+    }
+  }
+
+  close(): void {
+    this.#cancelTimer?.();
+    this.#cancelTimer = undefined;
+  }
+
+  #schedule(delayMs: Millis, isRetry: boolean): void {
+    const { clock, signal } = this.#parts;
+    if (this.#isSending || this.#cancelTimer !== undefined || signal.aborted) return;
+    this.#isRetrying = isRetry;
+    this.#cancelTimer = clock.after(delayMs, () => void this.#round());
+  }
+
+  async #round(): Promise<void> {
+    const { self, members, routesTo } = this.#parts;
+    this.#cancelTimer = undefined;
+    this.#isSending = true;
+    const due = members().filter(
+      ({ name, status }) => this.#due.has(name) && status === 'alive' && name !== self,
+    );
+    this.#due.clear();
+    const undecided: string[] = [];
+    const added: string[] = [];
+    const removed: string[] = [];
+    for (const member of due) {
+      const { name } = member;
+      const isListed = routesTo(member);
+      if (isListed === undefined) undecided.push(name);
+      else if (isListed && this.#notified.get(name) !== true) added.push(name);
+      else if (!isListed && this.#notified.has(name)) removed.push(name);
+    }
+    const unanswered = await Promise.all([this.#notify(added, true), this.#notify(removed, false)]);
+    this.#isSending = false;
+    this.#scheduleNext([...undecided, ...unanswered.flat()]);
+  }
+
+  #scheduleNext(unfinished: readonly string[]): void {
+    if (this.#due.size > 0) {
+      this.review(unfinished);
+      return;
+    }
+    if (!this.#isRetrying) this.#failedRounds = 0;
+    if (unfinished.length === 0) return;
+    this.#failedRounds += 1;
+    for (const name of unfinished) this.#due.add(name);
+    this.#schedule(backoffMs(RETRY, this.#failedRounds), true);
+  }
+
+  /** Resolves to the members that have not confirmed the notice. */
+  async #notify(names: readonly string[], lists: boolean): Promise<string[]> {
+    if (names.length === 0) return [];
+    const { send, signal } = this.#parts;
+    const isChange = !lists || names.some((name) => !this.#notified.has(name));
+    const unanswered = new Set(names);
+    for (const name of names) keepNewest(this.#notified, name, false, MAX_NOTIFIED);
+    await askEach(send, names, {
+      topic: 'drain-listing',
+      message: { lists },
+      signal,
+      onAnswer: (name, answer) => {
+        if (answer.kind !== 'reply') return;
+        unanswered.delete(name);
+        if (lists) this.#notified.set(name, true);
+        else this.#notified.delete(name);
+      },
+    });
+    if (isChange && !signal.aborted) void this.#store.save();
+    return [...unanswered];
+  }
+}
