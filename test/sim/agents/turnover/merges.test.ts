@@ -32,7 +32,13 @@ async function pairs(config = {}) {
 
 const send = (host: Host) => host.agent.running.cluster.userEvent(`from-${host.name}`);
 
+const setColor = (fleet: Fleet, host: Host, value = host.name) =>
+  runToEnd(fleet.stage.world, host.call('setting-set', { key: 'color', value, by: 'root', timeoutMs: 0 }));
+
 const ESTABLISH = {
+  'a setting': async (fleet: Fleet, hosts: Host[]) => {
+    for (const host of hosts) await setColor(fleet, host);
+  },
   'a user event': (fleet: Fleet, hosts: Host[]) => Promise.all([...hosts.map(send), fleet.pass(1_000)]),
   'ten minutes': (fleet: Fleet) => fleet.pass(10 * MINUTE_MS + 1_000),
   'a start with saved peers': (fleet: Fleet, hosts: Host[]) => {
@@ -173,6 +179,27 @@ describe('a host that has left', () => {
     }
     await join(fleet, web, 1);
     expect(isRetired(web)).toBe(false);
+  });
+
+  it("starts without its cluster's settings, but keeps those that it has made since", async () => {
+    const fleet = new Fleet();
+    await fleet.add(1, 'first');
+    const web = await fleet.add(2, 'web');
+    const colorAfter = async (end: () => void) => {
+      end();
+      await fleet.pass(10_000);
+      web.start();
+      await fleet.pass(10_000);
+      return web.agent.features.clusterSettings.values.get('color');
+    };
+    await join(fleet, web, 1);
+    await setColor(fleet, web, 'blue');
+    expect(await colorAfter(() => web.leave())).toBeUndefined();
+    await setColor(fleet, web, 'green');
+    expect(await colorAfter(() => web.crash(1_000))).toBe('green');
+    await join(fleet, web, 1);
+    await fleet.pass(20_000);
+    expect(await colorAfter(() => web.leave())).toBeUndefined();
   });
 
   it('rejoins with rejoin_after_leave', async () => {

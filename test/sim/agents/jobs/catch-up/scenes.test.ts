@@ -109,3 +109,20 @@ it('keeps the last server in service while it is behind, and updates it when ano
     workload.webs.every((web) => web.isInService && !web.agent?.features.catchUp.problems()[0]),
   );
 });
+
+it.each([true, false])(
+  "never deploys a joining host's trial to a cluster that has a current run: %s",
+  async (hasRun) => {
+    const { stage, workload, lb, web, join, address, expectSoon } = await withLoneHost();
+    const { clusterSettings } = featuresOf(lb);
+    const [key] = clusterSettings.values.keys();
+    if (!hasRun) void lb.call('setting-delete', { key, by: 'root', timeoutMs: 0 });
+    await expectSoon(() => web.isInService);
+    void workload.start(web.base, 'deploy', 'trial');
+    await expectSoon(() => currentOn(web.base) === 'trial');
+    void join(address);
+    await pass(stage, 60_000);
+    expect(workload.webs.map(servedBy)).toEqual(['v1', hasRun ? 'v1' : 'trial']);
+    expect([lb, web.base].map(currentOn)).toEqual(Array(2).fill(hasRun ? 'v1' : undefined));
+  },
+);

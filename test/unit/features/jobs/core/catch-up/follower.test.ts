@@ -48,7 +48,7 @@ class Host {
 
   /** Returns true if the host stays in maintenance. */
   succeed(job: string, order: number): boolean {
-    const plan = planOf(`v${order}`, { order });
+    const plan = planOf(`v${order}`, { order, repeats: idOf(order) });
     return this.follower.runEnds(this.now, { ...plan, request: { ...plan.request, job } });
   }
 }
@@ -115,4 +115,29 @@ it('keeps a later release that is not current, and reports it until a run covers
   expect([host.starts, host.follower.differenceIn('deploy')]).toEqual([[], { kind: 'other-arguments' }]);
   current.deploy = runOf(2);
   expect(host.follower.differenceIn('deploy')).toBeUndefined();
+});
+
+it('repeats several jobs in the order of their runs, also if it has to wait for its turn', () => {
+  const host = new Host({ deploy: runOf(3), migrate: runOf(2) });
+  host.refusal = new CodedError('ERR_JOB_BUSY', 'busy');
+  host.pass(30_000);
+  expect(new Set(host.starts.map(([job]) => job))).toEqual(new Set(['migrate']));
+});
+
+it('lets a later run overtake one that keeps failing, and repeats it afterwards', () => {
+  const host = new Host({ deploy: runOf(3), migrate: runOf(2) });
+  host.pass(15_400);
+  expect(host.starts.map(([job]) => job)).toEqual(['migrate', 'migrate', 'migrate', 'deploy']);
+  expect(host.succeed('deploy', 3)).toBe(true);
+  expect(host.succeed('migrate', 2)).toBe(true);
+  host.pass(100);
+  expect(host.starts.slice(4).map(([job]) => job)).toEqual(['deploy']);
+  expect(host.succeed('deploy', 3)).toBe(false);
+});
+
+it("repeats another host's lone run although its own trial is later", () => {
+  const host = new Host({ deploy: runOf(2) });
+  host.succeed('deploy', 5);
+  host.follower.adopts('deploy', runOf(2));
+  expect(host.follower.differenceIn('deploy')).toMatchObject({ kind: 'missed' });
 });
