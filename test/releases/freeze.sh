@@ -98,7 +98,7 @@ reeve keys -install="$second"
 if has_lost_events; then
   reeve event -wait migrate v6 || true
   reeve event -wait migrate v7 || true
-  await grep v7 state/lost-events.json
+  await grep -r v7 state --include='*lost-events.json*'
   reeve keys -use="$second"
   reeve keys -use="$first"
   await test -e state/retired-keys.json

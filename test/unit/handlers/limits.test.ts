@@ -1,11 +1,11 @@
 import { describe, expect, it, vi } from 'vitest';
 import type { UserEvent } from '../../../src/events/event.ts';
 import type { NamedHandlerSpec } from '../../../src/handlers/config/named-handler.ts';
-import type { Handler, Job } from '../../../src/handlers/handler.ts';
+import type { Job } from '../../../src/handlers/handler.ts';
 import { lineSplitter } from '../../../src/handlers/kinds/persistent/acknowledgements.ts';
 import { Feed } from '../../../src/handlers/kinds/persistent/feed.ts';
-import { countOf, LostEvents } from '../../../src/handlers/user-events/lost.ts';
-import { PendingEvents } from '../../../src/handlers/user-events/pending.ts';
+import { LostList } from '../../../src/handlers/user-events/lost-list.ts';
+import { UnfinishedEvents } from '../../../src/handlers/user-events/unfinished.ts';
 
 const user = (name: string, ltime = 1): UserEvent => ({
   type: 'user',
@@ -50,26 +50,22 @@ describe('a persistent handler', () => {
 });
 
 describe('lost events', () => {
-  const loss = (event: UserEvent) => ({ handler: 'h', event, cause: 'failed' as const, at: 0 });
-
-  it('are superseded by a later success for the newest 50 names', () => {
-    const lost = new LostEvents();
-    for (let i = 0; i <= 50; i += 1) lost.succeeded('h', user(`e${i}`, 2));
-    for (const name of ['e0', 'e1']) lost.add(loss(user(name)));
-    expect(lost.all(0).map(({ event }) => event.name)).toEqual(['e0']);
+  it('are overtaken by a later success for the newest 50 names', () => {
+    const list = new LostList('payload', () => {});
+    for (let i = 0; i <= 50; i += 1) list.succeeded(user(`e${i}`, 2), false);
+    expect(['e0', 'e1'].map((name) => list.overtakes(user(name)))).toEqual([false, true]);
   });
 
-  it.each([100, 101])('are all counted, but saved with the IDs of 100 of %i', (count) => {
-    const events = Array.from({ length: count }, (_, i) => user('e', i + 1));
-    const lost = new LostEvents();
-    for (const event of events) lost.add(loss(event));
-    for (const saved of [countOf(events), lost.get('h', 'e')])
-      expect([saved?.earlier, saved?.counted?.length]).toEqual([count - 1, 100]);
+  it('include 1024 queued events, and beyond that the newest of 50 names', () => {
+    const unfinished = new UnfinishedEvents(() => {});
+    for (let i = 0; i < 1_024; i += 1) unfinished.add(user('e', i));
+    for (let i = 0; i <= 50; i += 1) unfinished.add(user(`e${i}`));
+    expect([unfinished.listed.length, [...unfinished.overflow]]).toEqual([1_074, [['e50', 1]]]);
   });
 
-  it('include the queued events of the newest 50 names', () => {
-    const [pending, handler] = [new PendingEvents(), {} as Handler];
-    for (let i = 0; i <= 50; i += 1) pending.add(handler, user(`e${i}`));
-    expect([pending.newest().length, pending.newest()[0]?.event.name]).toEqual([50, 'e1']);
+  it('include a gap for 50 names, and only a count for further ones', () => {
+    const list = new LostList('payload', () => {});
+    for (let i = 0; i <= 50; i += 1) list.addGap({ name: `e${i}`, ltime: 1, at: 0 });
+    expect([list.gaps.length, [...list.unlisted]]).toEqual([50, [['e50', 1]]]);
   });
 });

@@ -8,7 +8,8 @@ import { GuardStateFile, stateJson } from '../../../../src/feature-api/guard-sta
 import { AgentChecks } from '../../../../src/features/checks/feature.ts';
 import { openDutyStore } from '../../../../src/features/duties/state.ts';
 import { memberFile, readMembers, savedMember } from '../../../../src/handlers/member-events/ledger-file.ts';
-import { lossesJson, lossesOfJson } from '../../../../src/handlers/user-events/lost.ts';
+import { journalFile, LostJournal } from '../../../../src/handlers/user-events/lost-journal.ts';
+import { OldLosses } from '../../../../src/handlers/user-events/old-losses.ts';
 import { HistoryRecorder } from '../../../../src/runtime/history/recorder.ts';
 import { SYSTEM_CLOCK } from '../../../../src/runtime/platform.ts';
 import { runFile } from '../../../../src/system/scripts/history-file.ts';
@@ -159,10 +160,20 @@ describe.each(releasesSince('0.6.0'))("the handlers' record of release %s", (rel
 describe.each(releasesSince('0.7.0'))('the state of release %s', (release) => {
   const read = (directory: string, name: string) => JSON.parse(readFileSync(join(directory, name), 'utf8'));
 
-  it('yields the lost user event', () => {
-    const { events } = read(frozenState(release), 'lost-events.json');
-    expect(events).toMatchObject([{ handler: 'migrate', event: { payload: 'v7' } }]);
-    expect(lossesJson(lossesOfJson({ events }))).toEqual({ events });
+  it('yields the lost user event, and the one before it', () => {
+    const directory = frozenState(release);
+    const stores = testStores(directory);
+    const [{ at, earlier = 0 }] = read(directory, 'lost-events.json').events;
+    const lists = new LostJournal(
+      journalFile(directory, stores, () => {}),
+      new Map(),
+      () => at,
+    ).load(false);
+    new OldLosses(stores).addTo(lists, () => true, at);
+    const { losses, unlisted } = lists.get('migrate');
+    const newest = losses.filter(({ isOvertaken }) => !isOvertaken);
+    expect(newest.map(({ cause, event }) => `${cause} ${event.payload}`)).toEqual(['failed v7']);
+    expect(losses.length + (unlisted.get('migrate') ?? 0)).toBe(1 + earlier);
   });
 
   it('keeps its retired key at the next rotation', async () => {

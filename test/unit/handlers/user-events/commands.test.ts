@@ -1,10 +1,9 @@
-import { existsSync, readFileSync, watch, writeFileSync } from 'node:fs';
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { describe, expect, it, onTestFinished } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { handlerEnvironment } from '../../../../src/handlers/input/environment.ts';
 import { MAX_FAILURE_AGE_MS } from '../../../../src/handlers/member-events/ledger/marks.ts';
-import { LostEvents, MAX_LOST_NAMES } from '../../../../src/handlers/user-events/lost.ts';
-import { PendingEvents } from '../../../../src/handlers/user-events/pending.ts';
+import { LostList } from '../../../../src/handlers/user-events/lost-list.ts';
 import { OutcomePoller, SILENT } from '../../../../src/handlers/user-events/results/poll.ts';
 import { SYSTEM_CLOCK } from '../../../../src/runtime/platform.ts';
 import { folderOfTest } from '../../../support/folder.ts';
@@ -129,7 +128,7 @@ describe('a lost user event', () => {
 
   it('is saved while it is queued, and the newest one is rerun after the next start', async () => {
     const folder = folderOfTest();
-    const file = join(folder, 'lost-events.json');
+    const file = join(folder, 'all-lost-events.jsonl');
     const config = { ...deploy(`[ -e ${folder}/go ] || sleep 60; cat`), state_dir: folder };
     const first = await startAgent(config);
     for (const version of ['v41', 'v42']) await first.reeve(`event -coalesce=false deploy ${version}`);
@@ -139,7 +138,8 @@ describe('a lost user event', () => {
     const { reeve } = await startAgent(config);
     expect((await reeve('health')).stdout).toContain("'reeve handlers rerun deploy'");
     expect((await reeve('handlers rerun deploy')).stdout).toContain('v42');
-    await until(() => !existsSync(file));
+    await reeve('handlers dismiss deploy');
+    await until(() => !readFileSync(file, 'utf8').includes('v4'));
   });
 
   it('is not restored at a start if its retry failed after a newer event had succeeded', async () => {
@@ -204,57 +204,44 @@ describe('a lost user event', () => {
   it('is saved while it is held for coalescing', async () => {
     const folder = folderOfTest();
     const { reeve } = await startAgent({ ...deploy('cat'), state_dir: folder, event_hold: '1s' });
-    const saved = new Promise((resolve) => {
-      const watcher = watch(folder, (_, name) => name === 'lost-events.json' && resolve(name));
-      onTestFinished(() => watcher.close());
-    });
+    const file = join(folder, 'all-lost-events.jsonl');
+    const saved = () => (existsSync(file) ? readFileSync(file, 'utf8') : '');
     await reeve('event -coalesce deploy v1');
-    expect(await saved).toBe('lost-events.json');
-    await until(() => !existsSync(join(folder, 'lost-events.json')));
-  });
-
-  const loss = (event) => ({ handler: 'h', event, cause: 'failed', at: 0 }) as const;
-
-  it('ends after a day, but not by the success of an older or a simultaneous event', () => {
-    const lost = new LostEvents();
-    lost.add(loss(user('deploy', 5)));
-    lost.succeeded('h', user('deploy', 4));
-    lost.succeeded('h', user('deploy', 5, { payload: Buffer.from('other') }));
-    expect([lost.all(MAX_FAILURE_AGE_MS - 1).length, lost.all(MAX_FAILURE_AGE_MS).length]).toEqual([1, 0]);
-  });
-
-  it('is not recorded after a newer event has succeeded', () => {
-    const lost = new LostEvents();
-    lost.succeeded('h', user('deploy', 5));
-    lost.add(loss(user('deploy', 4)));
-    expect(lost.all(0)).toEqual([]);
-  });
-
-  it('is recorded again after the event clock has gone back', () => {
-    const lost = new LostEvents();
-    lost.succeeded('h', user('deploy', 500));
-    lost.arrived('h', user('deploy', 3));
-    lost.add(loss(user('deploy', 3)));
-    expect(lost.all(0)).toHaveLength(1);
-  });
-
-  it('is evicted by the losses of too many other names', () => {
-    const lost = new LostEvents();
-    const evicted = Array.from({ length: MAX_LOST_NAMES + 1 }, (_, at) => lost.add(loss(user(`e${at}`, at))));
-    expect(evicted.filter(Boolean)).toMatchObject([{ event: { name: 'e0' } }]);
+    await until(() => saved().includes('v1'));
+    await until(() => saved().includes('ended'));
   });
 });
 
-it('finds the newest pending event of a name in whatever order the events arrive and finish', () => {
-  const [pending, handler] = [new PendingEvents(), {}];
-  const events = [2, 4, 1, 3].map((ltime) => user('deploy', ltime));
-  for (const event of events) pending.add(handler, event);
-  const newest = events.map((event) => {
-    pending.delete(handler, event);
-    return pending.newest().map((one) => one.event.ltime);
+describe('the lost event of an entry of event_handlers', () => {
+  const entryList = () => new LostList('entry', () => {});
+  const loss = (event) => ({ event, cause: 'failed', at: 0, isOvertaken: false }) as const;
+
+  it('ends after a day, but not by the success of an older or a simultaneous event', () => {
+    const list = entryList();
+    list.add(loss(user('deploy', 5)));
+    list.succeeded(user('deploy', 4), false);
+    list.succeeded(user('deploy', 5, { payload: Buffer.from('other') }), false);
+    const counts = [MAX_FAILURE_AGE_MS - 1, MAX_FAILURE_AGE_MS].map((now) => {
+      list.expire(now);
+      return list.losses.length;
+    });
+    expect(counts).toEqual([1, 0]);
   });
-  expect(newest).toEqual([[4], [3], [3], []]);
-  expect([pending.isEmpty, pending.has(handler, 'deploy')]).toEqual([true, false]);
+
+  it('is not recorded after a newer event has succeeded', () => {
+    const list = entryList();
+    list.succeeded(user('deploy', 5), false);
+    list.add(loss(user('deploy', 4)));
+    expect(list.losses).toEqual([]);
+  });
+
+  it('is recorded again after the event clock has gone back', () => {
+    const list = entryList();
+    list.succeeded(user('deploy', 500), false);
+    list.arrived(user('deploy', 3));
+    list.add(loss(user('deploy', 3)));
+    expect(list.losses).toHaveLength(1);
+  });
 });
 
 it('warns at a reload about identical entries', async () => {

@@ -1,10 +1,11 @@
-import { describe, expect, it, vi } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { eventJson } from '../../../../src/events/json.ts';
 import { UserDelivery } from '../../../../src/handlers/user-events/delivery.ts';
-import { MAX_LOST_NAMES } from '../../../../src/handlers/user-events/lost.ts';
-import { MAX_LISTED_EVENTS } from '../../../../src/handlers/user-events/lost-list.ts';
+import { MAX_LISTED_EVENTS, MAX_LOST_NAMES } from '../../../../src/handlers/user-events/lost.ts';
+import { LostList } from '../../../../src/handlers/user-events/lost-list.ts';
 import { virtualHost } from '../../../support/platform.ts';
 import { user } from '../../events/samples.ts';
+import { emptyDisk, storageOn } from './loss-storage.ts';
 
 const [OK, FAILED] = [{ ok: true }, { ok: false, exit: 'exit status 3' }];
 const DAY_MS = 24 * 3_600_000;
@@ -17,31 +18,13 @@ function handler(more = {}) {
   return { spec, jobs, enqueue: (job) => jobs.push(job) };
 }
 
-/** Starts a process in virtual time, on a disk that holds the file of release 1.1.0 and the journal. */
-function start(spec = {}, disk = { newest: undefined, journal: [] }, isRestarted = false) {
+/** Starts a process in virtual time. */
+function start(spec = {}, disk = emptyDisk(), isRestarted = false) {
   const { spawn, pass } = virtualHost();
   const { clock } = spawn();
   const h = handler(spec);
-  const written = { bytes: 0 };
-  const stored = (json) => {
-    written.bytes += JSON.stringify(json ?? '').length;
-    return json && JSON.parse(JSON.stringify(json));
-  };
-  const open = ({ parse, current }) => ({
-    initial: disk.newest && parse(disk.newest),
-    save: () => Object.assign(disk, { newest: stored(current(false)) }),
-  });
-  let all = () => [];
-  const journal = {
-    load: (records) => {
-      all = records;
-      return disk.journal;
-    },
-    save: async (record) => disk.journal.push(stored(record)),
-    rewrite: async () => Object.assign(disk, { journal: stored(all()) }),
-  };
-  const stores = { hasDirectory: true, isRestarted, open };
-  const users = new UserDelivery({ clock, log: vi.fn() }, { stores, journal });
+  const { storage, written } = storageOn(disk, isRestarted);
+  const users = new UserDelivery({ clock, log: vi.fn() }, storage);
   users.configure([h], () => true);
   const text = (losses) => losses.map(({ cause, event }) => `${cause} ${event.payload}`).join();
   return {
@@ -103,11 +86,14 @@ describe("a named handler's lost event", () => {
     expect(next.next().lost()).toEqual(['', '']);
   });
 
-  it.each([true, false])('stays listed beyond the limit on names (skip_stale: %s)', (skipStale) => {
-    const agent = start({ skipStale });
-    for (let at = 0; at <= MAX_LOST_NAMES; at += 1) agent.run({ ...purge(at + 1), name: `e${at}` }, FAILED);
-    expect(agent.next().lost()[0]).toBe('failed k1');
-  });
+  it.each([true, false])(
+    'stays the newest of its name beyond the limit on names (skip_stale: %s)',
+    (skipStale) => {
+      const agent = start({ skipStale });
+      for (let at = 0; at <= MAX_LOST_NAMES; at += 1) agent.run({ ...purge(at + 1), name: `e${at}` }, FAILED);
+      expect(agent.next().lost()).toEqual(['', expect.stringMatching(/^failed k1,/)]);
+    },
+  );
 
   it('passes to a renamed handler', () => {
     const agent = start();
@@ -161,6 +147,47 @@ describe('a queued event', () => {
     expect(agent.next([okRun(agent, purge(43))]).lost()).toEqual(['failed k42', '']);
   });
 
+  it('is overtaken after a crash if a later one has succeeded meanwhile', async () => {
+    const agent = start();
+    agent.users.event(purge(42), false);
+    await agent.pass(1_000);
+    agent.run(purge(43), OK);
+    await agent.pass(1_000);
+    expect(agent.next().lost()).toEqual(['interrupted k42', '']);
+  });
+
+  it('is listed after a crash once the backlog has shrunk to the limit', async () => {
+    const agent = start();
+    for (let at = 1; at <= MAX_LISTED_EVENTS + 5; at += 1) agent.users.event(purge(at), false);
+    await agent.pass(1_000);
+    for (const { settled } of agent.h.jobs.slice(0, MAX_LISTED_EVENTS + 2)) settled(OK);
+    await agent.pass(1_000);
+    expect(agent.next().lost()).toEqual(['interrupted k1027,interrupted k1028', 'interrupted k1029']);
+  });
+
+  it('is saved without a look at the other events, even those of its own handler', async () => {
+    const agent = start();
+    for (let at = 1; at <= 400; at += 1) agent.users.event(purge(at), false);
+    for (const { settled } of agent.h.jobs.slice(0, 200)) settled(FAILED);
+    await agent.pass(1_000);
+    const find = vi.spyOn(LostList.prototype, 'find');
+    const walk = vi.spyOn(LostList.prototype, 'losses', 'get');
+    onTestFinished(() => void vi.restoreAllMocks());
+    agent.run({ ...purge(401), name: 'other' }, OK);
+    await agent.pass(1_000);
+    expect(find.mock.calls.length).toBeLessThan(10);
+    expect(walk).not.toHaveBeenCalled();
+  });
+
+  it('causes a sync only if it lasts, or overtakes a loss', async () => {
+    const agent = start();
+    const syncs = [OK, FAILED, OK, OK].map((outcome, at) => {
+      agent.run(purge(at + 1), outcome);
+      return agent.written.syncs;
+    });
+    expect(syncs).toEqual([0, 1, 2, 2]);
+  });
+
   it('is written once, however long the backlog lasts', async () => {
     const agent = start();
     for (let at = 1; at <= 500; at += 1) agent.users.event(purge(at, `${at}`.padEnd(400)), false);
@@ -189,31 +216,55 @@ describe('a missed event', () => {
   });
 });
 
-describe('the file that release 1.1.0 reads', () => {
-  it('has no overtaken event, and only causes that the release knows', async () => {
-    const agent = start();
-    agent.run(purge(42), FAILED);
-    agent.run(purge(43), OK);
-    expect(agent.disk.newest).toBeUndefined();
-    agent.users.missed(purge(44), false);
-    await agent.pass(1_000);
-    expect(agent.disk.newest.events).toMatchObject([{ cause: 'dropped', event: { payload: 'k44' } }]);
-  });
-
-  it('decides which event is the newest after the next upgrade', () => {
-    const agent = start();
-    agent.run(purge(42), FAILED);
-    agent.disk.newest = undefined;
-    expect(agent.next().lost()).toEqual(['failed k42', '']);
-  });
+describe('the file of an earlier release', () => {
+  const saved = (event, more = {}) => {
+    const at = start().clock.wall();
+    return { events: [{ handler: 'h', event: eventJson(event), cause: 'failed', at, ...more }] };
+  };
 
   it.each([
     [0, ['', 'failed k3', 2]],
     [DAY_MS, ['', '']],
-  ])('is adopted once with its count, unless it has expired (age: %i ms)', (age, lost) => {
-    const at = start().clock.wall() - age;
-    const events = [{ handler: 'h', event: eventJson(purge(3)), cause: 'failed', at, earlier: 2 }];
-    const agent = start({}, { newest: { events }, journal: [] });
+  ])('is migrated once with its count, unless it has expired (age: %i ms)', async (age, lost) => {
+    const old = saved(purge(3), { at: start().clock.wall() - age, earlier: 2 });
+    const agent = start({}, { old, journal: [] });
     expect([agent.lost(), agent.next().lost()]).toEqual([lost, lost]);
+    await agent.pass(1);
+    expect([agent.disk.old, agent.next().lost()]).toEqual([undefined, lost]);
   });
+
+  it("keeps an entry's count of events without a payload", () => {
+    const agent = start({ kind: 'script' }, { old: saved(purge(3, ''), { earlier: 2 }), journal: [] });
+    expect(agent.users.losses.report(agent.h).newest).toMatchObject([{ earlier: 2 }]);
+  });
+
+  it('decides which event in the journal of release 2.0.0 is the newest, but not its cause', () => {
+    const added = [1, 2].map((id) => ({
+      id,
+      at: 1,
+      cause: 'missed',
+      name: 'purge',
+      ltime: id,
+      payload: `k${id}`,
+    }));
+    const lost = (old) => start({}, { old, journal: [{ id: 1, handler: 'h', added }] }).lost();
+    expect(lost(saved(purge(2), { at: 1, lasting: true, earlier: 1 }))).toEqual(['missed k1', 'missed k2']);
+    expect(lost(undefined)).toEqual(['missed k1,missed k2', '']);
+  });
+
+  it('stays until the journal has been saved', async () => {
+    const agent = start({}, { old: saved(purge(3)), journal: [], failure: 'full' });
+    await agent.pass(1_000);
+    expect(agent.disk.old).toBeDefined();
+    agent.disk.failure = undefined;
+    agent.run(purge(4), OK);
+    await agent.pass(1_000);
+    expect(agent.disk.old).toBeUndefined();
+  });
+});
+
+it('marks the list of a handler with skip_stale, so that release 2.0.0 keeps it after a rollback', () => {
+  const agent = start({ skipStale: true });
+  agent.run(purge(1), FAILED);
+  expect(agent.disk.journal.at(-1)).toMatchObject({ skipsStale: true });
 });
