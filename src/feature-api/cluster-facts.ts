@@ -96,6 +96,11 @@ export function hasSavedPeers({ cluster, hasPeersSetAside }: JoinHost): boolean 
   return awaitedPeers(cluster).size > 0 || hasPeersSetAside?.() === true;
 }
 
+/** True if saved peers or the configuration show that this node is not meant to run alone. */
+export function expectsCluster(host: Pick<JoinHost, 'cluster' | 'config'>): boolean {
+  return awaitedPeers(host.cluster).size > 0 || hasJoinAddresses(host.config());
+}
+
 export function hasJoinAddresses(config: ClusterFactsConfig): boolean {
   const { start_join, retry_join, anchors, discover } = config.values;
   const configured = start_join.length + retry_join.length + anchors.length;

@@ -42,9 +42,11 @@ export interface NodeOptions extends Omit<ClusterOptions, 'serf' | 'swim'> {
   /** Selects the default for `advertise`. */
   readonly route?: Route | undefined;
   /** Overrides for the default limits and intervals of the Serf layer. */
-  readonly serf?: Partial<Omit<SerfConfig, 'swim' | 'tags' | 'saveKeyring' | 'peerStore'>>;
+  readonly serf?: Partial<Omit<SerfConfig, 'swim' | 'tags' | 'saveKeyring' | 'peerStore' | 'isClosed'>>;
   /** Lets the agent rejoin after a graceful stop. */
   readonly peerStore?: SerfConfig['peerStore'];
+  /** @internal */
+  readonly isClosed?: SerfConfig['isClosed'];
   /** Overrides for the profile's gossip configuration. */
   readonly swim?: Partial<
     Omit<SwimConfig, 'name' | 'addr' | 'moved' | 'port' | 'bindPort' | 'keyring' | 'label'>
@@ -120,6 +122,7 @@ export function serfConfigOf(
     ...withoutUndefined(options.serf),
     ...earlier,
     peerStore: options.peerStore,
+    isClosed: options.isClosed,
     tags: new Map(tags),
     swim,
   };

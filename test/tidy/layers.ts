@@ -98,6 +98,7 @@ export type Layer = keyof typeof ALLOWED;
  * run an agent, set one up or read its configuration. The others are clients and must start fast.
  */
 const LOCAL_COMMANDS: Readonly<Record<string, readonly Layer[]>> = {
+  'admit.ts': ['setup'],
   'config/': ['agent', 'config'],
   'init.ts': ['setup'],
   'join.ts': ['setup'],

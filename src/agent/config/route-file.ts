@@ -22,7 +22,7 @@ export function readRoute(directories: readonly string[], notes: string[]): Rout
       return route;
     } catch (error) {
       notes.push(
-        `Warning: cannot use ${path} (${messageOf(error)}), so the agent may advertise the wrong address. Delete the file, or repeat 'reeve join TOKEN'.`,
+        `Warning: cannot use ${path} (${messageOf(error)}), so the agent may advertise the wrong address. Delete the file, or repeat 'reeve join'.`,
       );
     }
   }

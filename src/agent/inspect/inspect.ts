@@ -17,8 +17,9 @@ import { overrideNotes } from '../config/read/overrides.ts';
 import { isYaml } from '../config/read/syntax.ts';
 import { CONFIG_TABLE } from '../config/table/table.ts';
 import { handlerOrderNotes } from '../config/validate/filter-warnings.ts';
-import { openGossipNotes } from '../config/validate/open-gossip.ts';
+import { openGossipNotes, withoutNoKeyWarning } from '../config/validate/open-gossip.ts';
 import { programWarnings } from '../config/validate/program-warnings.ts';
+import { CLOSED_SERVICE_NOTE, wouldServiceBeClosed } from './closed-service.ts';
 import { unitProvidesKey } from './service-key.ts';
 import { startErrors } from './start-errors.ts';
 
@@ -58,9 +59,11 @@ export async function inspectSources(
   return { ...read, faults: byFile(diagnostics, files), notes };
 }
 
-/** Omits the warnings about a missing gossip key if the service gets one from its unit. */
+/** Omits the warnings about open gossip if the service is closed, or gets a key from its unit. */
 function serviceNotes({ config, notes }: ReadConfiguration): readonly string[] {
-  if (config === undefined || !unitProvidesKey()) return notes;
+  if (config === undefined) return notes;
+  if (wouldServiceBeClosed(config)) return [...withoutNoKeyWarning(notes), CLOSED_SERVICE_NOTE];
+  if (!unitProvidesKey()) return notes;
   const withoutKey = openGossipNotes(config);
   return [...notes.filter((note) => !withoutKey.includes(note)), ...openGossipNotes(config, true)];
 }

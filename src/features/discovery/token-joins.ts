@@ -19,7 +19,7 @@ const JOIN_FAILED: HealthProblem = {
   what: 'alone',
   severity: 'warning',
   text: "'reeve join' has failed on this host, so it is not a member of the cluster",
-  next: "repeat 'reeve join TOKEN'; to start a new cluster instead, run 'reeve init'",
+  next: "repeat 'reeve join'; to start a new cluster instead, run 'reeve init'",
 };
 
 function aloneProblems({ hasFailedJoin, formerName, hasLostPeers }: JoinState): HealthProblem[] {

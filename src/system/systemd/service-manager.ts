@@ -98,6 +98,11 @@ export class ServiceManager {
     }
   }
 
+  /** Sets the line that `systemctl status` shows as `Status`. An empty text removes the line. */
+  async showStatus(text: string): Promise<void> {
+    await this.#run([`STATUS=${text}`]);
+  }
+
   /** Determines from the systemd version whether messages can get lost. An unknown version counts as lossy. */
   async #delivery(): Promise<Delivery> {
     const { stdout } = await this.#run(['--version']);

@@ -142,24 +142,6 @@ describe.runIf(canRunLab('the service under systemd'))('the shipped systemd unit
     succeed('systemctl kill -s INT third; rm /etc/reeve/news.*; systemctl reload reeve');
   });
 
-  it('completes the first step of enabling encryption without losing a member', async () => {
-    const [make = ''] = blocksBelow('docs/encryption.md', '## Installing a key manually');
-    succeed(make.replace(/^.* \| ssh .*\n/m, ''));
-    const steps = blocksBelow('docs/encryption.md', '## From a plain');
-    expect(steps).toHaveLength(3);
-    const [first = '', ...others] = steps;
-    succeed(first);
-    await untilOnHost(() => /^peer .* alive/m.test(succeed('reeve members')));
-    for (const step of others) succeed(step);
-    // A new start reports the peer without waiting for failure detection.
-    succeed('systemctl restart reeve');
-    await untilOnHost(() =>
-      host.run('reeve health').text.includes('has no encryption key, and this node has a key'),
-    );
-    succeed('rm /etc/reeve/encryption.json /etc/reeve/keyring; systemctl restart reeve');
-    await untilOnHost(() => /^peer .* alive/m.test(succeed('reeve members')));
-  });
-
   it('uses a key installed as in docs/encryption.md, and reports peers that have no key', async () => {
     const blocks = blocksBelow('docs/encryption.md', '## Installing a key manually');
     const [make = '', use = ''] = blocks.map((block) => block.replace(/^.* \| ssh .*\n/m, ''));
@@ -171,7 +153,7 @@ describe.runIf(canRunLab('the service under systemd'))('the shipped systemd unit
         .run('reeve health')
         .text.includes('10.88.0.3 responds, but has no encryption key, and this node has a key'),
     );
-    succeed('rm /etc/reeve/encryption.json; systemctl restart reeve');
+    succeed('rm /etc/reeve/encryption.json; touch /etc/reeve/plain; systemctl restart reeve');
     await untilOnHost(() => /^peer .* alive/m.test(succeed('reeve members')));
   });
 

@@ -7,9 +7,10 @@ import { canRunLab, type Lab, MAX_LAB_START_MS, startLab } from '../../support/l
 /** Pastes the guide to a host's life on hosts with the Debian package. Each test continues with the cluster of the previous one. */
 
 const GUIDE = 'docs/hosts.md';
-const [FORM_ENCRYPTED, FORM_PLAIN = ''] = blocksUnder('README.md', '## Form a cluster', 'sh');
+const [FORM_ENCRYPTED] = blocksUnder('README.md', '## Form a cluster', 'sh');
 const [INSTALL = ''] = FORM_ENCRYPTED.split('\n');
-const [START_FIRST_HOST = ''] = FORM_PLAIN.split('\n');
+const [FORM_PLAIN] = blocksUnder('docs/encryption.md', '## Plain clusters', 'sh');
+const [ALLOW_PLAIN = '', START_FIRST_HOST = ''] = FORM_PLAIN.split('\n');
 const [JOIN_BY_ADDRESS = '', JOIN_WITH_TOKEN = ''] = blocksUnder(GUIDE, '## Add a host', 'sh')[0].split('\n');
 const [RENAME] = blocksUnder(GUIDE, '## Rename a host', 'sh');
 const [REMOVE] = blocksUnder(GUIDE, '## Remove a host permanently', 'sh');
@@ -77,6 +78,7 @@ describe.runIf(canRunLab("a host's life"))("a host's life", { timeout: MAX_TEST_
     on([spare], JOIN_WITH_TOKEN.replace('-tag role=web reeve1-…', `${token()} ${lb.address}`));
 
   it('keeps a host that has joined by address in the cluster after a reboot', async () => {
+    await on([lb, web1], ALLOW_PLAIN);
     lb.admin.succeed(START_FIRST_HOST);
     expect(await web1.admin.succeedAsync(JOIN_BY_ADDRESS)).toContain('encryption.md');
     await on([lb], 'sudo reeve recipe add haproxy -set bind=:80 -now');
@@ -90,7 +92,7 @@ describe.runIf(canRunLab("a host's life"))("a host's life", { timeout: MAX_TEST_
     web1.succeed(`umask 077; echo '${lb.succeed('cat /etc/reeve/keyring').trim()}' >/etc/reeve/keyring`);
     await on([lb, web1], USE_KEY);
     await shows(lb, MEMBERS, 'lb web1');
-    await expect(on([web2], JOIN_BY_ADDRESS)).rejects.toThrow(/needs a (join )?token/);
+    await expect(on([web2], JOIN_BY_ADDRESS)).rejects.toThrow(/-timeout 10m.*reeve token/);
     expect(web2.run('systemctl is-enabled reeve; systemctl is-active reeve').text).toBe(
       'disabled\ninactive\n',
     );

@@ -11,7 +11,7 @@ const ROOT = join(import.meta.dirname, '../../..');
 /** Where `installBuild` puts the npm package. */
 export const NPM_PACKAGE = '/usr/lib/node_modules/reeve';
 
-/** Installs Node.js, dist/, the units and the handler scripts, as npm and packaging/README.md do. This needs no release, and does not start the agent. */
+/** Installs Node.js, dist/, the units and the handler scripts, as npm and packaging/README.md do. This needs no release, allows a plain cluster, and does not start the agent. */
 export function installBuild(host: Host): void {
   execFileSync(process.execPath, [join(ROOT, 'scripts/build.mjs'), '--if-stale'], { stdio: 'pipe' });
   host.copy(process.execPath, '/usr/bin');
@@ -22,7 +22,7 @@ export function installBuild(host: Host): void {
   host.copy(join(ROOT, 'packaging/needrestart.conf'), '/etc/needrestart/conf.d');
   host.succeed(`install -D -t /usr/share/reeve/handlers ${NPM_PACKAGE}/handlers-examples/scripts/*.sh`);
   host.succeed(
-    `ln -s ${NPM_PACKAGE}/dist/bin/agent.js /usr/bin/reeve; mkdir /etc/reeve; systemctl daemon-reload`,
+    `ln -s ${NPM_PACKAGE}/dist/bin/agent.js /usr/bin/reeve; mkdir /etc/reeve; touch /etc/reeve/plain; systemctl daemon-reload`,
   );
 }
 

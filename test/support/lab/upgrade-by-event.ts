@@ -25,7 +25,7 @@ export async function formCluster(lab: UpgradeLab, otherHandlers: object = {}): 
   const hosts = [web1, web2];
   copyDebianPackage(hosts, '/opt/new');
   const config = JSON.stringify({ handlers: { upgrade: UPGRADE, ...otherHandlers } });
-  const install = `dpkg -i /opt/new/*.deb; echo '${config}' >/etc/reeve/upgrade.json; systemctl enable --now reeve`;
+  const install = `dpkg -i /opt/new/*.deb; echo '${config}' >/etc/reeve/upgrade.json; touch /etc/reeve/plain; systemctl enable --now reeve`;
   await Promise.all(hosts.map((host) => host.succeedAsync(install)));
   web2.succeed(`reeve join ${web1.address}`);
   await web1.until('the join', () => web1.run('reeve members').text.includes('web2'), MAX_CHANGE_MS);

@@ -160,7 +160,7 @@ describe('init', () => {
 
   it('suggests join if it is given a token, and does not print the token', async () => {
     const error = await new FakeHost().refuse('init', TOKEN);
-    expect(error).toContain("run 'reeve join TOKEN'");
+    expect(error).toContain("run 'reeve join' with an address or a token");
     expect(error).not.toContain(TOKEN);
   });
 });

@@ -18,6 +18,11 @@ export function openGossipNotes(config: AgentConfig, hasKey = hasGossipKey(confi
   return [...exposureNotes(config, hasKey), ...(refused.length > 0 ? [refusal] : [])];
 }
 
+/** No one can reach the handlers of a closed host. */
+export function withoutNoKeyWarning(notes: readonly string[]): readonly string[] {
+  return notes.filter((note) => !note.startsWith(NO_KEY_WARNING));
+}
+
 /**
  * Names the handlers only if the operator has restricted `rpc_others`, and so probably believes that they are protected.
  * An unfinished migration to encryption always gets a warning.

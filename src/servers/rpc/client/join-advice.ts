@@ -26,7 +26,7 @@ const ADVICE: readonly (readonly [text: string, advice: string])[] = [
   ],
   [
     'the peer has an encrypt key and this node has none',
-    "Join with the token that 'reeve token' prints there, or start this agent with -encrypt=KEY.",
+    "Join with the token that 'reeve token' prints there, or start this agent with -encrypt=KEY. On a host with the reeve service, run 'sudo reeve join -timeout 10m ADDRESS' instead, and have a member admit it.",
   ],
   [
     'this node has an encrypt key and the peer has none',

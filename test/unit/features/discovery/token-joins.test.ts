@@ -13,11 +13,7 @@ describe('the advice for a node without peers', () => {
     [{ hasLostPeers: true }, 'its saved peers are missing', "run 'reeve join ADDRESS'"],
     [{ formerName: 'web1' }, ...setAside],
     [{ formerName: 'web1', hasLostPeers: true }, ...setAside],
-    [
-      { hasFailedJoin: true, formerName: 'web1', hasLostPeers: true },
-      'has failed',
-      "repeat 'reeve join TOKEN'",
-    ],
+    [{ hasFailedJoin: true, formerName: 'web1', hasLostPeers: true }, 'has failed', "repeat 'reeve join'"],
   ])('names the cause and the next step for %j', (state, cause, step) => {
     expect(problemsOf(state)).toMatchObject([
       { what: 'alone', text: expect.stringContaining(cause), next: expect.stringContaining(step) },

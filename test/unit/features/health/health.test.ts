@@ -89,6 +89,45 @@ it('warns about a live member that runs reeve 0.x, until it is upgraded or has l
   expect(withOther({ agent: 'reeve 0.15.0', status: 'left' })).toEqual([]);
 });
 
+describe('the packaged service without a key', () => {
+  function packaged(addresses: string[]) {
+    const { given, sources, health } = node();
+    const rule = { isClosed: true, lacksFile: false };
+    Object.assign(given, { addresses, members: [member('self')], heardAt: undefined });
+    Object.assign(sources, { plainRule: { isClosed: () => rule.isClosed, lacksFile: () => rule.lacksFile } });
+    return { given, sources, rule, health };
+  }
+
+  it('is not ready with a join address, and gives the fix until the file exists', () => {
+    const { given, rule, health } = packaged(['10.0.0.1']);
+    given.unjoined = [undefined];
+    expect(health()).toMatchObject({
+      ready: false,
+      problems: [{ next: expect.stringContaining('sudo touch /etc/reeve/plain') }],
+    });
+    rule.isClosed = false;
+    expect(health().ready).toBe(true);
+    expect(JSON.stringify(health())).not.toContain('touch');
+  });
+
+  it('is healthy alone, until it has refused gossip', () => {
+    const { sources, health } = packaged([]);
+    expect(health()).toMatchObject({ status: 'ok', ready: true });
+    sources.cluster.counters = () => new Map([['drop:closed', 1]]);
+    expect(health()).toMatchObject({ status: 'warning', ready: true });
+  });
+
+  it('warns while it is open without the file', () => {
+    const { rule, health } = packaged([]);
+    Object.assign(rule, { isClosed: false, lacksFile: true });
+    expect(health().problems).toMatchObject([
+      { text: expect.stringContaining('/etc/reeve/plain is missing') },
+    ]);
+    rule.lacksFile = false;
+    expect(health().status).toBe('ok');
+  });
+});
+
 describe('a restarted node that lists only a remembered failure', () => {
   it('is reported as alone until a peer answers', () => {
     const { given, health } = node();
@@ -188,7 +227,7 @@ describe('the health of an agent', () => {
     expect(problem?.text).toBe(
       `this node is alone: 10.0.0.1 responds, but ${difference} (and 1 more with the same problem)`,
     );
-    if (failure === 'own-key-missing') expect(problem?.next).toMatch(/reeve token.*keyring_file/);
+    if (failure === 'own-key-missing') expect(problem?.next).toMatch(/reeve join -timeout.*keyring_file/);
     given.members = [member('self'), member('other')];
     expect(health().status).toBe('ok');
   });

@@ -58,7 +58,7 @@ describe('a join token', () => {
     [['join', '-token-file', TOKEN], 'path of a file'],
     [['join', '-tag', TOKEN], 'needs a join token'],
     [['join', `-${TOKEN}`], ''],
-    [['init', TOKEN], 'join TOKEN'],
+    [['init', TOKEN], 'an address or a token'],
     [[TOKEN], 'join token'],
   ])('is not echoed by mistaken command %#', async (words, message) => {
     const { code, stdout, stderr } = await run(words);

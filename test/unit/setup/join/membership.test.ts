@@ -1,8 +1,8 @@
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import { messageOf } from '../../../../src/base/errors.ts';
 import type { AgentClient } from '../../../../src/cli/command.ts';
-import { Admission } from '../../../../src/setup/join/admission.ts';
 import { warnOfBadEntries } from '../../../../src/setup/join/find-member.ts';
+import { Membership } from '../../../../src/setup/join/membership.ts';
 import { type Answer, probe } from '../../../../src/setup/join/probe.ts';
 import { checkJoin } from '../../../../src/setup/join/running-agent-warnings.ts';
 import { fakeContext, member } from '../../cli/fake-context.ts';
@@ -41,8 +41,8 @@ async function join(returning: number, downMs: number, timeoutMs = 0) {
     },
   };
   const { context, client, outcome } = fakeContext({ client: answers });
-  const result = new Admission({ key: new Uint8Array(32), label: '', addresses: [] }, answerOf(1), context)
-    .awaitMembership(client, timeoutMs)
+  const result = new Membership({ key: new Uint8Array(32), label: '', addresses: [] }, answerOf(1), context)
+    .awaitListing(client, timeoutMs)
     .then(() => outcome().stdout, messageOf);
   await vi.advanceTimersByTimeAsync(120_000);
   return result;
@@ -69,7 +69,7 @@ it.each([
   // The planned port counts, because `-advertise` may differ from the configuration.
   const host = { config: { nodeName: 'n3', bind: { ip: '0.0.0.0', port: 7947 } }, launch: {} };
   const planned = { ip: '10.0.0.2', port: 7946 };
-  await new Admission({} as never, answer as never, context).checkName(host as never, undefined, planned);
+  await new Membership({} as never, answer as never, context).checkName(host as never, undefined, planned);
   expect(outcome().stderr).toMatch(isWarned ? /n2 is alive at 10.0.0.2:7946, .* address of n3/ : /^$/);
 });
 

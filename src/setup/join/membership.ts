@@ -27,7 +27,7 @@ const MAX_UDP_DELAY_MS = 3_000;
 const OPEN_PORT = "Open the gossip port for TCP and UDP in this host's firewall.";
 const OTHER_ADDRESS = 'To use another address, repeat this command with -iface NAME or -advertise ADDRESS.';
 
-export class Admission {
+export class Membership {
   readonly #credentials: Credentials;
   readonly #context: SetupContext;
   readonly #refusesMerge: boolean;
@@ -78,7 +78,7 @@ export class Admission {
    * Joins through the member that answered. Resolves when a member lists this agent and has reached its address.
    * @param timeoutMs extends the wait for a member that accepts the join
    */
-  async awaitMembership(client: AgentClient, timeoutMs: number): Promise<void> {
+  async awaitListing(client: AgentClient, timeoutMs: number): Promise<void> {
     const name = (await client.stats()).get('agent')?.get('name') ?? '';
     let giveUpAt = performance.now() + MAX_JOIN_MS;
     for (let round = 0; ; round += 1) {
@@ -90,7 +90,7 @@ export class Admission {
       const { address, members } = this.#answer;
       const listed = members.get(name);
       const isHere = listed !== undefined && hostPort(listed.address) === own;
-      if (isHere && (await this.#isAdmitted(client, own, listed.state, live.length))) {
+      if (isHere && (await this.#isAccepted(client, own, listed.state, live.length))) {
         await this.#finishJoin(client, { name, own, liveCount: live.length }, timeoutMs);
         return;
       }
@@ -110,7 +110,7 @@ export class Admission {
     }
   }
 
-  /** Completes and reports the join of a host that the cluster has admitted at the address `own`. */
+  /** Completes and reports the join of a host that the cluster has accepted at the address `own`. */
   async #finishJoin(
     client: AgentClient,
     { name, own, liveCount }: { readonly name: string; readonly own: string; readonly liveCount: number },
@@ -133,7 +133,7 @@ export class Admission {
   }
 
   /** For a host that a member lists in `state`. Waits until a member has reached the host, unless it is its own seed. */
-  async #isAdmitted(client: AgentClient, own: string, state: string, liveCount: number): Promise<boolean> {
+  async #isAccepted(client: AgentClient, own: string, state: string, liveCount: number): Promise<boolean> {
     if (hostPort(this.#answer.address) !== own) {
       if (liveCount <= 1) return false;
       await this.#awaitPing(client, own);

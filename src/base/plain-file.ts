@@ -1,0 +1,11 @@
+// The packaged service gossips without a key only if this file exists. Without either, the service is closed.
+// The file is not a configuration key, because 2.0.0 refuses an unknown key, and a host must be able to get the file
+// before an upgrade and keep it during a rollback.
+
+export const PLAIN_FILE = '/etc/reeve/plain';
+export const ALLOW_PLAIN = `sudo touch ${PLAIN_FILE}`;
+
+/** The state of a closed host, and its consequence. */
+export const CLOSED_PROBLEM = `this host has neither a gossip key nor ${PLAIN_FILE}, so it refuses all gossip and stays alone`;
+
+export const CLOSED_FIX = `run 'sudo reeve init' on the first host, and 'sudo reeve join ADDRESS' on the others; for a cluster without encryption, run '${ALLOW_PLAIN}'`;

@@ -1,0 +1,24 @@
+import { Readable } from 'node:stream';
+import { expect, it } from 'vitest';
+import { run } from '../fake-context.ts';
+
+const memberWith = (keys: string[]) => ({ call: async () => ({ keys, label: '', addresses: [] }) });
+const MEMBER = memberWith([Buffer.alloc(32).toString('base64')]);
+
+it.each([[['10.0.0.2']], [['-', 'n17ap']]])('refuses the arguments %j', async (words) => {
+  const { code, stderr } = await run(['admit', ...words], { client: MEMBER });
+  expect([code, stderr]).toEqual([1, expect.stringContaining('Give the address and the code')]);
+});
+
+it('advises init on a host without a key', async () => {
+  const { code, stderr } = await run(['admit', '10.0.0.2', 'n17ap'], { client: memberWith([]) });
+  expect([code, stderr]).toEqual([1, expect.stringContaining("run 'sudo reeve init'")]);
+});
+
+it.each([
+  ['has no code', 'Error: the join has failed\n', 'There is no code'],
+  ['has a damaged code', '  sudo reeve admit 127.0.0.1 n17ap\n', 'four groups'],
+])('fails if its input %s', async (_what, input, error) => {
+  const { code, stderr } = await run(['admit', '-'], { client: MEMBER, stdin: Readable.from([input]) });
+  expect([code, stderr]).toEqual([1, expect.stringContaining(error)]);
+});
