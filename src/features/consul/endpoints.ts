@@ -1,3 +1,4 @@
+import { isRunSetting } from '../../api/current-run.ts';
 import type { SettingValues } from '../../api/settings.ts';
 import { hostPort } from '../../base/address.ts';
 import { asBuffer, bytesOfText } from '../../base/bytes.ts';
@@ -207,6 +208,7 @@ function checksInState(state: State, selection: Selection): readonly CheckRecord
 
 function keyValues(state: State, { name, recurse, keys, raw, separator }: Selection): unknown {
   const found = [...state.settings.keys()]
+    .filter((key) => !isRunSetting(key))
     .filter((key) => (recurse || keys ? key.startsWith(name) : key === name))
     .sort();
   if (found.length === 0) return undefined;

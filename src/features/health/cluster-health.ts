@@ -1,4 +1,5 @@
 import type { ClusterHealth, HealthProblem } from '../../api/health.ts';
+import { UNDECLARED_FIX } from '../../api/releases.ts';
 import { bySeverity } from '../../api/severity.ts';
 import { bytesOfText, textOfBytes } from '../../base/bytes.ts';
 import { listed } from '../../base/format.ts';
@@ -96,6 +97,16 @@ function silenceProblems(names: readonly string[]): readonly HealthProblem[] {
   const text = `${plural(names.length, 'member')} did not answer, and may have problems: ${listed(names)}`;
   const next = `check the load, and that TCP is open on the gossip port; for details, run: reeve why ${nameWord(names[0])}`;
   return [{ what: 'silent', severity: 'warning', text, next }];
+}
+
+/** @param undeclared for each job, the hosts that match its `tags` but do not declare it */
+export function undeclaredProblems(undeclared: ReadonlyMap<string, readonly string[]>): HealthProblem[] {
+  return [...undeclared].map(([job, names]) => ({
+    what: 'job',
+    severity: 'warning',
+    text: `job '${job}' is not declared on ${listed(names)}, although the job's 'tags' match, so its runs do nothing there`,
+    next: UNDECLARED_FIX,
+  }));
 }
 
 function incompleteProblem(count: number): HealthProblem {

@@ -5,8 +5,9 @@ import { connect, isIP, type LookupFunction, type TcpNetConnectOpts } from 'node
 import type { CheckResult } from '../../../api/checks.ts';
 import { isWildcardIp } from '../../../base/address.ts';
 import { readPort, splitHostPort } from '../../../base/host-port.ts';
-import { systemText } from '../../../system/errors.ts';
+import { codeOf, systemText } from '../../../system/errors.ts';
 import { repeat, startTimeout } from '../../../system/timers.ts';
+import type { Probed } from '../checks.ts';
 import type { CheckSpec } from '../spec.ts';
 
 export const OUTPUT_BYTES = 2_048;
@@ -76,7 +77,7 @@ type Probe = (signal: AbortSignal) => Promise<CheckResult>;
  * Runs a probe with a timeout and turns errors into failing results. The probe must end when its signal aborts. After an
  * error during a stall of the agent, the probe is repeated once: the agent may not even have sent its request in time.
  */
-export async function withTimeout(timeoutMs: number, until: AbortSignal, probe: Probe): Promise<CheckResult> {
+export async function withTimeout(timeoutMs: number, until: AbortSignal, probe: Probe): Promise<Probed> {
   const ended = new AbortController();
   let beatAt = performance.now();
   let hasStalled = false;
@@ -92,7 +93,8 @@ export async function withTimeout(timeoutMs: number, until: AbortSignal, probe: 
       return attempt(timeoutMs, until, probe);
     });
   } catch (error) {
-    return { verdict: 'failing', text: systemText(error), output: '' };
+    const isRefused = codeOf(error) === 'ECONNREFUSED';
+    return { verdict: 'failing', text: systemText(error), output: '', ...(isRefused && { isRefused }) };
   } finally {
     ended.abort();
   }

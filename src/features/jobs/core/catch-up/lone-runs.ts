@@ -1,8 +1,9 @@
 // A lone run is a run on a host without a cluster. It may be a new site's first deploy, which later hosts must repeat, or a
 // trial on a host that then joins production (docs/protocol/catch-up.md).
 
+import { type CurrentRun, savedRuns, settingOf } from '../../../../api/current-run.ts';
 import type { SettingValues } from '../../../../api/settings.ts';
-import { type CurrentRun, nextOrder, savedRuns, settingOf } from './current-run.ts';
+import { nextOrder } from './current-run.ts';
 
 /** As a time in milliseconds, this is in 1973. In tenths of a second, it is in 2286. */
 const FIRST_CLUSTER_ORDER = 1e11;

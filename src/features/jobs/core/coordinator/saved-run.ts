@@ -68,9 +68,19 @@ export function summaryOf({ run, term, state, reason, endedAt, targets }: SavedR
 }
 
 export function statusOf(saved: SavedRun): RunStatus {
-  const { run, version, targets, notes } = saved;
+  const { run, version, targets, notes, isCurrent, isUnsaved, replacedBy } = saved;
   const { plan, omitted } = run;
-  return { ...summaryOf(saved), plan, version, targets, notes, ...(omitted && { omitted }) };
+  return {
+    ...summaryOf(saved),
+    plan,
+    version,
+    targets,
+    notes,
+    ...(omitted && { omitted }),
+    ...(isCurrent && { isCurrent }),
+    ...(isUnsaved && { isUnsaved }),
+    ...(replacedBy && { replacedBy }),
+  };
 }
 
 export const isInputOf = (run: Run, input: Uint8Array): boolean =>

@@ -1,6 +1,6 @@
+import { type CurrentRun, currentRun } from '../../../../../src/api/current-run.ts';
 import type { JobPlan } from '../../../../../src/api/jobs.ts';
 import type { Millis } from '../../../../../src/base/machine.ts';
-import { type CurrentRun, currentRun } from '../../../../../src/features/jobs/core/catch-up/current-run.ts';
 import { isAttempt, takesTurns } from '../../../../../src/features/jobs/core/catch-up/precedence.ts';
 import type { Agent } from '../../agent.ts';
 import type { Host } from '../../host.ts';

@@ -1,6 +1,6 @@
 import { expect, it, vi } from 'vitest';
+import { currentRun } from '../../../../../src/api/current-run.ts';
 import { MAINT_TAG } from '../../../../../src/api/service.ts';
-import { currentRun } from '../../../../../src/features/jobs/core/catch-up/current-run.ts';
 import type { Agent } from '../../agent.ts';
 import type { Host } from '../../host.ts';
 import { Stage } from '../../stage.ts';

@@ -258,7 +258,7 @@ describe('following a run', () => {
     const { code, stdout } = await job(['run', '-rpc-addr=lb:1', '-batch=1', 'deploy', 'v42'], agent);
     expect(stdout.replace(/^\d\d:\d\d:\d\d/gm, 'TIME').split('\n')).toEqual([
       `Run ${ID}: deploy v42 on 2 targets, one at a time`,
-      'TIME  web1  draining: waiting for lb',
+      'TIME  web1  draining',
       'TIME  web1  failed: exit code 3; still in maintenance',
       '',
       '--- web1 ---',

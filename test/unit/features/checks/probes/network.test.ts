@@ -49,6 +49,7 @@ describe('a TCP check', () => {
     expect(await tcpProbe(specOf(address), never)).toEqual({
       verdict: 'failing',
       text: 'connection refused',
+      isRefused: true,
       output: '',
     });
     expect(await tcpProbe(specOf('nowhere.invalid:80'), never)).toMatchObject({ verdict: 'failing' });

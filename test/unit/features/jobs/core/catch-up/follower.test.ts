@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
+import type { CurrentRun } from '../../../../../../src/api/current-run.ts';
 import { CodedError } from '../../../../../../src/base/errors.ts';
 import { seededRandom } from '../../../../../../src/base/random.ts';
-import type { CurrentRun } from '../../../../../../src/features/jobs/core/catch-up/current-run.ts';
 import { Follower } from '../../../../../../src/features/jobs/core/catch-up/follower.ts';
 import type { Settled } from '../../../../../../src/features/jobs/core/link.ts';
 import { idOf, planOf } from './plans.ts';
@@ -24,6 +24,7 @@ class Host {
       jobs: () => Object.keys(current),
       hasSettings: () => this.hasSettings,
       currentRun: (job: string) => current[job],
+      mayBeDeploying: () => false,
       isBusy: () => false,
       startAttempt: (job: string, _run: CurrentRun, settled: Settled<string>) => {
         this.starts.push([job, this.now]);

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { currentRun } from '../../../../../../src/features/jobs/core/catch-up/current-run.ts';
+import { currentRun } from '../../../../../../src/api/current-run.ts';
 import { LoneRunFilter, orderOfNewRun } from '../../../../../../src/features/jobs/core/catch-up/lone-runs.ts';
 import { idOf } from './plans.ts';
 
