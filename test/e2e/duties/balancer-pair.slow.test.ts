@@ -10,13 +10,15 @@ const MAX_FAILOVER_MS = 60_000;
 /** Longer than failure detection and the grace period together. */
 const WATCH_SECONDS = 25;
 
-/** Each HAProxy answers with the name of its host. */
+/** Each HAProxy answers with the name of its host. The backend exists only for the recipe. */
 const HAPROXY = `
 cat >>/etc/haproxy/haproxy.cfg <<END
 frontend site
   bind :80
   http-request return content-type text/plain string $(hostname)
 backend app
+  server lb1 10.0.0.1:8080
+  server lb2 10.0.0.2:8080
 END
 systemctl enable haproxy; systemctl restart haproxy`;
 
@@ -62,8 +64,8 @@ describe.runIf(canRunLab('a pair of load balancers'))(
         installBuild(host);
         host.succeed(HAPROXY);
       }
-      owner.succeed('reeve init');
-      await standby.succeedAsync(`reeve join ${owner.succeed('reeve token -q').trim()}`);
+      owner.succeed('reeve init -tag role=web');
+      await standby.succeedAsync(`reeve join -tag role=web ${owner.succeed('reeve token -q').trim()}`);
       await owner.succeedAsync(RECIPES);
       await owner.until('the address answers', () => answer() === owner.name, MAX_FAILOVER_MS);
       await standby.succeedAsync(RECIPES);

@@ -28,6 +28,7 @@ it.each([
   );
   await units.refresh();
   expect(units.strayProblem(renderer)?.text.includes('process 42') ?? false).toBe(isReported);
+  expect(units.of(renderer)).toEqual(isReported ? [] : [unit]);
   now = 1_000;
   await units.refresh();
   expect(units.problems(renderer)).toEqual([]);
