@@ -8,6 +8,8 @@ rule_files:
 
 scrape_configs:
   - job_name: reeve
+    # With the default of one minute, the dashboard's rates have too few samples and stay empty.
+    scrape_interval: 15s
     # authorization: { type: Bearer, credentials_file: /etc/prometheus/reeve-token }
     http_sd_configs:
       - url: http://127.0.0.1:7470/v1/sd

@@ -17,7 +17,11 @@ groups:
 
       - alert: ReeveAgentSilent
         # A terminated ephemeral host stays a target until the next service discovery.
-        expr: up{job="reeve"} == 0 unless on (cluster, job, instance) min_over_time(reeve_ephemeral[1h]) == 1
+        # A host that a job has drained gets ten minutes for a reboot.
+        expr: >-
+          up{job="reeve"} == 0
+          unless on (cluster, job, instance) min_over_time(reeve_ephemeral[1h]) == 1
+          unless on (cluster, job, instance) max_over_time(reeve_job_drained[10m]) == 1
         for: 1m
         labels: { severity: warning }
         annotations:
@@ -34,7 +38,8 @@ groups:
           description: 'Look for service discovery errors in the Prometheus log. Verify the URL and the token in http_sd_configs.'
 
       - alert: ReeveCheckFailing
-        expr: reeve_check_status == 2
+        # A deploy restarts the application of a drained host. If it fails, ReeveJobFailed fires.
+        expr: reeve_check_status == 2 unless on (cluster, job, instance) reeve_job_drained == 1
         for: 1m
         labels: { severity: warning }
         annotations:
@@ -91,6 +96,7 @@ groups:
 
       - alert: ReeveJobFailed
         # The alert ends after an hour, or when a later run of the job ends, even if another member coordinates that run.
+        # A host that catches up does not count as a run.
         expr: >-
           (
             reeve_job_last_run_timestamp_seconds{result="failed"}
@@ -124,8 +130,10 @@ groups:
         for: 30s
         labels: { severity: critical }
         annotations:
-          summary: '{{ $labels.node }} is isolated or has lost its address'
-          description: "The problem is on this host. Run 'reeve health' there for details."
+          summary: '{{ $labels.node }} {{ if eq $labels.what "peers" }}cannot reach any other member{{ else }}has lost its address{{ end }}'
+          description: >-
+            {{ if eq $labels.what "peers" }}Either this host is isolated, or all other members are down, for example after a power loss.
+            {{ end }}Run 'reeve health' on {{ $labels.node }} for details.
 
       - alert: ReeveSlow
         # The score cannot recover without a peer, for example after the last ephemeral host was terminated.
@@ -181,6 +189,7 @@ groups:
         expr: >-
           reeve_problems{what!~"peers|address|duty|duty-lease|score|maint"} > 0
           unless reeve_problems{what="dns",severity="critical"}
+          unless (reeve_problems{what=~"check|service"} and on (cluster, job, instance) reeve_job_drained == 1)
         for: 5m
         annotations:
           summary: "{{ $labels.node }} has a problem of the kind '{{ $labels.what }}'"

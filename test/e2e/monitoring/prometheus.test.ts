@@ -27,13 +27,13 @@ async function ask<T>(path: string, search: Readonly<Record<string, string>> = {
 }
 
 /** The expressions of the dashboard, with its variables filled in. */
-function expressions(): readonly string[] {
+function expressions(rateInterval = '10s'): readonly string[] {
   const { panels } = JSON.parse(readFileSync(join(PACKAGING, 'grafana/reeve.json'), 'utf8')) as {
     readonly panels: readonly { readonly targets: readonly { readonly expr: string }[] }[];
   };
   return panels.flatMap(({ targets }) =>
     targets.map(({ expr }) =>
-      expr.replaceAll('$job', 'reeve').replaceAll('$node', '.*').replaceAll('$__rate_interval', '10s'),
+      expr.replaceAll('$job', 'reeve').replaceAll('$node', '.*').replaceAll('$__rate_interval', rateInterval),
     ),
   );
 }
@@ -58,7 +58,9 @@ describeWithPrometheus('the real Prometheus', () => {
     for (const node of NODES) startAgent(node);
     const shipped = readFileSync(join(PACKAGING, 'prometheus/prometheus.yml'), 'utf8');
     const quick = 'global: { scrape_interval: 1s, scrape_timeout: 1s, evaluation_interval: 1s }\n';
+    expect(shipped).toMatch(/^ +scrape_interval: 15s$/m);
     const config = shipped
+      .replace('scrape_interval: 15s', 'scrape_interval: 1s')
       .replaceAll('# authorization:', 'authorization:')
       .replaceAll('/etc/prometheus/reeve-token', join(folder, 'token'))
       .replace('127.0.0.1:7470/v1/sd', `${addressOf('one')}:7470/v1/sd`)
@@ -108,7 +110,12 @@ describeWithPrometheus('the real Prometheus', () => {
       eval_time: at,
       exp_samples: labels.map((label) => ({ labels: `{${label}}`, value: 1 })),
     };
-    const tests = [{ interval: '1m', input_series: series, promql_expr_test: [test] }];
+    expectRules({ input_series: series, promql_expr_test: [test] });
+  }
+
+  /** Runs one test group of promtool against the shipped rules. */
+  function expectRules(group: object): void {
+    const tests = [{ interval: '1m', ...group }];
     const file = join(folder, 'alerts-test.yml');
     writeFileSync(file, JSON.stringify({ rule_files: ['shipped.yml'], tests }));
     expect(execFileSync('promtool', ['test', 'rules', file], { encoding: 'utf8' })).toContain('SUCCESS');
@@ -202,6 +209,63 @@ describeWithPrometheus('the real Prometheus', () => {
   ])('evaluates ReeveJobInterrupted for %s to %j', (values, labels) => {
     const series = [{ series: 'reeve_job_interrupted_runs{job_name="deploy"}', values }];
     expectAlerts('ReeveJobInterrupted', series, { by: 'job_name', at: '15m', labels });
+  });
+
+  it.each([
+    ['ReeveCheckFailing', 'reeve_check_status{instance="web1"}', '2x8'],
+    ['ReeveProblem', 'reeve_problems{instance="web1",what="check"}', '1x8'],
+    ['ReeveProblem', 'reeve_problems{instance="web1",what="service"}', '1x8'],
+  ])('does not fire %s for %s while a job has drained the host', (alert, series, values) => {
+    for (const isDrained of [true, false]) {
+      const drained = { series: 'reeve_job_drained{instance="web1"}', values: `${Number(isDrained)}x8` };
+      const labels = isDrained ? [] : ['instance="web1"'];
+      expectAlerts(alert, [{ series, values }, drained], { by: 'instance', at: '8m', labels });
+    }
+  });
+
+  it.each([
+    ['1 stale', '8m', []],
+    ['1 stale', '15m', ['job="reeve"']],
+    ['0 stale', '8m', ['job="reeve"']],
+  ])('evaluates ReeveAgentSilent for a host whose drain was %s, after %s', (values, at, labels) => {
+    const series = [
+      { series: 'up{job="reeve"}', values: '1 0x15' },
+      { series: 'reeve_job_drained{job="reeve"}', values },
+    ];
+    expectAlerts('ReeveAgentSilent', series, { by: 'job', at, labels });
+  });
+
+  it.each([
+    [
+      'peers',
+      'web1 cannot reach any other member',
+      "Either this host is isolated, or all other members are down, for example after a power loss. Run 'reeve health' on web1 for details.",
+    ],
+    ['address', 'web1 has lost its address', "Run 'reeve health' on web1 for details."],
+  ])('describes ReeveCutOff for the problem %s', (what, summary, description) => {
+    const alert = {
+      exp_labels: { node: 'web1', what, severity: 'critical' },
+      exp_annotations: { summary, description },
+    };
+    expectRules({
+      input_series: [{ series: `reeve_problems{node="web1",what="${what}"}`, values: '1x5' }],
+      alert_rule_test: [{ alertname: 'ReeveCutOff', eval_time: '5m', exp_alerts: [alert] }],
+    });
+  });
+
+  it.each([
+    ['reeve_dropped_total', 'reason="event-duplicate"', 0],
+    ['reeve_dropped_total', 'reason="intent-stale"', 0],
+    ['reeve_dropped_total', 'reason="send-queue"', 1],
+    ['reeve_problems', 'what="handler"', 1],
+  ])('gives %s{%s} %d rows on the dashboard', (metric, label, rows) => {
+    const query = expressions('5m').find((each) => each.includes(metric));
+    expectRules({
+      input_series: [{ series: `${metric}{job="reeve",${label}}`, values: '1+1x5' }],
+      promql_expr_test: [
+        { expr: `count(${query}) or vector(0)`, eval_time: '5m', exp_samples: [{ value: rows }] },
+      ],
+    });
   });
 
   /** Five agents in the job `a`, and three in the job `b`. Only the latter report problems. */
