@@ -1,3 +1,4 @@
+import { isSendableToken } from '../../../api/bearer-token.ts';
 import { CodedError, messageOf } from '../../../base/errors.ts';
 import { pinLocalhost, readPort, splitHostPort } from '../../../base/host-port.ts';
 import type { HttpConfig } from '../config.ts';
@@ -26,6 +27,13 @@ export async function httpConfig(
   if (address === '' || address === NO_PORT) return undefined;
   const { host, port } = hostAndPort(key, address);
   const token = file === '' ? '' : await readSecretFile('http_token_file', file);
+  // Consul's clients have other ways to send a token.
+  if (key === 'http_addr' && token !== '' && !isSendableToken(token)) {
+    throw new CodedError(
+      'ERR_SECRET_FILE',
+      `Invalid http_token_file: the token in ${file} has a space or a special character, so no HTTP client can send it. Put only the token in the file, such as the output of 'reeve keygen'`,
+    );
+  }
   if (token !== '' || isLoopback(host)) return { host, port, hosts, token };
   throw new CodedError(
     'ERR_HTTP',

@@ -1,3 +1,5 @@
+import { isSendableToken } from '../../../api/bearer-token.ts';
+
 /** The agent denied access; the message gives the reason. `asksToken` is true if a token would grant access. */
 export class DeniedError extends Error {
   override readonly name = 'DeniedError';
@@ -18,14 +20,11 @@ const TIMEOUT_MS = 10_000;
  */
 const TOKEN = 'reeve-token';
 
-/** The characters that a bearer token can have. With others, such as curly quotes, the browser refuses to send a request. */
-const SENDABLE = /^[!-~\u00a1-\u00ff]+$/;
-
 /** Explains why the stored token gives no access. Returns undefined if the user has not entered a token. */
 export function tokenProblem(): string | undefined {
   const token = localStorage.getItem(TOKEN);
   if (token === null) return undefined;
-  return SENDABLE.test(token)
+  return isSendableToken(token)
     ? 'The agent rejected the token. Enter the current token from its http_token_file.'
     : 'The token is not valid, because it has a space or a special character, such as a curly quote. Enter only the token.';
 }
@@ -37,7 +36,7 @@ export function rememberToken(token: string): void {
 /** Sends a request to the agent that served the UI. URLs are relative, so a proxy can serve the UI under any path. */
 export async function request(path: string, accept: string, signal: AbortSignal): Promise<Response> {
   const token = localStorage.getItem(TOKEN) ?? '';
-  const authorization = SENDABLE.test(token) ? { authorization: `Bearer ${token}` } : {};
+  const authorization = isSendableToken(token) ? { authorization: `Bearer ${token}` } : {};
   const response = await fetch(path, { headers: { accept, ...authorization }, cache: 'no-store', signal });
   if (response.ok) return response;
   const text = await response.text();

@@ -13,9 +13,9 @@ const DEFAULTS = Object.fromEntries(
 const settings = (http_addr: string, http_token_file = '') =>
   httpConfig({ ...DEFAULTS, http_addr, http_token_file });
 
-function tokenFile(mode: number): string {
+function tokenFile(mode: number, token = 's3cret'): string {
   const path = join(folder, `token-${mode.toString(8)}`);
-  writeFileSync(path, 's3cret\n');
+  writeFileSync(path, `${token}\n`);
   chmodSync(path, mode);
   return path;
 }
@@ -44,6 +44,19 @@ describe('the HTTP server', () => {
 
   it('takes no token that every user can read', async () => {
     await expect(settings('0.0.0.0:7470', tokenFile(0o644))).rejects.toThrow('Invalid http_token_file: ');
+  });
+
+  it.each(['Bearer s3cret', 'a\tb', '“s3cret”', 'пароль', 'a\u0007'])(
+    'refuses the token %j, which no client can send',
+    async (token) => {
+      await expect(settings('127.0.0.1:7470', tokenFile(0o600, token))).rejects.toThrow(
+        'no HTTP client can send it',
+      );
+    },
+  );
+
+  it.each(['a+/=~!"', 'clé'])('accepts the token %j', async (token) => {
+    expect(await settings('127.0.0.1:7470', tokenFile(0o600, token))).toMatchObject({ token });
   });
 
   it.each(['7470', '127.0.0.1', '127.0.0.1:x', '::1:7470'])('cannot listen at %s', async (address) => {
