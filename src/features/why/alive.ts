@@ -37,7 +37,8 @@ const NOTHING: PartialExplanation = { sentences: [], next: [] };
 export function explainLiving(facts: WhyContext, member: KnownMember): Explanation {
   const { node, self, now, history } = facts;
   const joined = history.statusOf(node);
-  const since = joined?.type === 'join' ? ` since ${clock(joined.at, now)}` : '';
+  const since =
+    joined?.type === 'join' && joined.unobserved !== true ? ` since ${clock(joined.at, now)}` : '';
   const plain =
     node === self
       ? `${node} is this node and is alive.`
@@ -166,7 +167,11 @@ function returns(
   if (last === undefined || back === undefined || node === self) return NOTHING;
   const failedAt = last.since ?? last.at;
   const gone = span(timeOf(back) - Date.parse(failedAt));
-  const sentence = `${node} was marked failed from ${clock(failedAt, now)} to ${clock(back.at, now)}, for ${gone}: ${last.text ?? ''}.`;
+  const period =
+    back.unobserved === true
+      ? `at ${clock(failedAt, now)}, and was alive again when this agent started`
+      : `from ${clock(failedAt, now)} to ${clock(back.at, now)}, for ${gone}`;
+  const sentence = `${node} was marked failed ${period}: ${last.text ?? ''}.`;
   const ask = `To see whether ${node} was restarted, paused or partitioned: on ${hostOf(address)}, reeve why ${shellWord(node)}`;
   // A member that was merely out of reach when this agent started may never have failed.
   const count = failures.filter((entry) => departedAt(entry) !== undefined).length;

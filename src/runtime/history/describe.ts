@@ -12,16 +12,17 @@ const MAX_NAMED_SERVICES = 5;
 
 /** Describes a history entry as a phrase that is printed after the name of the member, event or handler. */
 export function describeEntry(fact: Fact, self: string): string | undefined {
+  const found = fact.unobserved === true ? ' (found when this agent started)' : '';
   switch (fact.type) {
     case 'join':
-      return `at ${fact.address}`;
+      return `at ${fact.address}${found}`;
     case 'leave':
       if (fact.proof === 'told') return 'left, as reported by other members';
       return fact.proof === 'force-leave' ? 'marked as left by force-leave' : 'left gracefully';
     case 'failed':
       return describeDeath(fact, self);
     case 'update':
-      return describeUpdate(fact) + (fact.unobserved === true ? ' (found when this agent started)' : '');
+      return describeUpdate(fact) + found;
     case 'suspect':
     case 'confirm':
       return describeSuspicion(fact, self);

@@ -87,6 +87,8 @@ export function statusOriginOf(
 ): StatusOrigin {
   const entry = history.statusOf(name);
   if (entry === undefined || entry.type !== TYPE_OF[status]) return since === undefined ? {} : { since };
+  // No peer reports when a member returned.
+  if (entry.unobserved === true && entry.type === 'join') return {};
   if (entry.unobserved === true) return { since: entry.since ?? since ?? entry.at };
   const reporter = entry.by === name ? undefined : entry.by;
   return { since: entry.at, ...(reporter !== undefined && { reportedBy: reporter }) };

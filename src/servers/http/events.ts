@@ -19,7 +19,7 @@ const DEFAULT_LIMIT = 1_000;
 const BUFFERED = 1_000;
 
 /** The interval between heartbeats. Heartbeats let a client detect a dead agent even when no events occur. */
-const HEARTBEAT_MS = 10_000;
+export const HEARTBEAT_MS = 2_000;
 
 /** The number of entries per write. */
 const BATCH = 200;

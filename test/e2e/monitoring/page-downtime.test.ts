@@ -32,11 +32,11 @@ let httpAddr: string;
 let browser: Browser;
 let page: Page;
 
-async function start(name: Name): Promise<void> {
+async function start(name: Name, peer: Name = 'ui'): Promise<void> {
   const args = {
     ui: [`-http-addr=${httpAddr}`, `-http-token-file=${join(folder, 'token')}`],
-    db: [`-config-file=${join(folder, 'db.json')}`, `-join=${places.get('ui')?.addr}`],
-    web: [`-join=${places.get('ui')?.addr}`],
+    db: [`-config-file=${join(folder, 'db.json')}`, `-join=${places.get(peer)?.addr}`],
+    web: [`-join=${places.get(peer)?.addr}`],
   }[name];
   const place = places.get(name) ?? (await onFreePorts());
   places.set(name, place);
@@ -91,6 +91,7 @@ describeWithChromium('the web UI of an agent that was down', () => {
   });
 
   it('shows the form again, with a message, after a wrong token and after one in curly quotes', async () => {
+    await page.locator('input[name="token"]:focus').waitFor();
     await enterToken('wrong');
     await page.getByText('The agent rejected the token.').waitFor();
     await enterToken('“first-token”');
@@ -144,6 +145,34 @@ describeWithChromium('the web UI of an agent that was down', () => {
       (await lane('db')).map(({ state }) => state).filter((state) => state !== 'suspect');
     await expect.poll(async () => (await states()).join()).toMatch(/^(alive,)+failed(,alive)+$/);
     expect(await cli('history', '-node=db')).toMatch(/failed +db +other members saw it fail at .*join +db/s);
+  });
+
+  it('shows one outage, and no time of return, for a member that returned during a stop', async () => {
+    const outages = async () => (await lane('db')).filter(({ state }) => state === 'failed').length;
+    const before = await outages();
+    await kill('db');
+    await page.locator('[data-member="db"].failed').waitFor();
+    await agents.ui.stop();
+    await start('db', 'web');
+    await start('ui');
+    await page.locator('[data-member="db"].alive').waitFor();
+    await expect.poll(notices).toBe('');
+    expect(await outages()).toBe(before + 1);
+    expect(await page.locator('[data-member="db"] .mark.returned').count()).toBe(1);
+    await page.locator('[data-member="db"]').click();
+    await expect.poll(panel).toContain('was alive again when this agent started');
+    expect(await panel()).not.toMatch(/alive\s+since/);
+  });
+
+  it('shows the banner within 10 seconds while the agent is frozen, and removes it afterwards', async () => {
+    agents.ui.kill('SIGSTOP');
+    try {
+      await page.getByText('This agent has not answered since').waitFor({ timeout: 10_000 });
+    } finally {
+      agents.ui.kill('SIGCONT');
+    }
+    await expect.poll(notices).toBe('');
+    for (const name of NAMES) await waitForMember(agents.ui, name, 'alive');
   });
 
   it('leaves a gap in every lane after a kill, which begins at the last heartbeat', async () => {

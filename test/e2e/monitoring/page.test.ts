@@ -1,4 +1,4 @@
-import type { Browser } from 'playwright-core';
+import type { Browser, Route } from 'playwright-core';
 import { afterAll, afterEach, beforeAll, expect, it } from 'vitest';
 import type { MemberRecord } from '../../../src/api/health.ts';
 import { describeWithChromium } from '../../support/interop.ts';
@@ -168,6 +168,91 @@ describeWithChromium('the page', () => {
       await expect.poll(() => isFocused(1), { message: view }).toBe(true);
     }
   });
+
+  it('opens the member that the search names, before a failed member with a longer name', async () => {
+    const { url, cluster } = await standIn({ count: 3 });
+    Object.assign(cluster.members[1] as MemberRecord, { name: 'web1', status: 'alive' });
+    Object.assign(cluster.members[2] as MemberRecord, { name: 'web10', status: 'failed' });
+    const { page } = await visit(browser, url);
+    await page.locator('[data-member="web10"][data-row="0"]').waitFor();
+    await page.getByLabel('Find members').fill('web1');
+    await page.keyboard.press('Enter');
+    await page.keyboard.press('Enter');
+    expect(await page.locator('#member-title').innerText()).toBe('web1');
+  });
+
+  it('applies a tag that the arrow keys have reached only on Enter, and a clicked tag at once', async () => {
+    const { url } = await standIn({ count: 12 });
+    const { page } = await visit(browser, url);
+    const menu = page.getByLabel('Add a tag to the search');
+    const search = page.getByLabel('Find members');
+    const second = (await menu.locator('optgroup option').nth(1).getAttribute('value')) ?? '';
+    await search.focus();
+    for (const key of ['Tab', 'ArrowDown', 'ArrowDown']) await page.keyboard.press(key);
+    expect([await menu.inputValue(), await search.inputValue()]).toEqual([second, '']);
+    await page.keyboard.press('Enter');
+    expect([await menu.inputValue(), (await search.inputValue()).replaceAll('"', '')]).toEqual(['', second]);
+
+    await search.fill('');
+    for (const key of ['Tab', 'ArrowDown', 'Escape', 'Tab']) await page.keyboard.press(key);
+    expect(await search.inputValue()).toBe('');
+    await menu.selectOption('role=web');
+    expect(await search.inputValue()).toBe('role=web');
+  });
+
+  it.each([
+    [1440, '.views', 'Jobs'],
+    [390, '.tabs', 'Jobs'],
+    [390, '.tabs', 'Events'],
+  ])('at %d px, returns to the members and their search with Back from %s %s', async (width, bar, tab) => {
+    const { url } = await standIn({ count: 12 });
+    const { page } = await visit(browser, url, { viewport: { width, height: 900 } });
+    await page.getByLabel('Find members').fill('role=web');
+    await page.locator(bar).getByText(tab).click();
+    await page.getByLabel('Find members').waitFor({ state: 'hidden' });
+    await page.goBack();
+    await page.getByLabel('Find members').waitFor();
+    expect(await page.getByLabel('Find members').inputValue()).toBe('role=web');
+  });
+
+  it('does not carry a search over to another list', async () => {
+    const { url } = await standIn({ count: 12 });
+    const { page } = await visit(browser, `${url}#find=role%3Dweb`);
+    await page.getByRole('group', { name: 'View' }).getByText('Jobs').click();
+    await page.locator('.run').first().waitFor();
+    expect(await page.getByLabel('Find jobs').inputValue()).toBe('');
+  });
+
+  it('shows addresses in full at 1024 px', async () => {
+    const { url, cluster } = await standIn({ count: 12 });
+    Object.assign(cluster.members[0] as MemberRecord, { address: '192.168.100.200' });
+    const { page } = await visit(browser, url, { viewport: { width: 1024, height: 768 } });
+    const address = page.locator('.row .address', { hasText: '192.168.100.200' });
+    await address.waitFor();
+    expect(await address.evaluate((cell) => cell.scrollWidth <= cell.clientWidth)).toBe(true);
+    expect(await layoutProblems(page)).toEqual([]);
+  });
+
+  it.each(['events?type=*', 'cluster-health'])(
+    'keeps the banner after an outage until %s is loaded',
+    async (path) => {
+      const gone = await standIn({ count: 3 });
+      const { page } = await visit(browser, gone.url);
+      await page.locator('.row').first().waitFor();
+      await gone.close();
+      const banner = page.getByText(/^This agent has not answered since/);
+      await banner.waitFor();
+      const held: Route[] = [];
+      await page.route(`**/v1/${path}`, (route) => void held.push(route));
+      await standIn({ count: 5, port: Number(new URL(gone.url).port) });
+      await page.getByText('4 of 5 alive.').waitFor();
+      await expect.poll(() => held.length).toBeGreaterThan(0);
+      expect(await banner.count()).toBe(1);
+      await page.unrouteAll();
+      for (const route of held) await route.continue().catch(() => undefined);
+      await banner.waitFor({ state: 'detached' });
+    },
+  );
 
   it("truncates one long name instead of every row's tags", async () => {
     const { url, cluster } = await standIn({ count: 5 });

@@ -4,6 +4,7 @@ import type { AddressInfo } from 'node:net';
 import { extname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type { HistoryEntry } from '../../../src/api/history.ts';
+import { HEARTBEAT_MS } from '../../../src/servers/http/events.ts';
 import { type FakeCluster, type FakeClusterOptions, fakeCluster } from './fake-cluster.ts';
 import { FakeJobs, fakeSettings } from './fake-jobs.ts';
 import { fakeProblems } from './fake-problems.ts';
@@ -66,7 +67,11 @@ export async function startFakeAgent(
       const after = Number(url.searchParams.get('after'));
       for (const entry of events) if (entry.id > after) send(response, entry);
       listeners.add(response);
-      response.once('close', () => listeners.delete(response));
+      const heartbeat = setInterval(() => response.write(':\n\n'), HEARTBEAT_MS);
+      response.once('close', () => {
+        clearInterval(heartbeat);
+        listeners.delete(response);
+      });
       return;
     }
     const answer = answerTo(url, { cluster, jobs }, events, options.aheadMs);

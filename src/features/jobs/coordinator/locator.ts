@@ -58,9 +58,9 @@ export class Locator {
   /**
    * Returns the current state of a run. Throws `ERR_JOB_UNKNOWN` if no reachable member knows the run. With `isQuick`,
    * the method finds only the runs that this member knows, and does not ask the targets whether an ended run has been
-   * resumed.
+   * resumed. With `isFollowing`, a run stays `running` for a while after its coordinator has stopped answering.
    */
-  async locate(id: string, isQuick: boolean): Promise<Located> {
+  async locate(id: string, isQuick: boolean, isFollowing = false): Promise<Located> {
     const live = this.#own.live(id)?.coordinator;
     if (live !== undefined && (live.isRunning || (isQuick && live.successor === undefined)))
       return { saved: live.view(), isFromCoordinator: true };
@@ -75,7 +75,7 @@ export class Locator {
       );
     }
     const reported =
-      (await this.#fromCoordinator(id, known)) ?? (isQuick ? this.#recentlyRunning(id) : undefined);
+      (await this.#fromCoordinator(id, known)) ?? (isFollowing ? this.#recentlyRunning(id) : undefined);
     const isCurrent = reported?.state === 'running' || reported?.state === 'succeeded';
     if (reported !== undefined && (isCurrent || (isQuick && reported.state !== 'interrupted')))
       return { saved: reported, isFromCoordinator: true };

@@ -16,6 +16,7 @@ import {
   clusterHealth,
   handlers,
   health,
+  isDisconnected,
   jobs,
   link,
   now,
@@ -46,11 +47,13 @@ const SETTLE_MS = 400;
 const PROGRESS_MS = 1000;
 const TICK_MS = 5000;
 const MIN_RETRY_MS = 1000;
-const MAX_RETRY_MS = 10_000;
+const MAX_RETRY_MS = 5000;
 
 let settling = false;
 
-let isLoading = false;
+/** Aborts when a request fails, so that everything is loaded again. */
+let connection = new AbortController();
+let problemsRequest: Promise<void> | undefined;
 
 /**
  * The pause between requests for the service catalog grows with the size of the catalog. Otherwise, in a busy cluster,
@@ -70,9 +73,12 @@ export async function keepUp(): Promise<never> {
   void followProgress();
   for (let wait = MIN_RETRY_MS; ; wait = Math.min(wait * 1.6, MAX_RETRY_MS)) {
     try {
+      connection = new AbortController();
       const last = await loadAll();
+      connection.signal.throwIfAborted();
+      link.value = { state: 'live', since: now.value };
       wait = MIN_RETRY_MS;
-      await follow(last, take);
+      await follow(last, take, connection.signal);
     } catch (error) {
       lose(error);
     }
@@ -103,6 +109,7 @@ function tick(): void {
 }
 
 function lose(error: unknown): void {
+  connection.abort(error);
   const { since } = link.value;
   if (!(error instanceof DeniedError)) link.value = { state: 'lost', since };
   else link.value = { state: error.asksToken ? 'locked' : 'denied', since, why: error.message };
@@ -110,6 +117,7 @@ function lose(error: unknown): void {
 
 /** Loads all state from the agent, and returns the id of the last history entry. */
 async function loadAll(): Promise<number> {
+  const problems = loadProblems();
   const [lanes, newest] = await Promise.all([
     read<EventList>(`v1/events?type=${LANE_TYPES.join()}&limit=${MAX_PAST_ENTRIES}`),
     read<EventList>(`v1/events?limit=${MAX_RECENT_ENTRIES}`),
@@ -117,6 +125,8 @@ async function loadAll(): Promise<number> {
     // is known.
     loadServices().then(loadMembers),
     loadRest(),
+    // A silent member delays the problems. That must not delay a new page, but old problems must not pass for current.
+    isDisconnected.value ? problems : undefined,
   ]);
   batch(() => {
     past.value = lanes.events;
@@ -154,13 +164,10 @@ function joined(
   return [...before, ...entries.filter(({ id }) => id > last)].slice(-max);
 }
 
-/**
- * Reloads the polled data. The reload also detects that the agent is dead, even if the event stream still appears to be
- * open.
- */
+/** Reloads the polled data. */
 async function refresh(): Promise<void> {
-  if (link.value.state === 'starting' || link.value.state === 'locked') return;
-  await Promise.all([loadMembers(), loadRest(), loadServices()]).catch(lose);
+  if (link.value.state !== 'live') return;
+  await Promise.all([loadMembers(), loadRest(), loadServices(), loadProblems()]).catch(lose);
 }
 
 async function loadMembers(): Promise<void> {
@@ -171,13 +178,11 @@ async function loadMembers(): Promise<void> {
   batch(() => {
     tick();
     answer.value = { ...next, members: withEntries(next.members, newer) };
-    link.value = { state: 'live', since: now.value };
+    link.value = { ...link.value, since: now.value };
   });
 }
 
 async function loadRest(): Promise<void> {
-  // A silent member delays the problems, and must not delay the rest of the page.
-  void loadProblems();
   const [well, files, runs, values] = await Promise.all([
     read<HealthRecord>('v1/health'),
     read<{ readonly renderers: readonly PublicRendererStatus[] }>('v1/renderers'),
@@ -195,15 +200,19 @@ async function loadRest(): Promise<void> {
 
 /** Loads the problems of all members. A hidden page does not ask, because the agent contacts every member. Never rejects. */
 async function loadProblems(): Promise<void> {
-  if (isLoading || document.hidden) return;
-  isLoading = true;
+  if (document.hidden) return;
+  problemsRequest ??= fetchProblems();
+  await problemsRequest;
+}
+
+async function fetchProblems(): Promise<void> {
   try {
     clusterHealth.value = await read<ClusterHealth>('v1/cluster-health');
     areProblemsStale.value = false;
   } catch {
     areProblemsStale.value = true;
   } finally {
-    isLoading = false;
+    problemsRequest = undefined;
   }
 }
 

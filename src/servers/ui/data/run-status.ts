@@ -11,7 +11,7 @@ export function useRunStatus(
   run: RunSummary,
   isWanted: boolean,
 ): [found: PublicRunStatus | undefined, hasFailed: boolean] {
-  const [found, setFound] = useState<PublicRunStatus>();
+  const [loaded, setLoaded] = useState<PublicRunStatus>();
   const [hasFailed, setHasFailed] = useState(false);
   const queue = useRef(Promise.resolve());
   useEffect(() => {
@@ -21,11 +21,13 @@ export function useRunStatus(
       const path = `v1/jobs/${encodeURIComponent(run.id)}`;
       const status = await read<PublicRunStatus>(path).catch(() => undefined);
       setHasFailed(status === undefined);
-      if (status !== undefined) setFound(status);
+      if (status !== undefined) setLoaded(status);
     });
     return () => {
       isLatest = false;
     };
   }, [run, isWanted]);
-  return [isWanted ? found : undefined, hasFailed];
+  // The list shows sooner that a run has ended or lost its coordinator, because the status waits for other members.
+  const isOutdated = loaded?.state === 'running' && run.state !== 'running';
+  return [isWanted && !isOutdated ? loaded : undefined, hasFailed];
 }

@@ -1,4 +1,4 @@
-import { computed, signal } from '@preact/signals';
+import { batch, computed, signal } from '@preact/signals';
 import type { ClusterHealth, HealthRecord, MemberListRecord, MemberRecord } from '../../../api/health.ts';
 import type { HistoryEntry } from '../../../api/history.ts';
 import type { JobList } from '../../../api/jobs.ts';
@@ -7,7 +7,7 @@ import type { ServiceRecord } from '../../../api/services.ts';
 import type { SettingList } from '../../../api/settings.ts';
 import { type MemberHistories, memberHistoriesOf } from '../model/lanes.ts';
 import { inOrder, problemsByMember } from '../model/members.ts';
-import { finder, findServices } from '../model/search.ts';
+import { finder, findServices, namedFirst } from '../model/search.ts';
 import { isOut, serviceStatusOf } from '../model/service-status.ts';
 import { failingByMember, summariesOf } from '../model/services.ts';
 import { defaultHours, HOUR_MS, MIN_HOURS } from '../model/time-range.ts';
@@ -23,7 +23,7 @@ export interface Link {
   readonly why?: string;
 }
 
-/** Data from the agent. Only `live.ts`, `problems.ts` and `services.ts` write these signals. */
+/** Data from the agent. Only `live.ts` writes these signals. */
 export const link = signal<Link>({ state: 'starting', since: 0 });
 export const answer = signal<MemberListRecord | undefined>(undefined);
 export const services = signal<readonly ServiceRecord[]>([]);
@@ -54,10 +54,22 @@ export const selected = signal('');
 export const VIEWS = ['Members', 'Services', 'Jobs', 'Settings'] as const;
 export type View = (typeof VIEWS)[number];
 export const view = signal<View>('Members');
+/** The parts of the side column. A narrow screen shows one of them instead of the list. */
+export const SIDE_TABS = ['Map', 'Events', 'Node'] as const;
+export const sideTab = signal<(typeof SIDE_TABS)[number] | undefined>(undefined);
 /** The service whose instances are listed. */
 export const openService = signal('');
 /** The ID of the run whose targets are listed. */
 export const openRun = signal('');
+
+/** Shows a list. The search is cleared, because its words apply only to the previous list. */
+export function showView(next: View): void {
+  batch(() => {
+    if (next !== view.value) query.value = '';
+    view.value = next;
+    sideTab.value = undefined;
+  });
+}
 
 /** For each member, the names of its failing services. */
 export const failingServices = computed(() => {
@@ -89,7 +101,9 @@ export const recorded = computed(() => {
 });
 
 /** Members that match the search, regardless of status. */
-export const found = computed(() => members.value.filter(finder(query.value)));
+export const found = computed(() =>
+  namedFirst(query.value, members.value.filter(finder(query.value)), ({ name }) => name),
+);
 
 /** Members that have the status `failed` now, or that failed within the displayed time range. */
 export const unstable = computed(() => {

@@ -2,16 +2,22 @@ import { createParser } from 'eventsource-parser';
 import type { HistoryEntry } from '../../../api/history.ts';
 import { request } from './api.ts';
 
-/** The stream counts as dead after this long without data. The agent sends a heartbeat every 10 seconds. */
-const SILENCE_MS = 35_000;
+/** The stream counts as dead after this long without data. The agent sends a heartbeat every 2 seconds. */
+const SILENCE_MS = 7_000;
 
 /**
- * Passes entries newer than `id` to the `take` callback, until the connection closes or the stream reports a gap. Uses
- * a plain request, because `EventSource` cannot send a token.
+ * Passes entries newer than `id` to the `take` callback, until the connection closes or the stream reports a gap.
+ * Rejects if the agent falls silent or `signal` aborts. Uses a plain request, because `EventSource` cannot send a token.
  */
-export async function follow(id: number, take: (entries: readonly HistoryEntry[]) => void): Promise<void> {
+export async function follow(
+  id: number,
+  take: (entries: readonly HistoryEntry[]) => void,
+  signal: AbortSignal,
+): Promise<void> {
   const ended = new AbortController();
   const giveUp = (): void => ended.abort(new Error('the agent is not responding'));
+  signal.throwIfAborted();
+  signal.addEventListener('abort', () => ended.abort(signal.reason));
   let timer = setTimeout(giveUp, SILENCE_MS);
   let entries: HistoryEntry[] = [];
   let isComplete = true;

@@ -132,7 +132,22 @@ export function facetsOf(members: readonly MemberRecord[]): Facet[] {
     .sort((a, b) => a.key.localeCompare(b.key, 'en'));
 }
 
-/** Returns the items whose text contains every word of the search. */
+/**
+ * Moves the items that a word of the search names to the front, so that `web1` finds web1 before web10. A host's name
+ * counts with or without its domain.
+ */
+export function namedFirst<T>(text: string, items: readonly T[], nameOf: (item: T) => string): readonly T[] {
+  const words = conditionsOf(text).flatMap(({ key, value }) => (key === undefined ? [value] : []));
+  if (words.length === 0) return items;
+  const rankOf = (item: T): number => {
+    const name = nameOf(item).toLowerCase();
+    if (words.includes(name)) return 0;
+    return words.some((word) => name.startsWith(`${word}.`)) ? 1 : 2;
+  };
+  return [...items].sort((a, b) => rankOf(a) - rankOf(b));
+}
+
+/** Returns the items whose text contains every word of the search. The first of an item's words is its name. */
 export function findByWords<T>(
   text: string,
   items: readonly T[],
@@ -141,8 +156,9 @@ export function findByWords<T>(
   const words = conditionsOf(text).map(({ key, value }) =>
     (key === undefined ? value : `${key}=${value}`).toLowerCase(),
   );
-  return items.filter((item) => {
+  const matches = items.filter((item) => {
     const haystack = unquoted(wordsOf(item).join(' ').toLowerCase());
     return words.every((word) => haystack.includes(word));
   });
+  return namedFirst(text, matches, (item) => wordsOf(item)[0] ?? '');
 }

@@ -1,6 +1,5 @@
 import type { JSX } from 'preact';
-import { useState } from 'preact/hooks';
-import { selected, VIEWS, type View, view } from '../data/state.ts';
+import { SIDE_TABS, selected, showView, sideTab, VIEWS, type View, view } from '../data/state.ts';
 import { Activity } from './activity.tsx';
 import { Files } from './files.tsx';
 import { Headline } from './headline.tsx';
@@ -15,7 +14,7 @@ import { ServiceList } from './service-list.tsx';
 import { SettingList } from './setting-list.tsx';
 
 /** The page sections. A narrow screen shows only one at a time. */
-const TABS = [...VIEWS, 'Map', 'Events', 'Node'] as const;
+const TABS = [...VIEWS, ...SIDE_TABS] as const;
 type Tab = (typeof TABS)[number];
 
 const LISTS: Readonly<Record<View, () => JSX.Element>> = {
@@ -26,16 +25,15 @@ const LISTS: Readonly<Record<View, () => JSX.Element>> = {
 };
 
 export function App(): JSX.Element {
-  const [sideTab, setSideTab] = useState<Tab>();
-  const tab = sideTab ?? view.value;
+  const tab = sideTab.value ?? view.value;
   const setTab = (next: Tab): void => {
     const list = VIEWS.find((each) => each === next);
-    if (list !== undefined) view.value = list;
-    setSideTab(list === undefined ? next : undefined);
+    if (list !== undefined) showView(list);
+    else sideTab.value = SIDE_TABS.find((each) => each === next);
   };
   const List = LISTS[view.value];
   return (
-    <div class="page" data-tab={sideTab ?? 'List'}>
+    <div class="page" data-tab={sideTab.value ?? 'List'}>
       <Notices />
       <Headline />
       <main>

@@ -8,6 +8,7 @@ import {
   query,
   services,
   settings,
+  showView,
   status,
   unstable,
   VIEWS,
@@ -15,9 +16,9 @@ import {
   view,
 } from '../data/state.ts';
 import { countByStatus } from '../model/members.ts';
-import { facetsOf, withTag, wordFor } from '../model/search.ts';
 import { isOut } from '../model/service-status.ts';
 import { StatusIcon } from './status-icon.tsx';
+import { TagChoice } from './tag-choice.tsx';
 
 export function Filters({ enterList }: Pick<SearchProps, 'enterList'>): JSX.Element {
   return (
@@ -39,7 +40,7 @@ export function ViewChoice(): JSX.Element {
     Settings: settings.value?.settings.length ?? 0,
   };
   const choose = (next: View): void => {
-    view.value = next;
+    showView(next);
     // Each list has its own copy of these buttons. The new list's buttons exist only after the next render.
     setTimeout(() => document.querySelector<HTMLElement>('.views [aria-pressed="true"]')?.focus());
   };
@@ -95,38 +96,6 @@ export function Search({ label, placeholder, enterList }: SearchProps): JSX.Elem
         query.value = currentTarget.value;
       }}
     />
-  );
-}
-
-/** The tag filter. Choosing a tag adds the tag to the search text, which the user can see and edit. */
-function TagChoice(): JSX.Element | null {
-  const facets = facetsOf(members.value);
-  if (facets.length === 0) return null;
-  const choose = (word: string): void => {
-    const at = word.indexOf('=');
-    if (at > 0) query.value = withTag(query.value, word.slice(0, at), word.slice(at + 1));
-  };
-  return (
-    <select
-      name="tag"
-      aria-label="Add a tag to the search"
-      value=""
-      onChange={({ currentTarget }) => {
-        choose(currentTarget.value);
-        currentTarget.value = '';
-      }}
-    >
-      <option value="">Tag</option>
-      {facets.map(({ key, values }) => (
-        <optgroup key={key} label={key}>
-          {values.map(([value, count]) => (
-            <option key={value} value={`${key}=${value}`}>
-              {wordFor(key, value)} ({count})
-            </option>
-          ))}
-        </optgroup>
-      ))}
-    </select>
   );
 }
 

@@ -12,6 +12,7 @@ import {
   query,
   selected,
   services,
+  showView,
 } from '../data/state.ts';
 import { dutiesOf } from '../model/duties.ts';
 import { describeEntry, entriesAbout, exactTimeOf, rttOf, timeOf } from '../model/format.ts';
@@ -85,6 +86,10 @@ function useWhy(name: string, member: MemberRecord | undefined): [MemberDetail |
   // A hidden page does not refresh, because the agent contacts the member.
   const period = document.hidden ? 0 : Math.floor(now.value / REFRESH_MS);
   const isConnected = !isDisconnected.value;
+  // Details from before an outage of the agent must not outlast the banner.
+  useLayoutEffect(() => {
+    if (isConnected) setFound(undefined);
+  }, [isConnected]);
   useEffect(() => {
     if (!isConnected) return undefined;
     let isWanted = true;
@@ -176,6 +181,7 @@ function Facts({ member }: { member: MemberRecord }): JSX.Element {
             type="button"
             title="Show all members with this tag"
             onClick={() => {
+              showView('Members');
               query.value = withTag(query.value, key, value);
             }}
           >

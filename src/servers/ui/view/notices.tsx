@@ -1,4 +1,5 @@
 import type { JSX } from 'preact';
+import { useEffect, useRef } from 'preact/hooks';
 import { rememberToken, tokenProblem } from '../data/api.ts';
 import { answer, areProblemsStale, areServicesStale, link, now } from '../data/state.ts';
 import { sentence, timeOf } from '../model/format.ts';
@@ -42,6 +43,8 @@ export function Notices(): JSX.Element {
 
 /** Prompts for the agent's access token. */
 function Lock(): JSX.Element {
+  const field = useRef<HTMLInputElement>(null);
+  useEffect(() => field.current?.focus(), []);
   const open = (event: SubmitEvent): void => {
     event.preventDefault();
     const token = new FormData(event.currentTarget as HTMLFormElement).get('token');
@@ -54,6 +57,7 @@ function Lock(): JSX.Element {
       <label>
         Enter the access token of this agent{' '}
         <input
+          ref={field}
           type="password"
           name="token"
           autocomplete="current-password"

@@ -66,6 +66,24 @@ describe('the history over restarts', () => {
     await third.stop();
   });
 
+  it('marks a return as unobserved only if the first contact after a start reveals it', async () => {
+    const first = recorder();
+    for (const name of ['web1', 'web2'])
+      first.finding({ type: 'failed', member: member(name), death: undefined });
+    await first.stop();
+    now += 30_000;
+    const second = recorder();
+    now += 5_000;
+    second.finding({ type: 'join', member: member('web1') });
+    now += 5_000;
+    second.finding({ type: 'join', member: member('web2') });
+    expect(second.journal.entries({ types: ['join'] }).map(({ unobserved }) => unobserved)).toEqual([
+      true,
+      undefined,
+    ]);
+    await second.stop();
+  });
+
   it('records the tags that a member changed while the agent was stopped', async () => {
     const withRole = (role: string) => member('web1', { tags: new Map([['role', role]]) });
     const first = recorder();

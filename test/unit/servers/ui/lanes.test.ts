@@ -74,7 +74,13 @@ describe('the lane of a member', () => {
       'alive 100-130, alive 150-200',
     ],
     [
-      'it failed, and lives after the agent was away',
+      'it returned while the agent was away',
+      ['10 start', '20 join', '110 failed', '130 stop', '150 start', '155 join ?'],
+      member('alive'),
+      'alive 100-110, failed 110-130, alive 150-200 | failed@110',
+    ],
+    [
+      'it returned after the agent was back',
       ['10 start', '20 join', '110 failed', '130 stop', '150 start', '155 join'],
       member('alive'),
       'alive 100-110, failed 110-130, failed 150-155, alive 155-200 | failed@110 returned@155',
