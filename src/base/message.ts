@@ -64,6 +64,13 @@ export function partsOf(line: string): Message {
   return [problem, ...fixes];
 }
 
+/** Drops Serf's words from an error whose message will become part of another of reeve's messages. */
+export function inOwnWords(error: unknown): unknown {
+  return error instanceof FixableError
+    ? new FixableError(error.code, error.parts, { cause: error.cause })
+    : error;
+}
+
 export function errorText(error: unknown, hasLayout: boolean, label = 'Error: '): string {
   if (!hasLayout || !(error instanceof FixableError)) return messageOf(error);
   const text = layOut(error.parts, true);

@@ -57,17 +57,17 @@ const UNBREAKABLE = new RegExp(
   'g',
 );
 
-/** Wraps text at its spaces into lines of at most `width` cells. With `keepsCommands`, a command may exceed that width. */
-export function wrap(text: string, width: number, keepsCommands = false): string[] {
-  return wrapWords(keepsCommands ? (text.match(UNBREAKABLE) ?? []) : text.split(' '), width, cells);
+/** Wraps text at its spaces into lines of at most `width` cells. A command is never split, so it may exceed that width. */
+export function wrap(text: string, width: number): string[] {
+  return wrapWords(text.match(UNBREAKABLE) ?? [], width, cells);
 }
 
 /** Wraps a line that is wider than `width`, and indents its continuation lines. */
-export function wrapHanging(line: string, width: number, keepsCommands = false): string[] {
+export function wrapHanging(line: string, width: number): string[] {
   if (cells(line) <= width) return [line];
   const [start = ''] = /^ *(?:[-|] )?/.exec(line) ?? [];
   const indent = start.replace('-', ' ') || GAP;
-  return wrap(line.slice(start.length), width - indent.length, keepsCommands).map(
+  return wrap(line.slice(start.length), width - indent.length).map(
     (part, at) => (at === 0 ? start : indent) + part,
   );
 }

@@ -1,6 +1,6 @@
 import { expect, it, vi } from 'vitest';
 import { busyPortError } from '../../../src/agent/start/start-error.ts';
-import { errorText } from '../../../src/base/message.ts';
+import { errorText, inOwnWords } from '../../../src/base/message.ts';
 import { unreachableError } from '../../../src/cli/connect-errors.ts';
 import { closedToThisUser } from '../../../src/servers/rpc/socket-path.ts';
 import { ownerOfPort } from '../../../src/system/programs/processes.ts';
@@ -29,6 +29,7 @@ it.each([
   const error = await unreachableError(REFUSED, '', {});
   expect(errorText(error, true)).toMatch(text);
   expect(errorText(error, true)).not.toMatch(/Serf|7373/);
+  expect(String(inOwnWords(error))).not.toContain('Serf');
   expect(error.message).toMatch(
     RegExp(`^Error connecting to Serf agent: ${REFUSED.message}; .*-rpc-addr.*$`),
   );

@@ -1,7 +1,10 @@
-import { wrap } from '../../layout.ts';
+import { wrapWords } from '../../../base/wrap.ts';
+import { cells } from '../../style.ts';
 
 /** Maximum line width, even on a wider terminal, because longer lines are hard to read. */
 const MAX_WIDTH = 100;
+/** A word, which includes the spaces of any code span in it, so that a command stays on one line if it fits. */
+const WORD = /(?:`[^`]*`|[^ ])+/g;
 
 /** Wraps a page of Markdown for a terminal. Code, tables and headings stay as they are. */
 export function reflowed(page: string, columns: number): string {
@@ -36,7 +39,9 @@ export function reflowed(page: string, columns: number): string {
 
 function wrapped(text: string, indent: string, width: number): string[] {
   const start = text.slice(0, indent.length);
-  return wrap(text.slice(indent.length), width - indent.length).map(
-    (line, at) => (at === 0 ? start : indent) + line,
+  const room = width - indent.length;
+  const words = (text.slice(indent.length).match(WORD) ?? []).flatMap((word) =>
+    cells(word) > room ? word.split(' ') : word,
   );
+  return wrapWords(words, room, cells).map((line, at) => (at === 0 ? start : indent) + line);
 }

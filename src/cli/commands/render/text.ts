@@ -25,7 +25,7 @@ export function noRenderersText(problems: readonly HealthProblem[], width: numbe
     return "No renderers: add 'renderers' to the configuration, see docs/renderers.md.";
   return waiting
     .flatMap(({ text, next }) => [capital(text), `  ${next}`])
-    .flatMap((line) => wrapHanging(printable(line), width, true))
+    .flatMap((line) => wrapHanging(printable(line), width))
     .join('\n');
 }
 

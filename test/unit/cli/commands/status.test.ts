@@ -11,7 +11,12 @@ const MEMBERS = [
 ];
 
 /** Runs a command against an agent that, like Serf, closes the connection after an unsupported request. */
-function runWith(replies: Record<string, unknown>, words: string[], world: FakeWorld = {}) {
+function runWith(
+  replies: Record<string, unknown>,
+  words: string[],
+  world: FakeWorld = {},
+  members = MEMBERS,
+) {
   let isClosed = false;
   const call = async (name: string): Promise<unknown> => {
     if (isClosed) throw new Error('client closed');
@@ -24,7 +29,7 @@ function runWith(replies: Record<string, unknown>, words: string[], world: FakeW
   const stats = async () => new Map([['agent', new Map([['name', 'web1']])]]);
   return run(words, {
     ...world,
-    client: { call: call as AgentClient['call'], stats, membersFiltered: async () => MEMBERS },
+    client: { call: call as AgentClient['call'], stats, membersFiltered: async () => members },
   });
 }
 
@@ -174,6 +179,25 @@ describe('the problems of other members', () => {
     const { stdout } = await runWith({ ...old, 'cluster-health': cluster }, ['status'], { screen });
     const steps = [...stdout.matchAll(/^ +on db1\S* (.*)/gm)].map(([, step]) => step);
     expect([steps.length > 1, steps.join(' ')]).toEqual([true, next]);
+  });
+
+  it.each([40, 60, 80])('keep each command whole in %i columns', async (columns) => {
+    const commands = ["'reeve handlers log purge-page-cache'", "reeve job run deploy 'release 41' -- fast"];
+    const next = `see ${commands[0]}; to go back, run: ${commands[1]}`;
+    const cluster = { ...replies['cluster-health'], problems: [{ ...problem, next }] };
+    const screen = { interactive: true, size: () => ({ columns, rows: 60 }) };
+    const { stdout } = await runWith({ ...old, 'cluster-health': cluster }, ['status'], { screen });
+    for (const command of commands) expect(stdout).toContain(command);
+  });
+
+  it.each([
+    ['maint', { maint: 'on' }, 'in maintenance'],
+    ['check', { health: 'failing' }, 'with failing checks'],
+  ])("omit a host from the summary if it reports the problem '%s' itself", async (what, values, summary) => {
+    const members = ['db1', 'db2'].map((name) => member(name, tags(values)));
+    const cluster = { ...replies['cluster-health'], problems: [{ ...problem, what }] };
+    const { stdout } = await runWith({ ...old, 'cluster-health': cluster }, ['status'], {}, members);
+    expect(stdout).toContain(`1 member ${summary}: db2`);
   });
 
   it('do not affect plain health', async () => {
