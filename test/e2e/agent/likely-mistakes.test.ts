@@ -149,3 +149,11 @@ describe('on a terminal', needs({ program: 'script' }), () => {
     expect(child.output()).not.toMatch(/Warning|Ctrl-C/);
   });
 });
+
+it("calls itself reeve in a terminal's log", needs({ program: 'script' }), async () => {
+  const { child, code } = typed('run -node=alone -bind=127.173.1.9 -rpc-addr=127.173.1.9:7373');
+  await until(() => child.output().includes('agent starting'), { context: child.output });
+  child.stdin?.write('\x03');
+  await code;
+  expect(child.output()).not.toContain('Serf agent');
+});

@@ -39,6 +39,19 @@ it.each(['stop', 'crash'] as const)(
   },
 );
 
+it.each([
+  ['only it has', false, REFUSED],
+  ['every host has', true, /^ok$/],
+])('after the stop of a member with a handler for all members that %s', async (_, isShared, expected) => {
+  const config = { handlers: { all: { kind: 'state', command: ['script'] } } };
+  const { hosts, finish, pass } = await simulatedAgents(config, isShared ? config : {});
+  await pass(5_000);
+  hosts[0].stop(Number.POSITIVE_INFINITY);
+  await pass(30_000);
+  const checked = featuresOf(hosts[1]).drain.service.requireBalancers(['n2']);
+  expect(await finish(checked.then(() => 'ok', messageOf))).toMatch(expected);
+});
+
 it("allows a drain after 'force-leave'", async () => {
   const { lb, other, finish, pass, outcome } = await site();
   lb.crash(Number.POSITIVE_INFINITY);
