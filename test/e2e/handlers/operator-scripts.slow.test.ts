@@ -49,7 +49,9 @@ describe.runIf(canRunLab("the operator's scripts"))("the operator's scripts unde
     ({ lb, web1 } = lab.hosts);
     const all = Object.values(lab.hosts);
     copyDebianPackage(all, '/root');
-    await Promise.all(all.map((host) => host.succeedAsync('dpkg -i /root/*.deb; ! command -v node')));
+    await Promise.all(
+      all.map((host) => host.succeedAsync('dpkg -i /root/*.deb; touch /etc/reeve/plain; ! command -v node')),
+    );
     lb.succeed(privateCertificate());
     const handlers = Object.entries(HANDLERS).map(([name, [run]]) => [
       name,

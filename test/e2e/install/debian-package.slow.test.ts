@@ -43,7 +43,7 @@ describe.runIf(canRunLab('the Debian package on a clean system'))('the Debian pa
     peer.succeed(PEER);
     await host.until('the peer', () => peer.run(SEEN).code === 0);
     const joining = performance.now();
-    succeed('reeve join 10.0.0.2');
+    succeed('touch /etc/reeve/plain; reeve join 10.0.0.2');
     await host.until('the hosts file', () => /^10\.0\.0\.2\s+peer$/m.test(succeed('cat /etc/hosts')));
     const seconds = (installed - began + performance.now() - joining) / 1_000;
     console.info(`From dpkg -i to a hosts file with the other host: ${seconds.toFixed(1)} s`);

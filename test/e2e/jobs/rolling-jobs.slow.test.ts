@@ -78,7 +78,11 @@ describe.runIf(canRunLab('rolling jobs'))('rolling jobs behind HAProxy', { timeo
     webs = [web1, lab.hosts.web2];
     all = [lb, ...webs];
     for (const host of all) host.copy(deb, '/root');
-    await Promise.all([on(all, 'dpkg -i /root/reeve_*.deb'), on(webs, APP), on([lb], HAPROXY)]);
+    await Promise.all([
+      on(all, 'dpkg -i /root/reeve_*.deb; touch /etc/reeve/plain'),
+      on(webs, APP),
+      on([lb], HAPROXY),
+    ]);
     const [token] = /reeve1-[\w-]+/.exec(lb.succeed('reeve init')) ?? [];
     await on(webs, `reeve join -tag role=web ${token}`);
     const install = `sudo install /dev/stdin /etc/reeve/deploy.sh <<'END'\n${SCRIPT}END\n`;

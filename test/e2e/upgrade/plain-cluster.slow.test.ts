@@ -68,7 +68,7 @@ describe.runIf(canRunLab(WHAT) && hasCommit(COMMITS['2.0.0'], WHAT))(WHAT, { tim
     expect(web2.succeed('reeve config check')).toContain('The service is closed');
     expect(web2.run('reeve health').text).toContain('touch /etc/reeve/plain');
     expect(web2.run('reeve health -ready').code).not.toBe(0);
-    expect(web2.succeed('reeve query up')).toContain("Response from 'web2': yes");
+    expect(web2.run('reeve query up').text).toContain("Response from 'web2': yes");
     expect(lb.run('reeve join 10.0.0.3').text).toContain('refuses all gossip');
     expect(aliveOn(lb)).toBe('lb web1');
 

@@ -12,8 +12,7 @@ const MAX_SCRIPT_MS = 120_000;
 /** Types a command on a terminal of the user `admin`. `ended` has the screen, and rejects if the command fails. */
 export function onTerminal(host: Host, command: string) {
   const screen = `/tmp/screen-${randomUUID()}`;
-  // `script` would pass the end of its input on to the command.
-  const typing = `TERM=xterm script -qefc ${shellQuoted(command)} ${screen} < <(sleep 120 2>/dev/null)`;
+  const typing = `TERM=xterm script -qefc ${shellQuoted(command)} ${screen} </dev/null`;
   const ended = host.admin.succeedAsync(typing).then((text) => text.replaceAll('\r', ''));
   // A test may await the result later.
   ended.catch(() => undefined);
