@@ -138,6 +138,23 @@ describe("a module's uncaught error", () => {
     expect(await health()).not.toMatch(/uncaught|forgetful|serving/);
   });
 
+  it('is reported although Node.js calls the callback outside its scope', async () => {
+    const file = join(folderOfTest(), 'lookup.mjs');
+    writeFileSync(
+      file,
+      `import { Resolver } from 'node:dns';
+      export function handle() {
+        const resolver = new Resolver({ timeout: 200, tries: 1 });
+        resolver.setServers(['127.28.6.11:5399']);
+        resolver.resolve4('db.example.net', (error) => { throw error; });
+      }`,
+    );
+    const args = [`-event-handler=user,module=${file}`];
+    const agent = await startReeve({ name: 'one', ip: '127.28.6.11', args });
+    await agent.cli(['event', '-wait', 'go']);
+    await expect.poll(async () => (await agent.cli(['health'])).stdout).toMatch(/lookup.mjs had an uncaught/);
+  });
+
   it('sets reeve_last_run_ok to 0 until the restart', async () => {
     const folder = folderOfTest();
     writeFileSync(join(folder, 'late.mjs'), MODULES.forgetful);

@@ -27,8 +27,8 @@ describe('query --strict with failed members', () => {
     run(['query', ...words, 'up'], clusterOf(members, ...names.map((name) => response(name, 'ok'))));
 
   it.each([
-    [[], ['a', 'b'], 0, 'The query matches 2 failed members, which did not answer: c, e\n'],
-    [['-tag=role=web'], ['a'], 0, 'The query matches 1 failed member, which did not answer: e\n'],
+    [[], ['a', 'b'], 4, 'The query matches 2 failed members, which did not answer: c, e\n'],
+    [['-tag=role=web'], ['a'], 4, 'The query matches 1 failed member, which did not answer: e\n'],
     [['-node=c'], [], 4, 'No answer from: c\nThe query matches 1 failed member, which did not answer: c\n'],
     [['-node=a'], ['a'], 0, ''],
     [['-tag=role=web'], ['a', 'e'], 0, ''],
@@ -36,7 +36,7 @@ describe('query --strict with failed members', () => {
     'with the filters %j and answers from %j exits %i and reports %j',
     async (words, names, code, stderr) => {
       const lenient = await query(words, ...names);
-      expect(lenient.stderr).not.toContain('failed member');
+      expect(lenient.stderr.includes('failed member')).toBe(words.includes('-tag=role=web') && code === 4);
       expect(await query(['--strict', ...words], ...names)).toMatchObject({
         code,
         stderr,
@@ -44,6 +44,19 @@ describe('query --strict with failed members', () => {
       });
     },
   );
+
+  it('succeeds without -strict, so that a lookup works during a failover', async () => {
+    expect(await query(['-tag=role=web'], 'a')).toMatchObject({ code: 0 });
+  });
+
+  it('ignores a failed member whose tag only contains the value', async () => {
+    const mail = member('mail', { status: 'failed', tags: new Map([['role', 'webmail']]) });
+    const world = clusterOf([...MEMBERS, mail], response('a', 'ok'));
+    expect(await run(['query', '-strict', '-tag=role=web', 'up'], world)).toMatchObject({
+      code: 0,
+      stderr: '',
+    });
+  });
 });
 
 describe('query --strict', () => {
@@ -237,7 +250,7 @@ it('query --strict asks for stopped members, and lists those that are expected b
   const { client } = cluster(response('a', 'ok'), response('b', 'ok'));
   const membersFiltered = async ({ absent }) => [...MEMBERS, ...(absent ? away : [])];
   const { code, stderr } = await run(['query', '--strict', 'up'], { client: { ...client, membersFiltered } });
-  expect([code, stderr]).toEqual([0, expect.stringMatching(/1 failed.*: c\n.*2 stopped.*: y, z\n$/)]);
+  expect([code, stderr]).toEqual([4, expect.stringMatching(/1 failed.*: c\n.*2 stopped.*: y, z\n$/)]);
 });
 
 describe('the follow-up of a query', () => {

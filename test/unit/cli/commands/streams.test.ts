@@ -65,6 +65,7 @@ describe('query', () => {
       payload: null,
       filterNodes: ['a', 'b'],
       filterTags: new Map([['r', '^(?s:w)$']]),
+      isVerbatim: true,
       requestAck: false,
       relayFactor: 2,
       timeoutMs: 1500,

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { decodeReport, encodeReport } from '../../../../src/handlers/queries/report.ts';
+import { decodeReport, encodeReport } from '../../../src/api/query-reports.ts';
 
 it('takes the result from its field, whatever the reasons say', () => {
   const report = { result: 'failed', reason: 'no handler matches\nsecond' } as const;
