@@ -195,6 +195,12 @@ export class NodeHandle {
     await this.#node.operate((now, serf, operation) => serf.leave(now, operation, true));
   }
 
+  /** After a leave, resolves to false if no peer confirms it in time, although the cluster has live or failed members. */
+  async confirmLeave(): Promise<boolean> {
+    const outcome = await this.#node.operate((now, serf, operation) => serf.confirmLeave(now, operation));
+    return outcome.type === 'done';
+  }
+
   /**
    * The kind of a member's leave, even if the member is no longer listed. Undefined if the member has not left
    * or the kind is unknown.

@@ -106,7 +106,15 @@ export interface SwimPort extends Machine {
   leave(now: Millis, operation: OperationId, timeoutMs: number): void;
   update(now: Millis, operation: OperationId, timeoutMs: number): void;
   /** Pings the named node at an address, even if that node is not a member. `answered` is called at most once. */
-  contact(now: Millis, to: Address, name: string, answered: (now: Millis) => void): void;
+  contact(
+    now: Millis,
+    to: Address,
+    name: string,
+    answered: (now: Millis) => void,
+    payload?: Uint8Array,
+  ): void;
+  /** Sends a user message over TCP. `closed` is called if the host closes the connection without an error. */
+  sendReliably(now: Millis, to: Address, payload: Uint8Array, closed: (now: Millis) => void): void;
   /** Connects without sending data; `answered` is called if the host accepts or refuses the connection. */
   probeTcp(now: Millis, at: Address, answered: (now: Millis) => void): void;
   /** Prevents peers from adding a pruned member again for the next `keepMs` milliseconds. */

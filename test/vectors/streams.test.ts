@@ -1,8 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { StreamDecoder, type StreamSide } from '../../src/swim/exchange/stream-decoder.ts';
-import { decodeUserStream, encodeErrorReply } from '../../src/swim/messages/messages.ts';
+import { decodeUserStream, encodeErrorReply, encodeUserStream } from '../../src/swim/messages/messages.ts';
 import { type EnvelopeConfig, sealStream } from '../../src/wire/envelope.ts';
-import { encodeUserStream } from '../support/user-stream.ts';
 import { expectMessage } from './expect-message.ts';
 import { envelope, fixedNonce, hex, loadVectors, ring, unhex } from './load.ts';
 

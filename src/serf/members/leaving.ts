@@ -5,6 +5,7 @@ import { isReeve } from '../../swim/members/versions.ts';
 import type { SerfContext } from '../context.ts';
 import type { SerfQueues } from '../events/queues.ts';
 import { type LeaveIntent, leaveCodec } from '../messages.ts';
+import type { LeaveConfirmation } from './leave-confirmation.ts';
 import type { MemberStatuses } from './statuses.ts';
 import { notifyOfLeave } from './stuck-leaving.ts';
 import { hasAlivePeer } from './table.ts';
@@ -23,6 +24,8 @@ const AT_ONCE = Number.NEGATIVE_INFINITY;
  */
 const HEAD_START_ROUNDS = 3;
 
+type Confirmation = Pick<LeaveConfirmation, 'ping' | 'exchange' | 'abort'>;
+
 type LeaveStep = 'intent' | 'head-start' | 'swim' | 'propagate';
 
 /** Handles this node's graceful leave (serf.md 8.2) and force-leaves of other members (serf.md 8.3). */
@@ -30,11 +33,18 @@ export class Leaving {
   readonly #context: SerfContext;
   readonly #statuses: MemberStatuses;
   readonly #queues: Pick<SerfQueues, 'add'>;
+  readonly #confirmation: Confirmation;
   /** The pending force-leaves. An entry's value becomes true when the broadcast of that force-leave has been sent. */
   readonly #removals = new Map<OperationId, boolean>();
   #leave: { readonly operation: OperationId; step: LeaveStep; sent: boolean } | undefined;
 
-  constructor(context: SerfContext, statuses: MemberStatuses, queues: Pick<SerfQueues, 'add'>) {
+  constructor(
+    context: SerfContext,
+    statuses: MemberStatuses,
+    queues: Pick<SerfQueues, 'add'>,
+    confirmation: Confirmation,
+  ) {
+    this.#confirmation = confirmation;
     this.#context = context;
     this.#statuses = statuses;
     this.#queues = queues;
@@ -53,6 +63,7 @@ export class Leaving {
         config.peerStore?.willReturn &&
         !isEphemeral({ tags: decodeTags(this.#context.swim.self.facts.meta) }),
     });
+    this.#confirmation.ping(now, message);
     if (!hasAlivePeer(this.#statuses.members, self)) {
       this.#leaveSwim(now);
       return;
@@ -129,6 +140,7 @@ export class Leaving {
     const pending = [...this.#removals.keys()];
     if (this.#leave !== undefined) pending.push(this.#leave.operation);
     this.#removals.clear();
+    this.#confirmation.abort();
     this.#leave = undefined;
     for (const operation of pending) this.#context.effects.settle(operation, { type: 'aborted' });
   }
@@ -158,6 +170,7 @@ export class Leaving {
       if (this.#leave !== leave) return;
       if (outcome.type === 'timeout') this.#context.log('WARN', 'timeout waiting for leave broadcast');
       leave.step = 'propagate';
+      this.#confirmation.exchange(at);
       this.#wake(at + config.leavePropagateDelayMs);
     });
     swim.leave(now, id, config.broadcastTimeoutMs);

@@ -327,6 +327,11 @@ export function userStreamExtent(body: Uint8Array): { readonly start: number; re
   return { start: reader.at, end: reader.at + userMsgLen };
 }
 
+/** Encodes a user message for a stream (memberlist.md 2.4). */
+export function encodeUserStream(payload: Uint8Array): Uint8Array {
+  return encode(userHeaderKind, { userMsgLen: payload.length }, MessageType.user, payload);
+}
+
 /** Returns a copy of the payload of a user message that arrived on a stream. */
 export function decodeUserStream(body: Uint8Array): Uint8Array {
   const { start, end } = userStreamExtent(body);

@@ -24,6 +24,8 @@ import { readRequest } from '../wire/requests.ts';
 export interface Request {
   readonly command: CommandName;
   readonly body?: WireValue;
+  /** Asks for a warning in the request's header, because the command has no body. */
+  readonly wantsWarning?: boolean;
 }
 
 type FieldReaders = Readonly<Record<string, (body: Fields, name: string) => unknown>>;

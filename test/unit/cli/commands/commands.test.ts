@@ -295,7 +295,7 @@ describe('join, leave, force-leave, tags, info', () => {
   it('serf leave sends only the request that Serf sends', async () => {
     const client = { leave: vi.fn(async () => undefined), call: vi.fn() };
     expect((await run(['leave'], { client, program: 'serf' })).code).toBe(0);
-    expect([client.leave.mock.calls, client.call.mock.calls]).toEqual([[[]], []]);
+    expect([client.leave.mock.calls, client.call.mock.calls]).toEqual([[[undefined]], []]);
   });
 
   it('force-leave prints nothing on success', async () => {

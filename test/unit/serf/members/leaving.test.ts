@@ -8,6 +8,8 @@ import { CLOCK, EPHEMERAL_WEB, steppedNode, WEB } from './stepped-node.ts';
 
 const { broadcastTimeoutMs: TIMEOUT_MS, leavePropagateDelayMs: PROPAGATE_MS } = SERF_DEFAULTS;
 
+const CONFIRMATION = { ping() {}, exchange() {}, abort() {} };
+
 /** A node with the failed Serf agent `db`, and optionally the live peer `web`. */
 function setup(peer?: 'reeve' | 'serf', options: BenchOptions = {}) {
   const [leave, expedite, sendUser, add] = [vi.fn(), vi.fn(), vi.fn(), vi.fn()];
@@ -20,7 +22,7 @@ function setup(peer?: 'reeve' | 'serf', options: BenchOptions = {}) {
   const { context, table } = node;
   table.add(facts('db', 2), 'failed');
   if (peer) table.add(peer === 'serf' ? WEB : { ...WEB, vsn: ownVersions(context.config.swim) }, 'alive');
-  const leaving = new Leaving(context, node.statuses, { add });
+  const leaving = new Leaving(context, node.statuses, { add }, CONFIRMATION);
   return {
     ...node,
     leaving,
@@ -142,7 +144,7 @@ describe('a force-leave', () => {
   it('is refused if too many force-leaves are pending', () => {
     const { context, statuses } = setup('reeve');
     statuses.leaveIntent = () => true;
-    const leaving = new Leaving(context, statuses, { add() {} });
+    const leaving = new Leaving(context, statuses, { add() {} }, CONFIRMATION);
     expect(() => {
       for (let id = 0; id < 2_000; id += 1) leaving.remove(0, id, 'db', false);
     }).toThrow(expect.objectContaining({ code: 'ERR_REMOVAL_BUSY' }));

@@ -8,6 +8,8 @@ export interface CommandContext {
   readonly backend: RpcBackend;
   /** The request's sequence number. The request's stream records carry the same number. */
   readonly seq: bigint;
+  /** True if the request's header has `Warn`, by which a command without a body asks for `Reply.warning`. */
+  readonly wantsWarning: boolean;
   readonly streams: StreamTable;
   /** Completes the handshake. Returns false if the handshake was already completed. */
   handshake(): boolean;
