@@ -6,6 +6,7 @@ import type { LamportTime } from '../../src/base/lamport-time.ts';
 import { seededRandom } from '../../src/base/random.ts';
 import { StreamDecoder } from '../../src/swim/exchange/stream-decoder.ts';
 import * as m from '../../src/swim/messages/messages.ts';
+import { encodeUserStream } from '../../src/swim/messages/messages.ts';
 import { decodeCompound, encodeCompound } from '../../src/wire/compound.ts';
 import { compressMessage, decompressMessage } from '../../src/wire/compress.ts';
 import { openPacket, sealPacket, sealStream } from '../../src/wire/envelope.ts';
@@ -15,7 +16,6 @@ import * as k from '../../src/wire/msgpack.ts';
 import { ValueScan } from '../../src/wire/scan.ts';
 import { unpackMessage } from '../../src/wire/unpack.ts';
 import { needs } from '../support/machine.ts';
-import { encodeUserStream } from '../support/user-stream.ts';
 import { envelope, hex } from '../vectors/load.ts';
 
 const bytes = fc.uint8Array({ maxLength: 300 });

@@ -8,9 +8,9 @@ import * as serf from '../../../src/serf/messages.ts';
 import { QueryFilter } from '../../../src/serf/queries/filter.ts';
 import { decodeState } from '../../../src/swim/exchange/state-codec.ts';
 import * as swim from '../../../src/swim/messages/messages.ts';
+import { encodeUserStream } from '../../../src/swim/messages/messages.ts';
 import { openPacket } from '../../../src/wire/envelope.ts';
 import { unpackMessage } from '../../../src/wire/unpack.ts';
-import { encodeUserStream } from '../../support/user-stream.ts';
 import { envelope, loadVectors, unhex } from '../../vectors/load.ts';
 import { hold, refusable, type Target } from '../target.ts';
 

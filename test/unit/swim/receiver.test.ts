@@ -13,6 +13,7 @@ import {
   encodePing,
   encodePushPull,
   encodeSuspect,
+  encodeUserStream,
   MessageType,
   type PushPullNode,
 } from '../../../src/swim/messages/messages.ts';
@@ -30,7 +31,6 @@ import {
   THERE,
   VSN,
 } from '../../support/machines/lone-swim.ts';
-import { encodeUserStream } from '../../support/user-stream.ts';
 
 const NOWHERE = { sourceAddr: new Uint8Array(0), sourcePort: 0, sourceNode: '' };
 const NOTHING = new Uint8Array(0);

@@ -7,9 +7,9 @@ import {
   type StreamSide,
 } from '../../../../src/swim/exchange/stream-decoder.ts';
 import * as m from '../../../../src/swim/messages/messages.ts';
+import { encodeUserStream } from '../../../../src/swim/messages/messages.ts';
 import { compressMessage, MAX_STREAM_PLAINTEXT } from '../../../../src/wire/compress.ts';
 import { type EnvelopeConfig, labelHeader, sealStream } from '../../../../src/wire/envelope.ts';
-import { encodeUserStream } from '../../../support/user-stream.ts';
 import { envelope, hex, ring, unhex } from '../../../vectors/load.ts';
 
 const random = seededRandom(5);
