@@ -5,9 +5,14 @@ import { CodedError } from '../base/errors.ts';
 import { listed } from '../base/format.ts';
 import type { QueryParams } from '../base/requests.ts';
 import { tryOr } from '../base/try-or.ts';
-import type { MemberInfo } from '../events/event.ts';
 
 type Filters = ReadonlyMap<string, string>;
+
+interface Member {
+  readonly name: string;
+  readonly status: string;
+  readonly tags: ReadonlyMap<string, string>;
+}
 
 /** A dot does not count, because versions and host names contain dots. */
 const REGEXP_SYNTAX = /[\\^$*+?()[\]{}|]/;
@@ -62,7 +67,7 @@ interface PartialFilter extends LooseFilter {
 }
 
 /** Returns the loose filters that match only part of a target's value. */
-export function partialFilters(filters: Filters, targets: readonly MemberInfo[]): PartialFilter[] {
+export function partialFilters(filters: Filters, targets: readonly Member[]): PartialFilter[] {
   return [...filters].flatMap(([key, word]) => {
     const filter = looseFilter(word);
     if (filter === undefined) return [];
@@ -81,7 +86,7 @@ export function partialFilters(filters: Filters, targets: readonly MemberInfo[])
  */
 export function checkedTagFilters(
   { filterNodes, filterTags }: Pick<QueryParams, 'filterNodes' | 'filterTags'>,
-  members: readonly MemberInfo[],
+  members: readonly Member[],
 ): Filters {
   const compile = () => [...filterTags].map(([key, word]) => ({ key, pattern: RE2JS.compile(word) }));
   const patterns = tryOr(compile, undefined);
