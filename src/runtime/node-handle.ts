@@ -90,7 +90,7 @@ export class NodeHandle {
     return this.#node.serf.queryReceipt;
   }
 
-  /** Sets the listener for changes of `userEventLog.held` and `takeMissed`. A release is an ordinary event instead. */
+  /** Sets the listener for changes of `userEventLog.held`, `takeMissed` and `takeGaps`. A release is an ordinary event. */
   onUserEventHeld(listener: () => void): void {
     this.#node.onUserEventBuffered = listener;
   }

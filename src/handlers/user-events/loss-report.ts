@@ -22,7 +22,7 @@ export function reportOf(list: LostList | undefined): LossReport {
   const newest = losses.filter(({ isOvertaken }) => !isOvertaken);
   const overtaken = losses.filter(({ isOvertaken }) => isOvertaken);
   const unlisted = new Map(list?.unlisted);
-  const gaps = list?.gaps.map(({ name }) => name) ?? [];
+  const gaps = [...new Set(list?.gaps.map(({ name }) => name))];
   if (list?.rule !== 'entry') return { newest, overtaken, unlisted, gaps };
   const countOf = ({ name }: UserEvent): number =>
     overtaken.filter(({ event }) => event.name === name).length + (unlisted.get(name) ?? 0);

@@ -14,7 +14,7 @@ export const MAX_LAST_EVENTS = 128;
 const ENTRY = /^(\d+):(\d+):(\d+)$/;
 
 export interface RecentEvents {
-  readonly completeFrom: LamportTime;
+  readonly accountedFrom: LamportTime;
   at(ltime: LamportTime): readonly EventBody[];
 }
 
@@ -22,22 +22,38 @@ export function hashName(name: string): number {
   return hashEvent(0, { name, payload: null });
 }
 
-/** Returns the line for the events before the time `end`, or undefined if there are none. */
-export function lastEventsLine(recent: RecentEvents, end: LamportTime): string | undefined {
+/**
+ * Returns the line for the events before the time `end`, or undefined if it would cover no time.
+ *
+ * @param earlier the record of the previous run. It is continued, because a short run may not have met the peer that has
+ *   a missing event.
+ */
+export function lastEventsLine(
+  recent: RecentEvents,
+  end: LamportTime,
+  earlier?: LastEvents,
+): string | undefined {
+  const hashesAt = (ltime: LamportTime): string[] => {
+    const saved = earlier?.events.filter((event) => event.ltime === ltime) ?? [];
+    const hashes = [
+      ...saved.map(({ hash, nameHash }) => `${hash}:${nameHash}`),
+      ...recent.at(ltime).map((event) => `${hashEvent(ltime, event)}:${hashName(event.name)}`),
+    ];
+    return [...new Set(hashes)];
+  };
   let from = end;
   let count = 0;
-  const times: LamportTime[] = [];
-  while (from > recent.completeFrom && times.length < MAX_LAST_EVENTS) {
-    count += recent.at(movedBy(from, -1)).length;
+  const times: string[][] = [];
+  while (from > recent.accountedFrom && times.length < MAX_LAST_EVENTS) {
+    const hashes = hashesAt(movedBy(from, -1));
+    count += hashes.length;
     if (count > MAX_LAST_EVENTS) break;
     from = movedBy(from, -1);
-    times.unshift(from);
+    times.unshift(hashes);
   }
-  const entries = times.flatMap((ltime, distance) =>
-    recent.at(ltime).map((event) => `${distance}:${hashEvent(ltime, event)}:${hashName(event.name)}`),
-  );
+  const entries = times.flatMap((hashes, distance) => hashes.map((hash) => `${distance}:${hash}`));
   // The final word shows that the line is whole. A missing entry would make a handled event count as missed.
-  return entries.length === 0 ? undefined : `${PREFIX}${from} ${entries.join(' ')} end`;
+  return times.length === 0 ? undefined : `${PREFIX}${[from, ...entries, 'end'].join(' ')}`;
 }
 
 /** Returns undefined for any other line, and for a damaged one. */

@@ -17,6 +17,7 @@ export function simulatedAdapters(agent: Agent): Adapters {
     createSettings: SYSTEM_ADAPTERS.createSettings,
     platform: () => agent.process,
     lockStateDirectory: async () => ({ release() {} }),
+    readBootId: () => `boot ${agent.host.machine.boots}`,
     createHistory: ({ stores: _stores, ...parts }) => new HistoryRecorder(parts),
     createHostFeatures: (host, sources) => {
       agent.problems = sources.problems;

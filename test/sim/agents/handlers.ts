@@ -10,6 +10,7 @@ import { compileTemplate } from '../../../src/features/render/template/template.
 import type { RenderResult, Transaction } from '../../../src/features/render/transaction.ts';
 import { handlersFeature, startHandlers } from '../../../src/handlers/feature.ts';
 import type { Agent } from './agent.ts';
+import { simulatedJournal } from './events/journal.ts';
 import { SimMemberStore } from './member-store.ts';
 import { fakeRunner, startScript } from './programs.ts';
 
@@ -39,6 +40,7 @@ export function shippedHandlers(agent: Agent, host: FeatureHost<AgentConfig>, { 
     `boot ${agent.host.machine.boots}`,
     async (spec, _parts, work) => begin(spec, work, 'change', 1),
     agent.memberStore,
+    agent.host.keepsLostEvents ? simulatedJournal(agent, host.stores) : undefined,
   );
   const renderers = new Renderers(host, runner.history, fakeFiles(agent));
   const feature = handlersFeature(host, runner, renderers);

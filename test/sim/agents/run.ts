@@ -1,6 +1,7 @@
 import { exitWithUsage, readArguments, wholeNumber } from '../../../scripts/lib/arguments.ts';
 import { BALANCER_TRIAL } from './balancer/trial.ts';
 import { GROUP_TRIAL } from './events/groups.ts';
+import { LOSS_TRIAL } from './events/losses.ts';
 import { RESULT_TRIAL } from './events/results.ts';
 import { PATCHING_TRIAL } from './jobs/trial.ts';
 import { listTrial } from './lists/trial.ts';
@@ -19,6 +20,7 @@ const USAGE = `npm run sim -- agents --seeds 200        the number of seeds
                       --serial           the same, with serial_event_handlers
                       --events           run only 'event -wait', with handlers that are slow or fail
                       --groups           run only user events, with hosts that start together and reach the others later
+                      --losses           run only user events, with overlapping stops, rolling reboots and power cuts
                       --queries          run only queries, also from hosts that are alone or isolated
                       --patching         only drain or reboot the hosts of a duty, without faults
                       --trace            print the faults, the commands and the agents' logs`;
@@ -33,6 +35,7 @@ const { values } = readArguments(USAGE, {
   serial: { type: 'boolean', default: false },
   events: { type: 'boolean', default: false },
   groups: { type: 'boolean', default: false },
+  losses: { type: 'boolean', default: false },
   queries: { type: 'boolean', default: false },
   patching: { type: 'boolean', default: false },
   trace: { type: 'boolean', default: false },
@@ -48,6 +51,7 @@ const options = (values.churn && BALANCER_TRIAL) ||
   (values.handlers && listTrial()) ||
   (values.events && RESULT_TRIAL) ||
   (values.groups && GROUP_TRIAL) ||
+  (values.losses && LOSS_TRIAL) ||
   (values.queries && QUERY_TRIAL) ||
   (values.patching && PATCHING_TRIAL) || { workloads };
 const print = (line: string): void => void process.stdout.write(`${line}\n`);

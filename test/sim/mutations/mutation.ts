@@ -22,7 +22,8 @@ export interface Mutation {
     | 'absence'
     | 'patching'
     | 'catch-up'
-    | 'groups';
+    | 'groups'
+    | 'losses';
   /** The invariant of the job simulation that must find the bug. The other invariants are not checked. */
   readonly jobInvariant?: Invariant;
 }

@@ -63,9 +63,9 @@ describe('lost events', () => {
     expect([unfinished.listed.length, [...unfinished.overflow]]).toEqual([1_074, [['e50', 1]]]);
   });
 
-  it('include a gap for 50 names, and only a count for further ones', () => {
+  it('include 128 gaps, and only a count for further ones', () => {
     const list = new LostList('payload', () => {});
-    for (let i = 0; i <= 50; i += 1) list.addGap({ name: `e${i}`, ltime: 1, at: 0 });
-    expect([list.gaps.length, [...list.unlisted]]).toEqual([50, [['e50', 1]]]);
+    for (let i = 0; i <= 128; i += 1) list.addGap({ name: `e${i}`, ltime: 1, at: 0 });
+    expect([list.gaps.length, [...list.unlisted]]).toEqual([128, [['e128', 1]]]);
   });
 });

@@ -9,7 +9,7 @@ const OVERTAKEN_HINT = [
   'Only if the events are independent of each other, as for a cache purge, add the flag -all to run them.',
 ];
 
-export function lostText({ events, unlisted }: LostRecord): string {
+export function lostText({ events, unlisted, forgotten = [] }: LostRecord): string {
   if (events.length + unlisted === 0) return 'No lost events';
   const rows = events.map(({ at, cause, overtaken, name, payload, payload_base64: base64 }) => [
     at.replace(/\.\d+Z$/, 'Z'),
@@ -18,9 +18,11 @@ export function lostText({ events, unlisted }: LostRecord): string {
     printable(name),
     printable(payload === undefined ? `base64:${base64}` : JSON.stringify(payload)),
   ]);
+  const counted = unlisted - forgotten.length;
   const sections = [
     rows.length === 0 ? [] : tableLines([['LOST AT', 'CAUSE', 'ORDER', 'EVENT', 'PAYLOAD'], ...rows]),
-    unlisted === 0 ? [] : [`The agent has only counted up to ${plural(unlisted, 'more event')}.`],
+    counted === 0 ? [] : [`The agent has only counted up to ${plural(counted, 'more event')}.`],
+    forgotten.map((name) => `The peers no longer have at least one missed event '${printable(name)}'.`),
     events.some(({ overtaken }) => overtaken) ? OVERTAKEN_HINT : [],
   ];
   return sections.flatMap((lines) => (lines.length === 0 ? [] : lines.join('\n'))).join('\n\n');

@@ -186,10 +186,15 @@ it('accepts each field for exactly its kinds of handler', () => {
     classic: ['concurrency', 'rerun_interrupted', 'share_output'],
     persistent: ['acknowledge', 'in_flight'],
     state: ['guards', 'resync', 'settings', 'splay', 'wait'],
-    'classic,persistent': ['catch_up', 'events', 'queue', 'skip_stale'],
+    'classic,persistent': ['catch_up', 'events', 'ignore_missed', 'queue', 'skip_stale'],
     'classic,persistent,state':
       'command directory environment kind members retry run stop_grace timeout user'.split(' '),
   });
+});
+
+it('refuses catch_up together with ignore_missed', () => {
+  expect(failureOf({ run: 'x', catch_up: true, ignore_missed: true })).toContain('set only one of them');
+  expect(specs({ h: { run: 'x', ignore_missed: true } })[0]?.ignoresMissed).toBe(true);
 });
 
 it('points to event_handlers if a named handler has the key module', () => {

@@ -16,6 +16,7 @@ function advice(record: object, lost: string[] = [], members = {}): string[] {
       {
         newest: lost.map((name) => ({ event: user(name, 1), cause: 'failed' })),
         overtaken: [],
+        gaps: [],
         unlisted: new Map(),
       },
     ],

@@ -1,5 +1,6 @@
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { eventJson } from '../../../../src/events/json.ts';
+import { lossProblems } from '../../../../src/handlers/operator/lost-warnings.ts';
 import { UserDelivery } from '../../../../src/handlers/user-events/delivery.ts';
 import { MAX_LISTED_EVENTS, MAX_LOST_NAMES } from '../../../../src/handlers/user-events/lost.ts';
 import { LostList } from '../../../../src/handlers/user-events/lost-list.ts';
@@ -200,20 +201,99 @@ describe('a queued event', () => {
   });
 });
 
+const ENTRY = { kind: 'script', filters: [{ type: 'user', name: 'purge' }] };
+
 describe('a missed event', () => {
   it.each([
-    [{}, 0, ['missed k1', 'missed k2']],
-    [{ skipStale: true }, 0, ['', 'missed k2']],
-    [{ catchUp: true }, 2, ['', '']],
-    [{ catchUp: true, skipStale: true }, 1, ['', '']],
-    [{ kind: 'script' }, 0, ['', '']],
-  ])('for the handler %j causes %i runs', async (spec, runs, lost) => {
+    [{}, 'missed', 'stopped', 0, ['missed k1', 'missed k2']],
+    [{}, 'event', 'stopped', 0, ['missed k1', 'missed k2']],
+    [{ skipStale: true }, 'missed', 'stopped', 0, ['', 'missed k2']],
+    [{ catchUp: true }, 'missed', 'stopped', 2, ['', '']],
+    [{ catchUp: true }, 'event', 'late', 2, ['', '']],
+    [{ catchUp: true, skipStale: true }, 'missed', 'stopped', 1, ['', '']],
+    [{ ignoresMissed: true }, 'missed', 'stopped', 0, ['', '']],
+    [{ ignoresMissed: true }, 'event', 'stopped', 0, ['', '']],
+    [{ ignoresMissed: true }, 'event', 'late', 0, ['missed k1', 'missed k2']],
+    [{ kind: 'script' }, 'missed', 'stopped', 0, ['', '']],
+    [ENTRY, 'missed', 'stopped', 0, ['', 'missed k2']],
+    [ENTRY, 'event', 'stopped', 2, ['', '']],
+  ])('for the handler %j, given to %s as %s, causes %i runs', async (spec, method, missed, runs, lost) => {
     const agent = start(spec);
-    for (const event of [purge(1, 'k1', { stale: true }), purge(2)]) agent.users.missed(event, false);
+    for (const event of [purge(1, 'k1', { stale: true, missed }), purge(2, 'k2', { missed })])
+      agent.users[method](event, false);
     for (const { settled } of agent.h.jobs) settled(OK);
     await agent.pass(1_000);
     expect([agent.h.jobs.length, agent.next().lost()]).toEqual([runs, lost]);
   });
+
+  it('of an entry is no longer reported after the next success', () => {
+    const agent = start(ENTRY);
+    agent.users.missed(purge(1, 'k1', { missed: 'stopped' }), false);
+    agent.run(purge(2), OK);
+    expect(agent.lost()).toEqual(['', '']);
+  });
+});
+
+describe('a gap', () => {
+  const warnings = ({ users, h }) =>
+    lossProblems('h', h.spec, users.losses.report(h)).map(({ text }) => text);
+  const WARNING = "handler 'h' has missed user events ('purge') that its peers no longer have";
+
+  function withGap(spec = {}, more = {}) {
+    const agent = start(spec);
+    agent.users.gap({ name: 'purge', ltime: 5, reason: 'stopped', isStale: false, ...more });
+    return agent;
+  }
+
+  it.each([
+    [{}, {}, true],
+    [{}, { isStale: true }, true],
+    [{ skipStale: true }, {}, true],
+    [{ skipStale: true }, { isStale: true }, false],
+    [{ ignoresMissed: true }, {}, false],
+    [{ ignoresMissed: true }, { reason: 'late' }, true],
+    [ENTRY, {}, true],
+    [ENTRY, { name: 'other' }, false],
+    [{ kind: 'script' }, {}, false],
+  ])('for the handler %j with %j warns, also after a crash: %s', async (spec, more, warns) => {
+    const agent = withGap(spec, more);
+    await agent.pass(1);
+    expect(warnings(agent.next())).toEqual(warns ? [WARNING] : []);
+  });
+
+  it.each([
+    ['ends when its event arrives', {}, (agent) => agent.run(purge(5), OK), []],
+    ['outlasts a later event', {}, (agent) => agent.run(purge(6), OK), [WARNING]],
+    [
+      'ends with a later coalesced event',
+      {},
+      (agent) => agent.run(purge(6, 'k', { coalesce: true }), OK),
+      [],
+    ],
+    ['ends with a later event with skip_stale', { skipStale: true }, (agent) => agent.run(purge(6), OK), []],
+    [
+      'outlasts an earlier event with skip_stale',
+      { skipStale: true },
+      (agent) => agent.run(purge(4), OK),
+      [WARNING],
+    ],
+    ['can be dismissed', {}, ({ users, h }) => users.losses.dismiss(h, (name) => name === 'purge'), []],
+    ['of an entry ends after a day', ENTRY, (agent) => agent.pass(DAY_MS), []],
+  ])('%s', async (_, spec, act, expected) => {
+    const agent = withGap(spec);
+    await act(agent);
+    expect(warnings(agent)).toEqual(expected);
+    await agent.pass(1_000);
+    if (spec !== ENTRY) expect(warnings(agent.next())).toEqual(expected);
+  });
+});
+
+it('warns about a limited number of names, and counts the others', () => {
+  const agent = start();
+  for (let at = 1; at <= MAX_LOST_NAMES + 2; at += 1) agent.run({ ...purge(at), name: `e${at}` }, FAILED);
+  const problems = lossProblems('h', agent.h.spec, agent.users.losses.report(agent.h));
+  expect(problems.slice(MAX_LOST_NAMES)).toMatchObject([{ text: expect.stringContaining('2 more names') }]);
+  expect(problems[0].next).toContain('sending it again repairs every host');
 });
 
 describe('the file of an earlier release', () => {

@@ -114,3 +114,39 @@ it('gives the own event of a lone node no age', () => {
   events.send(10_000, 'boot', null, false);
   expect(events.slots(20_000)[0].events).toMatchObject([{ ageSeconds: 0 }]);
 });
+
+const CRASHED = { isReturning: true, bootId: 'a', lastBootId: 'a' };
+const REBOOTED = { ...CRASHED, bootId: 'b' };
+const RESTARTED = { ...CRASHED, resume: {} };
+
+it.each([
+  ['from before a reboot', REBOOTED, 11, 'stopped'],
+  ['from after a reboot', REBOOTED, 9, undefined],
+  ['from before a start in an unrecorded boot', { ...CRASHED, lastBootId: undefined }, 11, 'stopped'],
+  ['from before a restart in an unrecorded boot', { ...RESTARTED, lastBootId: undefined }, 11, undefined],
+  ['from before a reboot and a restart', { ...REBOOTED, resume: {} }, 11, 'stopped'],
+  ['from the crash of only the agent', CRASHED, 599, undefined],
+  ['from ten minutes before the agent is back', CRASHED, 600, 'stopped'],
+  ['from ten minutes before a restart', RESTARTED, 600, 'late'],
+  ['that replay_on_join asks for', { ...REBOOTED, replaysOnJoin: true }, 600, undefined],
+])('an event %s is marked accordingly', (_title, config, age, missed) => {
+  const { on, receive } = node(config);
+  receive(age);
+  expect([on.events[0].missed, on.events[0].replayed]).toEqual([missed, missed && true]);
+});
+
+it('counts an event without an age as missed only in the first state sync after a reboot', () => {
+  const isMissed = (config, isFirstSync) => node(config).events.cutoff.isMissed(10_000, 10_000, isFirstSync);
+  expect([isMissed(REBOOTED, true), isMissed(REBOOTED, false), isMissed(CRASHED, true)]).toEqual([
+    true,
+    false,
+    false,
+  ]);
+});
+
+it('counts a late event as missed again if it was sent after a join with replay', () => {
+  const { cutoff } = node(CRASHED).events;
+  cutoff.lift(100_000);
+  expect([100_000, 100_001].map((sentAt) => cutoff.isMissed(800_000, sentAt, false))).toEqual([false, true]);
+  expect(cutoff.reasonFor(100_001)).toBe('late');
+});

@@ -1,8 +1,14 @@
 import { expect, it } from 'vitest';
-import { MAX_MISSED_EVENTS } from '../../../../src/serf/events/missed.ts';
+import { hashEvent } from '../../../../src/serf/events/digest.ts';
+import { MAX_MISSED_EVENTS, MAX_SYNC_WAIT_MS } from '../../../../src/serf/events/missed.ts';
 import { EventPipeline } from '../../../../src/serf/events/pipeline.ts';
 import { UserEvents } from '../../../../src/serf/events/user-events.ts';
-import { lastEventsLine, MAX_LAST_EVENTS } from '../../../../src/serf/snapshot/last-events.ts';
+import {
+  hashName,
+  lastEventsLine,
+  lastEventsOf,
+  MAX_LAST_EVENTS,
+} from '../../../../src/serf/snapshot/last-events.ts';
 import { Recorder } from '../../../../src/serf/snapshot/recorder.ts';
 import {
   MAX_SNAPSHOT_LINE_BYTES,
@@ -22,14 +28,8 @@ function node(config: object = STOPPED) {
   /** Merges the state of a peer that remembers the events of these times, as a join without replay does. */
   const join = (clock: number, times: number[], name = 'lb') => {
     const slots = times.map((ltime) => ({ ltime, events: [{}] }));
-    events.missed.syncing(
-      { eventLTime: clock, events: slots, statusLTimes: new Map([[name, 1]]) },
-      {
-        clock: on.context.clocks.event.time,
-        ignoresFrom: events.minTime,
-        hasEventAt: (at) => events.at(at).length > 0,
-      },
-    );
+    const peer = { eventLTime: clock, events: slots, statusLTimes: new Map([[name, 1]]) };
+    events.missed.syncing(10_000, peer, events.minTime);
     events.ignoreBefore(clock);
     for (const ltime of times) receive(ltime);
   };
@@ -117,24 +117,54 @@ it.each([
 
 it('records only whole Lamport times of the last events, within the length of a snapshot line', () => {
   const events = ['a', 'b', 'c'].map((name) => ({ name, payload: null }));
-  const line = lastEventsLine({ completeFrom: 0, at: () => events }, 1_000);
+  const line = lastEventsLine({ accountedFrom: 0, at: () => events }, 1_000);
   expect(line).toContain(`: ${1_000 - Math.floor(MAX_LAST_EVENTS / 3)} 0:`);
-  const longest = lastEventsLine({ completeFrom: 0, at: () => events.slice(2) }, 2 ** 48);
+  const longest = lastEventsLine({ accountedFrom: 0, at: () => events.slice(2) }, 2 ** 48);
   expect(longest.length).toBeLessThan(MAX_SNAPSHOT_LINE_BYTES);
 });
 
-it('logs the events that the peer has forgotten, but not those that may still be on their way', () => {
-  const { on, join } = node();
-  join(20, [8, 9]);
-  expect(on.log).toMatchObject([
-    { level: 'WARN', text: expect.stringContaining('forgotten about 3 user events') },
-  ]);
+it('passes on the events from before its start only if it is a returning member', () => {
+  const passedOn = [STOPPED, {}].map((config) => {
+    const { events, join } = node(config);
+    join(7, [4, 5, 6]);
+    return events.slots(10_000).map(({ ltime }) => ltime);
+  });
+  expect(passedOn).toEqual([[4, 5, 6], []]);
+});
+
+it.each([
+  ['has met no peer', () => {}, ['3 stale', '5 stale', '6']],
+  ['has met only a peer that lacks it', ({ join }) => join(7, [6]), ['3 stale', '5 stale']],
+])('still collects an event after a short run that %s', (_, run, expected) => {
+  const received = (ltime: number) => ({
+    ltime,
+    hash: hashEvent(ltime, { name: 'deploy', payload: null }),
+    nameHash: hashName('deploy'),
+  });
+  const lastEvents = { from: 2, events: [2, 4].map(received) };
+  const short = node({ ...STOPPED, lastEvents });
+  run(short);
+  const end = short.events.minTime;
+  const line = lastEventsLine(short.events, end, lastEvents);
+  const next = node({ ...STOPPED, eventMinTime: end, lastEvents: lastEventsOf(line) });
+  next.join(7, [2, 3, 4, 5, 6]);
+  expect(next.taken()).toEqual(expected);
+});
+
+it('leaves gossip to its first state sync, but not for long, and not on a new host', () => {
+  const [waiting, synced, fresh] = [node(), node(), node({})];
+  synced.join(5, []);
+  const leaves = [0, MAX_SYNC_WAIT_MS - 1, MAX_SYNC_WAIT_MS].map((now) =>
+    waiting.events.missed.leavesToSync(now),
+  );
+  expect(leaves).toEqual([true, true, false]);
+  expect([synced, fresh].map(({ events }) => events.missed.leavesToSync(0))).toEqual([false, false]);
 });
 
 it('collects a limited number of events', () => {
   const { events, taken } = node();
   for (let at = 0; at <= MAX_MISSED_EVENTS; at += 1)
-    events.missed.skipped({ ltime: 5 + at, name: 'a', payload: null, coalesce: false });
+    events.missed.skipped({ ltime: 5 + at, name: 'a', payload: null, coalesce: false }, 0);
   expect(taken()).toHaveLength(MAX_MISSED_EVENTS);
 });
 
