@@ -5,11 +5,16 @@ import { listed } from '../../../base/format.ts';
 import { nameWord } from '../../../base/text.ts';
 import { isEphemeral } from '../../../events/ephemeral.ts';
 import type { MemberInfo } from '../../../events/event.ts';
+import type { Clock } from '../../../system/platform/clock.ts';
 import { isInMaintenance } from '../../../view-policy/balancer.ts';
-import { askBriefly } from './ask.ts';
-import type { DrainerParts } from './drainer.ts';
+import { askBriefly, type SendDrainRequest } from './ask.ts';
 
-type Parts = Pick<DrainerParts, 'clock' | 'send' | 'members' | 'expectedBack'>;
+interface Parts {
+  readonly clock: Clock;
+  readonly send: SendDrainRequest;
+  readonly members: () => readonly MemberInfo[];
+  readonly expectedBack: () => readonly MemberInfo[];
+}
 
 /**
  * True if a balancer no longer has to confirm the drain, because the balancer went down in maintenance mode, for

@@ -1,12 +1,18 @@
 // Besides its checks, a host needs the programs that served requests before the job: its balancers' units, and its ports.
 
 import type { RunningPrograms } from '../core/target/run-records.ts';
-import type { DrainerParts } from './drainer.ts';
 
-type Parts = Pick<DrainerParts, 'balancerUnits' | 'listeningPorts'>;
+export interface ProgramSources {
+  /** Returns the units of this host's balancers, and whether each is running. */
+  readonly balancerUnits: () => Promise<ReadonlyMap<string, boolean>>;
+  readonly listeningPorts: () => Promise<readonly number[]>;
+}
 
 /** Returns the units of this host's balancers that run, and those of the `ports` that are open. */
-export async function runningPrograms(parts: Parts, ports: readonly number[]): Promise<RunningPrograms> {
+export async function runningPrograms(
+  parts: ProgramSources,
+  ports: readonly number[],
+): Promise<RunningPrograms> {
   const units = await parts.balancerUnits();
   const open = ports.length === 0 ? [] : await parts.listeningPorts();
   return {
@@ -17,7 +23,7 @@ export async function runningPrograms(parts: Parts, ports: readonly number[]): P
 
 /** Returns a function that describes each program that is not running, or was not running at the previous call. */
 export function watchPrograms(
-  parts: Parts,
+  parts: ProgramSources,
   { units = [], ports = [] }: RunningPrograms,
 ): () => Promise<string[]> {
   let stopped = units;

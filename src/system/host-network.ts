@@ -1,6 +1,6 @@
 import { readFile } from 'node:fs/promises';
 import { networkInterfaces } from 'node:os';
-import { tryOr } from '../../../base/try-or.ts';
+import { tryOr } from '../base/try-or.ts';
 
 /** What a drain reads from the operating system. The simulator replaces it. */
 export interface HostNetwork {
