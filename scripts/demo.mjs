@@ -208,7 +208,7 @@ async function forming(stage) {
  */
 async function deploying({ show }) {
   show.section('A rolling deploy drains one web server at a time');
-  const args = ['-tag', 'role=web', '-batch=1', 'deploy', 'v42'];
+  const args = ['-tag', 'role=web', '-watch-time=1s', 'deploy', 'v42'];
   show.command(`reeve job run ${args.join(' ')}`);
   const command = [AGENT, 'job', 'run', `-rpc-addr=${rpc(SEED)}`, ...args];
   const printed = await streamed(process.execPath, command, (line) => show.output(line));

@@ -14,7 +14,10 @@ const print = (line: string): boolean => process.stdout.write(`${line}\n`);
 
 const webs = Array.from({ length: HOSTS }, (_, index) => `web${index + 1}`);
 const [commands] = blocksUnder('docs/rolling-deploy.md', '## 2. Deploy', 'sh');
-const deploy = (commands.trim().split('\n').at(-1) ?? '').replace('job run', 'job run -batch=2');
+const deploy = (commands.trim().split('\n').at(-1) ?? '').replace(
+  'job run',
+  'job run -batch=2 -watch-time=0',
+);
 const RUNS = [
   { name: 'Working', command: deploy, release: 'v42', status: 0, updated: HOSTS },
   {

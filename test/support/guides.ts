@@ -11,3 +11,7 @@ export function blocksUnder(path: string, heading: string, language: string): [s
   if (first === undefined) throw new Error(`${path} has no ${language} block under '${heading}'`);
   return [first, ...others];
 }
+
+/** Shortens the watch time of every run in a guide's commands. */
+export const withShortWatch = (commands: string): string =>
+  commands.replaceAll('job run ', 'job run -watch-time=1s ');

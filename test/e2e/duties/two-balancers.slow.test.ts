@@ -143,7 +143,7 @@ describe.runIf(hasKeepalived && canRunLab('two load balancers'))(
       web1.succeed(FILL_STATE_DIRECTORY);
       await shows(web1, 'reeve health', /is full|no space left/);
       const [first, second] = lb1.succeed('reeve duty').includes('owned by lb1') ? [lb1, lb2] : [lb2, lb1];
-      await web3.succeedAsync(`reeve job run -node=${first.name} reboot`);
+      await web3.succeedAsync(`reeve job run -watch-time=0 -node=${first.name} reboot`);
       await isOwner(second);
       await losesOnlyAtMoves([lb1, lb2]);
       await shows(first, 'reeve duty -json | grep -c \'"voting"\'', /^3/);
@@ -159,7 +159,9 @@ describe.runIf(hasKeepalived && canRunLab('two load balancers'))(
     it('are not rebooted while the third voter is off', async () => {
       await on([lb1, lb2], 'sudo touch /run/old-boot');
       await lab.hosts.web1.powerOff();
-      const run = web3.succeedAsync('reeve job run -node=lb1 -node=lb2 -batch=2 -drain-timeout=5s reboot');
+      const run = web3.succeedAsync(
+        'reeve job run -watch-time=0 -node=lb1 -node=lb2 -batch=2 -drain-timeout=5s reboot',
+      );
       await expect(run).rejects.toThrow(/voter/);
       await on([lb1, lb2], 'test -e /run/old-boot');
       await losesOnlyAtMoves([]);
@@ -170,7 +172,7 @@ describe.runIf(hasKeepalived && canRunLab('two load balancers'))(
     it('stop a run at an HAProxy that does not start, and keep the other balancer', async () => {
       lb1.succeed('systemctl disable haproxy');
       await on([lb1], DECLARE_JOB.replace('"drain": true', '"drain": true, "checks_timeout": "5s"'));
-      const run = web3.succeedAsync('reeve job run -node=lb1 -node=lb2 -batch=2 reboot');
+      const run = web3.succeedAsync('reeve job run -watch-time=0 -node=lb1 -node=lb2 -batch=2 reboot');
       await expect(run).rejects.toThrow(/lb1.*haproxy/);
       lb2.succeed('test -e /run/old-boot');
       await isOwner(lb2);

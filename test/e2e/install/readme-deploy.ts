@@ -3,7 +3,7 @@
 import { join } from 'node:path';
 import { expect } from 'vitest';
 import { folderOfTest } from '../../support/folder.ts';
-import { blocksUnder } from '../../support/guides.ts';
+import { blocksUnder, withShortWatch } from '../../support/guides.ts';
 import type { Host } from '../../support/lab/host.ts';
 import type { Lab } from '../../support/lab/lab.ts';
 import { Load } from '../../support/lab/load.ts';
@@ -47,7 +47,7 @@ const UNINSTALL = `
 rm /etc/reeve/deploy.*; reeve reload; sed -i '/ files$/d' /etc/hosts
 systemctl disable --now app; systemctl enable --now www`;
 
-const deploy = (words: string): string => DEPLOY.replace('deploy v43', words);
+const deploy = (words: string): string => withShortWatch(DEPLOY.replace('deploy v43', words));
 const websOf = ({ hosts }: ReadmeLab): Host[] => [hosts.web1, hosts.web2];
 
 /** Runs `work` under requests, none of which may fail. Returns the responses. */
@@ -78,7 +78,7 @@ export async function deployFirstRelease(lab: ReadmeLab, isPlain: boolean): Prom
   await untilServing(lb, ['web1 v42', 'web2 v42']);
   await withoutLoss(lab, async (load) => {
     await Promise.all(websOf(lab).map((host) => host.admin.succeedAsync(declare)));
-    expect(await lb.admin.succeedAsync(DEPLOY)).toContain(': 2 succeeded');
+    expect(await lb.admin.succeedAsync(withShortWatch(DEPLOY))).toContain(': 2 succeeded');
     await load.untilAnswered(['web1 v43', 'web2 v43']);
   });
 }

@@ -3,7 +3,7 @@ import { mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { blocksUnder } from '../../support/guides.ts';
+import { blocksUnder, withShortWatch } from '../../support/guides.ts';
 import type { Host } from '../../support/lab/host.ts';
 import { debianPackage } from '../../support/lab/install.ts';
 import { canRunLab, type Lab, MAX_LAB_START_MS, startLab } from '../../support/lab/lab.ts';
@@ -20,8 +20,8 @@ const MAX_TEST_MS = 240_000;
 const GUIDE = 'docs/rolling-deploy.md';
 const [SCRIPT] = blocksUnder(GUIDE, '## 1. Declare the job', 'sh');
 const [DEPLOY_JOB] = blocksUnder(GUIDE, '## 1. Declare the job', 'json');
-const [DEPLOY] = blocksUnder(GUIDE, '## 2. Deploy', 'sh');
-const [REBOOT] = blocksUnder(GUIDE, '## Rolling reboot', 'sh');
+const DEPLOY = withShortWatch(blocksUnder(GUIDE, '## 2. Deploy', 'sh')[0]);
+const REBOOT = withShortWatch(blocksUnder(GUIDE, '## Rolling reboot', 'sh')[0]);
 
 /**
  * Responds with the host's name and the release that it started in. The release `broken` fails its health check.
@@ -155,7 +155,7 @@ describe.runIf(canRunLab('rolling jobs'))('rolling jobs behind HAProxy', { timeo
     for (const host of all) host.copy(join(work, 'reeve.deb'), '/opt');
     const since = `@${Math.floor(Date.now() / 1_000)}`;
     const [upgrade] = blocksUnder('docs/upgrade.md', '### With a job', 'sh');
-    expect(await lb.admin.succeedAsync(upgrade)).toContain(': 3 succeeded');
+    expect(await lb.admin.succeedAsync(withShortWatch(upgrade))).toContain(': 3 succeeded');
     for (const host of all) {
       expect(host.succeed('dpkg-query -W reeve')).toMatch(/\+next$/m);
       // The main process stays as the supervisor of the new agent. The old executable is listed with "(deleted)".
@@ -172,7 +172,9 @@ describe.runIf(canRunLab('rolling jobs'))('rolling jobs behind HAProxy', { timeo
     const [job] = blocksUnder(GUIDE, '### Rebooting only the hosts that need it', 'json');
     await declare([web1], 'reboot', job.replace('"drain": true', '$&, "drain_wait": "0s"'));
     web1.succeed('touch /run/old-boot');
-    expect(await lb.succeedAsync('reeve job run -node=web1 reboot')).toContain(': 1 succeeded');
+    expect(await lb.succeedAsync('reeve job run -watch-time=1s -node=web1 reboot')).toContain(
+      ': 1 succeeded',
+    );
     web1.succeed('test -e /run/old-boot');
     await servesWithoutLoss();
   });
@@ -187,7 +189,7 @@ describe.runIf(canRunLab('rolling jobs'))('rolling jobs behind HAProxy', { timeo
 
     await declare([web1], 'deploy', DEPLOY_JOB.replace('"5s"', '"0s"'));
     const [rollBack] = blocksUnder(GUIDE, '## 3. Roll back a broken release', 'sh');
-    expect(await lb.succeedAsync(rollBack)).toContain(': 2 succeeded');
+    expect(await lb.succeedAsync(withShortWatch(rollBack))).toContain(': 2 succeeded');
     expect(releases()).toEqual(['v41', 'v41']);
     expect(await servesWithoutLoss()).not.toContain('web1 broken');
   });

@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { folderOfFile } from '../../support/folder.ts';
-import { blocksUnder } from '../../support/guides.ts';
+import { blocksUnder, withShortWatch } from '../../support/guides.ts';
 import type { Host } from '../../support/lab/host.ts';
 import { installBuild } from '../../support/lab/install.ts';
 import { canRunLab, type Lab, MAX_LAB_START_MS, startLab } from '../../support/lab/lab.ts';
@@ -12,7 +12,7 @@ import { Load } from '../../support/lab/load.ts';
 const NAMES = ['lb', 'web1', 'web2', 'web3', 'web4', 'web5', 'web6'] as const;
 const MAX_TEST_MS = 240_000;
 
-const blocks = (heading: string) => blocksUnder('docs/autoscaling.md', heading, 'sh');
+const blocks = (heading: string) => blocksUnder('docs/autoscaling.md', heading, 'sh').map(withShortWatch);
 const [IMAGE] = blocks('## 1. Build the image');
 const [INIT, BALANCER = ''] = blocks('## 2. Start the cluster');
 const [USER_DATA] = blocks('## 3. Write the cloud-init file');

@@ -53,7 +53,7 @@ const mark = (file: string): void => writeFileSync(join(folder, file), '');
 const unmark = (file: string): void => rmSync(join(folder, file));
 
 function deploy(from: Name, release: string): Promise<Finished> {
-  return agents[from].cli(['job', 'run', 'deploy', release]);
+  return agents[from].cli(['job', 'run', '-watch-time=0', 'deploy', release]);
 }
 
 async function open(name: Name, hash = ''): Promise<Page> {
@@ -73,7 +73,7 @@ describeWithChromium('the web UI and deploys', () => {
   it('keeps a run interrupted when it is opened just after its coordinator was killed', async () => {
     const page = await open('web1', '#view=jobs');
     mark('hold-web1');
-    const running = agents.lb.cli(['job', 'run', '-detach', 'deploy', 'v9']);
+    const running = agents.lb.cli(['job', 'run', '-watch-time=0', '-detach', 'deploy', 'v9']);
     const run = page.locator('.run').first();
     await run.getByText('1 running').waitFor();
     await running;

@@ -40,7 +40,7 @@ it.runIf(canRunLab('the rollout of agents'))(
 
     for (const name of names) {
       const host = lab.hosts[name];
-      const deploy = `reeve job run -drain-timeout=30s -node=${name} deploy 2>&1`;
+      const deploy = `reeve job run -watch-time=1s -drain-timeout=30s -node=${name} deploy 2>&1`;
       host.succeed(
         `mkdir -p /etc/reeve; echo '${JSON.stringify({ jobs: { deploy: JOB } })}' >/etc/reeve/jobs.json`,
       );

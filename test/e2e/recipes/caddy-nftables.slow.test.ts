@@ -109,7 +109,9 @@ describe.runIf(canRunLab('two recipes'))('Caddy and nftables', { timeout: 180_00
     );
     const load = new Load(lab.gateway, hub, 50, join(folderOfTest(), 'requests'));
     await load.untilAnswered(['web1 v1', 'web2 v1']);
-    expect(await hub.succeedAsync('reeve job run -tag role=web -batch=1 deploy')).toContain('2 succeeded');
+    expect(await hub.succeedAsync('reeve job run -watch-time=1s -tag role=web -batch=1 deploy')).toContain(
+      '2 succeeded',
+    );
     await load.untilAnswered(['web1 v2', 'web2 v2']);
     const { sent, lost } = await load.report();
     console.info(`Lost ${lost.length} of ${sent} requests`);

@@ -69,7 +69,13 @@ it('follows reloads, reports a port that is in use, counts for drains, and answe
     args: [`-config-file=${webPath}`, `-state-dir=${folderOfTest()}`],
   });
   const drain = async () => {
-    const { code, stdout, stderr } = await web.cli(['job', 'run', '-min-healthy=0', 'nothing']);
+    const { code, stdout, stderr } = await web.cli([
+      'job',
+      'run',
+      '-watch-time=0',
+      '-min-healthy=0',
+      'nothing',
+    ]);
     expect(code, stderr).toBe(0);
     return stdout + stderr;
   };

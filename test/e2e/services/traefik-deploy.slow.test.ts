@@ -110,10 +110,13 @@ describe.skipIf(TRAEFIK === undefined)('Traefik with the Consul API', () => {
       );
     await untilServing('v1');
 
-    const deploy = await balancer.cli(['job', 'run', '-tag=tier=web', '-batch=1', 'deploy', 'v2'], {
-      env: { SERF_RPC_ADDR: `unix:${socket}` },
-      timeoutMs: 100_000,
-    });
+    const deploy = await balancer.cli(
+      ['job', 'run', '-watch-time=1s', '-tag=tier=web', '-batch=1', 'deploy', 'v2'],
+      {
+        env: { SERF_RPC_ADDR: `unix:${socket}` },
+        timeoutMs: 100_000,
+      },
+    );
     expect(deploy).toMatchObject({ code: 0 });
     await untilServing('v2');
 

@@ -33,4 +33,23 @@ export const CATCH_UP_MUTATIONS: readonly Mutation[] = [
     from: '!this.#hasOtherHost(job) && { minHealthy: 1 }',
     to: '{ minHealthy: 0 }',
   },
+  {
+    scenarios: 'promise',
+    name: "deploys: the exit code adds up each host's own turn, as in 2.0.0",
+    file: 'src/features/jobs/core/coordinator/conclusion.ts',
+    from: 'const findings = this.#findings(now, inquiry, hosts);',
+    to: 'const findings: Finding[] = [];',
+    also: {
+      file: 'src/features/jobs/core/coordinator/watch.ts',
+      from: 'this.#durationMs = watchTimeOf(context.run);',
+      to: 'this.#durationMs = 0;',
+    },
+  },
+  {
+    scenarios: 'promise',
+    name: 'deploys: the advice repeats a current release that fails',
+    file: 'src/features/jobs/core/releases/verdict.ts',
+    from: "{ action: 'suspect', release: 'previous' }",
+    to: "{ action: 'suspect', release: 'current' }",
+  },
 ];

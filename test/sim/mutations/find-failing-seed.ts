@@ -1,6 +1,7 @@
 import { GROUP_TRIAL } from '../agents/events/groups.ts';
 import { LOSS_TRIAL } from '../agents/events/losses.ts';
 import { tryCatchUp } from '../agents/jobs/catch-up/trial.ts';
+import { tryPromise } from '../agents/jobs/promise/trial.ts';
 import { PATCHING_TRIAL, tryJobs } from '../agents/jobs/trial.ts';
 import { tryAgents } from '../agents/trial.ts';
 import { WORKLOADS } from '../agents/workloads.ts';
@@ -18,7 +19,7 @@ import { tryLongAbsences } from '../scenarios/settings/trial.ts';
 const [from, count] = process.argv.slice(2).map(Number);
 if (from === undefined || count === undefined)
   throw new Error(
-    'usage: find-failing-seed.ts FROM COUNT [random | settings | services | local-state | absence | patching | catch-up | groups | losses | jobs INVARIANT | LEASE_VARIANT]',
+    'usage: find-failing-seed.ts FROM COUNT [random | settings | services | local-state | absence | patching | catch-up | promise | groups | losses | jobs INVARIANT | LEASE_VARIANT]',
   );
 const scenarios = process.argv[4] ?? 'random';
 
@@ -34,6 +35,7 @@ async function firstViolation(
   if (scenarios === 'local-state') return tryWorkloads('services', 'maintenance');
   if (scenarios === 'absence') return tryWorkloads('events', 'absence');
   if (scenarios === 'patching') return (await tryAgents(seed, PATCHING_TRIAL)).violation;
+  if (scenarios === 'promise') return (await tryPromise(seed)).violation;
   if (scenarios === 'catch-up') return (await tryCatchUp(seed)).violation;
   if (scenarios === 'groups') return (await tryAgents(seed, GROUP_TRIAL)).violation;
   if (scenarios === 'losses') return (await tryAgents(seed, LOSS_TRIAL)).violation;

@@ -22,6 +22,7 @@ export interface Mutation {
     | 'absence'
     | 'patching'
     | 'catch-up'
+    | 'promise'
     | 'groups'
     | 'losses';
   /** The invariant of the job simulation that must find the bug. The other invariants are not checked. */

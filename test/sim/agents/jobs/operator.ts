@@ -69,7 +69,7 @@ export function startRun(
       round: 1,
       expires: now,
     };
-    const plan: JobPlan = { request, rollout, by: 'operator' };
+    const plan: JobPlan = { request, rollout: { ...rollout, watchTimeMs: 0 }, by: 'operator' };
     host.base.note?.(`starts ${id} of ${job} on ${names}, ${JSON.stringify(rollout)}`);
     const empty = {
       terms: [],

@@ -1,5 +1,6 @@
 import { readArguments, wholeNumber } from '../../../../scripts/lib/arguments.ts';
 import { tryCatchUp } from '../../agents/jobs/catch-up/trial.ts';
+import { tryPromise } from '../../agents/jobs/promise/trial.ts';
 import { tryJobs } from '../../agents/jobs/trial.ts';
 import { MAX_FOOTPRINT_BYTES, measureCoordinator } from './footprint.ts';
 
@@ -9,6 +10,7 @@ const USAGE = `npm run sim -- jobs --seeds 200  the number of seeds
                     --from 1     the first seed
                     --trace      print the faults, commands and state changes of each seed
                     --catch-up   deploy with catch_up, on up to 40 hosts
+                    --promise    check the exit code of deploys, and follow the advice
                     --memory     instead, measure the coordinator's memory with 1,000 targets`;
 
 const { values } = readArguments(USAGE, {
@@ -16,6 +18,7 @@ const { values } = readArguments(USAGE, {
   from: { type: 'string', default: '1' },
   trace: { type: 'boolean', default: false },
   'catch-up': { type: 'boolean', default: false },
+  promise: { type: 'boolean', default: false },
   memory: { type: 'boolean', default: false },
 });
 const seeds = wholeNumber(USAGE, 'seeds', values.seeds, 0);
@@ -35,9 +38,14 @@ async function printFootprint(): Promise<void> {
   if (state !== 'succeeded' || peakBytes > MAX_FOOTPRINT_BYTES) process.exitCode = 1;
 }
 
+function chosenTrial(): typeof tryJobs {
+  if (values.promise) return tryPromise;
+  return values['catch-up'] ? tryCatchUp : tryJobs;
+}
+
 async function checkSeeds(): Promise<void> {
   const totals = new Map<string, number>();
-  const trial = values['catch-up'] ? tryCatchUp : tryJobs;
+  const trial = chosenTrial();
   let violations = 0;
   for (let seed = from; seed < from + seeds; seed += 1) {
     const { violation, counts } = await trial(seed, { trace: values.trace ? print : undefined });

@@ -229,3 +229,44 @@ describe('internal tags in reeve members', () => {
     expect([stdout.includes('reeve.services'), stdout.includes('duty.vip')]).toEqual([isShown, isShown]);
   });
 });
+
+describe('the releases in reeve status', () => {
+  const RUN = '20261226-060102-aaaaaa';
+  const replies = (value: string) => ({
+    health: { problems: [] },
+    duties: { duties: [] },
+    services: { services: [] },
+    jobs: { runs: [{ ...jobRun('deploy', 'failed', 2), id: 'earlier' }] },
+    'cluster-health': {
+      problems: [],
+      silent: [],
+      not_asked: [],
+      releases: [
+        {
+          job: 'deploy',
+          run: RUN,
+          verdict: 'differs',
+          hosts: { current: ['web1'], failed: ['web2'] },
+          repairs: [{ action: 'rollback', release: 'current' }],
+          last: jobRun('deploy', 'failed', 1),
+        },
+      ],
+    },
+    settings: { settings: [{ key: `jobs/deploy/${RUN}`, value }] },
+  });
+
+  it('name the hosts that differ and the rollback, and list only the last failed deploy', async () => {
+    const { stdout } = await status(replies('{"order":2,"args":["v 2"],"previous":["v1"]}'));
+    expect(stdout).toContain(
+      "  deploy  'v 2' on 1/2 hosts (before: v1); failed on web2\n          Roll back: reeve job run deploy 'v 2'\n",
+    );
+    expect(stdout).toContain('Jobs: 1 failed');
+    expect(stdout).not.toContain('earlier');
+  });
+
+  it('refer to root, and print no placeholder, if the arguments are hidden', async () => {
+    const { stdout } = await status(replies('(hidden)'));
+    expect(stdout).toContain(`run ${RUN} on 1/2 hosts`);
+    expect(stdout).toContain("Roll back: as root, 'reeve status' prints the command");
+  });
+});

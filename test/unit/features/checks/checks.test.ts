@@ -249,3 +249,22 @@ describe('checks', () => {
     expect(state.running).toBe(0);
   });
 });
+
+it('reports only a probe that is recent enough, and probes for the next request', async () => {
+  const { checks, answers, advance } = rig([specOf('app')]);
+  checks.start();
+  await advance(2_000);
+  answers.set('app', { verdict: 'failing', text: 'HTTP 500', output: '' });
+  expect([checks.report(() => true, undefined), checks.report(() => true, 0)]).toEqual([
+    { result: 'passing' },
+    { result: 'pending' },
+  ]);
+  await advance(2_100);
+  expect(checks.report(() => true, 100)).toEqual({
+    result: 'failing',
+    reason: "check 'app' fails: HTTP 500",
+    isConfirmed: false,
+    isStopped: false,
+  });
+  expect(checks.report(() => false, 100)).toEqual({ result: 'none' });
+});

@@ -143,6 +143,14 @@ describe('a blocking query', () => {
     expect((await get(`health/state/any?index=${before.index}`)).text).toContain('10.0.0.1:81');
   });
 
+  it('omits the arguments of a deploy', async () => {
+    const { get, set } = await serve(['web']);
+    set('jobs/deploy/20261226-060102-k3x9qa', '{"order":1,"args":["secret"]}');
+    set('jobs/note', 'green');
+    expect((await get('kv/jobs?keys')).text).toBe('["jobs/note"]');
+    expect((await get('kv/jobs/deploy/20261226-060102-k3x9qa')).status).toBe(404);
+  });
+
   it('waits for a key that does not exist yet, and not for other keys', async () => {
     const { get, set } = await serve(['web']);
     const missing = await get('kv/app/color');

@@ -11,6 +11,8 @@ const ROUND_INTERVAL_MS = 1_000;
 const MIN_PROBE_WAIT_MS = 100;
 /** A check may fail because another target has just restarted, so a host gets this long to pass again. */
 const MAX_RECOVERY_MS = 10_000;
+/** After a longer round, as when this agent has stalled, the first answers are too old. The round is repeated once. */
+const MAX_ROUND_MS = 5_000;
 
 interface Known {
   readonly answer: Answer;
@@ -33,6 +35,8 @@ export class Inquiry {
   #open = 0;
   #isInRound = false;
   #isWaitingForProbes = false;
+  #roundBeganAt: Millis = 0;
+  #isRepeat = false;
   #nextAt: Millis;
 
   constructor(context: RunContext, since: Millis) {
@@ -47,10 +51,12 @@ export class Inquiry {
     const hosts = listHosts();
     const due = hosts.filter((host) => host.isAlive && this.#isDue(now, host.name));
     const isPending = this.#isInRound && due.some(({ name }) => this.#known.has(name));
+    if (!this.#isInRound) this.#roundBeganAt = now;
     this.#isInRound = due.length > 0;
     if (due.length === 0) {
-      this.#pause(now + ROUND_INTERVAL_MS);
-      return hosts;
+      this.#isRepeat = !this.#isRepeat && now - this.#roundBeganAt > MAX_ROUND_MS;
+      this.#pause(this.#isRepeat ? now : now + ROUND_INTERVAL_MS);
+      return this.#isRepeat ? undefined : hosts;
     }
     this.#isWaitingForProbes = isPending && !this.#isWaitingForProbes;
     if (!this.#isWaitingForProbes) for (const host of due) this.#ask(host);

@@ -12,6 +12,8 @@ export const CHECK = 'app-check';
 export const INSTALL = 'install';
 export const SERVICE = 'app';
 const MAX_SCRIPT_MS: Millis = 2_000;
+/** A release whose name starts with `fading` fails the check at most this long after its installation. */
+export const MAX_FADE_MS: Millis = 40_000;
 
 /** A release whose name starts with `broken` fails the check, and one that starts with `missing` fails the script. */
 export type ReleaseKind = 'good' | 'broken' | 'missing';
@@ -29,6 +31,8 @@ export class WebHost {
   readonly installed = new Map<string, JobPlan>();
   /** By job, the run whose script has last started here. */
   readonly started = new Map<string, JobPlan>();
+  /** When the installed release begins to fail its check. */
+  failsAt: Millis = Number.POSITIVE_INFINITY;
 
   constructor(base: Host, jobs: readonly string[]) {
     this.base = base;
@@ -55,6 +59,7 @@ export class WebHost {
   }
 
   get isWorking(): boolean {
+    if (this.base.stage.world.now >= this.failsAt) return false;
     return ![...this.installed.values()].some((plan) => releaseOf(plan).startsWith('broken'));
   }
 
@@ -73,6 +78,7 @@ export class WebHost {
     this.base.machine.disk.replace(new Map());
     this.installed.clear();
     this.started.clear();
+    this.failsAt = Number.POSITIVE_INFINITY;
   }
 
   /** The script `INSTALL`. It is atomic, and an orphan installs nothing. */
@@ -85,7 +91,13 @@ export class WebHost {
       tookMs: upTo(this.base.stage.random, [50, MAX_SCRIPT_MS]),
       code: isMissing ? 1 : 0,
       onEnd: (isComplete: boolean): void => {
-        if (isComplete && !isMissing && !agent.process.hasEnded) this.installed.set(plan.request.job, plan);
+        if (!isComplete || isMissing || agent.process.hasEnded) return;
+        const { world, random } = this.base.stage;
+        const fades = releaseOf(plan).startsWith('fading');
+        this.installed.set(plan.request.job, plan);
+        this.failsAt = fades
+          ? world.now + upTo(random, [MAX_FADE_MS / 3, MAX_FADE_MS])
+          : Number.POSITIVE_INFINITY;
       },
     };
   }

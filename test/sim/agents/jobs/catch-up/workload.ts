@@ -1,5 +1,4 @@
 import type { RunStatus } from '../../../../../src/api/jobs.ts';
-import { CodedError, messageOf } from '../../../../../src/base/errors.ts';
 import type { Millis } from '../../../../../src/base/machine.ts';
 import { separate } from '../../../../../src/sim/world/network/conditions.ts';
 import { addressesOf, cutFor, type FaultName } from '../../faults.ts';
@@ -9,7 +8,7 @@ import { passUntil } from '../../trial.ts';
 import type { Workload } from '../../workload.ts';
 import { Balancer } from '../balancer.ts';
 import { Monitor } from './monitor.ts';
-import { type RunOptions, startRun } from './start-run.ts';
+import { operatorCommand, type RunOptions, startRun } from './start-run.ts';
 import { CHECK, INSTALL, jobSystemOf, type ReleaseKind, releaseOf, WebHost } from './web-host.ts';
 
 const MAX_RUN_MS: Millis = 600_000;
@@ -182,7 +181,7 @@ export class CatchUpWorkload implements Workload {
   }
 
   start(host: Host, job: string, release: string, options?: RunOptions): Promise<RunStatus | undefined> {
-    return this.#command(host, async () => {
+    return operatorCommand(host, async () => {
       const status = await startRun(host, job, release, options);
       this.#lastId = status.plan.request.id;
       return status;
@@ -190,21 +189,10 @@ export class CatchUpWorkload implements Workload {
   }
 
   #resume(host: Host): Promise<unknown> {
-    return this.#command(host, async () => {
+    return operatorCommand(host, async () => {
       if (this.#lastId === undefined) return undefined;
       const { plan } = await host.call('job-status', { id: this.#lastId, version: 0, waitMs: 0 });
       return host.call('job-resume', { plan: JSON.stringify(plan), force: false });
     });
-  }
-
-  async #command<T>(host: Host, perform: () => Promise<T>): Promise<T | undefined> {
-    if (!host.isAwake) return undefined;
-    try {
-      return await perform();
-    } catch (error) {
-      host.note?.(`the command fails: ${messageOf(error)}`);
-      if (!(error instanceof CodedError) && host.agent !== undefined) throw error;
-      return undefined;
-    }
   }
 }

@@ -45,3 +45,13 @@ it('offers to overwrite a later run that a target has refused for', () => {
   const status = { id: '1', state: 'failed', reason, targets, plan: { rollout: {} } };
   expect(nextSteps(status, 'reeve', { 'rpc-addr': '' })).toEqual([expect.stringContaining('-overwrite')]);
 });
+
+it('offers to check a relapsed host again, and a rollback whose arguments survive job run', () => {
+  const plan = { request: { job: 'deploy', args: ['v2'], targets: ['web1'] }, rollout: {}, catchUp: {} };
+  const targets = [{ node: 'web1', state: 'failed', relapsed: true }];
+  const status = { id: '1', state: 'failed', targets, plan, rollback: ['-v', '1'] };
+  expect(nextSteps(status, 'reeve', { 'rpc-addr': '' })).toEqual([
+    'Check again and continue: reeve job resume 1',
+    'Roll back:                reeve job run -- deploy -v 1',
+  ]);
+});

@@ -125,6 +125,18 @@ describe('permissions of unprivileged clients on a port without a key', () => {
 
 describe('trusted clients', () => {
   it.each([
+    [{ userOf: async () => 0 }, true],
+    [STRANGER, false],
+  ])('alone get the arguments of a deploy in the settings', async (options, isShown) => {
+    const settings = [{ key: 'jobs/deploy/20261226-060102-k3x9qa', value: 'secret' }];
+    const backend = new FakeBackend();
+    Object.assign(backend.operations, { settings: () => ({ settings }) });
+    await using rigged = await rig(options, backend);
+    const [, reply] = await (await rigged.client()).ask('settings', 1, {}, 2);
+    expect(JSON.stringify(reply)).toContain(isShown ? 'secret' : '(hidden)');
+  });
+
+  it.each([
     ['root', async () => 0],
     ["the agent's own user", async () => OWN_UID],
   ])('%s may do everything over TCP', async (_who, userOf) => {
