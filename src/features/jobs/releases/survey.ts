@@ -6,6 +6,7 @@ import type { JobReport, JobSurvey, ReleaseRecord } from '../../../api/releases.
 import type { SettingsSource } from '../../../api/settings.ts';
 import { groupBy } from '../../../base/group.ts';
 import { compareText } from '../../../base/text.ts';
+import type { Clock } from '../../../system/platform/clock.ts';
 import type { JobSpec } from '../config.ts';
 import { type Answer, type Verdict, verdictOf } from '../core/releases/verdict.ts';
 import { jobFinder } from '../core/tag.ts';
@@ -14,9 +15,12 @@ import type { OwnRelease } from './own-release.ts';
 
 /** Bounds the work that the answers of other members can cause. */
 const MAX_SURVEYED_JOBS = 128;
+/** The answers of a survey differ in age, so a coordinator's answer may predate a run that is younger than this. */
+const MAX_ANSWER_SKEW_MS = 15_000;
 
 export interface SurveySources {
   readonly self: string;
+  readonly clock: Pick<Clock, 'wall'>;
   readonly cluster: MemberSource;
   readonly settings: SettingsSource;
   readonly jobs: () => readonly JobSpec[];
@@ -47,7 +51,10 @@ function ownReports({ self, cluster, jobs, runs, own }: SurveySources): JobRepor
   });
 }
 
-function merged({ cluster, settings }: SurveySources, answers: Answers): ReturnType<JobSurvey['merge']> {
+function merged(
+  { clock, cluster, settings }: SurveySources,
+  answers: Answers,
+): ReturnType<JobSurvey['merge']> {
   const all = [...answers].flatMap(([node, answer]) =>
     typeof answer === 'string' ? [] : answer.map((report) => ({ ...report, node })),
   );
@@ -66,7 +73,7 @@ function merged({ cluster, settings }: SurveySources, answers: Answers): ReturnT
     const lacking = verdict.findings.filter(({ state }) => state === 'undeclared').map(({ name }) => name);
     if (lacking.length > 0) undeclared.set(job, lacking);
     if (reports.every(({ host, last }) => host === undefined && last === undefined)) continue;
-    const last = lastRun(reports, (node) => answers.has(node));
+    const last = lastRun(reports, answers, clock.wall());
     releases.push({ job, ...(current && { run: current.id }), ...recordOf(verdict, last) });
   }
   return { releases, undeclared };
@@ -86,11 +93,15 @@ function trustIn(node: string, { coordinator, state }: RunSummary): number {
   return state === 'running' || state === 'succeeded' ? 3 : 2;
 }
 
-function lastRun(reports: readonly Report[], isAlive: (node: string) => boolean): RunSummary | undefined {
+function lastRun(reports: readonly Report[], answers: Answers, wallMs: number): RunSummary | undefined {
   const keyOf = ({ startedAt, id }: RunSummary): string => `${startedAt} ${id}`;
   const [best] = reports
     .flatMap(({ node, last }) => (last === undefined ? [] : { run: last, trust: trustIn(node, last) }))
     .sort((a, b) => compareText(keyOf(b.run), keyOf(a.run)) || b.trust - a.trust);
-  if (best?.run.state !== 'running' || isAlive(best.run.coordinator)) return best?.run;
-  return { ...best.run, state: 'interrupted' };
+  if (best?.run.state !== 'running' || best.trust > 0) return best?.run;
+  // Only a target reports the run. Its coordinator is gone, has lost its state directory, or cannot say.
+  const { run } = best;
+  const answer = answers.get(run.coordinator);
+  const isForgotten = typeof answer === 'object' && wallMs - Date.parse(run.startedAt) > MAX_ANSWER_SKEW_MS;
+  return answer === undefined || isForgotten ? { ...run, state: 'interrupted' } : run;
 }

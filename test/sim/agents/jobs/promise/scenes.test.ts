@@ -103,6 +103,17 @@ it('advises the rollback after an interrupted run, and raises no warning before'
   });
 });
 
+it('advises the rollback if the coordinator of a run has returned without its state', async () => {
+  const { stage, lb, webs, expectSoon, start, advice } = await site('v1');
+  await start('v2');
+  await expectSoon(() => servedBy(webs[0]) === 'v2');
+  lb.losePower(1_000);
+  lb.machine.disk.replace(new Map());
+  await pass(stage, 20_000);
+  expect(advice()).toEqual(['Roll back: reeve job run deploy v1']);
+  await expectSoon(() => webs[0].agent?.features.catchUp.problems().length === 1);
+});
+
 it('keeps naming the last release that worked after a bad release and a failed hotfix', async () => {
   const { lb, deploy, breakAll, advice } = await site('v2', 'bad');
   await breakAll();

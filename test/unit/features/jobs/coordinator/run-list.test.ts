@@ -62,6 +62,14 @@ describe('the list of runs on a target', () => {
     expect(world.lookups).toBe(2);
   });
 
+  it('shows a run as interrupted when two lookups in a row have found no coordinator', async () => {
+    const { world, listed } = targetList();
+    world.reported = 'interrupted';
+    expect((await listed())?.state).toBe('running');
+    world.minutes = 1;
+    expect((await listed())?.state).toBe('interrupted');
+  });
+
   it('does not ask about a run that has ended, and forgets the result when the run is resumed', async () => {
     const { world, listed } = targetList();
     world.reported = 'failed';
