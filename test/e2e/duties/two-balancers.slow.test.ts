@@ -129,10 +129,12 @@ describe.runIf(hasKeepalived && canRunLab('two load balancers'))(
     it('keep the site up while one run reboots all five hosts', async () => {
       await shows(web3, 'reeve health -all', /^OK/);
       await on(fleet, 'sudo touch /run/old-boot');
-      web3.admin.succeed(REBOOT.replace('-batch', '-detach -batch'));
+      web3.admin.succeed(REBOOT.replace('-batch', '-detach -watch-time=1s -batch'));
       // The command throws while web3 reboots, and is then repeated.
       const runs = () => web3.succeedAsync('reeve job list');
-      await expect.poll(runs, { timeout: MAX_RUN_MS - 30_000, interval: 2_000 }).toMatch(/5 succeeded/);
+      await expect
+        .poll(runs, { timeout: MAX_RUN_MS - 30_000, interval: 2_000 })
+        .toMatch(/ succeeded .*5 succeeded/);
       await on(fleet, 'test ! -e /run/old-boot');
       await losesOnlyAtMoves([lb1, lb2]);
     });
