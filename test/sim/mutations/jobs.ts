@@ -137,8 +137,8 @@ export const JOB_MUTATIONS: readonly Mutation[] = [
     name: 'a rolling job has no canary',
     jobInvariant: 'canary',
     file: `${COORDINATOR}/scheduler.ts`,
-    from: '#hasCanarySucceeded = false',
-    to: '#hasCanarySucceeded = true',
+    from: '(this.#succeeded.size > 0 ? batch : 1)',
+    to: 'batch',
   },
   {
     name: 'a job tolerates one failure too many',
@@ -163,7 +163,7 @@ export const JOB_MUTATIONS: readonly Mutation[] = [
     name: 'a job starts although its drain has failed',
     jobInvariant: 'drained-before-job',
     file: `${TARGET}/execution.ts`,
-    from: "this.#advance(at, givingUp('failed', units.message))",
+    from: "this.#advance(at, givingUp('failed', programs.message))",
     to: 'this.#prepareLaunch(at)',
   },
   {
