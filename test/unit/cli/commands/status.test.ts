@@ -1,5 +1,7 @@
 import { describe, expect, it } from 'vitest';
+import { REPAIR_STEP } from '../../../../src/api/releases.ts';
 import type { AgentClient } from '../../../../src/cli/command.ts';
+import { unrepeatedProblems } from '../../../../src/cli/commands/status/problems.ts';
 import { type FakeWorld, member, run } from '../fake-context.ts';
 
 const tags = (values: Record<string, string>) => ({ tags: new Map(Object.entries(values)) });
@@ -198,6 +200,17 @@ describe('the problems of other members', () => {
     const cluster = { ...replies['cluster-health'], problems: [{ ...problem, what }] };
     const { stdout } = await runWith({ ...old, 'cluster-health': cluster }, ['status'], {}, members);
     expect(stdout).toContain(`1 member ${summary}: db2`);
+  });
+
+  it.each([
+    ['maint', 1],
+    ['check', 2],
+  ])("beside the problem '%s', leave %i for a host whose deploy has failed", (what, count) => {
+    const problems = [
+      { ...problem, what },
+      { ...problem, what: 'job', next: REPAIR_STEP },
+    ];
+    expect(unrepeatedProblems({ problems, releases: [{ hosts: { failed: ['db1'] } }] })).toHaveLength(count);
   });
 
   it('do not affect plain health', async () => {
