@@ -112,7 +112,7 @@ export class CatchUpWorkload implements Workload {
     this.#stage.fail('ends-on-current-run', `the last deploy has not reached ${names}`);
   }
 
-  /** A host refuses a run during its attempt at another job. The operator then tries again, as the message advises. */
+  /** A host refuses a run during its attempt at another job. The operator then waits and tries again, as the message advises. */
   async #deployFinal(job: string): Promise<void> {
     const { host } = this.#balancer;
     for (let tries = 0; tries < MAX_FINAL_TRIES; tries += 1) {
@@ -123,6 +123,8 @@ export class CatchUpWorkload implements Workload {
       await passUntil(this.#stage, () => hasStarted && this.#coordinators().length === 0, MAX_RUN_MS);
       const run = host.agent?.features.coordinator.runs().find(({ id }) => id === this.#lastId);
       if (!run?.counts['refused']) return;
+      const isIdle = ({ agent }: WebHost): boolean => agent?.features.target.isOccupied() !== true;
+      await passUntil(this.#stage, () => this.webs.every(isIdle), MAX_RUN_MS);
     }
   }
 
