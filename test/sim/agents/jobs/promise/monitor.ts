@@ -10,7 +10,7 @@ export const SITUATIONS = [
   'deploy that succeeds',
   'deploy that fails after a host has returned to service',
   'deploy that fails because a host lacks the job',
-  'deploy that succeeds although a host has joined',
+  'new host that starts during a run',
   'deploy that succeeds with a host in maintenance',
   'deploy that succeeds after its coordinator has died',
   'advice: rollback',

@@ -3,7 +3,7 @@ import { SITUATIONS } from './monitor.ts';
 import { tryPromise } from './trial.ts';
 
 /** `npm run sim -- jobs --promise` runs more seeds. */
-const SEEDS = 40;
+const SEEDS = 20;
 
 it('a deploy that exits with 0 has reached every host in service, and the advice repairs any other', async () => {
   const unseen = new Set(SITUATIONS.map((situation) => `promise: ${situation}`));

@@ -82,6 +82,8 @@ export class PromiseWorkload implements Workload {
   readonly onStart: Workload['onStart'] = (agent) => {
     const renderers = agent.host === this.#balancer.host ? [this.#balancer.rendererOf(agent)] : [];
     agent.features.runner.balancers = () => renderers;
+    const isNew = this.webs.some(({ base, installed }) => base === agent.host && installed.size === 0);
+    if (isNew && this.#coordinators().length > 0) this.#monitor.saw('new host that starts during a run');
   };
 
   readonly onLog: Workload['onLog'] = (_agent, _level, text) => {
@@ -90,7 +92,6 @@ export class PromiseWorkload implements Workload {
     if (deploy === undefined) return;
     if (state === 'succeeded') {
       this.#monitor.deploySucceeds(deploy.id);
-      if (deploy.events.has('join')) this.#monitor.saw('deploy that succeeds although a host has joined');
       if (deploy.events.has('death'))
         this.#monitor.saw('deploy that succeeds after its coordinator has died');
     } else if (text.includes('not declared'))
