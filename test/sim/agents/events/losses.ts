@@ -11,7 +11,7 @@ const ROUNDING_MS: Millis = 5_000;
 /** A power cut undoes the record of the events that have arrived within this time. */
 const UNSYNCED_MS: Millis = 1_500;
 /** More events than a push/pull carries. */
-const FLOOD_EVENTS = 530;
+export const FLOOD_EVENTS = 530;
 const POLL_MS: Millis = 100;
 
 interface HostRecord {

@@ -1,0 +1,59 @@
+import { expect, it } from 'vitest';
+import type { Host } from '../host.ts';
+import { Stage } from '../stage.ts';
+import { isFormed, pass, startAgents } from '../trial.ts';
+import { FLOOD_EVENTS, LossWorkload } from './losses.ts';
+
+/** Takes one of three hosts down, sends an event, and returns what that host lists once it is back. */
+async function lostAfter(takeDown: (host: Host) => void, meanwhile = async (_stage: Stage) => {}) {
+  const stage = new Stage(1, { hosts: 3 });
+  const events = new LossWorkload(stage);
+  const [sender, , absent] = stage.hosts as [Host, Host, Host];
+  await startAgents(stage, [() => events]);
+  await pass(stage, 5_000);
+  takeDown(absent);
+  await pass(stage, 10_000);
+  events.send(sender);
+  await pass(stage, 5_000);
+  await meanwhile(stage);
+  await pass(stage, 70_000);
+  expect([isFormed(stage), stage.violation, events.unsettled()]).toEqual([true, undefined, undefined]);
+  return absent.call('handler-lost', { name: 'plain' });
+}
+
+const MISSED = { events: [{ payload: 'p1', cause: 'missed' }], unlisted: 0 };
+
+it('a host lists the event that it missed without power', async () => {
+  expect(await lostAfter((host) => host.losePower(60_000))).toMatchObject(MISSED);
+});
+
+it('a host runs the event that only its agent missed', async () => {
+  expect(await lostAfter((host) => host.crash(60_000))).toEqual({ events: [], unlisted: 0 });
+});
+
+it('a host lists an event although its peers have rebooted in turn', async () => {
+  const rollingReboot = async (stage: Stage): Promise<void> => {
+    for (const peer of stage.hosts.slice(0, 2)) {
+      peer.stop(1_000);
+      await pass(stage, 15_000);
+    }
+  };
+  expect(await lostAfter((host) => host.stop(60_000), rollingReboot)).toMatchObject(MISSED);
+});
+
+it('a host names an event that all its peers have forgotten in one outage', async () => {
+  const outage = async (stage: Stage): Promise<void> => {
+    for (const peer of stage.hosts.slice(0, 2)) peer.stop(10_000);
+  };
+  expect(await lostAfter((host) => host.stop(60_000), outage)).toMatchObject({ forgotten: ['purge'] });
+});
+
+it('a host names an event that later ones have displaced', async () => {
+  const flood = async (stage: Stage): Promise<void> => {
+    for (let count = 0; count < FLOOD_EVENTS; count += 1) {
+      stage.hosts[0].agent.features.host.cluster.userEvent('tick');
+      await pass(stage, 20);
+    }
+  };
+  expect(await lostAfter((host) => host.stop(60_000), flood)).toMatchObject({ forgotten: ['purge'] });
+});
