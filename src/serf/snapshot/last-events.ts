@@ -22,38 +22,43 @@ export function hashName(name: string): number {
   return hashEvent(0, { name, payload: null });
 }
 
+export function hashesOf(ltime: LamportTime, event: EventBody): LastEvents['events'][number] {
+  return { ltime, hash: hashEvent(ltime, event), nameHash: hashName(event.name) };
+}
+
 /**
- * Returns the line for the events before the time `end`, or undefined if it would cover no time.
+ * Returns the last events before the time `end`.
  *
  * @param earlier the record of the previous run. It is continued, because a short run may not have met the peer that has
  *   a missing event.
  */
+export function lastEventsBefore(recent: RecentEvents, end: LamportTime, earlier?: LastEvents): LastEvents {
+  let from = end;
+  let events: LastEvents['events'] = [];
+  while (from > recent.accountedFrom && from > movedBy(end, -MAX_LAST_EVENTS)) {
+    const ltime = movedBy(from, -1);
+    const saved = earlier?.events.filter((event) => event.ltime === ltime) ?? [];
+    const all = [...saved, ...recent.at(ltime).map((event) => hashesOf(ltime, event))];
+    const distinct = new Map(all.map((event) => [event.hash, event]));
+    if (events.length + distinct.size > MAX_LAST_EVENTS) break;
+    events = [...distinct.values(), ...events];
+    from = ltime;
+  }
+  return { from, events };
+}
+
+/** Returns the line for `lastEventsBefore`, or undefined if it would cover no time. */
 export function lastEventsLine(
   recent: RecentEvents,
   end: LamportTime,
   earlier?: LastEvents,
 ): string | undefined {
-  const hashesAt = (ltime: LamportTime): string[] => {
-    const saved = earlier?.events.filter((event) => event.ltime === ltime) ?? [];
-    const hashes = [
-      ...saved.map(({ hash, nameHash }) => `${hash}:${nameHash}`),
-      ...recent.at(ltime).map((event) => `${hashEvent(ltime, event)}:${hashName(event.name)}`),
-    ];
-    return [...new Set(hashes)];
-  };
-  let from = end;
-  let count = 0;
-  const times: string[][] = [];
-  while (from > recent.accountedFrom && times.length < MAX_LAST_EVENTS) {
-    const hashes = hashesAt(movedBy(from, -1));
-    count += hashes.length;
-    if (count > MAX_LAST_EVENTS) break;
-    from = movedBy(from, -1);
-    times.unshift(hashes);
-  }
-  const entries = times.flatMap((hashes, distance) => hashes.map((hash) => `${distance}:${hash}`));
+  const { from, events } = lastEventsBefore(recent, end, earlier);
+  const entries = events.map(
+    ({ ltime, hash, nameHash }) => `${BigInt(ltime) - BigInt(from)}:${hash}:${nameHash}`,
+  );
   // The final word shows that the line is whole. A missing entry would make a handled event count as missed.
-  return times.length === 0 ? undefined : `${PREFIX}${[from, ...entries, 'end'].join(' ')}`;
+  return from === end ? undefined : `${PREFIX}${[from, ...entries, 'end'].join(' ')}`;
 }
 
 /** Returns undefined for any other line, and for a damaged one. */

@@ -1,4 +1,6 @@
 import { expect, it } from 'vitest';
+import { separate } from '../../../../src/sim/world/network/conditions.ts';
+import { addressesOf, cutFor } from '../faults.ts';
 import type { Host } from '../host.ts';
 import { Stage } from '../stage.ts';
 import { isFormed, pass, startAgents } from '../trial.ts';
@@ -56,4 +58,19 @@ it('a host names an event that later ones have displaced', async () => {
     }
   };
   expect(await lostAfter((host) => host.stop(60_000), flood)).toMatchObject({ forgotten: ['purge'] });
+});
+
+it('a host that crashes lists the event of a partitioned sender, whose Lamport time it has passed', async () => {
+  const stage = new Stage(1, { hosts: 3 });
+  const events = new LossWorkload(stage);
+  const [isolated, sender, crashing] = stage.hosts as [Host, Host, Host];
+  await startAgents(stage, [() => events]);
+  await pass(stage, 5_000);
+  cutFor(stage, 4_000, separate(addressesOf([isolated])));
+  for (const host of [isolated, sender, sender]) events.send(host);
+  await pass(stage, 3_000);
+  crashing.crash(10_000);
+  await pass(stage, 70_000);
+  expect([stage.violation, events.unsettled()]).toEqual([undefined, undefined]);
+  expect(await crashing.call('handler-lost', { name: 'plain' })).toMatchObject(MISSED);
 });

@@ -9,7 +9,10 @@ import { bench } from '../../../support/machines/serf-parts.ts';
 function node(config = {}, wallMs = 10_000) {
   const state = { wall: 0, recorded: 0 };
   const on = bench({ ...config, effects: { wallClock: () => state.wall } });
-  const events = new UserEvents(on.context, on.queues, on.pipeline, { synced: () => state.recorded++ });
+  const events = new UserEvents(on.context, on.queues, on.pipeline, {
+    synced: () => state.recorded++,
+    seen: () => {},
+  });
   events.cutoff.start(0);
   state.wall = wallMs;
   const receive = (ageSeconds, ltime = 1) =>

@@ -185,7 +185,10 @@ it.each([
     [{ see: (_now, { ltime }) => seen.push(ltime) }],
     () => undefined,
   );
-  const events = new UserEvents(context, queues, pipeline, { synced: () => undefined });
+  const events = new UserEvents(context, queues, pipeline, {
+    synced: () => undefined,
+    seen: () => undefined,
+  });
   const receive = (ltime: number) => events.receive(0, { ltime, name: 'a', payload: null, coalesce: false });
   context.state = state;
   for (const ltime of [1, 3]) receive(ltime);

@@ -9,7 +9,10 @@ it.each(releasesSince('0.12.0'))('an event keeps its age in a restart from relea
   const { pushPull } = JSON.parse(readFileSync(frozenPath(release, 'resume.json'), 'utf8'));
   const [slot] = decodePushPull(Buffer.from(pushPull, 'base64'), expect.unreachable).events;
   const on = bench();
-  const events = new UserEvents(on.context, on.queues, on.pipeline, { synced: () => undefined });
+  const events = new UserEvents(on.context, on.queues, on.pipeline, {
+    synced: () => undefined,
+    seen: () => undefined,
+  });
   events.markSeen(0, slot);
   expect(events.slots(2_000)[0].events).toMatchObject([{ name: 'deploy', ageSeconds: 5 }]);
   const copy = { ltime: slot.ltime, name: 'deploy', payload: Buffer.from('v42'), coalesce: true };
