@@ -55,6 +55,28 @@ describe.skipIf(!CAN_MOUNT)('the post-install script', () => {
   });
 
   it.each([
+    [
+      'creates the file for a plain member that cannot',
+      'Restart complete',
+      '/etc/reeve/plain is missing',
+      true,
+    ],
+    ['does not open a closed host', 'Restart complete', 'neither a gossip key nor /etc/reeve/plain', false],
+    ['does not restore a deleted file', 'Restart scheduled', '/etc/reeve/plain is missing', false],
+  ])('at an upgrade, %s', (_title, restart, health, isCreated) => {
+    const bin = folderOfTest();
+    const reeve = `case $1 in restart) echo '${restart}' ;; health) echo '${health}'; exit 1 ;; esac`;
+    for (const [name, line] of Object.entries({ getent: '', systemctl: 'echo 7', reeve }))
+      writeFileSync(join(bin, name), `#!/bin/sh\n${line}\n`, { mode: 0o755 });
+    const script = `mount -t tmpfs none /run; mount -t tmpfs none /etc; mkdir -p /run/systemd/system /etc/reeve
+      sed s/policy-rc.d/none/ "$1" | PATH=$0:$PATH sh -s configure 1 >/dev/null; ls /etc/reeve`;
+    const run = spawnSync('unshare', ['--mount', 'sh', '-ec', script, bin, POSTINST], { encoding: 'utf8' });
+    expect(run.status, run.stderr).toBe(0);
+    expect(run.stdout).toBe(isCreated ? 'plain\n' : '');
+    expect(run.stderr.includes('has created /etc/reeve/plain')).toBe(isCreated);
+  });
+
+  it.each([
     ['fails if an enabled service rejects its configuration', { isEnabled: true, isValid: false }, 1],
     ['succeeds once the configuration is fixed', { isEnabled: true, isValid: true }, 0],
     ['ignores the configuration of a disabled service', { isEnabled: false, isValid: false }, 0],
