@@ -37,7 +37,7 @@ export async function joinByAdmission(
   const { host, agent, flags } = request;
   // The operator must not admit a host that would then refuse the key.
   if (agent !== undefined) refuseOtherCluster(agent, undefined);
-  if (!flags['new-cluster']) await refuseAbsentMember(host, agent);
+  if (!flags['new-cluster']) await refuseAbsentMember(host, agent, 'join');
   const interrupted = context.interrupted('SIGHUP');
   // The agent has no live peer, and holds the only port that the members' firewalls are known to allow.
   if (agent !== undefined) await controlService('stop', 'This host has not joined, because');

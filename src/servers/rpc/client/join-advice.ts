@@ -22,7 +22,7 @@ const ADVICE: readonly (readonly [text: string, advice: string])[] = [
   ['no such host', 'The host name cannot be resolved: check the spelling and the name servers of this host.'],
   [
     'have different encrypt keys',
-    'Give this agent a key of the target cluster, with encrypt_key or the keyring file. To see the keys, run reeve keys -list on a member of that cluster.',
+    "Give this agent a key of the target cluster, with encrypt_key or the keyring file. To see the keys, run reeve keys -list on a member of that cluster. If the reeve service missed a key rotation, run 'sudo reeve join -force -timeout 10m ADDRESS' instead, and have a member admit it.",
   ],
   [
     'the peer has an encrypt key and this node has none',
