@@ -252,7 +252,7 @@ function explainService(facts: WhyContext, member: KnownMember): PartialExplanat
     const back =
       run === undefined
         ? `To return ${node} to service: ${there}run reeve maint off`
-        : `${node} returns to service when its job succeeds. For the progress and the next steps: reeve job status ${run}`;
+        : `A job has drained ${node}. For the state of its run and the next steps: reeve job status ${run}`;
     return {
       verdict: `${node} is alive, but out of service: it is in maintenance mode.`,
       sentences: [`In maintenance${since}: ${member.tags.get(MAINT_TAG)}.`, ...(isFailing ? [failing] : [])],

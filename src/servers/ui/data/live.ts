@@ -22,6 +22,7 @@ import {
   now,
   past,
   recent,
+  releases,
   renderers,
   services,
   settings,
@@ -49,7 +50,11 @@ const TICK_MS = 5000;
 const MIN_RETRY_MS = 1000;
 const MAX_RETRY_MS = 5000;
 
+/** The agent reuses the members' answers for a few seconds, so the problems are polled for this long after an entry. */
+const RECHECK_MS = 9000;
+
 let settling = false;
+let lastEntryAt = Number.NEGATIVE_INFINITY;
 
 /** Aborts when a request fails, so that everything is loaded again. */
 let connection = new AbortController();
@@ -68,6 +73,7 @@ let queued: Promise<void> | undefined;
 /** Keeps the state in sync with the agent while the page is open. */
 export async function keepUp(): Promise<never> {
   setInterval(tick, TICK_MS);
+  setInterval(recheckProblems, TICK_MS);
   setInterval(() => void refresh(), REFRESH_MS);
   document.addEventListener('visibilitychange', () => void loadProblems());
   void followProgress();
@@ -94,6 +100,13 @@ async function followProgress(): Promise<never> {
     const isWatched = view.value === 'Jobs' && link.value.state === 'live' && !document.hidden;
     if (isWatched && jobs.value?.runs.some(({ state }) => state === 'running')) await loadJobs().catch(lose);
   }
+}
+
+/** Polls the problems and the releases while they are changing. A deploy may add nothing to this agent's history. */
+function recheckProblems(): void {
+  const isDeploying = releases.value.some(({ verdict }) => verdict === 'deploying');
+  const isChanging = isDeploying || performance.now() - lastEntryAt < RECHECK_MS;
+  if (isChanging && link.value.state === 'live') void loadProblems();
 }
 
 async function loadJobs(): Promise<void> {
@@ -147,6 +160,7 @@ function take(entries: readonly HistoryEntry[]): void {
       answer.value = { ...answer.value, members: withEntries(answer.value.members, lanes) };
     }
   });
+  lastEntryAt = performance.now();
   if (settling) return;
   settling = true;
   setTimeout(() => {

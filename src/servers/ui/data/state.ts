@@ -7,6 +7,7 @@ import type { ServiceRecord } from '../../../api/services.ts';
 import type { SettingList } from '../../../api/settings.ts';
 import { type MemberHistories, memberHistoriesOf } from '../model/lanes.ts';
 import { inOrder, problemsByMember } from '../model/members.ts';
+import { withoutRunningDrains } from '../model/releases.ts';
 import { finder, findServices, namedFirst } from '../model/search.ts';
 import { isOut, serviceStatusOf } from '../model/service-status.ts';
 import { failingByMember, summariesOf } from '../model/services.ts';
@@ -79,8 +80,20 @@ export const failingServices = computed(() => {
     hosts.map(({ name }) => name),
   );
 });
+export const releases = computed(() => clusterHealth.value?.releases ?? []);
+export const clusterProblems = computed(() =>
+  withoutRunningDrains(clusterHealth.value?.problems ?? [], releases.value),
+);
+/** The problems of the agent that serves the page. */
+export const ownProblems = computed(() => {
+  const { node = '', problems = [] } = health.value ?? {};
+  return withoutRunningDrains(
+    problems.map((problem) => ({ ...problem, members: [node] })),
+    releases.value,
+  );
+});
 /** For each live member, the problems that it reports. */
-export const memberProblems = computed(() => problemsByMember(clusterHealth.value?.problems ?? []));
+export const memberProblems = computed(() => problemsByMember(clusterProblems.value));
 export const members = computed<readonly MemberRecord[]>(() =>
   inOrder(answer.value?.members ?? [], failingServices.value, memberProblems.value),
 );

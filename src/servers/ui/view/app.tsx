@@ -10,6 +10,7 @@ import { MemberList } from './member-list.tsx';
 import { ThisNode } from './node.tsx';
 import { Notices } from './notices.tsx';
 import { Problems } from './problems.tsx';
+import { Releases } from './releases.tsx';
 import { ServiceList } from './service-list.tsx';
 import { SettingList } from './setting-list.tsx';
 
@@ -42,6 +43,7 @@ export function App(): JSX.Element {
           <NetworkMap />
           {selected.value === '' ? (
             <>
+              <Releases />
               <Problems />
               <ThisNode />
               <Files />

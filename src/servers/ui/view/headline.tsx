@@ -1,8 +1,19 @@
 import type { JSX } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
 import { escapeLineForTerminal } from '../../../base/terminal-escape.ts';
-import { ahead, answer, clusterHealth, health, link, members, services, stale } from '../data/state.ts';
-import { exactTimeOf, headlineOf } from '../model/format.ts';
+import {
+  ahead,
+  answer,
+  clusterProblems,
+  health,
+  link,
+  members,
+  releases,
+  services,
+  stale,
+} from '../data/state.ts';
+import { exactTimeOf } from '../model/format.ts';
+import { headlineOf } from '../model/headline.ts';
 import { ThemeButton } from './theme.tsx';
 
 /** A headline with more characters than this uses a smaller font, to leave room for the lists. */
@@ -17,7 +28,8 @@ export function Headline(): JSX.Element {
     members.value,
     health.value?.problems,
     services.value,
-    clusterHealth.value?.problems,
+    clusterProblems.value,
+    releases.value,
   );
   const isKnown = answer.value !== undefined;
   const isStale = stale.value;

@@ -2,7 +2,16 @@ import type { JSX, RefObject } from 'preact';
 import { useImperativeHandle, useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks';
 import type { MemberRecord } from '../../../api/health.ts';
 import { MAINT_TAG } from '../../../api/service.ts';
-import { failingServices, memberProblems, members, now, selected, shown, stale } from '../data/state.ts';
+import {
+  failingServices,
+  memberProblems,
+  members,
+  now,
+  releases,
+  selected,
+  shown,
+  stale,
+} from '../data/state.ts';
 import { columnWidthsOf, tagsTextOf } from '../model/columns.ts';
 import { dutiesOf, dutyLabelsOf } from '../model/duties.ts';
 import { briefTimeOf, countOf, listOf, rttOf } from '../model/format.ts';
@@ -197,6 +206,15 @@ interface Mark {
 /** Returns the most important reason why a member's row needs attention. */
 function markOf(member: MemberRecord): Mark | undefined {
   const isAlive = member.status === 'alive';
+  const failedJob = releases.value.find(({ hosts }) => hosts['failed']?.includes(member.name))?.job;
+  if (failedJob !== undefined) {
+    const label = (
+      <>
+        <span>{failedJob}</span> failed
+      </>
+    );
+    return { className: 'service-failing', shape: 'failing', label, title: `${failedJob} failed` };
+  }
   const failing = isAlive && !isOut(member) ? failingServices.value.get(member.name) : undefined;
   if (failing !== undefined) {
     const title = `Failing: ${failing.join(', ')}`;

@@ -22,6 +22,7 @@ import { serviceStatusOf } from '../model/service-status.ts';
 import { endpointOf, INSTANCE_LABELS, instancesInOrder, shapeOf } from '../model/services.ts';
 import { MemberProblems } from './problems.tsx';
 import { Prose } from './prose.tsx';
+import { MemberReleases } from './releases.tsx';
 import { StatusIcon } from './status-icon.tsx';
 
 export function MemberView({ name }: { name: string }): JSX.Element {
@@ -60,6 +61,7 @@ export function MemberView({ name }: { name: string }): JSX.Element {
         {name}
       </h2>
       {member === undefined && <p>No member has this name now.</p>}
+      <MemberReleases name={name} />
       {member?.status === 'alive' && <MemberProblems name={name} />}
       {found !== undefined && found.member.status === member?.status && <Why answer={found} />}
       {error !== '' && <p class="quiet">{error}</p>}

@@ -1,5 +1,5 @@
 import type { JSX } from 'preact';
-import { answer, health, isDisconnected } from '../data/state.ts';
+import { answer, health, isDisconnected, ownProblems } from '../data/state.ts';
 import { countOf } from '../model/format.ts';
 import { endpointOf } from '../model/services.ts';
 import { StatusIcon } from './status-icon.tsx';
@@ -7,7 +7,7 @@ import { StatusIcon } from './status-icon.tsx';
 export function ThisNode(): JSX.Element {
   const well = isDisconnected.value ? undefined : health.value;
   const self = answer.value?.members.find((member) => member.self);
-  const problems = well?.problems ?? [];
+  const problems = well === undefined ? [] : ownProblems.value;
   return (
     <section class="node" aria-labelledby="node-title">
       <h2 id="node-title">This node</h2>

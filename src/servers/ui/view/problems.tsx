@@ -1,7 +1,7 @@
 import type { JSX } from 'preact';
 import type { ClusterProblem } from '../../../api/health.ts';
 import { notAskedGroups } from '../../../api/not-asked.ts';
-import { clusterHealth, memberProblems } from '../data/state.ts';
+import { clusterHealth, clusterProblems, memberProblems } from '../data/state.ts';
 import { countOf, listOf, sentence } from '../model/format.ts';
 import { Prose } from './prose.tsx';
 import { StatusIcon } from './status-icon.tsx';
@@ -11,7 +11,8 @@ const MAX_NAMES = 3;
 
 /** Lists the problems of all members, and the members whose problems are unknown. */
 export function Problems(): JSX.Element | null {
-  const { problems = [], silent = [], not_asked = [] } = clusterHealth.value ?? {};
+  const problems = clusterProblems.value;
+  const { silent = [], not_asked = [] } = clusterHealth.value ?? {};
   if (problems.length + silent.length + not_asked.length === 0) return null;
   return (
     // biome-ignore lint/a11y/noNoninteractiveTabindex: a keyboard must be able to scroll the list

@@ -7,7 +7,6 @@ import {
   briefTimeOf,
   describeEntry,
   entriesAbout,
-  headlineOf,
   listOf,
   pluralPhrase,
   rttOf,
@@ -15,6 +14,7 @@ import {
   subjectOf,
   timeOf,
 } from '../../../../src/servers/ui/model/format.ts';
+import { headlineOf } from '../../../../src/servers/ui/model/headline.ts';
 
 function members(...statuses: readonly MemberStatus[]): MemberRecord[] {
   return statuses.map((status, index) => ({

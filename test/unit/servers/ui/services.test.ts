@@ -1,7 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import type { MemberRecord } from '../../../../src/api/health.ts';
 import { dutiesOf } from '../../../../src/servers/ui/model/duties.ts';
-import { describeEntry, headlineOf } from '../../../../src/servers/ui/model/format.ts';
+import { describeEntry } from '../../../../src/servers/ui/model/format.ts';
+import { headlineOf } from '../../../../src/servers/ui/model/headline.ts';
 import { facetsOf, findServices } from '../../../../src/servers/ui/model/search.ts';
 import { endpointOf, summariesOf } from '../../../../src/servers/ui/model/services.ts';
 import { fakeServices } from '../../../support/page/fake-services.ts';
