@@ -90,7 +90,8 @@ describeWithChromium('the web UI and deploys', () => {
   it('names the host on which a deploy failed, and not the host on which it succeeded', async () => {
     const page = await open('web1');
     mark('broken-web2-v3');
-    expect(await deploy('web1', 'v3')).toMatchObject({ code: 1 });
+    // The coordinator's own host is updated last.
+    expect(await deploy('web2', 'v3')).toMatchObject({ code: 1 });
     await expect.poll(() => page.locator('h1 strong').allInnerTexts()).toEqual(['deploy failed on web2. ']);
   });
 
