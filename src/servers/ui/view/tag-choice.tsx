@@ -17,6 +17,7 @@ export function TagChoice(): JSX.Element | null {
     const at = word.indexOf('=');
     if (at > 0) query.value = withTag(query.value, word.slice(0, at), word.slice(at + 1));
     menu.value = '';
+    isKeyActive.current = false;
     setReached('');
   };
   // The change that a key causes follows the key's event in the same task.
