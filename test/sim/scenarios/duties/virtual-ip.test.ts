@@ -65,14 +65,71 @@ describe('a virtual IP with the default quorum', () => {
   });
 });
 
+describe('a virtual IP of a pair whose other members are ephemeral', () => {
+  async function startedWithEphemeralHosts() {
+    const cluster = new DutyCluster(7, 4);
+    const pair = cluster.stage.hosts.slice(0, 2);
+    const ephemeral = cluster.stage.hosts.slice(2);
+    for (const host of pair) cluster.configure(host, DEFAULTS);
+    for (const host of ephemeral) host.config['ephemeral'] = true;
+    await cluster.start();
+    await cluster.run(15_000);
+    cluster.events = [];
+    const [owner] = cluster.work.hosts;
+    const [standby] = pair.filter((host) => host !== owner);
+    return { cluster, owner, standby, ephemeral };
+  }
+
+  it('stays on its owner when the standby loses power', async () => {
+    const { cluster, standby } = await startedWithEphemeralHosts();
+    standby.losePower(FOREVER_MS);
+    await settled(cluster);
+    expect(cluster.events).toEqual([]);
+  });
+
+  it('leaves an isolated owner before the standby takes it', async () => {
+    const { cluster, owner, standby } = await startedWithEphemeralHosts();
+    cluster.isolate(owner);
+    expect(await settled(cluster)).toEqual([standby.name]);
+    expect(cluster.maxWorking).toBe(1);
+  });
+
+  it('has no owner during an even split, and one afterwards', async () => {
+    const { cluster, owner, ephemeral } = await startedWithEphemeralHosts();
+    cluster.isolate(owner, ephemeral[0]);
+    expect(await settled(cluster)).toEqual([]);
+    cluster.heal();
+    expect(await settled(cluster)).toHaveLength(1);
+    expect(cluster.maxWorking).toBe(1);
+  });
+});
+
 it.each([
   ['a higher quorum', { ...DEFAULTS, quorum: '51%' }],
-  ['a lease and a quorum', { ...DEFAULTS, leaseMs: 2_000 }],
   ['a quorum and no virtual IP', { quorum: '50%' }],
 ])('a duty with %s has no owner in a partitioned pair', async (_title, duty) => {
   const { cluster, standby } = await started(2, duty);
   cluster.isolate(standby);
   expect(await settled(cluster)).toEqual([]);
+  expect(cluster.maxWorking).toBe(1);
+});
+
+describe('a lease in a partitioned pair', () => {
+  it('without voters, has a second owner only until the quorum is lost', async () => {
+    const { cluster, standby } = await started(2, { ...DEFAULTS, leaseMs: 2_000 });
+    cluster.isolate(standby);
+    await cluster.run(5_000);
+    expect(cluster.maxWorking).toBe(2);
+    expect(cluster.working).toEqual([]);
+    expect(await settled(cluster)).toEqual([]);
+  });
+
+  it('with voters, never has a second owner', async () => {
+    const { cluster, standby } = await started(2, { ...DEFAULTS, leaseMs: 2_000, voters: ['n1', 'n2'] });
+    cluster.isolate(standby);
+    expect(await settled(cluster)).toEqual([]);
+    expect(cluster.maxWorking).toBe(1);
+  });
 });
 
 describe('a candidate that has never joined', () => {
