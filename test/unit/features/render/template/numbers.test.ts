@@ -91,3 +91,9 @@ it.each([
 ])('the literal in %j is accepted, because its change has no effect', (text, expected) => {
   expect(rendered(text)).toBe(expected);
 });
+
+it('a converted decimal tag compares as a quantity', () => {
+  const loop =
+    '{% for m in members %}{% assign p = m.tags.p | plus: 0 %}{% if p == 2 %}{{ m.name }}{% endif %}{% endfor %}';
+  expect(rendered(loop, ['2.0', '2', '2.1'])).toBe('ab');
+});
