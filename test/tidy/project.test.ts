@@ -69,6 +69,14 @@ describe.each(['bench', 'sim'])('npm run %s', (script) => {
   });
 });
 
+describe('the drain at shutdown', () => {
+  it.each(['gunicorn.service', 'puma.service'])('precedes the stop of %s, as the manual says', (unit) => {
+    const lines = textOf('packaging/reeve-drain.service').match(/(?<=^After=).*/gm);
+    expect(lines?.flatMap((line) => line.split(' '))).toContain(unit);
+    expect(textOf('docs/health.md')).toContain(unit);
+  });
+});
+
 describe('the alert rules', () => {
   it('use no function that Prometheus 2.15 lacks', () => {
     const newer =

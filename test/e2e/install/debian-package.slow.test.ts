@@ -33,6 +33,12 @@ describe.runIf(canRunLab('the Debian package on a clean system'))('the Debian pa
 
   const pid = (): string => succeed('systemctl show -P MainPID reeve').trim();
 
+  function upgrade(version: string): string {
+    return succeed(`rm -rf /opt/new; dpkg-deb -R /opt/reeve.deb /opt/new
+      sed -i 's/^Version: .*/Version: ${version}/' /opt/new/DEBIAN/control
+      dpkg-deb -Znone -b /opt/new /opt/new.deb; dpkg -i /opt/new.deb`);
+  }
+
   it('keeps /etc/hosts in sync with the cluster after three commands', async () => {
     expect(host.run('command -v node').code).not.toBe(0);
     const began = performance.now();
@@ -86,10 +92,6 @@ describe.runIf(canRunLab('the Debian package on a clean system'))('the Debian pa
   });
 
   it('upgrades without a failure or leave event, and fails but keeps the old agent until a rejected configuration is fixed', async () => {
-    const upgrade = (version: string): string =>
-      succeed(`rm -rf /opt/new; dpkg-deb -R /opt/reeve.deb /opt/new
-        sed -i 's/^Version: .*/Version: ${version}/' /opt/new/DEBIAN/control
-        dpkg-deb -Znone -b /opt/new /opt/new.deb; dpkg -i /opt/new.deb`);
     // The 8-second sleep ensures that the handler is still running when the package requests a restart of the agent.
     const slow =
       'until dpkg -s reeve | grep -q half-configured; do sleep 0.1; done; sleep 8; echo done >/var/lib/reeve/slow';
@@ -126,6 +128,16 @@ describe.runIf(canRunLab('the Debian package on a clean system'))('the Debian pa
     expect(() => succeed('systemctl stop reeve; dpkg --configure reeve')).toThrow('the agent stays stopped');
     succeed('rm /etc/reeve/mine.json; dpkg --configure reeve; systemctl start reeve');
   });
+
+  it.each(['gunicorn', 'puma'])(
+    'orders the stop of %s after the drain, even if it is not enabled',
+    (name) => {
+      succeed(`systemd-run --quiet --unit=${name} sleep infinity`);
+      expect(succeed(`systemctl show -P Before ${name}; systemctl stop ${name}`)).toContain(
+        'reeve-drain.service',
+      );
+    },
+  );
 
   it('does not restart the agent if policy-rc.d forbids it', () => {
     const starts = (): string => succeed('journalctl --sync; journalctl -u reeve | grep -ci restart');
