@@ -283,6 +283,15 @@ export class NodeHandle {
   }
 
   /**
+   * Call this method before `shutdown`. It waits up to a second until a peer has this node's last user events. Further
+   * events are refused.
+   */
+  async flushEvents(): Promise<void> {
+    if (this.state === 'shutdown') return;
+    await this.#node.operate((now, serf, operation) => serf.flushEvents(now, operation));
+  }
+
+  /**
    * Sends a query to all members that match the query's filters, including this node. The stream of replies ends at the
    * deadline, when the `until` condition is met, or when the node stops. `tally` then reports which members answered.
    * Throws synchronously if the query cannot start.

@@ -148,6 +148,11 @@ export class SerfQueues {
     return broadcast;
   }
 
+  /** True if this node has recently broadcast this user event, and no peer has gossiped it back. */
+  lacksEcho(payload: Uint8Array): boolean {
+    return this.#recentEvents.find(payload)?.echoes === 0;
+  }
+
   /**
    * True if this node has recently broadcast this query. Receiving a duplicate does not reduce the query's remaining
    * retransmissions. Queries depend on gossip alone, because push/pulls do not deliver missed queries.

@@ -74,3 +74,57 @@ it('a host that crashes lists the event of a partitioned sender, whose Lamport t
   expect([stage.violation, events.unsettled()]).toEqual([undefined, undefined]);
   expect(await crashing.call('handler-lost', { name: 'plain' })).toMatchObject(MISSED);
 });
+
+/** Sends a burst, most of which waits for its datagram, and returns how long the sender then takes to stop on SIGTERM. */
+async function terminateAfterBurst(stage: Stage, events: LossWorkload): Promise<number> {
+  const [sender] = stage.hosts;
+  for (let count = 0; count < 20; count += 1) events.send(sender);
+  return terminate(stage, sender);
+}
+
+async function terminate(stage: Stage, host: Host): Promise<number> {
+  const { agent } = host;
+  const startedAt = stage.world.now;
+  agent?.signals.push('SIGTERM');
+  while (host.agent === agent) await pass(stage, 10);
+  return stage.world.now - startedAt;
+}
+
+async function threeHosts(): Promise<{ stage: Stage; events: LossWorkload }> {
+  const stage = new Stage(1, { hosts: 3 });
+  const events = new LossWorkload(stage);
+  await startAgents(stage, [() => events]);
+  await pass(stage, 5_000);
+  return { stage, events };
+}
+
+it.each([
+  { peer: 1, off: undefined },
+  { peer: 1, off: 2 },
+  { peer: 2, off: 1 },
+])('a terminated sender passes its burst on (host without power: $off)', async ({ peer, off }) => {
+  const { stage, events } = await threeHosts();
+  if (off !== undefined) stage.hosts[off]?.losePower(10_000);
+  expect(await terminateAfterBurst(stage, events)).toBeLessThan(400);
+  await pass(stage, 70_000);
+  expect([stage.violation, events.unsettled()]).toEqual([undefined, undefined]);
+  expect(await stage.hosts[peer]?.call('handler-lost', { name: 'plain' })).toEqual({
+    events: [],
+    unlisted: 0,
+  });
+});
+
+it('a sender that is cut off stops after a second', async () => {
+  const { stage, events } = await threeHosts();
+  cutFor(stage, 4_000, separate(addressesOf([stage.hosts[0]])));
+  expect(await terminateAfterBurst(stage, events)).toBeLessThan(1_200);
+});
+
+it('a sender whose events have spread stops without waiting for a peer', async () => {
+  const { stage, events } = await threeHosts();
+  const [sender] = stage.hosts;
+  events.send(sender);
+  await pass(stage, 2_000);
+  cutFor(stage, 4_000, separate(addressesOf([sender])));
+  expect(await terminate(stage, sender)).toBeLessThan(200);
+});
