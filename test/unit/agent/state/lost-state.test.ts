@@ -80,7 +80,7 @@ it('a host whose join has failed is told to repeat it, instead of the warning ab
   const { host, lose, steps } = await joined('10.0.0.2');
   await lose();
   await host.call('join-failed', {});
-  expect(await steps()).toEqual([expect.stringContaining("repeat 'reeve join TOKEN'")]);
+  expect(await steps()).toEqual([expect.stringContaining("repeat 'reeve join'")]);
 });
 
 it('a host whose saved peers were deleted on purpose does not warn', async () => {
