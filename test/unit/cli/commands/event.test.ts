@@ -237,7 +237,7 @@ describe('event -wait', () => {
   });
 });
 
-describe.each(['event a', 'query -strict a'])('%s', (line) => {
+describe('with a stopped member that is expected back', () => {
   const absent = [
     member('rebooting', { status: 'left', expectedBack: true }),
     member('gone', { status: 'left' }),
@@ -249,13 +249,31 @@ describe.each(['event a', 'query -strict a'])('%s', (line) => {
     query: async () => streamOf([response('web', 'ok')]),
   };
 
+  async function send(line: string, program: string, env: object) {
+    const { context, outcome } = fakeContext({ client, program, screen: { showsErrors: true } });
+    const code = await main(line.split(' '), { ...context, env, hasPipedInput: () => true });
+    return [code, outcome().stderr];
+  }
+
   it.each([
     ['reeve', {}, /^Warning: standard input is not read.*\n.*1 \w+ member.*rebooting/],
     ['serf', {}, /^$/],
     ['reeve', { SERF_EVENT: 'user' }, /^$/],
-  ])('warns only an operator about unread input and absent members (%s, %j)', async (program, env, text) => {
-    const { context, outcome } = fakeContext({ client, program, screen: { showsErrors: true } });
-    expect(await main(line.split(' '), { ...context, env, hasPipedInput: () => true })).toBe(0);
-    expect(outcome().stderr).toMatch(text);
-  });
+  ])(
+    'event warns only an operator about unread input and the member (%s, %j)',
+    async (program, env, text) => {
+      expect(await send('event a', program, env)).toEqual([0, expect.stringMatching(text)]);
+    },
+  );
+
+  it.each([
+    ['reeve', {}, /^Warning: standard input is not read.*\n.*1 stopped member.*rebooting/],
+    ['serf', {}, /^The query matches 1 stopped member.*rebooting/],
+    ['reeve', { SERF_EVENT: 'user' }, /^The query matches 1 stopped member.*rebooting/],
+  ])(
+    'query -strict fails, and warns only an operator about unread input (%s, %j)',
+    async (program, env, text) => {
+      expect(await send('query -strict a', program, env)).toEqual([4, expect.stringMatching(text)]);
+    },
+  );
 });
