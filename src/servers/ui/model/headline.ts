@@ -32,6 +32,7 @@ export function headlineOf(
   );
   const described = new Set([...failed, ...failing, ...failingServices.keys()]);
   const troubled = releases.filter(needsOperator);
+  const running = releases.filter(({ verdict }) => verdict === 'deploying');
   const ongoing = releases.filter((release) => release.verdict !== 'ok' && !needsOperator(release));
   const error = [
     ...troubled.map(verdictText),
@@ -42,7 +43,7 @@ export function headlineOf(
     ...new Set(
       problems.filter(({ what }) => what === 'duty-script').map(({ duty }) => `Duty ${duty} is failing.`),
     ),
-    ...reportedProblems(withoutVerdicts(reported, troubled), described),
+    ...reportedProblems(withoutVerdicts(reported, [...troubled, ...running]), described),
   ].join(' ');
   const maintenance = inMaintenance === 0 ? '' : `, ${inMaintenance.toLocaleString('en')} in maintenance`;
   return {
@@ -56,10 +57,10 @@ export function headlineOf(
 /** A host that lacks the current run reports that as a problem too, which adds nothing to the verdict. */
 function withoutVerdicts(
   problems: readonly ClusterProblem[],
-  troubled: readonly ReleaseRecord[],
+  releases: readonly ReleaseRecord[],
 ): readonly ClusterProblem[] {
   const differing = new Set(
-    troubled.flatMap(hostGroupsOf).flatMap(([state, names]) => (state === 'current' ? [] : names)),
+    releases.flatMap(hostGroupsOf).flatMap(([state, names]) => (state === 'current' ? [] : names)),
   );
   return problems.map((problem) =>
     problem.what === 'job'

@@ -10,6 +10,13 @@ export type HostGroup = readonly [state: HostState, names: readonly string[]];
 /** The kinds of problem that a host reports while a job drains it and restarts its application. */
 const DRAIN_KINDS = ['maint', 'check', 'service'];
 
+/** The words before the hosts of each state, in a sentence that already has a colon. */
+const PHRASES: Readonly<Record<HostState, string>> = {
+  ...HOST_STATE_LABELS,
+  behind: 'the current run is missing on',
+  unknown: 'the release is unknown on',
+};
+
 export function hostGroupsOf({ hosts }: ReleaseRecord): HostGroup[] {
   return HOST_STATES.flatMap((state): HostGroup[] => {
     const names = hosts[state];
@@ -36,8 +43,17 @@ export function verdictText(release: ReleaseRecord): string {
   if (last?.state === 'interrupted') return `${job} was interrupted.`;
   const differences = hostGroupsOf(release)
     .filter(([state]) => state !== 'current' && state !== 'absent')
-    .map(([state, names]) => `${HOST_STATE_LABELS[state]} ${listOf(names)}`);
+    .map(([state, names]) => `${PHRASES[state]} ${listOf(names)}`);
   return `${job}${last?.state === 'failed' ? ' failed' : ''}: ${differences.join('; ')}.`;
+}
+
+/** An agent of 2.0.0 does not report that it is updating, but the reason for its maintenance names the run. */
+function updatingHosts({ hosts, last }: ReleaseRecord, problems: readonly ClusterProblem[]): string[] {
+  const drains = problems.filter(
+    ({ what, text }) => what === 'maint' && last !== undefined && text.includes(last.id),
+  );
+  const drained = drains.flatMap(({ members = [] }) => members);
+  return [...(hosts['updating'] ?? []), ...drained.filter((name) => hosts['unknown']?.includes(name))];
 }
 
 /** Omits what a host reports merely because a running deploy is updating it. */
@@ -46,7 +62,7 @@ export function withoutRunningDrains(
   releases: readonly ReleaseRecord[],
 ): readonly ClusterProblem[] {
   const updating = new Set(
-    releases.flatMap(({ verdict, hosts }) => (verdict === 'deploying' ? (hosts['updating'] ?? []) : [])),
+    releases.flatMap((release) => (release.verdict === 'deploying' ? updatingHosts(release, problems) : [])),
   );
   return problems.flatMap((problem) => {
     if (problem.members === undefined || !DRAIN_KINDS.includes(problem.what)) return problem;

@@ -37,6 +37,18 @@ it.each<[string, Partial<ReleaseRecord>, string | undefined, string]>([
   ],
   ['a host that catches up', { hosts: { updating: ['web2'] } }, undefined, `deploy: updating web2. ${ALIVE}`],
   [
+    'a host that does not report its release',
+    { hosts: { unknown: ['web2'] } },
+    undefined,
+    `deploy: the release is unknown on web2. ${ALIVE}`,
+  ],
+  [
+    'a host that is behind',
+    { hosts: { behind: ['web2'] } },
+    undefined,
+    `deploy: the current run is missing on web2. ${ALIVE}`,
+  ],
+  [
     'a failed host',
     { hosts: { later: ['web1'], failed: ['web2'] }, repairs },
     'deploy failed on web2.',
@@ -79,4 +91,25 @@ it('omits the problems of a drain only for the host that a running deploy is upd
     problem('handler', 'web1'),
   ]);
   expect(withoutRunningDrains(problems, [release({ hosts })])).toEqual(problems);
+});
+
+it('does not blame the hosts that a running rollback is about to repair', () => {
+  const hosts = { updating: ['web1'], failed: ['web2'] };
+  const problems = [problem('job', 'web1', 'web2')];
+  expect(headlineOf(MEMBERS, [], [], problems, [release({ verdict: 'deploying', hosts })])).toEqual({
+    rest: `deploy is running. ${ALIVE}`,
+  });
+});
+
+it.each([
+  ['r2', 0],
+  ['r1', 2],
+])('while r2 runs, gives a host of 2.0.0 that %s has drained %i problems', (id, count) => {
+  const problems = [
+    problem('check', 'web1'),
+    { ...problem('maint', 'web1'), text: `run ${id} of job deploy` },
+  ];
+  const last = { ...ended('running'), id: 'r2' };
+  const running = release({ verdict: 'deploying', hosts: { unknown: ['web1'] }, last });
+  expect(withoutRunningDrains(problems, [running])).toHaveLength(count);
 });
