@@ -106,6 +106,7 @@ describeWithChromium('the web UI and deploys', () => {
     await page.locator('.why').waitFor();
     const panel = await page.locator('.member').innerText();
     expect(panel).toMatch(/deploy failed on web2.*Roll back: sudo reeve status/s);
+    expect(panel).toContain('A successful run of the job returns the host to service');
     expect(panel).not.toMatch(/wait for the run|when its job succeeds|progress/);
   });
 

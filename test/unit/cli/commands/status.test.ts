@@ -210,7 +210,17 @@ describe('the problems of other members', () => {
       { ...problem, what },
       { ...problem, what: 'job', next: REPAIR_STEP },
     ];
-    expect(unrepeatedProblems({ problems, releases: [{ hosts: { failed: ['db1'] } }] })).toHaveLength(count);
+    const releases = [{ hosts: { failed: ['db1'] }, repairs: [] }];
+    expect(unrepeatedProblems({ problems, releases })).toHaveLength(count);
+  });
+
+  it.each([
+    [[{ action: 'rollback' }], "for the repair, see 'Releases' above"],
+    [[], REPAIR_STEP],
+  ])('with the repairs %j, advise: %s', (repairs, next) => {
+    const problems = [{ ...problem, what: 'job', next: REPAIR_STEP }];
+    const releases = [{ hosts: { later: ['db1'] }, repairs }];
+    expect(unrepeatedProblems({ problems, releases })).toMatchObject([{ next }]);
   });
 
   it('do not affect plain health', async () => {
