@@ -6,13 +6,18 @@ import { Stage } from '../stage.ts';
 import { isFormed, pass, startAgents } from '../trial.ts';
 import { FLOOD_EVENTS, LossWorkload } from './losses.ts';
 
-/** Takes one of three hosts down, sends an event, and returns what that host lists once it is back. */
-async function lostAfter(takeDown: (host: Host) => void, meanwhile = async (_stage: Stage) => {}) {
+async function threeHosts(): Promise<{ stage: Stage; events: LossWorkload }> {
   const stage = new Stage(1, { hosts: 3 });
   const events = new LossWorkload(stage);
-  const [sender, , absent] = stage.hosts as [Host, Host, Host];
   await startAgents(stage, [() => events]);
   await pass(stage, 5_000);
+  return { stage, events };
+}
+
+/** Takes one of three hosts down, sends an event, and returns what that host lists once it is back. */
+async function lostAfter(takeDown: (host: Host) => void, meanwhile = async (_stage: Stage) => {}) {
+  const { stage, events } = await threeHosts();
+  const [sender, , absent] = stage.hosts as [Host, Host, Host];
   takeDown(absent);
   await pass(stage, 10_000);
   events.send(sender);
@@ -61,11 +66,8 @@ it('a host names an event that later ones have displaced', async () => {
 });
 
 it('a host that crashes lists the event of a partitioned sender, whose Lamport time it has passed', async () => {
-  const stage = new Stage(1, { hosts: 3 });
-  const events = new LossWorkload(stage);
+  const { stage, events } = await threeHosts();
   const [isolated, sender, crashing] = stage.hosts as [Host, Host, Host];
-  await startAgents(stage, [() => events]);
-  await pass(stage, 5_000);
   cutFor(stage, 4_000, separate(addressesOf([isolated])));
   for (const host of [isolated, sender, sender]) events.send(host);
   await pass(stage, 3_000);
@@ -73,6 +75,15 @@ it('a host that crashes lists the event of a partitioned sender, whose Lamport t
   await pass(stage, 70_000);
   expect([stage.violation, events.unsettled()]).toEqual([undefined, undefined]);
   expect(await crashing.call('handler-lost', { name: 'plain' })).toMatchObject(MISSED);
+});
+
+it('a host that stops twice lists the event of a sender that was cut off until then', async () => {
+  const { stage, events } = await threeHosts();
+  const [host] = stage.hosts;
+  events.stopTwiceInPartition(host);
+  await pass(stage, 120_000);
+  expect([stage.violation, events.unsettled()]).toEqual([undefined, undefined]);
+  expect(await host.call('handler-lost', { name: 'plain' })).toMatchObject(MISSED);
 });
 
 /** Sends a burst, most of which waits for its datagram, and returns how long the sender then takes to stop on SIGTERM. */
@@ -88,14 +99,6 @@ async function terminate(stage: Stage, host: Host): Promise<number> {
   agent?.signals.push('SIGTERM');
   while (host.agent === agent) await pass(stage, 10);
   return stage.world.now - startedAt;
-}
-
-async function threeHosts(): Promise<{ stage: Stage; events: LossWorkload }> {
-  const stage = new Stage(1, { hosts: 3 });
-  const events = new LossWorkload(stage);
-  await startAgents(stage, [() => events]);
-  await pass(stage, 5_000);
-  return { stage, events };
 }
 
 it.each([

@@ -1,5 +1,7 @@
 import type { Millis } from '../../../../src/base/machine.ts';
+import { separate } from '../../../../src/sim/world/network/conditions.ts';
 import type { Agent, AgentEnd } from '../agent.ts';
+import { addressesOf, cutFor } from '../faults.ts';
 import type { Host } from '../host.ts';
 import { pick, type Stage, upTo, type Violation } from '../stage.ts';
 import { isFormed, type TrialOptions } from '../trial.ts';
@@ -34,6 +36,7 @@ export class LossWorkload implements Workload {
       for (const host of stage.hosts) this.send(host);
     },
     'overlapping stops': this.#alone((first, forMs) => this.#overlappingStops(first, forMs)),
+    'two stops during a partition': this.#alone((host) => this.stopTwiceInPartition(host)),
     'rolling reboot': this.#alone((absent) => this.#rollingReboot(absent)),
     'power cut': this.#alone((host, forMs) => this.#outage(host, forMs, () => host.losePower(forMs))),
     'killed agent': this.#alone((host, forMs) => this.#outage(host, forMs, () => host.crash(forMs))),
@@ -69,6 +72,17 @@ export class LossWorkload implements Workload {
     const payload = `p${this.#sent.size + 1}`;
     this.#sent.set(payload, this.#stage.world.now);
     agent.features.host.cluster.userEvent('purge', Buffer.from(payload), { coalesce: false });
+  }
+
+  /** The host passes the Lamport time of an isolated sender's event, and stops twice before that event can reach it. */
+  stopTwiceInPartition(host: Host): void {
+    const [isolated, sender] = this.#others(host) as [Host, Host];
+    cutFor(this.#stage, 20_000, separate(addressesOf([isolated])));
+    for (const from of [isolated, sender, sender]) this.send(from);
+    this.#stage.endAfter(2_000, () => {
+      host.stop(1_000);
+      this.#stopAgain(host, host.agent, 1_000);
+    });
   }
 
   /** From now on, the hosts return through their saved peers alone. */
