@@ -69,11 +69,12 @@ function merged(
       return typeof answer === 'string' ? answer : (hostReports.get(name) ?? 'unreported');
     };
     const hosts = jobHosts(job, distinctSelectors(reports.map(({ selector }) => selector)), cluster);
-    const verdict = verdictOf(hosts, answerOf, current && { ...current, acceptsSame: true });
+    const last = lastRun(reports, answers, clock.wall());
+    const unsuccessfulRun = last?.state === 'succeeded' || last?.state === 'running' ? undefined : last?.id;
+    const verdict = verdictOf(hosts, answerOf, current && { ...current, acceptsSame: true, unsuccessfulRun });
     const lacking = verdict.findings.filter(({ state }) => state === 'undeclared').map(({ name }) => name);
     if (lacking.length > 0) undeclared.set(job, lacking);
     if (reports.every(({ host, last }) => host === undefined && last === undefined)) continue;
-    const last = lastRun(reports, answers, clock.wall());
     releases.push({ job, ...(current && { run: current.id }), ...recordOf(verdict, last) });
   }
   return { releases, undeclared };

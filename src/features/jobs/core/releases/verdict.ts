@@ -21,6 +21,8 @@ export interface Wanted {
   readonly order?: number | undefined;
   /** True if a later run with the arguments of the current run is as good as this run. */
   readonly acceptsSame?: boolean;
+  /** The ID of the job's last run, if that run has ended without success. It may have changed a host that does not report. */
+  readonly unsuccessfulRun?: string | undefined;
 }
 
 export interface Finding {
@@ -109,10 +111,12 @@ function repairsOf(
   const hasOtherRelease = findings.some(
     ({ state, report }) => state === 'later' || (state === 'failed' && report?.isSame !== true),
   );
-  if (hasOtherRelease)
+  const isInDoubt = has('unknown') && wanted.unsuccessfulRun !== undefined;
+  if (hasOtherRelease || (isInDoubt && wanted.unsuccessfulRun !== wanted.id))
     return [{ action: 'rollback', release: isReleaseFailing ? 'previous' : 'current' }, ...declare];
   const repairs: Repair[] = [];
-  if (has('failed', 'behind') && !isReleaseFailing) repairs.push({ action: 'redeploy', release: 'current' });
+  if ((isInDoubt || has('failed', 'behind')) && !isReleaseFailing)
+    repairs.push({ action: 'redeploy', release: 'current' });
   if (has('failed', 'failing')) repairs.push({ action: 'suspect', release: 'previous' });
   return [...repairs, ...declare];
 }

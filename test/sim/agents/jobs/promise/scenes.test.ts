@@ -1,4 +1,4 @@
-import { expect, it } from 'vitest';
+import { expect, it, vi } from 'vitest';
 import type { RunStatus } from '../../../../../src/api/jobs.ts';
 import { nextSteps } from '../../../../../src/cli/commands/job/next-steps.ts';
 import { repairLines } from '../../../../../src/cli/commands/status/releases.ts';
@@ -187,4 +187,20 @@ it("treats a filter that equals the job's tags like no filter if a host lacks th
   });
   workload.setDeclared(webs[2].base, true);
   await expectSoon(() => servedBy(webs[2]) === 'v2');
+});
+
+it('returns a host on which the current run has failed to service, without maint off', async () => {
+  const { webs, expectSoon, deploy } = await site('v1');
+  const [, web] = webs;
+  const install = web.install.bind(web);
+  vi.spyOn(web, 'install').mockImplementationOnce((agent, id) => ({
+    ...install(agent, id),
+    code: 1,
+    onEnd: () => undefined,
+  }));
+  const run = await deploy('v2', { maxFailures: 1, watchTimeMs: 0 });
+  expect(run).toMatchObject({ state: 'failed', isCurrent: true });
+  expect(stepsOf(run)).not.toContain('maint off');
+  await expectSoon(() => web.isInService);
+  expect(servedBy(web)).toBe('v2');
 });

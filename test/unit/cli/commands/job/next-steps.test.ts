@@ -55,3 +55,14 @@ it('offers to check a relapsed host again, and a rollback whose arguments surviv
     'Roll back:                reeve job run -- deploy -v 1',
   ]);
 });
+
+it.each([
+  ['a run that has stopped early', {}, false, true],
+  ['the current run', {}, true, false],
+  ['an attempt to catch up', { repeats: '0' }, false, false],
+])('suggests maint off only if it would not abort catching up: %s', (_title, catchUp, isCurrent, isShown) => {
+  const plan = { request: { job: 'deploy', args: ['v2'], targets: ['web1'] }, rollout: {}, catchUp };
+  const targets = [{ node: 'web1', state: 'failed', drained: true }];
+  const status = { id: '1', state: 'failed', targets, plan, isCurrent, rollback: ['v1'] };
+  expect(nextSteps(status, 'reeve', { 'rpc-addr': '' }).join().includes('maint off')).toBe(isShown);
+});

@@ -65,7 +65,18 @@ it.each([
   ],
   ['the previous release if it is the current run', { order: 3 }, { rollback: ['v2'], isCurrent: true }],
   ['only its successor if it has been replaced', { order: 1 }, { replacedBy: idOf(3) }],
+  [
+    'the previous release if it repeats the current run',
+    { order: 3, repeats: idOf(3) },
+    { rollback: ['v2'] },
+  ],
+  [
+    'only the current run if it repeats a replaced one',
+    { order: 2, repeats: idOf(2) },
+    { replacedBy: idOf(3) },
+  ],
 ])('a failed run names %s', (_title, catchUp, expected) => {
-  const status = { id: idOf(catchUp.order), state: 'failed', plan: planOf('new', catchUp) } as RunStatus;
+  const id = 'repeats' in catchUp ? 'attempt' : idOf(catchUp.order);
+  const status = { id, state: 'failed', plan: planOf('new', catchUp) } as RunStatus;
   expect(withCurrentRun(status, CURRENT)).toEqual({ ...status, ...expected });
 });

@@ -12,14 +12,14 @@ const report = (more: Partial<HostReport> = {}): HostReport => ({
   ...more,
 });
 
-function verdictOn(answers: readonly Answer[], isDeclared = true) {
+function verdictOn(answers: readonly Answer[], isDeclared = true, unsuccessfulRun?: string) {
   const hosts = answers.map((_, at) => ({
     name: `${at}`,
     isAlive: true,
     isDeclared,
     isInMaintenance: false,
   }));
-  return verdictOf(hosts, (name) => answers[Number(name)] as Answer, WANTED);
+  return verdictOf(hosts, (name) => answers[Number(name)] as Answer, { ...WANTED, unsuccessfulRun });
 }
 
 it.each<[Answer, string, boolean]>([
@@ -64,6 +64,15 @@ it.each<[string, Answer[], string[]]>([
   ],
 ])('chooses the repair after %s', (_title, answers, expected) => {
   expect(verdictOn(answers).repairs.map(({ action, release }) => `${action} ${release}`)).toEqual(expected);
+});
+
+it.each([
+  ['a later run has failed', 'later', ['rollback']],
+  ['the current run has failed', 'wanted', ['redeploy']],
+  ['the last run has succeeded', undefined, []],
+])('chooses the repair for a host that reports no release if %s', (_title, unsuccessfulRun, expected) => {
+  const { repairs } = verdictOn([report(), 'unreported'], true, unsuccessfulRun);
+  expect(repairs).toEqual(expected.map((action) => ({ action, release: 'current' })));
 });
 
 it('knows the current and the previous release of a job without catch_up, but no withdrawn one', () => {
