@@ -250,7 +250,8 @@ export class ListWorkload implements Workload {
 
   #problems(handlers: readonly string[]): string[] {
     // A lost user event stays in `health` until it is rerun, and says nothing about a list.
-    const texts = this.#agent.problems().flatMap(({ text }) => (/ the user event '/.test(text) ? [] : text));
+    const isLoss = (text: string): boolean => / the user event '| has missed user events /.test(text);
+    const texts = this.#agent.problems().flatMap(({ text }) => (isLoss(text) ? [] : text));
     return texts.filter((text) => handlers.some((name) => text.includes(`handler '${name}'`)));
   }
 
