@@ -29,16 +29,16 @@ export function fixable(...parts: Message): FixableError {
   return new FixableError('ERR_COMMAND', parts);
 }
 
-/** False if the program is invoked as `serf`, where it keeps Serf's parsing and output. */
-export function givesAdvice({ program }: Pick<Reader, 'program'>): boolean {
-  return program !== 'serf';
+/** True if the program is invoked as `serf`, where it keeps Serf's parsing, output and behaviour. */
+export function isSerf({ program }: Pick<Reader, 'program'>): boolean {
+  return program === 'serf';
 }
 
 /** True if a person reads the stream, and so gets the layout and reeve's own words. */
 export function isForPerson(reader: Reader, stream: 'stdout' | 'stderr' = 'stderr'): boolean {
   const { screen, env } = reader;
   const isTerminal = screen.showsErrors && (stream === 'stderr' || screen.interactive);
-  return isTerminal && env['TERM'] !== 'dumb' && givesAdvice(reader);
+  return isTerminal && env['TERM'] !== 'dumb' && !isSerf(reader);
 }
 
 /** Puts each fix on a line of its own for a person. Others get one line, because a failed handler shows only its last line. */

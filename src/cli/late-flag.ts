@@ -1,6 +1,6 @@
 // Detects a flag after the name of an event or a query, where Serf's syntax makes it the payload.
 
-import { givesAdvice } from '../base/message.ts';
+import { isSerf } from '../base/message.ts';
 import type { MemberInfo } from '../events/event.ts';
 import { flagOf, splitLine } from './argv.ts';
 import { type CommandContext, failure, usageError, withAgent } from './command.ts';
@@ -24,7 +24,7 @@ export async function flagAsPayload(
   const { dashes, name, value } = flagOf(payload);
   const isOwn = Object.hasOwn(flags, name);
   const choosesHosts = FILTERS.includes(name) || Object.hasOwn(RPC_FLAGS, name);
-  if (!givesAdvice(context) || line.dashesAt !== undefined || dashes === '') return undefined;
+  if (isSerf(context) || line.dashesAt !== undefined || dashes === '') return undefined;
   // A script may well send a payload such as --force, so only a person is warned.
   const looksLikeFlag = context.screen.showsErrors && /^--[a-z][\w-]*(?:=|$)/i.test(payload);
   // `readPayload` explains a late -stdin.
@@ -54,7 +54,7 @@ export function refuseExtraArguments(line: TypedLine, table: FlagTable, context:
   const { command, args, dashesAt } = line;
   if (args.length <= 2) return;
   const problem = 'Too many command line arguments. Only a name and payload must be specified.';
-  if (!givesAdvice(context) || !args.some((word) => word.startsWith('-'))) throw usageError(problem);
+  if (isSerf(context) || !args.some((word) => word.startsWith('-'))) throw usageError(problem);
   const fixed = dashesAt === undefined ? corrected(line, table) : undefined;
   if (fixed !== undefined)
     throw failure(
@@ -69,7 +69,7 @@ export function refuseExtraArguments(line: TypedLine, table: FlagTable, context:
 export function refuseLateResults(line: TypedLine, table: FlagTable, context: CommandContext): void {
   const [, payload = ''] = line.args;
   if (
-    !givesAdvice(context) ||
+    isSerf(context) ||
     line.dashesAt !== undefined ||
     !/^--?results(?:=(?:1|t|T|true|True|TRUE))?$/.test(payload)
   )

@@ -2,7 +2,7 @@
 // if neither meaning is safe to assume.
 
 import { listed } from '../base/format.ts';
-import { givesAdvice } from '../base/message.ts';
+import { isSerf } from '../base/message.ts';
 import { shellWord } from '../base/text.ts';
 import type { MemberInfo } from '../events/event.ts';
 import { sleep } from '../system/timers.ts';
@@ -30,7 +30,7 @@ export interface TypedLine {
 
 /** False as `serf`, and in a handler, whose standard input is always a pipe, and whose stderr may become a query's response. */
 export function isOperatorCall(context: Pick<CommandContext, 'program' | 'env'>): boolean {
-  return givesAdvice(context) && context.env['SERF_EVENT'] === undefined;
+  return !isSerf(context) && context.env['SERF_EVENT'] === undefined;
 }
 
 /** False if the command prints JSON to a terminal, because a program may then parse everything on it (`ssh -t`). */
@@ -46,7 +46,7 @@ export async function warnOfMistakes(
   context: CommandContext,
   ...found: readonly (Mistake | undefined)[]
 ): Promise<void> {
-  if (!givesAdvice(context)) return;
+  if (isSerf(context)) return;
   const { out, screen } = context;
   const mistakes = found.filter((mistake) => mistake !== undefined);
   for (const { problem, forms, hosts } of mistakes) {

@@ -1,4 +1,4 @@
-import { givesAdvice } from '../../base/message.ts';
+import { isSerf } from '../../base/message.ts';
 import { nearest } from '../../base/suggest.ts';
 import type { MemberInfo } from '../../events/event.ts';
 import { type CommandContext, defineCommand, EXIT, explained, usageError, withAgent } from '../command.ts';
@@ -23,7 +23,7 @@ export const command = defineCommand({
   handler: async ({ _: args, ...flags }, context) => {
     const [name] = args;
     if (name === undefined || args.length > 1) {
-      const more = args.length > 1 && givesAdvice(context) ? ' The command takes one name.' : '';
+      const more = args.length > 1 && !isSerf(context) ? ' The command takes one name.' : '';
       throw usageError(`A node name must be specified to force leave.${more}`);
     }
     return withAgent(context, flags, async (client) => {

@@ -1,6 +1,6 @@
 // `members` prints tags as `role=web,dc=fra`, but on a command line that is one tag, because a value may contain commas.
 
-import { fixable, givesAdvice, isForPerson, type Reader, warn } from '../../base/message.ts';
+import { fixable, isForPerson, isSerf, type Reader, warn } from '../../base/message.ts';
 import { shellWord } from '../../base/text.ts';
 
 type TagFlag = '-tag' | '-set';
@@ -12,7 +12,7 @@ const BEFORE_NEXT_TAG = /,\s*(?=[\w.-]+=)/;
 
 /** Refuses a word whose parts are all tags, and warns a person about a word that may be several tags. */
 export function checkJoinedTags(reader: Reader, flag: TagFlag, words: readonly string[]): void {
-  if (!givesAdvice(reader)) return;
+  if (isSerf(reader)) return;
   for (const word of words) {
     const parts = word.split(',').map((part) => part.trim());
     if (parts.length > 1 && parts.every((part) => SINGLE_TAG.test(part)))

@@ -1,5 +1,5 @@
 import { messageOf } from '../../../base/errors.ts';
-import { givesAdvice } from '../../../base/message.ts';
+import { isSerf } from '../../../base/message.ts';
 import type { KeyReport, KeyRequest } from '../../../base/requests.ts';
 import {
   type AgentClient,
@@ -129,7 +129,7 @@ export const command = defineCommand({
       if (!json) context.out.line(`==> ${messages.start}`);
       const report = await explained(messages.error, client.keys(request));
       if (flags.use !== '' || flags.remove !== '') await warnOfAbsent(client, context);
-      if (flags.install !== '' && report.numResp > report.numErr && givesAdvice(context))
+      if (flags.install !== '' && report.numResp > report.numErr && !isSerf(context))
         await warnOfAbsent(client, context, report);
       if (json) context.out.line(goJson(reportJson(report)));
       if (json && report.error === undefined) return EXIT.ok;
