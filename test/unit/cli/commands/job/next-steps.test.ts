@@ -66,3 +66,13 @@ it.each([
   const status = { id: '1', state: 'failed', targets, plan, isCurrent, rollback: ['v1'] };
   expect(nextSteps(status, 'reeve', { 'rpc-addr': '' }).join().includes('maint off')).toBe(isShown);
 });
+
+it.each([
+  [false, 'Retry the failed targets: reeve job resume -retry-failed 1'],
+  [true, 'Deploy again: reeve job run deploy v2'],
+])('offers a new run instead of a retry if the failed host catches up: %s', (isCurrent, step) => {
+  const plan = { request: { job: 'deploy', args: ['v2'], targets: ['web1'] }, rollout: {}, catchUp: {} };
+  const targets = [{ node: 'web1', state: 'failed', drained: true }];
+  const status = { id: '1', state: 'failed', targets, plan, isCurrent, rollback: ['v1'] };
+  expect(nextSteps(status, 'reeve', { 'rpc-addr': '' })[0].replace(/ +/g, ' ')).toBe(step);
+});
