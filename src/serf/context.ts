@@ -113,8 +113,14 @@ export interface SwimPort extends Machine {
     answered: (now: Millis) => void,
     payload?: Uint8Array,
   ): void;
-  /** Sends a user message over TCP. `closed` is called if the host closes the connection without an error. */
-  sendReliably(now: Millis, to: Address, payload: Uint8Array, closed: (now: Millis) => void): void;
+  /** Sends a user message to the named node over TCP. `closed` is called if that node closes the connection without an error. */
+  sendReliably(
+    now: Millis,
+    to: Address,
+    name: string,
+    payload: Uint8Array,
+    closed: (now: Millis) => void,
+  ): void;
   /** Connects without sending data; `answered` is called if the host accepts or refuses the connection. */
   probeTcp(now: Millis, at: Address, answered: (now: Millis) => void): void;
   /** Prevents peers from adding a pruned member again for the next `keepMs` milliseconds. */

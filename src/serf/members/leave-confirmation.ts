@@ -30,10 +30,13 @@ export class LeaveConfirmation {
     this.#roster = roster;
   }
 
-  /** Sends the intent to a few peers together with a ping. Call this method when the leave begins. */
+  /**
+   * Sends the intent to a few live peers together with a ping. Call this method when the leave begins. A failed member
+   * gets no datagram, because its address may belong to another cluster, which would then list this node.
+   */
   ping(now: Millis, intent: Uint8Array): void {
     this.#intent = intent;
-    for (const { name, address } of this.#peers().slice(0, MAX_PINGED))
+    for (const { name, address } of this.#livePeers().slice(0, MAX_PINGED))
       this.#context.swim.contact(now, address, name, () => this.#confirm(), intent);
   }
 
@@ -44,7 +47,7 @@ export class LeaveConfirmation {
     this.#givesUpAt = now + config.broadcastTimeoutMs;
     // A peer does not pass on an intent that it has only from a push/pull, so the intent is sent first.
     for (const peer of this.#peers().slice(0, MAX_DIALED))
-      swim.sendReliably(now, peer.address, this.#intent, (at) => {
+      swim.sendReliably(now, peer.address, peer.name, this.#intent, (at) => {
         if (this.#reached.push(peer) === 1) this.#pushPull(at);
       });
   }
@@ -68,22 +71,27 @@ export class LeaveConfirmation {
     return !this.#isConfirmed && this.#peers().length > 0;
   }
 
-  /** The live members in random order, followed by the failed members, which may only be unreachable over UDP. */
-  #peers(): PreviousNode[] {
+  /** The live members in random order. */
+  #livePeers(): PreviousNode[] {
     const { self, random } = this.#context;
     const live = [...this.#members.values()]
       .filter(({ name, status }) => status === 'alive' && name !== self)
       .map(({ name, facts }) => ({ name, address: facts.address }));
+    shuffle(live, random);
+    return live;
+  }
+
+  /** The live members, followed by the failed members, which may only be unreachable over UDP. */
+  #peers(): PreviousNode[] {
     const failed = this.#roster
       .expected()
       .filter(({ status }) => status === 'failed')
       .map(({ name, addr, port }) => ({ name, address: { ip: ipText(addr) ?? '', port } }));
-    shuffle(live, random);
-    shuffle(failed, random);
-    return [...live, ...failed];
+    shuffle(failed, this.#context.random);
+    return [...this.#livePeers(), ...failed];
   }
 
-  /** The push/pull proves that the expected member runs at the address, and ends that member's wait for the leave in SWIM. */
+  /** The push/pull proves that the member has handled the intent, and ends its wait for the leave in SWIM. */
   #pushPull(now: Millis): void {
     const { swim, operations } = this.#context;
     const [peer] = this.#reached;

@@ -61,6 +61,23 @@ it("does not count another agent at a peer's address", () => {
   expect([leave(), stranger.view()]).toEqual(['timeout', ['stranger:alive']]);
 });
 
+it("does not send the leave to another agent at a failed member's address", () => {
+  const { world, peers, leave } = cluster(2);
+  world.kill(peers[0].address);
+  world.run(120_000);
+  const stranger = addSerf(world, 'stranger', 2);
+  expect([leave(), stranger.serf.departureOf('n1')]).toEqual(['timeout', undefined]);
+});
+
+it('is confirmed by a failed member that is reachable again', () => {
+  const { world, leaver, peers, leave, dropDatagrams } = cluster(2);
+  world.partition(separate([leaver.address]));
+  world.run(120_000);
+  dropDatagrams();
+  world.heal();
+  expect([leave(), peers[0].serf.departureOf('n1')]).toEqual(['done', 'gone']);
+});
+
 it('needs no confirmation if all other members have left', () => {
   const { world, peers, leave } = cluster(2);
   peers[0].run((now, id) => peers[0].serf.leave(now, id));
