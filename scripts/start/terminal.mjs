@@ -27,7 +27,7 @@ export function printWelcome({ settings, handler }, pid, domain = 'reeve') {
   const commands = [
     ['npm start', 'add an agent'],
     [`npx reeve members${flag}`, 'list the members'],
-    [`npx reeve event${flag} deploy v1`, 'run the handlers'],
+    [`npx reeve event${flag} hello world`, 'run the handlers'],
     [`kill -9 ${pid}`, 'crash this agent'],
   ];
   const width = Math.max(...commands.map(([command]) => command.length));

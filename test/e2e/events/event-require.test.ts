@@ -78,14 +78,14 @@ describe('event -require', () => {
   });
 });
 
-describe('the job in docs/events.md', needs({ program: 'jq' }), () => {
+describe('the script in docs/event-reference.md', needs({ program: 'jq' }), () => {
   const runJob = (version: string) =>
     runProgram([file('reeve-deploy'), version], {
       env: { PATH: `${folder}${delimiter}${process.env['PATH']}`, SERF_RPC_ADDR: ci.rpcAddr },
     });
 
   beforeAll(() => {
-    writeScript('reeve-deploy', blocksUnder('docs/events.md', '### A deploy script', 'sh')[0]);
+    writeScript('reeve-deploy', blocksUnder('docs/event-reference.md', '### A deploy script', 'sh')[0]);
     writeScript('reeve', `#!/bin/sh\nexec ${reeveCommand().map(shellWord).join(' ')} "$@"`);
     // The job would wait for 30 s before it asks again.
     writeScript('sleep', '#!/bin/sh\necho slept');

@@ -51,7 +51,7 @@ it.runIf(hasRootTo('create namespaces'))(
     const { stdout } = await promisify(execFile)('unshare', [...spaces, 'bash', '-ec', FIRST_STEPS], options);
     const [output] = blocksUnder('README.md', '## Run and test', 'text');
     for (const change of output.split(/^(?=\S)/m)) expect(stdout.replace(/\t+$/gm, '')).toContain(change);
-    expect(stdout).toContain('handler: user deploy');
+    expect(stdout).toContain('handler: user hello');
   },
   180_000,
 );

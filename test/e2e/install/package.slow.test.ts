@@ -227,7 +227,7 @@ describe('the packed package', () => {
        export const nameOf = (event: ClusterEvent): string => event.type;
        export const coded = (error: unknown): boolean => error instanceof CodedError;\n`,
     );
-    const examples = ['web-servers.mts', 'deploy.mts'];
+    const examples = ['web-servers.mts', 'purge.mts', 'deploy.mts'];
     for (const name of examples)
       cpSync(join(installed, 'handlers-examples/typescript', name), join(folder, name));
     const types = join(ROOT, 'node_modules/@types');

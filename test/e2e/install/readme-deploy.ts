@@ -44,7 +44,7 @@ END
 systemctl disable --now www; systemctl enable --now app`;
 
 const UNINSTALL = `
-rm /etc/reeve/deploy.*; reeve reload; sed -i '/ files$/d' /etc/hosts
+rm /etc/reeve/install-release.sh /etc/reeve/rolling-deploy.json; reeve reload; sed -i '/ files$/d' /etc/hosts
 systemctl disable --now app; systemctl enable --now www`;
 
 const deploy = (words: string): string => withShortWatch(DEPLOY.replace('deploy v43', words));

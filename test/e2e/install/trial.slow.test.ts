@@ -116,7 +116,7 @@ describe.runIf(hasRootTo('create namespaces')).each([
   it("runs the edited handler for the manual's commands", async () => {
     appendFileSync(join(checkout, '.run/handler.sh'), 'echo "edited on $SERF_SELF_NAME"\n');
     run(blocksUnder('docs/getting-started.md', '## Try reeve on one machine', 'sh')[0]);
-    await two.shows('handler: user deploy\n  stdin: v1\nedited on two');
+    await two.shows('handler: user hello\n  stdin: world\nedited on two');
     await two.shows('+ server one 127.0.0.1:8080');
   });
 

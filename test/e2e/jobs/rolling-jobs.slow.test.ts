@@ -85,7 +85,7 @@ describe.runIf(canRunLab('rolling jobs'))('rolling jobs behind HAProxy', { timeo
     ]);
     const [token] = /reeve1-[\w-]+/.exec(lb.succeed('reeve init')) ?? [];
     await on(webs, `reeve join -tag role=web ${token}`);
-    const install = `sudo install /dev/stdin /etc/reeve/deploy.sh <<'END'\n${SCRIPT}END\n`;
+    const install = `sudo install /dev/stdin /etc/reeve/switch-release.sh <<'END'\n${SCRIPT}END\n`;
     await Promise.all(webs.map((host) => host.admin.succeedAsync(install)));
     await declare(webs, 'deploy', DEPLOY_JOB);
     const arePassing = (): boolean => lb.succeed('reeve members').match(/health=passing/g)?.length === 2;

@@ -135,7 +135,9 @@ export class RollingSite {
     for (const release of RELEASES)
       mkdirSync(this.#path(host, `app/releases/${release}`), { recursive: true });
     symlinkSync(`releases/${FIRST_RELEASE}`, this.#path(host, 'app/current'));
-    writeFileSync(this.#path(host, 'deploy.sh'), this.#adapted(host, declared('sh')), { mode: 0o755 });
+    writeFileSync(this.#path(host, 'switch-release.sh'), this.#adapted(host, declared('sh')), {
+      mode: 0o755,
+    });
     // The stand-in only kills the web server, and this class starts it again. As with a systemd service of the type
     // `simple`, a restart therefore returns before the web server listens.
     const standIn = `#!/bin/sh\n[ "$1" = restart ] || exit 0\nkill -KILL $(cat '${this.#path(host, 'web.pid')}')\n`;

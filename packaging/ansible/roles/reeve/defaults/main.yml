@@ -22,10 +22,10 @@ reeve_seed_addresses: {}
 # /etc/reeve/zz-ansible.json, which overrides the other files, except that lists add up. --diff shows the values.
 #   tags: {role: web}
 #   handlers:
-#     deploy: {events: ["user:deploy"], catch_up: true, skip_stale: true, run: /etc/reeve/scripts/deploy.sh}
+#     purge: {events: ["user:purge"], catch_up: true, run: /etc/reeve/scripts/purge.sh}
 reeve_config: {}
 
-# Files on the control node, which are installed as executables in /etc/reeve/scripts: [files/deploy.sh]
+# Files on the control node, which are installed as executables in /etc/reeve/scripts: [files/purge.sh]
 reeve_scripts: []
 
 # Recipes by installed name. `recipe` defaults to that name; `set` and `tags` are -set and -tag of `reeve recipe add`.
