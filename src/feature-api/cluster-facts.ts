@@ -1,9 +1,9 @@
 import type { MemberInfo } from '../events/event.ts';
 import type { ProfileName } from '../swim/config.ts';
 import { PROFILES } from '../swim/config.ts';
-import { EXCHANGES } from '../swim/exchange/push-pull.ts';
 import type { ClusterFacts } from '../view-policy/types.ts';
 import type { FeatureHost } from './feature-host.ts';
+import { hasNoJoinTargets, type JoinConfig, type JoinHost, joinState } from './join-state.ts';
 
 /**
  * A node counts as isolated if it receives no message for this many probe intervals. In each interval, a node normally
@@ -12,14 +12,8 @@ import type { FeatureHost } from './feature-host.ts';
  */
 const SILENT_INTERVALS = 3;
 
-export interface ClusterFactsConfig {
+export interface ClusterFactsConfig extends JoinConfig {
   readonly profile: ProfileName;
-  readonly values: {
-    readonly start_join: readonly string[];
-    readonly retry_join: readonly string[];
-    readonly anchors: readonly string[];
-    readonly discover: string;
-  };
 }
 
 /** How long a node may receive nothing from any member before the node counts as isolated. */
@@ -43,9 +37,9 @@ export function steadyFacts(
   return flapping.size === 0 ? facts : { ...facts, members: facts.members.map(steady) };
 }
 
-type JoinHost = Pick<FeatureHost<ClusterFactsConfig>, 'cluster' | 'config' | 'hasPeersSetAside'>;
-
-export function clusterFacts(host: JoinHost & Pick<FeatureHost, 'clock' | 'reachability'>): ClusterFacts {
+export function clusterFacts(
+  host: Pick<FeatureHost<ClusterFactsConfig>, keyof JoinHost | 'clock' | 'reachability'>,
+): ClusterFacts {
   const { clock, cluster, config, reachability } = host;
   const members = cluster.members();
   const { heardAt, suspects } = cluster.peerHealth();
@@ -53,58 +47,13 @@ export function clusterFacts(host: JoinHost & Pick<FeatureHost, 'clock' | 'reach
     members,
     suspects,
     silent: hasOthers(members) && isNetworkSilent(clock.now(), heardAt, maxSilenceMs(config())),
-    exchanges: cluster.counters().get(EXCHANGES) ?? 0,
+    exchanges: cluster.exchanges,
     requestSync: () => cluster.requestSync(),
     nobodyToJoin: hasNoJoinTargets(host),
-    hasPeersSetAside: host.hasPeersSetAside?.() === true,
+    joinState: joinState(host),
     reachability,
     departureOf: (name) => cluster.departureOf(name),
   };
-}
-
-/**
- * True if this node has no address to join. The node is then a single-node cluster and need not wait for other members.
- * A node that has set its peers aside has no address either, but its cluster still exists.
- */
-export function hasNoJoinTargets({ cluster, config, hasPeersSetAside }: JoinHost): boolean {
-  return !hasJoinAddresses(config()) && cluster.remembered().length === 0 && hasPeersSetAside?.() !== true;
-}
-
-/** The names of the saved peers that are expected back. Ephemeral peers are not. */
-export function awaitedPeers(cluster: Pick<JoinHost['cluster'], 'remembered'>): ReadonlySet<string> {
-  const awaited = new Set(cluster.remembered().map(({ name }) => name));
-  for (const peer of cluster.remembered()) if (peer.isEphemeral) awaited.delete(peer.name);
-  return awaited;
-}
-
-/** True if this node awaits saved peers, or has a join address other than its own, and has reached none of them. */
-export function awaitsFirstJoin(host: JoinHost): boolean {
-  const { cluster, config } = host;
-  if (cluster.peerHealth().live > 1 || cluster.roster.isSynced) return false;
-  if (hasSavedPeers(host)) return true;
-  const { start_join, retry_join, anchors } = config().values;
-  // If every address has answered and this node is still alone, they are all its own.
-  return start_join.length + retry_join.length + anchors.length > 0 && !cluster.hasReachedEveryAddress;
-}
-
-/** Like `awaitsFirstJoin`, but false on a first host, whose join addresses may not exist yet. */
-export function awaitsSavedPeers(host: JoinHost): boolean {
-  return awaitsFirstJoin(host) && hasSavedPeers(host);
-}
-
-export function hasSavedPeers({ cluster, hasPeersSetAside }: JoinHost): boolean {
-  return awaitedPeers(cluster).size > 0 || hasPeersSetAside?.() === true;
-}
-
-/** True if saved peers or the configuration show that this node is not meant to run alone. */
-export function expectsCluster(host: Pick<JoinHost, 'cluster' | 'config'>): boolean {
-  return awaitedPeers(host.cluster).size > 0 || hasJoinAddresses(host.config());
-}
-
-export function hasJoinAddresses(config: ClusterFactsConfig): boolean {
-  const { start_join, retry_join, anchors, discover } = config.values;
-  const configured = start_join.length + retry_join.length + anchors.length;
-  return configured > 0 || discover !== '';
 }
 
 function hasOthers(members: readonly MemberInfo[]): boolean {

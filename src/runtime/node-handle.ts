@@ -15,6 +15,7 @@ import type { MemberDirectory } from '../serf/members/directory.ts';
 import type { Serf } from '../serf/serf.ts';
 import type { KeyEvidence, PeerHealth } from '../serf/stats.ts';
 import type { JoinFailure } from '../swim/delegate.ts';
+import { EXCHANGES } from '../swim/exchange/push-pull.ts';
 import type { DirectChannel } from '../system/direct-channel.ts';
 import { sleep } from '../system/timers.ts';
 import { copyOf } from './arguments.ts';
@@ -326,6 +327,11 @@ export class NodeHandle {
    */
   peerHealth(): PeerHealth {
     return this.#node.serf.peerHealth();
+  }
+
+  /** The number of push/pulls since the start that have brought a member list. */
+  get exchanges(): number {
+    return this.#node.serf.counters.get(EXCHANGES) ?? 0;
   }
 
   /** Starts the next periodic push/pull now, unless one is running. */

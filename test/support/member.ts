@@ -29,10 +29,13 @@ export function ownAddress(name: string): Uint8Array {
 
 /** An agent's view of a healthy cluster with these members. `more` overrides fields. */
 export function clusterFacts(members: readonly MemberInfo[], more: Partial<ClusterFacts> = {}): ClusterFacts {
+  const { exchanges = 1, nobodyToJoin = false } = more;
+  const alone = nobodyToJoin ? 'standalone' : 'awaits-join-address';
   return {
     members,
-    exchanges: 1,
-    nobodyToJoin: false,
+    exchanges,
+    nobodyToJoin,
+    joinState: exchanges > 0 ? 'joined' : alone,
     suspects: new Set(),
     silent: false,
     reachability: reachabilitySweep(),

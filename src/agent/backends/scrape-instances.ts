@@ -1,16 +1,16 @@
 import type { ServiceInstance } from '../../api/services.ts';
 import { membersWithAbsent } from '../../events/absence.ts';
 import type { MemberInfo } from '../../events/event.ts';
-import { type ClusterFactsConfig, hasSavedPeers } from '../../feature-api/cluster-facts.ts';
+import type { ClusterFactsConfig } from '../../feature-api/cluster-facts.ts';
 import type { FeatureHost } from '../../feature-api/feature-host.ts';
+import { hasSavedPeers, memberListTest } from '../../feature-api/join-state.ts';
 import { readiness } from '../../feature-api/readiness.ts';
-import { joinTest } from '../../features/dns/cluster-access.ts';
 import type { HttpBackend } from '../../servers/http/backend.ts';
 
 /** Provides the instances for `/v1/sd`. Call this function when the agent starts. */
 export function scrapeInstances(host: FeatureHost<ClusterFactsConfig>): HttpBackend['scrapeInstances'] {
   const { cluster, services } = host;
-  const hasJoined = joinTest(host);
+  const hasJoined = memberListTest(host);
   // A first host has no targets that an error could preserve. Neither has a host whose saved peers were all removed.
   const isReady = hasSavedPeers(host)
     ? readiness({

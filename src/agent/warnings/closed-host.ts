@@ -1,8 +1,8 @@
 // Tells the operator of a closed host why it stays alone, in the log and in `systemctl status`.
 
 import { CLOSED_FIX, CLOSED_PROBLEM, PLAIN_FILE } from '../../base/plain-file.ts';
-import { expectsCluster } from '../../feature-api/cluster-facts.ts';
 import type { FeatureHost } from '../../feature-api/feature-host.ts';
+import { expectsCluster } from '../../feature-api/join-state.ts';
 import { sleep } from '../../system/platform/clock.ts';
 import type { ServiceManager } from '../../system/systemd/service-manager.ts';
 import type { AgentConfig } from '../config/config.ts';

@@ -1,7 +1,7 @@
-import { type ClusterFactsConfig, hasNoJoinTargets, maxSilenceMs } from '../../feature-api/cluster-facts.ts';
+import { type ClusterFactsConfig, maxSilenceMs } from '../../feature-api/cluster-facts.ts';
 import type { FeatureHost } from '../../feature-api/feature-host.ts';
+import { memberListTest } from '../../feature-api/join-state.ts';
 import type { Journal } from '../../runtime/history/journal.ts';
-import { EXCHANGES } from '../../swim/exchange/push-pull.ts';
 import type { ClusterAccess } from './server/live-view.ts';
 
 type ViewConfig = ClusterFactsConfig & { readonly values: { readonly disable_coordinates: boolean } };
@@ -28,18 +28,9 @@ export function clusterAccess(
     clock: host.clock,
     hasCoordinates: !started.values.disable_coordinates,
     maxSilenceMs: maxSilenceMs(started),
-    hasJoined: joinTest(host),
+    hasJoined: memberListTest(host),
     hasExited: (node) => hasExited(history.journal, node),
   };
-}
-
-/** Returns the test for `ClusterAccess.hasJoined`. */
-export function joinTest(host: FeatureHost<ClusterFactsConfig>): () => boolean {
-  const hasExchanged = (): boolean => (host.cluster.counters().get(EXCHANGES) ?? 0) > 0;
-  // After `reeve restart`, the new process has the member list of the previous process.
-  const hadJoined: boolean =
-    host.stores.carry('dns', () => (hadJoined || hasExchanged() ? 'ready' : undefined)) === 'ready';
-  return () => hadJoined || hasExchanged() || hasNoJoinTargets(host);
 }
 
 /** True if the member's host refused a connection, either during a fast failure check or during the last probe. */

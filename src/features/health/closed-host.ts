@@ -2,8 +2,8 @@
 
 import type { HealthProblem } from '../../api/health.ts';
 import { ALLOW_PLAIN, CLOSED_FIX, CLOSED_PROBLEM, PLAIN_FILE } from '../../base/plain-file.ts';
-import { expectsCluster } from '../../feature-api/cluster-facts.ts';
 import type { FeatureHost } from '../../feature-api/feature-host.ts';
+import { expectsCluster } from '../../feature-api/join-state.ts';
 import { CLOSED_DROPS } from '../../swim/members/outsiders.ts';
 import type { HealthConfig } from './config.ts';
 

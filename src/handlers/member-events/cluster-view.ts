@@ -1,7 +1,8 @@
 import { isEphemeral } from '../../events/ephemeral.ts';
 import type { MemberInfo } from '../../events/event.ts';
-import { type ClusterFactsConfig, hasNoJoinTargets } from '../../feature-api/cluster-facts.ts';
+import type { ClusterFactsConfig } from '../../feature-api/cluster-facts.ts';
 import type { FeatureHost } from '../../feature-api/feature-host.ts';
+import { hasNoJoinTargets } from '../../feature-api/join-state.ts';
 import type { ClusterView } from './ledger/types.ts';
 
 /** True if the member is alive or leaving. Handlers list a leaving member, because it may still refute the leave. */

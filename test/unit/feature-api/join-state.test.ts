@@ -1,5 +1,6 @@
 import { expect, it } from 'vitest';
 import { messageOf } from '../../../src/base/errors.ts';
+import { joinState } from '../../../src/feature-api/join-state.ts';
 import { clusterAccess } from '../../../src/features/dns/cluster-access.ts';
 import { featuresOf, simulatedAgents } from '../agent/simulated.ts';
 
@@ -42,4 +43,28 @@ it.each([
   ['a saved peer that is down', [], true, ['setting set', 'setting list', ...ON_FIRST_HOST]],
 ])('on a lone agent with %s, the expected parts wait', async (_, addresses, hadPeer, parts) => {
   expect(await waitingParts(addresses, hadPeer)).toEqual(parts);
+});
+
+const WEB2 = { name: 'web2' };
+const WORKER = { name: 'worker', isEphemeral: true };
+
+it.each([
+  ['no cluster', 'standalone', {}],
+  ['no address, and a lone host that has joined it', 'standalone', { live: 2 }],
+  ['saved peers', 'awaits-saved-peers', { saved: [WEB2, WORKER] }],
+  ['only ephemeral saved peers', 'maybe-first-host', { saved: [WORKER] }],
+  ['a live peer', 'awaits-member-list', { saved: [WEB2], live: 2 }],
+  ['a completed push/pull', 'joined', { saved: [WEB2], exchanges: 1 }],
+  ['peers that it has set aside', 'peers-set-aside', { isAside: true }],
+  ['a silent join address', 'awaits-join-address', { joins: ['web2'] }],
+  ['only its own join address', 'maybe-first-host', { joins: ['web1'], hasReachedEveryAddress: true }],
+  ['only mDNS', 'maybe-first-host', { discover: 'web' }],
+])('a node with %s is in the state %s', (_, expected, facts) => {
+  const { live = 1, saved = [], joins = [], discover = '', isAside = false, ...more } = facts;
+  const host = {
+    cluster: { peerHealth: () => ({ live }), roster: {}, remembered: () => saved, exchanges: 0, ...more },
+    config: () => ({ values: { start_join: [], retry_join: joins, anchors: [], discover } }),
+    hasPeersSetAside: () => isAside,
+  };
+  expect(joinState(host)).toBe(expected);
 });

@@ -294,6 +294,6 @@ describe('a failed member that is due for removal', () => {
 
 it('a push/pull does not end the first hold while the peers are still set aside', () => {
   const subject = scheduler();
-  expect(step(subject, 0, facts('me', { hasPeersSetAside: true }))).toBeUndefined();
+  expect(step(subject, 0, facts('me', { joinState: 'peers-set-aside' }))).toBeUndefined();
   expect(step(subject, 1, facts('me'))).toEqual(['me']);
 });

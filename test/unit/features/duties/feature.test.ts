@@ -42,7 +42,7 @@ function rig(given: Record<string, string>, duties = [{ rule: rule(), program: u
       members: () => [self(), host('a', { 'duty.vip': '500' })],
       roster: { isSynced: true },
       peerHealth: () => ({ heardAt: performance.now(), suspects: new Set() }),
-      counters: () => new Map([['exchanges', 1]]),
+      exchanges: 0,
       remembered: () => [],
       departureOf: () => undefined,
     },

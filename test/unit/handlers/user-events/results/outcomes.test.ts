@@ -37,7 +37,7 @@ function hostWith(statuses: Record<string, string>, replies: Record<string, obje
       directory: { member: (name) => members().find((one) => one.name === name) },
       userEventLog: { nextTime: 1 },
       userEvent: (name) => sent.push(name),
-      roster: { isSynced: true },
+      exchanges: 1,
     },
     change(next: Record<string, string>) {
       statuses = next;
