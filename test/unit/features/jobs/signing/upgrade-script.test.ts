@@ -7,10 +7,10 @@ import { blocksUnder } from '../../../../support/guides.ts';
 import { needs } from '../../../../support/machine.ts';
 
 const [JOB] = blocksUnder('docs/upgrade.md', '### With a job', 'json');
-const [SCRIPT] = blocksUnder('docs/upgrade.md', '#### In a plain cluster', 'sh');
+const [SCRIPT] = blocksUnder('CHANGELOG.md', '#### Upgrading a plain cluster with a job', 'sh');
 
 it(
-  "the guide's script sets signers to none only for a release that knows it",
+  "the changelog's script sets signers to none only for a release that knows it",
   needs({ program: 'apt-get' }),
   () => {
     const folder = folderOfTest();
