@@ -102,10 +102,10 @@ export async function writeDebianPackage(
     const script = readFileSync(join(ROOT, 'handlers-examples/scripts', name));
     add(`usr/share/reeve/handlers/${name}`, script, 0o755);
   }
-  for (const folder of ['shell', 'python', 'typescript', 'jobs'])
-    for (const name of readdirSync(join(ROOT, 'handlers-examples', folder))) {
-      const content = readFileSync(join(ROOT, 'handlers-examples', folder, name));
-      add(`usr/share/reeve/handlers/${folder}/${name}`, content, name.endsWith('.json') ? 0o644 : 0o755);
+  for (const language of ['shell', 'python', 'typescript'])
+    for (const name of readdirSync(join(ROOT, 'handlers-examples', language))) {
+      const content = readFileSync(join(ROOT, 'handlers-examples', language, name));
+      add(`usr/share/reeve/handlers/${language}/${name}`, content, name.endsWith('.json') ? 0o644 : 0o755);
     }
   const time = new Date(date * 1_000).toUTCString().replace('GMT', '+0000');
   add(

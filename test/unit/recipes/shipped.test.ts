@@ -5,7 +5,7 @@ import { recipeDirectory } from '../../../src/cli/entry.ts';
 import { findRecipe, recipeNames } from '../../../src/recipes/find.ts';
 
 /** Every folder here is a recipe, but these. */
-const OTHERS = ['scripts', 'shell', 'jobs', 'python', 'typescript'];
+const OTHERS = ['scripts', 'shell', 'python', 'typescript'];
 
 const names = recipeNames(recipeDirectory());
 

@@ -5,7 +5,7 @@ import { expect, it } from 'vitest';
 import { lostText } from '../../../../src/cli/commands/handlers/lost-text.ts';
 import { folderOfTest } from '../../../support/folder.ts';
 
-const SCRIPT = join(import.meta.dirname, '../../../../handlers-examples/jobs/repair.sh');
+const SCRIPT = join(import.meta.dirname, '../../../../handlers-examples/shell/repair.sh');
 const lost = (name: string, overtaken: boolean) => ({
   name,
   payload: 'v1',
