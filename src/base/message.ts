@@ -58,7 +58,7 @@ export function sudoOf({ env }: Reader): string {
   return env['npm_command'] === 'exec' ? 'npx ' : '';
 }
 
-/** Splits a warning that the agent has written as one line. */
+/** Splits a warning from the RPC port, where it is one line. */
 export function partsOf(line: string): Message {
   const [problem = '', ...fixes] = line.split(/(?<=\.) (?=To )/);
   return [problem, ...fixes];

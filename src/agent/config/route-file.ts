@@ -1,6 +1,7 @@
 import { join } from 'node:path';
 import * as s from '../../api/schema.ts';
 import { messageOf } from '../../base/errors.ts';
+import { type Note, warning } from '../../base/notes.ts';
 import type { Route } from '../../runtime/network/route.ts';
 import { readFile } from '../../system/files/files.ts';
 import { textOfDataFile } from '../../system/files/utf8.ts';
@@ -12,7 +13,7 @@ const MAX_ROUTE_BYTES = 4_096;
 const ROUTE = s.object({ interface: s.text, peer: s.optional(s.text) });
 
 /** Reads the route from the last directory that has one. An invalid file adds a warning to `notes`. */
-export function readRoute(directories: readonly string[], notes: string[]): Route | undefined {
+export function readRoute(directories: readonly string[], notes: Note[]): Route | undefined {
   for (const path of directories.map((directory) => join(directory, ROUTE_FILE)).reverse()) {
     try {
       const found = readFile(path, MAX_ROUTE_BYTES);
@@ -22,7 +23,10 @@ export function readRoute(directories: readonly string[], notes: string[]): Rout
       return route;
     } catch (error) {
       notes.push(
-        `Warning: cannot use ${path} (${messageOf(error)}), so the agent may advertise the wrong address. Delete the file, or repeat 'reeve join'.`,
+        warning(
+          'invalid-route',
+          `cannot use ${path} (${messageOf(error)}), so the agent may advertise the wrong address. Delete the file, or repeat 'reeve join'.`,
+        ),
       );
     }
   }

@@ -1,5 +1,6 @@
 import { resolve } from 'node:path';
 import { messageOf } from '../../base/errors.ts';
+import { type Note, noteText } from '../../base/notes.ts';
 import { jobWarnings } from '../../features/jobs/inspect/warnings.ts';
 import { oldRedisRecipeProblems } from '../../features/render/old-redis-recipe.ts';
 import { prepareRenderer } from '../../features/render/prepare.ts';
@@ -60,12 +61,12 @@ export async function inspectSources(
 }
 
 /** Omits the warnings about open gossip if the service is closed, or gets a key from its unit. */
-function serviceNotes({ config, notes }: ReadConfiguration): readonly string[] {
+function serviceNotes({ config, notes }: ReadConfiguration): readonly Note[] {
   if (config === undefined) return notes;
   if (wouldServiceBeClosed(config)) return [...withoutNoKeyWarning(notes), CLOSED_SERVICE_NOTE];
   if (!unitProvidesKey()) return notes;
-  const withoutKey = openGossipNotes(config);
-  return [...notes.filter((note) => !withoutKey.includes(note)), ...openGossipNotes(config, true)];
+  const withoutKey = openGossipNotes(config).map(noteText);
+  return [...notes.filter((note) => !withoutKey.includes(noteText(note))), ...openGossipNotes(config, true)];
 }
 
 export const UNIT_STATE_DIR_NOTE =

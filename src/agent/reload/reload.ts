@@ -1,6 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { RELOAD_DURING_RESTART } from '../../api/reload.ts';
 import { CodedError, messageOf } from '../../base/errors.ts';
+import { isWarning, noteText } from '../../base/notes.ts';
 import { oneLine } from '../../system/log/log-rate-limit.ts';
 import type { AgentLog } from '../../system/log/logging.ts';
 import type { Announcer } from '../../system/log/output.ts';
@@ -8,7 +9,7 @@ import { runInSlices, type Steps, yieldToEventLoop } from '../../system/time-sli
 import { within } from '../../system/timers.ts';
 import type { AgentConfig, CheckedConfig } from '../config/config.ts';
 import { CONFIG_KEYS, type ConfigKey, type ConfigValues, specOf } from '../config/table/table.ts';
-import { NO_KEY_WARNING, openGossipNotes } from '../config/validate/open-gossip.ts';
+import { NO_KEY, openGossipNotes } from '../config/validate/open-gossip.ts';
 import { keepsIdentity } from '../restart/messages.ts';
 import type { RunningAgent } from '../running.ts';
 import type { ReloadOutcome } from './requests.ts';
@@ -110,9 +111,11 @@ export async function reload({ agent, started, log, ui, load }: ReloadOptions): 
   }
   checked.onAccepted?.();
   // A plain cluster may be a deliberate choice, and the same warning at every reload would bury the others.
-  const known = openGossipNotes(agent.config).filter((note) => note.startsWith(NO_KEY_WARNING));
-  const warnings = checked.notes.filter((note) => !known.includes(note));
-  for (const note of warnings) ui.heading(note);
+  const known = openGossipNotes(agent.config)
+    .filter((note) => isWarning(note, NO_KEY))
+    .map(noteText);
+  const warnings = checked.notes.map(noteText).filter((text) => !known.includes(text));
+  for (const text of warnings) ui.heading(text);
   const { config } = checked;
   const plan = await planReload(startedValues(started, config), agent.config.values, config.values);
   const needsRestart = [...new Set([...plan.needsRestart, ...changedSecrets(started, config)])];

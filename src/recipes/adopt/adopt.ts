@@ -1,5 +1,6 @@
 // Plans how a recipe takes over the server lines of an existing section. Writes nothing.
 
+import { type Note, warning } from '../../base/notes.ts';
 import { haproxyBackends } from '../../features/render/adopted/haproxy.ts';
 import { ownerAt } from '../../features/render/adopted/lines.ts';
 import { nginxUpstreams } from '../../features/render/adopted/nginx.ts';
@@ -184,7 +185,7 @@ function lineNotes(
   { taken, moved, kept }: SortedLines,
   keptNotes: readonly string[],
   isStatic: (server: Candidate) => boolean,
-): readonly string[] {
+): readonly Note[] {
   const listed = new Set(
     [...taken, ...all.filter(({ line }) => isMarked?.(line.at))].map((match) => match.server),
   );
@@ -208,7 +209,10 @@ function lineNotes(
     ),
     ...(isBlind
       ? [
-          'Warning: no agent answered, so all lines between the markers will be replaced by members. Move the lines of hosts without an agent below the markers.',
+          warning(
+            'no-agent',
+            'no agent answered, so all lines between the markers will be replaced by members. Move the lines of hosts without an agent below the markers.',
+          ),
         ]
       : []),
   ];

@@ -2,6 +2,7 @@
 
 import { dirname } from 'node:path';
 import { listed } from '../../base/format.ts';
+import { type Note, warning } from '../../base/notes.ts';
 import { haproxySections } from '../../features/render/adopted/haproxy.ts';
 import {
   directivesOf,
@@ -47,7 +48,7 @@ type ReloadRequest = Pick<SocketRequest, 'backend' | 'script' | 'reload' | 'scri
 interface SocketPlan {
   /** True if the script must be put before the reload command. */
   readonly wraps: boolean;
-  readonly notes: readonly string[];
+  readonly notes: readonly Note[];
 }
 
 type HasOption = (option: string) => boolean;
@@ -78,19 +79,21 @@ export function planSocket(request: SocketRequest): SocketPlan {
       ...slowChecks,
       ...promotionWarnings(directives, has),
       ...manualStateWarnings(scripted),
-      ...reloaders.map(
-        (other) =>
-          `Warning: the recipe '${other}' reloads the same HAProxy, which then treats all servers as up until it has checked them. Add that recipe again with -set reload='${dirname(script)}/${other}.sh BACKEND COMMAND', using its backend and its present reload command.`,
+      ...reloaders.map((other) =>
+        warning(
+          'other-reloader',
+          `the recipe '${other}' reloads the same HAProxy, which then treats all servers as up until it has checked them. Add that recipe again with -set reload='${dirname(script)}/${other}.sh BACKEND COMMAND', using its backend and its present reload command.`,
+        ),
       ),
     ];
     return { wraps: mayWrap, notes };
   }
-  const warning = reloadWarning(request, reloadCosts(directives, has), fixes);
-  return { wraps: false, notes: [warning, ...manualStateWarnings(scripted)] };
+  const cost = reloadWarning(request, reloadCosts(directives, has), fixes);
+  return { wraps: false, notes: [cost, ...manualStateWarnings(scripted)] };
 }
 
 /** A generated backend keeps its reload command, so its warnings concern only the other recipes in the file. */
-export function generatedSocketNotes(request: ReloadRequest): readonly string[] {
+export function generatedSocketNotes(request: ReloadRequest): readonly Note[] {
   if (request.scripted.length === 0 || request.reload === '') return [];
   return [
     ...(isWrapped(request)
@@ -120,11 +123,14 @@ function socketNote(directives: readonly Statement[]): string {
     : "Servers leave and return through HAProxy's admin socket, which keeps its check results. A new member still needs a reload.";
 }
 
-function slowCheckWarnings(inter = ''): readonly string[] {
+function slowCheckWarnings(inter = ''): readonly Note[] {
   const [, count = 0, unit = ''] = /^(\d+)([a-z]*)$/.exec(inter) ?? [];
   if (Number(count) * (UNIT_MS[unit] ?? 1) < MAX_PROBATION_WAIT_MS) return [];
   return [
-    `Warning: a returning server gets no traffic until its next check, which takes up to ${count}${unit || 'ms'}, so a rolling deploy can take out several servers at once. Keep 'inter' below 10 s.`,
+    warning(
+      'slow-check',
+      `a returning server gets no traffic until its next check, which takes up to ${count}${unit || 'ms'}, so a rolling deploy can take out several servers at once. Keep 'inter' below 10 s.`,
+    ),
   ];
 }
 
@@ -133,23 +139,30 @@ function recipesNamed(names: readonly string[]): string {
 }
 
 /** After a reload, each script restores the operator's settings only in its own backend. */
-function manualStateWarnings(scripted: readonly string[]): readonly string[] {
+function manualStateWarnings(scripted: readonly string[]): readonly Note[] {
   if (scripted.length === 0) return [];
   return [
-    `Warning: this recipe shares HAProxy with ${recipesNamed(scripted)}. A reload by one recipe, such as for a new member or for a drain with 'option persist', discards any drain, maintenance or weight that you set on the socket in the other backends. To keep a host out of service, run 'reeve maint on' on it instead.`,
+    warning(
+      'manual-state',
+      `this recipe shares HAProxy with ${recipesNamed(scripted)}. A reload by one recipe, such as for a new member or for a drain with 'option persist', discards any drain, maintenance or weight that you set on the socket in the other backends.`,
+      `To keep a host out of service, run 'reeve maint on' on it instead.`,
+    ),
   ];
 }
 
-function reloadWarning(request: ReloadRequest, costs: string, obstacles: readonly string[]): string {
+function reloadWarning(request: ReloadRequest, costs: string, obstacles: readonly string[]): Note {
   const { backend, script, reload, scripted } = request;
   const repeat = `repeat this command with -set reload='${script} ${backend} ${reload}'`;
   const fixes = isWrapped(request) ? obstacles : [...obstacles, repeat];
   const others = scripted.length === 0 ? '' : ` This also affects the servers of ${recipesNamed(scripted)}.`;
-  return `Warning: ${costs}${others} To use HAProxy's admin socket instead, ${fixes.join(', and ')}.`;
+  return warning(
+    'reload-cost',
+    `${costs}${others} To use HAProxy's admin socket instead, ${fixes.join(', and ')}.`,
+  );
 }
 
 /** A check that finds a database's primary leaves one server up, so its removal leaves none to retry. */
-function promotionWarnings(directives: readonly Statement[], has: HasOption): readonly string[] {
+function promotionWarnings(directives: readonly Statement[], has: HasOption): readonly Note[] {
   const asksForRole =
     directives.some((directive) =>
       ROLE.test(setting([directive], `(?:${APPLICATION_CHECK}|external-check)`)),
@@ -157,7 +170,10 @@ function promotionWarnings(directives: readonly Statement[], has: HasOption): re
     (setting(directives, 'mode') !== 'mode http' && (has('port') || has('on-marked-down')));
   if (!asksForRole) return [];
   return [
-    "Warning: if only a database's primary passes this check, new connections fail from its removal until a replica is up. With static lines, HAProxy's retries can bridge a promotion that takes only a few seconds. Let the clients retry failed connections.",
+    warning(
+      'database-promotion',
+      "if only a database's primary passes this check, new connections fail from its removal until a replica is up. With static lines, HAProxy's retries can bridge a promotion that takes only a few seconds. Let the clients retry failed connections.",
+    ),
   ];
 }
 

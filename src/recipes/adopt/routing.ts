@@ -1,6 +1,7 @@
 // Changes of routing that adoption would cause.
 
 import { isIP } from 'node:net';
+import { type Note, warning } from '../../base/notes.ts';
 import { quoted, refusal } from '../../features/render/adopted/section.ts';
 import type { Match } from './match.ts';
 
@@ -12,10 +13,10 @@ export interface RoutingChange {
 }
 
 /** Returns the warnings. @throws CodedError `ERR_RECIPE_ADOPT` */
-export function refuseOrWarn(changes: readonly RoutingChange[], force: boolean): readonly string[] {
+export function refuseOrWarn(changes: readonly RoutingChange[], force: boolean): readonly Note[] {
   return changes.map(({ problem, fix, isTolerated }) => {
     if (!force && !isTolerated) throw refusal(problem, `${fix}. To accept the change, use -force`);
-    return `Warning: ${problem}. ${fix}.`;
+    return warning('routing-change', `${problem}. ${fix}.`);
   });
 }
 

@@ -1,6 +1,7 @@
 // The static lines that stand for selected members: this host as 127.0.0.1, and backups.
 
 import { listed } from '../../base/format.ts';
+import { type Note, warning } from '../../base/notes.ts';
 import { type Findings, quoted, type ServerLine } from '../../features/render/adopted/section.ts';
 import {
   isActiveLoopback,
@@ -36,9 +37,12 @@ export function loopbackFindings(
     known?.get('loopback') === 'second' ||
     servers.some((server) => taken.some((match) => match.server === server)) ||
     original.some((line) => known && !line.isReserve && serversAt(line, servers, known).length > 0);
-  const notes = own.map(
-    ({ line, server }) =>
-      `Warning: ${quoted(line)} is ${hasBoth ? 'a second, static' : 'a static'} line for this host, so the drain of ${server.node} fails. To make the host drainable, let the application listen on ${server.address}, and delete that line; reeve lists the host by that address.`,
+  const notes = own.map(({ line, server }) =>
+    warning(
+      'static-own-line',
+      `${quoted(line)} is ${hasBoth ? 'a second, static' : 'a static'} line for this host, so the drain of ${server.node} fails.`,
+      `To make the host drainable, let the application listen on ${server.address}, and delete that line; reeve lists the host by that address.`,
+    ),
   );
   return {
     vars: { loopback: hasBoth ? 'second' : 'only' },
@@ -47,7 +51,7 @@ export function loopbackFindings(
   };
 }
 
-export function backupWarnings({ kept }: SortedLines, program: string): readonly string[] {
+export function backupWarnings({ kept }: SortedLines, program: string): readonly Note[] {
   const names = new Set(kept.flatMap(({ line, server }) => (line.isBackup && server ? server.name : [])));
   if (names.size === 0) return [];
   const retries =
@@ -55,6 +59,9 @@ export function backupWarnings({ kept }: SortedLines, program: string): readonly
       ? ' If a reload removes a lost active server, the connections that HAProxy is retrying fail instead of reaching a backup; the socket script avoids that (docs/load-balancers.md).'
       : '';
   return [
-    `Warning: the selected members include backup servers (${listed([...names])}), but a member that joins later becomes an active server. In a database backend, it would be a second writer. Select only the active servers with a narrower -tag, such as -tag db=primary.${retries}`,
+    warning(
+      'backup-servers',
+      `the selected members include backup servers (${listed([...names])}), but a member that joins later becomes an active server. In a database backend, it would be a second writer. Select only the active servers with a narrower -tag, such as -tag db=primary.${retries}`,
+    ),
   ];
 }

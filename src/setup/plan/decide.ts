@@ -1,7 +1,7 @@
 // Decides which files `init` and `join` write, and how the agent applies them. The functions are pure.
 
 import { isDeepStrictEqual } from 'node:util';
-import { fixable } from '../../base/message.ts';
+import { fixable, type Message } from '../../base/message.ts';
 import { ephemeralTags } from '../../events/ephemeral.ts';
 import type { GivenFlag, SetupFlags } from '../context.ts';
 import type { Facts } from '../host/facts.ts';
@@ -20,7 +20,7 @@ export interface Decision extends KeyPlan {
   readonly fragment: { readonly path: string; readonly text: string } | undefined;
   /** The flags that select the same address as the new fragment. */
   readonly addressFlags: readonly GivenFlag[];
-  readonly warnings: readonly string[];
+  readonly warnings: readonly Message[];
 }
 
 /**

@@ -1,6 +1,7 @@
 // Decides which join addresses (seeds) a host saves. The functions are pure.
 
 import { hostPort, parseHostPort } from '../../base/address.ts';
+import type { Message } from '../../base/message.ts';
 import type { Facts } from '../host/facts.ts';
 import type { Host } from '../host/host.ts';
 import type { Joining, SetupRequest } from '../request.ts';
@@ -55,7 +56,7 @@ function staleSeeds({ host, agent, fragment }: Facts, request: SetupRequest): st
 }
 
 /** Names the join addresses that a new host drops, and those that it keeps although they may lead to another cluster. */
-export function seedWarnings(facts: Facts, request: SetupRequest): string[] {
+export function seedWarnings(facts: Facts, request: SetupRequest): Message[] {
   const { host, agent, fragmentPath } = facts;
   if (request.mode !== 'address' || request.newCluster || agent !== undefined) return [];
   const stale = staleSeeds(facts, request);
@@ -74,12 +75,15 @@ export function seedWarnings(facts: Facts, request: SetupRequest): string[] {
   });
   return [
     ...stale.map(
-      (entry) =>
+      (entry): Message => [
         `dropped the saved join address ${entry} from ${fragmentPath}, because it is not a member of this cluster.`,
+      ],
     ),
     ...kept.map(
-      (source) =>
-        `the agent also joins ${source}. If that leads to another cluster, the two clusters merge. To prevent that, remove the address.`,
+      (source): Message => [
+        `the agent also joins ${source}. If that leads to another cluster, the two clusters merge.`,
+        'To prevent that, remove the address.',
+      ],
     ),
   ];
 }

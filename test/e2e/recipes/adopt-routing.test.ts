@@ -4,6 +4,7 @@ import { createServer, get } from 'node:http';
 import { connect } from 'node:net';
 import { text as textOf } from 'node:stream/consumers';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { noteText } from '../../../src/base/notes.ts';
 import { LOADER } from '../../../src/cli/commands/recipe/loader.ts';
 import { recipeDirectory } from '../../../src/cli/entry.ts';
 import { compose } from '../../../src/features/render/file/compose.ts';
@@ -106,7 +107,10 @@ async function adopt(program: Program, text: string, { name = 'web1', weight }: 
   });
   return {
     text: bytes.toString(),
-    warnings: adoption.notes.filter((note) => note.startsWith('Warning')).join('\n'),
+    warnings: adoption.notes
+      .map(noteText)
+      .filter((note) => note.startsWith('Warning'))
+      .join('\n'),
   };
 }
 

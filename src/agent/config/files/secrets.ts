@@ -1,6 +1,7 @@
 import { type Stats, statSync } from 'node:fs';
 import type { KeyTable } from '../../../base/config-spec.ts';
 import { CodedError } from '../../../base/errors.ts';
+import { type Note, warning } from '../../../base/notes.ts';
 import { readBytesAsync } from '../../../system/files/read-text.ts';
 import { EncodingError, textOfDataFile } from '../../../system/files/utf8.ts';
 import { fileErrorText } from '../read/file.ts';
@@ -52,12 +53,15 @@ export function openToAll(path: string, { mode }: Pick<Stats, 'mode'>): string |
  * Returns warnings about secrets in a world-readable configuration file. Such a file is not rejected, because Serf
  * accepts it.
  */
-export function sharedSecretNotes(table: KeyTable, { origins }: MergedConfig<unknown>): readonly string[] {
+export function sharedSecretNotes(table: KeyTable, { origins }: MergedConfig<unknown>): readonly Note[] {
   return Object.entries(table).flatMap(([key, { masked }]) => {
     const path = origins.get(key)?.at(-1)?.place?.path;
     if (masked !== true || path === undefined || !isOpenToAll(path)) return [];
     return [
-      `Warning: '${path}' contains the secret '${key}' and is readable by every user. Run chmod 600 on the file, or use '${key}_file'`,
+      warning(
+        'readable-secret',
+        `'${path}' contains the secret '${key}' and is readable by every user. Run chmod 600 on the file, or use '${key}_file'`,
+      ),
     ];
   });
 }

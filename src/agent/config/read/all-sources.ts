@@ -1,6 +1,7 @@
 import { readdirSync, realpathSync } from 'node:fs';
 import { join } from 'node:path';
 import type { KeyTable, ValuesOf } from '../../../base/config-spec.ts';
+import { type Note, warning } from '../../../base/notes.ts';
 import type { Environment } from '../../../system/programs/run-program.ts';
 import { yieldToEventLoop } from '../../../system/time-slices.ts';
 import type { ReadConfig } from './decode.ts';
@@ -27,7 +28,7 @@ export interface ReadSources<V> {
   /** Merges some or all of `files` with the defaults, the environment and the flags. */
   merge(files: readonly SourceFile[]): MergedSources<V>;
   /** Warnings about the permissions of the files, and about files that were not read. */
-  readonly notes: readonly string[];
+  readonly notes: readonly Note[];
 }
 
 interface MergedSources<V> {
@@ -80,7 +81,7 @@ function attempt(source: string, read: () => ConfigLayer): ReadConfig {
 }
 
 /** Returns a warning for each directory in `paths` with files that look like configuration, but are not read. */
-function ignoredFileNotes(paths: readonly string[]): readonly string[] {
+function ignoredFileNotes(paths: readonly string[]): readonly Note[] {
   return paths.flatMap((path) => {
     const names = visibleFilesIn(path);
     const hasNoConfig = !names.some(hasConfigExtension);
@@ -90,7 +91,10 @@ function ignoredFileNotes(paths: readonly string[]): readonly string[] {
     );
     if (ignored.length === 0) return [];
     return [
-      `Warning: ignoring ${nameList(ignored)} in '${path}', because only .json, .jsonc, .yaml and .yml files are read; convert the configuration to JSON or YAML`,
+      warning(
+        'ignored-file',
+        `ignoring ${nameList(ignored)} in '${path}', because only .json, .jsonc, .yaml and .yml files are read; convert the configuration to JSON or YAML`,
+      ),
     ];
   });
 }
@@ -100,7 +104,7 @@ function ignoredDropInNotes(
   paths: readonly string[],
   files: readonly SourceFile[],
   isLoaded: IsLoaded,
-): readonly string[] {
+): readonly Note[] {
   return paths.flatMap((path) => {
     const directory = join(path, 'conf.d');
     const names = visibleFilesIn(directory).filter(hasConfigExtension);
@@ -109,7 +113,10 @@ function ignoredDropInNotes(
     const ignored = names.filter((name) => !loaded.has(realPath(join(directory, name))));
     if (ignored.length === 0 || isLoaded(directory)) return [];
     return [
-      `Warning: ignoring ${nameList(ignored)} in '${directory}', because subdirectories are not read; move the configuration to '${path}', or add -config-dir=${directory}`,
+      warning(
+        'ignored-subdirectory',
+        `ignoring ${nameList(ignored)} in '${directory}', because subdirectories are not read; move the configuration to '${path}', or add -config-dir=${directory}`,
+      ),
     ];
   });
 }

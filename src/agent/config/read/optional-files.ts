@@ -1,3 +1,4 @@
+import { type Note, warning } from '../../../base/notes.ts';
 import type { SourceFile } from './file.ts';
 
 /**
@@ -9,7 +10,7 @@ import type { SourceFile } from './file.ts';
 export async function withoutInvalidOptionalFiles(
   all: readonly SourceFile[],
   errorsOf: (files: readonly SourceFile[]) => Promise<readonly string[]>,
-): Promise<{ readonly files: readonly SourceFile[]; readonly notes: readonly string[] }> {
+): Promise<{ readonly files: readonly SourceFile[]; readonly notes: readonly Note[] }> {
   const reasons = new Map<SourceFile, string>();
   for (const file of all) {
     if (file.isOptional && 'error' in file.read)
@@ -29,9 +30,11 @@ export async function withoutInvalidOptionalFiles(
       else reasons.set(file, added);
     }
   }
-  const notes = [...reasons].map(
-    ([{ path }, reason]) =>
-      `Warning: ignoring the invalid file '${path}': ${reason}; correct or remove the file`,
+  const notes = [...reasons].map(([{ path }, reason]) =>
+    warning(
+      'invalid-optional-file',
+      `ignoring the invalid file '${path}': ${reason}; correct or remove the file`,
+    ),
   );
   return { files: usable(), notes };
 }

@@ -1,5 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { KeyTable } from '../../../base/config-spec.ts';
+import { type Note, warning } from '../../../base/notes.ts';
 import { type ConfigLayer, entriesByKey, type Origin } from './merge.ts';
 
 /**
@@ -37,7 +38,7 @@ export function overriddenChanges(
   before: FileLayers,
   after: FileLayers,
   fixed: ConfigLayer,
-): readonly string[] {
+): readonly Note[] {
   const counted = (layers: readonly ConfigLayer[]): ConfigLayer =>
     [...entriesByKey(table, layers).values()].flat();
   const effective = lastValues(table, counted([...after.values(), fixed]));
@@ -50,11 +51,18 @@ export function overriddenChanges(
       if (winner === undefined || isDeepStrictEqual(winner.value, value)) return [];
       if (isDeepStrictEqual(earlier.get(name)?.value, value))
         return name.startsWith('handlers.') && isDeepStrictEqual(previous.get(name)?.value, value)
-          ? `Warning: '${name}' in ${winner.origin.at} overrides the handler of that name in ${origin.at}, which no longer runs. To keep both, rename one of them.`
+          ? warning(
+              'replaced-handler',
+              `'${name}' in ${winner.origin.at} overrides the handler of that name in ${origin.at}, which no longer runs.`,
+              `To keep both, rename one of them.`,
+            )
           : [];
       // The merge ignores some values, such as false. No file overrides those, but a flag still keeps them from applying.
       if (winner.origin.source === 'file' && !merged.has(name)) return [];
-      return `Warning: the change to '${name}' in ${origin.at} has no effect, because ${overrideText(winner.origin)}`;
+      return warning(
+        'overridden-change',
+        `the change to '${name}' in ${origin.at} has no effect, because ${overrideText(winner.origin)}`,
+      );
     });
   });
 }

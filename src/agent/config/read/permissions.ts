@@ -3,6 +3,7 @@
 
 import { statSync } from 'node:fs';
 import { CodedError } from '../../../base/errors.ts';
+import { type Note, warning } from '../../../base/notes.ts';
 import { isOpenToWriters, writableByOthers } from '../../../system/files/safe-path.ts';
 
 /**
@@ -30,14 +31,17 @@ export function refuseOtherWriters(path: string): void {
  * Returns warnings about configuration files that another user owns or could replace. Applies only if the agent runs as
  * root.
  */
-export function ownerNotes(paths: readonly string[]): readonly string[] {
+export function ownerNotes(paths: readonly string[]): readonly Note[] {
   if (process.getuid?.() !== 0) return [];
   return paths.flatMap((path) => {
     try {
       const found = writableByOthers(path);
       if (found === undefined) return [];
       return [
-        `Warning: ${found.who} can change '${path}' through '${found.path}', and can therefore run handlers as root`,
+        warning(
+          'untrusted-owner',
+          `${found.who} can change '${path}' through '${found.path}', and can therefore run handlers as root`,
+        ),
       ];
     } catch {
       // The file was removed after it was read.

@@ -1,3 +1,4 @@
+import { type Note, warning } from '../../../base/notes.ts';
 import { type EventFilter, memberTypesOf } from '../../../events/filter.ts';
 import { INTERNAL_PREFIX } from '../../../serf/queries/params.ts';
 import { shownCommand } from '../../../system/programs/shown-command.ts';
@@ -5,18 +6,22 @@ import type { ViewFilter } from '../../../view-policy/view.ts';
 import type { AgentConfig } from '../config.ts';
 
 /** Returns warnings about handlers whose filters are valid but match nothing or have no effect, and about repeated entries. */
-export function filterWarnings({ serfEntries, namedHandlers }: AgentConfig): readonly string[] {
+export function filterWarnings({ serfEntries, namedHandlers }: AgentConfig): readonly Note[] {
   const counts = new Map<string, number>();
   for (const { text } of serfEntries) counts.set(text, (counts.get(text) ?? 0) + 1);
   return [
     ...[...counts]
       .filter(([, count]) => count > 1)
-      .map(
-        ([text, count]) =>
-          `Warning: event handler '${shownEntry(text)}' is listed ${count} times, so it runs ${count === 2 ? 'twice' : `${count} times`} for each event. The lists of all files and flags add up; remove the duplicate`,
+      .map(([text, count]) =>
+        warning(
+          'repeated-entry',
+          `event handler '${shownEntry(text)}' is listed ${count} times, so it runs ${count === 2 ? 'twice' : `${count} times`} for each event. The lists of all files and flags add up; remove the duplicate`,
+        ),
       ),
     ...serfEntries.flatMap(({ command, filters }) =>
-      filters.flatMap(problemsOf).map((text) => `Warning: event handler '${shownCommand(command)}': ${text}`),
+      filters
+        .flatMap(problemsOf)
+        .map((text) => warning('entry-filter', `event handler '${shownCommand(command)}': ${text}`)),
     ),
     ...namedHandlers.flatMap(({ name, filters, members }) =>
       [
@@ -32,7 +37,7 @@ export function filterWarnings({ serfEntries, namedHandlers }: AgentConfig): rea
             ]
           : []),
         ...filters.flatMap(problemsOf),
-      ].map((text) => `Warning: handler '${name}': ${text}`),
+      ].map((text) => warning('handler-filter', `handler '${name}': ${text}`)),
     ),
   ];
 }

@@ -1,5 +1,6 @@
 import { basename, dirname } from 'node:path';
 import { listed } from '../../../base/format.ts';
+import { isWarning, noteText } from '../../../base/notes.ts';
 import { unifiedDiff } from '../../../features/render/diff.ts';
 import type { InstallPlan, PlannedFile } from '../../../recipes/install.ts';
 import type { Choice } from '../../../recipes/options.ts';
@@ -46,7 +47,7 @@ export function addText(report: AddReport, isNow: boolean): string {
     ...changeLines(change),
     ...(change.diff !== '' && change.copy === undefined ? [''] : []),
     ...keeps,
-    ...fit.notes.map(printable),
+    ...fit.notes.map(noteText).map(printable),
     ...notesOf(recipe, choice).map((note) => `One-time setup: ${note}`),
     ...missing.map(
       (requirement) =>
@@ -104,7 +105,7 @@ export function showing({ recipe }: InstallPlan): string {
 }
 
 export function addRecord({ plan, choice, kept, written, change, fit, missing, next }: AddReport): string {
-  const warnings = fit.notes.filter((note) => note.startsWith('Warning: '));
+  const warnings = fit.notes.filter((note) => isWarning(note)).map(noteText);
   const record: Json = {
     name: plan.name,
     changed: needsMarkers(fit) || plan.files.some(({ standing }) => standing !== 'same'),
@@ -118,7 +119,7 @@ export function addRecord({ plan, choice, kept, written, change, fit, missing, n
     })),
     diff: change.diff,
     copy: change.copy ?? null,
-    ...(fit.adopted && { adoption: fit.notes }),
+    ...(fit.adopted && { adoption: fit.notes.map(noteText) }),
     ...(warnings.length > 0 && { warnings }),
     once: notesOf(plan.recipe, choice),
     missing,
@@ -140,6 +141,6 @@ export function planText({ plan, change, fit, isShipped }: AddReport, isTerminal
         return `# ${path} would be created (${what})`;
       return unifiedDiff(path, present?.toString(), bytes?.toString() ?? '');
     })
-    .concat(changeLines(change), fit.notes.map(printable))
+    .concat(changeLines(change), fit.notes.map(noteText).map(printable))
     .join('\n');
 }

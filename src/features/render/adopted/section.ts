@@ -1,6 +1,7 @@
 // What adoption knows about a load balancer's file. Each character of the file's text represents one byte.
 
 import { CodedError } from '../../../base/errors.ts';
+import type { Note } from '../../../base/notes.ts';
 
 /** A directive without its comment. `at` and `end` are offsets in the file. */
 export interface Statement {
@@ -36,7 +37,7 @@ export interface Section extends Statement {
 /** Template variables that were learned from the file, and the notes for the operator. */
 export interface Findings {
   readonly vars: Readonly<Record<string, string>>;
-  readonly notes: readonly string[];
+  readonly notes: readonly Note[];
 }
 
 export function refusal(problem: string, fix: string): CodedError {

@@ -1,6 +1,7 @@
 import { expect, it } from 'vitest';
 import type { AgentConfig } from '../../../../src/agent/config/config.ts';
 import { filterWarnings, handlerOrderNotes } from '../../../../src/agent/config/validate/filter-warnings.ts';
+import { noteText } from '../../../../src/base/notes.ts';
 import { parseEventFilter } from '../../../../src/events/filter.ts';
 import { viewFilter } from '../../../../src/view-policy/view.ts';
 import { parseConfig } from '../../../sim/agents/config.ts';
@@ -18,7 +19,10 @@ it.each([
   ['*', { tags }, 0],
 ] as const)('a handler for %s with the selection %o gets %i warnings', (events, members, count) => {
   const handler = { name: 'migrate', filters: parseEventFilter(events), members: viewFilter(members) };
-  const warnings = filterWarnings({ serfEntries: [], namedHandlers: [handler] } as unknown as AgentConfig);
+  const warnings = filterWarnings({
+    serfEntries: [],
+    namedHandlers: [handler],
+  } as unknown as AgentConfig).map(noteText);
   expect(warnings).toEqual(Array(count).fill(expect.stringContaining("remove 'members'")));
 });
 

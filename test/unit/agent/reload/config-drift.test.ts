@@ -7,6 +7,7 @@ import { loadConfig, peekConfig } from '../../../../src/agent/config/load.ts';
 import { flagsForPaths, type GivenFlag } from '../../../../src/agent/config/read/flags.ts';
 import { stampsOf } from '../../../../src/agent/config/read/stamps.ts';
 import { ConfigDrift } from '../../../../src/agent/reload/config-drift.ts';
+import { noteText } from '../../../../src/base/notes.ts';
 import { folderOfTest } from '../../../support/folder.ts';
 
 async function loaded(flags: readonly GivenFlag[] = [], env: Record<string, string> = {}) {
@@ -73,7 +74,8 @@ it('does not compare a source that is not a regular file', () => {
 
 it('names the overriding file only for a value that was edited', async () => {
   const { write, drift } = await loaded();
-  const notes = async () => (await drift.load()).notes.filter((note) => note.includes('overrides'));
+  const notes = async () =>
+    (await drift.load()).notes.map(noteText).filter((note) => note.includes('overrides'));
   expect(await notes()).toEqual([]);
   await write('a.json', '{"tags": {"role": "b", "rack": "1"}}');
   expect(await notes()).toEqual([
@@ -91,7 +93,7 @@ it.each([
     await write('b.json', JSON.stringify(values));
     const { notes, onAccepted } = await drift.load();
     onAccepted?.();
-    return notes.filter((note) => note.includes('has no effect'));
+    return notes.map(noteText).filter((note) => note.includes('has no effect'));
   };
   expect(await reloadWith(overridden)).toEqual([expect.stringContaining(`flag -${name} overrides it`)]);
   expect(await reloadWith(overridden)).toEqual([]);
@@ -101,7 +103,7 @@ it.each([
 it('warns of an edit that a variable overrides, without the values', async () => {
   const { write, drift } = await loaded([], { REEVE_RPC_AUTH: 'secret1' });
   await write('b.json', '{"rpc_auth": "secret2"}');
-  const notes = (await drift.load()).notes.join();
+  const notes = (await drift.load()).notes.map(noteText).join();
   expect(notes).toContain('variable REEVE_RPC_AUTH overrides it');
   expect(notes).not.toMatch(/secret\d/);
 });
@@ -110,7 +112,7 @@ it('does not blame a later file for a value that the merge ignores', async () =>
   const { write, drift } = await loaded();
   await write('b.json', '{"replay_on_join": true}');
   await write('c.json', '{"replay_on_join": false}');
-  expect((await drift.load()).notes.join()).not.toContain('overrides');
+  expect((await drift.load()).notes.map(noteText).join()).not.toContain('overrides');
 });
 
 it('provides the configuration on disk, or the loaded one while that is invalid', async () => {

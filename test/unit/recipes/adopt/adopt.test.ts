@@ -10,6 +10,7 @@ import { generatedVars, refuseBoundPort } from '../../../../src/recipes/adopt/ha
 import { findRecipe } from '../../../../src/recipes/find.ts';
 import { fragmentOf } from '../../../../src/recipes/options.ts';
 import { templateText } from '../../../../src/recipes/run-fixture.ts';
+import { withNoteTexts } from '../../../support/notes.ts';
 
 const HOSTS: Record<string, string> = { web1: '10.0.0.1', web2: '10.0.0.2', web3: 'fd00::3' };
 const [BEGIN, END] = ['# BEGIN reeve lb', '# END reeve lb'];
@@ -27,7 +28,7 @@ function plan(text: string, more: Partial<AdoptRequest> = {}) {
       Object.entries(HOSTS).map(([name, address]) => ({ name, node: name, address, isAlive: true })),
     resolve: async (host) => (host === 'alias.test' ? ['10.0.0.2'] : []),
     ...more,
-  });
+  }).then(withNoteTexts);
 }
 
 /** Adopts the section `app`, and renders the file with these members. */

@@ -3,24 +3,27 @@ import { recipeDirectory } from '../../../../src/cli/entry.ts';
 import { planSocket, type SocketRequest } from '../../../../src/recipes/adopt/haproxy-socket.ts';
 import { findRecipe } from '../../../../src/recipes/find.ts';
 import { optionValues } from '../../../../src/recipes/options.ts';
+import { withNoteTexts } from '../../../support/notes.ts';
 
 const SOCKET = 'global|stats socket /run/s level admin';
 const HTTP = `${SOCKET}|backend app|option httpchk`;
 
 /** Plans for a file whose lines are separated by `|`. */
 const plan = (lines: string, more: Partial<SocketRequest> = {}) =>
-  planSocket({
-    text: `${lines.replaceAll('|', '\n')}\n`,
-    backend: 'app',
-    server: 'check',
-    script: '/etc/reeve/lb.sh',
-    reload: 'systemctl reload haproxy',
-    mayWrap: true,
-    hasClient: true,
-    reloaders: [],
-    scripted: [],
-    ...more,
-  });
+  withNoteTexts(
+    planSocket({
+      text: `${lines.replaceAll('|', '\n')}\n`,
+      backend: 'app',
+      server: 'check',
+      script: '/etc/reeve/lb.sh',
+      reload: 'systemctl reload haproxy',
+      mayWrap: true,
+      hasClient: true,
+      reloaders: [],
+      scripted: [],
+      ...more,
+    }),
+  );
 
 test.each([
   'backend app|option httpchk|cookie S insert',

@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { noteText } from '../../../../src/base/notes.ts';
 import { type AdoptRequest, planAdoption } from '../../../../src/recipes/adopt/adopt.ts';
 
 const NAMES: Record<string, string[]> = {
@@ -21,7 +22,10 @@ async function warnings(lines: string, more: Partial<AdoptRequest> = {}): Promis
     resolve: async (host) => NAMES[host] ?? [],
     ...more,
   });
-  return adoption!.notes.filter((note) => note.startsWith('Warning')).join('\n');
+  return adoption!.notes
+    .map(noteText)
+    .filter((note) => note.startsWith('Warning'))
+    .join('\n');
 }
 
 test.each([

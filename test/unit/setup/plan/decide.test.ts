@@ -172,7 +172,9 @@ it("drops only the fragment's IP addresses outside the cluster, and names what s
     files: { 'cluster.json': { retry_join: saved }, 'own.json': { retry_join: [OLD] } },
   };
   expect((await outcome(state, REQUESTS.address)).seeds).toEqual([NEW, `${NEW}:7946`, DNS]);
-  expect(decide(await factsOf(state, REQUESTS.address), REQUESTS.address).warnings).toEqual([
+  expect(
+    decide(await factsOf(state, REQUESTS.address), REQUESTS.address).warnings.map(([problem]) => problem),
+  ).toEqual([
     ...saved.slice(0, 3).map((entry) => expect.stringContaining(`dropped the saved join address ${entry} `)),
     expect.stringContaining(`also joins ${DNS}`),
     expect.stringMatching(/also joins 10.0.0.1 .*own.json/),

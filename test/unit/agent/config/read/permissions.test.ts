@@ -2,6 +2,7 @@ import { chmodSync, chownSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { ownerNotes, refuseOtherWriters } from '../../../../../src/agent/config/read/permissions.ts';
+import { noteText } from '../../../../../src/base/notes.ts';
 import { folderOfTest } from '../../../../support/folder.ts';
 import { needs } from '../../../../support/machine.ts';
 
@@ -38,13 +39,13 @@ describe('the configuration of an agent running as root', needs('root'), () => {
   });
 
   it('causes a warning if another user owns the file or a parent directory', () => {
-    expect(ownerNotes([file])).toEqual([]);
+    expect(ownerNotes([file]).map(noteText)).toEqual([]);
     chownSync(join(folder, 'conf'), 4711, 4711);
-    expect(ownerNotes([file])).toEqual([
+    expect(ownerNotes([file]).map(noteText)).toEqual([
       `Warning: user 4711 can change '${file}' through '${join(folder, 'conf')}', and can therefore run handlers as root`,
     ]);
     chownSync(join(folder, 'conf'), 0, 0);
     chmodSync(folder, 0o777);
-    expect(ownerNotes([file])[0]).toContain('every user can change');
+    expect(ownerNotes([file]).map(noteText)[0]).toContain('every user can change');
   });
 });

@@ -1,6 +1,7 @@
 import { expect, it } from 'vitest';
 import { overriddenChanges } from '../../../../../src/agent/config/read/overrides.ts';
 import { CONFIG_TABLE } from '../../../../../src/agent/config/table/table.ts';
+import { noteText } from '../../../../../src/base/notes.ts';
 
 const files = (runs: object) =>
   new Map(
@@ -19,5 +20,5 @@ it.each([
   ['a move', { a: 'x' }, { b: 'y' }, []],
 ])("names both files only if a handler's override is new: %s", (_, before, after, named) => {
   const warnings = overriddenChanges(CONFIG_TABLE, files(before), files(after), []);
-  expect(warnings.map((text) => text.match(/\w\.json/g).join())).toEqual(named);
+  expect(warnings.map(noteText).map((text) => text.match(/\w\.json/g).join())).toEqual(named);
 });

@@ -5,6 +5,7 @@ import { systemHost } from '../../../../../src/agent/config/host.ts';
 import { loadConfig } from '../../../../../src/agent/config/load.ts';
 import { flagsForPaths } from '../../../../../src/agent/config/read/flags.ts';
 import { inspectSources } from '../../../../../src/agent/inspect/inspect.ts';
+import { noteText } from '../../../../../src/base/notes.ts';
 import { folderOfFile } from '../../../../support/folder.ts';
 
 const folder = folderOfFile();
@@ -23,7 +24,12 @@ async function warnings(h: object): Promise<string[]> {
     await loadConfig(flags, process.env, systemHost),
     await inspectSources(flags, process.env, systemHost),
   ];
-  return results.map(({ notes }) => notes.filter((note) => note.includes("handler 'h'")).join());
+  return results.map(({ notes }) =>
+    notes
+      .map(noteText)
+      .filter((note) => note.includes("handler 'h'"))
+      .join(),
+  );
 }
 
 const plain = file('plain', 'true\n', 0o644);

@@ -5,6 +5,7 @@ import type { ConfigHost } from '../../../../../src/agent/config/host.ts';
 import { loadConfig } from '../../../../../src/agent/config/load.ts';
 import { folderOfFile } from '../../../../support/folder.ts';
 import { givenFlags } from '../../../../support/given-flags.ts';
+import { withNoteTexts } from '../../../../support/notes.ts';
 
 const directory = folderOfFile();
 
@@ -32,7 +33,7 @@ const host: ConfigHost = {
 };
 
 const load = (words: readonly string[], env: Record<string, string> = {}) =>
-  loadConfig(givenFlags(words), env, host);
+  loadConfig(givenFlags(words), env, host).then(withNoteTexts);
 
 const json = (object: unknown) => `-config-file=${file('case.json', JSON.stringify(object))}`;
 
