@@ -4,6 +4,13 @@ import { CodedError } from './errors.ts';
 
 export const MAX_PORT = 65_535;
 
+/** Lets a caller that has a default port add it. */
+export class MissingPortError extends CodedError {
+  constructor(address: string) {
+    super('ERR_ADDRESS', `address ${address}: missing port in address`);
+  }
+}
+
 /**
  * Splits `host:port`. Both parts may be empty. An IPv6 address needs brackets, as in `[::1]:7946`.
  *
@@ -14,11 +21,12 @@ export function splitHostPort(text: string): { readonly host: string; readonly p
     throw new CodedError('ERR_ADDRESS', `address ${text}: ${why} in address`);
   };
   const colon = text.lastIndexOf(':');
-  if (colon < 0) return fail('missing port');
+  if (colon < 0) throw new MissingPortError(text);
   if (text.startsWith('[')) {
     const end = text.indexOf(']');
     if (end < 0) return fail("missing ']'");
-    if (end + 1 !== colon) return fail(text[end + 1] === ':' ? 'too many colons' : 'missing port');
+    if (text[end + 1] !== ':') throw new MissingPortError(text);
+    if (end + 1 !== colon) return fail('too many colons');
     return { host: text.slice(1, end), port: text.slice(colon + 1) };
   }
   if (text.indexOf(':') !== colon) return fail('too many colons');

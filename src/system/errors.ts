@@ -17,6 +17,11 @@ export function codeOf(error: unknown): string {
   return typeof code === 'string' ? code : '';
 }
 
+/** True if the error, or one of its causes, is a denied permission. */
+export function isPermissionDenied(error: unknown): boolean {
+  return codeOf(error) === 'EACCES' || (error instanceof Error && isPermissionDenied(error.cause));
+}
+
 /** The message for a system error, such as `address already in use` for EADDRINUSE. */
 export function systemText(error: unknown): string {
   const code = codeOf(error);

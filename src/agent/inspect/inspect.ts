@@ -10,7 +10,7 @@ import type { Environment } from '../../system/programs/run-program.ts';
 import type { AgentConfig } from '../config/config.ts';
 import type { ConfigHost } from '../config/host.ts';
 import { type ReadConfiguration, readConfiguration } from '../config/load.ts';
-import { type Diagnostic, inOrder } from '../config/read/diagnostic.ts';
+import { type Diagnostic, diagnosticOf, inOrder } from '../config/read/diagnostic.ts';
 import type { SourceFile } from '../config/read/file.ts';
 import type { GivenFlag } from '../config/read/flags.ts';
 import { ignoredInputIn, lineFinder } from '../config/read/json.ts';
@@ -107,9 +107,13 @@ function byFile(diagnostics: readonly Diagnostic[], files: readonly SourceFile[]
 
 /** Returns the errors that startup would report, each with the position of the key that causes the error. */
 function startDiagnostics(config: AgentConfig): readonly Diagnostic[] {
-  return startErrors(config).map(({ keys, error: { code, message: text } }) => {
+  return startErrors(config).map(({ keys, error }) => {
     const origins = keys.flatMap((key) => config.merged.origins.get(key) ?? []);
     const origin = origins.find(({ source }) => source !== 'default');
-    return { code, text, place: origin?.place, source: origin?.place === undefined ? origin?.at : undefined };
+    return {
+      ...diagnosticOf(error),
+      place: origin?.place,
+      source: origin?.place === undefined ? origin?.at : undefined,
+    };
   });
 }

@@ -2,6 +2,7 @@
 
 import { definitionProblem, MAX_SERVICE_WEIGHT, MAX_SERVICES, SERVICES_TAG } from '../../api/services.ts';
 import { ipBytes, ipText } from '../../base/address.ts';
+import { BlockError } from '../../base/block-error.ts';
 import { NO_BYTES } from '../../base/bytes.ts';
 import { BLOCKS, type Block, type BlockFields, decoded, type KeySpec } from '../../base/config-spec.ts';
 import { CodedError, messageOf } from '../../base/errors.ts';
@@ -62,7 +63,7 @@ export function serviceSpecs(
   return [...blocks].map(([id, block]) => {
     const service = specOf(id, block);
     const problem = definitionProblem(service.definition) ?? unknownCheckProblem(service.checks, checkNames);
-    if (problem !== undefined) throw new CodedError('ERR_SERVICE', `Service '${id}': ${problem}`);
+    if (problem !== undefined) throw new BlockError('ERR_SERVICE', id, `Service '${id}': ${problem}`);
     return service;
   });
 }

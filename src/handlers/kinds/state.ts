@@ -56,6 +56,10 @@ export class StateHandler implements Handler, Scheduled {
     return this.#run === undefined ? [] : [this.#run];
   }
 
+  get isSettling(): boolean {
+    return this.#loop.scheduler.status.holds[0]?.guard === 'settle';
+  }
+
   get status(): HandlerStatus {
     const { state, view, holds, damped } = this.#loop.scheduler.status;
     return {

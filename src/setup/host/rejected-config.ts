@@ -9,5 +9,5 @@ export async function rejectsConfiguration(path: string, context: SetupContext):
   if (pid === undefined) return false;
   const errors = await peekErrors(flags, env, systemHost);
   // The agent may read files that this user cannot.
-  return errors.some((text) => !text.includes('permission denied'));
+  return errors.some(({ isDenied }) => !isDenied);
 }

@@ -1,3 +1,4 @@
+import { BlockError } from '../../base/block-error.ts';
 import { bytesOfText } from '../../base/bytes.ts';
 import type { Block, BlockFields, Decoded } from '../../base/config-spec.ts';
 import { decoded } from '../../base/config-spec.ts';
@@ -60,13 +61,18 @@ export function programSpec(program: Program, sources: SpecSources): ProgramSpec
  *
  * @throws CodedError `ERR_HANDLER_SPEC` naming the program
  */
-export function namedProgram(name: string, block: Block, sources: SpecSources): NamedProgram {
+export function namedProgram(
+  name: string,
+  block: Block,
+  sources: SpecSources,
+  blockName = name,
+): NamedProgram {
   try {
     const program = programSpec(decoded(PROGRAM_FIELDS, block), sources);
     const fields = new Map([...block].filter(([field]) => Object.hasOwn(PROGRAM_FIELDS, field)));
     return { ...program, name, fingerprint: fingerprintOf(fields, program) };
   } catch (error) {
-    throw new CodedError('ERR_HANDLER_SPEC', `Invalid handler '${name}': ${messageOf(error)}`, {
+    throw new BlockError('ERR_HANDLER_SPEC', blockName, `Invalid handler '${name}': ${messageOf(error)}`, {
       cause: error,
     });
   }

@@ -9,6 +9,8 @@ export interface RunOutcome {
   readonly output: Uint8Array;
   /** The last bytes of stderr. */
   readonly errors: Uint8Array;
+  /** The part of a failure's `exit` that may leave the host. The rest can quote the command line or a module's error. */
+  readonly publicExit?: string | undefined;
   /** True if the run failed although the program has done its work, which a retry would repeat. */
   readonly isFinal?: boolean;
   /** True if the run has used up its timeout. */

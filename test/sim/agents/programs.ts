@@ -83,7 +83,8 @@ export function fakeRunner(agent: Agent): ProgramRunner {
       const { done, stop } = startScript(agent, spec, work.about, work.input);
       const outcome = done.then(({ exit, why, output, errors }) => {
         const ok = why === 'finished' && exit.type === 'code' && exit.code === 0;
-        return { ok, exit: exit.type === 'code' ? `exit status ${exit.code}` : why, output, errors };
+        const publicExit = exit.type === 'code' ? `exit status ${exit.code}` : undefined;
+        return { ok, exit: publicExit ?? why, publicExit, output, errors };
       });
       return { done: outcome, stop: (graceMs) => stop(graceMs) };
     },

@@ -1,6 +1,6 @@
 import { ipBytes, ipText } from '../../../base/address.ts';
 import { CodedError } from '../../../base/errors.ts';
-import { readPort, splitHostPort } from '../../../base/host-port.ts';
+import { MissingPortError, readPort, splitHostPort } from '../../../base/host-port.ts';
 import type { Address } from '../../../base/machine.ts';
 import type { Cidr } from '../../../swim/config.ts';
 
@@ -30,8 +30,7 @@ function splitWithDefault(text: string): ReturnType<typeof splitHostPort> {
   try {
     return splitHostPort(text);
   } catch (error) {
-    const missing = error instanceof CodedError && error.message.endsWith('missing port in address');
-    if (!missing) throw error;
+    if (!(error instanceof MissingPortError)) throw error;
     return splitHostPort(`${text}:${DEFAULT_BIND_PORT}`);
   }
 }

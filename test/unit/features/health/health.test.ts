@@ -67,7 +67,7 @@ function node() {
     needsStop: () => given.needsStop,
     featureProblems: () => [
       ...maintenanceProblems(given.maintenance),
-      ...handlerProblems(given.handlers),
+      ...handlerProblems(given.handlers.map((record) => ({ record, isSettling: record.isSettling }))),
       ...checkProblems(given.checks),
       ...rendererProblems(given.renderers),
     ],
@@ -236,7 +236,11 @@ describe('the health of an agent', () => {
     const { given, health } = node();
     const holds = [{ guard: 'settle', text: 'waiting for the cluster' }];
     given.renderers = RENDERERS.slice(0, 1).map((renderer) => ({ ...renderer, holds }));
-    given.handlers = HANDLERS.slice(0, 1).map((handler) => ({ ...handler, holds: ['settle: waiting'] }));
+    given.handlers = HANDLERS.slice(0, 1).map((handler) => ({
+      ...handler,
+      holds: ['settle: waiting'],
+      isSettling: true,
+    }));
     expect(whats(health())).toEqual(['warning renderer', 'warning handler']);
     for (const { next } of health().problems) expect(next).toMatch(/^wait; if the hold does not end/);
   });

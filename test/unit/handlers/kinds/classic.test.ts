@@ -36,6 +36,17 @@ describe('a named handler', () => {
     expect((await run.done).exit).toBe('terminated because this node is giving up the duty');
   });
 
+  test.each([
+    ['/no/such/secret', 0, 'exit status 127'],
+    ['kill -PIPE $$', 0, 'signal: broken pipe'],
+    ['sleep 60', 50, 'ended after its timeout of 0.05s'],
+  ])('that runs %j has a public result without its command', async (run, timeoutMs, publicExit) => {
+    const { runner, expand } = namedRunner([]);
+    const spec = expand(namedHandler('h', { run, timeoutMs }));
+    const work = { input: new Uint8Array(), about: new Map(), subject: 'x' };
+    expect(await runner.begin(spec, work, 'event', 1).done).toMatchObject({ ok: false, publicExit });
+  });
+
   test('can open its standard streams by name', needs('/proc'), async () => {
     const run = 'cat /dev/stdin; echo out > /dev/stdout; echo err > /dev/stderr';
     const { runner } = namedRunner([namedHandler('h', { run })]);

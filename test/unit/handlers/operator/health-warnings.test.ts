@@ -9,18 +9,18 @@ const failed = (more = {}) => ({
 });
 
 function advice(record: object, lost: string[] = [], members = {}): string[] {
-  return handlerProblems(
-    [{ name: 'h', kind: 'classic', state: 'idle', holds: [], figures: {}, ...record }],
-    [{ ...NONE, ...members }],
-    [
-      {
+  return handlerProblems([
+    {
+      record: { name: 'h', kind: 'classic', state: 'idle', holds: [], figures: {}, ...record },
+      members: { ...NONE, ...members },
+      lost: {
         newest: lost.map((name) => ({ event: user(name, 1), cause: 'failed' })),
         overtaken: [],
         gaps: [],
         unlisted: new Map(),
       },
-    ],
-  ).map(({ next }) => next);
+    },
+  ]).map(({ next }) => next);
 }
 
 it.each([
@@ -69,13 +69,13 @@ it('advises a sync for a persistent handler without a list, because a rerun only
 
 it('names the share that a run waits for, or that has made the last run fail', () => {
   const silence = "the file system of '/mnt/a' does not answer";
-  const texts = (record: object, remark?: string) =>
-    handlerProblems([{ name: 'h', state: 'idle', holds: [], figures: {}, ...record }], [], [], [remark]).map(
-      ({ text }) => text,
-    );
+  const texts = (record: object, hungShare?: string) =>
+    handlerProblems([
+      { record: { name: 'h', state: 'idle', holds: [], figures: {}, ...record }, hungShare },
+    ]).map(({ text }) => text);
   expect(texts({}, silence)).toEqual([`handler 'h' cannot start, because ${silence}`]);
-  expect(texts({}, 'it awaits an acknowledgement')).toEqual([]);
-  expect(texts(failed({ exit: `not started, because ${silence}` }))).toEqual([
+  expect(texts({})).toEqual([]);
+  expect(texts(failed({ hung_share: silence }))).toEqual([
     `the last run of handler 'h' failed (last run: ${silence})`,
   ]);
 });

@@ -1,5 +1,11 @@
 import { describe, expect, it } from 'vitest';
-import { excerpt, placeFinder, positionText } from '../../../../../src/agent/config/read/diagnostic.ts';
+import {
+  diagnosticOf,
+  excerpt,
+  placeFinder,
+  positionText,
+} from '../../../../../src/agent/config/read/diagnostic.ts';
+import { CodedError } from '../../../../../src/base/errors.ts';
 
 const at = (text: string, needle: string) => placeFinder('c.json', text)(text.indexOf(needle));
 
@@ -47,4 +53,13 @@ describe('an excerpt', () => {
       'hunter',
     );
   });
+});
+
+it.each([
+  ['EACCES', true],
+  ['ENOENT', undefined],
+])('an error that %s has caused counts as a denied permission: %s', (code, isDenied) => {
+  const read = new CodedError('ERR_SECRET_FILE', '', { cause: Object.assign(new Error(), { code }) });
+  const error = new CodedError('ERR_SETUP', 'permission denied', { cause: read });
+  expect(diagnosticOf(error).isDenied).toBe(isDenied);
 });
