@@ -1,7 +1,7 @@
 // What an application's readers and module handlers get in addition to the agent's own readers.
 
 import { ownBuffer } from '../base/bytes.ts';
-import { type ClusterEvent, type GapEvent, isMemberEvent } from './event.ts';
+import { type ClusterEvent, type GapEvent, isMemberEvent, type MemberInfo } from './event.ts';
 
 /** The number of events that are buffered for a reader by default. */
 export const READER_CAPACITY = 1_024;
@@ -35,6 +35,13 @@ export function ownPayload(payload: Uint8Array | null): Buffer | null {
   return payload === null || payload.length === 0 ? null : ownBuffer(payload);
 }
 
-export function withOwnPayload(event: ClusterEvent): ClusterEvent {
-  return isMemberEvent(event) ? event : { ...event, payload: ownPayload(event.payload) };
+/** Returns a member that shares no object with the node. */
+export function ownMember(member: MemberInfo): MemberInfo {
+  return { ...member, addr: new Uint8Array(member.addr), tags: new Map(member.tags) };
+}
+
+/** Returns an event whose payload or members the application may change. */
+export function ownEvent(event: ClusterEvent): ClusterEvent {
+  if (isMemberEvent(event)) return { ...event, members: event.members.map(ownMember) };
+  return { ...event, payload: ownPayload(event.payload) };
 }

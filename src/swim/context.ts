@@ -42,7 +42,11 @@ export function createContext(options: SwimOptions): SwimContext {
       if (status === 'alive' || status === 'suspect') visit(facts.name, isReeve(facts.vsn));
     });
   });
-  const members = new MemberTable(random, ({ name, vsn }) => rings.changed(name, isReeve(vsn)));
+  const members = new MemberTable(
+    random,
+    ({ name, vsn }) => rings.changed(name, isReeve(vsn)),
+    (name) => effects.factsChanged?.(name),
+  );
   return {
     config,
     envelope: envelopeOf(config),

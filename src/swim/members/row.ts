@@ -23,6 +23,7 @@ export interface Columns {
   /** Each member's status, as an index into `STATUSES`. */
   status: Uint8Array;
   since: Float64Array;
+  readonly factsChanged: (name: string) => void;
 }
 
 /** An accessor for one row, created on demand so that a large table needs no object per member. */
@@ -44,6 +45,7 @@ export class Row implements SwimMemberRow {
   set facts(facts: MemberFacts) {
     this.#facts = facts;
     this.#columns.rows.replace(this.row, facts);
+    this.#columns.factsChanged(facts.name);
   }
 
   get incarnation(): number {

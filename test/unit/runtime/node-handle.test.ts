@@ -99,7 +99,48 @@ it.each([64, 65])('tries to reach 64 of %i absent addresses at a time', async (c
   expect(reach.mock.calls.map(([, , targets]) => targets.length)).toEqual([64]);
 });
 
-it('builds the member list once between two inputs, and again after a change', async () => {
+it('keeps the object of an unchanged member, and never changes a list that it has returned', async () => {
+  const { cluster, hosts, pass } = await pair();
+  await pass(5_000);
+  const before = cluster.members();
+  await pass(5_000);
+  expect(cluster.members()).toBe(before);
+  void featuresOf(hosts[1]).host.cluster.setTags(new Map([['role', 'db']]));
+  await pass(2_000);
+  expect(cluster.members()[0]).toBe(before[0]);
+  expect([before, cluster.members()].map((list) => list[1]?.tags.get('role'))).toEqual([undefined, 'db']);
+});
+
+it('lists what the member tables have while a member leaves, is purged and is pruned', async () => {
+  const listings = vi.spyOn(Serf.prototype, 'listedMember');
+  onTestFinished(() => listings.mockRestore());
+  const { cluster, hosts, pass, finish } = await pair();
+  const original = cluster.members();
+  listings.mockClear();
+  const renamed = cluster.setTags(new Map([['role', 'web']]));
+  expect(cluster.members()).not.toBe(original);
+  const serf = listings.mock.contexts[0] as Serf;
+  await finish(renamed);
+  const seen = new Set<string>();
+  const follow = async (seconds: number): Promise<void> => {
+    for (let second = 0; second < seconds; second += 1) {
+      await pass(1_000);
+      expect(cluster.members()).toEqual(serf.members());
+      const other = cluster.members()[1];
+      seen.add(`${other?.status} ${other?.agent !== undefined}`);
+    }
+  };
+  await follow(1);
+  hosts[1].leave();
+  await follow(120);
+  await finish(cluster.forceLeave(cluster.members()[1]!.name, { prune: true }));
+  await follow(10);
+  expect([...seen]).toEqual(
+    expect.arrayContaining(['alive true', 'left true', 'left false', 'undefined false']),
+  );
+});
+
+it('shares the member list until a member changes', async () => {
   const { cluster, finish } = await pair();
   await finish(cluster.setTags(new Map([['role', 'web']])));
   const [first] = cluster.members();
