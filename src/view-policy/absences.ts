@@ -1,7 +1,7 @@
 import { isAbsentEphemeral } from '../events/ephemeral.ts';
-import type { MemberInfo } from '../events/event.ts';
 import { filtersMaintenance, isInMaintenance } from './balancer.ts';
 import { memberOf, nodeOf, placeOf, type ViewEntry } from './entries.ts';
+import { MemberIndex } from './member-index.ts';
 import type { Span } from './presence.ts';
 import type { ClusterFacts, SchedulerOptions } from './types.ts';
 import { provided, type Selection, selects } from './view.ts';
@@ -16,19 +16,27 @@ export class Absences {
   readonly #facts: ClusterFacts;
   readonly #options: SchedulerOptions;
   readonly #removed: ReadonlySet<string>;
-  #byName: ReadonlyMap<string, MemberInfo> | undefined;
-  #owners: ReadonlyMap<string, string> | undefined;
+  readonly #index: MemberIndex;
 
-  /** @param removed the ephemeral hosts that were removed from the member list */
-  constructor(facts: ClusterFacts, options: SchedulerOptions, removed: ReadonlySet<string>) {
+  /**
+   * @param removed the ephemeral hosts that were removed from the member list
+   * @param index the index of the previous decision
+   */
+  constructor(
+    facts: ClusterFacts,
+    options: SchedulerOptions,
+    removed: ReadonlySet<string>,
+    index = new MemberIndex(),
+  ) {
+    this.#index = index;
     this.#removed = removed;
     this.#facts = facts;
     this.#options = options;
   }
 
-  get #members(): ReadonlyMap<string, MemberInfo> {
-    this.#byName ??= new Map(this.#facts.members.map((member) => [member.name, member]));
-    return this.#byName;
+  /** Updated on use, because no member is looked up while none is absent. */
+  get #members(): MemberIndex {
+    return this.#index.update(this.#facts.members);
   }
 
   /** True if the member no longer counts for `require_quorum`. */
@@ -77,11 +85,6 @@ export class Absences {
 
   #isGone({ node, place }: Host): boolean {
     if (this.#removed.has(node)) return true;
-    this.#owners ??= new Map(
-      this.#facts.members
-        .filter(({ status }) => status === 'alive')
-        .map((member) => [placeOf(member), member.name]),
-    );
-    return this.#facts.departureOf?.(node) === 'gone' || (this.#owners.get(place) ?? node) !== node;
+    return this.#facts.departureOf?.(node) === 'gone' || (this.#members.ownerOf(place) ?? node) !== node;
   }
 }

@@ -3,6 +3,7 @@ import { keepNewest } from '../base/newest.ts';
 import { isInMaintenance } from './balancer.ts';
 import { nodeOf, serviceOf, type ViewEntry } from './entries.ts';
 import type { ClusterFacts } from './types.ts';
+import { changeBetween } from './view.ts';
 
 /** As long as a failed member stays listed by default. */
 const MAX_OUTAGE_MS: Millis = 24 * 3_600_000;
@@ -25,9 +26,11 @@ export class Outages {
     { members, departureOf }: Pick<ClusterFacts, 'members' | 'departureOf'>,
     live: readonly ViewEntry[],
   ): void {
-    const served = new Set(live.map(serviceOf));
-    const last = this.#live.filter((entry) => !served.has(serviceOf(entry)));
+    const { removed } = changeBetween(this.#live, live);
     this.#live = live;
+    if (removed.length === 0 && this.#outages.size === 0) return;
+    const served = new Set(live.map(serviceOf));
+    const last = removed.filter((entry) => !served.has(serviceOf(entry)));
     for (const service of new Set(last.map(serviceOf))) {
       const hosts = new Set(last.filter((entry) => serviceOf(entry) === service).map(nodeOf));
       const nodes = members

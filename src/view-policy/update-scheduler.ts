@@ -20,7 +20,15 @@ import type {
   SchedulerOptions,
   SchedulerStatus,
 } from './types.ts';
-import { changeBetween, fingerprint, isUnchanged, type Selection, select, type View } from './view.ts';
+import {
+  changeBetween,
+  fingerprint,
+  isUnchanged,
+  type KnownCandidates,
+  type Selection,
+  select,
+  type View,
+} from './view.ts';
 
 /**
  * The interval at which guards are evaluated again during a hold. Polling is needed because
@@ -47,6 +55,7 @@ export class UpdateScheduler {
   readonly #debounce = new Debounce();
   readonly #counters = new Counters();
   #options: SchedulerOptions;
+  #candidates: KnownCandidates = new WeakMap();
   #view = NO_VIEW;
   #damped: ReadonlySet<string> = new Set();
   /** The entries of the last successful action. Undefined until an action has succeeded since the agent started. */
@@ -205,6 +214,7 @@ export class UpdateScheduler {
     if (JSON.stringify(options.guards) !== JSON.stringify(this.#options.guards))
       this.#evaluator.cancelCooldowns();
     this.#options = options;
+    this.#candidates = new WeakMap();
     this.#urgent ??= 'reload';
     this.#isAskedFor ||= isAskedFor;
   }
@@ -260,11 +270,20 @@ export class UpdateScheduler {
   /** Applies the filter and flap damping. */
   #select(now: Millis, facts: ClusterFacts): Selection {
     const { filter, self, guards } = this.#options;
-    const { members, ...rest } = select(facts.members, filter, self, facts.services, facts.expectedBack);
+    const selection = select(
+      facts.members,
+      filter,
+      self,
+      facts.services,
+      facts.expectedBack,
+      this.#candidates,
+    );
+    const { members } = selection;
     this.#damped = guards.flap
       ? this.#flaps.observe(now, new Map(members.map((entry) => [entry.name, placeOf(entry)])), guards.flap)
       : new Set();
-    return { ...rest, members: members.filter(({ name }) => !this.#damped.has(name)) };
+    if (this.#damped.size === 0) return selection;
+    return { ...selection, members: members.filter(({ name }) => !this.#damped.has(name)) };
   }
 
   #decide(now: Millis, facts: ClusterFacts, selection: Selection): Verdict {

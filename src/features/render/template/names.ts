@@ -2,6 +2,9 @@ import { type Template, type Token, TypeGuards, Value } from 'liquidjs';
 import type { Steps } from '../../../system/time-slices.ts';
 import { evaluate } from './evaluate.ts';
 
+/** Limits the time that `bodyNames` takes without a pause. */
+const MAX_BODY_PARTS = 2_000;
+
 export interface NameUse {
   readonly name: string;
   /** The first use of the variable. */
@@ -57,6 +60,47 @@ export function* findFreeNames(
   }
   yield* evaluate(visitAll());
   return [...firstUses.values()].filter(({ name }) => !known.has(name));
+}
+
+/** The names that a part of a template uses. */
+export interface BodyNames {
+  readonly read: ReadonlySet<string>;
+  readonly assigned: ReadonlySet<string>;
+  readonly filters: ReadonlySet<string>;
+}
+
+/**
+ * Returns undefined if the templates have a refused tag, compute a variable's name as in `{{ [key] }}`, or have more than
+ * `MAX_BODY_PARTS` parts.
+ */
+export function* bodyNames(
+  templates: readonly Template[],
+  isRefused: (template: Template) => boolean,
+): Steps<BodyNames | undefined> {
+  const tags = [...templates];
+  for (const tag of tags) {
+    if (isRefused(tag) || tags.length > MAX_BODY_PARTS) return undefined;
+    const children = tag.children && (yield* evaluate(tag.children(false, true)));
+    for (const child of (children ?? []) as Template[]) tags.push(child);
+  }
+  const assigned = tags.flatMap((tag) => [...(tag.localScope?.() ?? [])]).map(({ content }) => content);
+  const used = namesIn(tags.flatMap((tag) => [...(tag.arguments?.() ?? [])]));
+  return used && { ...used, assigned: new Set(assigned) };
+}
+
+function namesIn(expressions: readonly unknown[]): Omit<BodyNames, 'assigned'> | undefined {
+  const read = new Set<string>();
+  const filters = new Set<string>();
+  const values = [...expressions];
+  for (const value of values) {
+    const use = nameUse(value);
+    const isComputed = !use && TypeGuards.isPropertyAccessToken(value) && value.variable === undefined;
+    if (isComputed || values.length > MAX_BODY_PARTS) return undefined;
+    if (use !== undefined) read.add(use.name);
+    if (value instanceof Value) for (const { name } of value.filters) filters.add(name);
+    for (const part of partsOf(value)) values.push(part);
+  }
+  return { read, filters };
 }
 
 /** Returns the text of a name or a string literal. Returns undefined for any other token. */

@@ -1,4 +1,4 @@
-import { Liquid, LiquidError, UndefinedVariableError } from 'liquidjs';
+import { Context, Liquid, LiquidError, UndefinedVariableError } from 'liquidjs';
 import { CodedError, messageOf } from '../../../base/errors.ts';
 import { runAtOnce, type Steps } from '../../../system/time-slices.ts';
 import { BadValueError } from './bad-value.ts';
@@ -8,7 +8,8 @@ import { FILTERS } from './filters.ts';
 import { findFreeNames, keysRead, type NameUse } from './names.ts';
 import { OPERATORS, registerNumericFilters } from './numbers.ts';
 import { parse } from './parse.ts';
-import type { TemplateValues } from './values.ts';
+import { replayLoops } from './replay.ts';
+import { KnownValues, type TemplateValues } from './values.ts';
 
 /** Maximum template length in characters, about a thousand pages of configuration. */
 export const MAX_TEMPLATE_LENGTH = 1 << 20;
@@ -63,6 +64,8 @@ const REFUSED_FILTERS = /^(?:date|sample|shuffle|.*_exp$|inspect$)/;
 
 /** A parsed and validated template. */
 export interface Template {
+  /** Pass this to `templateValues`, so that a render repeats little of the previous one. */
+  readonly known?: KnownValues;
   readonly readsDrained?: boolean;
   /** False if the template cannot use `only_active`. */
   readonly maySwitch?: boolean;
@@ -98,6 +101,7 @@ export function* compileInSteps(name: string, text: string): Steps<Template> {
   const parsed = yield* explained(name, parse(engine, yield* withoutTagLines(text)));
   const names = yield* explained(name, findFreeNames(parsed, refuseChangedDecimals));
   refuseUnknownNames(name, names);
+  yield* replayLoops(engine, parsed);
   const usesServices = names.some((use) => SERVICE_VALUES.includes(use.name));
   const settings = names.find((use) => use.name === 'settings');
   const maxMs = MAX_RENDER_MS + (MAX_EXTRA_RENDER_MS * text.length) / MAX_TEMPLATE_LENGTH;
@@ -105,8 +109,9 @@ export function* compileInSteps(name: string, text: string): Steps<Template> {
     // A template that assigns its own variable named `settings` must not see the cluster settings under that name.
     const given = settings === undefined ? withoutSettings(all) : all;
     const values = usesServices && given.instances === undefined ? withoutServices(given) : given;
+    const context = new Context(values, engine.options, { sync: true }, { liquid: engine });
     const output = String(
-      yield* explained(name, evaluate(engine._render(parsed, values, { sync: true }), maxMs)),
+      yield* explained(name, evaluate(engine.renderer.renderTemplates(parsed, context), maxMs)),
     );
     if (output.length <= MAX_OUTPUT_LENGTH) return output;
     throw valueError(
@@ -114,6 +119,7 @@ export function* compileInSteps(name: string, text: string): Steps<Template> {
     );
   }
   return {
+    known: new KnownValues(),
     renderInSteps,
     maySwitch: text.includes('only_active'),
     readsDrained: names.some((use) => use.name === 'drained'),

@@ -144,6 +144,17 @@ describe('a renderer in an agent', () => {
     await until(() => text(target) === '10.0.0.2 a\n');
   });
 
+  it('does not render again because of its own write', async () => {
+    const reload = sh('touch "$REEVE_TARGET.began"; until [ -e "$REEVE_TARGET.go" ]; do sleep 0.02; done');
+    const { runner, target, changed } = await rig({ timeoutMs: 20_000, commands: commands({ reload }) });
+    await runner.start();
+    await until(() => existsSync(`${target}.began`));
+    changed();
+    put(`${target}.go`, '');
+    await until(() => runner.report().state === 'idle');
+    expect(outcomes(runner)).toEqual(['created']);
+  });
+
   it('saves a tag that the file does not use only when it stops, and other changes at once', async () => {
     const { runner, cluster, kept } = await rig();
     await runner.start();
