@@ -36,9 +36,9 @@ export class ApplicationQueries {
   }
 
   /** An empty reply means that the application may have handled the query. */
-  replyTo({ ltime, id, withResult = false }: Question): string {
+  replyTo({ ltime, id }: Question): string {
     const receipt = this.#receiptOf(lamportTime(BigInt(ltime)), id);
     const isUnread = typeof receipt !== 'string' && this.#wasRead.get(receipt.id) === false;
-    return isUnread ? encodeReport(NO_HANDLER, withResult) : '';
+    return isUnread ? encodeReport(NO_HANDLER) : '';
   }
 }

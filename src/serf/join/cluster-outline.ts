@@ -15,7 +15,7 @@ export interface ClusterOutline {
   readonly absent: ReadonlyMap<string, string | undefined>;
 }
 
-/** Serf and reeve 1.x do not report their stage, so their clusters count as established. */
+/** Serf does not report its stage, so its clusters count as established. */
 export function outlineOf({ members, userState }: PeerState): ClusterOutline {
   const serf = decodePushPull(userState, () => undefined);
   const live = new Map<string, string>();

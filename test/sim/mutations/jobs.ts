@@ -37,7 +37,7 @@ export const JOB_MUTATIONS: readonly Mutation[] = [
     name: 'a rolling run skips a busy target',
     jobInvariant: 'busy-target-stops-run',
     file: `${COORDINATOR}/session-steps.ts`,
-    from: "isGuarded(run) && refusalCause(reply.record) === 'busy'",
+    from: "isGuarded(run) && reply.record.cause === 'busy'",
     to: 'false',
   },
   {

@@ -6,14 +6,7 @@ it('takes the result from its field, whatever the reasons say', () => {
   expect(decodeReport(encodeReport(report))).toEqual(report);
 });
 
-it('sends only the reasons to reeve 1.x', () => {
-  expect(encodeReport({ result: 'failed', reason: 'why' }, false)).toBe('-why');
-});
-
 it.each([
-  ['-no handler matches the query, and no RPC client has responded', 'no handler'],
-  ['-the handler succeeded without output on stdout', 'succeeded'],
-  ['-the handler failed (exit status 1)', 'incomplete'],
   ['=a later result\nwhy', 'incomplete'],
   ['', undefined],
 ])('reads the reply %j of another release as %s', (reply, result) => {

@@ -105,7 +105,7 @@ describe("a join token's saved configuration", () => {
     const saved = { keyring_file: `${folder}/keyring.json`, label: 'shop' };
     expect(await start(folder, { REEVE_JOIN_TOKEN: token })).toMatchObject(saved);
     expect(await start(folder)).toMatchObject({ ...saved, stderr: '' });
-    expect(JSON.parse(readFileSync(`${folder}/token-config.json`, 'utf8'))).toEqual(saved);
+    expect(JSON.parse(readFileSync(`${folder}/token-config.json`, 'utf8'))).toEqual({ label: 'shop' });
   });
 
   const tokenOf = (byte: number, label: string) =>
@@ -169,7 +169,6 @@ describe("a join token's saved configuration", () => {
     });
     for (const key of ['keyring_file', 'event_handlers', 'unknown', 'tags'])
       expect(stderr).toContain(`ignoring '${key}'`);
-    expect(stderr).toContain(`set it to ${folder}/keyring.json`);
     const own = { label: 'own', keyring_file: '/own' };
     writeFileSync(`${folder}/own.json`, JSON.stringify(own));
     expect(await start(folder, {}, `-config-file=${folder}/own.json`)).toMatchObject(own);

@@ -78,17 +78,6 @@ function node() {
 const whats = ({ problems }: ReturnType<typeof healthOf>): string[] =>
   problems.map(({ what, severity }) => `${severity} ${what}`);
 
-it('warns about a live member that runs reeve 0.x, until it is upgraded or has left', () => {
-  const { given, health } = node();
-  const withOther = (more) => {
-    given.members = [member('self'), member('third'), member('other', more)];
-    return health().problems.map(({ text }) => text);
-  };
-  expect(withOther({ agent: 'reeve 0.15.0' })).toEqual([expect.stringContaining('reeve 0.x runs on other')]);
-  expect(withOther({ agent: 'reeve 1.1.0' })).toEqual([]);
-  expect(withOther({ agent: 'reeve 0.15.0', status: 'left' })).toEqual([]);
-});
-
 describe('the packaged service without a key', () => {
   function packaged(addresses: string[]) {
     const { given, sources, health } = node();

@@ -1,12 +1,6 @@
 // Decides what each reply of a target means. `TargetSession` sends the requests and applies the steps.
 
-import {
-  isFailure,
-  isResult,
-  refusalCause,
-  type TargetRecord,
-  type TargetState,
-} from '../../../../api/jobs.ts';
+import { isFailure, isResult, type TargetRecord, type TargetState } from '../../../../api/jobs.ts';
 import { isUnsupported } from '../../../../base/direct.ts';
 import { CodedError } from '../../../../base/errors.ts';
 import type { Millis } from '../../../../base/machine.ts';
@@ -86,7 +80,7 @@ export function afterStart(target: Situation, term: Term, reply: MemberState | C
   if (reply instanceof CodedError && isUndelivered(reply)) return undelivered(target, reply);
   if (reply instanceof CodedError || reply.record === undefined || isBefore(term, reply.term ?? term))
     return { phase: 'in-doubt', lostStarts: lostStarts + 1, reportedState: 'starting', next: 'now' };
-  const stopsRun = isGuarded(run) && refusalCause(reply.record) === 'busy';
+  const stopsRun = isGuarded(run) && reply.record.cause === 'busy';
   const stopReason = `the run stopped because ${record.node} is busy: ${reply.record.reason}`;
   return { ...followed(target, reply), ...(stopsRun && { stopReason }) };
 }

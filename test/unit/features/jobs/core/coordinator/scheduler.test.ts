@@ -322,7 +322,7 @@ it.each([
   [0, 'running'],
 ])('with -batch=%i, a target that is busy with another run leaves the next target %s', (batch, next) => {
   const rig = new Rig(webs(2), { batch });
-  rig.host('web1').change({ state: 'refused', reason: "job 'deploy' is still running in run 1; wait" });
+  rig.host('web1').change({ state: 'refused', cause: 'busy', reason: 'wait' });
   expect(statesOf(rig.start())).toEqual(['refused', next]);
 });
 
