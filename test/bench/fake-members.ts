@@ -2,7 +2,7 @@ import { createSocket, type RemoteInfo } from 'node:dgram';
 import { createConnection, createServer } from 'node:net';
 import { seededRandom } from '../../src/base/random.ts';
 import { encodeTags } from '../../src/serf/members/tags.ts';
-import { pushPullCodec } from '../../src/serf/messages.ts';
+import { type PushPullState, pushPullCodec } from '../../src/serf/messages.ts';
 import {
   decodePing,
   encodeAck,
@@ -34,6 +34,8 @@ export interface Crowd {
   fail(agentIp: string, index: number): void;
   /** Announces a member, which may be new or failed, with the tag `load`. The value must be higher than its last one. */
   setLoad(agentIp: string, index: number, load: number, tags?: Readonly<Record<string, string>>): void;
+  /** Sends the agent a push/pull which shows that it has missed one event of each name, and that no member has them. */
+  forget(agent: { readonly name: string; readonly ip: string }, events: readonly string[]): Promise<void>;
   close(): void;
 }
 
@@ -60,7 +62,9 @@ export async function openCrowd(port: number, reeve?: ReeveMembers): Promise<Cro
   const failed = new Set<string>();
   const loads = new Map<number, number>();
   const responder = reeve && new QueryResponder(reeve.responses);
+  let nodes: readonly PushPullNode[] = [];
   let names: readonly string[] = [];
+  let eventLTime = 1;
   const send = (message: Uint8Array, toPort: number, toIp: string): void =>
     udp.send(sealPacket(message, sealing, { crc: false }, random), toPort, toIp);
   const answer = (message: Uint8Array, to: RemoteInfo): void => {
@@ -81,9 +85,9 @@ export async function openCrowd(port: number, reeve?: ReeveMembers): Promise<Cro
   );
   return {
     join(agentIp, size) {
-      const nodes = Array.from({ length: size }, (_, index) => memberAt(index, port, reeve));
+      nodes = Array.from({ length: size }, (_, index) => memberAt(index, port, reeve));
       names = nodes.map(({ name }) => name);
-      return join(agentIp, sealStream(pushPullOf(nodes), sealing, random));
+      return join(agentIp, sealStream(pushPullOf(nodes, names), sealing, random));
     },
     fail(agentIp, index) {
       const node = crowdName(index);
@@ -99,6 +103,11 @@ export async function openCrowd(port: number, reeve?: ReeveMembers): Promise<Cro
       loads.set(index, load);
       failed.delete(member.name);
       send(encodeAlive({ ...member, node: member.name, incarnation: 1 + load }), GOSSIP_PORT, agentIp);
+    },
+    forget(agent, events) {
+      const forgotten = events.map((name) => ({ name, ltime: eventLTime++, ageSeconds: 0 }));
+      const pushPull = pushPullOf(nodes, [...names, agent.name], { eventLTime, forgotten });
+      return join(agent.ip, sealStream(pushPull, sealing, random));
     },
     close: () => {
       udp.close();
@@ -123,8 +132,12 @@ function memberAt(i: number, port: number, reeve: ReeveMembers | undefined, more
   };
 }
 
-function pushPullOf(nodes: readonly PushPullNode[]): Uint8Array {
-  const names = nodes.map(({ name }) => name);
+/** Without `events`, the push/pull is a join. */
+function pushPullOf(
+  nodes: readonly PushPullNode[],
+  names: readonly string[],
+  events?: Pick<PushPullState, 'eventLTime' | 'forgotten'>,
+): Uint8Array {
   const userState = pushPullCodec.encode({
     ltime: 1,
     statusLTimes: new Map(names.map((name) => [name, 1])),
@@ -132,8 +145,9 @@ function pushPullOf(nodes: readonly PushPullNode[]): Uint8Array {
     eventLTime: 1,
     events: [],
     queryLTime: 1,
+    ...events,
   });
-  return encodePushPull({ join: true, nodes, userState });
+  return encodePushPull({ join: events === undefined, nodes, userState });
 }
 
 async function join(agentIp: string, pushPull: Uint8Array): Promise<void> {

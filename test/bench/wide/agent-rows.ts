@@ -16,7 +16,7 @@ const CONSUL_PORT = 8500;
 const DNS_PORT = 8600;
 const MAX_CALL_MS = 300_000;
 /** Longer than the agent caches the problems of other members. */
-const SURVEY_PAUSE_MS = 3_100;
+export const SURVEY_PAUSE_MS = 3_100;
 /** A reload makes the renderers run within this time. */
 const RENDER_PAUSE_MS = 2_500;
 /** `reeve health` exits with this code if it has a warning. */
@@ -78,11 +78,12 @@ export function serversAt(ip: string): object {
 }
 
 /** Throws if the command fails, because a failure would look fast. */
-export async function runCommand({ program, ip }: Host, command: string): Promise<void> {
+export async function runCommand({ program, ip }: Host, command: string, input?: string): Promise<void> {
   const env = { ...ENV, REEVE_RPC_ADDR: `${ip}:7373` };
   const { code, stdout, stderr } = await runProgram([program, ...command.split(' ')], {
     env,
     timeoutMs: MAX_CALL_MS,
+    ...(input !== undefined && { input }),
   });
   if (code === 0 || (code === WARNING_CODE && command.startsWith('health'))) return;
   throw new Error(`'reeve ${command}' exited with ${code}: ${stderr || stdout}`);

@@ -20,7 +20,7 @@ export interface InterfaceOptions {
 }
 
 /** Waits until the agent has finished the work that follows the mass join. */
-async function untilQuiet({ pid }: Host): Promise<void> {
+export async function untilQuiet({ pid }: Host): Promise<void> {
   for (let windows = 0; windows < MAX_QUIET_WINDOWS; windows += 1) {
     const before = processCpuMs(pid);
     await sleep(QUIET_WINDOW_MS);

@@ -2,13 +2,13 @@ import { exitWithUsage, readArguments, wholeNumber } from '../../../scripts/lib/
 import { AGENT } from '../../support/agents.ts';
 import { isolated } from '../changes/hosts.ts';
 
-const USAGE = `npm run bench -- wide --parts interfaces,lost-events,catch-up
-                      --sizes 40,400,4000   the numbers of fake members for the interfaces
-                      --only REGEXP         selects interfaces by their title
+const USAGE = `npm run bench -- wide --parts interfaces,workflows,lost-events,catch-up
+                      --sizes 40,400,4000   the numbers of fake members for the interfaces and workflows
+                      --only REGEXP         selects their rows by their title
                       --baseline FILE       another build's dist/bin/agent.js, whose interfaces are also measured`;
 
 const { values } = readArguments(USAGE, {
-  parts: { type: 'string', default: 'interfaces,lost-events,catch-up' },
+  parts: { type: 'string', default: 'interfaces,workflows,lost-events,catch-up' },
   sizes: { type: 'string', default: '40,400,4000' },
   only: { type: 'string', default: '' },
   baseline: { type: 'string' },
@@ -22,6 +22,7 @@ const options = {
 /** Each part is loaded when it starts, so that the simulator's heap does not slow down the library's calls. */
 const PARTS = new Map([
   ['interfaces', async () => (await import('./interfaces.ts')).measureInterfaces(options)],
+  ['workflows', async () => (await import('./workflows.ts')).measureWorkflows(options)],
   ['lost-events', async () => (await import('./lost-events.ts')).measureLostEvents()],
   ['catch-up', async () => (await import('./catch-up.ts')).measureCatchUp()],
 ]);

@@ -32,12 +32,12 @@ const DOCUMENTS = Array.from({ length: GROUPS }, (_, group) =>
   ),
 );
 
-const json = (value: unknown): Buffer => Buffer.from(JSON.stringify(value));
+export const json = (value: unknown): Buffer => Buffer.from(JSON.stringify(value));
 
 const JOBS = encodeJobsTag([{ name: JOB, drain: false, reboot: false, signed: false }]);
 
 /** The job succeeds at once, without output. */
-function startJob(request: Buffer, node: string): Buffer {
+export function startJob(request: Buffer, node: string): Buffer {
   const { term }: JobMessage<'job-start'> = JSON.parse(String(request));
   const record = { node, state: 'succeeded', round: 1, exitCode: 0, outputBytes: 0 } as const;
   return json({ term, record, revision: 1, output: '' } satisfies JobReply<'job-start'>);
