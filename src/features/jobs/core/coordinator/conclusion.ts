@@ -52,7 +52,9 @@ export class Conclusion {
   }
 
   decide(now: Millis): Decision {
-    if (this.#hasPassed || !this.#context.states().includes('succeeded'))
+    // This method runs after every answer, so it must not list the states of all targets.
+    const { targets } = this.#context.run.plan.request;
+    if (this.#hasPassed || !targets.some((node) => this.#stateOf(node) === 'succeeded'))
       return { reserved: [], isOver: true };
     if (this.#promotion === 'saving') return ASKING;
     if (this.#failure !== undefined) return { reserved: [], isOver: true, reason: this.#failure };
