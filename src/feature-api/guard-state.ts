@@ -92,7 +92,10 @@ export function stateJson(
 }
 
 function spanJson({ name, endedAt, place, from, until, node, service }: Span): readonly unknown[] {
-  return [name, Math.round(-endedAt), place, from, until, ...(service === '' ? [] : [node, service])];
+  const ageMs = Math.round(-endedAt);
+  return service === ''
+    ? [name, ageMs, place, from, until]
+    : [name, ageMs, place, from, until, node, service];
 }
 
 /** Skips a malformed span. Stored spans that have only the first three values all overlap. */

@@ -5,7 +5,7 @@ import { SERVICE_INSTANCE, type ServiceInstance } from '../api/services.ts';
 import { ipBytes, ipText } from '../base/address.ts';
 import { NO_BYTES } from '../base/bytes.ts';
 import { MEMBER_STATUSES } from '../events/event.ts';
-import { instanceEntry, nodeOf, type ViewEntry } from '../view-policy/entries.ts';
+import { instanceEntry, type ViewEntry } from '../view-policy/entries.ts';
 
 export const SAVED_HOST = s.object({
   /** Set if the member itself is the entry. 0.3.0 ignores such a host, because it has no instances. */
@@ -41,21 +41,33 @@ export function nameOnlyEntry(name: string): ViewEntry {
   };
 }
 
+/** The JSON of each member that is an entry itself. Most of them are the same in every save. */
+const savedMembers = new WeakMap<ViewEntry, SavedHost>();
+
 export function savedHosts(entries: readonly ViewEntry[]): readonly SavedHost[] {
-  const hosts = new Map<string, HostToSave>();
-  for (const entry of entries.filter(({ isNameOnly }) => isNameOnly !== true)) {
-    const { name, addr, port, status, tags, instance } = entry;
-    const host: HostToSave = hosts.get(nodeOf(entry)) ?? {
-      addr: ipText(addr) ?? '',
-      port,
-      status,
-      tags: [...tags],
-      instances: [],
-    };
-    hosts.set(nodeOf(entry), instance === undefined ? { name, ...host } : host);
-    if (instance !== undefined) host.instances.push(instance);
+  const members: SavedHost[] = [];
+  const providers = new Map<string, HostToSave>();
+  for (const entry of entries) {
+    const { instance, isNameOnly } = entry;
+    if (instance !== undefined) {
+      const host = providers.get(instance.node) ?? hostOf(entry);
+      providers.set(instance.node, host);
+      host.instances.push(instance);
+    } else if (isNameOnly !== true) members.push(savedMember(entry));
   }
-  return [...hosts.values()];
+  return [...members, ...providers.values()];
+}
+
+function savedMember(entry: ViewEntry): SavedHost {
+  const known = savedMembers.get(entry);
+  if (known !== undefined) return known;
+  const host = { name: entry.name, ...hostOf(entry) };
+  savedMembers.set(entry, host);
+  return host;
+}
+
+function hostOf({ addr, port, status, tags }: ViewEntry): HostToSave {
+  return { addr: ipText(addr) ?? '', port, status, tags: [...tags], instances: [] };
 }
 
 export function entriesOfHost(host: SavedHost): readonly ViewEntry[] {
