@@ -1,10 +1,11 @@
-// Decides whether a join would merge two established clusters (docs/protocol/joining.md).
+// Recognizes a cluster by the members in a peer's state (docs/protocol/joining.md).
 
 import { hostPort, ipText } from '../../base/address.ts';
 import type { PeerState } from '../../swim/delegate.ts';
 import { STATE_NUMBERS } from '../../swim/exchange/state-codec.ts';
+import type { PreviousNode } from '../config.ts';
 import { decodePushPull } from '../members/push-pull.ts';
-import { CLUSTER_STAGES } from '../messages.ts';
+import { CLUSTER_STAGES, type PushPullState } from '../messages.ts';
 
 /** One agent's view of its cluster. The maps have each member's address by name. */
 export interface ClusterOutline {
@@ -15,9 +16,20 @@ export interface ClusterOutline {
   readonly absent: ReadonlyMap<string, string | undefined>;
 }
 
+export interface PeerOutline extends ClusterOutline {
+  /** The names in Serf's state, which keeps a member that has failed or left for longer than SWIM, but has no addresses. */
+  readonly names: ReadonlySet<string>;
+}
+
 /** Serf does not report its stage, so its clusters count as established. */
-export function outlineOf({ members, userState }: PeerState): ClusterOutline {
-  const serf = decodePushPull(userState, () => undefined);
+export function outlineOf({ members, userState }: PeerState): PeerOutline {
+  return decodedOutline(
+    members,
+    decodePushPull(userState, () => undefined),
+  );
+}
+
+export function decodedOutline(members: PeerState['members'], serf: PushPullState | undefined): PeerOutline {
   const live = new Map<string, string>();
   const absent = new Map<string, string | undefined>();
   const left = new Set(serf?.leftMembers);
@@ -29,7 +41,16 @@ export function outlineOf({ members, userState }: PeerState): ClusterOutline {
     else if (absent.has(facts.name)) absent.set(facts.name, hostPort(facts.address));
   }
   for (const name of live.keys()) absent.delete(name);
-  return { isEstablished: live.size > 1 && serf?.stage !== CLUSTER_STAGES.forming, live, absent };
+  const names = new Set(serf?.statusLTimes.keys());
+  for (const { node } of serf?.departures ?? []) names.add(node);
+  return { isEstablished: live.size > 1 && serf?.stage !== CLUSTER_STAGES.forming, live, absent, names };
+}
+
+/** True if the cluster has one of the `known` members. Clusters may use the same names, so a live member must also have the known address. */
+export function listsKnownMember({ live, names }: PeerOutline, known: readonly PreviousNode[]): boolean {
+  return known.some(({ name, address }) =>
+    live.has(name) ? live.get(name) === hostPort(address) : names.has(name),
+  );
 }
 
 /** True for two established clusters that are neither the same cluster nor the sides of a split. */

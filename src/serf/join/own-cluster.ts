@@ -1,32 +1,16 @@
 import { hostPort, ipText } from '../../base/address.ts';
 import type { MemberInfo } from '../../events/event.ts';
 import type { JoinTarget, PeerState } from '../../swim/delegate.ts';
-import { STATE_NUMBERS } from '../../swim/exchange/state-codec.ts';
 import type { PreviousNode } from '../config.ts';
 import type { Departure } from '../members/departures.ts';
-import { decodePushPull } from '../members/push-pull.ts';
+import { listsKnownMember, outlineOf } from './cluster-outline.ts';
 
-/**
- * True if a saved peer is alone, or lists one of the `known` members other than itself. Otherwise the peer has moved to
- * another cluster. Clusters may use the same names, so a live member must also have the known address.
- */
+/** True if a saved peer is alone, or lists one of the `known` members other than itself. Otherwise it has moved to another cluster. */
 export function isInOwnCluster(peer: string, remote: PeerState, known: readonly PreviousNode[]): boolean {
-  const live = new Map(
-    remote.members
-      .filter(({ state }) => state <= STATE_NUMBERS.suspect)
-      .map(({ facts }) => [facts.name, hostPort(facts.address)]),
-  );
-  if (live.size <= 1) return true;
-  // SWIM soon forgets an absent member. Serf's state keeps the name, but has no address.
-  const state = decodePushPull(remote.userState, () => undefined);
-  const names = new Set([
-    ...(state?.statusLTimes.keys() ?? []),
-    ...(state?.departures ?? []).map(({ node }) => node),
-  ]);
-  return known.some(
-    ({ name, address }) =>
-      name !== peer && (live.has(name) ? live.get(name) === hostPort(address) : names.has(name)),
-  );
+  const outline = outlineOf(remote);
+  if (outline.live.size <= 1) return true;
+  const others = known.filter(({ name }) => name !== peer);
+  return listsKnownMember(outline, others);
 }
 
 interface Members {

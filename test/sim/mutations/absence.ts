@@ -19,7 +19,7 @@ export const ABSENCE_MUTATIONS: readonly Mutation[] = [
     name: 'absence: a saved peer is joined in any cluster',
     scenarios: 'absence',
     file: 'src/serf/join/own-cluster.ts',
-    from: 'if (live.size <= 1) return true;',
-    to: 'if (live.size >= 0) return true;',
+    from: 'if (outline.live.size <= 1) return true;',
+    to: 'if (outline.live.size >= 0) return true;',
   },
 ];

@@ -196,3 +196,19 @@ it.each([
   receive(2);
   expect(seen).toEqual(atLast);
 });
+
+it.each([
+  ['a saved peer at its address', '10.0.0.1', false, ['5']],
+  ['only a namesake of a saved peer', '10.9.9.9', false, []],
+  ['a saved peer that has moved, and this host as stopped', '10.9.9.9', true, ['5']],
+])('decides whose past it collects if the cluster lists %s', (_, ip, listsSelf, times) => {
+  const saved = { name: 'lb', address: { ip: '10.0.0.1', port: 7946 } };
+  const { on, events, receive, taken } = node({ ...STOPPED, peerStore: { initial: [saved] } });
+  const departures = listsSelf ? [{ node: on.context.self }] : [];
+  const peer = { eventLTime: 6, events: [], statusLTimes: new Map([['lb', 1]]), departures };
+  const members = [{ facts: { ...saved, address: { ip, port: 7946 } }, state: 0 }];
+  events.missed.syncing(10_000, peer, events.minTime, members);
+  events.ignoreBefore(6);
+  receive(5);
+  expect(taken()).toEqual(times);
+});

@@ -27,7 +27,7 @@ function merge(members: (typeof B)[], ip: string, isAsked = false) {
   new StateExchange(context, membership).merge(0, { members, userState: Uint8Array.of(1) }, false, from);
   return {
     accepted: names.filter((name) => context.members.get(name)?.status === 'alive'),
-    unverified: mergeRemoteState.mock.calls[0].at(-1),
+    unverified: mergeRemoteState.mock.calls[0].at(-2),
     askedToOutbid: take('suspect').map(({ node }) => node),
   };
 }
