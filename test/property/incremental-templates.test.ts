@@ -61,6 +61,16 @@ function bodyOf(depth: number): fc.Arbitrary<string> {
 const color = fc.constantFrom('red', 'green', 'blue', undefined);
 const change = fc.record({ of: fc.constantFrom(...'abcdeabcde', 'self', 'vars', 'settings'), color });
 
+/** Pairs of bodies that are seldom drawn, and in which a loop depends on the state of another loop. */
+const RARE_BODIES = [
+  ['{% assign outer = forloop %}{% for o in members %}LOOP{{ outer.index }}{% endfor %}', '.'],
+  [
+    '{% for o in members limit: 1 %}LOOP.{% endfor %}',
+    '{% assign continue = forloop %}{% for o in members offset: continue %}LOOP{{ o.name }}{% endfor %}',
+  ],
+] as const;
+const UNCHANGED = Array.from({ length: 2 }, () => ({ of: 'vars', color: undefined }));
+
 function outcome(template: Template, sources: ValueSources): unknown {
   const switched = new Switch();
   try {
@@ -110,7 +120,7 @@ it('renders what a first render without replayed loops would, after any sequence
         expect(outcome(incremental, sources)).toEqual(outcome(plain, sources));
       }
     }),
-    { numRuns: 150 },
+    { numRuns: 150, examples: RARE_BODIES.map(([first, second]) => [first, second, false, UNCHANGED]) },
   );
 });
 
