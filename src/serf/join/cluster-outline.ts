@@ -4,7 +4,6 @@ import { hostPort, ipText } from '../../base/address.ts';
 import type { PeerState } from '../../swim/delegate.ts';
 import { STATE_NUMBERS } from '../../swim/exchange/state-codec.ts';
 import type { PreviousNode } from '../config.ts';
-import { decodePushPull } from '../members/push-pull.ts';
 import { CLUSTER_STAGES, type PushPullState } from '../messages.ts';
 
 /** One agent's view of its cluster. The maps have each member's address by name. */
@@ -22,13 +21,6 @@ export interface PeerOutline extends ClusterOutline {
 }
 
 /** Serf does not report its stage, so its clusters count as established. */
-export function outlineOf({ members, userState }: PeerState): PeerOutline {
-  return decodedOutline(
-    members,
-    decodePushPull(userState, () => undefined),
-  );
-}
-
 export function decodedOutline(members: PeerState['members'], serf: PushPullState | undefined): PeerOutline {
   const live = new Map<string, string>();
   const absent = new Map<string, string | undefined>();
@@ -46,7 +38,10 @@ export function decodedOutline(members: PeerState['members'], serf: PushPullStat
   return { isEstablished: live.size > 1 && serf?.stage !== CLUSTER_STAGES.forming, live, absent, names };
 }
 
-/** True if the cluster has one of the `known` members. Clusters may use the same names, so a live member must also have the known address. */
+/**
+ * True if the cluster has one of the `known` members. Clusters may use the same names, so a live member must also have the
+ * known address.
+ */
 export function listsKnownMember({ live, names }: PeerOutline, known: readonly PreviousNode[]): boolean {
   return known.some(({ name, address }) =>
     live.has(name) ? live.get(name) === hostPort(address) : names.has(name),

@@ -3,9 +3,13 @@ import type { MemberInfo } from '../../events/event.ts';
 import type { JoinTarget, PeerState } from '../../swim/delegate.ts';
 import type { PreviousNode } from '../config.ts';
 import type { Departure } from '../members/departures.ts';
-import { listsKnownMember, outlineOf } from './cluster-outline.ts';
+import { listsKnownMember } from './cluster-outline.ts';
+import { outlineOf } from './peer-outline.ts';
 
-/** True if a saved peer is alone, or lists one of the `known` members other than itself. Otherwise it has moved to another cluster. */
+/**
+ * True if a saved peer is alone, or lists one of the `known` members other than itself. Otherwise the peer has moved to
+ * another cluster.
+ */
 export function isInOwnCluster(peer: string, remote: PeerState, known: readonly PreviousNode[]): boolean {
   const outline = outlineOf(remote);
   if (outline.live.size <= 1) return true;

@@ -1,4 +1,4 @@
-import { CAUSE_TEXTS } from '../../../swim/exchange/cause-texts.ts';
+import { MISMATCH_TEXTS } from '../../../base/key-mismatch.ts';
 
 /**
  * Each pair holds a join error message and the advice for that error. The messages are in lower case because their
@@ -23,19 +23,19 @@ const ADVICE: readonly (readonly [text: string, advice: string])[] = [
   ],
   ['no such host', 'The host name cannot be resolved: check the spelling and the name servers of this host.'],
   [
-    CAUSE_TEXTS['different-keys'],
+    MISMATCH_TEXTS['different-keys'],
     "Give this agent a key of the target cluster, with encrypt_key or the keyring file. To see the keys, run reeve keys -list on a member of that cluster. If the reeve service missed a key rotation, run 'sudo reeve join -force -timeout 10m ADDRESS' instead, and have a member admit it.",
   ],
   [
-    CAUSE_TEXTS['own-key-missing'],
+    MISMATCH_TEXTS['own-key-missing'],
     "Join with the token that 'reeve token' prints there, or start this agent with -encrypt=KEY. On a host with the reeve service, run 'sudo reeve join -timeout 10m ADDRESS' instead, and have a member admit it.",
   ],
   [
-    CAUSE_TEXTS['peer-has-no-key'],
+    MISMATCH_TEXTS['peer-has-no-key'],
     'Start the peer with the same key, or start this agent without a key; docs/encryption.md explains how to migrate a whole cluster.',
   ],
   [
-    CAUSE_TEXTS.label,
+    MISMATCH_TEXTS.label,
     'Give both agents the same -label, and check that the port is the gossip port (7946 by default).',
   ],
   ['invalid msgtype', 'That port has another protocol, such as HTTP: use the gossip port (7946 by default).'],
