@@ -6,10 +6,8 @@ import { folderOfTest } from '../../support/folder.ts';
 import { earlierProgram, hasCommit } from '../../support/host/earlier-release.ts';
 import { COMMITS } from '../../support/releases.ts';
 
-const PREVIOUS = COMMITS['1.1.0'];
+const PREVIOUS = COMMITS['2.0.0'];
 const IP = '127.138.180.1';
-/** Only the previous release accepts the key `writable`. */
-const OUTDATED = { jobs: { disk: { run: 'df', writable: ['/srv'] } } };
 
 afterEach(stopAll);
 
@@ -20,7 +18,10 @@ it.runIf(hasCommit(PREVIOUS, 'health after a failed upgrade'))(
     const program = earlierProgram(PREVIOUS, folderOfTest());
     const folder = folderOfTest();
     const outdated = join(folder, 'outdated.json');
-    writeFileSync(outdated, JSON.stringify(OUTDATED));
+    const token = join(folder, 'token');
+    // Only the previous release accepts a token with a space.
+    writeFileSync(token, 'Bearer 0123456789abcdef0123456789abcdef', { mode: 0o600 });
+    writeFileSync(outdated, JSON.stringify({ http_addr: `${IP}:7380`, http_token_file: token }));
     const flags = [
       `-bind=${IP}`,
       `-rpc-addr=${IP}:7373`,

@@ -18,10 +18,16 @@ function withoutPeers(state: string): string {
   return state;
 }
 
+/** The file from which the warnings about lost events are restored. */
+function lostEventsFile(state: string): string {
+  const upToVersion2 = join(state, 'lost-events.json');
+  return existsSync(upToVersion2) ? upToVersion2 : join(state, 'all-lost-events.jsonl');
+}
+
 /** Gives the records in a copied file the current time, because they expire. */
 function renew(path: string): void {
   const text = readFileSync(path, 'utf8')
-    .replace(/"at":\d+/, `"at":${Date.now()}`)
+    .replace(path.endsWith('.jsonl') ? /"at":\d+/g : /"at":\d+/, `"at":${Date.now()}`)
     .replace(/(?<="started":")[^"]+/g, new Date().toISOString());
   writeFileSync(path, text);
 }
@@ -231,7 +237,7 @@ export function testStoredState(
     async (release) => {
       const state = withoutPeers(frozenState(release));
       renew(join(state, 'handler-runs.jsonl'));
-      rmSync(join(state, 'lost-events.json'));
+      rmSync(lostEventsFile(state));
       const handlers = {
         migrate: { run: 'exit 3', events: ['user:migrate'] },
         purge: { run: 'exit 4', events: ['user:purge'] },
@@ -248,7 +254,7 @@ export function testStoredState(
 
   it.each(since('0.10.0'))('the count of lost events of release %s continues', async (release) => {
     const state = withoutPeers(frozenState(release));
-    for (const name of ['lost-events.json', 'handler-runs.jsonl']) renew(join(state, name));
+    for (const path of [lostEventsFile(state), join(state, 'handler-runs.jsonl')]) renew(path);
     const handlers = { migrate: { run: 'exit 3', events: ['user:migrate'] } };
     const ask = await start('web1', `${block}.61`, state, { handlers });
     expect(await ask('health')).toContain('did not complete 1 earlier');

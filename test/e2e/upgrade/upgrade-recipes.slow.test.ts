@@ -11,7 +11,7 @@ import { COMMITS } from '../../support/releases.ts';
 
 /** A load balancer with installed recipes changes its package. Each test continues with the cluster of the one before. */
 
-const PREVIOUS = { commit: COMMITS['1.1.0'], version: '1.1.0' };
+const PREVIOUS = { commit: COMMITS['2.0.0'], version: '2.0.0' };
 const MAX_BUILD_MS = 300_000;
 const WHAT = 'an upgrade with installed recipes';
 const NGINX = '/usr/sbin/nginx';
@@ -54,90 +54,95 @@ const SEND = `for number in $(seq 3000); do
 done
 touch /srv/done`;
 
+const work = folderOfFile();
+let earlier: string | undefined;
+
 const hasNginx = existsSync(NGINX);
 if (!hasNginx) console.warn(`Skipped: ${WHAT}, because nginx is not installed`);
 
-describe.runIf(hasNginx && canRunLab(WHAT) && hasCommit(PREVIOUS.commit, WHAT))(
-  WHAT,
-  { timeout: 240_000 },
-  () => {
-    const work = folderOfFile();
-    let lab: Lab<'lb' | 'web'>;
-    let load: Load;
+describe
+  .runIf(hasNginx && canRunLab(WHAT) && hasCommit(PREVIOUS.commit, WHAT))
+  .each(['an encrypted', 'a plain'])(`${WHAT} in %s cluster`, { timeout: 240_000 }, (kind) => {
+  let lab: Lab<'lb' | 'web'>;
+  let load: Load;
 
-    beforeAll(async () => {
-      const earlier = earlierDebianPackage(PREVIOUS.commit, work);
-      lab = await startLab(['lb', 'web']);
-      const { lb, web } = lab.hosts;
-      copyDebianPackage([lb, web], `/opt/${VERSION}`);
-      for (const host of [lb, web]) {
-        host.copy(earlier, `/opt/${PREVIOUS.version}`);
-        await host.succeedAsync(`dpkg -i /opt/${PREVIOUS.version}/*.deb; ${APP}`);
-        host.succeed(`echo '${COUNTER}' >/etc/reeve/count.json`);
-      }
+  beforeAll(async () => {
+    earlier ??= earlierDebianPackage(PREVIOUS.commit, work);
+    lab = await startLab(['lb', 'web']);
+    const { lb, web } = lab.hosts;
+    copyDebianPackage([lb, web], `/opt/${VERSION}`);
+    for (const host of [lb, web]) {
+      host.copy(earlier, `/opt/${PREVIOUS.version}`);
+      await host.succeedAsync(`dpkg -i /opt/${PREVIOUS.version}/*.deb; ${APP}`);
+      host.succeed(`echo '${COUNTER}' >/etc/reeve/count.json`);
+    }
+    if (kind === 'a plain') {
+      lb.succeed('systemctl enable --now reeve; reeve tags -save -set role=web');
+      web.succeed('systemctl enable --now reeve; reeve join -tag role=web 10.0.0.1');
+    } else {
       const [token] = /reeve1-[\w-]+/.exec(lb.succeed('reeve init -tag role=web')) ?? [];
       web.succeed(`reeve join -tag role=web ${token}`);
-      lb.copy(NGINX, '/usr/sbin');
-      lb.succeed(BALANCERS);
-      for (const recipe of RECIPES) await lb.succeedAsync(`reeve recipe add ${recipe} -now`);
-      load = new Load(lab.gateway, lb, 20, join(work, 'load'));
-      web.succeed(`(${SEND}) </dev/null >/dev/null 2>&1 &`);
-    }, MAX_BUILD_MS + MAX_LAB_START_MS);
-    afterAll(() => lab?.close());
-
-    /** Lets every renderer finish a render first. */
-    async function filesAndReloads(): Promise<string> {
-      const { lb } = lab.hosts;
-      const { renderers } = JSON.parse(lb.succeed('reeve render -json'));
-      for (const { name } of renderers)
-        await lb.until(`a render of ${name}`, () => lb.run(`reeve render ${name}`).code === 0);
-      return lb.succeed(FILES_AND_RELOADS);
     }
+    lb.copy(NGINX, '/usr/sbin');
+    lb.succeed(BALANCERS);
+    for (const recipe of RECIPES) await lb.succeedAsync(`reeve recipe add ${recipe} -now`);
+    load = new Load(lab.gateway, lb, 20, join(work, `load of ${kind}`));
+    web.succeed(`(${SEND}) </dev/null >/dev/null 2>&1 &`);
+  }, MAX_BUILD_MS + MAX_LAB_START_MS);
+  afterAll(() => lab?.close());
 
-    async function expectQuietInstall(version: string): Promise<void> {
-      const before = await filesAndReloads();
-      for (const host of Object.values(lab.hosts)) {
-        await host.succeedAsync(`apt-get install -y --allow-downgrades /opt/${version}/*.deb`);
-        expect(host.succeed('reeve info')).toContain(`reeve ${version}`);
-      }
-      expect(await filesAndReloads()).toBe(before);
+  /** Lets every renderer finish a render first. */
+  async function filesAndReloads(): Promise<string> {
+    const { lb } = lab.hosts;
+    const { renderers } = JSON.parse(lb.succeed('reeve render -json'));
+    for (const { name } of renderers)
+      await lb.until(`a render of ${name}`, () => lb.run(`reeve render ${name}`).code === 0);
+    return lb.succeed(FILES_AND_RELOADS);
+  }
+
+  async function expectQuietInstall(version: string): Promise<void> {
+    const before = await filesAndReloads();
+    for (const host of Object.values(lab.hosts)) {
+      await host.succeedAsync(`apt-get install -y --allow-downgrades /opt/${version}/*.deb`);
+      expect(host.succeed('reeve info')).toContain(`reeve ${version}`);
     }
+    expect(await filesAndReloads()).toBe(before);
+  }
 
-    async function expectDrainAndReturn(): Promise<void> {
-      const { web } = lab.hosts;
-      await web.succeedAsync('reeve maint on -wait');
-      expect((await load.report()).lost).toEqual([]);
-      await load.untilAnswered(['lb']);
-      expect(await load.report()).toMatchObject({ lost: [], responses: ['lb'] });
-      web.succeed('reeve maint off');
-      await load.untilAnswered(['lb', 'web']);
+  async function expectDrainAndReturn(): Promise<void> {
+    const { web } = lab.hosts;
+    await web.succeedAsync('reeve maint on -wait');
+    expect((await load.report()).lost).toEqual([]);
+    await load.untilAnswered(['lb']);
+    expect(await load.report()).toMatchObject({ lost: [], responses: ['lb'] });
+    web.succeed('reeve maint off');
+    await load.untilAnswered(['lb', 'web']);
+  }
+
+  it('changes no file and reloads nothing', () => expectQuietInstall(VERSION));
+
+  it('can be rolled back with a recipe of the new release', async () => {
+    const added = lab.hosts.lb.succeed('reeve recipe add haproxy -name later -set backend=later -now');
+    expect(added).toContain("through HAProxy's admin socket");
+    await expectDrainAndReturn();
+    await expectQuietInstall(PREVIOUS.version);
+    await expectDrainAndReturn();
+  });
+
+  it('can be repeated after the old release has added that recipe again', async () => {
+    lab.hosts.lb.succeed('reeve recipe add haproxy -name later -now');
+    await expectQuietInstall(VERSION);
+    await expectDrainAndReturn();
+  });
+
+  it('has neither lost nor repeated an event', async () => {
+    const { web } = lab.hosts;
+    await web.succeedAsync('touch /srv/stop; until [ -e /srv/done ]; do sleep 0.2; done');
+    expect(Number(web.succeed('wc -l </srv/sent'))).toBeGreaterThan(20);
+    for (const host of Object.values(lab.hosts)) {
+      const ran = (): string[] => host.succeed('cat /srv/ran').split('\n');
+      await expect.poll(ran).toEqual(expect.arrayContaining(web.succeed('cat /srv/sent').split('\n')));
+      expect(host.succeed('sort /srv/ran | uniq -d')).toBe('');
     }
-
-    it('changes no file and reloads nothing', () => expectQuietInstall(VERSION));
-
-    it('can be rolled back with a recipe of the new release', async () => {
-      const added = lab.hosts.lb.succeed('reeve recipe add haproxy -name later -set backend=later -now');
-      expect(added).toContain("through HAProxy's admin socket");
-      await expectDrainAndReturn();
-      await expectQuietInstall(PREVIOUS.version);
-      await expectDrainAndReturn();
-    });
-
-    it('can be repeated after the old release has added that recipe again', async () => {
-      lab.hosts.lb.succeed('reeve recipe add haproxy -name later -now');
-      await expectQuietInstall(VERSION);
-      await expectDrainAndReturn();
-    });
-
-    it('has neither lost nor repeated an event', async () => {
-      const { web } = lab.hosts;
-      await web.succeedAsync('touch /srv/stop; until [ -e /srv/done ]; do sleep 0.2; done');
-      expect(Number(web.succeed('wc -l </srv/sent'))).toBeGreaterThan(20);
-      for (const host of Object.values(lab.hosts)) {
-        const ran = (): string[] => host.succeed('cat /srv/ran').split('\n');
-        await expect.poll(ran).toEqual(expect.arrayContaining(web.succeed('cat /srv/sent').split('\n')));
-        expect(host.succeed('sort /srv/ran | uniq -d')).toBe('');
-      }
-    });
-  },
-);
+  });
+});

@@ -1,12 +1,14 @@
-import { readFileSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { readRoute } from '../../../../src/agent/config/route-file.ts';
+import { CloneGuard } from '../../../../src/agent/state/clone-guard.ts';
 import { recordRetiredKeys } from '../../../../src/agent/state/retired-keys.ts';
 import { PeerFile, rosterJson } from '../../../../src/agent/state/saved-peers.ts';
 import { GuardStateFile, stateJson } from '../../../../src/feature-api/guard-state.ts';
 import { AgentChecks } from '../../../../src/features/checks/feature.ts';
 import { openDutyStore } from '../../../../src/features/duties/state.ts';
+import { Listings } from '../../../../src/features/jobs/drain/listings.ts';
 import { memberFile, readMembers, savedMember } from '../../../../src/handlers/member-events/ledger-file.ts';
 import { journalFile, LostJournal } from '../../../../src/handlers/user-events/lost-journal.ts';
 import { OldLosses } from '../../../../src/handlers/user-events/old-losses.ts';
@@ -163,7 +165,9 @@ describe.each(releasesSince('0.7.0'))('the state of release %s', (release) => {
   it('yields the lost user event, and the one before it', () => {
     const directory = frozenState(release);
     const stores = testStores(directory);
-    const [{ at, earlier = 0 }] = read(directory, 'lost-events.json').events;
+    const [{ at, earlier = 0 }] = existsSync(join(directory, 'lost-events.json'))
+      ? read(directory, 'lost-events.json').events
+      : [{ at: read(directory, 'peers.json').roster.at, earlier: 1 }];
     const lists = new LostJournal(
       journalFile(directory, stores, () => {}),
       new Map(),
@@ -190,4 +194,22 @@ it.each(releasesSince('0.13.0'))('a host keeps the loss of its peers that releas
   const host = { clock: SYSTEM_CLOCK, stores: testStores(frozenState(release, 'lost'), warnings) };
   const file = new PeerFile(host, false, [], { isOnlyWayBack: true });
   expect([file.hasLostPeers, warnings]).toEqual([true, []]);
+});
+
+describe.each(releasesSince('3.0.0'))('the state of release %s', (release) => {
+  it('yields the address by which a copy of the host is recognized', async () => {
+    const host = { clock: SYSTEM_CLOCK, nodeName: 'web1', stores: testStores(frozenState(release)) };
+    new CloneGuard(host).see({ type: 'vote', isWon: false, rival: { ip: '127.0.0.1', port: 7946 } });
+    await expect
+      .poll(() => readFileSync(host.stores.files.pathOf('addresses.json'), 'utf8'))
+      .toContain('"original":"127.0.0.1:7946"');
+  });
+
+  it('yields the members that the balancer has notified', async () => {
+    const stores = testStores(frozenState(release));
+    new Listings({}, stores).received('lb', true);
+    await expect
+      .poll(() => JSON.parse(readFileSync(stores.files.pathOf('listings.json'), 'utf8')))
+      .toMatchObject({ balancers: ['lb'], notified: ['web2', 'web3'] });
+  });
 });
