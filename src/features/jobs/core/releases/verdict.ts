@@ -115,7 +115,9 @@ function repairsOf(
   if (hasOtherRelease || (isInDoubt && wanted.unsuccessfulRun !== wanted.id))
     return [{ action: 'rollback', release: isReleaseFailing ? 'previous' : 'current' }, ...declare];
   const repairs: Repair[] = [];
-  if ((isInDoubt || has('failed', 'behind')) && !isReleaseFailing)
+  // A host whose attempts keep failing is `updating` for most of the time, and needs a repair then too.
+  const isCatchingUp = findings.some(({ state, report }) => state === 'updating' && report?.isSame === true);
+  if ((isInDoubt || isCatchingUp || has('failed', 'behind')) && !isReleaseFailing)
     repairs.push({ action: 'redeploy', release: 'current' });
   if (has('failed', 'failing')) repairs.push({ action: 'suspect', release: 'previous' });
   return [...repairs, ...declare];

@@ -62,6 +62,12 @@ it.each<[string, Answer[], string[]]>([
     [report({ progress: 'failed', isSame: true }), report()],
     ['redeploy current', 'suspect previous'],
   ],
+  [
+    'the start of an attempt',
+    [report({ progress: 'updating', isSame: true }), report()],
+    ['redeploy current'],
+  ],
+  ['the start of another release', [report({ progress: 'updating' }), report()], []],
 ])('chooses the repair after %s', (_title, answers, expected) => {
   expect(verdictOn(answers).repairs.map(({ action, release }) => `${action} ${release}`)).toEqual(expected);
 });
