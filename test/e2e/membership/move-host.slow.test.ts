@@ -43,7 +43,7 @@ it.runIf(canRunLab('moving a host'))(
 
     // A purge stops the agent without a leave, so staging still expects the host back.
     web.copy(POSTRM, '/root');
-    await run(web, 'sudo systemctl stop reeve && sudo sh /root/postrm purge');
+    await run(web, 'sudo systemctl stop reeve && sudo sh /root/postrm purge && sudo touch /etc/reeve/plain');
     expect(await run(web, `sudo reeve join ${prod.address}`)).toContain(`join address ${staging.address}`);
     await web.reboot();
     await expectIn('prod');
