@@ -67,6 +67,7 @@ export const SERVING_MEMBERS: ReeveMembers = {
       return json({ digest, age, isCurrent: true });
     },
     health: () => json({ problems: [] }),
+    'drain-listing': () => json({}),
     'job-start': startJob,
     'job-store': storeRun,
   },

@@ -20,10 +20,11 @@ export function knownBalancers(
   balancers: () => readonly Balancer[],
 ) {
   const stopped = new StoppedBalancers(parts, host.stores);
-  const listings = new Listings(
-    { ...parts, routesTo: (member) => routesTo(host, balancers(), member) },
-    host.stores,
-  );
+  const routes = () => {
+    const own = balancers();
+    return (member: MemberInfo) => routesTo(host, own, member);
+  };
+  const listings = new Listings({ ...parts, routes }, host.stores);
   requests.serve('drain-stopping', (from) => {
     if (!parts.signal.aborted) stopped.add(from);
     return {};

@@ -20,8 +20,11 @@ const RETRY: Backoff = { firstMs: 1_000, maxMs: 300_000 };
 const SAVED = s.object({ balancers: s.texts, notified: s.texts });
 
 export interface ListingParts extends Pick<DrainerParts, 'clock' | 'self' | 'send' | 'members'> {
-  /** True if this host sends requests to the member while that member is in service. Undefined if that is not known yet. */
-  readonly routesTo: (member: MemberInfo) => boolean | undefined;
+  /**
+   * Returns the test for one round. It is true if this host sends requests to the member while that member is in service, and
+   * undefined if that is not known yet.
+   */
+  readonly routes: () => (member: MemberInfo) => boolean | undefined;
   /** Aborts when the agent stops. */
   readonly signal: AbortSignal;
 }
@@ -35,8 +38,9 @@ export class Listings {
   readonly #notified = new Map<string, boolean>();
   /** The members to look at in the next round. Each round drops those that are not alive. */
   readonly #due = new Set<string>();
-  #failedRounds = 0;
-  #isRetrying = false;
+  /** Each member has its own backoff. Otherwise any change would repeat the notices to all members of an earlier release. */
+  readonly #retries = new Map<string, { readonly failures: number; readonly at: Millis }>();
+  #roundAt: Millis = Infinity;
   #isSending = false;
   #cancelTimer: Cancel | undefined;
 
@@ -81,8 +85,7 @@ export class Listings {
   /** Call this method when the members' tags or this host's configuration have changed. */
   review(names: readonly string[]): void {
     for (const name of names) this.#due.add(name);
-    if (this.#isRetrying) this.close();
-    this.#schedule(BATCH_MS, false);
+    this.#schedule();
   }
 
   reaped(names: readonly string[]): void {
@@ -94,28 +97,52 @@ export class Listings {
 
   close(): void {
     this.#cancelTimer?.();
+    this.#roundAt = Infinity;
     this.#cancelTimer = undefined;
   }
 
-  #schedule(delayMs: Millis, isRetry: boolean): void {
+  #schedule(): void {
     const { clock, signal } = this.#parts;
-    if (this.#isSending || this.#cancelTimer !== undefined || signal.aborted) return;
-    this.#isRetrying = isRetry;
-    this.#cancelTimer = clock.after(delayMs, () => void this.#round());
+    if (this.#isSending || signal.aborted) return;
+    let at = this.#due.size > 0 ? clock.now() + BATCH_MS : Infinity;
+    for (const retry of this.#retries.values()) at = Math.min(at, retry.at);
+    if (at >= this.#roundAt) return;
+    this.close();
+    this.#roundAt = at;
+    this.#cancelTimer = clock.after(Math.max(0, at - clock.now()), () => void this.#round());
   }
 
   async #round(): Promise<void> {
-    const { self, members, routesTo } = this.#parts;
-    this.#cancelTimer = undefined;
+    const { self, members, clock } = this.#parts;
+    const dueAt = Math.max(this.#roundAt, clock.now());
+    this.close();
     this.#isSending = true;
-    const due = members().filter(
-      ({ name, status }) => this.#due.has(name) && status === 'alive' && name !== self,
-    );
+    const failures = new Map([...this.#due].map((name) => [name, 0]));
+    for (const [name, retry] of this.#retries) {
+      if (!failures.has(name) && retry.at <= dueAt) failures.set(name, retry.failures);
+      if (failures.has(name)) this.#retries.delete(name);
+    }
     this.#due.clear();
+    const due = members().filter(
+      ({ name, status }) => failures.has(name) && status === 'alive' && name !== self,
+    );
+    const unfinished = await this.#update(due);
+    const now = clock.now();
+    for (const name of unfinished) {
+      const count = (failures.get(name) ?? 0) + 1;
+      this.#retries.set(name, { failures: count, at: now + backoffMs(RETRY, count) });
+    }
+    this.#isSending = false;
+    this.#schedule();
+  }
+
+  /** Sends the notices that these members need. Resolves to the members that must be looked at again. */
+  async #update(members: readonly MemberInfo[]): Promise<string[]> {
+    const routesTo = this.#parts.routes();
     const undecided: string[] = [];
     const added: string[] = [];
     const removed: string[] = [];
-    for (const member of due) {
+    for (const member of members) {
       const { name } = member;
       const isListed = routesTo(member);
       if (isListed === undefined) undecided.push(name);
@@ -123,20 +150,7 @@ export class Listings {
       else if (!isListed && this.#notified.has(name)) removed.push(name);
     }
     const unanswered = await Promise.all([this.#notify(added, true), this.#notify(removed, false)]);
-    this.#isSending = false;
-    this.#scheduleNext([...undecided, ...unanswered.flat()]);
-  }
-
-  #scheduleNext(unfinished: readonly string[]): void {
-    if (this.#due.size > 0) {
-      this.review(unfinished);
-      return;
-    }
-    if (!this.#isRetrying) this.#failedRounds = 0;
-    if (unfinished.length === 0) return;
-    this.#failedRounds += 1;
-    for (const name of unfinished) this.#due.add(name);
-    this.#schedule(backoffMs(RETRY, this.#failedRounds), true);
+    return [...undecided, ...unanswered.flat()];
   }
 
   /** Resolves to the members that have not confirmed the notice. */
