@@ -1,11 +1,12 @@
 import { JOB_ID_VARIABLE } from '../../api/jobs.ts';
 import { scheduledText } from '../../api/restart.ts';
+import { PLAIN_FILE } from '../../base/plain-file.ts';
 import { ancestorVariable } from '../../system/programs/processes.ts';
 import { startTimer } from '../../system/timers.ts';
 import { type CommandContext, defineCommand, EXIT, explained, usageError, withAgent } from '../command.ts';
 import { type FlagValues, RPC_FLAGS } from '../flags.ts';
 import { scheduleRestart } from './handlers/caller.ts';
-import { driftOf } from './keys/drift.ts';
+import { isDrift, ownProblems } from './keys/drift.ts';
 import { TASK_VARIABLE } from './service-restart/task.ts';
 
 /** If the restart takes longer than this, the command explains the delay (only on a terminal). */
@@ -34,7 +35,7 @@ export const command = defineCommand({
     ...RPC_FLAGS,
   },
   handler: async (flags, context) => {
-    if (context.env[TASK_VARIABLE] === undefined) await warnOfKeyring(flags, context);
+    if (context.env[TASK_VARIABLE] === undefined) await warnOfLockout(flags, context);
     if (flags.service) return restartUnit(flags['rpc-addr'], context);
     return withAgent(context, flags, async (client) => {
       const id = context.env[JOB_ID_VARIABLE] ?? ancestorVariable(JOB_ID_VARIABLE);
@@ -71,9 +72,15 @@ async function restartUnit(address: string, context: CommandContext): Promise<nu
   return EXIT.ok;
 }
 
-/** Only warns, because the file may have been replaced on purpose. An agent that cannot answer must still restart. */
-async function warnOfKeyring(flags: FlagValues<typeof RPC_FLAGS>, context: CommandContext): Promise<void> {
-  const drift = await withAgent(context, flags, driftOf).catch(() => undefined);
+/**
+ * Warns if the keyring or the missing plain file can keep the new process out of its cluster. It only warns, because
+ * either file may have been changed on purpose. An agent that cannot answer must still restart.
+ */
+async function warnOfLockout(flags: FlagValues<typeof RPC_FLAGS>, context: CommandContext): Promise<void> {
+  const problems = await withAgent(context, flags, ownProblems).catch(() => []);
+  const plain = problems.find(({ text }) => text.includes(PLAIN_FILE));
+  if (plain !== undefined) context.out.error(`Warning: ${plain.text}; ${plain.next}.`);
+  const drift = problems.find(isDrift);
   if (drift === undefined) return;
   context.out.error(
     `Warning: ${drift.text}. If this restart does, run '${context.program} join -force TOKEN' with the output of '${context.program} token -q' on another member.`,
