@@ -133,6 +133,12 @@ describe('a flapping member', () => {
     expect(whats(health())).toEqual(['warning flapping']);
     expect(health().problems[0]?.text).toContain('the link to other is flapping');
   });
+
+  it("is advised to join with an address, because 'join' fails without one", () => {
+    const { given, health } = node();
+    given.flapping.add('other');
+    expect(health().problems[0]?.next).toContain("'reeve join ADDRESS'");
+  });
 });
 
 describe('a node out of service', () => {
