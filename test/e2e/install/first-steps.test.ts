@@ -31,7 +31,7 @@ shows one '+ server two'
 shows one 'stdin: two'
 shows two '+ server one'
 $EVENT
-shows two 'stdin: v1'
+shows two 'stdin: world'
 `;
 
 it.runIf(hasRootTo('create namespaces'))(
