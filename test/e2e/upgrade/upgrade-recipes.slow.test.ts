@@ -39,9 +39,10 @@ const RECIPES = [
   "haproxy -name socket -set backend=socket -set reload='/etc/reeve/socket.sh socket systemctl reload haproxy'",
 ];
 
+/** Omits `/etc/reeve/plain`, which the upgrade of a plain cluster creates. */
 const FILES_AND_RELOADS = `
 stat -c '%n %i %y' /etc/hosts /etc/haproxy/haproxy.cfg /etc/nginx/conf.d/*.conf
-find /etc/reeve -type f | sort | xargs sha256sum
+find /etc/reeve -type f ! -name plain | sort | xargs sha256sum
 journalctl --sync; journalctl -u haproxy -u nginx | grep -E 'systemd.*(Reload|Start)'`;
 
 const COUNTER = JSON.stringify({ handlers: { count: { events: ['user:count'], run: 'cat >>/srv/ran' } } });
